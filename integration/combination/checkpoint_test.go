@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,9 +27,11 @@ type progress struct {
 
 // checkpoints is what a run has seen of its job's checkpoint.
 type checkpoints struct {
-	Loaded  progress
-	Saved   int // Parts at its end
-	Yielded bool
+	Loaded   progress
+	LoadedAt time.Time
+	Saved    int         // Parts at its end
+	SavedAt  []time.Time `json:",omitempty"`
+	Yielded  bool
 }
 
 func (s script) owner() string { return fmt.Sprint(s.Serial, s.Step) }
@@ -49,7 +52,8 @@ func (s *scenario) addCheckpoints(r *rand.Rand) {
 }
 
 // workInParts does what is left of an attempt's work, and reports whether it has come to the end.
-func (c *checkpoints) workInParts(ctx context.Context, s script, work time.Duration) bool {
+func (r *run) workInParts(ctx context.Context, s script, work time.Duration, report func(run)) bool {
+	c := &r.checkpoints
 	value, err := core.LoadCheckpoint(ctx)
 	if value != nil {
 		err = json.Unmarshal(value, &c.Loaded)
@@ -58,12 +62,16 @@ func (c *checkpoints) workInParts(ctx context.Context, s script, work time.Durat
 		panic(err)
 	}
 	c.Saved = c.Loaded.Parts
+	c.LoadedAt = time.Now()
+	report(*r)
 	for wait.Sleep(ctx, work/parts) {
 		err = core.SaveCheckpoint(ctx, fmt.Appendf(nil, `{"Owner":%q,"Parts":%d}`, s.owner(), c.Saved+1))
 		if errors.Is(err, core.ErrLost) {
 			return false
 		}
 		c.Saved++
+		c.SavedAt = append(c.SavedAt, time.Now())
+		report(*r)
 		if c.Saved%parts == 0 {
 			return true
 		}
@@ -78,44 +86,59 @@ func (c *checkpoints) workInParts(ctx context.Context, s script, work time.Durat
 // checkpointsAreOwn holds whatever is lost: a job never loads what another has saved.
 func (m model) checkpointsAreOwn() {
 	for _, r := range m.runs {
-		if r.Loaded.Parts > 0 && r.Loaded.Owner != r.publish.owner() {
-			m.errorf("%s loaded the checkpoint %+v at %s", r.publish, r.Loaded, m.clock(r.Start))
+		p := r.publish
+		isNew := p.original() && r == p.runs[0]
+		isOwn := r.Loaded.Owner == p.owner() && !isNew
+		if p.Saves {
+			m.expect(p, r.Loaded.Parts == 0 || isOwn, "%s loaded the checkpoint %+v at %s", p, r.Loaded, m.clock(r.Start))
 		}
 	}
+}
+
+// eachResumption visits the runs that have loaded the checkpoint of an earlier one.
+func (m model) eachResumption(visit func(before, r *run)) {
+	for _, p := range m.publishes {
+		runs := filter(p.runs, func(r *run) bool { return !r.LoadedAt.IsZero() })
+		for i := 1; i < len(runs); i++ {
+			if runs[i-1].state() == "" && !runs[i-1].mayDropSaves() {
+				visit(runs[i-1], runs[i])
+			}
+		}
+	}
+}
+
+// mayDropSaves reports whether a resident worker was interrupted. It sends its checkpoint only with its reply.
+func (r *run) mayDropSaves() bool {
+	return r.IsResident && r.hold.outcome != core.OutcomeRequeued && r.hold.outcome != core.OutcomeDeferred
 }
 
 // runsResume checks that a run starts where the previous one has ended.
 func (m model) runsResume() {
-	if m.mayLoseCheckpoints() {
-		return
-	}
-	for _, p := range m.publishes {
-		for i, r := range p.runs {
-			if i == 0 && p.original() && r.Loaded.Parts > 0 {
-				m.errorf("%s began with the checkpoint %+v", p, r.Loaded)
-			}
-			if i == 0 || r.End.IsZero() || m.mayHaveSeveralRows(p) {
-				continue
-			}
-			before := p.runs[i-1]
-			returned := before.Yielded || before.Result != "" && before.state() == ""
-			if returned && r.Loaded.Parts != before.Saved {
-				m.errorf("%s resumed at part %d at %s, want %d", p, r.Loaded.Parts, m.clock(r.Start), before.Saved)
-			}
+	m.eachResumption(func(before, r *run) {
+		reason := m.mayRepeat(before, r.Start)
+		if m.settlesInTwoSteps && m.ordering != core.OrderingNone { // a job that keeps its place keeps its body
+			reason = cmp.Or(reason, m.mayMissStore(stateStore, before.Start, r.LoadedAt))
 		}
-	}
-}
-
-// mayLoseCheckpoints reports whether a job may return without the envelope that its last run has written.
-// A deploy alone is no such cause.
-func (m model) mayLoseCheckpoints() bool {
-	return m.has(func(e *event) bool {
-		hitsBroker := e.is(actOutage, actStall, actLoseReply) && (e.server == broker || e.server == deadStore)
-		return e.is(actCrash) || hitsBroker
+		m.expectUnless(reason, r.publish, r.Loaded.Parts == before.Saved,
+			"%s resumed at part %d at %s, want %d", r.publish, r.Loaded.Parts, m.clock(r.Start), before.Saved)
 	})
 }
 
-// mayLeaveCheckpoints reports whether a host may have failed to delete a checkpoint, which then expires.
-func (m model) mayLeaveCheckpoints() bool {
-	return m.redelivers()
+// checkpointsSurviveLosses checks that a crash or a lost delivery costs only the saves of the last second.
+func (m model) checkpointsSurviveLosses() {
+	m.eachResumption(func(before, r *run) {
+		stored := filter(before.SavedAt, func(at time.Time) bool { return before.End.Sub(at) > writeInterval+m.startLag })
+		if before.hold.outcome != "" || len(stored) == 0 {
+			return
+		}
+		want := before.Loaded.Parts + len(stored)
+		last := stored[len(stored)-1]
+		reason := cmp.Or(
+			m.mayMissStore(stateStore, last, last.Add(writeInterval+m.startLag)),
+			m.mayMissStore(stateStore, r.hold.from, r.LoadedAt),
+			m.mayBeSentTwice(r.publish, r.Start),
+		)
+		m.expectUnless(reason, r.publish, r.Loaded.Parts >= want,
+			"%s resumed at part %d at %s, want at least %d", r.publish, r.Loaded.Parts, m.clock(r.Start), want)
+	})
 }

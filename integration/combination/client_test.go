@@ -36,11 +36,11 @@ type environment interface {
 	openClient(wrap func(core.Driver) core.Driver) *host.Service
 	// relay sends a job through the outbox and waits until its row is gone.
 	relay(ctx context.Context, client *host.Service, process string, out core.Outgoing) error
-	// inject starts a fault, which ends by itself.
-	inject(*event)
+	// inject starts a fault, which ends by itself. It returns the messages that the fault has deleted.
+	inject(*event) (deleted [][]byte)
 	// drain waits for the faults to end and for the queues to be empty.
 	drain()
-	reports() []run
+	reports() []report
 	// commits returns a job's identity for each transaction that has finished it.
 	commits() []string
 	stateKeys() map[string]string
@@ -75,7 +75,7 @@ type client struct {
 }
 
 // play runs a scenario, fills in its history and checks it.
-func play(t *testing.T, steps []step, env environment, h *history) {
+func play(t *testing.T, steps []step, env environment, h *history, counts *tally) {
 	c := &client{history: h, t: t, env: env}
 	c.service = env.openClient(func(d core.Driver) core.Driver { return observedDriver{d, c} })
 	defer c.service.Close()
@@ -86,12 +86,14 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for i, s := range steps {
-		wait.Sleep(ctx, s.after)
-		e := &event{step: s, index: i, begin: time.Now()}
+		hostID := c.awaitTimeOf(ctx, s)
+		e := &event{step: s, index: i, hostID: hostID, period: period{begin: time.Now()}}
 		h.events = append(h.events, e)
 		if s.isFault() {
 			e.end = e.begin.Add(s.duration)
-			env.inject(e)
+			for _, body := range env.inject(e) {
+				c.took(body)
+			}
 		} else if s.action == actWait {
 			c.waiters.Go(func() { c.perform(ctx, e) })
 		} else {
@@ -99,7 +101,7 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 		}
 	}
 	env.drain()
-	if h.hasWorkflows {
+	if h.hasWorkflows && !t.Failed() { // a queue that is stuck may never come to rest
 		c.awaitWorkflows(ctx)
 		env.drain()
 	}
@@ -111,9 +113,9 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 	if h.variant == outside {
 		c.readLastKeys(t.Context())
 	}
-	h.addRuns(t, env.reports())
+	h.addReports(t, env.reports())
 	h.addCommits(env.commits())
-	checkModel(t, h)
+	checkModel(t, h, counts)
 	if t.Failed() {
 		t.Log(h)
 	}
@@ -132,13 +134,15 @@ func (c *client) perform(ctx context.Context, e *event) {
 	process, id := e.job.process, e.job.id
 	switch e.action {
 	case actCancel:
-		e.err = c.jobs.In(process).Cancel(ctx, id)
+		e.err = c.jobsOf(process).Cancel(ctx, id)
 	case actRetry:
-		e.err = c.jobs.In(process).Retry(ctx, id)
+		e.err = c.jobsOf(process).Retry(ctx, id)
+	case actReschedule:
+		e.err = c.jobsOf(process).Reschedule(ctx, id, time.Now().Add(e.duration))
 	case actRemove:
-		e.err = c.jobs.In(process).Remove(ctx, id)
+		e.err = c.jobsOf(process).Remove(ctx, id)
 	case actWait:
-		_, e.err = c.jobs.In(process).Wait(ctx, id)
+		_, e.err = c.jobsOf(process).Wait(ctx, id)
 	case actReplay:
 		_, e.err = c.deadLetters(process).Replay(ctx, "", deadletter.Filter{Limit: 2}, deadletter.ReplayOptions{})
 	default:
@@ -146,11 +150,20 @@ func (c *client) perform(ctx context.Context, e *event) {
 	}
 }
 
+// jobsOf returns the operations on the jobs that were published to a process.
+func (c *client) jobsOf(process string) *ops.Jobs {
+	if c.hasMoves {
+		return c.jobs
+	}
+	return c.jobs.In(process)
+}
+
 func (c *client) newJob(spec *jobSpec) *core.Job {
 	job, err := core.NewJob(spec.jobType, spec.script)
 	must(c.t, err)
 	for key, value := range map[string]string{
 		"tenantId": spec.tenant, "partitionKey": spec.partitionKey, "idempotencyKey": spec.idempotencyKey, "uniqueKey": spec.uniqueKey,
+		"priority": spec.priority,
 	} {
 		if value != "" {
 			must(c.t, job.Meta.Set(key, value))
@@ -194,14 +207,17 @@ func (c *client) sent(job *core.Job, confirmed bool) {
 		}
 		return
 	}
-	p := c.find(identityOf(job))
+	p, e := c.find(identityOf(job)), c.current()
 	if p == nil {
-		p = &publish{jobSpec: c.specs[scriptOf(job).Serial], identity: identityOf(job), cause: c.events[len(c.events)-1]}
+		p = &publish{jobSpec: c.specs[scriptOf(job).Serial], identity: identityOf(job), cause: e}
 		p.foreign = job.Meta.Get("trackingRev") == nil && job.Meta.Get("publishId") == nil
 		c.publishes = append(c.publishes, p)
 	}
+	p.sends = append(p.sends, send{event: e, confirmed: confirmed})
 	p.confirmed = p.confirmed || confirmed
 }
+
+func (c *client) current() *event { return c.events[len(c.events)-1] }
 
 func (c *client) deadLetters(process string) *ops.DeadLetters {
 	letters, err := ops.OpenDeadLetters(c.t.Context(), c.service, process)
@@ -226,51 +242,24 @@ func (c *client) readFinalState(ctx context.Context) {
 		return
 	}
 	for _, spec := range c.specs {
-		if record, err := c.jobs.In(spec.process).Get(ctx, spec.id); !errors.Is(err, tracking.ErrNotFound) {
+		if record, err := c.jobsOf(spec.process).Get(ctx, spec.id); !errors.Is(err, tracking.ErrNotFound) {
 			must(c.t, err)
 			c.records[spec.address] = record
 		}
 	}
 }
 
-// observedDriver shows the client which messages its retries and replays send.
-type observedDriver struct {
-	core.Driver
-	client *client
-}
-
-func (d observedDriver) OpenPublisher(ctx context.Context, b core.Binding) (core.PublishPort, error) {
-	port, err := d.Driver.OpenPublisher(ctx, b)
-	return observedPort{port, d.client}, err
-}
-
-type observedPort struct {
-	core.PublishPort
-	client *client
-}
-
-func (p observedPort) Publish(ctx context.Context, msgs []core.Message) []error {
-	return p.observe(msgs, p.PublishPort.Publish(ctx, msgs))
-}
-
-func (p observedPort) PublishRevived(ctx context.Context, msgs []core.Message) []error {
-	if reviver, ok := p.PublishPort.(deadletter.Reviver); ok {
-		return p.observe(msgs, reviver.PublishRevived(ctx, msgs))
-	}
-	return p.Publish(ctx, msgs)
-}
-
-func (p observedPort) observe(msgs []core.Message, errs []error) []error {
-	parser := p.client.service.Config().Processes[0].Parser()
-	for i, msg := range msgs {
-		job, err := parser.Parse(p.client.t.Context(), &core.Delivery{Body: msg.Body})
-		must(p.client.t, err)
-		confirmed := errs == nil || errs[i] == nil
-		if job.Type != noticeType {
-			p.client.sent(job, confirmed)
-		} else if confirmed {
-			p.client.notices.confirmed.Store(job.ID, true)
+// pauseFleet pauses a process on all hosts, as a second operator.
+func pauseFleet(ctx context.Context, env environment, e *event, process string) (resume func()) {
+	operator := env.openClient(func(d core.Driver) core.Driver { return d })
+	_, _ = fleet.Pause(ctx, operator, process) // the store may be down
+	e.end = time.Now().Add(e.duration)
+	return func() {
+		defer operator.Close()
+		_, err := fleet.Resume(ctx, operator, process)
+		for err != nil && wait.Sleep(ctx, time.Second) {
+			_, err = fleet.Resume(ctx, operator, process)
 		}
+		e.resumeTime = time.Since(e.end)
 	}
-	return errs
 }

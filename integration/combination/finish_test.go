@@ -3,68 +3,42 @@ package combination
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/cmd/consumer/cli"
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/database/postgres"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
-	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
 
 // finishingType is the job type whose successes are committed with FinishInTx.
 const finishingType = "finishing"
 
-// runFinishingHost makes the test binary act as a host with a Go handler for finishingType.
-func runFinishingHost() error {
-	ledger, err := openLedger(os.Getenv("REPORTS"))
-	if err != nil {
-		return err
-	}
-	db, err := postgres.Open(os.Getenv("DATABASE_URL"))
-	if err != nil {
-		return err
-	}
-	registry := core.NewRegistry()
-	err = registry.Handle(finishingType, finisher{db: db.Pool, ledger: ledger}.handle)
-	if err != nil {
-		return err
-	}
-	cli.Main(cli.Options{
-		Registry: registry, Transports: []transport.Transport{pgtransport.Transport()}, Databases: []database.Driver{postgres.Driver()},
-	})
-	return nil
-}
-
 type finisher struct {
-	db     *sql.DB
-	ledger *os.File
+	db   *sql.DB
+	send func(report)
 }
 
 // handle reports a success only once it has committed.
 func (f finisher) handle(ctx context.Context, job *core.Job) error {
-	var commitErr, reportErr error
-	result := handle(ctx, job, os.Getpid(), func(r run) {
+	var commitErr error
+	result := handle(ctx, job, run{Host: os.Getpid()}, func(r run) {
 		if r.Result == "SUCCESS" {
 			commitErr = f.commit(ctx, r.Identity)
 		}
 		if commitErr != nil {
 			r.Result = ""
 		}
-		reportErr = errors.Join(reportErr, appendReport(f.ledger, r))
+		f.send(report{Run: &r})
 	})
-	if reportErr != nil {
-		panic(reportErr)
-	}
 	if commitErr != nil {
 		return commitErr
 	}
+	wait.Sleep(ctx, scriptOf(job).Lingers)
 	return errorOf(result)
 }
 
@@ -101,21 +75,16 @@ func isUnconfirmed(errorText string) bool {
 	return strings.Contains(errorText, "being republished") || strings.Contains(errorText, "tracking store")
 }
 
-// commitsAreFinal holds despite crashes and outages.
+// commitsAreFinal holds despite crashes and outages, but two rows are two jobs.
 func (m model) commitsAreFinal() {
 	for _, p := range m.publishes {
-		if p.commits == 0 || m.mayHaveSeveralRows(p) {
+		if p.commits == 0 {
 			continue
 		}
-		if p.commits > 1 {
-			m.errorf("%s committed %d times", p, p.commits)
-		}
-		if m.dead[p.identity] {
-			m.errorf("%s committed but has a dead letter", p)
-		}
+		reason := m.mayHaveCopy(p, time.Now())
 		success := slices.IndexFunc(p.runs, func(r *run) bool { return r.Result == "SUCCESS" })
-		if success < len(p.runs)-1 {
-			m.errorf("%s ran again after its commit", p)
-		}
+		m.expectUnless(reason, p, p.commits == 1, "%s committed %d times", p, p.commits)
+		m.expectUnless(reason, p, !m.dead[p.identity], "%s committed but has a dead letter", p)
+		m.expectUnless(reason, p, success == len(p.runs)-1, "%s ran again after its commit", p)
 	}
 }

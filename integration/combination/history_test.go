@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -17,12 +18,10 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// history is what the client and the handlers observed. The model reads nothing else.
+// history is what the client, the hosts and the handlers observed. The model reads nothing else.
 type history struct {
 	settings
-	// startLag bounds the time from a store's answer to the start that it allows, and
-	// handlerLag the time from that start to the handler's first instruction.
-	startLag, handlerLag time.Duration
+	traits
 
 	events    []*event
 	publishes []*publish // in order
@@ -38,13 +37,34 @@ type history struct {
 	failures []*outcome.Failures
 }
 
+// traits are what the model must know about an environment.
+type traits struct {
+	// startLag bounds the time from a store's answer to the start that it allows, and
+	// handlerLag the time from that start to the handler's first instruction.
+	startLag, handlerLag time.Duration
+	// rebalanceTime bounds how long partitions move after a host has ended. It is 0 without partitions.
+	rebalanceTime time.Duration
+
+	isReal bool
+	// isKeyed means that the broker files the jobs under their keys.
+	isKeyed bool
+	// settlesInTwoSteps means that a job moves by a publish and then an acknowledgement.
+	settlesInTwoSteps bool
+	// hasBlindAcks means that the broker does not confirm an acknowledgement.
+	hasBlindAcks bool
+	// storesOnBroker means that a fault of the broker hits the tracking and state stores too.
+	storesOnBroker bool
+}
+
 // event is a step that has been carried out.
 type event struct {
 	step
-	index      int
-	begin, end time.Time
-	err        error
-	hostID     int // of the host that crashed or restarted
+	period
+	index  int
+	err    error
+	hostID int // of the host that crashed, restarted or paused
+	// resumeTime is how long it took to end a pause.
+	resumeTime time.Duration
 }
 
 // publish is one message that the client sent: a new job, or its retry or replay.
@@ -54,21 +74,39 @@ type publish struct {
 	cause     *event
 	confirmed bool
 	foreign   bool
+	sends     []send
+	takings   []*event // each has taken a message of it from a queue
+	holds     []*hold
 	runs      []*run
 	commits   int // transactions that have finished it
 }
 
+// send is one try to store the message of a publish.
+type send struct {
+	*event
+	confirmed bool
+}
+
 // run is one call of a handler.
 type run struct {
+	ID                   int64
 	Identity             string
 	Host                 int // changes with a restart
 	Attempt, Deferrals   int
 	Start, End, Deadline time.Time
 	Result               string // "" if it was interrupted
 	Call                 int64  // equal for the jobs of one bulk call; otherwise 0
+	IsResident           bool   // it ran in a process of its own
 	checkpoints
 
 	publish *publish
+	hold    *hold
+}
+
+// report comes from a handler or from its host. One of its fields is set.
+type report struct {
+	Run      *run      `json:",omitempty"`
+	Sighting *sighting `json:",omitempty"`
 }
 
 func scriptOf(job *core.Job) (s script) {
@@ -90,14 +128,15 @@ func identityOf(job *core.Job) string {
 	return fmt.Sprintf("#%d/%s/%d", scriptOf(job).Serial, revision, job.Meta.Replayed())
 }
 
-// handle follows a job's script, and reports the run at its start and at its end.
-func handle(ctx context.Context, job *core.Job, hostID int, report func(run)) (result string) {
-	return startRun(job, run{Host: hostID}, report)(ctx, scriptOf(job).Work)
+// handle follows a job's script, and reports the run at its start, its saves and its end.
+func handle(ctx context.Context, job *core.Job, r run, report func(run)) (result string) {
+	return startRun(job, r, report)(ctx, scriptOf(job).Work)
 }
 
 // startRun is the first half of handle, and returns the second.
 func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.Context, work time.Duration) string) {
 	s := scriptOf(job)
+	r.ID = rand.Int64()
 	r.Identity, r.Attempt, r.Deferrals, r.Start = identityOf(job), job.Attempt, job.Meta.Deferred(), time.Now()
 	if deadline, set := job.Meta.Deadline(); set {
 		r.Deadline = deadline
@@ -112,8 +151,8 @@ func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.C
 		if step != nil {
 			step.SkipOnSuccess(s.Skips)
 		}
-		if s.Saves && r.workInParts(ctx, s, work) || !s.Saves && wait.Sleep(ctx, work) {
-			r.Result = s.Results[min(r.Attempt+r.Deferrals, len(s.Results))-1]
+		if s.Saves && r.workInParts(ctx, s, work, report) || !s.Saves && wait.Sleep(ctx, work) {
+			r.Result = s.Results[min(r.turn(), len(s.Results))-1]
 		}
 		r.End = time.Now()
 		report(r)
@@ -126,23 +165,56 @@ func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.C
 
 func (r *run) sharesCall(other *run) bool { return r.Call != 0 && r.Call == other.Call }
 
-// addRuns pairs the reports of handle, and links runs and publishes.
-func (h *history) addRuns(t *testing.T, reports []run) {
-	for _, r := range reports {
-		if !r.End.IsZero() {
-			open := h.runs[slices.IndexFunc(h.runs, func(o *run) bool {
-				return o.End.IsZero() && o.Identity == r.Identity && o.Host == r.Host && o.Start.Equal(r.Start)
-			})]
-			open.End, open.Result = r.End, r.Result
-			open.checkpoints = r.checkpoints
-			continue
+// turn counts the results that have led to a run, from 1.
+func (r *run) turn() int { return r.Attempt + r.Deferrals }
+
+func (r *run) String() string { return fmt.Sprintf("%s on host %d", r.publish, r.Host) }
+
+// addReports makes the holds and runs of the publishes.
+func (h *history) addReports(t *testing.T, reports []report) {
+	for _, next := range reports {
+		if next.Run != nil {
+			h.addRun(t, next.Run)
+		} else {
+			h.mustFind(t, next.Sighting.Identity).addSighting(next.Sighting)
 		}
-		r.publish = h.find(r.Identity)
-		if r.publish == nil {
-			t.Fatalf("%s ran but was never published", r.Identity)
-		}
-		h.runs, r.publish.runs = append(h.runs, &r), append(r.publish.runs, &r)
 	}
+	byStart := func(a, b *run) int { return a.Start.Compare(b.Start) }
+	slices.SortStableFunc(h.runs, byStart)
+	for _, p := range slices.Concat(h.publishes, h.stepPublishes) {
+		slices.SortStableFunc(p.runs, byStart)
+		h.endHolds(p)
+	}
+}
+
+func (h *history) addRun(t *testing.T, r *run) {
+	p := h.mustFind(t, r.Identity)
+	r.publish = p
+	known := lastOf(p.runs, func(other *run) bool { return other.ID == r.ID })
+	if known != nil {
+		r.hold = known.hold
+		*known = *r
+		return
+	}
+	r.hold = p.holdOf(r)
+	if r.hold == nil {
+		t.Fatalf("%s ran, but its host has reported no start", r)
+	}
+	h.runs = append(h.runs, r)
+	p.runs = append(p.runs, r)
+}
+
+func (h *history) mustFind(t *testing.T, identity string) *publish {
+	p := h.find(identity)
+	if p == nil {
+		t.Fatalf("%s was delivered but never published", identity)
+	}
+	return p
+}
+
+// holdsBy returns the holds that have begun by the given time.
+func (p *publish) holdsBy(at time.Time) []*hold {
+	return filter(p.holds, func(h *hold) bool { return !h.from.After(at) })
 }
 
 func (h *history) find(identity string) *publish {
@@ -171,8 +243,8 @@ func (p *publish) reached(state tracking.State) bool {
 	return slices.ContainsFunc(p.runs, func(r *run) bool { return r.state() == state })
 }
 
-// original reports whether p is no retry, replay or step of a workflow.
-func (p *publish) original() bool { return !p.cause.is(actRetry, actReplay, actSubmit) }
+// original reports whether p is no retry, reschedule, replay or step of a workflow.
+func (p *publish) original() bool { return !p.cause.is(actRetry, actReschedule, actReplay, actSubmit) }
 
 func (p *publish) String() string { return p.process + "/" + p.id + " " + p.identity }
 
@@ -207,7 +279,15 @@ func (h *history) String() string {
 		}
 	}
 	for _, r := range h.runs {
-		add(r.Start, r.End, "run %s on host %d, attempt %d: %s %v", r.publish, r.Host, r.Attempt, r.Result, r.checkpoints)
+		add(r.Start, r.End, "run %s on host %d, attempt %d: %s (parts %d to %d)", r.publish, r.Host, r.Attempt, r.Result, r.Loaded.Parts, r.Saved)
+	}
+	for _, p := range slices.Concat(h.publishes, h.stepPublishes) {
+		for _, e := range p.takings {
+			add(e.begin, e.end, "  %s took %s", e.action, p)
+		}
+		for _, held := range p.holds {
+			add(held.from, held.until, "%s", held)
+		}
 	}
 	slices.SortStableFunc(lines, func(a, b string) int { return cmp.Compare(a[:8], b[:8]) })
 	for _, w := range h.workflows {
@@ -216,4 +296,9 @@ func (h *history) String() string {
 		}
 	}
 	return fmt.Sprintf("%+v\n%s", h.settings, strings.Join(lines, "\n"))
+}
+
+// countRuns counts the reports of handlers.
+func countRuns(reports []report) int {
+	return len(filter(reports, func(r report) bool { return r.Run != nil }))
 }

@@ -2,15 +2,25 @@ package combination
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"log/slog"
 	"os"
+	"os/signal"
+	"syscall"
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/config"
+	allfeatures "github.com/goconsumer/consumer/internal/feature/all"
+	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 // residentArgument makes the test binary act as a resident worker.
@@ -20,23 +30,58 @@ func TestMain(m *testing.M) {
 	var err error
 	switch {
 	case len(os.Args) == 3 && os.Args[1] == residentArgument:
-		err = serveResident(os.Args[2])
-	case len(os.Args) > 1 && os.Args[1] == "--config":
-		err = runFinishingHost()
+		err = serveResident(reportTo(os.Args[2]))
+	case len(os.Args) == 3 && os.Args[1] == "--config":
+		err = runHost(os.Args[2], reportTo(os.Getenv("REPORTS")))
 	default:
 		e2e.Main(m)
 	}
 	if err != nil {
-		panic(err)
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 }
 
-func serveResident(path string) error {
-	ledger, err := openLedger(path)
+func sqlOptions() databases.Options {
+	return databases.Options{Drivers: []database.Driver{postgres.Driver()}}
+}
+
+// runHost makes the test binary act as a host with the features of the stock binary, and with an observer.
+func runHost(configFile string, send func(report)) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	cfg, err := config.Load(configFile, config.Options{Transports: all.Transports()})
 	if err != nil {
 		return err
 	}
-	defer ledger.Close()
+	db, err := postgres.Open(os.Getenv("DATABASE_URL"))
+	if err != nil {
+		return err
+	}
+	registry := core.NewRegistry()
+	err = errors.Join(
+		registry.Handle("plain", scriptedHandler(os.Getpid(), send)),
+		registry.Handle(finishingType, finisher{db: db.Pool, send: send}.handle),
+	)
+	if err != nil {
+		return err
+	}
+	service, err := host.Open(cfg, host.Options{
+		Role: host.RoleHost, Transports: all.Transports(), Registry: registry, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Features: append(allfeatures.Features(sqlOptions()), observer(os.Getpid(), send)),
+	})
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	runner, err := service.NewHost(cfg.Processes, host.RunOptions{})
+	if err != nil {
+		return err
+	}
+	return runner.Run(ctx)
+}
+
+func serveResident(send func(report)) error {
 	hostID, input := os.Getppid(), bufio.NewScanner(os.Stdin)
 	for input.Scan() {
 		job, err := core.Decode(input.Bytes())
@@ -45,12 +90,12 @@ func serveResident(path string) error {
 		}
 		ctx := core.WithForegroundCheckpoint(context.Background(), job.Checkpoint())
 		reply := map[string]any{"jobId": job.ID}
-		reply["status"] = handle(ctx, job, hostID, func(r run) { err = appendReport(ledger, r) })
+		reply["status"] = handle(ctx, job, run{Host: hostID, IsResident: true}, runsTo(send))
 		reply["skip"] = scriptOf(job).Skips
 		if scriptOf(job).Saves {
 			reply["checkpoint"] = core.WithCurrentCheckpoint(ctx, job).Checkpoint().Value
 		}
-		err = cmp.Or(err, json.NewEncoder(os.Stdout).Encode(reply))
+		err = json.NewEncoder(os.Stdout).Encode(reply)
 		if err != nil {
 			return err
 		}
@@ -58,14 +103,17 @@ func serveResident(path string) error {
 	return input.Err()
 }
 
-func openLedger(path string) (*os.File, error) { return os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0) }
-
-func appendReport(ledger *os.File, r run) error {
-	line, err := json.Marshal(r)
-	if err != nil {
-		return err
+// reportTo returns a function that appends to a file. The program exits if that fails.
+func reportTo(path string) func(report) {
+	file, openErr := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
+	return func(r report) {
+		line, encodeErr := json.Marshal(r)
+		// No line crosses a page boundary, where a kill could cut the write short.
+		_, writeErr := fmt.Fprintf(file, "%-1023s\n", line)
+		err := errors.Join(openErr, encodeErr, writeErr)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
 	}
-	// No line crosses a page boundary, where a kill could cut the write short.
-	_, err = fmt.Fprintf(ledger, "%-511s\n", line)
-	return err
 }

@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -9,8 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/unique"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 const (
@@ -50,102 +49,43 @@ func (k keySpec) apply(t *testing.T, meta *core.Meta) {
 	}
 }
 
-func (p *publish) sharesDebounceKey(other *publish) bool {
-	return p.debounceKey != "" && p.debounceKey == other.debounceKey && p.process == other.process
+func sharesDebounceKey(a, b *run) bool {
+	return a.publish.debounceKey != "" && a.publish.debounceKey == b.publish.debounceKey && a.hold.process == b.hold.process
 }
 
 // supersedes is false for a replay, whose identity ends with its count.
-func (p *publish) supersedes(older *publish) bool {
-	return p.sharesDebounceKey(older) && p.original() && p.Serial > older.Serial && strings.HasSuffix(older.identity, "/0")
+func (p *publish) supersedes(h *hold) bool {
+	older := h.publish
+	isMovedThere := slices.ContainsFunc(p.holds, func(own *hold) bool { return own.process == h.process })
+	hasSameKey := p.debounceKey != "" && p.debounceKey == older.debounceKey && (p.process == h.process || isMovedThere)
+	return hasSameKey && p.original() && p.Serial > older.Serial && strings.HasSuffix(older.identity, "/0")
 }
 
 func (m model) mayBeSuperseded(p *publish) bool {
-	return slices.ContainsFunc(m.publishes, func(newer *publish) bool { return newer.supersedes(p) })
+	return slices.ContainsFunc(m.publishes, func(newer *publish) bool { return slices.ContainsFunc(p.holds, newer.supersedes) })
 }
 
 func (m model) debounceHolds() {
 	for i, r := range m.runs {
 		p := r.publish
-		for _, other := range m.runs[:i] {
-			if p.sharesDebounceKey(other.publish) && other.End.After(r.Start) && !m.mayLoseKey(other) {
-				m.errorf("%s started at %s while %s ran", p, m.clock(r.Start), other.publish)
-			}
+		for _, other := range rivalsOf(r, m.runs[:i], sharesDebounceKey) {
+			reason := m.mayLoseLease(other, other.End)
+			m.expectUnless(reason, p, !other.End.After(r.Start), "%s started at %s while %s ran", p, m.clock(r.Start), other.publish)
 		}
-		if p.debounceKey == "" || p.debounceKey == cappedKey || m.mayRunAlone(r) {
+		if p.debounceKey == "" || p.debounceKey == cappedKey || p.takenBy(r.Start, actMove, actEmpty) {
 			continue
 		}
-		if early := debounceWait - r.Start.Sub(p.cause.begin); p.original() && early > time.Millisecond {
-			m.errorf("%s started %s early", p, early)
-		}
-		if p.jobType == "bulk" { // it counts as running once it has joined a batch
-			continue
-		}
+		early := debounceWait - r.Start.Sub(p.cause.begin)
+		m.expect(p, !p.original() || early <= time.Millisecond, "%s started %s early", p, early)
+		// The store takes a job with the id of the latest row of the outbox for a republished copy of that row.
+		mayBeACopy := slices.ContainsFunc(m.publishes, func(newer *publish) bool {
+			return newer.id == p.id && newer.cause.is(actOutbox) && newer.supersedes(r.hold)
+		})
 		for _, newer := range m.publishes {
-			recorded := newer.confirmed && m.downtime(stateStore, newer.cause.begin, newer.cause.end) == 0
-			mayBeACopy := newer.id == p.id && newer.cause.is(actOutbox)
-			if newer.supersedes(p) && recorded && !mayBeACopy && r.Start.Sub(newer.cause.end) > m.startLag {
-				m.errorf("%s started at %s although %s superseded it", p, m.clock(r.Start), newer)
+			if newer.confirmed && newer.process == r.hold.process && newer.supersedes(r.hold) && !mayBeACopy && newer.cause.end.Before(r.Start) {
+				reason := cmp.Or(m.mayRunAlone(r), m.mayMissStore(stateStore, newer.cause.begin, newer.cause.end))
+				m.expectUnless(reason, p, !m.admittedAt(r).After(newer.cause.end), "%s started at %s although %s superseded it", p, m.clock(r.Start), newer)
 			}
-		}
-	}
-}
-
-// finishedOwner returns the latest publish that took a key until finished before the given step.
-func (m model) finishedOwner(key string, before int) (owner *publish) {
-	for _, p := range m.publishes {
-		if p.confirmed && p.original() && p.cause.index < before && p.untilFinishedKey != "" && state.Key("unique", p.process, p.untilFinishedKey) == key {
-			owner = p
-		}
-	}
-	return owner
-}
-
-// lastRun returns the first run that finished the job of p, or nil.
-func (m model) lastRun(p *publish) *run {
-	if i := slices.IndexFunc(m.runs, func(r *run) bool { return r.publish.Serial == p.Serial && r.state() != "" }); i >= 0 {
-		return m.runs[i]
-	}
-	return nil
-}
-
-func (m model) mayHaveFreedKey(p *publish, e *event) bool {
-	last := m.lastRun(p)
-	return last != nil && !last.End.After(e.end) || p.deadline > 0 || m.duplicate(p) ||
-		m.has(func(c *event) bool { return c.index < e.index && c.mayCancel(p) }) ||
-		m.downtime(stateStore, p.cause.begin, p.cause.end) > 0
-}
-
-func (m model) hasFreedKey(p *publish, at time.Time) bool {
-	last := m.lastRun(p)
-	return last != nil && at.Sub(last.End) > m.startLag && !m.redelivers() && !m.mayBeCancelled(p) &&
-		m.downtime(stateStore, last.End, at)+m.downtime(trackingStore, last.End, at) == 0
-}
-
-// mayKeepKey reports whether a key may be left to expire: an operator was told to repeat a
-// cancellation, or a host ended while it could not free the key.
-func (m model) mayKeepKey(p *publish) bool {
-	return m.has(func(e *event) bool {
-		return e.mayCancel(p) && e.err != nil ||
-			e.is(actCrash, actRestart) && m.downtime(stateStore, e.begin.Add(-state.LeaseTime/3), e.begin.Add(commitWait)) > 0
-	})
-}
-
-func (m model) keysLastUntilFinished() {
-	for _, e := range m.events {
-		if !e.is(actPublish) || e.job.untilFinishedKey == "" {
-			continue
-		}
-		owner := m.finishedOwner(state.Key("unique", e.job.process, e.job.untilFinishedKey), e.index)
-		switch {
-		case errors.Is(e.err, unique.ErrDuplicate) && owner != nil && m.hasFreedKey(owner, e.begin):
-			m.errorf("%s was rejected at %s although %s had finished", e.job.id, m.clock(e.begin), owner)
-		case e.err == nil && owner != nil && !m.mayHaveFreedKey(owner, e):
-			m.errorf("%s lost its key to %s", owner, e.job.id)
-		}
-	}
-	for key := range m.keys {
-		if owner := m.finishedOwner(key, len(m.events)); owner != nil && !m.mayKeepKey(owner) {
-			m.errorf("%s did not free its key", owner)
 		}
 	}
 }

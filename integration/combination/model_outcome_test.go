@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -21,19 +22,20 @@ func (m model) reportedDeathsAreReal() {
 	for _, record := range m.failures {
 		for _, job := range record.Dead {
 			hasDied := func(p *publish) bool { return p.id == job.JobID && p.reached(tracking.StateDead) }
-			if !workflow.IsStepID(job.JobID) && !slices.ContainsFunc(m.publishes, hasDied) {
-				m.errorf("job %s is reported as dead, but did not fail", job.JobID)
+			if !workflow.IsStepID(job.JobID) {
+				m.expect(job.JobID, slices.ContainsFunc(m.publishes, hasDied), "job %s is reported as dead, but did not fail", job.JobID)
 			}
 		}
 	}
-	// A report can be lost with its host, or be late.
-	if !m.fleet || m.has(func(e *event) bool { return e.isFault() }) {
-		return
-	}
 	for _, p := range m.publishes {
-		isReported := func(record *outcome.Failures) bool { return record.Process == p.process && record.DeadJobs() > 0 }
-		if m.dead[p.identity] && !slices.ContainsFunc(m.failures, isReported) {
-			m.errorf("the death of %s is not reported", p)
+		death := lastOf(p.runs, func(r *run) bool { return r.state() == tracking.StateDead })
+		if !m.fleet || !m.dead[p.identity] || death == nil {
+			continue
 		}
+		isReported := func(record *outcome.Failures) bool {
+			return record.Process == death.hold.process && record.DeadJobs() > 0
+		}
+		reason := cmp.Or(m.mayLoseLateWrite(death.hold), m.mayBeRedelivered(death.hold))
+		m.expectUnless(reason, p, slices.ContainsFunc(m.failures, isReported), "the death of %s is not reported", p)
 	}
 }

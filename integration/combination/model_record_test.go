@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,35 +10,44 @@ import (
 )
 
 func (m model) recordsMatchRuns() {
-	if !m.tracked() || m.mayLoseRecords() {
+	if !m.tracked() {
 		return
 	}
 	byAddress := map[address][]*publish{}
 	for _, p := range m.publishes {
 		byAddress[p.address] = append(byAddress[p.address], p)
 	}
-	for at, publishes := range byAddress {
-		latest := publishes[len(publishes)-1]
-		record, exists := m.records[at]
-		if !exists {
-			if latest.confirmed && !m.mayBeRemoved(latest) {
-				m.errorf("%s has no record", latest)
-			}
-			continue
-		}
-		shown := m.shownBy(record)
-		if shown == nil || shown.address != at {
-			m.errorf("%s has the record of another job: %s", latest, record.Payload)
-			continue
-		}
-		if shown != latest && m.recordedInOrder(publishes) {
-			m.errorf("%s is the latest publish, but the record shows %s", latest, shown)
-		}
-		if !m.mayEndAs(shown, record.State) {
-			m.errorf("%s is recorded as %s (%s: %s)", shown, record.State, record.Reason, record.Error)
-		}
-		m.attemptsMatchRuns(record, publishes)
+	for _, publishes := range byAddress {
+		m.recordMatchesRuns(publishes)
 	}
+}
+
+// recordMatchesRuns takes the publishes that share a record.
+func (m model) recordMatchesRuns(publishes []*publish) {
+	latest := publishes[len(publishes)-1]
+	record, exists := m.records[latest.address]
+	lost := cmp.Or(firstExcuse(publishes, m.mayLoseRecords), firstExcuse(publishes, m.mayBeDeleted))
+	if !exists {
+		isUnseen := latest.cause.is(actForeign) && len(latest.runs) == 0 && m.mayBeCancelled(latest)
+		m.expectUnless(lost, latest, !latest.confirmed || isUnseen || m.mayBeRemoved(latest), "%s has no record", latest)
+		return
+	}
+	shown := m.shownBy(record)
+	if shown == nil || shown.address != latest.address {
+		m.expect(latest, false, "%s has the record of another job: %s", latest, record.Payload)
+		return
+	}
+	// The store learns of a foreign or unconfirmed publish only from a worker.
+	isRecordedLate := func(p *publish) bool { return p.cause.is(actForeign) || p.cause.err != nil }
+	if len(publishes) > 1 && !slices.ContainsFunc(publishes, isRecordedLate) {
+		reason := firstExcuse(publishes, func(p *publish) excuse { return m.mayMissStore(trackingStore, p.cause.begin, p.cause.end) })
+		m.expectUnless(reason, latest, shown == latest, "%s is the latest publish, but the record shows %s", latest, shown)
+	}
+	m.expectUnless(lost, latest, m.mayEndAs(shown, record.State), "%s is recorded as %s (%s: %s)", shown, record.State, record.Reason, record.Error)
+	if shown.reached(tracking.StateComplete) {
+		m.expectUnless(cmp.Or(lost, m.mayEndTwice(shown)), latest, record.State == tracking.StateComplete, "%s succeeded, but is recorded as %s", shown, record.State)
+	}
+	m.attemptsMatchRuns(record, publishes)
 }
 
 func (m model) shownBy(record tracking.Job) *publish {
@@ -54,10 +64,8 @@ func (m model) mayEndAs(p *publish, state tracking.State) bool {
 		return false
 	case p.reached(state):
 		return true
-	case p.reached(tracking.StateComplete) && !m.redelivers():
-		return false
 	case state == tracking.StateDiscarded:
-		return m.mayBeCancelled(p) || p.deadline > 0 || m.duplicate(p) || m.mayBeSuperseded(p)
+		return m.mayBeDiscarded(p)
 	}
 	return state == tracking.StateComplete && m.duplicate(p)
 }
@@ -68,14 +76,14 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 	for _, p := range publishes {
 		for _, r := range p.runs {
 			most++
-			if !m.mayBeRemoved(p) && !m.diesWithHost(r) {
+			if !m.mayBeRemoved(p) && m.mayDieWithHost(r.hold) == "" {
 				starts[r.Start.UnixMilli()] = true
 			}
 		}
 	}
 	for _, attempt := range record.Attempts {
 		// A resident worker can be killed before it has read its job.
-		if m.handlerLag > 0 && slices.Contains([]core.Outcome{"", tracking.OutcomeLost, core.OutcomeReleased, core.OutcomeDiscarded}, attempt.Outcome) {
+		if m.isReal && slices.Contains([]core.Outcome{"", tracking.OutcomeLost, core.OutcomeReleased, core.OutcomeDiscarded}, attempt.Outcome) {
 			most++
 		}
 		// A run that the store cannot confirm in time is postponed before its handler starts.
@@ -84,7 +92,6 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 		}
 	}
 	const kept = 25
-	if n := len(record.Attempts); n < min(len(starts), kept) || n > most {
-		m.errorf("%s has %d recorded attempts, want %d to %d", publishes[0], n, len(starts), most)
-	}
+	latest, n := publishes[len(publishes)-1], len(record.Attempts)
+	m.expect(latest, n >= min(len(starts), kept) && n <= most, "%s has %d recorded attempts, want %d to %d", latest, n, len(starts), most)
 }

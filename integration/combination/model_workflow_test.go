@@ -1,11 +1,11 @@
 package combination
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -20,7 +20,10 @@ func (m model) operated(w *workflowRun, by time.Time, actions ...action) bool {
 }
 
 func (m model) mayBeStopped(w *workflowRun, by time.Time) bool {
-	return m.operated(w, by, actCancelWorkflow, actForceCancel, actCancelStep) || m.happened(by, actEmpty, actRollback)
+	isEmptied := m.has(func(e *event) bool {
+		return e.is(actEmpty) && !e.begin.After(by) && slices.ContainsFunc(w.steps, func(s *stepSpec) bool { return e.mayCancel(m.publishOf(s)) })
+	})
+	return isEmptied || m.operated(w, by, actCancelWorkflow, actForceCancel, actCancelStep)
 }
 
 func (m model) mayBeResumed(w *workflowRun, by time.Time) bool {
@@ -33,10 +36,8 @@ func (m model) succeededBy(s *stepSpec, at time.Time) bool {
 		return m.signalled(s.workflow, at, actApprove)
 	}
 	p := m.publishOf(s)
-	return slices.ContainsFunc(m.runs, func(r *run) bool {
-		sameKey := r.publish.idempotencyScope() == p.idempotencyScope() || r.publish.idempotencyKey == p.idempotencyKey && m.happened(at, actMove)
-		return r.Result == "SUCCESS" && !r.End.After(at) && (r.publish == p || m.idempotency && sameKey)
-	})
+	return slices.ContainsFunc(p.runs, func(r *run) bool { return r.Result == "SUCCESS" && !r.End.After(at) }) ||
+		slices.ContainsFunc(p.holds, func(h *hold) bool { return m.succeeded(h.idempotencyScope(), at) })
 }
 
 // failedBy reports whether a run has failed the step, or a step before it.
@@ -48,19 +49,20 @@ func (m model) failedBy(s *stepSpec, at time.Time) bool {
 func (m model) workflowsEnd() {
 	now := time.Now()
 	for _, w := range m.workflows {
+		if w.submission.err == nil {
+			m.expectUnless(m.mayBeForgotten(w.submission.begin, w.submission.end), w, w.stored, "%s was submitted but is not stored", w.id)
+		}
 		if !w.stored {
-			if w.submission.err == nil && !m.happened(now, actRollback) {
-				m.errorf("%s was submitted but is not stored", w.id)
-			}
 			continue
 		}
-		counts, stopped := w.status.Counts, m.mayBeStopped(w, now)
-		failed := w.status.State == workflow.Failed
-		if counts.Succeeded+counts.Failed+counts.Skipped+counts.Cancelled != len(w.states) || len(w.states) < len(w.steps) || w.status.State == workflow.Running {
-			m.errorf("%s has not ended: %+v", w.id, w.status)
-		} else if !stopped && (failed != (w.unhandledFailures() > 0) || w.status.State == workflow.Cancelled) {
-			m.errorf("%s has ended as %+v", w.id, w.status)
+		counts := w.status.Counts
+		ended := counts.Succeeded + counts.Failed + counts.Skipped + counts.Cancelled
+		m.expect(w, ended == len(w.states) && ended >= len(w.steps) && w.status.State != workflow.Running, "%s has not ended: %+v", w.id, w.status)
+		want := workflow.Succeeded
+		if w.unhandledFailures() > 0 {
+			want = workflow.Failed
 		}
+		m.expect(w, w.status.State == want || m.mayBeStopped(w, now), "%s has ended as %+v", w.id, w.status)
 		for _, s := range w.steps {
 			m.stepMatchesRuns(w, s, now)
 		}
@@ -68,92 +70,96 @@ func (m model) workflowsEnd() {
 }
 
 func (m model) stepMatchesRuns(w *workflowRun, s *stepSpec, now time.Time) {
-	status, stopped := w.states[s.Step], m.mayBeStopped(w, now)
-	succeeded := status.State == workflow.StepSucceeded
-	switch {
-	case succeeded && !m.succeededBy(s, now):
-		m.errorf("%s is %s without a successful run", s.Step, status.State)
-	case stopped:
-	case status.State == workflow.StepFailed && !m.failedBy(s, now), status.State == workflow.StepCancelled,
-		!succeeded && m.publishOf(s).reached(tracking.StateComplete):
-		m.errorf("%s is %s (%s: %s)", s.Step, status.State, status.Reason, status.Error)
-	case status.State == workflow.StepSkipped && s.when != workflow.WhenFailed && s.when != workflow.WhenFallback && !s.mayBeSkipped():
-		if s.when == workflow.WhenAlways || !slices.ContainsFunc(s.needs, func(need *stepSpec) bool { return w.states[need.Step].State != workflow.StepSucceeded }) {
-			m.errorf("%s is skipped without a cause", s.Step)
-		}
+	p, status := m.publishOf(s), w.states[s.Step]
+	if status.State == workflow.StepSucceeded {
+		m.expect(p, m.succeededBy(s, now), "%s is %s without a successful run", s.Step, status.State)
+	} else if !m.mayBeStopped(w, now) {
+		hasFailed := status.State == workflow.StepFailed && m.failedBy(s, now)
+		isSkipped := status.State == workflow.StepSkipped && w.maySkip(s)
+		isExplained := (hasFailed || isSkipped) && !p.reached(tracking.StateComplete)
+		m.expectUnless(m.mayForgetStep(p), p, isExplained, "%s is %s (%s: %s)", s.Step, status.State, status.Reason, status.Error)
 	}
 	record, exists := w.records[s.Step]
-	if exists && !record.State.Finished() && !m.mayLoseRecords() && !m.mayLoseReplay() && !m.mayLoseStepEverywhere() {
-		m.errorf("%s is %s, but recorded as %s", s.Step, status.State, record.State)
+	if exists {
+		reason := cmp.Or(m.mayLoseRecords(p), m.mayLoseStep(w, p))
+		m.expectUnless(reason, p, record.State.Finished(), "%s is %s, but recorded as %s", s.Step, status.State, record.State)
 	}
 }
 
-// stepsWaitForNeeds checks a step with a condition only until an operator steps in, because a
-// need can then end without a run, or run again.
+// maySkip reports whether the final states give a cause to skip a step.
+func (w *workflowRun) maySkip(s *stepSpec) bool {
+	if s.when == workflow.WhenFailed || s.when == workflow.WhenFallback || s.mayBeSkipped() {
+		return true
+	}
+	lacksSuccess := func(need *stepSpec) bool { return w.states[need.Step].State != workflow.StepSucceeded }
+	return s.when != workflow.WhenAlways && slices.ContainsFunc(s.needs, lacksSuccess)
+}
+
 func (m model) stepsWaitForNeeds() {
 	for _, w := range m.workflows {
 		for _, s := range w.steps {
 			for _, r := range m.publishOf(s).runs {
-				stopped := m.mayBeStopped(w, r.Start)
-				for _, need := range s.needs {
-					runs := m.publishOf(need).runs
-					ended := m.succeededBy(need, r.Start) || slices.ContainsFunc(runs, func(o *run) bool { return o.state() != "" && !o.End.After(r.Start) })
-					if s.when == workflow.WhenSucceeded && !m.succeededBy(need, r.Start) || len(runs) > 0 && !ended && !stopped && !m.mayBeResumed(w, runs[0].Start) {
-						m.errorf("%s started at %s, before %s had ended", s.Step, m.clock(r.Start), need.Step)
-					}
-				}
-				if s.when == workflow.WhenFailed && !stopped && !slices.ContainsFunc(s.needs, func(need *stepSpec) bool { return m.failedBy(need, r.Start) }) {
-					m.errorf("%s started at %s without a failure", s.Step, m.clock(r.Start))
-				}
+				m.runWaitsForNeeds(w, s, r)
 			}
 		}
 	}
 }
 
-// successStored returns a time by which the store had the success of a step, which precedes its
-// acknowledgement. ok is false if the history does not prove one.
-func (m model) successStored(w *workflowRun, s *stepSpec) (at time.Time, ok bool) {
-	var times []time.Time
-	for _, r := range m.publishOf(s).runs {
-		by := r.End.Add(m.startLag)
-		if r.Result == "SUCCESS" && !m.diesWithHost(r) && !m.mayBeStopped(w, by) && m.downtime(stateStore, r.End, by)+m.downtime(trackingStore, r.End, by) == 0 {
-			times = append(times, by)
+// runWaitsForNeeds checks a step with a condition only until an operator steps in, because a
+// need can then end without a run, or run again.
+func (m model) runWaitsForNeeds(w *workflowRun, s *stepSpec, r *run) {
+	isStopped := m.mayBeStopped(w, r.Start)
+	// A step fails without a run if the store does not know it at its delivery.
+	mayFailUnseen := func(need *stepSpec) excuse { return m.mayForgetStep(m.publishOf(need)) }
+	reason := cmp.Or(m.mayBeForgotten(r.hold.from, r.Start), firstExcuse(s.needs, mayFailUnseen))
+	for _, need := range s.needs {
+		runs, hasSucceeded := m.publishOf(need).runs, m.succeededBy(need, r.Start)
+		if s.when == workflow.WhenSucceeded {
+			m.expect(r.publish, hasSucceeded, "%s started at %s, before %s had succeeded", s.Step, m.clock(r.Start), need.Step)
+		} else if len(runs) > 0 && !isStopped && !m.mayBeResumed(w, runs[0].Start) {
+			hasEnded := hasSucceeded || slices.ContainsFunc(runs, func(o *run) bool { return o.state() != "" && !o.End.After(r.Start) })
+			m.expectUnless(reason, r.publish, hasEnded, "%s started at %s, before %s had ended", s.Step, m.clock(r.Start), need.Step)
 		}
 	}
-	for _, dependant := range w.steps {
-		if runs := m.publishOf(dependant).runs; len(runs) > 0 && dependant.when == workflow.WhenSucceeded && slices.Contains(dependant.needs, s) {
-			times = append(times, runs[0].Start)
-		}
+	if s.when == workflow.WhenFailed && !isStopped {
+		hasFailed := func(need *stepSpec) bool { return m.failedBy(need, r.Start) }
+		m.expectUnless(reason, r.publish, slices.ContainsFunc(s.needs, hasFailed), "%s started at %s without a failure", s.Step, m.clock(r.Start))
 	}
-	if len(times) == 0 {
-		return at, false
-	}
-	return slices.MinFunc(times, time.Time.Compare), true
 }
 
+// succeededStepsNeverStart counts from a time by which the store has the success: that of its acknowledgement,
+// or the start of a step that needs it.
 func (m model) succeededStepsNeverStart() {
 	for _, w := range m.workflows {
 		for _, s := range w.steps {
-			stored, ok := m.successStored(w, s)
-			for _, r := range m.publishOf(s).runs {
-				if ok && r.Start.Sub(stored) > m.startLag+m.bulkLag(r) && !m.mayRunAlone(r) && !m.happened(r.Start, actRollback) {
-					m.errorf("%s started at %s, but its success was stored by %s", s.Step, m.clock(r.Start), m.clock(stored))
+			p := m.publishOf(s)
+			for _, r := range p.runs {
+				if r.Result == "SUCCESS" && !m.mayBeStopped(w, r.hold.until) {
+					m.neverStartsAfter(p, r.hold.until, m.mayForgetStepSuccess(r))
 				}
+			}
+			if s.when != workflow.WhenSucceeded || len(p.runs) == 0 {
+				continue
+			}
+			for _, need := range s.needs {
+				m.neverStartsAfter(m.publishOf(need), p.runs[0].Start, m.mayForgetStep(m.publishOf(need)))
 			}
 		}
 	}
 }
 
-// stepsHaveOneOwner holds while leases do.
+func (m model) neverStartsAfter(p *publish, stored time.Time, reason excuse) {
+	for _, r := range p.runs {
+		m.expectUnless(cmp.Or(reason, m.mayRunAlone(r)), p, !m.admittedAt(r).After(stored),
+			"%s started at %s, but its success was stored by %s", p.Step, m.clock(r.Start), m.clock(stored))
+	}
+}
+
 func (m model) stepsHaveOneOwner() {
 	for _, p := range m.stepPublishes {
 		for i, r := range p.runs {
-			for _, other := range p.runs[:i] {
-				leaseHolds := m.downtime(stateStore, other.Start, r.Start) <= state.LeaseTime*2/3 && !m.happened(r.Start, actRollback)
-				if other.End.After(r.Start) && leaseHolds {
-					m.errorf("%s started at %s beside its run on host %d", p.Step, m.clock(r.Start), other.Host)
-				}
-			}
+			beside := lastOf(p.runs[i+1:], func(later *run) bool { return r.End.After(later.Start) })
+			m.expectUnless(m.mayLoseLease(r, r.End), p, beside == nil, "%s started beside its run from %s", beside, m.clock(r.Start))
 		}
 	}
 }
@@ -167,18 +173,17 @@ func (m model) cancelledWorkflowsStartNothing() {
 			if (s.when == workflow.WhenAlways || s.when == workflow.WhenFailed) && !e.is(actForceCancel) {
 				continue
 			}
-			for _, r := range m.publishOf(s).runs {
-				if r.Start.Sub(e.end) > m.startLag && !m.mayBeUndone(e, r.Start) && !m.mayRunAlone(r) {
-					m.errorf("%s started at %s, after the %s at %s", s.Step, m.clock(r.Start), e.action, m.clock(e.end))
-				}
-			}
+			p := m.publishOf(s)
+			late := filter(p.runs, func(r *run) bool { return r.Start.Sub(e.end) > m.startLag && !m.mayBeUndone(e, r.Start) })
+			reason := cmp.Or(m.mayBeForgotten(e.begin, e.end), firstExcuse(late, m.mayRunAlone))
+			m.expectUnless(reason, p, len(late) == 0, "%s started after the %s at %s", late, e.action, m.clock(e.end))
 		}
 	}
 }
 
-// mayBeUndone reports whether a retry or a rollback has followed the cancellation of a workflow.
+// mayBeUndone reports whether a retry has followed the cancellation of a workflow.
 func (m model) mayBeUndone(cancel *event, by time.Time) bool {
-	return m.happened(by, actRollback) || m.has(func(e *event) bool {
+	return m.has(func(e *event) bool {
 		return e.is(actRetryWorkflow) && e.target.workflow == cancel.target.workflow && e.index > cancel.index && !e.refused() && !e.begin.After(by)
 	})
 }

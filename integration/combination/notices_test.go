@@ -2,6 +2,7 @@ package combination
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
@@ -46,18 +47,25 @@ func (m model) noticesFollowCancellations() {
 		return
 	}
 	for id := range m.notices.confirmed.Range {
-		if _, ran := m.notices.handled.Load(id); !ran {
-			m.errorf("the notice %s never ran", id)
-		}
+		_, hasRun := m.notices.handled.Load(id)
+		m.expect(id, hasRun, "the notice %s never ran", id)
 	}
-	for _, value := range m.notices.handled.Range {
+	noticed := map[int]bool{}
+	for id, value := range m.notices.handled.Range {
 		job := value.(script)
+		noticed[job.Serial] = true
 		isExplained := job.Step != ""
 		for _, p := range m.publishes {
-			isExplained = isExplained || p.Serial == job.Serial && m.mayBeCancelled(p)
+			isExplained = isExplained || (p.Serial == job.Serial && m.mayBeCancelled(p))
 		}
-		if !isExplained {
-			m.errorf("there is a notice for #%d, which nobody cancelled", job.Serial)
+		m.expect(id, isExplained, "there is a notice for #%d, which nobody cancelled", job.Serial)
+	}
+	for _, p := range m.publishes {
+		e := m.cancellation(p)
+		sharesRecord := slices.ContainsFunc(m.publishes, func(other *publish) bool { return other != p && other.address == p.address })
+		if e != nil && !sharesRecord && len(p.holdsBy(e.end)) == 0 && p.deadline == 0 && !m.mayBeCancelledBefore(p, e.index) {
+			reason := m.mayMissStore(trackingStore, e.begin, e.end)
+			m.expectUnless(reason, p, noticed[p.Serial], "%s was cancelled while it waited, but has no notice", p)
 		}
 	}
 }

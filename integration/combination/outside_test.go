@@ -15,12 +15,11 @@ import (
 
 // These actions take jobs or data away behind the workers' backs.
 const (
-	actMove       action = "move"
-	actEmpty      action = "empty"
-	actReschedule action = "reschedule"
-	actPurge      action = "purge"     // with the broker's own tools
-	actDrop       action = "drop"      // the broker loses one message
-	actRollback   action = "roll back" // the state store loses the writes of the step's duration
+	actMove     action = "move"
+	actEmpty    action = "empty"
+	actPurge    action = "purge"     // with the broker's own tools
+	actDrop     action = "drop"      // the broker loses one message
+	actRollback action = "roll back" // the state store loses the writes of the step's duration
 )
 
 // longWork outlasts two leases.
@@ -47,10 +46,10 @@ func (s *scenario) addOutsideActions(r *rand.Rand) {
 	if s.tracked() {
 		kinds = append(kinds, actReschedule)
 	}
-	if len(s.processes) > 1 {
-		kinds = append(kinds, actMove, actMove)
+	kinds = []action{pick(r, kinds...), pick(r, kinds...)} // few, so that their excuses do not hide each other
+	if s.hasMoves {
+		kinds[0] = actMove
 	}
-	kinds = []action{pick(r, kinds...), pick(r, kinds...)} // few, so that their exemptions do not hide each other
 	var steps []step
 	for _, next := range s.steps {
 		if next.action == actPause { // a rollback could bring it back

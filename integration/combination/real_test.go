@@ -1,293 +1,214 @@
 package combination
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
+	"flag"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
-	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/database"
-	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
-	"github.com/goconsumer/consumer/transport/all"
 )
 
-func TestRealBrokers(t *testing.T) {
-	testenv.Full(t)
-	_, err := e2e.Stock()
-	must(t, err)
-	server := testsql.Start(t, testsql.Postgres)
-	// A deployment keeps a core busy. More of them would make calls to the stores time out without a fault.
-	cores := make(chan struct{}, runtime.GOMAXPROCS(0))
-	for i, system := range []struct{ broker, stores string }{
-		{"Redis", "Redis"}, {"RabbitMQ", "Redis"}, {"Kafka", "Redis"},
-		{"RabbitMQ", "PostgreSQL"}, {"PostgreSQL", "PostgreSQL"}, {"NewestPostgreSQL", "NewestPostgreSQL"}, {"PgBouncer", "PgBouncer"},
-	} {
-		layouts := []layout{plainQueue}
-		if system.broker != "RabbitMQ" && system.broker != "Kafka" {
-			layouts = append(layouts, keyedQueue)
-		}
-		for run := range 2 * len(layouts) {
-			seed, queue := 2*i+run%2, layouts[run/2]
-			t.Run(fmt.Sprintf("seed=%d,stores=%s,%s", seed, system.stores, queue), func(t *testing.T) {
-				t.Parallel()
-				e2e.On(t, func(t *testing.T, b e2e.Broker) {
-					cores <- struct{}{}
-					t.Cleanup(func() { <-cores })
-					s := realScenario(seed, b, queue)
-					const lag = 3 * time.Second // for a loaded machine; the virtual clock checks exact times
-					d := deploy(t, s.settings, b, e2e.Open(t, system.stores), server.Migrated(t))
-					play(t, s.steps, d, &history{settings: s.settings, startLag: lag, handlerLag: lag})
-				}, system.broker)
-			})
-		}
-	}
-}
+var firstSeed = flag.Int("first-seed", 0, "seed of the first scenario on real servers")
 
-// layout says how a broker stores the jobs of a queue.
+const (
+	// shortLease is also Kafka's session timeout.
+	shortLease = 5 * time.Second
+	longFault  = shortLease + 2*time.Second
+	// realLag allows for a loaded machine. The virtual clock checks exact times.
+	realLag = 3 * time.Second
+)
+
+// layout says in which order a queue delivers its jobs.
 type layout string
 
 const (
-	plainQueue layout = "plain"
-	keyedQueue layout = "keyed" // ordered for even seeds, and otherwise fair under limits by tenant
+	plainQueue   layout = "plain"
+	orderedQueue layout = "ordered"
+	strictQueue  layout = "strict"
+	levelsQueue  layout = "levels" // priorities under a limit
+	fairQueue    layout = "fair"   // priorities under limits by tenant, and tenants take turns
 )
 
-// realScenario has at least one crash and one store outage. Even seeds turn on every feature.
-func realScenario(seed int, b e2e.Broker, queue layout) scenario {
+// onBroker puts the stores on the server of the queues.
+const onBroker = "same"
+
+// plan has what a scenario on real servers is sure to have. Its seed picks the rest.
+type plan struct {
+	broker, stores string // see e2e.Open
+	queue          layout
+	// actions has faults of the broker, which outlast the lease, and the operator's actions on a whole queue.
+	// No host crashes unless it has actCrash.
+	actions []action
+}
+
+// quickPlans run in the default tier too.
+var quickPlans = []plan{
+	{broker: "PostgreSQL", stores: onBroker, queue: strictQueue, actions: []action{actReboot}},
+	{broker: "Redis", stores: "Redis", queue: fairQueue, actions: []action{actStall, actCrash}},
+	{broker: "RabbitMQ", stores: "Redis", queue: plainQueue, actions: []action{actOutage, actPause}},
+	{broker: "Kafka", stores: "Redis", queue: strictQueue, actions: []action{actCrash}},
+}
+
+var fullPlans = []plan{
+	{broker: "Redis", stores: onBroker, queue: strictQueue, actions: []action{actReboot, actPause}},
+	{broker: "Redis", stores: "Redis", queue: plainQueue, actions: []action{actCrash, actMove, actEmpty}},
+	{broker: "Redis", stores: "Redis", queue: orderedQueue, actions: []action{actOutage, actCrash}},
+	{broker: "Redis", stores: "Redis", queue: levelsQueue, actions: []action{actOutage}},
+	{broker: "RabbitMQ", stores: "Redis", queue: orderedQueue, actions: []action{actCrash, actPause}},
+	{broker: "RabbitMQ", stores: "PostgreSQL", queue: levelsQueue, actions: []action{actReboot, actCrash}},
+	{broker: "RabbitMQ", stores: "PostgreSQL", queue: orderedQueue, actions: []action{actStall}},
+	{broker: "Kafka", stores: "Redis", queue: plainQueue, actions: []action{actStall, actCrash}},
+	{broker: "Kafka", stores: "Redis", queue: orderedQueue, actions: []action{actOutage, actPause}},
+	{broker: "Kafka", stores: "PostgreSQL", queue: strictQueue, actions: []action{actReboot}},
+	{broker: "PostgreSQL", stores: "PostgreSQL", queue: plainQueue, actions: []action{actCrash}},
+	{broker: "PostgreSQL", stores: onBroker, queue: fairQueue, actions: []action{actStall, actPause}},
+	{broker: "PostgreSQL", stores: "PostgreSQL", queue: orderedQueue, actions: []action{actCrash, actMove, actEmpty}},
+	{broker: "NewestPostgreSQL", stores: "NewestPostgreSQL", queue: levelsQueue, actions: []action{actOutage}},
+	{broker: "NewestPostgreSQL", stores: "NewestPostgreSQL", queue: strictQueue, actions: []action{actCrash, actPause}},
+	{broker: "NewestPostgreSQL", stores: onBroker, queue: fairQueue, actions: []action{actOutage, actCrash}},
+	{broker: "PgBouncer", stores: "PgBouncer", queue: plainQueue, actions: []action{actCrash}},
+	{broker: "PgBouncer", stores: onBroker, queue: strictQueue, actions: []action{actOutage}},
+	{broker: "PgBouncer", stores: "PgBouncer", queue: fairQueue, actions: []action{actCrash, actPause}},
+}
+
+func TestRealBrokers(t *testing.T) {
+	outbox := testsql.Start(t, testsql.Postgres)
+	plans := quickPlans
+	if testenv.IsFull() {
+		plans = slices.Concat(quickPlans, fullPlans)
+	}
+	counts := newTally()
+	t.Cleanup(func() {
+		// These rules depend on the broker. The others have too few checks here, and are judged on the virtual clock.
+		counts.judge(t, len(plans), []string{"final state", "repeat", "commit", "order", "strict order", "key overlap", "limit", "resume", "record"})
+	})
+	for i, p := range plans {
+		seed := *firstSeed + i
+		t.Run(fmt.Sprintf("%s/%s/seed=%d", p.broker, p.queue, seed), func(t *testing.T) {
+			t.Parallel()
+			testserver.AdmitHeavy(t)
+			b := p.openBroker(t)
+			s := p.scenario(seed, b)
+			d := deploy(t, s.settings, b, p.stores, outbox.Migrated(t))
+			play(t, s.steps, d, &history{settings: s.settings, traits: p.traits(b)}, counts)
+		})
+	}
+}
+
+func (p plan) has(a action) bool { return slices.Contains(p.actions, a) }
+
+func (p plan) openBroker(t *testing.T) e2e.Broker {
+	if p.has(actReboot) || p.has(actStall) {
+		return e2e.PrivateBrokers[p.broker](t)
+	}
+	return e2e.Open(t, p.broker)
+}
+
+func (p plan) traits(b e2e.Broker) traits {
+	known := traits{isReal: true, startLag: realLag, handlerLag: realLag, storesOnBroker: p.stores == onBroker}
+	switch b.(type) {
+	case *e2e.Kafka:
+		known.settlesInTwoSteps = true
+		known.rebalanceTime = shortLease + realLag
+	case *e2e.RabbitMQ:
+		known.settlesInTwoSteps = true
+		known.hasBlindAcks = true
+	default:
+		known.isKeyed = p.queue != plainQueue && p.queue != levelsQueue
+	}
+	return known
+}
+
+// scenario spreads the plan's actions, and an outage of a store, over the steps of a seed.
+func (p plan) scenario(seed int, b e2e.Broker) scenario {
 	s := generate(seed, func(_ *rand.Rand, s *settings) {
-		s.hosts, s.processes, s.types, s.onOutage = 2, s.processes[:1], []string{"pooled"}, tracking.OutageWait
-		if _, inDatabase := b.(*e2e.Postgres); inDatabase {
-			s.types = append(s.types, finishingType)
-		}
-		s.isFair = queue == keyedQueue && seed%2 == 1
-		if s.isFair {
-			s.limit, s.limitByTenant, s.byTenant = max(s.limit, 1), true, true
-		} else if seed%2 == 1 {
-			return
-		}
-		s.idempotency, s.unique, s.rate, s.limit = true, true, 10, max(s.limit, 2)
-		s.debounce, s.untilFinished, s.hasWorkflows, s.mapped = true, true, true, true
-		if queue == keyedQueue && !s.isFair {
-			s.ordering = core.OrderingKey
-		}
-		s.checkpoints = true
-		switch b.(type) {
-		case *e2e.Kafka:
-			s.ordering = core.OrderingKey
-		case *e2e.RabbitMQ:
-			s.ordering, s.concurrency = core.OrderingQueue, 1
+		p.adapt(s, b)
+		if seed%2 == 0 {
+			s.useEveryFeature()
 		}
 	})
 	s.steps = slices.DeleteFunc(s.steps, func(next step) bool {
-		if next.action == actCrash || next.action == actRestart {
-			return s.ordering == core.OrderingQueue // RabbitMQ keeps the place of a requeued job only once
+		if next.action == actCrash {
+			return !p.has(actCrash)
 		}
-		// Package outage covers the faults of real brokers.
-		return next.action == actPause || next.server == broker || next.server == deadStore
+		// The dead letters share their database with the outbox, for which the client waits.
+		return next.isServerFault() && next.server == deadStore
 	})
-	for i := range s.steps {
-		s.steps[i].duration = min(s.steps[i].duration, time.Second)
+	for i, a := range p.actions {
+		p.addAction(&s, a, len(s.steps)*(i+1)/(len(p.actions)+2))
 	}
-	s.steps = slices.Insert(s.steps, len(s.steps)/2, step{action: actCrash})
-	s.steps = slices.Insert(s.steps, len(s.steps)*3/4,
-		step{action: actOutage, server: []server{stateStore, trackingStore}[seed%2], duration: time.Second})
+	store := []server{stateStore, trackingStore}[seed%2]
+	s.steps = slices.Insert(s.steps, len(s.steps)*3/4, step{action: actOutage, server: store, duration: time.Second})
 	return s
 }
 
-// deployment is the environment of real servers and OS processes.
-type deployment struct {
-	*e2e.Lab
-	settings
-	reportFile string
-	db         testsql.DB
-	stores     e2e.Broker // only its server is used
-	proxies    map[server]*testproxy.Proxy
-	programs   []*e2e.Program
-	client     *host.Service
-	faults     sync.WaitGroup
+// addAction aims an action at the first job from a position on.
+func (p plan) addAction(s *scenario, a action, from int) {
+	const work = 3 * time.Second
+	at := s.interruptJob(from, work, step{action: a, after: work / 2, process: s.processes[0], server: broker, duration: longFault, isPlanned: true})
+	job := s.steps[at].during
+	isCrash := a == actCrash && job != nil
+	switch {
+	case s.steps[at].isServerFault(): // a few operations meet the fault, and the others would only fail too
+		s.steps = slices.Insert(s.steps, min(at+4, len(s.steps)), step{action: actAwait})
+	case isCrash && slices.Contains(s.types, finishingType): // the crash follows a commit
+		job.jobType = finishingType
+		job.Lingers = 3 * work
+		job.Work = 0
+	case isCrash && p.queue == plainQueue: // the crash follows a checkpoint that must be stored
+		job.jobType = "plain"
+		job.Work = parts * work
+		s.steps[at].after += work + realLag
+	}
 }
 
-func deploy(t *testing.T, s settings, b, stores e2e.Broker, db testsql.DB) *deployment {
-	d := &deployment{Lab: e2e.NewBareLab(t, b), settings: s, db: db, stores: stores}
-	d.reportFile = filepath.Join(t.TempDir(), "reports")
-	d.proxies = map[server]*testproxy.Proxy{trackingStore: stores.Proxy(t), stateStore: stores.Proxy(t)}
-	urlOf := func(store server) string {
-		return strings.Replace(stores.URL(), stores.Addr(), d.proxies[store].Addr(), 1)
+func (p plan) adapt(s *settings, b e2e.Broker) {
+	s.hosts = 2
+	s.fleet = true
+	s.checkpoints = true
+	s.onOutage = tracking.OutageWait
+	s.hasMoves = p.has(actMove)
+	s.processes = []string{"first"}
+	if s.hasMoves {
+		s.processes = append(s.processes, "second")
 	}
-	self, err := os.Executable()
-	must(t, err)
-	must(t, os.WriteFile(d.reportFile, nil, 0o600))
-	processes := s.config("redis: {lease: 5s, delay_poll: 100ms, sweep: 500ms}", "dead_letter: {driver: sql, database: main}")
-	d.Configure(b.Translate(processes+"transports:\n  redis: {url: \"REDIS\"}") + fmt.Sprintf(`
-  records: {url: %q}
-  keys: {url: %q}
-tracking: {transport: records, on_outage: %s}
-state: {transport: keys}
-databases: {main: {url: %q}}
-outbox: {database: main}
-handlers: {pooled: {worker: {command: [%q, %q, %q], count: %d}}}
-`, urlOf(trackingStore), urlOf(stateStore), s.onOutage, db.URL, self, residentArgument, d.reportFile, poolSize))
-	if k, ok := b.(*e2e.Kafka); ok {
-		k.Add(t, k.Queue(s.processes[0]), k.Partitions)
+	s.types = []string{"pooled", "plain"}
+	if _, ok := b.(*e2e.Postgres); ok {
+		s.types = []string{"pooled", finishingType}
 	}
-	if queues, ok := b.(*e2e.Postgres); ok {
-		queues.DB.Exec("CREATE TABLE commits (identity text)")
-	}
-	for range s.hosts {
-		d.programs = append(d.programs, d.start())
-	}
-	return d
-}
-
-func (d *deployment) start() *e2e.Program {
-	binary, env := e2e.Stock, []string(nil)
-	if queues, ok := d.Broker.(*e2e.Postgres); ok {
-		binary, env = os.Executable, []string{"REPORTS=" + d.reportFile, "DATABASE_URL=" + queues.DB.URL}
-	}
-	p := d.Start(binary, env, "run", "--all")
-	e2e.Eventually(d.T, time.Minute, "the host has started", func() bool { return p.Exited() || strings.Contains(p.Stderr.String(), "host.start") })
-	return p
-}
-
-func (d *deployment) openClient(wrap func(core.Driver) core.Driver) *host.Service {
-	transports := all.Transports()
-	cfg, err := config.Load(d.ConfigFile, config.Options{Transports: transports})
-	must(d.T, err)
-	kind, _ := transports.Find(d.Broker.URL())
-	driver, err := kind.Open(transport.Endpoint{URL: d.Broker.URL()})
-	must(d.T, err)
-	d.T.Cleanup(func() { _ = driver.Close(context.Background()) })
-	d.client, err = host.Open(cfg, host.Options{
-		Transports: transports, Drivers: map[string]core.Driver{d.Broker.Transport(): wrap(driver)}, Logger: slog.New(slog.DiscardHandler),
-		Features: features(databases.Feature(databases.Options{Drivers: []database.Driver{postgres.Driver()}})),
-	})
-	must(d.T, err)
-	return d.client
-}
-
-func (d *deployment) relay(_ context.Context, _ *host.Service, process string, out core.Outgoing) error {
-	queues, inserts := d.Broker.(*e2e.Postgres)
-	if inserts {
-		d.insert(queues.DB, process, out)
-		return nil
-	}
-	d.db.Exec("INSERT INTO consumer_outbox (process, job, delay_ms) VALUES (?, ?, ?)", process, string(out.Job.Append(nil)), out.Delay.Milliseconds())
-	e2e.Eventually(d.T, time.Minute, "the row is relayed", func() bool { return d.db.IsEmpty("consumer_outbox") })
-	return nil
-}
-
-// insert is relay for a queue in the application's database. It writes the row of WithTx.
-func (d *deployment) insert(db testsql.DB, queue string, out core.Outgoing) {
-	id := db.Column(fmt.Sprintf(`INSERT INTO consumer_jobs (queue, body, due_at, direct) VALUES ('%s', '\x%x', clock_timestamp() + interval '%d ms', false) RETURNING id`,
-		queue, out.Job.Append(nil), out.Delay.Milliseconds()))[0]
-	e2e.Eventually(d.T, time.Minute, "the row is reviewed or has run", func() bool { return db.IsEmpty("consumer_jobs WHERE NOT reviewed AND id = " + id) })
-}
-
-func (d *deployment) inject(e *event) {
-	if e.is(actCrash, actRestart) {
-		p := d.programs[e.host]
-		e.hostID, e.begin = p.Cmd.Process.Pid, time.Now()
-		if e.is(actCrash) {
-			p.Kill()
-		} else {
-			p.Signal(syscall.SIGTERM)
-			p.Wait(time.Minute)
+	switch p.queue {
+	case orderedQueue, strictQueue:
+		s.ordering = core.OrderingKey
+		s.isStrict = p.queue == strictQueue
+		s.keysPerTenant = 1
+		if _, ok := b.(*e2e.RabbitMQ); ok {
+			s.ordering = core.OrderingQueue
+			s.concurrency = 1
 		}
-		d.programs[e.host] = d.start()
-		return
+	case levelsQueue, fairQueue:
+		s.hasPriorities = true
+		s.limit = max(s.limit, 1)
+		s.isFair = p.queue == fairQueue
+		s.limitByTenant = s.limitByTenant || s.isFair
+		s.byTenant = s.byTenant || s.isFair
 	}
-	proxy := d.proxies[e.server]
-	if e.is(actOutage) {
-		proxy.Refuse(true)
-		proxy.Cut()
-	} else {
-		proxy.Stall(testproxy.ToClient)
-	}
-	d.faults.Go(func() {
-		wait.Sleep(d.T.Context(), e.duration)
-		if e.is(actLoseReply) {
-			proxy.Cut()
-		}
-		proxy.Refuse(false)
-		proxy.Resume(testproxy.ToClient)
-	})
 }
 
-// drain also waits for leases and rate buckets to expire. RabbitMQ does not report the jobs that
-// a host holds, so the system has to stay idle for a while.
-func (d *deployment) drain() {
-	d.faults.Wait()
-	jobs, err := ops.JobsOf(d.client)
-	must(d.T, err)
-	reports, since := 0, time.Now()
-	e2e.Eventually(d.T, time.Minute, "every record is final and no key is leased", func() bool {
-		d.AwaitEmpty(d.processes[0], time.Minute)
-		counts, err := jobs.Counts(d.T.Context(), "", "")
-		busy := err != nil || slices.ContainsFunc(tracking.States(), func(s tracking.State) bool { return !s.Finished() && counts[s] > 0 })
-		for key, value := range d.stateKeys() {
-			feature, _, _ := strings.Cut(key, ":")
-			busy = busy || strings.HasPrefix(value, "L") || feature == "rate" || feature == "concurrency"
-		}
-		if n := len(d.reports()); busy || n != reports {
-			reports, since = n, time.Now()
-		}
-		return time.Since(since) > 5*time.Second
-	})
-}
-
-func (d *deployment) reports() (runs []run) {
-	text, err := os.ReadFile(d.reportFile)
-	must(d.T, err)
-	for line := range bytes.Lines(text[:bytes.LastIndexByte(text, '\n')+1]) {
-		var r run
-		must(d.T, json.Unmarshal(line, &r))
-		runs = append(runs, r)
-	}
-	slices.SortStableFunc(runs, func(a, b run) int { return a.Start.Compare(b.Start) })
-	return runs
-}
-
-func (d *deployment) commits() []string {
-	queues, ok := d.Broker.(*e2e.Postgres)
-	if !ok {
-		return nil
-	}
-	return queues.DB.Column("SELECT identity FROM commits")
-}
-
-func (d *deployment) stateKeys() map[string]string {
-	tables, hasTables := d.stores.(*e2e.Postgres)
-	if hasTables {
-		return keysOfTables(tables.DB)
-	}
-	keys, client := map[string]string{}, d.stores.(e2e.Redis).Server.Client()
-	defer client.Close()
-	for _, key := range e2e.Keys(d.T, client, config.DefaultStatePrefix+":v1:*") {
-		if value := client.Get(d.T.Context(), key).Val(); value != "" { // it may just have expired
-			keys[strings.TrimPrefix(key, config.DefaultStatePrefix+":v1:")] = value
-		}
-	}
-	return keys
+func (s *settings) useEveryFeature() {
+	s.idempotency = true
+	s.unique = true
+	s.untilFinished = true
+	s.debounce = true
+	s.hasWorkflows = true
+	s.mapped = true
+	s.rate = 10
+	s.limit = 2
 }

@@ -1,7 +1,7 @@
 // Package combination runs seeded mixes of features, operations and faults, and checks the
 // resulting history against a model.
 //
-// To add a feature, pick it in generate, turn it on in config and add its rule to checkModel.
+// To add a feature, pick it in generate, turn it on in config and add its rule to rules.
 package combination
 
 import (
@@ -18,7 +18,6 @@ import (
 const (
 	maxAttempts = 3
 	poolSize    = 2
-	longestWork = 1500 * time.Millisecond
 )
 
 // scenario is everything that a seed decides. Goroutine scheduling and jitter still vary.
@@ -33,6 +32,9 @@ type settings struct {
 	types              []string // "plain" has a function as its handler, "pooled" resident workers, "bulk" a bulk handler
 	bulkWait           time.Duration
 	ordering           core.Ordering
+	isStrict           bool // later jobs of a key wait for a retry
+	hasPriorities      bool
+	hasMoves           bool // no id is used twice then, so that it names a record in any process
 	isFair             bool // tenants take turns
 	keysPerTenant      int
 	latency            time.Duration // of a simulated store, each way
@@ -65,6 +67,7 @@ type variant string
 const (
 	ordinary variant = "ordinary"
 	longJobs variant = "long jobs"
+	crashes  variant = "crashes" // see addCrashes
 	resends  variant = "resends" // the state store runs every third call twice, as after a lost reply on a Cluster
 	outside  variant = "outside" // see outside_test.go
 )
@@ -74,14 +77,15 @@ func (s settings) tracked() bool { return s.onOutage != "" }
 type action string
 
 const (
-	actPublish action = "publish"
-	actOutbox  action = "outbox"
-	actForeign action = "foreign" // a publish that bypasses all features
-	actCancel  action = "cancel"
-	actRetry   action = "retry"
-	actRemove  action = "remove"
-	actReplay  action = "replay"
-	actWait    action = "wait"
+	actPublish    action = "publish"
+	actOutbox     action = "outbox"
+	actForeign    action = "foreign" // a publish that bypasses all features
+	actCancel     action = "cancel"
+	actRetry      action = "retry"
+	actReschedule action = "reschedule"
+	actRemove     action = "remove"
+	actReplay     action = "replay"
+	actWait       action = "wait"
 
 	actPause     action = "pause"
 	actRestart   action = "restart"
@@ -89,6 +93,9 @@ const (
 	actLoseReply action = "lose reply"
 	actOutage    action = "outage" // calls fail
 	actStall     action = "stall"  // calls hang
+	actReboot    action = "reboot" // a real server stops and starts again
+	actCopy      action = "copy"   // the broker delivers the steps in flight a second time
+	actAwait     action = "await"  // the client waits for the end of the planned fault
 )
 
 // server is the target of a fault.
@@ -107,13 +114,19 @@ type step struct {
 	job     *jobSpec  // of an operation on a job
 	target  *stepSpec // of an operation on a step or its workflow
 	process string    // of an action on a whole queue
+	during  *jobSpec  // if set, after counts from its start, and the step hits its host
 
-	host     int
-	server   server
-	duration time.Duration
+	host      int
+	server    server
+	duration  time.Duration
+	isPlanned bool // see plan.actions
 }
 
 func (s step) isFault() bool { return s.job == nil && s.target == nil && !s.isOnQueue() }
+
+func (s step) isServerFault() bool {
+	return slices.Contains([]action{actOutage, actStall, actLoseReply, actReboot}, s.action)
+}
 
 func (s step) isOnQueue() bool { return s.action == actMove || s.action == actEmpty }
 
@@ -126,6 +139,7 @@ type jobSpec struct {
 	keySpec
 	jobType, tenant, partitionKey string
 	idempotencyKey, uniqueKey     string
+	priority                      string
 	delay, deadline               time.Duration
 }
 
@@ -136,7 +150,8 @@ type script struct {
 	Skips   []string `json:",omitempty"` // the steps that its success skips
 	Results []string // by attempt; the last one repeats
 	Work    time.Duration
-	Saves   bool `json:",omitempty"` // it does its work in parts, with a checkpoint after each
+	Saves   bool          `json:",omitempty"` // it does its work in parts, with a checkpoint after each
+	Lingers time.Duration `json:",omitempty"` // between FinishInTx and the end of the handler
 }
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -171,9 +186,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 
 	operations := []action{actReplay}
 	if s.tracked() {
-		operations = append(operations, actCancel, actCancel, actRetry, actRetry, actRemove, actWait)
+		operations = append(operations, actCancel, actCancel, actRetry, actRetry, actRemove, actWait, actReschedule)
 	}
-	// Each scenario has only some kinds of fault, so that their exemptions do not hide each other.
+	// Each scenario has only some kinds of fault, so that their excuses do not hide each other.
 	faults := slices.DeleteFunc([]action{actPause, actRestart, actCrash, actLoseReply, actOutage, actStall},
 		func(action) bool { return r.IntN(3) > 0 })
 	var jobs []*jobSpec
@@ -189,6 +204,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 			}
 		case n < 88 || len(faults) == 0:
 			next.action, next.job = pick(r, operations...), pickRecent(r, jobs)
+			next.duration = millis(r, 0, 3000)
 		default:
 			next.action, next.host = pick(r, faults...), r.IntN(s.hosts)
 			next.server = pick(r, broker, trackingStore, trackingStore, stateStore, stateStore, deadStore)
@@ -210,6 +226,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.checkpoints {
 		s.addCheckpoints(savers)
 	}
+	if s.variant == crashes {
+		s.addCrashes(workflows)
+	}
 	return s
 }
 
@@ -228,7 +247,10 @@ func (s settings) newJob(r *rand.Rand, earlier []*jobSpec) *jobSpec {
 	}
 	// A tenant has several keys, so that ordered jobs also queue behind each other for its rate limit.
 	job.partitionKey = fmt.Sprint(job.tenant, r.IntN(s.keysPerTenant))
-	if len(earlier) > 0 && r.IntN(4) == 0 {
+	if s.hasPriorities {
+		job.priority = pick(r, "", "critical", "high", "low")
+	}
+	if len(earlier) > 0 && r.IntN(4) == 0 && !s.hasMoves {
 		job.id = pickRecent(r, earlier).id
 	}
 	return job
@@ -239,6 +261,12 @@ func (s settings) config(extra ...string) string {
 	lines := append(slices.Clip(extra), "max_crashes: 20", "shutdown_timeout: 1s",
 		fmt.Sprint("concurrency: ", s.concurrency), fmt.Sprint("ordering: ", s.ordering),
 		fmt.Sprintf("retry: {type: fixed, max_attempts: %d, base_delay: 700ms, jitter: 0}", maxAttempts))
+	if s.isStrict {
+		lines = append(lines, "retry_order: strict")
+	}
+	if s.hasPriorities {
+		lines = append(lines, "priority: levels")
+	}
 	if s.isFair {
 		lines = append(lines, "fair_by: meta.tenantId")
 	}

@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -87,22 +88,21 @@ func (s *stepSpec) mayBeSkipped() bool {
 func (m model) sendersLearnWhatWon() {
 	now := time.Now()
 	for _, w := range m.workflows {
-		if w.signal == nil || !w.stored || m.operated(w, now, actRetryWorkflow) || m.happened(now, actRollback) {
+		if w.signal == nil || !w.stored || m.operated(w, now, actRetryWorkflow) {
 			continue
 		}
 		status := w.states[w.signal.Step]
-		approved, rejected := status.State == workflow.StepSucceeded, status.Reason == workflow.ReasonRejected
-		if approved && !m.signalled(w.workflowSpec, now, actApprove) || rejected && !m.signalled(w.workflowSpec, now, actReject) {
-			m.errorf("%s has ended as %+v without such a signal", w.signal.Step, status)
+		if status.State == workflow.StepSucceeded {
+			m.expect(w, m.signalled(w.workflowSpec, now, actApprove), "%s has succeeded without an approval", w.signal.Step)
 		}
-		for _, e := range m.events {
-			if !e.is(actApprove, actReject) {
-				continue
-			}
+		if status.Reason == workflow.ReasonRejected {
+			m.expect(w, m.signalled(w.workflowSpec, now, actReject), "%s is rejected without such a signal", w.signal.Step)
+		}
+		for _, e := range filter(m.events, func(e *event) bool { return e.is(actApprove, actReject) }) {
 			_, isLate := errors.AsType[*workflow.SignalError](e.err)
-			hasWon := status.Sender == string(e.action)
-			if e.err == nil && (!hasWon || status.Reason == workflow.ReasonTimedOut) || isLate && hasWon {
-				m.errorf("%s at %s got %v, but the step is %+v", e.action, m.clock(e.begin), e.err, status)
+			hasWon := status.Sender == string(e.action) && status.Reason != workflow.ReasonTimedOut
+			if e.err == nil || isLate {
+				m.expectUnless(m.mayBeForgotten(e.begin, e.end), w, hasWon != isLate, "%s at %s got %v, but the step is %+v", e.action, m.clock(e.begin), e.err, status)
 			}
 		}
 	}
@@ -111,29 +111,23 @@ func (m model) sendersLearnWhatWon() {
 func (m model) branchesExcludeEachOther() {
 	for _, w := range m.workflows {
 		for _, s := range w.steps {
-			runs := m.publishOf(s).runs
-			if len(runs) == 0 || m.happened(time.Now(), actRollback) {
-				continue
-			}
+			p := m.publishOf(s)
 			if s.mayBeSkipped() {
-				m.errorf("%s started at %s, although it was skipped", s.Step, m.clock(runs[0].Start))
+				m.expect(p, len(p.runs) == 0, "%s ran, although it was skipped", s.Step)
 			}
-			if s.when == workflow.WhenFallback {
-				m.fallbackFollowsAFailure(w, s, runs[0].Start)
+			if s.when == workflow.WhenFallback && len(p.runs) > 0 {
+				m.fallbackFollowsAFailure(w, s, p.runs[0])
 			}
 		}
 	}
 }
 
-func (m model) fallbackFollowsAFailure(w *workflowRun, fallback *stepSpec, start time.Time) {
-	primary := fallback.needs[0]
-	if !w.states[primary.Step].Handled {
-		m.errorf("%s has run, but %s is %+v", fallback.Step, primary.Step, w.states[primary.Step])
-	}
+func (m model) fallbackFollowsAFailure(w *workflowRun, fallback *stepSpec, first *run) {
+	primary, p := fallback.needs[0], first.publish
+	reason := m.mayBeForgotten(first.hold.from, first.Start)
+	m.expectUnless(reason, p, w.states[primary.Step].Handled, "%s has run, but %s is %+v", fallback.Step, primary.Step, w.states[primary.Step])
 	for _, r := range m.publishOf(primary).runs {
-		if r.Start.Sub(start) > m.startLag+m.bulkLag(r) && !m.mayRunAlone(r) {
-			m.errorf("%s started at %s, after its fallback", primary.Step, m.clock(r.Start))
-		}
+		m.expectUnless(cmp.Or(reason, m.mayRunAlone(r)), p, !m.admittedAt(r).After(first.Start), "%s started at %s, after its fallback", primary.Step, m.clock(r.Start))
 	}
 }
 

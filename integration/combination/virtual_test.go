@@ -1,10 +1,12 @@
 package combination
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -16,22 +18,23 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
 )
 
 var seeds = flag.Int("seeds", defaultSeeds(), "number of ordinary scenarios on the virtual clock")
 
+// fixedSeeds are enough to check every rule.
+const fixedSeeds = 100
+
 func defaultSeeds() int {
 	if testenv.IsFull() {
-		return 300
+		return 3 * fixedSeeds
 	}
-	return 100
+	return fixedSeeds
 }
 
 func TestVirtualClock(t *testing.T) {
@@ -39,23 +42,24 @@ func TestVirtualClock(t *testing.T) {
 	if testing.Short() {
 		n = 10
 	}
-	// The flag does not stop parallel subtests. A mutant would run every seed, and could pass for caught by the timeout.
-	failFast := flag.Lookup("test.failfast").Value.String() == "true"
-	hasFailed := t.Failed
-	for v, count := range map[variant]int{ordinary: n, longJobs: n / 10, resends: n / 10, outside: n / 3} {
+	counts, scenarios := newTally(), 0
+	t.Cleanup(func() {
+		// Only PostgreSQL has commits, and a few seeds do not reach every rule.
+		names := filter(slices.Sorted(maps.Keys(rules)), func(name string) bool { return name != "commit" && n >= fixedSeeds })
+		counts.judge(t, scenarios, names)
+	})
+	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3} {
+		scenarios += count
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
 				t.Parallel()
-				if failFast && hasFailed() {
-					t.Skip("another seed has failed")
-				}
-				sim.Run(t, func(t *testing.T, w *sim.World) { simulate(t, w, v, seed) })
+				sim.Run(t, func(t *testing.T, w *sim.World) { simulate(t, w, v, seed, counts) })
 			})
 		}
 	}
 }
 
-func simulate(t *testing.T, w *sim.World, v variant, seed int) {
+func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 	sim.SkipToPresent()
 	if seed%4 >= 2 && v != resends { // only the client of a Redis Cluster resends a call
 		w.State = sim.NewTableStore()
@@ -67,16 +71,16 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 		if s.tracked() && v != outside && seed%5 == 0 {
 			s.notices = &notices{}
 		}
+		s.checkpoints = s.checkpoints || v == crashes
 		if v == longJobs {
 			s.limit = max(s.limit, 1)
 		}
 		if pick(r, true, false) {
 			s.types, s.bulkWait = pick(r, []string{"bulk"}, append(slices.Clip(s.types), "bulk")), millis(r, 5, 400)
 		}
-		shape = pick(r, append(drivertest.Shapes(), drivertest.Lanes(), drivertest.Lanes())...)
-		if shape.Partitions > 0 {
-			s.ordering = pick(r, core.OrderingNone, core.OrderingKey, core.OrderingKey, core.OrderingPartition)
-		}
+		shape = pickBroker(r, s)
+		// A broker that counts attempts itself starts again for a moved job.
+		s.hasMoves = v == outside && len(s.processes) > 1 && !shape.InPlace && r.IntN(4) > 0
 	})
 	for _, step := range s.steps {
 		if shape.InPlace && step.job != nil && step.job.Results[0] == "DEFER" { // the broker does not count deferrals
@@ -88,7 +92,11 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 		World: w, settings: s.settings, broker: w.AddBroker("redis", shape),
 		network: &network{latency: s.latency, resends: v == resends}, dead: map[string]*sim.DeadLetters{},
 	}
-	w.Config = s.config() + "transports: {redis: {url: 'memory://broker'}}\n" + fmt.Sprintf("state: {store: memory, fleet: %t}\n", s.fleet)
+	scheme := "memory"
+	if shape.Keyed {
+		scheme = "keyed"
+	}
+	w.Config = s.config() + fmt.Sprintf("transports: {redis: {url: '%s://broker'}}\nstate: {store: memory, fleet: %t}\n", scheme, s.fleet)
 	if seed%3 == 0 {
 		w.Config += "notify: {url: 'https://chat.test'}\n"
 	}
@@ -103,7 +111,29 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 		env.nodes = append(env.nodes, env.start())
 	}
 	time.Sleep(100 * time.Millisecond) // partitions are assigned
-	play(t, s.steps, env, &history{settings: s.settings, startLag: 2 * admissionTTL})
+	known := traits{startLag: 2 * admissionTTL, isKeyed: shape.Keyed}
+	if shape.Partitions > 0 {
+		known.rebalanceTime = shape.Recovery + shape.Drain
+	}
+	play(t, s.steps, env, &history{settings: s.settings, traits: known}, counts)
+}
+
+// pickBroker picks a kind of broker, and the order, fairness and priorities that it supports.
+func pickBroker(r *rand.Rand, s *settings) drivertest.Shape {
+	keyed := drivertest.Republishing()
+	keyed.Name = "keyed"
+	keyed.Keyed = true
+	shape := pick(r, append(drivertest.Shapes(), drivertest.Lanes(), drivertest.Lanes(), keyed, keyed, keyed)...)
+	if shape.Partitions > 0 {
+		s.ordering = pick(r, core.OrderingNone, core.OrderingKey, core.OrderingKey, core.OrderingPartition)
+	}
+	if shape.Keyed {
+		s.ordering = pick(r, core.OrderingNone, core.OrderingKey, core.OrderingKey)
+		s.isFair = s.ordering == core.OrderingNone
+		s.isStrict = !s.isFair && r.IntN(3) > 0
+	}
+	s.hasPriorities = shape.Priority && s.ordering == core.OrderingNone && pick(r, true, false)
+	return shape
 }
 
 // simulation is the environment on the virtual clock.
@@ -121,7 +151,7 @@ type simulation struct {
 	calls   atomic.Int64 // of bulk handlers
 
 	mu  sync.Mutex
-	log []run
+	log []report
 }
 
 // node is one OS process.
@@ -150,20 +180,14 @@ func (s *simulation) program(l *link, driver core.Driver) sim.Program {
 }
 
 func (s *simulation) openClient(wrap func(core.Driver) core.Driver) *host.Service {
-	driver := sim.Connect(s.broker)
-	return s.Open(s.program(&link{network: s.network}, operatorDriver{wrap(driver), driver, driver}))
-}
-
-type operatorDriver struct {
-	core.Driver
-	core.Inspector
-	transport.Drainer
+	return s.Open(s.program(&link{network: s.network}, wrap(sim.Connect(s.broker))))
 }
 
 func (s *simulation) start() *node {
 	s.started++
 	n := &node{link: link{network: s.network}, id: s.started, driver: s.broker.Open()}
-	n.pool = sim.NewPool(poolSize, s.handler(n))
+	handler := scriptedHandler(n.id, s.reporter(n))
+	n.pool = sim.NewPool(poolSize, handler)
 	registry := core.NewRegistry()
 	for _, jobType := range s.types {
 		if jobType == "pooled" {
@@ -171,7 +195,7 @@ func (s *simulation) start() *node {
 		} else if jobType == "bulk" {
 			must(s.T, core.HandleBulk(registry, jobType, core.BulkOptions{Size: 4, Wait: s.bulkWait}, s.bulkHandler(n)))
 		} else {
-			must(s.T, registry.Handle(jobType, s.handler(n)))
+			must(s.T, registry.Handle(jobType, handler))
 		}
 	}
 	if s.notices != nil {
@@ -179,12 +203,13 @@ func (s *simulation) start() *node {
 	}
 	program := s.program(&n.link, n.driver)
 	program.Registry = registry
+	program.Features = append(program.Features, observer(n.id, s.reporter(n)))
 	n.host = s.Start(program)
 	return n
 }
 
-func (s *simulation) reporter(n *node) func(run) {
-	return func(r run) {
+func (s *simulation) reporter(n *node) func(report) {
+	return func(r report) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if !n.crashed.Load() {
@@ -203,9 +228,13 @@ func errorOf(result string) error {
 	}[result]
 }
 
-func (s *simulation) handler(n *node) core.Handler {
-	return func(ctx context.Context, job *core.Job) error { return errorOf(handle(ctx, job, n.id, s.reporter(n))) }
+func scriptedHandler(hostID int, send func(report)) core.Handler {
+	return func(ctx context.Context, job *core.Job) error {
+		return errorOf(handle(ctx, job, run{Host: hostID}, runsTo(send)))
+	}
 }
+
+func runsTo(send func(report)) func(run) { return func(r run) { send(report{Run: &r}) } }
 
 // bulkHandler starts the jobs of a call in order, and ends them together.
 func (s *simulation) bulkHandler(n *node) func(context.Context, []core.BulkJob[script]) error {
@@ -213,7 +242,7 @@ func (s *simulation) bulkHandler(n *node) func(context.Context, []core.BulkJob[s
 		call, work := s.calls.Add(1), time.Duration(0)
 		var finishers []func(context.Context, time.Duration) string
 		for _, job := range jobs {
-			finishers, work = append(finishers, startRun(job.Job, run{Host: n.id, Call: call}, s.reporter(n))), max(work, job.Payload.Work)
+			finishers, work = append(finishers, startRun(job.Job, run{Host: n.id, Call: call}, runsTo(s.reporter(n)))), max(work, job.Payload.Work)
 		}
 		wait.Sleep(ctx, work)
 		var results core.BulkErrors
@@ -232,37 +261,44 @@ func (s *simulation) relay(ctx context.Context, client *host.Service, process st
 	return nil
 }
 
-func (s *simulation) inject(e *event) {
+func (s *simulation) inject(e *event) (deleted [][]byte) {
+	var ids []int
+	for _, n := range s.nodes {
+		ids = append(ids, n.id)
+	}
+	e.aim(ids)
 	n, undo := s.nodes[e.host], func() {}
-	s.faulty, e.hostID = s.faulty || !e.is(actPause), n.id
+	s.faulty = s.faulty || !e.is(actPause)
 	switch {
-	case e.is(actCrash, actRestart):
-		if e.is(actCrash) { // its goroutines still have to end, but nothing they do has an effect
-			n.driver.Crash()
-			n.crashed.Store(true)
-			defer n.host.Manager().Abort()
-		}
+	case e.is(actCrash): // its goroutines still have to end, but nothing they do has an effect
+		e.end = e.begin
+		n.driver.Crash()
+		n.crashed.Store(true)
 		n.host.Shutdown()
 		s.nodes[e.host] = s.start()
+		n.host.Manager().Abort()
+	case e.is(actRestart):
+		n.host.Shutdown()
+		s.faults.Go(func() {
+			n.host.Stop()
+			e.end = time.Now()
+		})
+		s.nodes[e.host] = s.start()
 	case e.is(actPause) && s.fleet:
-		operator := s.openClient(func(d core.Driver) core.Driver { return d })
-		_, _ = fleet.Pause(s.T.Context(), operator, s.processes[0]) // the store may be down
-		undo = func() {
-			defer operator.Close()
-			for {
-				if _, err := fleet.Resume(s.T.Context(), operator, s.processes[0]); err == nil {
-					return
-				}
-				time.Sleep(time.Second)
-			}
-		}
+		undo = pauseFleet(s.T.Context(), s, e, s.processes[0])
 	case e.is(actPause):
 		must(s.T, n.host.Manager().Pause(s.T.Context(), s.processes[0]))
 		undo = func() { _ = n.host.Manager().Resume(s.T.Context(), s.processes[0]) } // the host may have stopped
+	case e.is(actCopy):
+		for _, body := range s.broker.Held(e.process).InFlight {
+			if bytes.Contains(body, []byte(`"Step":`)) && !bytes.Contains(body, []byte(noticeType)) {
+				s.broker.Push(e.process, body)
+			}
+		}
 	case e.is(actPurge):
-		s.broker.Purge(e.process, 0)
+		deleted = s.purge(e.process, 0)
 	case e.is(actDrop):
-		s.broker.Purge(e.process, 1)
+		deleted = s.purge(e.process, 1)
 	case e.is(actRollback):
 		undo = s.State.Backup()
 	case e.server != broker:
@@ -271,7 +307,12 @@ func (s *simulation) inject(e *event) {
 		op := []drivertest.Op{drivertest.OpPublish, drivertest.OpSettle}[e.index%2]
 		undo = s.broker.Inject(drivertest.Fault{Op: op, LoseReply: true, Times: 3})
 	case e.is(actStall):
-		undo = s.broker.Inject(drivertest.Fault{Op: drivertest.OpSettle, Stall: e.duration, Times: 1})
+		over := make(chan struct{})
+		remove := s.broker.Inject(drivertest.Fault{Op: drivertest.OpSettle, Hold: over, Times: 1})
+		undo = func() {
+			remove()
+			close(over)
+		}
 	default:
 		s.broker.Down()
 		undo = s.broker.Up
@@ -280,6 +321,14 @@ func (s *simulation) inject(e *event) {
 		time.Sleep(e.duration)
 		undo()
 	})
+	return deleted
+}
+
+func (s *simulation) purge(queue string, limit int) (bodies [][]byte) {
+	for _, message := range s.broker.Purge(queue, limit) {
+		bodies = append(bodies, message.Body)
+	}
+	return bodies
 }
 
 func (s *simulation) drain() {
@@ -316,7 +365,7 @@ func (s *simulation) stop() {
 	time.Sleep(time.Minute)
 }
 
-func (s *simulation) reports() []run {
+func (s *simulation) reports() []report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.log)

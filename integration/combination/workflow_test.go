@@ -150,7 +150,7 @@ func (c *client) submit(ctx context.Context, e *event) error {
 func (c *client) replayedStep(name string) {
 	for _, w := range c.workflows {
 		if strings.HasPrefix(name, w.id+".") {
-			w.replays = append(w.replays, c.events[len(c.events)-1])
+			w.replays = append(w.replays, c.current())
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (c *client) awaitWorkflows(ctx context.Context) {
 		if page, err := c.flows.List(ctx, workflow.Query{State: workflow.Running}); err == nil && len(page.Workflows) == 0 {
 			return
 		}
-		if n := len(c.env.reports()); n != reports {
+		if n := countRuns(c.env.reports()); n != reports {
 			reports, since = n, time.Now()
 		}
 	}

@@ -3,7 +3,7 @@ package main
 // combinationMutants covers stale admissions, the identity of a publish, and lost records.
 func combinationMutants() []mutant {
 	const pkg, test = "./integration/combination", "TestVirtualClock"
-	return []mutant{
+	return append(ruleMutants(), []mutant{
 		{
 			bug: "combination: a job waits for its resident worker after admission", file: "core/admitter_pools.go", pkg: pkg, test: test,
 			old: "\t\tt.wait = &pool.wait\n\t\tt.waitsFor = pool.key()\n\t\treturn false\n",
@@ -25,5 +25,5 @@ func combinationMutants() []mutant {
 			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/stage.go", pkg: pkg, test: test,
 			old: "	if !h.commit(ctx) {\n", new: "	if len(updates) > 0 {\n",
 		},
-	}
+	}...)
 }

@@ -1,0 +1,44 @@
+package combination
+
+import (
+	"slices"
+	"time"
+)
+
+// These excuses cover limits of the product, which docs/reference/failures.md admits. At-least-once delivery
+// does not force them, so each goes with its limit.
+
+// mayRunAlone covers a suspected poison job. It is admitted before it waits for the other handlers to return.
+// suspectsWereLostTwice keeps this from excusing any other job.
+func (m model) mayRunAlone(r *run) excuse {
+	return excuseIf(r.hold.isSuspect, "it waited to run alone")
+}
+
+// mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
+func (m model) mayLosePlace(r *run) excuse {
+	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })
+	return excuseIf(wasSuspect && !m.isKeyed, "it was appended as a suspect")
+}
+
+// mayLoseRecords covers a job whose host has acknowledged it while the tracking store was away, and has ended
+// with the record in its buffer.
+func (m model) mayLoseRecords(p *publish) excuse {
+	return firstExcuse(p.holds, func(h *hold) excuse {
+		ending := m.endOf(h.host)
+		if ending == nil || !m.staysDown(h.until, ending.begin, trackingStore) {
+			return ""
+		}
+		// Before a crash, an acknowledgement waits for the store this long.
+		const commitWait = 5 * time.Second
+		hasGivenUp := ending.is(actRestart) || m.downtime(trackingStore, h.until, h.until) > commitWait
+		return excuseIf(hasGivenUp, "its host ended with the record in its buffer")
+	})
+}
+
+// mayLoseListing covers a unique key that was taken during a fault of the store, which was then rolled back. Its
+// publisher lists the key late, and the rollback can undo that alone. The key then stays until it expires.
+func (m model) mayLoseListing(p *publish) excuse {
+	isListedLate := m.isDown(p.cause.begin, p.cause.end, stateStore)
+	isUndone := m.mayBeForgotten(p.cause.begin, p.cause.end.Add(leaseMargin)) != ""
+	return excuseIf(isListedLate && isUndone, "the state store lost the listing of its key")
+}

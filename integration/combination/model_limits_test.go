@@ -1,0 +1,66 @@
+package combination
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// sharesLimit reports whether two runs count against the same limit.
+func sharesLimit(a, b *run, byTenant bool) bool {
+	return a.hold.process == b.hold.process && (!byTenant || a.publish.tenant == b.publish.tenant)
+}
+
+// rateHolds counts the starts that were admitted in each window that ends with a start.
+func (m model) rateHolds() {
+	if m.rate == 0 {
+		return
+	}
+	tolerance := 20 * time.Millisecond
+	if m.byTenant {
+		tolerance = 200 * time.Millisecond
+	}
+	var counted []*run
+	for _, r := range m.runs {
+		reason := cmp.Or(m.mayRunAlone(r), m.mayBeForgotten(m.admittedAt(r), r.Start))
+		if reason == "" {
+			counted = append(counted, r)
+		}
+		bucket := filter(counted, func(other *run) bool { return sharesLimit(r, other, m.byTenant) })
+		slices.SortFunc(bucket, func(a, b *run) int { return m.admittedAt(a).Compare(m.admittedAt(b)) })
+		var early time.Duration
+		for i, first := range bucket {
+			needed := time.Duration(len(bucket)-i-m.burst) * time.Second / time.Duration(m.rate)
+			early = max(early, needed-r.Start.Sub(m.admittedAt(first)))
+		}
+		m.expectUnless(reason, r.publish, early <= tolerance, "%s started at %s, %s before the rate allows it", r.publish, m.clock(r.Start), early)
+	}
+}
+
+func (m model) concurrencyHolds() {
+	for i, r := range m.runs {
+		calls := []*run{r}
+		for _, other := range m.runs[:i] {
+			if other.Host == r.Host && sharesLimit(r, other, false) && other.End.After(r.Start) && !slices.ContainsFunc(calls, other.sharesCall) {
+				calls = append(calls, other)
+			}
+		}
+		m.expect(r.publish, len(calls) <= m.concurrency, "%s at %s is one of %d running jobs", r.publish, m.clock(r.Start), len(calls))
+	}
+}
+
+// concurrencyLimitHolds counts across hosts.
+func (m model) concurrencyLimitHolds() {
+	if m.limit == 0 {
+		return
+	}
+	for i, r := range m.runs {
+		running := filter(m.runs[:i], func(other *run) bool { return sharesLimit(r, other, m.limitByTenant) && other.End.After(r.Start) })
+		running = append(running, r)
+		mayLosePermit := func(other *run) excuse { return m.mayLoseLease(other, r.Start) }
+		permitted := filter(running, func(other *run) bool { return mayLosePermit(other) == "" })
+		// An excuse covers only the runs that have it.
+		reason := excuseIf(len(permitted) <= m.limit, firstExcuse(running, mayLosePermit))
+		m.expectUnless(reason, r.publish, len(running) <= m.limit, "%s at %s is one of %d running jobs", r.publish, m.clock(r.Start), len(running))
+	}
+}

@@ -1,0 +1,190 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// ruleMutants has a fault for each rule of the model in integration/combination. That very rule must fail, in a
+// scenario with a crash.
+func ruleMutants() (all []mutant) {
+	for _, m := range ruleFaults() {
+		m.bug = fmt.Sprintf("rule %s: %s", m.says, m.bug)
+		m.says = fmt.Sprintf("rule %q: ", m.says)
+		m.pkg = "./integration/combination"
+		m.test = cmp.Or(m.test, "TestVirtualClock/crashes")
+		all = append(all, m)
+	}
+	return all
+}
+
+// ruleFaults have the name of their rule in says.
+func ruleFaults() []mutant {
+	return []mutant{
+		{
+			says: "final state", bug: "a deferred job is dropped", file: "core/decision.go",
+			old: "Verdict: VerdictDefer, Outcome: OutcomeDeferred, Error: text, Next: &next,",
+			new: "Verdict: VerdictDone, Outcome: OutcomeDeferred, Error: text, Next: &next,",
+		},
+		{
+			says: "cancel", bug: "admission ignores cancellations", file: "tracking/stage.go",
+			old: "\t\treturn nil\n\t}\n\th.applyMarkers(markers, runs)\n",
+			new: "\t\treturn nil\n\t}\n\th.applyMarkers(markers, runs[:0])\n",
+		},
+		{
+			says: "notice", bug: "only a running job gets a notice", file: "tracking/control.go",
+			old: "e.withdrawn = !e.State.Finished() && e.State != StateActive",
+			new: "e.withdrawn = e.State == StateActive",
+		},
+		{
+			says: "time", bug: "a deadline is checked only at the fetch", file: "core/task.go",
+			old: "\tcase expires:",
+			new: "\tcase expires && t.suspect:",
+		},
+		{
+			says: "attempts", bug: "a crash uses an attempt", file: "core/fetcher_prepare.go",
+			old: "\tif d.Deferred > 0 {",
+			new: "\tjob.Attempt += d.Found.N\n\tif d.Deferred > 0 {",
+		},
+		{
+			says: "repeat", bug: "a failed job is retried after all", file: "core/decision.go",
+			old: "\t\treturn dead(ReasonFailed, text)",
+			new: "\t\treturn p.retried(job, r, text)",
+		},
+		{
+			says: "suspect", bug: "one crash makes a suspect", file: "core/suspect.go",
+			old: "found >= isolateAfter ||",
+			new: "found >= 1 ||",
+		},
+		{
+			says: "pause", bug: "a paused engine goes on fetching", file: "core/health.go",
+			old: "return h.pausedLocked() || cmp.Or",
+			new: "return h.source.Paused || cmp.Or",
+		},
+		{
+			says: "operation", bug: "a removal reports an error after it has succeeded", file: "internal/ops/jobs.go",
+			old: "return j.Tracker.Remove(ctx, id)",
+			new: "return cmp.Or(j.Tracker.Remove(ctx, id), core.ErrUnavailable)",
+		},
+		{
+			says: "order", bug: "the last job of a key goes first", file: "core/sequencer.go",
+			old: "t.sequence.waiting = append(t.sequence.waiting, t)",
+			new: "t.sequence.waiting = slices.Insert(t.sequence.waiting, 0, t)",
+		},
+		{
+			says: "strict order", bug: "a strict retry leaves its key", file: "core/task.go",
+			old: "return !isNotDue && t.settings",
+			new: "return isNotDue && t.settings",
+		},
+		{
+			says: "key overlap", bug: "the next job of a key does not wait", file: "core/sequencer.go",
+			old: "if t.bulk == nil || t.bulk != q.joinable {",
+			new: "if t.bulk != q.joinable {",
+		},
+		{
+			says: "rate", bug: "the rate is twice the limit", file: "internal/feature/ratelimit/ratelimit.go",
+			old: "time.Duration(limit.Limit)",
+			new: "time.Duration(2*limit.Limit)",
+		},
+		{
+			says: "concurrency", bug: "an engine has one slot too many", file: "core/runner.go",
+			old: "return int(r.concurrency.Load())",
+			new: "return int(r.concurrency.Load()) + 1",
+		},
+		{
+			says: "limit", bug: "the store grants one permit too many", file: "internal/feature/concurrency/limiter.go",
+			old: "sequence, l.Limit, updates",
+			new: "sequence, l.Limit+1, updates",
+		},
+		{
+			says: "checkpoint", bug: "a job takes the checkpoint of any other", file: "internal/feature/checkpoint/key.go",
+			old: "hash.Sum(nil)[:16]",
+			new: "hash.Sum(nil)[:0]",
+		},
+		{
+			says: "resume", bug: "a retry is stored without its checkpoint", file: "core/settler.go",
+			old: "next, hasNewCheckpoint := t.withCheckpoint(d.Next)",
+			new: "next, hasNewCheckpoint := d.Next, false",
+		},
+		{
+			says: "recovery", bug: "a save does not reach the store", file: "core/checkpointer.go",
+			old: "\t\tc.putLocked()\n\t\tc.keepProgressLocked()",
+			new: "\t\tc.keepProgressLocked()",
+		},
+		{
+			says: "idempotency", bug: "a success frees its key", file: "internal/feature/idempotency/idempotency.go",
+			old: "\t\t\tclaim.TTL = k.ttl\n\t\t\tfinish",
+			new: "\t\t\tfinish",
+		},
+		{
+			says: "unique", bug: "a window lasts for a second", file: "internal/feature/unique/publish.go",
+			old: "TTL: windowOf(out.Job, window)}",
+			new: "TTL: time.Second}",
+		},
+		{
+			says: "finished", bug: "the key of a waiting job expires", file: "internal/feature/unique/publish.go",
+			old: "expiryOf(out.Job, window, out.Delay)",
+			new: "time.Millisecond",
+		},
+		{
+			says: "debounce", bug: "a superseded job runs", file: "internal/feature/debounce/stage.go",
+			old: "\t\t\ttickets[i].Reject(core.Discard(supersededError{v.latestID}))\n",
+			new: "",
+		},
+		{
+			says: "leftover", bug: "a dead job keeps its checkpoint", file: "core/checkpoint_task.go",
+			old: "(t.decision.Verdict == VerdictDone || t.decision.Verdict == VerdictDead)",
+			new: "t.decision.Verdict == VerdictDone",
+		},
+		{
+			says: "record", bug: "only the last outcome of a batch is recorded", file: "tracking/stage.go",
+			old: "\t\tupdates[i] = r.finish(false)\n",
+			new: "\t\tif i == len(runs)-1 {\n\t\t\tupdates[i] = r.finish(false)\n\t\t}\n",
+		},
+		{
+			says: "outcome", bug: "a retry is reported as a death", file: "internal/feature/outcome/reporter.go",
+			old: "\tif e.Outcome == core.OutcomeDead {",
+			new: "\tif e.Failed() {",
+		},
+		{
+			says: "workflow end", bug: "a workflow with a failed step succeeds", file: "internal/feature/workflow/tables_graph.go",
+			old: "w.end(s.Phase == phaseComplete)",
+			new: "w.end(true)",
+		},
+		{
+			says: "workflow cancel", bug: "a cancellation is not stored", file: "internal/feature/workflow/control.go",
+			old: "\t_, err = w.control(ctx, h, c)\n\treturn err\n}",
+			new: "\t_ = h\n\treturn err\n}",
+		},
+		{
+			says: "step needs", bug: "a step waits for all its needs but one", file: "internal/feature/workflow/tables_step.go",
+			old: "s.OpenNeeds == 0 }",
+			new: "s.OpenNeeds <= 1 }",
+		},
+		{
+			says: "step once", bug: "the copy of a step that has succeeded runs", file: "internal/feature/workflow/stage.go",
+			old: "\t\tr.ticket.Reject(core.Discard(&duplicate.Error{JobID: r.job.ID}))\n",
+			new: "",
+		},
+		{
+			says: "step owner", bug: "the copy of a running step does not wait", file: "internal/feature/workflow/stage.go",
+			old: "\t\tr.ticket.Wait(core.Wait{Reason: \"step runs elsewhere\", Key: r.job.ID, Retry: ownerDelay})\n",
+			new: "",
+		},
+		{
+			says: "signal", bug: "a rejection counts as an approval", file: "internal/feature/workflow/tables_signal.go",
+			old: "\tif s.Reason == \"\" {",
+			new: "\tif s.Reason != ReasonTimedOut {",
+		},
+		{
+			says: "branch", bug: "the skips of a reply are dropped", file: "internal/feature/workflow/skip.go",
+			old: "r.replySkips = names",
+			new: "r.replySkips = nil",
+		},
+		{
+			says: "commit", bug: "a job that has committed runs again", file: "core/fetcher_prepare.go", test: "TestRealBrokers/PostgreSQL/plain",
+			old: "\t\tt.handler = alreadyFinished\n",
+			new: "",
+		},
+	}
+}
