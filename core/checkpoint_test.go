@@ -425,7 +425,12 @@ func TestRunThatHasLostItsJobCannotSave(t *testing.T) {
 		e := s.start(map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
 			first.Do(func() {
 				<-ctx.Done()
-				refusal <- saveNumber(ctx, 1)
+				saveErr := saveNumber(ctx, 1)
+				kept, err := core.LoadCheckpoint(ctx)
+				if kept != nil || err != nil {
+					s.Errorf("the refused save has left the checkpoint %s: %v", kept, err)
+				}
+				refusal <- saveErr
 			})
 			return nil
 		}})

@@ -64,6 +64,53 @@ func TestAJobThatCommitsLateIsTheNextOfItsKey(t *testing.T) {
 	})
 }
 
+func TestAJobThatIsMuchOlderThanItsKeyIsClaimed(t *testing.T) {
+	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		f.publishKeyed(d, "a-1")
+		f.insert("now() - interval '1 hour'", keyed("a-0"))
+		w := f.worker(d)
+		await(t, "the old job is filed", func() bool { return f.countJobs("key_id IS NULL") == 0 })
+		checkNames(t, w.receive(1), "a-0")
+	})
+}
+
+func TestAPublishDoesNotOvertakeAnUnfiledJob(t *testing.T) {
+	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		f.insert("now()", keyed("a-0"))
+		f.publishKeyed(d, "a-1")
+		// The lock holds up the intake.
+		locker := f.begin()
+		locker.exec(`SELECT FROM {schema}.consumer_jobs WHERE id = 1 FOR UPDATE`)
+		w := f.worker(d)
+		early := w.rescan(1)
+		locker.rollback()
+		if len(early) > 0 {
+			t.Fatalf("received %s before a-0 was filed", nameOf(early[0].Body))
+		}
+		checkNames(t, w.receive(1), "a-0")
+	})
+}
+
+func TestTheRestOfAPartlySettledClaimIsRecovered(t *testing.T) {
+	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		withoutBackground(t, d)
+		f.publishKeyed(d, "a-0", "b-0")
+		crashed := f.worker(d)
+		claimed := crashed.receive(2)
+		crashed.apply(done(claimed[0])...)
+		if f.number(`SELECT count(*) FROM {schema}.consumer_job_claims`) != 1 {
+			t.Fatal("no claim lists the job that still runs")
+		}
+		f.revoke(crashed)
+		again := f.worker(f.open(steady)).receive(1)
+		checkNames(t, again, nameOf(claimed[1].Body))
+		checkCrashes(t, again, 1)
+	})
+}
+
 func TestALockedJobHoldsUpOnlyItsKey(t *testing.T) {
 	onOrderedQueues(t, core.RetryRelaxed, func(t *testing.T, f *fixture) {
 		d := f.open(steady)

@@ -154,3 +154,47 @@ func TestAKeyedQueueWithoutAWorkerIsFound(t *testing.T) {
 		t.Errorf("found %q, want other=2", got)
 	}
 }
+
+// If key a were free, it would get its turn before key b.
+func TestAPublishDoesNotFreeAKeyWhoseLastJobRuns(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.publishKeyed(ordered, "a-0")
+	s, _ := w.open(quick, ordered)
+	running := w.receiveIDs(s, "a-0")
+	w.publishKeyed(ordered, "a-1", "b-0")
+	w.receiveIDs(s, "b-0")
+	w.settleAll(s, core.VerdictDone, running...)
+	w.receiveIDs(s, "a-1")
+}
+
+func TestAPublishDoesNotOvertakeAnUnfiledJob(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.push(keyedJob("a-0"))
+	w.publishKeyed(ordered, "a-1")
+	s, _ := w.open(quick, ordered)
+	w.settleAll(s, core.VerdictDone, w.receiveIDs(s, "a-0")...)
+	w.receiveIDs(s, "a-1")
+}
+
+func TestOnlyTheJobThatBlocksAKeyResumesIt(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.publishKeyed(ordered, "a-0", "a-1")
+	s, _ := w.open(quick, ordered)
+	failed := w.receive(s, 1)[0]
+	w.settle(s, core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour, StaysFirst: true})
+	resume := func(id string, want bool) {
+		t.Helper()
+		isFirst, err := w.driver(quick).ResumeKey(t.Context(), binding(ordered), "a", id)
+		if isFirst != want || err != nil {
+			t.Errorf("%s is first: %v, %v; want %v", id, isFirst, err, want)
+		}
+	}
+	resume("a-1", false)
+	w.publishKeyed(ordered, "b-0")
+	w.receiveIDs(s, "b-0")
+	resume("a-0", true)
+	w.receiveIDs(s, "a-0")
+}

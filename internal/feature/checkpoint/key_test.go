@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
@@ -28,6 +29,38 @@ func TestARecordBelongsOnlyToAJobOfTheSamePublish(t *testing.T) {
 		got := belongsTo(record{created: createdOf(c.writer)}, c.reader, c.returned)
 		if got != c.want {
 			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestKeyTellsPublishesApartAndSurvivesARetry(t *testing.T) {
+	t.Parallel()
+	const envelope = `{"jobId":"a","jobType":"t","payload":[1],"meta":{},"attempt":1}`
+	key := func(process, body string) string {
+		job, err := core.Decode([]byte(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return keyOf(process, job)
+	}
+	first := key("p", envelope)
+	if key("other", envelope) == first {
+		t.Error("two processes share a key")
+	}
+	for name, c := range map[string]struct {
+		old, new string
+		same     bool
+	}{
+		"another id":       {old: `"a"`, new: `"b"`},
+		"another type":     {old: `"t"`, new: `"u"`},
+		"another payload":  {old: `[1]`, new: `[2]`},
+		"another publish":  {old: `{}`, new: `{"publishId":"x"}`},
+		"another revision": {old: `{}`, new: `{"trackingRev":2}`},
+		"a retry":          {old: `{},"attempt":1`, new: `{"crashes":1},"attempt":2`, same: true},
+	} {
+		same := key("p", strings.Replace(envelope, c.old, c.new, 1)) == first
+		if same != c.same {
+			t.Errorf("%s has the same key: %v, want %v", name, same, c.same)
 		}
 	}
 }

@@ -58,7 +58,8 @@ func TestStoreRefusesTheWritesOfAStaleRun(t *testing.T) {
 			}
 		}
 		try(write{owner: "stale", age: time.Hour, mayTake: true}, 1, `1`, resultStored)
-		try(write{owner: "next", mayTake: true}, 3, later, resultStored)
+		// As a text, 10 would sort before 2.
+		try(write{owner: "next", mayTake: true}, 10, later, resultStored)
 		try(write{owner: "next"}, 2, `"overtaken"`, resultStored)
 		try(write{owner: "stale", age: time.Hour}, 9, `"late"`, resultRefused)
 		try(write{owner: "silent", age: time.Hour, mayTake: true}, 9, `"late and first"`, resultRefused)

@@ -1,0 +1,60 @@
+package postgres
+
+import (
+	"context"
+	"strings"
+	"testing"
+)
+
+// claimTwice returns the row of one job as the worker that has lost it sees it, and as its next worker does.
+func (f *fixture) claimTwice() (stale, current *claimedRow) {
+	f.insert("now()", "job")
+	d := f.open(steady)
+	stale = rowOf(f.worker(d).receive(1)[0])
+	f.exec(`UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL`)
+	current = rowOf(f.worker(d).receive(1)[0])
+	return stale, current
+}
+
+func (tx openTx) rewrite(row *claimedRow, body string) error {
+	exec := func(ctx context.Context, query string, args ...any) error {
+		_, err := tx.Exec(ctx, query, args...)
+		return err
+	}
+	return row.RewriteIn(tx.f.t.Context(), exec, []byte(body))
+}
+
+func checkCommittedBody(t *testing.T, row *claimedRow, want string) {
+	t.Helper()
+	body, err := row.CommittedBody(t.Context(), false)
+	if err != nil || string(body) != want {
+		t.Errorf("the body is %q, want %q: %v", body, want, err)
+	}
+}
+
+func TestOnlyTheCurrentClaimRewritesAJob(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		stale, current := f.claimTwice()
+		tx := f.begin()
+		must(t, tx.rewrite(current, "current"))
+		tx.commit()
+		checkCommittedBody(t, current, "current")
+		checkCommittedBody(t, stale, "")
+
+		tx = f.begin()
+		err := tx.rewrite(stale, "stale")
+		tx.rollback()
+		if err == nil || !strings.Contains(err.Error(), "has lost the job") {
+			t.Errorf("the stale claim got %v, want a refusal", err)
+		}
+	})
+}
+
+func TestOnlyTheCurrentClaimStoresItsProgress(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		stale, current := f.claimTwice()
+		stale.KeepProgress(func() []byte { return []byte("stale") })
+		must(t, run(t.Context(), stale.driver.work, stale.lease.giveUp()...))
+		checkCommittedBody(t, current, "job")
+	})
+}
