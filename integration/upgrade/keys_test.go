@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -86,4 +87,74 @@ func TestTheMigrationForKeysLetsWritersPassAndIndexesALargeTable(t *testing.T) {
 
 	db.Exec("DROP INDEX consumer_jobs_key")
 	wantExit78(keyed, "lacks the index consumer_jobs_key: run consumer db migrate", "run", "--all")
+}
+
+func TestOldOrderingKeysKeepTheirOrderAndStayBlocked(t *testing.T) {
+	t.Parallel()
+	fromKeysRelease(t, []string{"ordering: key", "retry_order: strict"}, func(t *testing.T, old, current e2e.CLI) {
+		old.Edit("base_delay: 100ms", "base_delay: 5m", "lease: 1m", "lease: 5s")
+		publish := func(c e2e.CLI, key, flag string) []string {
+			return strings.Fields(c.Publish("--meta=partitionKey="+key, flag))
+		}
+		// The broker stores a hash of so long a key.
+		long := strings.Repeat("größer", 50)
+		blocked := publish(old, long, `--payload={"do":["RETRY","SUCCESS"]}`)
+		blocked = append(blocked, publish(old, long, "--count=2")...)
+		claimed := publish(old, "claimed", stallingImport)
+		claimed = append(claimed, publish(old, "claimed", "--count=2")...)
+		host := old.Work()
+		blockage := "is blocked by job " + blocked[0]
+		awaitPrinted(old, blockage, "stats")
+		old.AwaitState("failed", blocked[0])
+		old.AwaitRows(claimed[0], 1)
+		host.Kill()
+		old.Mark("go")
+		waiting := publish(old, "waiting", "--count=20")
+
+		migrate(current)
+		wantPrinted(current, blockage, "stats")
+		blocked = append(blocked, publish(current, long, "--count=1")...)
+		waiting = append(waiting, publish(current, "waiting", "--count=1")...)
+		current.Work()
+		current.AwaitSuccess(limit, slices.Concat(claimed, waiting)...)
+		wantRunsInOrder(current, claimed)
+		wantRunsInOrder(current, waiting)
+		wantPrinted(current, "with 3 behind it", "stats")
+
+		current.Command("jobs", "retry", blocked[0])
+		current.AwaitSuccess(limit, blocked...)
+		wantRunsInOrder(current, slices.Concat(blocked[:1], blocked))
+		current.AwaitEmpty("play", limit)
+	})
+}
+
+// wantRunsInOrder ignores the runs of other jobs.
+func wantRunsInOrder(c e2e.CLI, want []string) {
+	c.T.Helper()
+	got := slices.DeleteFunc(c.RunIDs(), func(id string) bool { return !slices.Contains(want, id) })
+	if !slices.Equal(got, want) {
+		c.T.Errorf("the jobs ran as %v, want %v", got, want)
+	}
+}
+
+func TestOldTenantsKeepTheirJobsAndTurns(t *testing.T) {
+	t.Parallel()
+	fromKeysRelease(t, []string{"fair_by: meta.tenantId"}, func(t *testing.T, old, current e2e.CLI) {
+		old.Edit("concurrency: 8", "concurrency: 1")
+		flood := strings.Fields(old.Publish("--meta=tenantId=a", "--count=60", `--payload={"ms":5}`))
+		others := []string{old.Publish("--meta=tenantId=b"), old.Publish()}
+
+		migrate(current)
+		wantPrinted(current, "most jobs wait for a (60)", "stats")
+		current.Work()
+		current.AwaitEmpty("play", limit)
+		ran := current.RunIDs()
+		e2e.SameIDs(t, "runs", ran, slices.Concat(flood, others))
+		for _, id := range others {
+			position := slices.Index(ran, id)
+			if position > len(flood)/2 {
+				t.Errorf("job %s has waited for %d others", id, position)
+			}
+		}
+	})
 }

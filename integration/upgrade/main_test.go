@@ -25,6 +25,7 @@ const (
 	storesRelease    = "8ab7b53" // the first with tracking, state and SQL
 	workflowsRelease = "32e2c20" // the first with workflows, the fleet, run-time schedules and flow control
 	postgresRelease  = "426c474" // the first with the PostgreSQL transport and stores
+	keysRelease      = "c0732c3" // the first with keyed queues, checkpoints, signals, notifications and NestJS
 )
 
 const (
@@ -38,8 +39,8 @@ var extracting sync.Mutex
 // builds holds the e2e.Binary of each output path.
 var builds sync.Map
 
-// build compiles a main package or file against a release, once.
-func build(t *testing.T, release, source string) e2e.Binary {
+// sourceOf returns the directory with the files of a release.
+func sourceOf(t *testing.T, release string) string {
 	t.Helper()
 	testenv.Full(t)
 	extracting.Lock()
@@ -48,7 +49,13 @@ func build(t *testing.T, release, source string) e2e.Binary {
 	if err != nil {
 		testserver.Missing(t, "baseline", "scripts/baseline.sh needs a clone with full history: "+err.Error())
 	}
-	dir := strings.TrimSpace(string(printed))
+	return strings.TrimSpace(string(printed))
+}
+
+// build compiles a main package or file against a release, once.
+func build(t *testing.T, release, source string) e2e.Binary {
+	t.Helper()
+	dir := sourceOf(t, release)
 	path := filepath.Join(dir, "bin", strings.TrimSuffix(filepath.Base(source), ".go"))
 	once, _ := builds.LoadOrStore(path, e2e.Binary(sync.OnceValues(func() (string, error) {
 		if out, err := exec.Command("go", "-C", dir, "build", "-buildvcs=false", "-ldflags=-w", "-o", path, source).CombinedOutput(); err != nil {
@@ -99,27 +106,46 @@ func deployOn(l *e2e.Lab, binary e2e.Binary, keys ...string) (old, current e2e.C
 	return e2e.CLI{Lab: l, Binary: binary}, e2e.CLI{Lab: l, Binary: e2e.Worker}
 }
 
-// onRedisStores runs a test for the Redis stores of a feature's first release and of postgresRelease. Only
-// those can serve two releases at once. keys are added to the process.
-func onRedisStores(t *testing.T, first string, keys []string, test func(t *testing.T, old, current e2e.CLI)) {
-	for _, release := range []string{first, postgresRelease} {
-		t.Run(release+"/Redis", func(t *testing.T) {
-			t.Parallel()
-			old, current := deployRelease(t, release, keys...)
-			test(t, old, current)
-		})
-	}
+// storesTest is a test of a release and the current build on the same queue and stores.
+type storesTest func(t *testing.T, old, current e2e.CLI)
+
+// onRedis runs a parallel subtest for the Redis stores of a release. keys are added to the process.
+func onRedis(t *testing.T, release string, keys []string, test storesTest) {
+	t.Run(release+"/Redis", func(t *testing.T) {
+		t.Parallel()
+		old, current := deployRelease(t, release, keys...)
+		test(t, old, current)
+	})
 }
 
-// fromEachStore is onRedisStores that adds the PostgreSQL stores. The old release cannot use those after migrate.
-func fromEachStore(t *testing.T, first string, keys []string, test func(t *testing.T, old, current e2e.CLI)) {
-	onRedisStores(t, first, keys, test)
-	t.Run(postgresRelease+"/PostgreSQL", func(t *testing.T) {
+// onPostgres is onRedis for PostgreSQL. The test must call migrate, after which postgresRelease cannot use the stores.
+func onPostgres(t *testing.T, release string, keys []string, test storesTest) {
+	t.Run(release+"/PostgreSQL", func(t *testing.T) {
 		t.Parallel()
-		binary := build(t, postgresRelease, workerPackage)
+		binary := build(t, release, workerPackage)
 		old, current := deployOn(postgresLab(t, binary), binary, keys...)
 		test(t, old, current)
 	})
+}
+
+// onRedisStores runs a test for the Redis stores of a feature's first release, and of those since postgresRelease.
+func onRedisStores(t *testing.T, first string, keys []string, test storesTest) {
+	for _, release := range []string{first, postgresRelease, keysRelease} {
+		onRedis(t, release, keys, test)
+	}
+}
+
+// fromEachStore is onRedisStores that adds both versions of the PostgreSQL stores.
+func fromEachStore(t *testing.T, first string, keys []string, test storesTest) {
+	onRedisStores(t, first, keys, test)
+	onPostgres(t, postgresRelease, keys, test)
+	onPostgres(t, keysRelease, keys, test)
+}
+
+// fromKeysRelease runs a test for both kinds of stores of keysRelease.
+func fromKeysRelease(t *testing.T, keys []string, test storesTest) {
+	onRedis(t, keysRelease, keys, test)
+	onPostgres(t, keysRelease, keys, test)
 }
 
 // migrate does what an upgrade on PostgreSQL begins with.
@@ -179,4 +205,29 @@ func includes(got, want any) bool {
 		return ok && slices.EqualFunc(list, want, includes)
 	}
 	return got == want
+}
+
+// bothStreams is CLI.Command that adds stderr, where stats describes the keys.
+func bothStreams(c e2e.CLI, args []string) string {
+	c.T.Helper()
+	code, stdout, stderr := c.Run(c.Binary, args...)
+	if code != 0 {
+		c.T.Fatalf("%v: exit code %d: %s%s", args, code, stdout, stderr)
+	}
+	return stdout + stderr
+}
+
+// wantPrinted expects a text in the output of a command.
+func wantPrinted(c e2e.CLI, text string, args ...string) {
+	c.T.Helper()
+	printed := bothStreams(c, args)
+	if !strings.Contains(printed, text) {
+		c.T.Errorf("%v: want %q in:\n%s", args, text, printed)
+	}
+}
+
+// awaitPrinted repeats a command until its output has a text.
+func awaitPrinted(c e2e.CLI, text string, args ...string) {
+	c.T.Helper()
+	e2e.Eventually(c.T, limit, fmt.Sprint(args, " prints ", text), func() bool { return strings.Contains(bothStreams(c, args), text) })
 }

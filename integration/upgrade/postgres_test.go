@@ -191,3 +191,31 @@ func migrateByScript(current e2e.CLI, db testsql.DB) {
 	wantExit78(current, "lacks the migration 011", "run", "--all")
 	migrate(current)
 }
+
+func TestOldCancellationsIndexesAndWideWorkflowsOpenWhole(t *testing.T) {
+	t.Parallel()
+	onPostgres(t, keysRelease, nil, func(t *testing.T, old, current e2e.CLI) {
+		old.Edit("tracking: {", "tracking: {index: [payload.n], ")
+		old.Command("db", "migrate")
+		db := old.Broker.(*e2e.Postgres).DB
+		submit(old, "wide", wideWorkflow()...)
+		host := old.Work()
+		e2e.Eventually(t, limit, "all steps but one have run", func() bool { return db.IsEmpty("consumer_workflows WHERE succeeded < 119") })
+		host.Stop(limit)
+		cancelled := old.Publish(`--payload={"n":7,"text":"\u0000"}`)
+		old.Command("jobs", "cancel", cancelled)
+		before := remember(old, []string{"jobs", "show", cancelled}, []string{"jobs", "ls", "--limit=0"}, []string{"workflows", "show", "wide"})
+
+		migrate(current)
+		before.expectOf(current)
+		wantPrinted(current, cancelled, "jobs", "ls", "--where=payload.n=7")
+		db.Exec("UPDATE consumer_jobs SET due_at = now()")
+		current.Work()
+		awaitWorkflows(current, "succeeded", 1)
+		current.AwaitEmpty("play", limit)
+		ran := current.RunIDs()
+		if len(ran) != 121 || slices.Contains(ran, cancelled) {
+			t.Errorf("%d jobs have run, want only the 121 steps", len(ran))
+		}
+	})
+}

@@ -74,10 +74,13 @@ func TestClientControlsAHostOfTheOtherRelease(t *testing.T) {
 
 func TestOldAndNewHostShareAQueueAndStores(t *testing.T) {
 	t.Parallel()
-	onRedisStores(t, storesRelease, []string{idempotency, "rate_limit: {limit: 200}"}, shareAQueueAndStores)
+	keys := []string{idempotency, "rate_limit: {limit: 200}"}
+	onRedisStores(t, storesRelease, keys, shareAQueueAndStores)
+	onPostgres(t, keysRelease, keys, shareAQueueAndStores)
 }
 
 func shareAQueueAndStores(t *testing.T, old, current e2e.CLI) {
+	migrate(current)
 	hosts := []*e2e.Program{old.Work(), current.Work()}
 	var ids []string
 	publish := func() {

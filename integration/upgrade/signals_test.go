@@ -74,3 +74,39 @@ func submitFile(c e2e.CLI, text string) {
 	}
 	c.Command("workflows", "submit", file)
 }
+
+// The signal step of "early" keeps its signal until the first step has run.
+const earlyFile = `id: early
+steps:
+  first: {type: report}
+  approve: {signal: {}, needs: [first]}
+  ship: {type: report, needs: [approve]}`
+
+func TestOldSignalsTimeoutsAndBranchesOpenWhole(t *testing.T) {
+	t.Parallel()
+	fromKeysRelease(t, nil, func(t *testing.T, old, current e2e.CLI) {
+		rejectedFile := strings.Replace(approvalFile, "approval", "rejected", 1)
+		for _, file := range []string{approvalFile, rejectedFile, earlyFile, branchesFile, timeoutFile} {
+			submitFile(old, file)
+		}
+		old.Command("workflows", "signal", "early", "approve", `--result={"big":9007199254740993}`)
+		old.Command("workflows", "signal", "rejected", "approve", "--reject=größer")
+		show := func(id string) []string { return []string{"workflows", "show", id} }
+		before := remember(old, show("approval"), show("rejected"), show("early"), show("branches"))
+
+		migrate(current)
+		before.expectOf(current)
+		current.Work()
+		awaitWorkflows(current, "succeeded", 2)
+		awaitWorkflows(current, "failed", 2)
+		wantPrinted(current, "9007199254740993", "workflows", "show", "early", "--output=json")
+		wantPrinted(current, "approval", "workflows", "ls", "--state=awaiting")
+		current.Command("workflows", "signal", "approval", "approve")
+		awaitWorkflows(current, "succeeded", 3)
+		var branches workflow.Status
+		current.Decode(&branches, show("branches")...)
+		if branches.Counts != (workflow.Counts{Total: 3, Succeeded: 2, Failed: 1}) {
+			t.Errorf("the branches have ended as %+v", branches)
+		}
+	})
+}

@@ -12,12 +12,21 @@ import (
 
 func TestOldOutboxRowsAndSQLDeadLettersAreFinished(t *testing.T) {
 	t.Parallel()
+	for _, release := range []string{storesRelease, keysRelease} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			finishOldRows(t, release)
+		})
+	}
+}
+
+func finishOldRows(t *testing.T, release string) {
 	source, err := filepath.Abs("testdata/outbox.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	producer := build(t, storesRelease, source)
-	old, current := deploy(t, "dead_letter: {driver: sql, database: main}")
+	producer := build(t, release, source)
+	old, current := deployRelease(t, release, "dead_letter: {driver: sql, database: main}")
 	db := testsql.Start(t, testsql.Postgres).Empty(t)
 	old.Configure(old.ReadConfig() + fmt.Sprintf("databases: {main: {url: %q}}\noutbox: {database: main}\n", db.URL))
 	old.Command("db", "migrate")

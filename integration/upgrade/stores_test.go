@@ -72,22 +72,26 @@ func bothWays(t *testing.T, test func(t *testing.T, a, b e2e.CLI)) {
 
 func TestIdempotencyAndUniqueKeysHoldAcrossReleases(t *testing.T) {
 	t.Parallel()
-	bothWays(t, func(t *testing.T, a, b e2e.CLI) {
-		long := strings.Repeat("größer:{x}", 40)
-		ids := []string{a.Publish("--meta=idempotencyKey=k", "--meta=uniqueKey=k"), a.Publish("--meta=idempotencyKey="+long, "--meta=uniqueKey="+long)}
-		host := a.Work()
-		a.AwaitEmpty("play", limit)
-		host.Stop(limit)
-		for i, key := range []string{"k", long} {
-			if got := b.Publish("--meta=uniqueKey=" + key); got != ids[i] {
-				t.Errorf("a duplicate of %s was published as %s", ids[i], got)
-			}
-			b.Publish("--meta=idempotencyKey=" + key)
+	bothWays(t, holdKeys)
+	onPostgres(t, keysRelease, []string{idempotency}, holdKeys)
+}
+
+func holdKeys(t *testing.T, a, b e2e.CLI) {
+	long := strings.Repeat("größer:{x}", 40)
+	ids := []string{a.Publish("--meta=idempotencyKey=k", "--meta=uniqueKey=k"), a.Publish("--meta=idempotencyKey="+long, "--meta=uniqueKey="+long)}
+	host := a.Work()
+	a.AwaitEmpty("play", limit)
+	host.Stop(limit)
+	migrate(b)
+	for i, key := range []string{"k", long} {
+		if got := b.Publish("--meta=uniqueKey=" + key); got != ids[i] {
+			t.Errorf("a duplicate of %s was published as %s", ids[i], got)
 		}
-		b.Work()
-		b.AwaitEmpty("play", limit)
-		e2e.SameIDs(t, "runs", b.RunIDs(), ids)
-	})
+		b.Publish("--meta=idempotencyKey=" + key)
+	}
+	b.Work()
+	b.AwaitEmpty("play", limit)
+	e2e.SameIDs(t, "runs", b.RunIDs(), ids)
 }
 
 func TestCancellingAnOldJobFreesItsUniqueKey(t *testing.T) {
@@ -111,7 +115,11 @@ func TestCancellingAnOldJobFreesItsUniqueKey(t *testing.T) {
 
 func TestScheduleContinuesFromItsOldPosition(t *testing.T) {
 	t.Parallel()
-	old, current := deploy(t)
+	onRedis(t, storesRelease, nil, continueSchedule)
+	fromKeysRelease(t, nil, continueSchedule)
+}
+
+func continueSchedule(t *testing.T, old, current e2e.CLI) {
 	old.Configure(old.ReadConfig() + "schedules: {tick: {every: 1s, process: play, type: play.job, missed: all}}\n")
 	const layout = "sched_tick_20060102T150405Z"
 	awaitTick := func() {
@@ -122,6 +130,7 @@ func TestScheduleContinuesFromItsOldPosition(t *testing.T) {
 	awaitTick()
 	host.Stop(limit)
 	time.Sleep(3 * time.Second) // only the stored position tells of these ticks
+	migrate(current)
 	current.Work()
 	awaitTick()
 	old.Work()

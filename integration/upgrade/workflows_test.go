@@ -82,7 +82,12 @@ func openOldWorkflows(t *testing.T, old, current e2e.CLI) {
 
 func TestOldAndNewHostShareWorkflows(t *testing.T) {
 	t.Parallel()
-	old, current := deployRelease(t, workflowsRelease, "concurrency_limit: {limit: 6}", "rate_limit: {limit: 500}")
+	keys := []string{"concurrency_limit: {limit: 6}", "rate_limit: {limit: 500}"}
+	onRedis(t, workflowsRelease, keys, shareWorkflows)
+	onRedis(t, keysRelease, keys, shareWorkflows)
+}
+
+func shareWorkflows(t *testing.T, old, current e2e.CLI) {
 	hosts := []*e2e.Program{old.Work(), current.Work()}
 	steps := []string{"first: {type: play.job}"}
 	for i := range 10 {

@@ -105,6 +105,7 @@ done
 	biome lint --error-on-warnings --skip=style/useImportType src)
 cp -r "$nest/app" "$nest/module" "$project/nest"
 (cd "$project/nest" && cp ../examples/nestjs/source/biome.json . && biome lint --error-on-warnings --skip=style/useImportType app/src module)
+biome lint --error-on-warnings integration/upgrade/testdata/nestjs/app.cjs
 
 bullmq=$(scripts/bullmq.sh)
 (cd "$bullmq" && check_js --noEmit ./*.mjs && biome lint --error-on-warnings ./*.mjs)

@@ -1,0 +1,81 @@
+package upgrade
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+)
+
+// notification has the members of a post that come from the stored problem.
+type notification struct {
+	ID, State, Kind, Severity, Subject, Message, Remedy, Command string
+	Processes                                                    []string
+	OpenedAt                                                     string `json:"opened_at"`
+}
+
+// webhook records all posts, and accepts only the first.
+type webhook struct {
+	mu    sync.Mutex
+	posts []notification
+}
+
+func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var post notification
+	err := json.NewDecoder(r.Body).Decode(&post)
+	if err != nil {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.posts = append(h.posts, post)
+	if len(h.posts) > 1 {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+}
+
+// await returns the posts once there are at least n. A host takes 30 s to announce a new problem.
+func (h *webhook) await(t *testing.T, n int) (posts []notification) {
+	t.Helper()
+	e2e.Eventually(t, 2*time.Minute, fmt.Sprint("the webhook has ", n, " posts"), func() bool {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		posts = slices.Clone(h.posts)
+		return len(posts) >= n
+	})
+	return posts
+}
+
+func TestOldPendingNotificationIsSentAndAnAnnouncedOneIsNot(t *testing.T) {
+	t.Parallel()
+	fromKeysRelease(t, nil, func(t *testing.T, old, current e2e.CLI) {
+		hook := &webhook{}
+		server := httptest.NewServer(hook)
+		t.Cleanup(server.Close)
+		old.Configure(old.ReadConfig() + fmt.Sprintf("notify: {url: %q}\n", server.URL))
+		// These open two problems: a dead job and a failed workflow.
+		old.Publish(failing)
+		submit(old, "failed", "a: {type: play.job, payload: {do: [FAIL]}}")
+		host := old.Work()
+		hook.await(t, 2)
+		host.Stop(limit)
+		before := hook.await(t, 2)
+		pending := before[1]
+
+		migrate(current)
+		current.Work()
+		// The oldest problem is sent first, so a repeat of the announced one would take this place.
+		next := hook.await(t, len(before)+1)[len(before)]
+		if next.ID == before[0].ID || !reflect.DeepEqual(next, pending) {
+			t.Errorf("after %s, the new host has posted\n%+v, want\n%+v", before[0].ID, next, pending)
+		}
+	})
+}
