@@ -99,7 +99,7 @@ type testRun struct {
 	tier      string // an entry of the environment
 	limit     time.Duration
 	active    string // the mutant to switch on, if any
-	keepGoing bool   // after the first failure
+	keepGoing bool   // If set, the run continues after the first failure.
 }
 
 // testMutant runs all subtests if the first one that fails does not print the required text.

@@ -37,7 +37,7 @@ type outcome struct {
 	ending ending
 	took   time.Duration
 	output string
-	stacks string // of all goroutines, after a timeout
+	stacks string // A timeout prints those of all goroutines.
 }
 
 func (o outcome) String() string {
