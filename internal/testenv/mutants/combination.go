@@ -3,27 +3,28 @@ package main
 // combinationMutants covers stale admissions, the identity of a publish, and lost records.
 func combinationMutants() []mutant {
 	const pkg, test = "./integration/combination", "TestVirtualClock"
-	return append(ruleMutants(), []mutant{
+	const violation = `rule "`
+	return []mutant{
 		{
-			bug: "combination: a job waits for its resident worker after admission", file: "core/admitter_pools.go", pkg: pkg, test: test,
+			bug: "combination: a job waits for its resident worker after admission", file: "core/admitter_pools.go", pkg: pkg, test: test, says: violation,
 			old: "\t\tt.wait = &pool.wait\n\t\tt.waitsFor = pool.key()\n\t\treturn false\n",
 			new: "\t\treturn true\n",
 		},
 		{
-			bug: "combination: a cancellation covers every older job with its id", file: "tracking/publish.go", pkg: pkg, test: test,
+			bug: "combination: a cancellation covers every older job with its id", file: "tracking/publish.go", pkg: pkg, test: test, says: violation,
 			old: "s.below(m.floor), nil", new: "s.revision < m.cancelBelow, nil",
 		},
 		{
-			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/limiter.go", pkg: pkg, test: test,
+			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/limiter.go", pkg: pkg, test: test, says: violation,
 			old: "if k.running > 0 && time.Since(k.renewedAt) >= renewAfter {", new: "if k.running < 0 {",
 		},
 		{
-			bug: "combination: a plain workflow cancel spares ordinary steps", file: "internal/feature/workflow/lua/graph.lua", pkg: pkg, test: test,
+			bug: "combination: a plain workflow cancel spares ordinary steps", file: "internal/feature/workflow/lua/graph.lua", pkg: pkg, test: test, says: violation,
 			old: "w.stop == 2 or w.stop == 1 and not cleansUp(s) end", new: "w.stop == 2 end",
 		},
 		{
-			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/stage.go", pkg: pkg, test: test,
+			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/stage.go", pkg: pkg, test: test, says: violation,
 			old: "	if !h.commit(ctx) {\n", new: "	if len(updates) > 0 {\n",
 		},
-	}...)
+	}
 }

@@ -50,7 +50,7 @@ func (r *runner) try(e edit, alone bool) (outcome, error) {
 			return shared
 		}
 		t.mutated = func(limit time.Duration) outcome {
-			return r.testMutant(e, testRun{binary: mutated, tier: tier, limit: limit, active: e.bug})
+			return r.test(e, testRun{binary: mutated, tier: tier, limit: limit, active: e.bug})
 		}
 		got, err = t.judge()
 		isMissed := errors.Is(err, errSurvived) || errors.Is(err, errOtherFailure)
@@ -95,26 +95,15 @@ func (r *runner) build(pkg string, files map[string]string) (binary, error) {
 
 // testRun holds the settings of one run of a mutant's test.
 type testRun struct {
-	binary    binary
-	tier      string // an entry of the environment
-	limit     time.Duration
-	active    string // the mutant to switch on, if any
-	keepGoing bool   // If set, the run continues after the first failure.
-}
-
-// testMutant runs all subtests if the first one that fails does not print the required text.
-func (r *runner) testMutant(e edit, run testRun) outcome {
-	got := r.test(e, run)
-	if got.ending != failed || strings.Contains(got.output, e.says) {
-		return got
-	}
-	run.keepGoing = true
-	return r.test(e, run)
+	binary binary
+	tier   string // an entry of the environment
+	limit  time.Duration
+	active string // the mutant to switch on, if any
 }
 
 func (r *runner) test(e edit, run testRun) outcome {
 	cmd := exec.Command(run.binary.path, "-test.timeout="+run.limit.String(), "-test.run="+anchored(e.test))
-	if !run.keepGoing {
+	if e.says == "" { // otherwise a later subtest may print the text
 		cmd.Args = append(cmd.Args, "-test.failfast")
 	}
 	cmd.Dir = filepath.Join(r.root, e.pkg)

@@ -67,6 +67,10 @@ func (t trial) judge() (outcome, error) {
 	if got.ending == passed {
 		return outcome{}, errSurvived
 	}
+	// Such a text names the assertion that has failed, so no deadline is the cause.
+	if got.ending == failed && t.says != "" && strings.Contains(got.output, t.says) {
+		return got, nil
+	}
 	isLate := got.ending == timedOut || got.took > before.took+lateMargin
 	mustRunAlone := isLate && !t.alone
 	if mustRunAlone || got.ending == aborted {

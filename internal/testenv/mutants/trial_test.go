@@ -37,6 +37,7 @@ func TestLateFailureCountsOnlyAloneAndBetweenQuickPasses(t *testing.T) {
 		"a hang beside others":             {mutated: hang, after: pass, wantErr: errNoVerdict},
 		"a hang alone":                     {mutated: hang, after: pass, alone: true, want: timedOut},
 		"a hang on a busy machine":         {mutated: hang, after: slowPass, alone: true, wantErr: errNoVerdict},
+		"a late failure with the text":     {mutated: outcome{ending: failed, took: 10 * time.Second, output: "out of order"}, says: "order", want: failed},
 		"a hang without the text":          {mutated: hang, after: pass, alone: true, says: "order", wantErr: errOtherFailure},
 		"a late failure beside others":     {mutated: lateFailure, after: pass, wantErr: errNoVerdict},
 		"a late failure alone":             {mutated: lateFailure, after: pass, alone: true, want: failed},
