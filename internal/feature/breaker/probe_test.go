@@ -57,6 +57,7 @@ func TestProbeFollowsALostOneWithinALease(t *testing.T) {
 		sim.Advance(interval + time.Second)
 		l.start()
 		killed := time.Now()
+		driver.Crash() // a live host could fetch every job that returns, and leave the other none
 		connection.Down.Store(true)
 		sim.Advance(state.LeaseTime + time.Second)
 		if n := len(l.since(killed, "call")); n == 0 {
