@@ -30,7 +30,7 @@ fault_points() { go_test -tags faults -run ^TestFault ./core; }
 
 # full_only matches the packages whose tests are all of the full tier. The default part would
 # compile and link them, and testcontainers, only to skip every test.
-full_only='/integration(/(monitoring|node|outage|producers|upgrade))?$'
+full_only='/integration(/(node|outage|producers|upgrade))?$'
 
 # check_full_only fails if one of those packages has a test that the default part should run.
 check_full_only() {
@@ -127,7 +127,7 @@ part_modules() {
 }
 
 part_acceptance() {
-	CONSUMER_ACCEPTANCE=full full_test -p 1 ./integration/{crash,delivery,postgres} \
+	CONSUMER_ACCEPTANCE=full full_test -p 1 ./integration/{delivery,postgres} \
 		-run '^Test(WorkersKilledAtRandomMoments|HandlersWriteExactlyOnce|ForeignEnvelopes|DueTimes)/^(Redis|RabbitMQ|Kafka|PostgreSQL)$'
 }
 
@@ -137,6 +137,13 @@ part_mutants() { go run ./internal/testenv/mutants -run "${MUTANTS:-}"; }
 
 part_containers() { scripts/docker.sh scripts/containers.sh all; }
 
+# tests_in DIRECTORY REGEXP prints a -run pattern for the tests in the files whose whole names match.
+tests_in() {
+	local names
+	names=$(printf '%s\n' "$1"/* | grep -E "/$2\$" | xargs sed -En 's/^func (Test[^(]*)\(t .*/\1/p' | paste -sd '|' -)
+	echo "^($names)\$"
+}
+
 # part_slice runs the line of scripts/slices.txt that the commit hash, or SLICE, selects.
 part_slice() {
 	local slices count number package pattern
@@ -144,7 +151,8 @@ part_slice() {
 	count=$(wc -l <<<"$slices")
 	number=${SLICE:-$((0x$(git rev-parse HEAD | cut -c1-7) % count + 1))}
 	read -r package pattern < <(sed -n "${number}p" <<<"$slices")
-	echo "SLICE=$number of $count: $package -run '$pattern'"
+	echo "SLICE=$number of $count: $package $pattern"
+	[[ $pattern != *_test.go ]] || pattern=$(tests_in "$package" "$pattern")
 	full_test -timeout=8m -run "$pattern" "$package"
 	grep -q '"Action":"pass".*"Test":' "$events/slice.json" || {
 		say "the slice ran no test"

@@ -1,4 +1,6 @@
-// Package commands tests publish, stats and terminal output.
+// Package commands tests what an operator runs: publish and stats, the dlq commands (deadletters_*),
+// groups of failures (failures_*), actions on many jobs (bulkactions_*), and doctor, explain,
+// topology, move and bench (tools_*).
 package commands
 
 import (

@@ -1,4 +1,5 @@
-// Package delivery tests job outcomes, delays and foreign producers.
+// Package delivery tests the path of a job through a host: outcomes, delays and foreign producers,
+// killed workers (crash_*), signals and reloads (lifecycle_*), and TLS and logins (access_*).
 package delivery
 
 import (

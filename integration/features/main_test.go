@@ -1,5 +1,6 @@
-// Package features tests tracking, idempotency, unique jobs, rate limits, ordering and the outbox
-// in combination. A lab runs the binary on real servers; a simulation runs on the virtual clock.
+// Package features tests tracking, idempotency, unique jobs, limits, debounce, schedules, ordering and
+// the outbox, across hosts and in combination. A lab runs the binary on real servers; a simulation runs
+// on the virtual clock.
 package features
 
 import (
@@ -20,7 +21,7 @@ func TestMain(m *testing.M) {
 	e2e.Main(m)
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

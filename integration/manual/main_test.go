@@ -1,4 +1,5 @@
-// Package manual_test follows the README and the shipped files as a new user would.
+// Package manual_test follows the README and the shipped files as a new user would, and embeds the
+// client and the worker in other programs (embedding_*).
 package manual_test
 
 import (

@@ -1,5 +1,4 @@
-// Package monitoring_test checks the files in contrib against a real Prometheus.
-package monitoring_test
+package monitoring
 
 import (
 	"encoding/json"
@@ -20,8 +19,6 @@ import (
 )
 
 const contrib = "../../contrib/"
-
-func TestMain(m *testing.M) { e2e.Main(m) }
 
 func prometheusCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()

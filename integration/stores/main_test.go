@@ -1,4 +1,5 @@
-// Package stores tests the state and tracking stores on a Redis that is full, down or restricted.
+// Package stores tests the state and tracking stores on a Redis that is full, down or restricted, and
+// the outbox and dead letters on real SQL databases (sql_*).
 package stores
 
 import (

@@ -9,11 +9,11 @@ func featureMutants() []mutant {
 			old: "limit - taken - running - ahead", new: "limit - running - ahead",
 		},
 		{
-			bug: "feature: a superseded job runs", file: "internal/feature/debounce/lua/admit.lua", pkg: "./integration/debounce", test: "TestBursts",
+			bug: "feature: a superseded job runs", file: "internal/feature/debounce/lua/admit.lua", pkg: "./integration/features", test: "TestBursts",
 			old: "or number == latest", new: "or number <= latest",
 		},
 		{
-			bug: "feature: a retry frees its unique key", file: "internal/feature/unique/finished.go", pkg: "./integration/debounce", test: "TestUniqueKeyIsKept",
+			bug: "feature: a retry frees its unique key", file: "internal/feature/unique/finished.go", pkg: "./integration/features", test: "TestUniqueKeyIsKept",
 			old: "case end.Next != nil, end.Verdict == core.VerdictRelease:", new: "case false:",
 		},
 		{

@@ -1,0 +1,125 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/concurrency"
+	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
+	"github.com/goconsumer/consumer/internal/feature/waiting"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/ops/move"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// backlog is a process whose concurrency limit has postponed most of its jobs, on the virtual clock.
+type backlog struct {
+	t      *testing.T
+	broker *drivertest.Memory
+	client *host.Service
+}
+
+func (b backlog) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b backlog) publish(n int, delay time.Duration) {
+	var jobs []core.Outgoing
+	for range n {
+		job, err := core.NewJob("job", nil)
+		b.must(err)
+		b.must(job.Meta.Set("tenantId", "acme"))
+		jobs = append(jobs, core.Outgoing{Job: job, Delay: delay})
+	}
+	b.must(errors.Join(b.client.Publish(b.t.Context(), "p", jobs)...))
+}
+
+// figures returns the stats, and the postponed jobs that the limits list.
+func (b backlog) figures() (stats core.QueueStats, postponed int) {
+	stats, err := b.client.Stats(b.t.Context(), "p")
+	b.must(err)
+	usage, err := concurrency.List(b.t.Context(), b.client, "p")
+	b.must(err)
+	for _, key := range usage[0].Keys {
+		postponed += key.Postponed
+	}
+	return stats, postponed
+}
+
+func (b backlog) cancel() {
+	jobs, err := ops.JobsOf(b.client)
+	b.must(err)
+	_, err = jobs.Apply(b.t.Context(), ops.ActionCancel, tracking.Selection{All: true}, tracking.ActionOptions{})
+	b.must(err)
+}
+
+func (b backlog) empty() {
+	_, err := ops.Empty(b.t.Context(), b.client, "p", tracking.ActionOptions{})
+	b.must(err)
+}
+
+func (b backlog) move() {
+	_, err := move.Run(b.t.Context(), b.client, "p", "other", move.Options{})
+	b.must(err)
+}
+
+func (b backlog) purgeAtTheBroker() { b.broker.Purge("q", 1000) }
+
+func TestPostponedBacklogThatIsGoneCountsNowhere(t *testing.T) {
+	t.Parallel()
+	const withRecords, byTenant = "tracking: {store: memory}\n", ", by: meta.tenantId"
+	for name, c := range map[string]struct {
+		sections, by string
+		remove       func(backlog)
+		delayed      int64 // are published afterwards
+	}{
+		"cancel":              {sections: withRecords, by: byTenant, remove: backlog.cancel, delayed: 100},
+		"cancel without keys": {sections: withRecords, remove: backlog.cancel, delayed: 100},
+		"empty with records":  {sections: withRecords, by: byTenant, remove: backlog.empty, delayed: 100},
+		"empty":               {by: byTenant, remove: backlog.empty, delayed: 100},
+		"move":                {by: byTenant, remove: backlog.move, delayed: 100},
+		"purge":               {by: byTenant, remove: backlog.purgeAtTheBroker},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+				sim.SkipToPresent()
+				b := backlog{t: t, broker: w.AddBroker("broker", drivertest.Republishing())}
+				w.Features = []host.Feature{trackingfeature.Feature, concurrency.Feature, waiting.Feature}
+				w.Config = c.sections + "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\nprocesses:\n" +
+					"  p: {transport: broker, queue: q, concurrency_limit: {limit: 1" + c.by + "}}\n  other: {transport: broker, queue: other}\n"
+				b.client = w.OpenForTest(sim.Program{Role: host.RoleClient})
+				registry := core.NewRegistry()
+				b.must(registry.Handle("*", func(context.Context, *core.Job) error {
+					time.Sleep(5 * time.Second)
+					return nil
+				}))
+				b.publish(500, 0)
+				worker := w.Start(sim.Program{Registry: registry})
+				sim.Advance(30 * time.Second)
+				if _, postponed := b.figures(); postponed < 200 && c.by != "" {
+					t.Fatalf("only %d jobs are postponed", postponed)
+				}
+				worker.Stop()
+
+				c.remove(b)
+				b.publish(int(c.delayed), time.Hour)
+				for range 2 {
+					stats, postponed := b.figures()
+					if postponed != 0 || stats.Waiting.Jobs != 0 || *stats.Ready != 0 || *stats.Delayed != c.delayed {
+						t.Errorf("%d postponed, %d waiting, %d ready, %d delayed", postponed, stats.Waiting.Jobs, *stats.Ready, *stats.Delayed)
+					}
+					sim.Advance(time.Minute)
+				}
+			})
+		})
+	}
+}
