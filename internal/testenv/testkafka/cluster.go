@@ -32,7 +32,11 @@ func startCluster(t testing.TB, n int, dir string) *Cluster {
 	t.Helper()
 	testenv.Full(t)
 	requireKafka(t)
-	testserver.AdmitHeavy(t)
+	if n > 1 {
+		testserver.AdmitHeavy(t)
+	} else {
+		testserver.Admit(t)
+	}
 	c, err := newCluster(n, dir)
 	if err != nil {
 		t.Fatalf("start Kafka: %v", err)

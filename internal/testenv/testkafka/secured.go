@@ -40,7 +40,7 @@ func StartSecured(t testing.TB) *Secured {
 	t.Helper()
 	testenv.Full(t)
 	requireKafka(t)
-	testserver.AdmitHeavy(t)
+	testserver.Admit(t)
 	c, err := newCluster(1, t.TempDir())
 	if err != nil {
 		t.Fatalf("start Kafka: %v", err)

@@ -3,6 +3,8 @@ package testrabbit
 import (
 	"sync"
 	"testing"
+
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // StartCluster runs a private cluster of n nodes. Use it sparingly: three nodes take about 12 s on
@@ -10,6 +12,7 @@ import (
 func StartCluster(t testing.TB, release Release, n int) []*Server {
 	t.Helper()
 	first := Start(t, release)
+	testserver.AdmitHeavy(t)
 	nodes := []*Server{first}
 	for range n - 1 {
 		s, err := newServer(first.commands, t.TempDir(), first, "")

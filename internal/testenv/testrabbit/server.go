@@ -52,7 +52,7 @@ func StartIn(t testing.TB, release Release, dir string) *Server {
 	t.Helper()
 	testenv.Full(t)
 	found := release.find(t)
-	testserver.AdmitHeavy(t)
+	testserver.Admit(t)
 	s, err := start(found, dir)
 	if err != nil {
 		t.Fatalf("start RabbitMQ: %v", err)

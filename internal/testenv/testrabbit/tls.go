@@ -16,7 +16,7 @@ func StartTLS(t testing.TB, release Release, ca *testcert.CA) (s *Server, secure
 	t.Helper()
 	testenv.Full(t)
 	found := release.find(t)
-	testserver.AdmitHeavy(t)
+	testserver.Admit(t)
 	ports, err := testserver.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)

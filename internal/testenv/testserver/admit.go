@@ -9,27 +9,34 @@ import (
 
 const (
 	// heavyShare is the number of slots that AdmitHeavy takes.
-	heavyShare = slotsPerCore / 2
+	heavyShare = busySlotsPerCore
 	// longestHold rules out deadlocks. A holder may itself wait for a test that needs a slot, for
 	// example when its subtests queue behind -test.parallel.
 	longestHold = 90 * time.Second
 )
 
-var processGate = newGate(machineSlots(), longestHold)
+var (
+	allTests = newGate(machineSlots(), longestHold)
+	// heavyTests is a queue of their own, in which they hold up no other test.
+	heavyTests = newGate(allTests.slots.forHeavyTests(), longestHold)
+)
 
 // Admit waits until the machine has room for the test's servers and programs, and takes one of the
 // slots that all test processes share. The helpers that provide a server or a lab call it, so a test
 // should start its clocks after the first of them. Further calls by the same test return at once.
 func Admit(t testing.TB) {
 	t.Helper()
-	processGate.admit(t, 1)
+	allTests.admit(t, 1)
 }
 
-// AdmitHeavy is Admit for a test that keeps half a core or more busy. It waits again if the test has
+// AdmitHeavy is Admit for a test that keeps a core busy. It waits again if the test has
 // only been through Admit.
 func AdmitHeavy(t testing.TB) {
 	t.Helper()
-	processGate.admit(t, heavyShare)
+	if allTests.raiseShare(t.Name(), heavyShare) {
+		heavyTests.admit(t, 1)
+		allTests.hold(t, heavyShare)
+	}
 }
 
 // gate admits the tests of one process.
@@ -49,10 +56,15 @@ func newGate(s slots, maxHold time.Duration) *gate {
 
 func (g *gate) admit(t testing.TB, share int) {
 	t.Helper()
-	name := t.Name()
-	if !g.raiseShare(name, share) {
-		return
+	if g.raiseShare(t.Name(), share) {
+		g.hold(t, share)
 	}
+}
+
+// hold waits for slots, and keeps them until the test ends or maxHold has passed.
+func (g *gate) hold(t testing.TB, share int) {
+	t.Helper()
+	name := t.Name()
 	begun := time.Now()
 	err := g.take(name, share)
 	if err != nil {
@@ -92,8 +104,6 @@ func (g *gate) raiseShare(name string, share int) bool {
 	return true
 }
 
-// take lets a process that holds nothing go ahead at once, as the job server of make does. Otherwise
-// each of a package's short serial tests would queue behind the long tests of other packages.
 func (g *gate) take(name string, share int) error {
 	g.turn.Lock()
 	defer g.turn.Unlock()
@@ -101,7 +111,7 @@ func (g *gate) take(name string, share int) error {
 	holdsNothing := len(g.held) == 0
 	g.mu.Unlock()
 	acquire := g.slots.await
-	if holdsNothing {
+	if holdsNothing && g.slots.onePerProcess {
 		acquire = g.slots.takeFree
 	}
 	taken, err := acquire(share)

@@ -7,7 +7,7 @@ import (
 
 // fourSlots gives out two slots while the machine is busy.
 func fourSlots(t *testing.T, busy bool) slots {
-	return slots{dir: t.TempDir(), total: 4, whileBusy: 2, isBusy: func() bool {
+	return slots{dir: t.TempDir(), total: 4, whileBusy: 2, onePerProcess: true, isBusy: func() bool {
 		time.Sleep(time.Millisecond)
 		return busy
 	}}
@@ -94,6 +94,14 @@ func TestEveryProcessMayRunOneTest(t *testing.T) {
 	s := fourSlots(t, false)
 	apply(t, newGate(s, time.Hour), "all", 4).wantAdmitted()
 	apply(t, newGate(s, time.Hour), "only", 1).wantAdmitted()
+}
+
+func TestHeavyTestsOfAllProcessesTakeTurns(t *testing.T) {
+	s := fourSlots(t, false).forHeavyTests()
+	first := apply(t, newGate(s, time.Hour), "first", 1).wantAdmitted()
+	second := apply(t, newGate(s, time.Hour), "second", 1).wantWaiting()
+	first.end()
+	second.wantAdmitted()
 }
 
 func TestAStuckTestLosesItsSlots(t *testing.T) {

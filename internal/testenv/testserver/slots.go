@@ -18,6 +18,8 @@ const (
 	busySlotsPerCore = 3
 	// busyThreadsPerCore is the number of runnable threads above which the machine is busy.
 	busyThreadsPerCore = 2
+	// busyLoadPerCore is the same for the last minute, so that a short lull admits no more tests.
+	busyLoadPerCore = 5
 )
 
 // slots limit the tests that run at once in all processes. A slot is a lock on a file, so a killed
@@ -27,6 +29,9 @@ type slots struct {
 	total     int
 	whileBusy int
 	isBusy    func() bool // takes a moment, which paces the attempts of a waiting test
+	// onePerProcess lets a process that holds nothing go ahead at once, as the job server of make does.
+	// Otherwise each of a package's short serial tests would queue behind the long tests of others.
+	onePerProcess bool
 }
 
 func machineSlots() slots {
@@ -35,11 +40,19 @@ func machineSlots() slots {
 		total = slotsPerCore * runtime.GOMAXPROCS(0)
 	}
 	return slots{
-		dir:       filepath.Join(os.TempDir(), fmt.Sprint("consumer-slots-", os.Getuid())),
-		total:     total,
-		whileBusy: max(1, total*busySlotsPerCore/slotsPerCore),
-		isBusy:    machineIsBusy,
+		dir:           filepath.Join(os.TempDir(), fmt.Sprint("consumer-slots-", os.Getuid())),
+		total:         total,
+		whileBusy:     max(1, total*busySlotsPerCore/slotsPerCore),
+		isBusy:        machineIsBusy,
+		onePerProcess: true,
 	}
+}
+
+// forHeavyTests returns a slot for each heavy test that fits into a busy machine, and half as many
+// again while it is not busy.
+func (s slots) forHeavyTests() slots {
+	fitting := max(1, s.whileBusy/heavyShare)
+	return slots{dir: filepath.Join(s.dir, "heavy"), total: fitting + fitting/2, whileBusy: fitting, isBusy: s.isBusy}
 }
 
 // await waits for n slots. One process waits at a time, so small requests cannot starve a large one.
@@ -110,24 +123,25 @@ func (l locks) release() {
 	}
 }
 
-// machineIsBusy counts runnable threads for a tenth of a second, because the load average reacts too
-// slowly. A system that does not report them counts as busy.
+// machineIsBusy counts runnable threads for a tenth of a second, because the load average alone
+// reacts too slowly. A system that does not report them counts as busy.
 func machineIsBusy() bool {
-	const samples = 5
+	const samples = 4
+	cores := runtime.GOMAXPROCS(0)
 	sum := 0
 	for range samples {
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(25 * time.Millisecond)
 		text, err := os.ReadFile("/proc/loadavg")
 		if err != nil {
 			return true
 		}
-		var average float64
+		var load, longerLoad float64
 		var runnable int
-		_, err = fmt.Sscanf(string(text), "%f %f %f %d/", &average, &average, &average, &runnable)
-		if err != nil {
+		_, err = fmt.Sscanf(string(text), "%f %f %f %d/", &load, &longerLoad, &longerLoad, &runnable)
+		if err != nil || load > float64(busyLoadPerCore*cores) {
 			return true
 		}
 		sum += runnable - 1 // without this thread
 	}
-	return sum > samples*busyThreadsPerCore*runtime.GOMAXPROCS(0)
+	return sum > samples*busyThreadsPerCore*cores
 }
