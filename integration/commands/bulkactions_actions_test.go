@@ -15,6 +15,7 @@ import (
 var everything = tracking.ActionOptions{}
 
 func TestRetryCancelAndRemoveKeepTheCountsRight(t *testing.T) {
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, ctx := newBulkLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), tracked), t.Context()
 		l.publish("retrying", 30, `{"do":["RETRY","SUCCESS"]}`)
@@ -54,6 +55,7 @@ func TestRetryCancelAndRemoveKeepTheCountsRight(t *testing.T) {
 }
 
 func TestInterruptedRetryResumesWithoutLossOrDuplicate(t *testing.T) {
+	t.Parallel()
 	for state, payload := range map[tracking.State]string{tracking.StateFailed: `{"do":["RETRY","SUCCESS"]}`, tracking.StateDead: `{"do":["FAIL"]}`} {
 		t.Run(string(state), func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 )
 
 func TestEmpty(t *testing.T) {
+	t.Parallel()
 	for name, sections := range map[string]string{"tracked": tracked, "untracked": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,6 +54,7 @@ func TestEmpty(t *testing.T) {
 }
 
 func TestEmptyFailsTheStepsOfAWorkflow(t *testing.T) {
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, ctx := newBulkLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), ""), t.Context()
 		step := func(name string) consumer.Steps { return consumer.Step(name, "play", "play.job", nil) }
@@ -68,6 +70,7 @@ func TestEmptyFailsTheStepsOfAWorkflow(t *testing.T) {
 }
 
 func TestEmptyWhileAWorkerRuns(t *testing.T) {
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, ctx := newBulkLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), tracked), t.Context()
 		l.publish("running", 1, `{"ms":600000}`)
@@ -90,6 +93,7 @@ func TestEmptyWhileAWorkerRuns(t *testing.T) {
 }
 
 func TestEmptyLeavesOtherKafkaGroupsTheirJobs(t *testing.T) {
+	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		l, kafka := newBulkLab(e2e.NewPlay(t, b, "1"), tracked), b.(*e2e.Kafka)
 		l.publish("j", 10, `{}`)

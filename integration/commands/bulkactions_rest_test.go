@@ -97,6 +97,7 @@ func TestAccessRulesCoverTheRoutes(t *testing.T) {
 }
 
 func TestJobSaysWhyItWaits(t *testing.T) {
+	t.Parallel()
 	// A job waits at the broker if other keys may go on, and otherwise in its worker.
 	for place, by := range map[string]string{"broker": ", by: type", "worker": ""} {
 		t.Run(place, func(t *testing.T) {

@@ -59,6 +59,7 @@ func TestWhereSelectsJobsExactly(t *testing.T) {
 }
 
 func TestWhereSelectsDeadLettersExactly(t *testing.T) {
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l := newBulkLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), tracked+adminSection)
 		l.publishOrders(`"do":["FAIL"],`)

@@ -53,6 +53,7 @@ func awaitOutcomes(l e2e.CLI, n int, hosts ...*e2e.Program) {
 }
 
 func TestBurstFromThreeClientsRunsOnce(t *testing.T) {
+	t.Parallel()
 	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
 		l, size, quiet := newDebounceLab(t, b), e2e.Sized(100, 1000), time.Duration(e2e.Sized(3, 10))*time.Second
 		l.Extend("isolation: os")
@@ -88,6 +89,7 @@ func TestBurstFromThreeClientsRunsOnce(t *testing.T) {
 }
 
 func TestUniqueKeyIsFreedByAWorker(t *testing.T) {
+	t.Parallel()
 	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
 		l := newDebounceLab(t, b)
 		client, first := connect(l), l.Publish("--meta=uniqueKey=k", "--meta=uniqueUntil=finished")

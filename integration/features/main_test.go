@@ -5,7 +5,6 @@ package features
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -15,11 +14,7 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-func TestMain(m *testing.M) {
-	// The tests mostly wait for leases and outages, so more of them run at once than there are cores.
-	_ = flag.Set("test.parallel", "10") // package testing defines the flag
-	e2e.Main(m)
-}
+func TestMain(m *testing.M) { e2e.Main(m) }
 
 func must(t testing.TB, err error) {
 	t.Helper()

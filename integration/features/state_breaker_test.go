@@ -98,6 +98,7 @@ func decodeCommand[T any](l *e2e.Lab, args ...string) (result T) {
 
 func TestBreakerCarriesTwoHostsThroughAnOutage(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, e := newBreakerLab(t, b, "", "")
 		b.Push(t, "play", webJobs("web.bad", "bad", 1))

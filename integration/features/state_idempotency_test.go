@@ -12,6 +12,7 @@ import (
 )
 
 func TestEachKeySucceedsOnceOnThreeHosts(t *testing.T) {
+	t.Parallel()
 	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
 		l, _ := newStateLab(t, b, "idempotency: {ttl: 24h}", "isolation: os")
 		var keys, bodies, succeeded []string

@@ -6,15 +6,18 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Load can only slow jobs down, so this test asserts the upper bound and logs the rate.
 // The root package tests both bounds on a simulated clock.
 func TestThreeHostsShareARateLimit(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	for name, by := range map[string]string{"process": "", "tenant": ", by: meta.tenantId"} {
 		t.Run(name, func(t *testing.T) {
 			e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+				testserver.AdmitHeavy(t)
 				l, _ := newStateLab(t, b, "rate_limit: {limit: 100, per: 1s"+by+"}", "isolation: os")
 				b.Push(t, "play", jobsWithMeta(1, "tenantId", "warm-up"))
 				hosts := startHosts(l, 3)

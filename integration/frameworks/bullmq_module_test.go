@@ -30,6 +30,7 @@ func (a *nestApp) nodeTest(file string) {
 
 func TestNestJSModuleRefusesWhatItCannotHonour(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	for _, version := range []string{"nest10", "nest11"} {
 		t.Run(version, func(t *testing.T) {
 			newModuleApp(t, version, nil).nodeTest("dist/registration.test.js")
@@ -39,6 +40,7 @@ func TestNestJSModuleRefusesWhatItCannotHonour(t *testing.T) {
 
 func TestNestJSModuleWorksWithTheHostsCommands(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	const password = "p@ss/${word}"
 	server := testredis.Start(t)
 	err := server.Client().ConfigSet(t.Context(), "requirepass", password).Err()
@@ -61,6 +63,7 @@ func TestNestJSModuleWorksWithTheHostsCommands(t *testing.T) {
 
 func TestNestJSModuleFindsClustersAndSentinels(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	connections := map[string]func(t *testing.T) map[string]any{
 		"Cluster": func(t *testing.T) map[string]any {
 			return map[string]any{"cluster": []string{testredis.StartCluster(t, false).Nodes[0].Addr}}

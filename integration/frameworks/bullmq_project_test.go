@@ -31,6 +31,7 @@ func newNestProject(t *testing.T, version string) nestProject {
 	if err != nil {
 		testserver.Missing(t, "sdk-tools", "npm is not installed: run scripts/brokers.sh sdk-tools")
 	}
+	testserver.Admit(t)
 	p := nestProject{t: t, version: version, dir: filepath.Join(t.TempDir(), "project")}
 	install := exec.CommandContext(t.Context(), "../../scripts/node-packages.sh", "integration/frameworks/testdata/bullmq/"+version)
 	printed, err := install.Output()

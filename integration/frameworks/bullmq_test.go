@@ -24,6 +24,7 @@ var bullFeatures = []string{
 
 func TestBullMQApplicationBehavesTheSameAfterTheStepsOfThePage(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	for _, version := range []string{"nest10", "nest11"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

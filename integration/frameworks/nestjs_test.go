@@ -17,6 +17,7 @@ import (
 
 // The application is the example, so that the manual's code is what runs.
 func TestNestJS(t *testing.T) {
+	t.Parallel()
 	site := NewSite(t, App{
 		Testdata: "../../examples/nestjs",
 		Install:  installNestJS,
@@ -37,6 +38,7 @@ func TestNestJS(t *testing.T) {
 }
 
 func TestNestJSOnPostgresAlone(t *testing.T) {
+	t.Parallel()
 	NewSite(t, App{
 		Testdata: "../../examples/nestjs",
 		Install: func(s *Site) {

@@ -15,6 +15,7 @@ import (
 )
 
 func TestRecommendedKeepsBothStoresOnTheDriversServer(t *testing.T) {
+	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		kind, _ := transport.Set(all.Transports()).Find(b.URL())
 		driver, err := kind.Open(transport.Endpoint{URL: b.URL()})

@@ -9,6 +9,7 @@ import (
 )
 
 func TestBareDeadLettersOfADelayQueueAreListedAndReplayed(t *testing.T) {
+	t.Parallel()
 	configs := samples(t, "docs/reference/other-queues.md", "yaml")
 	config := configs[slices.IndexFunc(configs, func(c string) bool { return strings.Contains(c, "delayqueue") })]
 	lab := e2e.NewRedisPlay(t, "1")

@@ -65,11 +65,13 @@ func buildProgram(t *testing.T, project, name, source string) e2e.Binary {
 
 func TestInitWritesAProjectThatPassesItsTest(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	goCommand(t, newProject(e2e.NewBareLab(t, nil)), "test", "-vet=off", "-run=TestCloseOrder")
 }
 
 func TestTheInitProgramMigratesADatabase(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	project := newProject(e2e.NewBareLab(t, nil))
 	goCommand(t, project, "build", "-ldflags=-w", "-o", "shop")
 	testsql.Each(t, func(t *testing.T, server *testsql.Server) {
@@ -84,6 +86,7 @@ func TestTheInitProgramMigratesADatabase(t *testing.T) {
 
 func TestTheHandlersPagePassesTheTestOfTheTestingPage(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	const imports = `package main; import ("testing"; "github.com/goconsumer/consumer/consumertest");`
 	project := newProject(e2e.NewBareLab(t, nil))
 	os.Remove(filepath.Join(project, "handler.go"))
@@ -103,6 +106,7 @@ var _, _, _, _ = os.Interrupt, signal.Notify, syscall.SIGTERM, time.Second
 )
 
 func TestReadmeSamplesWorkTogether(t *testing.T) {
+	t.Parallel()
 	lab := e2e.NewBareLab(t, nil)
 	local := strings.NewReplacer("redis://localhost:6379", testredis.Start(t).URL(), "time.Minute", "time.Millisecond", "localhost:8080", e2e.FreeAddress(t))
 	code, project := samples(t, "README.md", "go"), newProject(lab)

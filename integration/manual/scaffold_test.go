@@ -30,6 +30,7 @@ func startEmbedded(lab *e2e.Lab, env ...string) *e2e.Program {
 
 func TestTheManualsWorkflowRunsInThePythonProject(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	blocks := samples(t, "docs/reference/libraries.md", "python")
 	sample := blocks[slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, "submit_workflow") })]
 	submission, handlers, _ := strings.Cut(sample, "@worker")
@@ -50,6 +51,7 @@ func TestTheManualsWorkflowRunsInThePythonProject(t *testing.T) {
 }
 
 func TestTheManualsWorkflowRunsWithTheDefaultConfig(t *testing.T) {
+	t.Parallel()
 	lab := initLab(t)
 	host := startEmbedded(lab)
 	file := filepath.Join(lab.Dir, "video.yaml")
@@ -77,6 +79,7 @@ func embeddedURLs(host *e2e.Program) map[string]string {
 }
 
 func TestPublishBesideAnEmbeddedHostWarnsAndGivesItsURL(t *testing.T) {
+	t.Parallel()
 	lab := e2e.NewRedisLab(t, `
 transports:
   redis: {url: "${OTHER:-REDIS}"}

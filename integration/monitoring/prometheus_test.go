@@ -30,6 +30,7 @@ func prometheusCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 }
 
 func TestAlertRules(t *testing.T) {
+	t.Parallel()
 	if out, err := prometheusCommand(t, "promtool", "test", "rules", contrib+"prometheus/alerts_test.yaml").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -37,6 +38,7 @@ func TestAlertRules(t *testing.T) {
 
 func TestEveryQueryReturnsData(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	lab := e2e.NewRedisAdmin(t)
 	lab.Configure(lab.ReadConfig() + fmt.Sprintf(`
 tracking: {transport: redis}

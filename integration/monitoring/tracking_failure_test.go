@@ -44,6 +44,7 @@ func awaitMetric(t *testing.T, worker *e2e.Program, line string) {
 
 func TestNoJobStaysActiveAfterAKill(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l := track(e2e.NewPlay(t, b, "1"))
 		ids := l.Push("play", "play.job", 0, 4, func(int) string { return `{"ms":10000}` })

@@ -13,6 +13,7 @@ import (
 )
 
 func TestLifeCycleAndCancel(t *testing.T) {
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, ctx := track(e2e.NewPlay(t, e2e.LongSessions(b), "1")), t.Context()
 		l.publish("waiting", `{}`)

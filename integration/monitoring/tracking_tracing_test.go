@@ -78,6 +78,7 @@ func attributeOf(span *tracepb.Span, key string) string {
 }
 
 func TestOneTraceAcrossPublishFailureAndRetry(t *testing.T) {
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, r := e2e.NewPlay(t, e2e.LongSessions(b), "1"), startReceiver(t)
 		l.Extend("isolation: os")
@@ -111,6 +112,7 @@ func TestOneTraceAcrossPublishFailureAndRetry(t *testing.T) {
 }
 
 func TestTraceparentHeaderContinuesTheTraceThroughARetry(t *testing.T) {
+	t.Parallel()
 	const traceparent = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01"
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		l, r := e2e.NewPlay(t, e2e.LongSessions(b), "1"), startReceiver(t)

@@ -43,6 +43,7 @@ func newProject(t *testing.T) project {
 	if _, err := exec.LookPath("npm"); err != nil {
 		testserver.Missing(t, "sdk-tools", "npm is not installed: run scripts/brokers.sh sdk-tools")
 	}
+	testserver.Admit(t)
 	printed, err := packages()
 	must(t, err)
 	modules, root := strings.TrimSpace(string(printed)), t.TempDir()

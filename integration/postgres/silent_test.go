@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
@@ -31,6 +32,7 @@ func (l lab) push(first, n int) []string {
 }
 
 func TestAHostThatIsCutOffWithinARequestStopsNoOther(t *testing.T) {
+	t.Parallel()
 	// Each text is in the arguments of the requests that take one kind of lock.
 	for name, text := range map[string]string{
 		"idempotency keys": "idempotency:play:", "a rate limit": "rate:", "a concurrency limit": "concurrency:",
@@ -72,6 +74,9 @@ func TestAHostThatIsCutOffWithinARequestStopsNoOther(t *testing.T) {
 }
 
 func TestAFrozenHostLeavesTheOtherReady(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	testserver.AdmitHeavy(t)
 	l := newBusyLab(t)
 	frozen := l.work()
 	healthy := l.work()
@@ -92,6 +97,7 @@ func TestAFrozenHostLeavesTheOtherReady(t *testing.T) {
 }
 
 func TestJobsAndCommandsGoOnAfterAFailover(t *testing.T) {
+	t.Parallel()
 	l := newBusyLab(t)
 	standby := l.Server.StartStandby(t)
 	l.Edit(l.Addr(), l.Addr()+","+standby.Addr())

@@ -115,6 +115,7 @@ func testDLQCommands(t *testing.T, server *testsql.Server) {
 
 func TestJobStaysAtTheBrokerWhileTheDatabaseIsDown(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	server := testsql.Start(t, testsql.Postgres)
 	db := server.Migrated(t)
 	db.Pool.SetMaxIdleConns(0)

@@ -78,6 +78,7 @@ func testLockOfEarlierReleases(t *testing.T, server *testsql.Server) {
 
 func TestOnlyProgramsThatAskLinkASQLDriver(t *testing.T) {
 	testenv.NotShort(t)
+	t.Parallel()
 	for pkg, want := range map[string][2]bool{
 		"": {}, "/cmd/consumer/cli": {}, "/database/postgres": {true, false}, "/database/mysql": {false, true}, "/cmd/consumer": {true, true},
 	} {

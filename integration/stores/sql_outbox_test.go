@@ -24,6 +24,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/transport/all"
 )
@@ -83,6 +84,7 @@ func testGoAPI(t *testing.T, server *testsql.Server) {
 
 func TestCommittedJobsSurviveKillsAndADatabaseCrash(t *testing.T) {
 	testenv.Full(t)
+	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		t.Run("postgres", func(t *testing.T) { testKills(t, b, testsql.Start(t, testsql.Postgres)) })
 	})
@@ -90,6 +92,7 @@ func TestCommittedJobsSurviveKillsAndADatabaseCrash(t *testing.T) {
 }
 
 func testKills(t *testing.T, b e2e.Broker, server *testsql.Server) {
+	testserver.AdmitHeavy(t)
 	total, db := e2e.Sized(2000, 20_000), server.Migrated(t)
 	db.Exec(createOrders)
 	l := newSQLLab(t, b, db)

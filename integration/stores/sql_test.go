@@ -11,6 +11,7 @@ import (
 
 // TestDatabase runs the tests that can share a server, because starting one takes seconds.
 func TestDatabase(t *testing.T) {
+	t.Parallel()
 	testsql.Each(t, func(t *testing.T, server *testsql.Server) {
 		if server.Kind.Dialect() == database.MySQL { // these change the server, so they run alone
 			t.Run("dead letters commit with autocommit off", func(t *testing.T) { testGlobalDefaults(t, server) })

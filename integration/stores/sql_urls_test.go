@@ -46,6 +46,7 @@ func testBadParameter(t *testing.T, server *testsql.Server) {
 }
 
 func TestMySQLTLSParameters(t *testing.T) {
+	t.Parallel()
 	ca, other := testcert.NewCA(t), testcert.NewCA(t)
 	pair := ca.Issue("db", time.Now().Add(time.Hour))
 	server := testsql.Start(t, testsql.MySQL, "--ssl-ca="+ca.File, "--ssl-cert="+pair.Cert, "--ssl-key="+pair.Key)

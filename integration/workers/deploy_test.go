@@ -69,6 +69,7 @@ func TestSIGTERMToAHandlerAloneUsesAnAttempt(t *testing.T) {
 }
 
 func TestSIGHUPFollowsTheReleaseSymlink(t *testing.T) {
+	t.Parallel()
 	// A shell sets PWD, and a service manager does not.
 	t.Run("FromPWD", func(t *testing.T) {
 		eachChildHandler(t, func(t *testing.T, l *e2e.Lab) { testReleases(t, l, "consumer.yaml", "PWD="+l.Dir+"/current") })

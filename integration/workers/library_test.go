@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/ops/scaffold"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 func eachLanguage(t *testing.T, test func(*testing.T, scaffold.Language)) {
@@ -50,6 +51,7 @@ func TestLibraries(t *testing.T) {
 // install creates a project outside the checkout, and installs the library with the
 // language's package manager from a copy that it then deletes.
 func install(t *testing.T, language scaffold.Language) (dir string) {
+	testserver.Admit(t)
 	dir, source := t.TempDir(), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("testdata/"+language.Name)))
 	must(t, os.CopyFS(source, os.DirFS("../../sdk/"+language.Name)))

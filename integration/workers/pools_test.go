@@ -49,6 +49,7 @@ handlers:
 }
 
 func TestProcessWithItsOwnHandlersHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
 	for _, isolation := range []string{"goroutine", "os"} {
 		t.Run(isolation, func(t *testing.T) {
 			l := newPoolLab(t, `

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 const (
@@ -20,6 +21,7 @@ func TestEachStepRunsOnceWithoutFaults(t *testing.T) {
 	t.Parallel()
 	n := 20
 	if testenv.IsFull() {
+		testserver.AdmitHeavy(t)
 		n = fullSize
 	}
 	c := newCluster(t, 30*time.Second, time.Hour)
@@ -35,6 +37,7 @@ func TestEachStepRunsOnceWithoutFaults(t *testing.T) {
 func TestWorkflowsEndThroughKillsAndStoreRestarts(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
+	testserver.AdmitHeavy(t)
 	c := newCluster(t, 3*time.Second, time.Minute)
 	for wave := range fullSize / waveSize {
 		for i := range waveSize {

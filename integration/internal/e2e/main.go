@@ -24,7 +24,7 @@ func Sized(everyday, acceptance int) int {
 
 // Main runs a package's tests and stops the servers that they share. Call it from TestMain.
 func Main(m *testing.M) {
-	testserver.WaitInParallel(3 * runtime.GOMAXPROCS(0)) // the tests mostly wait
+	testserver.WaitInParallel(5 * runtime.GOMAXPROCS(0)) // testserver.Admit decides how many of them run
 	code := kafkas.Around(rabbits.Around(m)).Run()
 	postgresServers.Close()
 	os.Exit(code)

@@ -18,7 +18,7 @@ const (
 var (
 	allTests = newGate(machineSlots(), longestHold)
 	// heavyTests is a queue of their own, in which they hold up no other test.
-	heavyTests = newGate(allTests.slots.forHeavyTests(), longestHold)
+	heavyTests = newGate(allTests.slots.forHeavyTests(), 2*longestHold)
 )
 
 // Admit waits until the machine has room for the test's servers and programs, and takes one of the
