@@ -212,7 +212,15 @@ func (k *kit) await(what string, within time.Duration, holds func() bool) {
 // awaitEmpty waits until the queue contains only dead letters.
 func (k *kit) awaitEmpty() {
 	k.Helper()
-	k.await("the queue is empty", k.limits.Patience, func() bool { return k.h.Held(k, k.b).Waiting() == 0 })
+	k.await("the queue is empty", k.limits.Patience, func() bool {
+		begun := time.Now()
+		if k.h.Held(k, k.b).Waiting() == 0 {
+			return true
+		}
+		// Reading a real broker is costly and competes with the workers, so it gets a fifth of the time.
+		<-time.After(min(4*time.Since(begun), 250*time.Millisecond))
+		return false
+	})
 }
 
 // checkNoLoss waits until every published job is finished or at the broker. The broker may
