@@ -249,7 +249,7 @@ func TestHTTPReusesConnections(t *testing.T) {
 	}
 	server.Start()
 	defer server.Close()
-	handler := builtin.HTTP(builtin.HTTPConfig{URL: server.URL, Connections: jobs}.WithoutIdleLimit())
+	handler := builtin.HTTP(builtin.HTTPConfig{URL: server.URL, Connections: jobs})
 	for attempt := 1; attempt <= 5; attempt++ {
 		var all sync.WaitGroup
 		for range jobs {
