@@ -1,27 +1,35 @@
 #!/usr/bin/env bash
 # Runs parts of the test suite on shared servers: scripts/test.sh PART...
 #
-# Each part_NAME function below is a part. A failing part does not stop the others. The
-# events of go test -json are kept in .build/test/PART.json.
+# Each part_NAME function below is a part. A failing part does not stop the others. The parts
+# packages, transports and integration run together, as the part full, so that their waits overlap.
+# The events of go test -json are kept in .build/test/PART.json.
 . "$(dirname "$0")/common.sh"
 events=$PWD/.build/test
 scratch=
+tools="-toolexec='$PWD/scripts/toolexec.sh'"
 
-# The compiler and the linker need a quarter less CPU if they collect garbage only near 1 GiB. Their
-# output is the same, so the flag does not split the build cache.
-quick_tools='-toolexec=env GOGC=off GOMEMLIMIT=1GiB'
+# This many packages run at once. Most wait for servers, and testserver.Admit limits their load.
+packages_at_once=$(($(getconf _NPROCESSORS_ONLN) + 3))
+
+# These packages take longest, so they start first, and the short ones fill the time beside them.
+slowest=(./transport/kafka ./integration/{combination,frameworks,delivery,features,commands,postgres,monitoring,stores,workflows})
 
 # go_test ARGUMENT... prints failures, the tests per server version and the reasons for skips.
+#
+# Go reuses a package's result only if the variables that its tests read are unchanged. A test that uses
+# a server or another program looks it up in PATH, so a PATH that differs in each run excludes those.
 go_test() {
-	go test "$quick_tools" -json -vet=off -count=1 -timeout=30m "$@" | tee -a "$events/$part.json" | "$events/report"
+	PATH=$PATH:/nonexistent/$$-$RANDOM go test "$tools" -json -vet=off -timeout=60m "$@" | tee -a "$events/$part.json" | "$events/report"
 }
 
 full_test() { CONSUMER_TEST_FULL=1 go_test "$@"; }
 
-# packages_except REGEXP sets the array packages.
+# packages_except REGEXP sets the array packages to those with tests, the slowest first.
 packages_except() {
 	local list
-	list=$(go list ./... | grep -Ev "/consumer/($1)(/|\$)")
+	list=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${slowest[@]}" ./transport/... ./integration/... ./...)
+	list=$(grep -Ev "$1" <<<"$list")
 	read -ra packages <<<"${list//$'\n'/ }"
 }
 
@@ -37,7 +45,7 @@ check_full_only() {
 	local list
 	list=$(go list ./integration/... | grep -E "$full_only")
 	read -ra packages <<<"${list//$'\n'/ }"
-	go test -v -vet=off "${packages[@]}" >"$events/full_only.txt"
+	go test "$tools" -v -vet=off "${packages[@]}" >"$events/full_only.txt"
 	# A test also passes if all its subtests are skipped, so only those without subtests count.
 	list=$(awk '$1 == "---" {
 		if ($2 == "PASS:") passed[$3]
@@ -50,69 +58,70 @@ check_full_only() {
 	fi
 }
 
-# compile_ahead PACKAGE... compiles tests at the lowest priority until the part ends. go test
-# compiles nothing while its three slots hold tests that wait.
-compile_ahead() {
-	nice -n 19 go list "$quick_tools" -export -test "$@" &>/dev/null &
-}
-
-# memory_has_room reports whether /dev/shm can hold and run the tests' programs and databases.
+# memory_has_room reports whether TMPDIR is unset, and /dev/shm can hold and run the tests' programs and data.
 memory_has_room() {
 	local free options
+	[ -z "${TMPDIR:-}" ] || return
 	read -r free options < <(findmnt --bytes --noheadings --output AVAIL,OPTIONS /dev/shm 2>/dev/null) || return
-	[ "$free" -ge $((2 << 30)) ] && [[ $options != *noexec* ]]
+	[ "$free" -ge $((6 << 30)) ] && [[ $options != *noexec* ]]
 }
 
 # trade_memory_for_cpu lasts until the part ends. A test's tables are created twice as fast in memory.
 trade_memory_for_cpu() {
 	export GOGC=400
-	if [ -z "${TMPDIR:-}" ] && memory_has_room; then
-		scratch=$(mktemp -d /dev/shm/consumer-test-XXXXXX)
-		chmod 1777 "$scratch" # root runs the servers as nobody
-		export TMPDIR=$scratch
-		export GOTMPDIR=${GOTMPDIR:-/tmp} # a cold build could fill the memory
-	fi
+	memory_has_room || return 0
+	# A name that differed in each run would keep Go from reusing the results of tests with temporary files.
+	scratch=/dev/shm/consumer-$(cksum <<<"$PWD" | cut -d' ' -f1)
+	rm -rf "$scratch"
+	mkdir -m 1777 "$scratch" # root runs the servers as nobody
+	# A cold build could fill the memory. GOTMPDIR is set in a file, because t.TempDir would follow the variable.
+	cp "$(go env GOENV)" "$scratch/goenv" 2>/dev/null || true
+	GOENV=$scratch/goenv go env -w GOTMPDIR=/tmp
+	export TMPDIR=$scratch GOENV=$scratch/goenv
 }
 
-# clean_up ends a part's background jobs and removes its temporary files.
-clean_up() {
-	jobs -pr | xargs kill 2>/dev/null || true
-	[ -z "$scratch" ] || rm -rf "$scratch"
-}
+# clean_up removes a part's temporary files.
+clean_up() { [ -z "$scratch" ] || rm -rf "$scratch"; }
 
 part_default() {
-	local list
-	# The transports wait longest, so they start first.
-	list=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./transport/... ./... | grep -Ev "$full_only")
-	read -ra packages <<<"${list//$'\n'/ }"
+	packages_except "$full_only"
 	trade_memory_for_cpu
-	compile_ahead "${packages[@]}"
-	go_test -p 3 "${packages[@]}" # three packages at a time: they mostly wait for servers
+	go_test -p "$packages_at_once" "${packages[@]}"
 	fault_points
 }
 
 part_race() {
-	packages_except 'integration|examples|internal/testenv'
+	packages_except '/consumer/(integration|examples|internal/testenv)(/|$)'
 	go_test -race -short "${packages[@]}"
 	go_test -race -run '^TestConformance$' ./transport/{redis,amqp,kafka,postgres}
 }
 
-part_packages() {
-	packages_except 'integration|transport'
-	full_test -p 3 "${packages[@]}"
-	fault_points
+# group_of PACKAGE prints which of the parts packages, transports and integration has the package.
+group_of() {
+	case $1/ in
+	*/consumer/transport/*) echo transports ;;
+	*/consumer/integration/*) echo integration ;;
+	*) echo packages ;;
+	esac
 }
 
-part_transports() { full_test ./transport/...; }
+# wants GROUP reports whether the part full includes the group. Without any, it includes all.
+wants() { [[ ${groups:-$1} == *$1* ]]; }
 
-part_integration() {
-	local status=0
-	# Its clusters take both cores, and its faults have time limits, so it runs alone.
-	full_test ./integration/outage || status=1
-	packages_except 'integration/outage'
-	mapfile -t packages < <(printf '%s\n' "${packages[@]}" | grep -E '/consumer/integration(/|$)')
-	full_test "${packages[@]}" || status=1
-	check_full_only
+part_full() {
+	local package wanted=() status=0
+	packages_except '/integration/outage$'
+	for package in "${packages[@]}"; do
+		if wants "$(group_of "$package")"; then wanted+=("$package"); fi
+	done
+	trade_memory_for_cpu
+	full_test -p "$packages_at_once" "${wanted[@]}" || status=1
+	if wants packages; then fault_points || status=1; fi
+	if wants integration; then
+		# Its clusters take both cores, and its faults have time limits, so it runs alone.
+		full_test ./integration/outage || status=1
+		check_full_only
+	fi
 	return "$status"
 }
 
@@ -160,31 +169,52 @@ part_slice() {
 	}
 }
 
+# choose_parts PART... sets the array parts, in which full stands for those listed in groups.
+choose_parts() {
+	local part
+	parts=() groups=
+	for part; do
+		case $part in
+		packages | transports | integration)
+			[ -n "$groups" ] || parts+=(full)
+			groups+=" $part"
+			;;
+		*) parts+=("$part") ;;
+		esac
+	done
+}
+
 # provision PART... installs what the parts need and runs this script again beside the servers.
 provision() {
 	local part tier=default environment
-	for part; do
+	choose_parts "$@"
+	for part in "${parts[@]}"; do
 		declare -F "part_$part" >/dev/null || {
-			say "unknown part $part; choose from: $(compgen -A function part_ | sed 's/^part_//' | xargs)"
+			say "unknown part $part; choose from: packages transports integration $(compgen -A function part_ | sed 's/^part_//' | xargs)"
 			exit 2
 		}
-		case $part in packages | transports | integration | mutants | soak) tier=full ;; esac
+		case $part in full | mutants | soak) tier=full ;; esac
 	done
 	environment=$(scripts/brokers.sh env "$tier")
 	eval "$environment"
 	go build -o "$events/" ./internal/testenv/{report,withservers}
 	[ -z "${CONSUMER_TEST_SERVERS:-}" ] || exec scripts/test.sh --provisioned "$@"
 	[ "$tier" = default ] || export CONSUMER_TEST_FULL=1
+	# The shared brokers sync their files for every queue and topic. The data of soak would not fit.
+	if memory_has_room && [[ $* != *soak* ]]; then
+		TMPDIR=/dev/shm exec "$events/withservers" env -u TMPDIR scripts/test.sh --provisioned "$@"
+	fi
 	exec "$events/withservers" scripts/test.sh --provisioned "$@"
 }
 
 [ "${1:?usage: scripts/test.sh PART...}" = --provisioned ] || provision "$@"
 shift
+choose_parts "$@"
 unset CONSUMER_TEST_FULL
 trap 'exit 130' INT TERM
 set +e
 summary='' status=0
-for part; do
+for part in "${parts[@]}"; do
 	printf '\n== %s\n' "$part"
 	rm -f "$events/$part.json"
 	SECONDS=0 result=ok
