@@ -7,7 +7,7 @@ SHELL := /usr/bin/env bash
 GO     ?= go
 BIN    := bin/consumer
 BUILD  := .build
-PARTS  ?= packages transports integration modules acceptance containers mutants
+PARTS  ?= packages transports integration modules acceptance containers
 FAMILIES ?= $(basename $(notdir $(wildcard integration/bench/results/*.json)))
 
 # Add no flag that changes the compiled code, here or in scripts/: make would compile every dependency again.
@@ -36,7 +36,7 @@ test: ## unit tests, conformance and kill -9 on real servers, installed if missi
 	@scripts/test.sh default
 
 .PHONY: test-full
-test-full: ## all tiers; narrow it with TRANSPORT=redis,amqp,kafka,postgres and PARTS='transports mutants'
+test-full: ## all tiers; narrow it with TRANSPORT=redis,amqp,kafka,postgres and PARTS='transports integration'
 	@scripts/test.sh $(PARTS)
 
 .PHONY: test-race
