@@ -24,9 +24,8 @@ import (
 const (
 	awkward        = `😀 é 表 \ ' ?`
 	awkwardPayload = `{"text":"😀 é 表 \\ ' ?"}`
-	// slowBroker exceeds the timeouts in nonDefaultSettings. They also apply to the first
-	// statement of a session, so they must outlast a pause of a loaded machine.
-	slowBroker = 4300 * time.Millisecond
+	// slowBroker exceeds the timeouts in nonDefaultSettings.
+	slowBroker = 1300 * time.Millisecond
 )
 
 // nonDefaultSettings returns groups of session defaults, joined by &.
@@ -40,7 +39,7 @@ func nonDefaultSettings(kind testsql.Kind) map[string]string {
 			"sjis":        "client_encoding=SJIS",
 			"strictness":  "standard_conforming_strings=off&row_security=off&array_nulls=off&transform_null_equals=on",
 			"formats":     "timezone='Pacific/Chatham'&datestyle=German&extra_float_digits=-15&bytea_output=escape",
-			"timeouts":    "idle_in_transaction_session_timeout=4000&statement_timeout=4000&lock_timeout=4000",
+			"timeouts":    "idle_in_transaction_session_timeout=1000&statement_timeout=1000&lock_timeout=1000",
 		}
 	}
 	settings := map[string]string{
@@ -55,11 +54,11 @@ func nonDefaultSettings(kind testsql.Kind) map[string]string {
 		"strictness":   "sql_mode='ANSI,TRADITIONAL'&sql_require_primary_key=1&default_storage_engine=MyISAM",
 		"safe updates": "sql_safe_updates=1&sql_select_limit=0&max_join_size=1",
 		"formats":      "time_zone='-11:00'&parseTime=true&clientFoundRows=true&character_set_results=NULL",
-		"timeouts":     "wait_timeout=4&max_execution_time=4000&innodb_lock_wait_timeout=4",
+		"timeouts":     "wait_timeout=1&max_execution_time=1000&innodb_lock_wait_timeout=1",
 	}
 	if kind == testsql.MariaDB {
 		settings["strictness"] = "sql_mode='ORACLE,EMPTY_STRING_IS_NULL'&default_storage_engine=MyISAM"
-		settings["timeouts"] = "wait_timeout=4&max_statement_time=4&idle_transaction_timeout=4&idle_write_transaction_timeout=4"
+		settings["timeouts"] = "wait_timeout=1&max_statement_time=1&idle_transaction_timeout=1&idle_write_transaction_timeout=1"
 		for name, text := range settings {
 			settings[name] = strings.ReplaceAll(text, "transaction_isolation", "tx_isolation")
 		}
