@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,8 +41,13 @@ func awaitLog(t *testing.T, p *e2e.Program, text string) {
 	e2e.Eventually(t, patience, "the log has "+text, func() bool { return strings.Contains(p.Stderr.String(), text) })
 }
 
+// compiling lets one test fill the build cache for the others.
+var compiling sync.Mutex
+
 func goCommand(t *testing.T, dir string, args ...string) {
 	t.Helper()
+	compiling.Lock()
+	defer compiling.Unlock()
 	if out, err := exec.Command("go", append([]string{"-C", dir}, args...)...).CombinedOutput(); err != nil {
 		t.Fatalf("go %v: %v\n%s", args, err, out)
 	}
@@ -59,6 +65,11 @@ func buildProgram(t *testing.T, project, name, source string) e2e.Binary {
 	dir := filepath.Join(project, name)
 	os.Mkdir(dir, 0o700)
 	os.WriteFile(filepath.Join(dir, "main.go"), []byte(source), 0o600)
+	goCommand(t, dir, "list", "-deps") // the project's own go.mod and go.sum must suffice
+	// With -trimpath, Go would compile this module again as a dependency, but not as part of a workspace.
+	checkout, err := e2e.Root()
+	must(t, err)
+	goCommand(t, dir, "work", "init", project, checkout)
 	goCommand(t, dir, "build", "-ldflags=-w", "-o", name)
 	return func() (string, error) { return filepath.Join(dir, name), nil }
 }
