@@ -18,7 +18,7 @@ const (
 	busySlotsPerCore = 3
 	// busyThreadsPerCore is the number of runnable threads above which the machine is busy.
 	busyThreadsPerCore = 2
-	// busyLoadPerCore is the same for the last minute, so that a short lull admits no more tests.
+	// busyLoadPerCore is the load average above which it is busy unless half of its cores are idle.
 	busyLoadPerCore = 5
 )
 
@@ -129,19 +129,22 @@ func machineIsBusy() bool {
 	const samples = 4
 	cores := runtime.GOMAXPROCS(0)
 	sum := 0
+	var load, longerLoad float64
 	for range samples {
 		time.Sleep(25 * time.Millisecond)
 		text, err := os.ReadFile("/proc/loadavg")
 		if err != nil {
 			return true
 		}
-		var load, longerLoad float64
 		var runnable int
 		_, err = fmt.Sscanf(string(text), "%f %f %f %d/", &load, &longerLoad, &longerLoad, &runnable)
-		if err != nil || load > float64(busyLoadPerCore*cores) {
+		if err != nil {
 			return true
 		}
 		sum += runnable - 1 // without this thread
+	}
+	if load > float64(busyLoadPerCore*cores) {
+		return sum > samples*cores/2
 	}
 	return sum > samples*busyThreadsPerCore*cores
 }
