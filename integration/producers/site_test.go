@@ -220,16 +220,20 @@ func (s *site) replay() {
 // awaitMetric waits until the series of a metric that have a label add up to want.
 func (s *site) awaitMetric(name, label string, want int) {
 	s.T.Helper()
-	e2e.Eventually(s.T, patience, fmt.Sprintf("%s{%s} is %d", name, label, want), func() bool {
-		_, page := e2e.Get(s.host.AdminAddr(), "/metrics")
-		sum := 0
-		for line := range strings.Lines(page) {
-			if strings.HasPrefix(line, name+"{") && strings.Contains(line, label) {
-				n, err := strconv.Atoi(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]))
-				must(s.T, err)
-				sum += n
-			}
+	e2e.Eventually(s.T, patience, fmt.Sprintf("%s{%s} is %d", name, label, want), func() bool { return s.metric(name, label) == want })
+}
+
+// metric adds up the series of a metric that have a label.
+func (s *site) metric(name, label string) int {
+	s.T.Helper()
+	_, page := e2e.Get(s.host.AdminAddr(), "/metrics")
+	sum := 0
+	for line := range strings.Lines(page) {
+		if strings.HasPrefix(line, name+"{") && strings.Contains(line, label) {
+			n, err := strconv.Atoi(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]))
+			must(s.T, err)
+			sum += n
 		}
-		return sum == want
-	})
+	}
+	return sum
 }
