@@ -92,7 +92,7 @@ func (s *Server) Restart(t testing.TB) {
 }
 
 func (s *Server) programs() testserver.Programs {
-	return testserver.Programs{Image: s.commands.image, Env: s.environment(), Log: s.file("log")}
+	return testserver.Programs{Image: s.commands.image, Env: s.environment(), Log: s.file("log"), OwnSession: true}
 }
 
 // logOnFailure prints the end of the server's log if the test fails.

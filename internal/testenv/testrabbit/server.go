@@ -258,9 +258,10 @@ func (s *Server) run() error {
 	})
 }
 
-// programs runs the server, its port mapper and rabbitmqctl.
+// programs runs the server, its port mapper and rabbitmqctl. Erlang starts four times more slowly in a
+// session with busy programs.
 func (s *Server) programs() testserver.Programs {
-	return testserver.Programs{Image: s.commands.image, Env: s.settings(), Log: filepath.Join(s.dir, "log")}
+	return testserver.Programs{Image: s.commands.image, Env: s.settings(), Log: filepath.Join(s.dir, "log"), OwnSession: true}
 }
 
 func connect(t testing.TB, url string) *amqp.Connection {

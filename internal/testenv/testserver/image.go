@@ -32,11 +32,8 @@ var containerScript = `docker create --rm --name "$0" --ulimit nofile="$(ulimit 
 set -- docker start --attach "$0"
 ` + watchdog(`docker rm --force --volumes "$0"`)
 
-// start runs args, in a container if the image is set.
+// start runs args in a container.
 func (i Image) start(out io.Writer, env, args []string) (*Process, error) {
-	if i == "" {
-		return startGroup(out, env, args)
-	}
 	name, tmp := "consumer-test-"+strings.ToLower(rand.Text()), os.TempDir()
 	create := []string{
 		"-c", containerScript, name, "--network=host", "--log-driver=none", "--volume=" + tmp + ":" + tmp,

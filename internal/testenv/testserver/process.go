@@ -21,23 +21,24 @@ exec "$@" 3<&-`
 
 // Process is one program and its children: a process group of its own, or a container.
 type Process struct {
-	cmd       *exec.Cmd
-	container string // its name; "" = a process group
-	watchdog  io.Closer
-	ended     chan struct{} // closed when the program has ended
+	cmd        *exec.Cmd
+	container  string // its name; "" = a process group
+	ownSession bool
+	watchdog   io.Closer
+	ended      chan struct{} // closed when the program has ended
 }
 
 // startGroup runs args as a process group of this machine.
-func startGroup(out io.Writer, env, args []string) (*Process, error) {
+func (p Programs) startGroup(out io.Writer, args []string) (*Process, error) {
 	cmd := exec.Command("sh", append([]string{"-c", watchdog("kill -KILL 0"), "watchdog"}, args...)...)
-	cmd.Env = append(inherited(env), env...)
-	return (&Process{cmd: cmd}).start(out)
+	cmd.Env = append(inherited(p.Env), p.Env...)
+	return (&Process{cmd: cmd, ownSession: p.OwnSession}).start(out)
 }
 
 func (p *Process) start(out io.Writer) (*Process, error) {
 	p.cmd.Stdout = out
 	p.cmd.Stderr = out
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: p.ownSession, Setpgid: !p.ownSession} // a new session is also a new group
 	var err error
 	if p.watchdog, err = p.cmd.StdinPipe(); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +20,9 @@ type Programs struct {
 	Image Image    // "" = local programs
 	Env   []string // the server's own settings, NAME=value
 	Log   string   // the file that collects their output
+	// OwnSession gives each local program a session. Linux divides the CPU between sessions before it
+	// divides it between their threads, so busy tests cannot starve the server.
+	OwnSession bool
 }
 
 // Start runs args and appends the output to the log.
@@ -28,13 +32,20 @@ func (p Programs) Start(args ...string) (*Process, error) {
 		return nil, err
 	}
 	defer file.Close()
-	return p.Image.start(file, p.Env, args)
+	return p.start(file, args)
+}
+
+func (p Programs) start(out io.Writer, args []string) (*Process, error) {
+	if p.Image != "" {
+		return p.Image.start(out, p.Env, args)
+	}
+	return p.startGroup(out, args)
 }
 
 // Output runs args to completion and returns the output.
 func (p Programs) Output(args ...string) (string, error) {
 	var out bytes.Buffer
-	process, err := p.Image.start(&out, p.Env, args)
+	process, err := p.start(&out, args)
 	if err != nil {
 		return "", err
 	}
