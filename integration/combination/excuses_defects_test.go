@@ -17,7 +17,7 @@ func (m model) mayRunAlone(r *run) excuse {
 // mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
 func (m model) mayLosePlace(r *run) excuse {
 	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })
-	return excuseIf(wasSuspect && !m.isKeyed, "it was appended as a suspect")
+	return excuseIf(wasSuspect && !m.isKeyed && !m.isStrict, "it was appended as a suspect")
 }
 
 // mayLoseRecords covers a job whose host has acknowledged it while the tracking store was away, and has ended

@@ -58,7 +58,7 @@ func (m model) mayBeRedelivered(h *hold) excuse {
 	switch {
 	case hostEnds && ending.is(actCrash):
 		return "its host crashed before the acknowledgement"
-	case m.isDown(h.from, until, broker):
+	case m.isFaulty(h.from, until, broker), !isConfirmed && m.isDown(h.from, until, broker):
 		return "the broker was away before the acknowledgement"
 	case hostEnds && m.isDown(ending.begin, until, deadStore, trackingStore, stateStore):
 		return "its host stopped before a store took the outcome"
@@ -74,19 +74,19 @@ func (m model) mayHaveCopy(p *publish, by time.Time) excuse {
 	if reason != "" {
 		return reason
 	}
-	isHit := m.has(func(e *event) bool { return m.hits(e, broker) && e.overlaps(p.cause.begin, p.cause.end) })
-	if isHit && m.isReal { // real drivers and relays repeat a publish unobserved
+	if m.isReal && m.isFaulty(p.cause.begin, p.cause.end, broker) { // real drivers and relays repeat a publish unobserved
 		return "the broker was away during its publish"
 	}
-	if !m.settlesInTwoSteps {
+	isDelayed, since := p.delay > 0 || p.debounceKey != "" || !p.original(), p.cause.begin
+	staysInPlace := m.isStrict && !isDelayed && p.partitionKey != ""
+	if staysInPlace || !m.settlesInTwoSteps {
 		return ""
 	}
-	isDelayed, since := p.delay > 0 || p.debounceKey != "" || !p.original(), p.cause.begin
 	for _, h := range p.holdsBy(by) {
 		if isDelayed && m.losses(since, h.from) > 0 {
 			return "a fault hit the relay of delayed jobs"
 		}
-		if m.mayBeRedelivered(h) != "" || m.isDown(h.from, h.until, broker) {
+		if m.mayBeRedelivered(h) != "" || m.isFaulty(h.from, h.until, broker) {
 			return "a fault fell between a publish and an acknowledgement"
 		}
 		isDelayed = true

@@ -64,6 +64,11 @@ func (h *history) isDown(from, to time.Time, servers ...server) bool {
 	return slices.ContainsFunc(h.outages(servers...), func(p period) bool { return p.overlaps(from, to) })
 }
 
+// isFaulty is isDown without the time that hosts take to recover.
+func (h *history) isFaulty(from, to time.Time, s server) bool {
+	return h.has(func(e *event) bool { return h.hits(e, s) && e.overlaps(from, to) })
+}
+
 // staysDown reports whether the servers were at no time all usable between from and to.
 func (h *history) staysDown(from, to time.Time, servers ...server) bool {
 	return slices.ContainsFunc(h.outages(servers...), func(p period) bool { return !p.begin.After(from) && !p.end.Before(to) })

@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -34,18 +35,23 @@ func (s *scenario) addCrashes(r *rand.Rand) {
 func (s *scenario) interruptJob(from int, work time.Duration, fault step) int {
 	at := from + slices.IndexFunc(s.steps[from:], func(next step) bool { return next.action == actPublish })
 	if at >= from {
-		job := s.steps[at].job
-		job.script = script{Serial: job.Serial, Results: []string{"SUCCESS"}, Work: work, Saves: true}
-		job.keySpec = keySpec{}
-		job.uniqueKey = ""
-		job.idempotencyKey = fmt.Sprint("long", job.Serial)
-		job.delay = 0
-		job.deadline = 0
-		fault.during = job
+		fault.during = s.steps[at].job
+		fault.during.ensureRuns(work, "SUCCESS")
 	}
 	at = min(at+5, len(s.steps))
 	s.steps = slices.Insert(s.steps, at, fault)
 	return at
+}
+
+// ensureRuns replaces the script of a job, and removes all that could delay or discard it.
+func (j *jobSpec) ensureRuns(work time.Duration, results ...string) {
+	j.script = script{Serial: j.Serial, Results: results, Work: work, Saves: true}
+	j.keySpec = keySpec{}
+	j.partitionKey = cmp.Or(j.partitionKey, j.tenant+"0")
+	j.uniqueKey = ""
+	j.idempotencyKey = fmt.Sprint("own", j.Serial)
+	j.delay = 0
+	j.deadline = 0
 }
 
 // awaitTimeOf returns when a step is due. hostID is that of step.during, or 0 if that job has not started.

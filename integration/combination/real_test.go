@@ -88,7 +88,7 @@ func TestRealBrokers(t *testing.T) {
 	counts := newTally()
 	t.Cleanup(func() {
 		// These rules depend on the broker. The others have too few checks here, and are judged on the virtual clock.
-		counts.judge(t, len(plans), []string{"final state", "repeat", "commit", "order", "strict order", "key overlap", "limit", "resume", "record"})
+		counts.judge(t, len(quickPlans)+len(fullPlans), []string{"final state", "repeat", "commit", "order", "strict order", "key overlap", "limit", "resume", "record"})
 	})
 	for i, p := range plans {
 		seed := *firstSeed + i
@@ -134,6 +134,10 @@ func (p plan) scenario(seed int, b e2e.Broker) scenario {
 		if seed%2 == 0 {
 			s.useEveryFeature()
 		}
+		// With a mapping, the client's jobs would go to Kafka's due topic, which has no strict order.
+		if p.broker == "Kafka" && s.isStrict {
+			s.mapped = false
+		}
 	})
 	s.steps = slices.DeleteFunc(s.steps, func(next step) bool {
 		if next.action == actCrash {
@@ -142,12 +146,25 @@ func (p plan) scenario(seed int, b e2e.Broker) scenario {
 		// The dead letters share their database with the outbox, for which the client waits.
 		return next.isServerFault() && next.server == deadStore
 	})
+	s.addRetries()
 	for i, a := range p.actions {
 		p.addAction(&s, a, len(s.steps)*(i+1)/(len(p.actions)+2))
 	}
 	store := []server{stateStore, trackingStore}[seed%2]
 	s.steps = slices.Insert(s.steps, len(s.steps)*3/4, step{action: actOutage, server: store, duration: time.Second})
 	return s
+}
+
+// addRetries gives every second job a retry or a deferral, and nothing that could end it before. Otherwise so
+// few scenarios would hardly check the strict order and the checkpoints.
+func (s *scenario) addRetries() {
+	for _, next := range s.steps {
+		job := next.job
+		if job != nil && job.Serial%2 == 0 {
+			first := []string{"RETRY", "DEFER"}[job.Serial/2%2]
+			job.ensureRuns(20*time.Millisecond, first, "SUCCESS")
+		}
+	}
 }
 
 // addAction aims an action at the first job from a position on.
