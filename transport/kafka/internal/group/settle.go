@@ -43,6 +43,12 @@ func (s *Source) SettleOne(item *core.Settlement, done func(error)) {
 		s.retryInPlace(e, item, done)
 		return
 	}
+	// A record of the due topic has a position in the order only if it was published without a delay.
+	if item.KeepPosition && e.due().IsZero() {
+		s.keepProgress(e, item.Next)
+		done(s.release(e))
+		return
+	}
 	r := s.cfg.Successor(item, e.record)
 	// The engine settles again after a failed commit. e is then finished, and r is already stored.
 	if r == nil || s.isFinished(e) {
@@ -121,6 +127,17 @@ func (s *Source) finishLocked(e *entry, done func(error)) {
 		p.resumeIfRoom()
 	}
 	p.onCommit(done)
+}
+
+// keepProgress replaces the body of e in memory. The partition's next owner gets the checkpoint from the store.
+func (s *Source) keepProgress(e *entry, body []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := *e.record
+	r.Value = body
+	e.record = &r
+	e.foreign = false
+	e.mayHaveRun = true
 }
 
 // release makes e ready again.
