@@ -51,7 +51,11 @@ func (m model) isNotOvertaken(r *run, earlier []*run) {
 		}
 		reason = cmp.Or(reason, m.mayHaveCopy(p, r.Start), m.mayBeRewound(r))
 	}
-	later := lastOf(earlier, func(other *run) bool { return m.sharesOrder(r, other) && other.publish.Serial > p.Serial })
+	later := lastOf(earlier, func(other *run) bool {
+		// Only a keyed queue files a delayed job behind the others of its key.
+		mustWait := m.isKeyed || m.hasPlace(other)
+		return mustWait && m.sharesOrder(r, other) && other.publish.Serial > p.Serial
+	})
 	m.expectUnless(reason, p, later == nil, "%s at %s was overtaken by %s", p, m.clock(r.Start), later)
 }
 
