@@ -42,3 +42,9 @@ func (m model) mayLoseListing(p *publish) excuse {
 	isUndone := m.mayBeForgotten(p.cause.begin, p.cause.end.Add(leaseMargin)) != ""
 	return excuseIf(isListedLate && isUndone, "the state store lost the listing of its key")
 }
+
+// mayCountOutageTwice covers a job that was at RabbitMQ or Kafka during a fault of the broker. Their crash counts are
+// upper bounds: one fault can pass a job from a failing connection to another, and each loss counts.
+func (m model) mayCountOutageTwice(h *hold) excuse {
+	return excuseIf(m.settlesInTwoSteps && m.isFaulty(h.publish.cause.begin, h.from, broker), "a fault of the broker counted as crashes")
+}

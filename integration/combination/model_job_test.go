@@ -115,7 +115,7 @@ func (m model) suspectsWereLostTwice() {
 			losses := m.losses(p.cause.begin, h.from)
 			unsettled := filter(p.holdsBy(h.from), func(earlier *hold) bool { return earlier != h && m.mayBeRedelivered(earlier) != "" })
 			if max(losses, len(unsettled)) < 2 {
-				m.expect(p, !h.isSuspect, "%s is a suspect at %s, after %d losses", p, m.clock(h.from), losses)
+				m.expectUnless(m.mayCountOutageTwice(h), p, !h.isSuspect, "%s is a suspect at %s, after %d losses", p, m.clock(h.from), losses)
 			}
 		}
 	}
