@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// These excuses cover limits of the product, which docs/reference/failures.md admits. At-least-once delivery
-// does not force them, so each goes with its limit.
+// These excuses cover known defects of the product. At-least-once delivery does not force them, so each goes
+// when its defect is fixed.
 
 // mayRunAlone covers a suspected poison job. It is admitted before it waits for the other handlers to return.
 // suspectsWereLostTwice keeps this from excusing any other job.
