@@ -59,6 +59,7 @@ type engineLoad struct {
 	queued      int           // jobs and batches that wait for a slot
 	requeuing   bool          // ordered jobs are on their way back to the broker
 	uncommitted int           // jobs whose Stage.Commit has failed
+	parked      int           // suspects that wait while the gate is open
 	staged      bool          // decisions go through the stages
 	completing  int           // decisions that wait for the stages
 	waits       waitLoad
@@ -142,12 +143,12 @@ func planFetch(limits fetchLimits, load engineLoad) fetchBudget {
 	b.laneRunnable = min(b.laneRunnable, share)
 	b.laneTotal = min(b.laneTotal, share)
 
-	// Other jobs are fetched in place of those that wait for their key or for a commit.
+	// Other jobs are fetched in place of those that wait for their key, a commit or isolation.
 	usualWaiting, mostWaiting := limits.waitLimits(load)
-	uncommitted := min(load.uncommitted, load.slots+prefetch)
-	replaced := min(load.waits.keyed, mostWaiting) + uncommitted
+	setAside := min(load.uncommitted+load.parked, load.slots+prefetch)
+	replaced := min(load.waits.keyed, mostWaiting) + setAside
 	b.waiting = mostWaiting
-	b.pushWaiting = roundUp(replaced, usualWaiting, mostWaiting+uncommitted)
+	b.pushWaiting = roundUp(replaced, usualWaiting, mostWaiting+setAside)
 
 	b.room = limits.room(load, b.window, replaced)
 	return b

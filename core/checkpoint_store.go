@@ -21,7 +21,7 @@ type CheckpointStore interface {
 type StoredCheckpoint struct {
 	Checkpoint
 	// Returns is 0, or limits the job's crash count. It is then 1 plus the runs that have started since a yield
-	// with Settlement.KeepPosition, which a broker may count as a crash, or since the start of a long run.
+	// with Settlement.KeepPosition, which a broker may count as a crash, or since a run that has made progress began.
 	Returns int
 }
 

@@ -15,8 +15,8 @@ const (
 	// longestRun makes a job pass through its broker before what features hold for it expires. A unique key
 	// lasts for a day from there.
 	longestRun = 12 * time.Hour
-	// longestIsolation ends the run of a suspected poison job that makes progress, because all other
-	// jobs of the OS process wait for it. A job that crashes sooner has its crash counted.
+	// longestIsolation ends the run of a suspected poison job that makes progress, which clears its
+	// crash count. A job that crashes sooner has its crash counted.
 	longestIsolation = time.Minute
 	// committedRetry is the time between two questions for the checkpoint of a handler's transaction.
 	committedRetry = 250 * time.Millisecond
@@ -92,11 +92,12 @@ func (t *task) shouldYield() bool {
 	switch {
 	case t.isAskedToYield(), r.worker.runner.isEnding(), isLimited && limiter.MustYield():
 		return true
-	case t.isIsolated():
-		return time.Since(r.started) >= longestIsolation
+	case t.isIsolated() && time.Since(r.started) >= longestIsolation:
+		return true
 	}
-	// While the gate is closed, the whole OS process waits for this job.
-	return t.settings.Gate.isClosed() || time.Since(r.started) >= longestRun
+	// The gate opens before hasGate is cleared, so hasGate is read first.
+	holdsUpSuspect := !t.hasGate.Load() && t.settings.gate.isClosed()
+	return holdsUpSuspect || time.Since(r.started) >= longestRun
 }
 
 // isAskedToYield is true for all jobs of a bulk call or for none, because the handler may return one

@@ -217,12 +217,17 @@ func (c *checkpointer) keepProgressLocked() {
 	})
 }
 
-// forgiveCrashesLocked takes the value of a save. A run that still gets further after longestIsolation shows
-// that the job does not crash its host, so only the runs from this one on count.
+// forgiveCrashesLocked takes the value of a save. A run that gets further than the one before shows that the
+// job does not crash its host, so only the runs from this one on count.
 func (c *checkpointer) forgiveCrashesLocked(value []byte) {
-	const oneRun = 2
-	if c.task != nil && time.Since(c.task.ctx.run.started) >= longestIsolation && !bytes.Equal(value, c.current.Value) {
-		c.returns = oneRun
+	// onlyThisRun is the value of StoredCheckpoint.Returns that allows one crash.
+	const onlyThisRun = 2
+	t := c.task
+	if t == nil || bytes.Equal(value, c.current.Value) {
+		return
+	}
+	if t.forgivable || time.Since(t.ctx.run.started) >= longestIsolation {
+		c.returns = onlyThisRun
 	}
 }
 

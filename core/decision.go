@@ -59,7 +59,7 @@ func (p *Policy) MaxAttempts(jobType string) int { return p.retryFor(jobType).Ma
 // run.
 func (p *Policy) Before(job *Job, now time.Time) (d Decision, ok bool) {
 	if job.Meta.Crashes() > p.MaxCrashes {
-		return dead(ReasonCrashed, fmt.Sprintf("worker crashed %d times while the job ran in isolation", job.Meta.Crashes())), true
+		return crashed(job), true
 	}
 	if deadline, set := job.Meta.Deadline(); set && now.After(deadline) {
 		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: reasonExpired, Error: "deadline passed"}, true
@@ -170,4 +170,8 @@ func waiting(job *Job, wait *Wait, delay time.Duration) Decision {
 // postponed defers a job without counting the deferral.
 func postponed(job *Job, delay time.Duration, text string) Decision {
 	return Decision{Verdict: VerdictDefer, Outcome: OutcomeDeferred, Reason: ReasonPostponed, Error: text, Next: job, Delay: delay}
+}
+
+func crashed(job *Job) Decision {
+	return dead(ReasonCrashed, fmt.Sprintf("worker crashed %d times while the job ran in isolation", job.Meta.Crashes()))
 }

@@ -188,6 +188,10 @@ type Delivery struct {
 	// Lost is closed when the source loses ownership. Deliveries of one lease or lane share
 	// the channel. It is nil if an open source cannot lose ownership.
 	Lost <-chan struct{}
+	// Lapsed is set for a message that must never run on two workers at once. It is closed shortly before a
+	// lease ends that the source could not renew. The handler is then cancelled as after Lost, but the
+	// message is still settled: with its result if it has one, and otherwise with VerdictRelease.
+	Lapsed <-chan struct{}
 	// Native is private to the driver. The engine only checks it for Identifier, TxFinisher, TxRewriter,
 	// HoldLimiter, Republisher and ProgressKeeper.
 	Native any

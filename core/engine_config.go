@@ -56,6 +56,8 @@ type settings struct {
 	parser Parser
 	// checkpoints is nil if no extension has a store for them.
 	checkpoints CheckpointStore
+	witness     CrashWitness // nil if no extension has one
+	gate        *gateMember
 }
 
 func newSettings(cfg EngineConfig) (*settings, error) {
@@ -80,10 +82,13 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 	}
 	parser := Parser{Queue: cfg.Binding.Queue, Format: cfg.Format, Decoder: cfg.Decoder, DefaultJobType: cfg.DefaultJobType, MaxSize: cfg.MaxSize}
 	cfg.Binding = parser.Bind(cfg.Binding)
-	s := &settings{EngineConfig: cfg, policy: policy, parser: parser}
+	s := &settings{EngineConfig: cfg, policy: policy, parser: parser, gate: &gateMember{gate: cfg.Gate}}
 	for _, x := range cfg.Extensions {
 		if s.checkpoints == nil {
 			s.checkpoints = x.Checkpoints
+		}
+		if s.witness == nil {
+			s.witness = x.Witness
 		}
 	}
 	return s, nil

@@ -23,7 +23,7 @@ type withdrawer interface {
 //   - Otherwise the task starts, and ends like any running job.
 func (e *Engine) withdraw(match func(*task) bool) (tasks []*task) {
 	selected := func(t *task) bool { return !t.isIsolated() && match(t) }
-	for _, part := range []withdrawer{e.fetcher, e.sequencer, e.admitter, e.batcher, e.runner.queue} {
+	for _, part := range []withdrawer{e.fetcher, e.sequencer, e.admitter, e.isolator, e.batcher, e.runner.queue} {
 		tasks = append(tasks, part.withdraw(selected)...)
 	}
 	return tasks

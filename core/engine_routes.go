@@ -78,8 +78,8 @@ func (e *Engine) enqueue(tasks []*task) {
 	for len(tasks) > 0 {
 		switch {
 		case slices.ContainsFunc(tasks, isSuspect):
-			e.isolate(tasks)
-			return
+			tasks = e.isolate(tasks)
+			continue
 		case len(e.batcher.typesByPattern) == 0:
 			e.runner.queue.pushTasks(tasks)
 			return
@@ -90,14 +90,21 @@ func (e *Engine) enqueue(tasks []*task) {
 
 func isSuspect(t *task) bool { return t.suspect }
 
-// isolate closes the gate for the first suspect. The other tasks are requeued, because the suspect
-// would have to wait for them.
-func (e *Engine) isolate(tasks []*task) {
-	first := slices.IndexFunc(tasks, isSuspect)
-	if e.isolator.take(tasks[first]) {
-		tasks = slices.Delete(tasks, first, first+1)
+// isolate passes the suspects to the isolator, and returns the tasks that may go on. If the gate has closed, those
+// are requeued instead, because the suspect would have to wait for them.
+func (e *Engine) isolate(tasks []*task) (others []*task) {
+	others = slices.DeleteFunc(tasks, func(t *task) bool {
+		if !t.suspect {
+			return false
+		}
+		e.admitter.vacate(t)
+		return e.isolator.take(t)
+	})
+	if e.settings.gate.isClosed() || slices.ContainsFunc(others, isSuspect) {
+		e.requeue(others)
+		return nil
 	}
-	e.requeue(tasks)
+	return others
 }
 
 // addToBatches returns further tasks that only need a slot, because those before them have joined
@@ -239,12 +246,14 @@ func (e *Engine) exemptFromGate(t *task) {
 // finish takes tasks that are settled or lost.
 func (e *Engine) finish(tasks []*task) {
 	moveAll(tasks, phaseGone)
+	e.endCustody(tasks)
 	e.losses.leave(tasks)
 	e.ledger.remove(tasks)
 	if e.subscription.Load().caps.Lanes {
 		e.lanes.remove(tasks)
 	}
 	for _, t := range tasks {
+		t.recordFalseCrash()
 		t.endIsolation()
 	}
 	e.fetcher.wake()
@@ -262,6 +271,7 @@ func (e *Engine) budget() fetchBudget {
 		lanes:       int(e.lanes.count.Load()),
 		queued:      int(e.runner.queue.length.Load()),
 		uncommitted: int(e.completer.uncommitted.Load()),
+		parked:      int(e.isolator.parked.Load()),
 		staged:      e.completer.used.Load(),
 		completing:  int(e.completer.backlog.Load()),
 		waits:       *e.admitter.load.Load(),
@@ -271,7 +281,7 @@ func (e *Engine) budget() fetchBudget {
 
 // isHaltedOrGateClosed reports whether the admitter must let no job start for now.
 func (e *Engine) isHaltedOrGateClosed() bool {
-	return e.health.isHalted() || e.settings.Gate.isClosed()
+	return e.health.isHalted() || e.settings.gate.isClosed()
 }
 
 // storesPostponedEnvelope is false for a source that keeps retries in place for the sake of an order.

@@ -161,7 +161,9 @@ func (e *Engine) closeSource(source Source) error {
 	defer cancel()
 	err := source.Close(ctx)
 	var unsettled []string
-	for _, t := range e.ledger.close() {
+	left := e.ledger.close()
+	e.endCustody(left)
+	for _, t := range left {
 		if err != nil {
 			unsettled = append(unsettled, t.id())
 			continue

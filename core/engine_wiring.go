@@ -28,14 +28,14 @@ func (e *Engine) createParts() {
 	e.events = &emitter{settings: s}
 	e.stages = newStageSet(s)
 
-	e.fetcher = &fetcher{settings: s, events: e.events, stages: e.stages, gate: s.Gate, woken: newWakeChannel()}
+	e.fetcher = &fetcher{settings: s, events: e.events, stages: e.stages, gate: s.gate, woken: newWakeChannel()}
 	e.sequencer = newSequencer(s.Binding.Ordering)
 	e.admitter = &admitter{
 		settings: s, events: e.events, stages: e.stages,
 		poolsByPattern: reservingPools(s.Handlers), waits: newWaitList(), woken: newWakeChannel(),
 	}
 	e.admitter.load.Store(&waitLoad{})
-	e.isolator = &isolator{events: e.events, gate: s.Gate, next: make(chan isolation, 1)}
+	e.isolator = &isolator{events: e.events, gate: s.Gate, member: s.gate, woken: newWakeChannel()}
 	e.batcher = &batcher{settings: s, stages: e.stages, draining: draining, typesByPattern: bulkTypes(s.Handlers)}
 	e.batcher.load.Store(&batchLoad{})
 	e.runner = &runner{
@@ -49,9 +49,9 @@ func (e *Engine) createParts() {
 		pendingAdded: newWakeChannel(), deadAdded: newWakeChannel(), resultsAdded: newWakeChannel(),
 	}
 
-	e.ledger = newLedger(s.Gate)
+	e.ledger = newLedger(s.gate)
 	e.lanes = newLaneControl(e.budget)
-	e.losses = newLossGroups(handlerCtx)
+	e.losses = newLossGroups(handlerCtx, e.reportLosses)
 	e.prefetch = &prefetchControl{fetched: newWakeChannel()}
 	e.health = &health{queue: s.Binding.Queue, events: e.events, interrupt: e.fetcher.interrupt, failed: make(chan struct{})}
 }
@@ -77,7 +77,7 @@ func (e *Engine) linkStartingParts() {
 	e.isolator.isolatorLinks = isolatorLinks{
 		queue:           e.runner.queue,
 		replaceDelivery: e.ledger.replaceDelivery,
-		decide:          e.decide,
+		engine:          e,
 		report:          e.health.report,
 	}
 	e.batcher.batcherLinks = batcherLinks{

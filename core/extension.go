@@ -17,6 +17,8 @@ type Extension struct {
 	Context func(context.Context) context.Context
 	// Checkpoints keeps checkpoints through a crash. The first extension that has a store counts.
 	Checkpoints CheckpointStore
+	// Witness keeps lost connections from counting as crashes. The first extension that has one counts.
+	Witness CrashWitness
 }
 
 // BatchCheck decides which jobs of a fetched batch run. It returns nil to run

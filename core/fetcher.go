@@ -21,7 +21,7 @@ type fetcher struct {
 	settings *settings
 	events   *emitter
 	stages   *stageSet
-	gate     *Gate
+	gate     *gateMember
 
 	woken    chan struct{} // capacity 1
 	stalled  atomic.Bool   // the prefetched jobs must be requeued
@@ -56,6 +56,7 @@ type fetcherEngine interface {
 	budget() fetchBudget
 	beginReceive() bool
 	endReceive([]*task)
+	countCrashes(context.Context, []*task)
 	assignBulk(*task)
 	order([]*task)
 	decide(*task, Decision)

@@ -8,11 +8,31 @@ import (
 	"github.com/goconsumer/consumer/internal/base/fault"
 )
 
-// prepareAll decodes tasks, decides those that need no slot and returns the others. If one cannot be
-// decoded now, it requeues that task and the later ones of its lane, which keeps their order. If the source
-// cannot pause that lane, it requeues all later ones and returns why.
+// prepareAll decodes tasks, decides those that need no slot and returns the others. The error is that of decodeAll.
 func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*task, err error) {
+	tasks, err = f.decodeAll(ctx, tasks)
+	// After an interrupt, a count that the witness has not corrected could still end a job.
+	f.engine.countCrashes(context.WithoutCancel(ctx), tasks)
 	runnable = tasks[:0]
+	for _, t := range tasks {
+		decision, decided := f.prepare(t)
+		if decided && decision.Reason == ReasonCrashed {
+			f.settings.restoreCheckpoints(ctx, []*task{t})
+		}
+		if decided {
+			f.engine.decide(t, decision)
+		} else {
+			runnable = append(runnable, t)
+		}
+	}
+	return runnable, err
+}
+
+// decodeAll returns the tasks that are decoded or malformed. If one cannot be decoded now, it requeues that task
+// and the later ones of its lane, which keeps their order. If the source cannot pause that lane, it requeues all
+// later ones and returns why.
+func (f *fetcher) decodeAll(ctx context.Context, tasks []*task) (decoded []*task, err error) {
+	decoded = tasks[:0]
 	// growth counts the bytes that decoding has added to the batch. The budget could not foresee them.
 	growth := 0
 	for len(tasks) > 0 {
@@ -31,7 +51,7 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 			others, isHeld := f.holdLaneOf(tasks, err)
 			if !isHeld {
 				f.requeueUndecoded(tasks)
-				return runnable, err
+				return decoded, err
 			}
 			tasks = others
 			continue
@@ -39,21 +59,15 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 		tasks = tasks[1:]
 		delete(f.held, t.delivery.Lane)
 		t.job = job
+		t.isNew = isNew
+		t.malformed = err
 		if size := t.size(); size > len(t.delivery.Body) {
 			growth += size - len(t.delivery.Body)
 			f.bodySize.Store(max(f.bodySize.Load(), int64(size)))
 		}
-		decision, decided := f.prepare(t, isNew, err)
-		if decided && decision.Reason == ReasonCrashed {
-			f.settings.restoreCheckpoints(ctx, []*task{t})
-		}
-		if decided {
-			f.engine.decide(t, decision)
-		} else {
-			runnable = append(runnable, t)
-		}
+		decoded = append(decoded, t)
 	}
-	return runnable, nil
+	return decoded, nil
 }
 
 func (f *fetcher) requeueUndecoded(tasks []*task) {
@@ -86,30 +100,30 @@ func (s *settings) jobOf(ctx context.Context, d *Delivery) (job *Job, isNew bool
 
 // prepare finds the stages and the handler of a parsed task. It returns a decision for a job that is
 // malformed, too large, expired, unregistered or not due, or that has crashed too often.
-func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, decided bool) {
+func (f *fetcher) prepare(t *task) (d Decision, decided bool) {
 	if fault.At(fault.EngineDecoded) != nil {
 		return released(), true
 	}
 	policy := &f.settings.policy
 	// A job that is too large gets its stages too, so that its dead letter can be replayed.
-	if malformed == nil {
+	if t.malformed == nil {
 		handler, pattern := f.settings.Handlers.Lookup(t.job.Type)
-		if handler == nil && isNew && policy.skips(t.job) { // no feature has seen it, and none needs to
+		if handler == nil && t.isNew && policy.skips(t.job) { // no feature has seen it, and none needs to
 			return policy.Unregistered(t.job), true
 		}
 		if handler != nil {
 			t.handler = handler
 			t.pattern = pattern
 		}
-		t.readCrashCounts(f.gate)
+		t.judgeCrashCounts()
 		f.stages.assign(t)
 	}
 	size := sizeOf(t.job, t.delivery.Body)
 	if size > f.settings.MaxSize {
 		return dead(ReasonTooLarge, tooLargeText(size, f.settings.MaxSize)), true
 	}
-	if malformed != nil {
-		return dead(ReasonMalformed, malformed.Error()), true
+	if t.malformed != nil {
+		return dead(ReasonMalformed, t.malformed.Error()), true
 	}
 
 	if t.delivery.Finished { // it is still admitted, so that the stages record its success
@@ -120,6 +134,9 @@ func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, dec
 	now := time.Now()
 	if d, ok := policy.Before(t.job, now); ok {
 		return d, true
+	}
+	if t.suspect && t.job.Meta.Crashes() > t.maxCrashes() {
+		return crashed(t.job), true
 	}
 	// An envelope is delayed by its publisher. Another program's message only says when it is due.
 	if t.job.isFreshlyDecoded() && t.job.Meta.known.dueAt > now.UnixMilli() {

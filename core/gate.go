@@ -4,22 +4,44 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
+)
+
+// Once the gate has been closed for shortestRest in all, it stays open for as long, but at most for longestRest.
+const (
+	shortestRest = 3 * time.Second
+	longestRest  = time.Minute
 )
 
 // Gate lets a suspected poison job run in isolation, so that a crash can be attributed to it. All
 // engines of an OS process share one Gate, which counts their unsettled deliveries and Receive
-// calls. While it is closed, they fetch nothing and requeue their unstarted jobs.
+// calls. While it is closed for an engine, that fetches nothing and requeues its unstarted jobs.
+//
+// One suspect at a time has the gate. It closes the gate for all engines, or narrows that to the engines
+// whose long jobs it waits for. Between suspects the gate rests, so that they take turns with the other jobs.
 type Gate struct {
-	mu         sync.Mutex
-	inFlight   int
-	closed     bool
-	alone      chan struct{} // closed when only the isolated job is in flight
-	members    map[*gateMember]struct{}
+	mu      sync.Mutex
+	members map[*gateMember]struct{}
+	// holder is the engine whose suspect has the gate, or nil.
+	holder *gateMember
+	// closedAt is zero unless the gate is closed for all engines.
+	closedAt time.Time
+	// drained is closed when the engines for which the gate is closed hold nothing but the suspect.
+	drained chan struct{}
+	// closedFor adds up the times of closure since the latest rest.
+	closedFor  time.Duration
+	restsUntil time.Time
 	falseCrash falseCrash
 }
 
-// gateMember is an engine that must learn when the gate closes or opens.
-type gateMember struct{ changed func() }
+// gateMember is the gate as one engine sees it. The gate's lock guards its fields.
+type gateMember struct {
+	gate     *Gate
+	changed  func()
+	inFlight int
+	// isAwaited keeps the gate closed for this engine while it is narrowed.
+	isAwaited bool
+}
 
 // falseCrash identifies the last isolated job whose delivery was lost, for example to a dropped
 // connection. The OS process survived, so the crash counted in its redelivery is wrong.
@@ -48,73 +70,129 @@ func (g *Gate) takeFalseCrash(p falseCrash) bool {
 	return true
 }
 
-// join makes the gate call changed whenever it closes or opens, until leave is called.
-func (g *Gate) join(changed func()) (leave func()) {
-	member := &gateMember{changed: changed}
+// join makes the gate count the engine and call changed whenever it closes or opens, until leave is called.
+func (m *gateMember) join(changed func()) (leave func()) {
+	g := m.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.members[member] = struct{}{}
+	m.changed = changed
+	g.members[m] = struct{}{}
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		delete(g.members, member)
+		delete(g.members, m)
+		g.signalLocked()
 	}
 }
 
 // enter counts one fetch, unless the gate is closed.
-func (g *Gate) enter() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.closed {
+func (m *gateMember) enter() bool {
+	m.gate.mu.Lock()
+	defer m.gate.mu.Unlock()
+	if m.isClosedLocked() {
 		return false
 	}
-	g.inFlight++
+	m.inFlight++
 	return true
 }
 
 // add adjusts the in-flight count.
-func (g *Gate) add(n int) {
+func (m *gateMember) add(n int) {
+	m.gate.mu.Lock()
+	defer m.gate.mu.Unlock()
+	m.inFlight += n
+	m.gate.signalLocked()
+}
+
+func (m *gateMember) isClosed() bool {
+	m.gate.mu.Lock()
+	defer m.gate.mu.Unlock()
+	return m.isClosedLocked()
+}
+
+func (m *gateMember) isClosedLocked() bool { return m.isAwaited || !m.gate.closedAt.IsZero() }
+
+// isBusyLocked reports whether the engine holds anything but the suspect that has the gate.
+func (m *gateMember) isBusyLocked() bool {
+	if m == m.gate.holder {
+		return m.inFlight > 1
+	}
+	return m.inFlight > 0
+}
+
+// tryHold takes the gate for one of the engine's suspects, unless another has it or it rests. The caller then
+// closes it, and opens it in the end.
+func (m *gateMember) tryHold() bool {
+	g := m.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.inFlight += n
+	if g.holder != nil || time.Now().Before(g.restsUntil) {
+		return false
+	}
+	g.holder = m
+	return true
+}
+
+// close closes the gate for all engines. The returned channel is closed when the suspect is alone.
+func (g *Gate) close() <-chan struct{} {
+	g.mu.Lock()
+	defer g.unlockAndNotify()
+	g.closedAt = time.Now()
+	return g.watchLocked()
+}
+
+// narrow opens the gate for the engines that hold no job. The returned channel is closed when the others hold none either.
+func (g *Gate) narrow() <-chan struct{} {
+	g.mu.Lock()
+	defer g.unlockAndNotify()
+	g.endClosureLocked()
+	for m := range g.members {
+		m.isAwaited = m.isAwaited || m.isBusyLocked()
+	}
+	return g.watchLocked()
+}
+
+// open lets all engines resume fetching, and frees the gate.
+func (g *Gate) open() {
+	g.mu.Lock()
+	defer g.unlockAndNotify()
+	g.endClosureLocked()
+	g.holder = nil
+	g.drained = nil
+	for m := range g.members {
+		m.isAwaited = false
+	}
+	if g.closedFor >= shortestRest {
+		g.restsUntil = time.Now().Add(min(g.closedFor, longestRest))
+		g.closedFor = 0
+	}
+}
+
+func (g *Gate) endClosureLocked() {
+	if !g.closedAt.IsZero() {
+		g.closedFor += time.Since(g.closedAt)
+		g.closedAt = time.Time{}
+	}
+}
+
+func (g *Gate) watchLocked() <-chan struct{} {
+	drained := make(chan struct{})
+	g.drained = drained
 	g.signalLocked()
+	return drained
 }
 
 func (g *Gate) signalLocked() {
-	if g.alone != nil && g.inFlight <= 1 {
-		close(g.alone)
-		g.alone = nil
+	if g.drained == nil {
+		return
 	}
-}
-
-func (g *Gate) isClosed() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.closed
-}
-
-// close closes the gate for a caller that holds one job to isolate. The returned channel is closed
-// when nothing else is in flight. It is nil if the gate was already closed.
-func (g *Gate) close() <-chan struct{} {
-	g.mu.Lock()
-	if g.closed {
-		g.mu.Unlock()
-		return nil
+	for m := range g.members {
+		if m.isClosedLocked() && m.isBusyLocked() {
+			return
+		}
 	}
-	g.closed = true
-	alone := make(chan struct{})
-	g.alone = alone
-	g.signalLocked()
-	g.unlockAndNotify()
-	return alone
-}
-
-// open lets all engines resume fetching.
-func (g *Gate) open() {
-	g.mu.Lock()
-	g.closed = false
-	g.alone = nil
-	g.unlockAndNotify()
+	close(g.drained)
+	g.drained = nil
 }
 
 func (g *Gate) unlockAndNotify() {

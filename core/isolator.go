@@ -3,18 +3,27 @@ package core
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
-// isolationRetryDelay keeps the gate closed after a failed isolation. The job is redelivered at
-// once, and would otherwise fail in a busy loop.
-const isolationRetryDelay = time.Second
+const (
+	// isolationRetryDelay keeps the gate closed after a failed isolation. The job is redelivered at
+	// once, and would otherwise fail in a busy loop.
+	isolationRetryDelay = time.Second
+	// drainTime is how long all engines wait for the running jobs to end. Those with longer jobs then wait alone.
+	drainTime = 3 * time.Second
+	// turnInterval is how often waiting suspects ask for the gate.
+	turnInterval = 100 * time.Millisecond
+)
 
-// isolator runs a suspected poison job while nothing else is in flight in the OS process. It stores
+// isolator starts a suspected poison job while nothing else is in flight in the OS process. It stores
 // an incremented crash count first, so a crash is counted without any code running after it. Every
 // other outcome restores the count.
 //
@@ -24,17 +33,29 @@ type isolator struct {
 	isolatorLinks
 	events *emitter
 	gate   *Gate
+	member *gateMember
+	woken  chan struct{} // capacity 1
+	// parked counts the suspects that wait while the engine may fetch.
+	parked atomic.Int64
 
-	mu     sync.Mutex
-	closed bool
-	next   chan isolation // capacity 1, because the gate is closed for one job at a time
+	mu      sync.Mutex
+	closed  bool
+	waiting []*task    // they have yet to get the gate
+	next    *isolation // set until run takes it
 }
 
 type isolatorLinks struct {
+	engine          isolatorEngine
 	queue           *slotQueue
 	replaceDelivery func(*task, *Delivery)
-	decide          func(*task, Decision)
 	report          func(operation, error)
+}
+
+// isolatorEngine lists the methods of Engine that the isolator calls.
+type isolatorEngine interface {
+	decide(*task, Decision)
+	requeue([]*task)
+	onLoadChange()
 }
 
 // isolation is a task for which the gate was closed.
@@ -43,67 +64,140 @@ type isolation struct {
 	alone <-chan struct{} // closed when nothing else is in flight
 }
 
-// take closes the gate for a task. It reports false if the gate is closed for another job, or the
-// engine is stopping.
+// take closes the gate for a task, or keeps it for its turn. It reports false if the gate is closed for
+// another job, or the engine is stopping.
 func (i *isolator) take(t *task) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.closed {
-		return false
-	}
-	alone := i.gate.close()
-	if alone == nil {
+	if i.closed || i.member.isClosed() {
 		return false
 	}
 	t.moveTo(phaseIsolating)
-	t.isolationDone = make(chan struct{}, 1)
-	i.next <- isolation{task: t, alone: alone}
+	i.waiting = append(i.waiting, t)
+	i.parked.Add(1)
+	i.askForGateLocked()
+	notify.Wake(i.woken)
 	return true
+}
+
+func (i *isolator) askForGateLocked() {
+	if i.closed || len(i.waiting) == 0 || !i.member.tryHold() {
+		return
+	}
+	t := i.waiting[0]
+	i.waiting = slices.Delete(i.waiting, 0, 1)
+	i.parked.Add(-1)
+	t.isolationDone = make(chan struct{}, 1)
+	t.hasGate.Store(true)
+	i.next = &isolation{task: t, alone: i.gate.close()}
+}
+
+// withdraw implements withdrawer.
+func (i *isolator) withdraw(match func(*task) bool) []*task {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	tasks := extract(&i.waiting, match)
+	i.parked.Add(-int64(len(tasks)))
+	return tasks
 }
 
 // run isolates tasks until ctx ends. A task that has started is awaited until quit is closed.
 func (i *isolator) run(ctx context.Context, quit <-chan struct{}, source Source) {
-	context.AfterFunc(ctx, i.close)
-	for next := range i.next {
-		t := next.task
-		err := i.begin(ctx, source, next)
-		select {
-		case <-t.isolationDone:
-		case <-quit:
+	for {
+		isStopping := ctx.Err() != nil
+		next := i.takeNext(isStopping)
+		switch {
+		case next != nil:
+			i.isolate(ctx, quit, source, next)
+		case isStopping:
+			i.engine.requeue(i.withdraw(everyTask))
+			return
+		case i.parked.Load() == 0:
+			notify.Wait(ctx, i.woken)
+		default:
+			i.tendWaiting()
+			wait.Sleep(ctx, turnInterval)
 		}
-		// The increment may have been stored, but this OS process has survived.
-		if t.stale || t.restoreBody != nil && t.isLost() {
-			i.gate.recordFalseCrash(t.falseCrash(t.job.Meta.Crashes() + 1))
-		}
-		if err != nil {
-			i.report(operationReceive, err)
-			wait.Sleep(ctx, isolationRetryDelay)
-		}
-		i.gate.open()
 	}
 }
 
-func (i *isolator) close() {
+// takeNext returns nil unless a task has the gate.
+func (i *isolator) takeNext(isStopping bool) *isolation {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.closed = true
-	close(i.next)
+	i.closed = isStopping
+	i.askForGateLocked()
+	next := i.next
+	i.next = nil
+	return next
 }
 
-// begin waits until a task is alone, and then starts or requeues it. It returns an error if the
-// source has failed.
-func (i *isolator) begin(ctx context.Context, source Source, next isolation) error {
+// tendWaiting gives up the waiting tasks that cannot start any more, and has others fetched in place of the rest.
+func (i *isolator) tendWaiting() {
+	i.engine.requeue(i.withdraw((*task).isObstructed))
+	i.engine.onLoadChange()
+}
+
+// isolate keeps the gate until a task has ended, or has been alone for long enough.
+func (i *isolator) isolate(ctx context.Context, quit <-chan struct{}, source Source, next *isolation) {
 	t := next.task
-	i.events.emitTask(EventSuspect, t, func(ev *Event) { ev.N = t.delivery.Found.N + t.recoveries })
+	limit := t.isolationTime()
+	i.events.emitTask(EventSuspect, t, func(ev *Event) { ev.N = t.found + t.recoveries })
+	var err error
+	if i.awaitAlone(ctx, next) {
+		err = i.begin(ctx, source, t)
+	} else {
+		i.engine.decide(t, released())
+	}
 	select {
-	case <-next.alone:
-	case <-t.delivery.Lost:
-	case <-ctx.Done():
+	case <-t.isolationDone:
+	case <-time.After(limit):
+	case <-quit:
 	}
-	if ctx.Err() != nil || t.isLost() {
-		i.decide(t, released())
-		return nil
+	if err != nil {
+		i.report(operationReceive, err)
+		wait.Sleep(ctx, isolationRetryDelay)
 	}
+	i.gate.open()
+	t.hasGate.Store(false)
+}
+
+// awaitAlone reports false if the task cannot start any more. An engine that the gate has been narrowed to stays
+// empty, so there are at most as many rounds as engines.
+func (i *isolator) awaitAlone(ctx context.Context, next *isolation) bool {
+	t := next.task
+	for alone := next.alone; ; alone = i.gate.close() {
+		select {
+		case <-alone:
+			return ctx.Err() == nil && !t.isLost()
+		case <-t.delivery.Lost:
+			return false
+		case <-ctx.Done():
+			return false
+		case <-time.After(drainTime):
+		}
+		if !i.awaitLongJobs(ctx, t) {
+			return false
+		}
+	}
+}
+
+// awaitLongJobs lets the engines without a running job go on, until the others have none either.
+func (i *isolator) awaitLongJobs(ctx context.Context, t *task) bool {
+	i.parked.Add(1)
+	defer i.parked.Add(-1)
+	drained := i.gate.narrow()
+	for !isClosed(drained) {
+		i.tendWaiting()
+		if !wait.Sleep(ctx, turnInterval) || t.isObstructed() {
+			return false
+		}
+	}
+	return true
+}
+
+// begin starts or requeues a task that is alone. It returns an error if the source has failed.
+func (i *isolator) begin(ctx context.Context, source Source, t *task) error {
 	err := i.countCrash(ctx, source, t)
 	if err == nil && !t.replaced {
 		i.queue.push(slotWork{task: t})
@@ -113,7 +207,7 @@ func (i *isolator) begin(ctx context.Context, source Source, next isolation) err
 		t.stale = true
 		err = nil
 	}
-	i.decide(t, released())
+	i.engine.decide(t, released())
 	return err
 }
 

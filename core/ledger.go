@@ -11,7 +11,7 @@ import (
 // ledger lists the deliveries that are in flight, from Receive until they are settled or lost. It
 // holds none of them. The fetch budget, the gate and a shutdown depend on its counts.
 type ledger struct {
-	gate    *Gate
+	gate    *gateMember
 	drained chan struct{} // capacity 1; signalled when undecided or the tasks reach 0
 
 	size      atomic.Int64 // len(tasks)
@@ -35,7 +35,7 @@ type ledgerEntry struct {
 	requeuing  bool // counted in ledger.requeuing
 }
 
-func newLedger(gate *Gate) *ledger { return &ledger{gate: gate, drained: make(chan struct{}, 1)} }
+func newLedger(gate *gateMember) *ledger { return &ledger{gate: gate, drained: make(chan struct{}, 1)} }
 
 // beginReceive counts a Receive as in flight, because its deliveries will be. It reports false if
 // the gate is closed.
@@ -148,15 +148,22 @@ func (l *ledger) deliveries() []*Delivery {
 	return deliveries
 }
 
-// requestYield makes the jobs of lanes yield at their next checkpoint.
-func (l *ledger) requestYield(lanes []Lane) {
+// each calls visit under the ledger's lock.
+func (l *ledger) each(visit func(*task)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, t := range l.tasks {
+		visit(t)
+	}
+}
+
+// requestYield makes the jobs of lanes yield at their next checkpoint.
+func (l *ledger) requestYield(lanes []Lane) {
+	l.each(func(t *task) {
 		if slices.Contains(lanes, t.delivery.Lane) {
 			t.mustYield.Store(true)
 		}
-	}
+	})
 }
 
 func (l *ledger) allDecided() bool { return l.undecided.Load() == 0 }

@@ -6,25 +6,29 @@ import (
 	"time"
 )
 
-// lossGroups cancels handlers when the source loses ownership of their deliveries. It runs one
-// goroutine per Delivery.Lost channel, however many deliveries share it.
+// lossGroups cancels handlers when the source loses ownership of their deliveries, or is no longer sure
+// of it. It runs one goroutine for each ownership, however many deliveries share it.
 type lossGroups struct {
-	parent context.Context
+	parent       context.Context
+	reportLosses func()
 
 	mu     sync.Mutex
-	groups map[<-chan struct{}]*lossGroup
+	groups map[ownership]*lossGroup
 }
 
-// lossGroup is the reference-counted context of the deliveries that share a Lost channel.
+// ownership has the channels Lost and Lapsed of a delivery.
+type ownership struct{ lost, lapsed <-chan struct{} }
+
+// lossGroup is the reference-counted context of the deliveries that share an ownership.
 type lossGroup struct {
+	ownership
 	ctx    context.Context // handlers' parent; cancelled with ErrLost
 	cancel context.CancelCauseFunc
-	lost   <-chan struct{}
 	users  int
 }
 
-func newLossGroups(parent context.Context) *lossGroups {
-	return &lossGroups{parent: parent, groups: map[<-chan struct{}]*lossGroup{}}
+func newLossGroups(parent context.Context, reportLosses func()) *lossGroups {
+	return &lossGroups{parent: parent, reportLosses: reportLosses, groups: map[ownership]*lossGroup{}}
 }
 
 // join puts each task whose delivery can be lost into its group.
@@ -32,27 +36,31 @@ func (g *lossGroups) join(tasks []*task) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, t := range tasks {
-		if t.delivery.Lost != nil {
-			t.loss = g.groupLocked(t.delivery.Lost)
+		owned := ownership{lost: t.delivery.Lost, lapsed: t.delivery.Lapsed}
+		if owned != (ownership{}) {
+			t.loss = g.groupLocked(owned)
 			t.loss.users++
 		}
 	}
 }
 
-func (g *lossGroups) groupLocked(lost <-chan struct{}) *lossGroup {
-	group := g.groups[lost]
+func (g *lossGroups) groupLocked(owned ownership) *lossGroup {
+	group := g.groups[owned]
 	if group == nil {
-		group = &lossGroup{lost: lost}
+		group = &lossGroup{ownership: owned}
 		group.ctx, group.cancel = context.WithCancelCause(g.parent)
-		g.groups[lost] = group
-		go group.watch()
+		g.groups[owned] = group
+		go group.watch(g.reportLosses)
 	}
 	return group
 }
 
-func (l *lossGroup) watch() {
+func (l *lossGroup) watch(reportLosses func()) {
 	select {
 	case <-l.lost:
+		l.cancel(ErrLost)
+		reportLosses()
+	case <-l.lapsed:
 		l.cancel(ErrLost)
 	case <-l.ctx.Done(): // the group is empty, or the shutdown was forced
 	}
@@ -69,7 +77,7 @@ func (g *lossGroups) leave(tasks []*task) {
 		}
 		group.users--
 		if group.users == 0 {
-			delete(g.groups, group.lost)
+			delete(g.groups, group.ownership)
 			group.cancel(nil)
 		}
 	}

@@ -19,6 +19,8 @@ type Registry struct {
 	// and never modified.
 	pools map[string]Pool
 	bulk  map[string]BulkOptions
+	// external has the patterns of MarkExternal.
+	external []string
 }
 
 // NewRegistry returns an empty registry.
@@ -47,10 +49,16 @@ func (r *Registry) Handle(pattern string, h Handler, mw ...Middleware) error {
 // per-handler middleware.
 func (r *Registry) Use(mw ...Middleware) { r.middleware = append(r.middleware, mw...) }
 
+// MarkExternal declares that the handler of a pattern runs its jobs in another OS process. Such a job seldom
+// causes a crash of this one, so it takes more crashes before it runs in isolation.
+func (r *Registry) MarkExternal(pattern string) {
+	r.external = append(slices.Clip(r.external), pattern)
+}
+
 // Clone returns an independent copy of the registry.
 func (r *Registry) Clone() *Registry {
 	same := func(h Handler) Handler { return h }
-	return &Registry{handlers: r.handlers.Map(same), middleware: slices.Clone(r.middleware), pools: r.pools, bulk: r.bulk}
+	return &Registry{handlers: r.handlers.Map(same), middleware: slices.Clone(r.middleware), pools: r.pools, bulk: r.bulk, external: r.external}
 }
 
 // Types lists the registered patterns, sorted.
@@ -74,7 +82,7 @@ func (r *Registry) View(types []string) (*RegistryView, error) {
 			return nil, unknownFilter(filter, known)
 		}
 	}
-	v := &RegistryView{filters: slices.Clone(types), pools: r.pools, bulk: r.bulk}
+	v := &RegistryView{filters: slices.Clone(types), pools: r.pools, bulk: r.bulk, external: r.external}
 	for _, pattern := range known {
 		if len(types) == 0 || slices.ContainsFunc(types, func(f string) bool { return glob.Overlap(f, pattern) }) {
 			v.types = append(v.types, pattern)
@@ -99,9 +107,10 @@ type RegistryView struct {
 	handlers glob.Table[Handler]
 	filters  []string // empty = all types
 	types    []string
-	// pools and bulk are those of the whole registry, including the patterns that the filters exclude.
-	pools map[string]Pool
-	bulk  map[string]BulkOptions
+	// These are those of the whole registry, including the patterns that the filters exclude.
+	pools    map[string]Pool
+	bulk     map[string]BulkOptions
+	external []string
 }
 
 // Lookup returns the handler for jobType, wrapped in its middleware, or nil. The matching

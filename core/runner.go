@@ -210,7 +210,7 @@ func (r *runner) decisionFor(job *Job, err, cause error, limit time.Duration) De
 		return policy.After(job, result)
 	}
 	switch {
-	case errors.Is(cause, ErrStopping), r.isRequeueRequest(err):
+	case errors.Is(cause, ErrStopping), errors.Is(cause, ErrLost), r.isRequeueRequest(err):
 		return released()
 	case errors.Is(cause, ErrTimedOut):
 		result = timedOut(limit)

@@ -224,7 +224,7 @@ func (t *task) describeRelease(out *Settlement) {
 		out.Next = t.progressBody()
 		out.Progressed = true
 		out.KeepPosition = t.keepsPosition()
-	} else if !t.delivery.Charged { // a Charged copy keeps the crash counted for its next run
+	} else if !t.delivery.Charged || t.delivery.Found.N > 0 { // a Charged copy that has not run keeps the crash counted for its next run
 		out.Next = t.restoreBody
 	}
 }
@@ -259,6 +259,7 @@ func (s *settler) apply(results []settleResult) {
 			s.events.emitFinished(t)
 			finished = append(finished, t)
 		case errors.Is(err, ErrStale):
+			t.stale = true
 			t.closeCheckpoints(false)
 			s.events.emitTask(EventStale, t, nil)
 			finished = append(finished, t)

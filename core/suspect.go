@@ -1,6 +1,8 @@
 package core
 
 import (
+	"math"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/backoff"
@@ -19,34 +21,78 @@ const (
 	isolateAfter = 2
 	// isolateAfterWaits is that number for a job that did wait.
 	isolateAfterWaits = 4
+	// externalLeeway is the most further recoveries that a job with an external handler gets; see task.leeway.
+	externalLeeway = 4
+	// Up to maxForgiven recoveries, any new checkpoint shows that a job is no poison job. After that it takes a
+	// run of longestIsolation, because a poison job may save a new value, such as the time, before each crash.
+	maxForgiven = 7
+
+	// firstIsolation is how long a suspect without a counted crash stays alone; see task.isolationTime.
+	firstIsolation = 5 * time.Second
 
 	metaCrashRecoveries = "crashRecoveries"
 )
 
-// readCrashCounts finds out whether a decoded task is a suspect. It takes the engine's provisional
-// counts out of the job, so that no handler, retry or dead letter has them.
-func (t *task) readCrashCounts(gate *Gate) {
+// readCrashCounts notes the counts with which a decoded task was delivered.
+func (t *task) readCrashCounts() {
+	t.found = t.delivery.Found.N
+	t.deliveredCrashes = t.job.Meta.Crashes()
 	t.recoveries = t.job.Meta.known.crashRecoveries
+}
+
+// judgeCrashCounts finds out whether a task is a suspect. It takes the engine's provisional
+// counts out of the job, so that no handler, retry or dead letter has them.
+func (t *task) judgeCrashCounts() {
 	if t.recoveries > 0 {
 		t.job.Meta.Delete(metaCrashRecoveries)
 	}
-	found := t.delivery.Found.N
-	notRunYet := t.delivery.Charged && found == 0
-	if notRunYet || gate.takeFalseCrash(t.falseCrash(t.job.Meta.Crashes())) {
+	hasNotCrashed := t.delivery.Charged && t.found == 0
+	if t.settings.Gate.takeFalseCrash(t.falseCrash(t.deliveredCrashes)) || hasNotCrashed {
 		t.uncountCrash()
 	}
+	t.forgivable = t.found > 0 && t.found <= maxForgiven
 	t.suspect = t.looksSuspect()
 }
 
 func (t *task) looksSuspect() bool {
-	found := t.delivery.Found.N
-	return t.restoreBody != nil || t.job.Meta.Crashes() > 0 ||
-		found >= isolateAfter || found+t.recoveries >= isolateAfterWaits
+	if t.restoreBody != nil || t.job.Meta.Crashes() > 0 {
+		return true
+	}
+	if t.found+t.recoveries == 0 {
+		return false
+	}
+	found := t.found - t.leeway()
+	return found >= isolateAfter || found+t.recoveries >= isolateAfterWaits
 }
 
-// limitRecoveries corrects the count of a broker that has taken the job's yields for crashes.
+// leeway is the part of MaxCrashes that a job spends beside other jobs. A handler in another OS process can crash
+// this one only through what they share, such as a container's memory. So only its last runs are isolated.
+func (t *task) leeway() int {
+	if !slices.Contains(t.settings.Handlers.external, t.pattern) {
+		return 0
+	}
+	return max(min(t.settings.MaxCrashes-1, externalLeeway), 0)
+}
+
+// maxCrashes is the highest meta.crashes with which the job still runs.
+func (t *task) maxCrashes() int { return t.settings.MaxCrashes - t.leeway() }
+
+// isolationTime is how long a suspect runs alone before other jobs start beside it. One of those may then cause a
+// crash that counts against it. So the time grows fourfold with each count, and the last run is alone to its end.
+func (t *task) isolationTime() time.Duration {
+	const mostSteps = 8
+	crashes := max(t.job.Meta.Crashes(), 0)
+	if crashes >= min(t.maxCrashes(), mostSteps) {
+		return math.MaxInt64
+	}
+	return firstIsolation << (2 * crashes)
+}
+
+// limitRecoveries corrects the count of a broker that has taken the job's yields for crashes, or does not know of
+// its progress.
 func (t *task) limitRecoveries(crashes int) {
 	t.delivery.Found.N = min(t.delivery.Found.N, crashes)
+	t.found = min(t.found, crashes)
 	t.suspect = t.looksSuspect()
 }
 
@@ -61,6 +107,15 @@ func (t *task) uncountCrash() {
 	t.restoreBody = t.job.Append(nil)
 }
 
+// recordFalseCrash is called when a task leaves the engine. The broker may have the crash that was counted in
+// advance, but this OS process has survived.
+func (t *task) recordFalseCrash() {
+	mayBeCounted := t.stale || t.restoreBody != nil
+	if t.isIsolated() && mayBeCounted && t.isLost() {
+		t.settings.Gate.recordFalseCrash(t.falseCrash(t.job.Meta.Crashes() + 1))
+	}
+}
+
 func (t *task) falseCrash(crashes int) falseCrash {
 	return falseCrash{queue: t.settings.Binding.Queue, id: t.job.ID, crashes: crashes}
 }
@@ -73,10 +128,10 @@ func (t *task) falseCrash(crashes int) falseCrash {
 // waits twice as long as the one before, until one is admitted.
 func (t *task) mustNotWait(now time.Time) bool {
 	waited := now.Sub(t.waitingSince)
-	if t.delivery.Found.N > 0 {
+	if t.found > 0 {
 		return waited >= waitRecheckInterval
 	}
-	copies := t.recoveries - isolateAfterWaits + 1
+	copies := t.recoveries - isolateAfterWaits - t.leeway() + 1
 	limit := backoff.Policy{First: shortWait, Limit: maxWait}.Step(copies)
 	return t.delivery.Charged && t.waitsFor.key != "" && waited >= limit
 }
@@ -102,9 +157,9 @@ func (t *task) withRecoveries(n int) *Job {
 // postponement is the decision that returns a waiting task to the broker. It keeps the evidence that
 // the broker drops.
 func (t *task) postponement(delay time.Duration) Decision {
-	recoveries := t.recoveries + t.delivery.Found.N
+	recoveries := t.recoveries + t.found
 	if t.restoreBody != nil { // its isolated run is still to come
-		recoveries = max(recoveries, isolateAfterWaits) + 1
+		recoveries = max(recoveries, isolateAfterWaits+t.leeway()) + 1
 	}
 	return waiting(t.withRecoveries(recoveries), t.wait, delay)
 }

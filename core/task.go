@@ -16,13 +16,15 @@ type task struct {
 	currentPhase atomic.Int32
 
 	// Set by the fetcher.
-	delivery *Delivery // the isolator may replace it, under the ledger's lock
-	arrival  int64     // position among the engine's deliveries
-	lane     *lane     // nil if the source has no lanes
-	loss     *lossGroup
-	job      *Job // nil until it is decoded, and for a malformed body
-	handler  Handler
-	pattern  string // metric label: the pattern that matched
+	delivery  *Delivery // the isolator may replace it, under the ledger's lock
+	arrival   int64     // position among the engine's deliveries
+	lane      *lane     // nil if the source has no lanes
+	loss      *lossGroup
+	job       *Job // nil until it is decoded, and for a malformed body
+	isNew     bool // a decoder has made the job of another program's message
+	malformed error
+	handler   Handler
+	pattern   string // metric label: the pattern that matched
 
 	ledgerEntry // guarded by the ledger's lock
 	crashState
@@ -52,13 +54,20 @@ type task struct {
 
 // crashState is the part of a task that concerns the detection of poison jobs.
 type crashState struct {
-	recoveries  int    // meta.crashRecoveries of the delivered envelope
-	suspect     bool   // it must run alone
-	restoreBody []byte // the body without the crash that was counted in advance
-	replaced    bool   // Isolate has stored a copy, so the delivery needs no settlement
-	stale       bool   // Isolate or MarkAlone has returned ErrStale
+	found            int    // the part of Delivery.Found that counts against the job
+	deliveredCrashes int    // meta.crashes of the delivered envelope
+	forgivable       bool   // any progress clears found; see maxForgiven
+	recoveries       int    // meta.crashRecoveries of the delivered envelope
+	suspect          bool   // it must run alone
+	restoreBody      []byte // the body without the crash that was counted in advance
+	replaced         bool   // Isolate has stored a copy, so the delivery needs no settlement
+	stale            bool   // the source has returned ErrStale
 
-	isolationDone chan struct{} // capacity 1; set when the isolator takes the task
+	isolationDone chan struct{} // capacity 1; set when the task gets the gate
+	hasGate       atomic.Bool   // the isolator sets it
+
+	custody *Custody    // nil unless the witness has been asked about it
+	givenUp atomic.Bool // the witness has been told of its end; any goroutine may set it
 }
 
 // admissionState is the part of a task that the stages and pools need.
@@ -144,12 +153,15 @@ func (t *task) endIsolation() {
 }
 
 // isLost reports whether the source has lost ownership of the delivery.
-func (t *task) isLost() bool {
+func (t *task) isLost() bool { return isClosed(t.delivery.Lost) || t.stale }
+
+// isClosed is false for a nil channel.
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-t.delivery.Lost: // never ready if nil
+	case <-c:
 		return true
 	default:
-		return t.stale
+		return false
 	}
 }
 
@@ -167,12 +179,17 @@ func (t *task) obstacle() (d Decision, ok bool) {
 	switch {
 	case t.isCancelled():
 		return cancelled(), true
-	case t.isLost():
+	case t.isLost(), isClosed(t.delivery.Lapsed):
 		return released(), true
 	case expires:
 		return t.settings.policy.Before(t.job, time.Now())
 	}
 	return Decision{}, false
+}
+
+func (t *task) isObstructed() bool {
+	_, ok := t.obstacle()
+	return ok
 }
 
 // delayLeft returns the remaining delay, which counts from the end of the run, not from

@@ -37,6 +37,10 @@ func needsOwnRegistry(cfg *config.Config, process string) bool {
 // registryOf returns the runnable handlers of a process, and adds their resident workers to pools.
 func (h *Host) registryOf(cfg *config.Config, process string, pools workerPools) (*core.Registry, error) {
 	return h.service.registry(cfg, process, func(r *core.Registry, entry config.Handler) error {
+		kind, _ := HandlerKind(entry)
+		if kind != "log" {
+			r.MarkExternal(entry.Pattern)
+		}
 		return h.register(r, cfg, process, entry, pools)
 	})
 }

@@ -181,7 +181,7 @@ func TestKillsDoNotMakeALongJobASuspect(t *testing.T) {
 		s.publish("job", "long", 100_000)
 		for range 3 {
 			w := s.work()
-			sim.Advance(70 * time.Second)
+			sim.Advance(10 * time.Second)
 			w.kill()
 		}
 		s.work()
@@ -189,8 +189,22 @@ func TestKillsDoNotMakeALongJobASuspect(t *testing.T) {
 		s.publish("other", "plain", 0)
 		sim.Advance(time.Second)
 		held := s.broker.Held("p")
-		if len(held.Ready) > 0 || len(held.InFlight) != 1 || len(s.starts) != 4 {
+		if len(held.Ready) > 0 || len(held.InFlight) != 1 || len(s.starts) != 4 || s.Log.Count("job.suspect") > 0 {
 			t.Errorf("%d jobs wait beside the long one, whose runs started at %v", len(held.Ready)+len(held.InFlight)-1, s.starts)
+		}
+	})
+}
+
+func TestAnyNumberOfKillsAMinuteApartMakesNoSuspect(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 100_000)
+		for range 11 {
+			w := s.work()
+			sim.Advance(65 * time.Second)
+			w.kill()
+		}
+		if len(s.starts) != 11 || s.Log.Count("job.suspect") > 0 {
+			t.Errorf("%d isolations in runs from %v", s.Log.Count("job.suspect"), s.starts)
 		}
 	})
 }
@@ -198,7 +212,7 @@ func TestKillsDoNotMakeALongJobASuspect(t *testing.T) {
 func TestDeadLetterOfAJobThatKeepsCrashingHasItsLastCheckpoint(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.publish("job", "long", 100_000)
-		for range 12 {
+		for range 16 {
 			w := s.work()
 			sim.Advance(5 * time.Second)
 			w.kill()
