@@ -116,7 +116,7 @@ func (d *drain) pass(ctx context.Context, sql string) (moved bool, err error) {
 // recover requeues the jobs of crashed workers, as far as no backlog hides them.
 func (d *drain) recover(ctx context.Context) error {
 	queues := []string{d.binding.Queue}
-	statements := []pgsql.Statement{pgsql.Exec(deleteExpiredLeases, forever.Microseconds()), pgsql.Exec(requeueOrphans, queues)}
+	statements := []pgsql.Statement{pgsql.Exec(deleteExpiredLeases, forever.Microseconds(), nil), pgsql.Exec(requeueOrphans, queues)}
 	if d.binding.IsKeyed() {
 		statements = append(statements, pgsql.Exec(recoverClaims, queues))
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -26,13 +27,14 @@ const (
 
 	reportLostClaims = `UPDATE {schema}.consumer_leases SET lost_claims = $2 WHERE id = $1`
 
-	// No worker can renew while the database is down, so after an outage every lease may look expired.
-	// A lease is therefore deleted only if its owner has had its whole duration to renew: the server has
-	// been up for that long, and reachable from here for that long. $1 is the time since the latest
-	// outage, in microseconds.
+	selectExpiry = `SELECT now(), EXISTS (SELECT FROM {schema}.consumer_leases WHERE expires_at < now())`
+
+	// A lease is deleted only if its owner has had its whole duration to renew; see package leasetime. At the
+	// time $2, the server had been reachable from here for $1 microseconds. NULL stands for now.
 	deleteExpiredLeases = `DELETE FROM {schema}.consumer_leases WHERE ctid = ANY (ARRAY(
 		SELECT ctid FROM {schema}.consumer_leases
-		WHERE expires_at < now() AND pg_postmaster_start_time() + duration < now() AND duration < $1::bigint * interval '1 microsecond'
+		WHERE greatest(expires_at, pg_postmaster_start_time() + duration) < coalesce($2::timestamptz, now())
+			AND duration < $1::bigint * interval '1 microsecond'
 		FOR UPDATE SKIP LOCKED))`
 
 	selectClaims = `SELECT id, coalesce(claim, 0) FROM {schema}.consumer_jobs WHERE id = ANY ($1)`
@@ -43,10 +45,7 @@ const (
 type keeper struct {
 	driver  *Driver
 	hurried chan struct{} // capacity 1
-
-	// These are owned by run.
-	renewedAt   time.Time // zero while there is no source
-	outageEnded time.Time
+	contact leasetime.Contact
 }
 
 func newKeeper(d *Driver) *keeper { return &keeper{driver: d, hurried: make(chan struct{}, 1)} }
@@ -82,7 +81,7 @@ func (k *keeper) run(ctx context.Context) {
 		sources := k.driver.sources.all()
 		next = renewalInterval(sources)
 		if len(sources) == 0 {
-			k.renewedAt = time.Time{}
+			k.contact.Suspend()
 			continue
 		}
 		began := time.Now()
@@ -129,45 +128,46 @@ func (k *keeper) renew(ctx context.Context, sources []*source, interval time.Dur
 		leaseIDs = append(leaseIDs, l.id)
 	}
 	var renewed []int64
-	var expired int64
+	var serverTime time.Time
+	var hasExpired bool
+	k.contact.Try()
 	began := time.Now()
 	err := tx.Commit(ctx,
 		pgsql.Column(&renewed, renewLeases, leaseIDs),
-		counted(&expired, deleteExpiredLeases, k.reachableFor(interval).Microseconds()))
+		pgsql.Exec(selectExpiry).Into(&serverTime, &hasExpired))
 	if err != nil {
 		return err
 	}
-	if k.isOverdue(interval) {
-		k.outageEnded = time.Now()
-	}
-	k.renewedAt = time.Now()
+	maxGap := interval + interval/2
+	k.contact.Succeed(maxGap)
 	for _, r := range renewals {
 		r.finish(began, slices.Contains(renewed, r.lease.id))
 	}
 	tx.Close()
+	if hasExpired {
+		k.deleteExpired(ctx, serverTime, k.contact.Unbroken(maxGap))
+	}
 	claims, err := k.readClaims(ctx, rowIDs)
 	if err == nil { // otherwise the next round tries again
 		for _, r := range renewals {
 			r.confirm(claims)
 		}
 	}
-	if expired > 0 || len(renewals) < len(sources) {
+	if len(renewals) < len(sources) {
 		k.driver.recoverer.hurry()
 	}
 	return nil
 }
 
-// isOverdue reports whether renewals have failed or stalled, which other workers may have suffered too.
-func (k *keeper) isOverdue(interval time.Duration) bool {
-	return !k.renewedAt.IsZero() && time.Since(k.renewedAt) > interval+interval/2
-}
-
-// reachableFor returns the time since the latest outage.
-func (k *keeper) reachableFor(interval time.Duration) time.Duration {
-	if k.isOverdue(interval) {
-		return 0
+// deleteExpired deletes the leases that had expired at a renewal. It must not be part of that renewal, or
+// use a later time: the server may stall before it runs a request, and then find every lease expired.
+func (k *keeper) deleteExpired(ctx context.Context, renewedAt time.Time, reachableFor time.Duration) {
+	var deleted int64
+	// After an error, the next round tries again.
+	_ = run(ctx, k.driver.leases, counted(&deleted, deleteExpiredLeases, reachableFor.Microseconds(), renewedAt))
+	if deleted > 0 {
+		k.driver.recoverer.hurry()
 	}
-	return time.Since(k.outageEnded)
 }
 
 // readClaims returns the claim of each row that exists. It is apart from the renewal and gives up soon,
@@ -189,10 +189,13 @@ func (k *keeper) readClaims(ctx context.Context, ids []int64) (map[int64]int64, 
 // finish applies a committed round.
 func (r renewal) finish(began time.Time, renewed bool) {
 	if !renewed {
-		r.end("this consumer's lease was over and its jobs were given to others")
+		wasAlive := r.lease.lose()
+		if wasAlive {
+			r.source.warn("this consumer's lease was over and its jobs were given to others", "lease", r.lease.id)
+		}
 		return
 	}
-	r.lease.extend(began.Add(r.source.options.Lease))
+	r.lease.term.Renew(began, r.source.options.Lease)
 	if r.lostClaims != nil {
 		r.lease.markReported(r.lostClaims)
 		r.source.driver.recoverer.hurry()
@@ -206,21 +209,20 @@ func (r renewal) finish(began time.Time, renewed bool) {
 //  3. A renewal commits, which brings all earlier claims that still exist to disk.
 //
 // claims was read after step 3, so a row that has its claim there keeps it. If a running job's row has
-// another claim or none, another worker may run the job. The lease then ends, which cancels its jobs.
+// another claim or none, another worker may run the job. The jobs of that claim are then cancelled.
 func (r renewal) confirm(claims map[int64]int64) {
+	forgotten := map[int64]*claimedRow{}
 	for _, row := range r.unconfirmed {
 		running := r.lease.confirm(row)
 		claim, exists := claims[row.id]
 		if running && exists && claim != row.claim {
-			r.end("the database has forgotten a claim, so this consumer's jobs are requeued")
-			return
+			forgotten[row.claim] = row
 		}
 	}
-}
-
-func (r renewal) end(message string) {
-	wasAlive := r.lease.lose()
-	if wasAlive {
-		r.source.warn(message, "lease", r.lease.id)
+	for claim, row := range forgotten {
+		row.loseClaim()
+		r.lease.dropClaim(claim)
+		r.source.warn("the database has forgotten a claim, so its jobs run again", "lease", r.lease.id)
+		r.source.cursor.rewind()
 	}
 }

@@ -210,6 +210,7 @@ func (s *source) deliverFiled(l *lease, token int64, filed []filedRow) []*core.D
 			r.ofKey = cmp.Or(ofKey[r.key], &unsettledRows{})
 			r.ofKey.Add(1)
 			ofKey[r.key] = r.ofKey
+			d.Lapsed = l.term.Lapsed()
 		}
 	}
 	return deliveries

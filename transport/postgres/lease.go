@@ -9,8 +9,10 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -56,53 +58,34 @@ const (
 
 // lease is a row of consumer_leases, and the jobs that it owns. It is safe for concurrent use.
 type lease struct {
-	id     int64
-	queue  string
-	lost   chan struct{}
+	id    int64
+	queue string
+	term  leasetime.Term
+	// lost is set once the server has said that the lease is gone, or the source has closed.
+	lost   atomic.Bool
 	onLost func()
 
 	mu         sync.Mutex
-	expiry     *time.Timer
 	rows       map[*claimedRow]rowState
 	lostClaims []int64
 	unreported bool // the server does not know all of lostClaims
-}
-
-// extend records a renewal that is valid until a local time. After that, other workers may have the jobs.
-func (l *lease) extend(until time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isLost() {
-		return
-	}
-	if l.expiry == nil {
-		l.expiry = time.AfterFunc(time.Until(until), func() { l.lose() })
-		return
-	}
-	l.expiry.Reset(time.Until(until))
 }
 
 // lose ends the lease for its deliveries, and reports whether it was alive.
 func (l *lease) lose() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.isLost() {
+	if l.lost.Swap(true) {
 		return false
 	}
-	l.expiry.Stop()
-	close(l.lost)
+	for r := range l.rows {
+		r.loseClaim()
+	}
 	l.onLost()
 	return true
 }
 
-func (l *lease) isLost() bool {
-	select {
-	case <-l.lost:
-		return true
-	default:
-		return false
-	}
-}
+func (l *lease) isLost() bool { return l.lost.Load() }
 
 func (l *lease) hold(rows []*claimedRow) {
 	l.mu.Lock()
@@ -161,6 +144,14 @@ func (l *lease) addLostClaim(token int64) {
 	l.unreported = true
 }
 
+// dropClaim gives up the rows of a claim. If the database still has some under it, recovery requeues them.
+func (l *lease) dropClaim(token int64) {
+	l.addLostClaim(token)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.rows, func(r *claimedRow, _ rowState) bool { return r.claim == token })
+}
+
 // unreportedClaims returns all lost claims, or nil if the server knows them.
 func (l *lease) unreportedClaims() []int64 {
 	l.mu.Lock()
@@ -195,41 +186,47 @@ func (l *lease) giveUp() []pgsql.Statement {
 
 // takeLease gives the source a new lease, and runs further statements in the same transaction.
 func (s *source) takeLease(ctx context.Context, also ...pgsql.Statement) error {
-	l := &lease{id: newToken(), queue: s.binding.Queue, lost: make(chan struct{}), onLost: s.wake, rows: map[*claimedRow]rowState{}}
+	l := &lease{id: newToken(), queue: s.binding.Queue, onLost: s.wake, rows: map[*claimedRow]rowState{}}
 	owner := ownerName(fmt.Sprintf("%s/%d", s.binding.Process, s.binding.Replica))
 	began := time.Now()
 	err := run(ctx, s.driver.work, append(also, pgsql.Exec(insertLease, l.id, l.queue, owner, s.options.Lease.Microseconds()))...)
 	if err != nil {
 		return err
 	}
-	l.extend(began.Add(s.options.Lease))
+	l.term.Renew(began, s.options.Lease)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leases = append(s.leases, l)
 	return nil
 }
 
-// liveLease returns the current lease, or replaces a lost one. Calls must not overlap.
+// liveLease returns a lease under which the source may claim, and replaces a lost one. Calls must not overlap.
 func (s *source) liveLease(ctx context.Context) (*lease, error) {
+	if s.currentLease() == nil {
+		err := s.replaceLease(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
 	l := s.currentLease()
-	if l != nil {
-		return l, nil
-	}
-	err := s.giveUpLostLeases(ctx)
-	if err != nil {
-		return nil, err
-	}
-	err = s.takeLease(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.driver.keeper.hurry()
-	s.cursor.rewind()
-	l = s.currentLease()
-	if l == nil {
+	if l == nil || l.term.HasLapsed() {
 		return nil, fmt.Errorf("no answer within the lease of %s: %w", s.options.Lease, context.DeadlineExceeded)
 	}
 	return l, nil
+}
+
+func (s *source) replaceLease(ctx context.Context) error {
+	err := s.giveUpLostLeases(ctx)
+	if err != nil {
+		return err
+	}
+	err = s.takeLease(ctx)
+	if err != nil {
+		return err
+	}
+	s.driver.keeper.hurry()
+	s.cursor.rewind()
+	return nil
 }
 
 // currentLease returns nil if the lease is lost.
@@ -248,8 +245,7 @@ func (s *source) allLeases() []*lease {
 	return slices.Clone(s.leases)
 }
 
-// giveUpLostLeases requeues what other workers have not recovered yet. After an outage of the database,
-// that is everything. It is safe to repeat.
+// giveUpLostLeases requeues what other workers have not recovered yet. It is safe to repeat.
 func (s *source) giveUpLostLeases(ctx context.Context) error {
 	for _, l := range s.allLeases() {
 		if !l.isLost() {

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -146,7 +147,7 @@ func (s *source) take(ctx context.Context, l *lease, token int64, after starts, 
 }
 
 // beginClaim returns a transaction that does not wait for the disk. A crash of the server can undo the claim, which
-// leaves the jobs waiting. Their settlements then match no row, and the keeper ends the lease.
+// leaves the jobs waiting. Their settlements then match no row, and the keeper cancels them.
 func (s *source) beginClaim() *pgsql.Tx {
 	tx := pgsql.Begin(s.driver.work)
 	tx.CommitAsync()
@@ -170,10 +171,12 @@ func (s *source) claimRows(ctx context.Context, l *lease, token int64, after sta
 func (s *source) deliver(l *lease, token int64, rows []jobRow) []*core.Delivery {
 	deliveries := make([]*core.Delivery, len(rows))
 	claimed := make([]*claimedRow, len(rows))
+	lost := make(chan struct{})
+	loseClaim := sync.OnceFunc(func() { close(lost) })
 	for i := range rows {
 		r := &rows[i]
-		claimed[i] = &claimedRow{position: r.position, driver: s.driver, lease: l, claim: token, level: r.level}
-		deliveries[i] = &core.Delivery{Found: core.Count{N: int(r.crashes), Exact: true}, Lost: l.lost, Native: claimed[i]}
+		claimed[i] = &claimedRow{position: r.position, driver: s.driver, lease: l, claim: token, level: r.level, loseClaim: loseClaim}
+		deliveries[i] = &core.Delivery{Found: core.Count{N: int(r.crashes), Exact: true}, Lost: lost, Native: claimed[i]}
 		r.fill(deliveries[i], &s.binding)
 	}
 	l.hold(claimed)

@@ -161,34 +161,34 @@ func TestARepeatedRetryLeavesTheNextDeliveryAlone(t *testing.T) {
 	})
 }
 
-func TestAWorkerThatCannotRenewCancelsItsJobs(t *testing.T) {
+func TestAWorkerThatCannotRenewKeepsItsJobs(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
 		d := f.openProxied(quick)
 		w := f.worker(d)
 		f.insert("now()", "job")
 		first := w.receive(1)
 		d.down()
-		await(t, "the job is cancelled", isClosed(first[0].Lost))
+		await(t, "the lease has expired", func() bool {
+			return f.number(`SELECT count(*) FROM {schema}.consumer_leases WHERE expires_at < now()`) == 1
+		})
 		w.awaitStatus("not ready", func(s core.Status) bool { return !s.Ready && s.Reason != "" })
-		checkStale(t, w.results(done(first...)...))
 		d.up()
 		w.awaitStatus("ready", func(s core.Status) bool { return s.Ready })
-		await(t, "the job is requeued without a Receive", func() bool { return f.countJobs("owner IS NULL") == 1 })
-		checkCrashes(t, w.receive(1), 0)
+		if isClosed(first[0].Lost)() || first[0].Lapsed != nil {
+			t.Error("the job is cancelled")
+		}
+		await(t, "its result is stored", func() bool { return w.results(done(first...)...)[0] == nil })
 	})
 }
 
-func TestAJobThatIsLostInAnOutageReturnsWithItsProgress(t *testing.T) {
+func TestAJobThatIsLeftUnsettledReturnsWithItsProgress(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
-		d := f.openProxied(quick)
-		w := f.worker(d)
+		w := f.worker(f.open(steady))
 		f.insert("now()", "saves", "in doubt", "plain")
 		lost := w.receive(3)
 		rowOf(lost[0]).KeepProgress(func() []byte { return []byte("saved") })
 		rowOf(lost[1]).KeepProgress(func() []byte { return nil })
-		d.down()
-		await(t, "the jobs are cancelled", isClosed(lost[0].Lost))
-		d.up()
+		must(t, w.Close(t.Context()))
 		await(t, "the jobs are requeued", func() bool { return f.countJobs("owner IS NULL") == 3 })
 		rewritten := f.countJobs("body = 'saved' AND NOT direct AND crashes = 0")
 		unchanged := f.countJobs("body IN ('in doubt', 'plain') AND direct")
@@ -225,28 +225,39 @@ func TestAnIdleReceiveReportsAnOutageAndItsEnd(t *testing.T) {
 
 func TestNoLeaseExpiresRightAfterAnOutage(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
-		const interval = time.Minute
 		for name, c := range map[string]struct {
-			keeper   keeper
-			duration string
-			kept     int64
+			wasCutOff bool
+			duration  string
+			kept      int64
 		}{
-			"a new host":               {duration: "1ms"},
-			"a steady host":            {keeper: keeper{renewedAt: time.Now()}, duration: "1ms"},
-			"renewals have failed":     {keeper: keeper{renewedAt: time.Now().Add(-2 * interval)}, duration: "1ms", kept: 1},
+			"a steady host":            {duration: "1ms"},
+			"renewals have stalled":    {wasCutOff: true, duration: "100ms", kept: 1},
 			"the server has restarted": {duration: "1 day", kept: 1},
 		} {
 			f.exec(`INSERT INTO {schema}.consumer_leases (id, queue, holder, duration, expires_at) VALUES (1, 'q', 'other', $1::text::interval, '2001-01-01')`, c.duration)
-			c.keeper.driver = f.open(steady)
-			must(t, c.keeper.renew(t.Context(), nil, interval))
+			interval := time.Minute
+			if c.wasCutOff {
+				interval = time.Nanosecond // every renewal is late
+			}
+			k := newKeeper(f.open(steady))
+			await(t, "a renewal succeeds", func() bool { return k.renew(t.Context(), nil, interval) == nil })
 			kept := f.number(`WITH kept AS (DELETE FROM {schema}.consumer_leases RETURNING 1) SELECT count(*) FROM kept`)
 			if kept != c.kept {
 				t.Errorf("%s: %d leases are kept, want %d", name, kept, c.kept)
 			}
-			recent := c.keeper.reachableFor(interval) < time.Hour
-			if recent != (name == "renewals have failed") {
-				t.Errorf("%s: an outage is recent: %v", name, recent)
-			}
+		}
+	})
+}
+
+func TestALeaseThatExpiresAfterARenewalIsLeftToTheNextOne(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		renewedAt := time.UnixMicro(f.number(`SELECT (date_part('epoch', now()) * 1e6)::bigint`))
+		f.exec(`INSERT INTO {schema}.consumer_leases (id, queue, holder, duration, expires_at)
+			VALUES (1, 'q', 'dead', '1ms', '2001-01-01'), (2, 'q', 'stalled', '1ms', now())`)
+		newKeeper(f.open(steady)).deleteExpired(t.Context(), renewedAt, time.Hour)
+		kept := f.number(`SELECT coalesce(sum(id), 0)::bigint FROM {schema}.consumer_leases`)
+		if kept != 2 {
+			t.Errorf("the ids of the kept leases add up to %d, want 2", kept)
 		}
 	})
 }
@@ -298,13 +309,14 @@ func TestTheNextRenewalCancelsTheJobOfAForgottenClaim(t *testing.T) {
 		if lost() {
 			t.Fatal("the lease has ended although no claim is forgotten")
 		}
-		w.rescan(1)
+		forgotten := w.rescan(1)
 		f.exec(`UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL WHERE body = 'forgotten'`)
 		renew()
-		if !lost() {
-			t.Fatal("the job of the forgotten claim keeps running")
+		if lost() || !isClosed(forgotten[0].Lost)() {
+			t.Fatalf("only the forgotten job is to be cancelled; the other is: %v", lost())
 		}
-		checkCrashes(t, w.receive(2), 0)
+		checkCrashes(t, w.receive(1), 0)
+		w.apply(done(deliveries[0])...)
 	})
 }
 

@@ -93,7 +93,9 @@ type claimedRow struct {
 	lease  *lease // its id is the row's owner
 	claim  int64
 	level  int16
-	marked atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
+	// loseClaim closes Delivery.Lost, which the rows of a claim share.
+	loseClaim func()
+	marked    atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
 	// progress is the argument of KeepProgress, or nil.
 	progress atomic.Pointer[func() []byte]
 

@@ -2,10 +2,12 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
@@ -44,13 +46,19 @@ type source struct {
 
 // OpenSource takes a lease on b's queue. It returns a *core.SetupError if the login fails, or if a
 // migration or a permission is missing.
-func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (core.Source, error) {
+func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (_ core.Source, err error) {
 	options, err := d.resolve(b)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
+	began := time.Now()
+	defer func() {
+		if errors.Is(err, core.ErrUnavailable) {
+			d.keeper.contact.Interrupt()
+		}
+	}()
 	err = d.verify(ctx)
 	if err == nil && b.IsKeyed() {
 		err = d.wrapSetup("check the tables", pgsql.Verify(ctx, d.work, pgsql.Keys))
@@ -70,6 +78,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	err = s.takeLease(ctx, pgsql.Exec(selectPaused, b.Queue).Into(&paused))
 	if err != nil {
 		return nil, d.wrapSetup("take a lease on "+b.Queue, err)
+	}
+	if time.Since(began) > options.Lease/2 {
+		d.keeper.contact.Interrupt()
 	}
 	s.fetching, s.stopFetching = context.WithCancel(context.Background())
 	s.open, s.abort = context.WithCancel(context.Background())

@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strings"
@@ -261,7 +262,7 @@ func (h *redisHarness) Expire(t testing.TB, d core.Driver) {
 		id := s.leases.Current().ID
 		h.raw(s.queue.Keys.Leases).ZAdd(context.Background(), s.queue.Keys.Leases, z(1, id))
 		rescuer := lease.NewManager(&broker.Queue{Pool: other.pool, Keys: s.queue.Keys}, nil, quick.Lease, quick.Block)
-		if _, _, err := rescuer.Requeue(context.Background(), id, lease.Crashed); err != nil {
+		if _, _, err := rescuer.Requeue(context.Background(), id, lease.Crashed, math.MaxInt64); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -91,7 +91,7 @@ func (d *drain) requeueAbandoned(ctx context.Context) error {
 			continue
 		}
 		for left := 1; left > 0 && err == nil; {
-			_, left, err = d.leases.Requeue(ctx, id, lease.Stopped)
+			_, left, err = d.leases.Requeue(ctx, id, lease.Stopped, 0)
 		}
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/doctor"
@@ -23,7 +24,8 @@ type Driver struct {
 	options Options
 	pool    *broker.Pool
 	idle    *idleQueues
-	finders *sync.Map // *queueFinder by key prefix
+	finders *sync.Map         // *queueFinder by key prefix
+	opening leasetime.Contact // see lease.Manager
 
 	riskInterval time.Duration
 	evictionOnce sync.Once
@@ -83,7 +85,7 @@ func (d *Driver) Capabilities() core.Capabilities {
 		AtomicSettle:  core.SupportNative,
 		DeadLetterCap: core.SupportNative,
 		Notes: []string{
-			"crash counts are an upper bound: a lease also expires during a long network outage",
+			"a worker that alone cannot reach the server for longer than its lease counts as crashed",
 			"redis replicates asynchronously: without wait_replicas, a failover can lose the latest publishes and acknowledgements",
 		},
 	}

@@ -258,7 +258,7 @@ func TestLargeBodiesAreMovedAFewAtATime(t *testing.T) {
 	}
 	inSteps("claim", claim)
 	inSteps("release", func() (int, error) {
-		moved, _, err := s.leases.Requeue(t.Context(), s.leases.Current().ID, lease.Stopped)
+		moved, _, err := s.leases.Requeue(t.Context(), s.leases.Current().ID, lease.Stopped, 0)
 		return moved, err
 	})
 	if !slices.Equal(got, want) {

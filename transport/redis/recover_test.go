@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -81,7 +82,7 @@ func TestRecoveryRequeuesThousandsInOneCall(t *testing.T) {
 		w.raw.LPush(t.Context(), w.keys.Processing+"orphan", part...)
 	}
 	began := time.Now()
-	moved, left, err := leases.Requeue(t.Context(), "orphan", lease.Crashed)
+	moved, left, err := leases.Requeue(t.Context(), "orphan", lease.Crashed, math.MaxInt64)
 	if err != nil || moved != len(in) || left != 0 {
 		t.Fatalf("moved %d, left %d, %v", moved, left, err)
 	}

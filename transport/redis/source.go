@@ -90,6 +90,7 @@ func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (
 	}
 	s := &source{driver: d, queue: q, health: health.NewReporter(n, q)}
 	s.leases = lease.NewManager(q, s.health, o.Lease, o.Block)
+	s.leases.Opening = &d.opening
 	err = doctor.CheckACL(ctx, q)
 	if err == nil {
 		err = q.CheckReplicas(ctx)
@@ -99,7 +100,11 @@ func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (
 	}
 	if err != nil {
 		s.health.Close()
-		return nil, o, q.AsSetup(err)
+		err = q.AsSetup(err)
+		if !core.IsSetup(err) {
+			d.opening.Interrupt()
+		}
+		return nil, o, err
 	}
 	s.forgetCounts = d.idle.add(q)
 	s.Settler = settle.Start(q, s.leases, n, s)

@@ -13,6 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 )
 
@@ -25,6 +26,7 @@ type Consumer struct {
 	keys     *keyspace.Keys
 	alive    context.Context // ends when the lease is lost or released
 	markLost context.CancelFunc
+	term     leasetime.Term
 
 	// reconciling keeps Track from adding a body between the two reads of Untracked.
 	reconciling sync.Mutex
@@ -85,10 +87,14 @@ func (c *Consumer) IsLost() bool { return c.alive.Err() != nil }
 // queue, body is an entry, which tells its list.
 func (c *Consumer) Deliver(body any, crashes, list int) *core.Delivery {
 	text := body.(string)
+	var lapsed <-chan struct{}
 	if c.keys.Keyed {
 		entry := keyspace.Entry(text)
 		text = entry.Body()
 		list = c.keys.ListOf(entry)
+		if entry.IsOrdered() {
+			lapsed = c.term.Lapsed()
+		}
 	}
 	c.mu.Lock()
 	c.claims++
@@ -98,6 +104,7 @@ func (c *Consumer) Deliver(body any, crashes, list int) *core.Delivery {
 	d.Body = []byte(text) // a copy, because a handler may modify its payload
 	d.Found = core.Count{N: crashes}
 	d.Lost = c.Lost()
+	d.Lapsed = lapsed
 	d.Native = d
 	d.Foreign = c.keys.IsForeign(list)
 	return &d.Delivery

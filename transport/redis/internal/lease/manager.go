@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/health"
@@ -22,6 +23,8 @@ import (
 // consumer id, so late commands cannot affect recovered jobs. It is safe for concurrent use.
 type Manager struct {
 	Clock Clock
+	// Opening is interrupted when a source of the driver fails to reach the server at its start. It may be nil.
+	Opening *leasetime.Contact
 
 	q             *broker.Queue
 	health        *health.Reporter
@@ -31,11 +34,14 @@ type Manager struct {
 	scanAsked     atomic.Pointer[time.Time] // nil unless a scan is needed
 	renewedAt     atomic.Pointer[time.Time]
 	renewedByWait chan struct{} // capacity 1
+	contact       leasetime.Contact
 }
 
 // NewManager returns a manager without a consumer. block is the timeout of BLMOVE.
 func NewManager(q *broker.Queue, h *health.Reporter, ttl, block time.Duration) *Manager {
-	return &Manager{q: q, health: h, ttl: ttl, moveWindow: block + time.Second, renewedByWait: make(chan struct{}, 1)}
+	m := &Manager{q: q, health: h, ttl: ttl, moveWindow: block + time.Second, renewedByWait: make(chan struct{}, 1)}
+	m.contact.Try()
+	return m
 }
 
 // Current returns the latest consumer, which may be lost. It is nil before Acquire.
@@ -44,15 +50,24 @@ func (m *Manager) Current() *Consumer { return m.current.Load() }
 // Acquire returns the live consumer or registers a new one. Registration precedes the first
 // claim, so that no other worker takes the consumer for crashed. Calls must not overlap.
 func (m *Manager) Acquire(ctx context.Context) (*Consumer, error) {
-	if c := m.Current(); c != nil && !c.IsLost() {
+	c := m.Current()
+	if c != nil && m.q.Keys.Keyed && c.term.HasLapsed() { // the engine would start none of its ordered jobs
+		err := m.Renew(ctx)
+		if err != nil {
+			return nil, m.q.Wrap("renew the lease of "+c.ID, err)
+		}
+	}
+	if c != nil && !c.IsLost() {
 		return c, nil
 	}
-	c := newConsumer(m.q.Binding, m.q.Keys)
+	c = newConsumer(m.q.Binding, m.q.Keys)
+	began := time.Now()
 	keys := []string{m.q.Keys.Leases, m.q.Keys.Members, c.Processing, c.Sequence}
 	now, err := script.Register.Run(ctx, m.q.Client(), keys, c.ID, m.ttl.Milliseconds()).Int64()
 	if err != nil {
 		return nil, m.q.Wrap("register as a consumer of "+m.q.Binding.Queue, err)
 	}
+	c.term.Renew(began, m.ttl)
 	m.markRenewed(now)
 	m.current.Store(c)
 	return c, nil
@@ -82,6 +97,9 @@ func (m *Manager) KeepAlive(ctx context.Context) {
 // interval is the time between two renewals.
 func (m *Manager) interval() time.Duration { return m.ttl / 3 }
 
+// maxGap is the longest time between two renewals that is no outage. No lease can expire in a shorter one.
+func (m *Manager) maxGap() time.Duration { return m.ttl / 2 }
+
 // grace is how long KeepAlive leaves a renewal to a wait, which the server ends a little late.
 func (m *Manager) grace() time.Duration { return m.ttl / 30 }
 
@@ -91,6 +109,7 @@ func (m *Manager) Renew(ctx context.Context) error {
 	if c.IsLost() {
 		return nil
 	}
+	began := time.Now()
 	now, err := int64(0), fault.At(fault.RedisRenewAsked)
 	if err == nil {
 		now, err = script.Renew.Run(ctx, m.q.Client(), []string{m.q.Keys.Leases}, c.ID, m.ttl.Milliseconds()).Int64()
@@ -105,12 +124,14 @@ func (m *Manager) Renew(ctx context.Context) error {
 	case now == 0:
 		m.MarkLost(c)
 	default:
+		c.term.Renew(began, m.ttl)
 		m.markRenewed(now)
 	}
 	return nil
 }
 
 func (m *Manager) markRenewed(serverMicros int64) {
+	m.contact.Succeed(m.maxGap())
 	m.Clock.Set(serverMicros)
 	m.renewedAt.Store(new(time.Now()))
 	m.health.RecheckPause()
@@ -118,7 +139,7 @@ func (m *Manager) markRenewed(serverMicros int64) {
 
 // CheckAfterWait adds a check of c's lease to a pipeline that ends with a blocking command. Once the
 // pipeline has run, isLost gives the result. expected is how long the command will probably block.
-// If a renewal is due by then, it serves as the check.
+// If a renewal is due by then, it serves as the check. A keyed queue must not use it, because it leaves the term.
 func (m *Manager) CheckAfterWait(ctx context.Context, pipe goredis.Pipeliner, c *Consumer, expected time.Duration) (isLost func() bool) {
 	leases := m.q.Keys.Leases
 	isDue := time.Since(*m.renewedAt.Load())+expected > m.interval()-m.grace()
@@ -160,7 +181,7 @@ func (m *Manager) Release(ctx context.Context) error {
 	if c.abandonedMoveWithin(m.moveWindow) {
 		mode = stoppedWithMove
 	}
-	if _, err := m.requeueAll(ctx, c.ID, mode, fault.RedisReleaseAsked, fault.RedisReleased); err != nil {
+	if _, err := m.requeueAll(ctx, c.ID, mode, 0, fault.RedisReleaseAsked, fault.RedisReleased); err != nil {
 		return fmt.Errorf("%w; other workers recover its jobs when its lease of %s expires", m.q.Wrap("release "+c.Processing, err), m.ttl)
 	}
 	c.markLost()

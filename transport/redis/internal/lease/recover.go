@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"strings"
@@ -25,6 +26,8 @@ const (
 	ScanCount = 1000
 
 	requeueBatch = 5000
+	// longestOverdue bounds the time from the expiry of a known lease to its recovery.
+	longestOverdue = 3 * time.Second
 	// crashCountTTL is how long crash counts are kept after the queue's latest recovery.
 	crashCountTTL = 7 * 24 * time.Hour
 )
@@ -56,8 +59,18 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 		if err != nil && ctx.Err() == nil {
 			m.q.Binding.Logger.Warn("look for orphaned jobs", "queue", m.q.Binding.Queue, "error", err)
 		}
-		wait.Sleep(ctx, time.Duration(float64(interval)*(0.9+0.2*rand.Float64())))
+		wait.Sleep(ctx, m.untilNextRound(interval, firstExpiry))
 	}
+}
+
+// untilNextRound shortens the interval if a lease would otherwise stay expired for long.
+func (m *Manager) untilNextRound(interval time.Duration, firstExpiry int64) time.Duration {
+	pause := time.Duration(float64(interval) * (0.9 + 0.2*rand.Float64()))
+	millisLeft := min(firstExpiry-m.Clock.Millis(), pause.Milliseconds())
+	if millisLeft < 0 {
+		return pause
+	}
+	return min(pause, time.Duration(millisLeft)*time.Millisecond+longestOverdue)
 }
 
 // Reclaim recovers every registered consumer whose lease is expired or missing. The script
@@ -85,19 +98,26 @@ func (m *Manager) reclaim(ctx context.Context) (firstExpiry int64, err error) {
 	for _, z := range leases.Val() {
 		expiries[z.Member.(string)] = int64(z.Score)
 	}
-	var live []string
+	maps.DeleteFunc(expiries, func(id string, _ int64) bool { return !m.q.Keys.SharesReadyList(id) || m.isOwn(id) })
 	firstExpiry = math.MaxInt64
-	now := m.Clock.Millis()
-	for id, expiry := range expiries {
-		if !m.q.Keys.SharesReadyList(id) || m.isOwn(id) {
-			continue
-		}
+	for _, expiry := range expiries {
 		firstExpiry = min(firstExpiry, expiry)
-		if expiry > now {
+	}
+	var expiredBy int64
+	if firstExpiry <= m.Clock.Millis() {
+		expiredBy, err = m.expiredBy(ctx)
+		if err != nil {
+			return 0, err
+		}
+	}
+	var live []string
+	for id, expiry := range expiries {
+		if expiry > expiredBy {
 			live = append(live, id)
 			continue
 		}
-		if err := m.recover(ctx, id); err != nil {
+		err = m.recover(ctx, id, expiredBy)
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -174,7 +194,8 @@ func (m *Manager) Scan(ctx context.Context, at Cursor) (Cursor, error) {
 			if !ofQueue || !k.SharesReadyList(id) || k.OfLongerQueue(id) {
 				continue
 			}
-			if err := m.recover(ctx, id); err != nil {
+			err = m.recover(ctx, id, 0) // Reclaim judges the consumers that have a lease
+			if err != nil {
 				return Cursor{}, err
 			}
 		}
@@ -196,11 +217,11 @@ func (m *Manager) isOwn(id string) bool {
 
 // recover requeues the jobs of a crashed consumer. It skips the manager's own, which
 // renews an expired lease unless another worker recovers it first.
-func (m *Manager) recover(ctx context.Context, id string) error {
+func (m *Manager) recover(ctx context.Context, id string, expiredBy int64) error {
 	if m.isOwn(id) {
 		return nil
 	}
-	n, err := m.requeueAll(ctx, id, Crashed, fault.RedisRecoverAsked, fault.RedisRecovered)
+	n, err := m.requeueAll(ctx, id, Crashed, expiredBy, fault.RedisRecoverAsked, fault.RedisRecovered)
 	if n > 0 {
 		m.q.Binding.Logger.Warn("jobs of a consumer that is gone were recovered", "queue", m.q.Binding.Queue, "consumer", id, "jobs", n)
 		m.health.Event(&core.Event{Kind: core.EventRedelivered, Cause: "orphan", Reason: id, N: n})
@@ -218,12 +239,12 @@ const (
 )
 
 // requeueAll repeats Requeue until no job is left, with a fault point on each side of a call.
-func (m *Manager) requeueAll(ctx context.Context, id string, mode Mode, before, after fault.Point) (total int, err error) {
+func (m *Manager) requeueAll(ctx context.Context, id string, mode Mode, expiredBy int64, before, after fault.Point) (total int, err error) {
 	for {
 		if err := fault.At(before); err != nil {
 			return total, err
 		}
-		moved, left, err := m.Requeue(ctx, id, mode)
+		moved, left, err := m.Requeue(ctx, id, mode, expiredBy)
 		if err == nil {
 			err = fault.At(after)
 		}
@@ -237,8 +258,9 @@ func (m *Manager) requeueAll(ctx context.Context, id string, mode Mode, before, 
 }
 
 // Requeue revokes a consumer's lease and moves one batch of its jobs to the front of the
-// ready lists. The newest go first, so that the oldest ends up next to run.
-func (m *Manager) Requeue(ctx context.Context, id string, mode Mode) (moved, left int, err error) {
+// ready lists. The newest go first, so that the oldest ends up next to run. In the mode Crashed, it
+// leaves a consumer whose lease ends after expiredBy.
+func (m *Manager) Requeue(ctx context.Context, id string, mode Mode, expiredBy int64) (moved, left int, err error) {
 	k := m.q.Keys
 	keys := append([]string{k.Leases, k.Members, k.Recovered, k.Crashes, k.Processing + id, k.Sequence + id}, k.Lists...)
 	requeue := script.Recover
@@ -247,7 +269,7 @@ func (m *Manager) Requeue(ctx context.Context, id string, mode Mode) (moved, lef
 		keys = k.Groups.After(keys...)
 	}
 	reply, err := requeue.Run(ctx, m.q.Client(), keys,
-		id, requeueBatch, m.moveWindow.Milliseconds(), crashCountTTL.Milliseconds(), int(mode), k.ScriptRoutes()).Int64Slice()
+		id, requeueBatch, m.moveWindow.Milliseconds(), crashCountTTL.Milliseconds(), int(mode), k.ScriptRoutes(), expiredBy).Int64Slice()
 	if err != nil {
 		return 0, 0, err
 	}

@@ -1,7 +1,7 @@
 -- Requeues up to n of a consumer's jobs at the front, in their original order. The first
 -- call removes the lease, which fences the consumer.
 -- KEYS leases members recovered crashes processing sequence ready… [those of keys.lua, if the consumer has entries]
--- ARGV id n move_window(ms) crash_count_ttl(ms) mode routes
+-- ARGV id n move_window(ms) crash_count_ttl(ms) mode routes expired_by(ms)
 -- mode: 0 crashed, 1 stopped, 2 stopped with a BLMOVE that may still run
 -- Returns {moved, left}; left is -1 if the consumer is alive.
 local leases, members, recovered, crashes, processing, sequence =
@@ -9,7 +9,7 @@ local leases, members, recovered, crashes, processing, sequence =
 local id, n, mode = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[5])
 local now = millis()
 local lease = redis.call('ZSCORE', leases, id)
-if lease and mode == 0 and tonumber(lease) > now then
+if lease and mode == 0 and tonumber(lease) > math.min(now, tonumber(ARGV[7])) then
 	return {0, -1}
 end
 redis.call('ZREM', leases, id)
