@@ -18,6 +18,7 @@ const (
 	CodeLockTimeout        = "55P03"
 	CodeDeadlock           = "40P01"
 	CodeIdleTimeout        = "25P03"
+	CodeTerminated         = "57P01"
 )
 
 const migrateAdvice = "create the tables with `consumer db migrate`"

@@ -16,7 +16,8 @@ var selectSilent string
 
 // mayBeSilent spares most calls the read of pg_locks, which briefly blocks the server's lock manager.
 const mayBeSilent = `EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'ClientWrite'
-	OR wait_event = 'ClientRead' AND state = 'active' AND state_change < now() - interval '250 ms')`
+	OR wait_event = 'ClientRead' AND state = 'active' AND state_change < now() - interval '250 ms'
+	OR state = 'idle in transaction' AND EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event_type = 'Lock'))`
 
 // markOf returns the first key of the mark of a transaction.
 func markOf(silence time.Duration) int32 {

@@ -28,6 +28,8 @@ type Tx struct {
 	queued  []Statement
 	async   bool
 	silence time.Duration
+	// yields means that silence between two batches ends the transaction only if another waits for its locks.
+	yields bool
 }
 
 // Begin returns a transaction without contacting the server. The caller closes it.
@@ -58,6 +60,13 @@ func (tx *Tx) CommitAsync() { tx.async = true }
 // locks are freed. The default is the deadline, but at most 10 s. Call it before the first batch.
 func (tx *Tx) AllowSilence(limit time.Duration) { tx.silence = limit }
 
+// YieldAfter is AllowSilence for a client that computes between two batches, and may just be busy. If no other
+// transaction waits for its locks then, it may be silent for the default time.
+func (tx *Tx) YieldAfter(limit time.Duration) {
+	tx.silence = limit
+	tx.yields = true
+}
+
 // Queue adds statements to the next batch.
 func (tx *Tx) Queue(statements ...Statement) { tx.queued = append(tx.queued, statements...) }
 
@@ -80,9 +89,13 @@ func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
 func (tx *Tx) opening(ctx context.Context) []Statement {
 	timeout := timeoutOf(ctx)
 	silence := cmp.Or(tx.silence, min(timeout, defaultSilence))
+	idle := silence
+	if tx.yields {
+		idle = min(timeout, defaultSilence)
+	}
 	return []Statement{
 		Exec("BEGIN ISOLATION LEVEL READ COMMITTED"),
-		Exec(settings, milliseconds(timeout), milliseconds(silence), tx.async, markOf(silence)),
+		Exec(settings, milliseconds(timeout), milliseconds(idle), tx.async, markOf(silence)),
 	}
 }
 

@@ -23,6 +23,8 @@ WHERE a.datname = current_database() AND CASE
     -- The state of another user's session is hidden, so only the age of its transaction counts.
     WHEN a.state IS NULL THEN mark.age > mark.allowed + interval '2 s' AND mark.age < interval '30 days'
     ELSE a.wait_event IN ('ClientRead', 'ClientWrite') AND a.state_change < now() - mark.allowed
+        -- Between two requests, the server's own timeout applies, unless another session waits.
+        AND (a.state <> 'idle in transaction' OR a.pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_locks WHERE NOT granted))
         -- This tells the mark from an application's own lock.
         AND now() - mark.age BETWEEN a.xact_start - interval '2 s' AND a.xact_start + interval '2 s'
 END

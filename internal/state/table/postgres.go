@@ -24,7 +24,7 @@ type failure struct{ err error }
 func (p Postgres) Transact(ctx context.Context, rules func(*Tx)) error {
 	err := p.try(ctx, rules)
 	code := pgsql.Code(err)
-	if code == pgsql.CodeIdleTimeout || code == pgsql.CodeDeadlock {
+	if code == pgsql.CodeIdleTimeout || code == pgsql.CodeTerminated || code == pgsql.CodeDeadlock {
 		return p.try(ctx, rules)
 	}
 	return err
@@ -33,7 +33,7 @@ func (p Postgres) Transact(ctx context.Context, rules func(*Tx)) error {
 func (p Postgres) try(ctx context.Context, rules func(*Tx)) (err error) {
 	s := &postgresSession{ctx: ctx, schema: p.Schema(), tx: pgsql.Begin(p.DB), caches: map[*definition]*cache{}}
 	defer s.tx.Close()
-	s.tx.AllowSilence(maxSilence)
+	s.tx.YieldAfter(maxSilence)
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:

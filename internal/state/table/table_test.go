@@ -137,7 +137,8 @@ func TestPostgres(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, table.Postgres){
 			"locks lose no update": testLocks, "a failure undoes the writes": testFailure,
 			"a batch takes two round trips": testRoundTrips, "a frozen owner loses its lock": testFrozenOwner, "only equal keys wait": testOnlyEqualKeysWait, "expire": testExpire,
-			"a try does not wait": testTryLock,
+			"a busy owner keeps its lock": testBusyOwner,
+			"a try does not wait":         testTryLock,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, newPostgres(t, server)) })
 		}
@@ -252,7 +253,7 @@ func (c *countingDB) Send(ctx context.Context, statements []pgsql.Statement) err
 }
 
 func testRoundTrips(t *testing.T, db table.Postgres) {
-	const rows = 100
+	const rows = 20_000
 	counting := &countingDB{DB: db.DB}
 	var groups []string
 	for i := range rows {
@@ -262,7 +263,7 @@ func testRoundTrips(t *testing.T, db table.Postgres) {
 	if err != nil || counting.roundTrips != 2 || total(t, db) != rows {
 		t.Errorf("%d round trips: %v", counting.roundTrips, err)
 	}
-	if counting.locks >= rows {
+	if counting.locks >= 100 {
 		t.Errorf("%d rows take %d locks, of which the server has only a few thousand", rows, counting.locks)
 	}
 }
@@ -283,6 +284,22 @@ func testFrozenOwner(t *testing.T, db table.Postgres) {
 	})
 	if err != nil || otherErr != nil || calls != 2 || total(t, db) != 3 {
 		t.Errorf("the frozen owner got %v in %d calls and the other %v, with a total of %d", err, calls, otherErr, total(t, db))
+	}
+}
+
+func testBusyOwner(t *testing.T, db table.Postgres) {
+	calls := 0
+	err := db.Transact(t.Context(), func(tx *table.Tx) {
+		increment(tx, "a")
+		calls++
+		time.Sleep(1500 * time.Millisecond)
+		err := pgsql.EndSilentSessions(t.Context(), db)
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	if err != nil || calls != 1 {
+		t.Errorf("an owner for which nobody waits got %v in %d calls", err, calls)
 	}
 }
 
