@@ -99,14 +99,16 @@ func (o *Options) touch(e *edit, now time.Time) {
 }
 
 // expire handles a record whose due time has passed: its delay, its worker's lease or its
-// retention has ended.
-func (o *Options) expire(e *edit, now time.Time) {
+// retention has ended. reachableFor is the time since the latest outage of the store.
+func (o *Options) expire(e *edit, now time.Time, reachableFor time.Duration) {
 	e.changed = true
 	if e.due.After(now) {
 		// The record has changed since the store listed it.
 		return
 	}
 	switch {
+	case e.visible() && e.State == StateActive && reachableFor < activeLease:
+		e.due = now.Add(activeLease - reachableFor)
 	case e.visible() && e.State == StateActive:
 		e.closeLostAttempts(time.Time{})
 		e.conclude(OutcomeLost, "", "the worker stopped reporting", now)

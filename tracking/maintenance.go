@@ -71,15 +71,20 @@ func (t *Tracker) handleDueBatch(ctx context.Context, now time.Time) (int, error
 	t.hasHandledDue.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+	t.contact.Try()
 	ids, err := t.store.Due(ctx, now, dueBatch)
 	if err != nil {
 		return 0, err
 	}
+	if !t.writes.Down() {
+		t.contact.Succeed(heartbeatInterval)
+	}
+	reachableFor := t.contact.Unbroken(heartbeatInterval)
 	return len(ids), t.store.modify(ctx, ids, func(n *entry) {
 		// The store has listed the id as due, even if none of its records has a due time.
 		n.hadDue = true
 		for _, e := range n.records {
-			t.options.expire(e, now)
+			t.options.expire(e, now, reachableFor)
 		}
 	})
 }

@@ -123,7 +123,7 @@ func (t *Tracker) expireEach(ctx context.Context, scan retentionScan, s *scanSta
 		switch {
 		case !expiry.After(now):
 			e.due = now
-			t.options.expire(e, now)
+			t.options.expire(e, now, t.contact.Unbroken(heartbeatInterval))
 			return
 		case expiry.Before(s.earliest):
 			s.earliest = expiry

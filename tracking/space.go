@@ -68,7 +68,7 @@ func (t *Tracker) evict(ctx context.Context) (evicted bool) {
 		e.Attempts = nil
 		e.due = e.FinishedAt.Add(evictedResultTime)
 		evicted = true
-		t.options.expire(e, now)
+		t.options.expire(e, now, t.contact.Unbroken(heartbeatInterval))
 	})
 	return evicted && err == nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -55,6 +56,8 @@ type shared struct {
 	lookups       health
 	writes        health
 	space         space
+	// contact follows the rounds of maintenance.
+	contact leasetime.Contact
 
 	maintenanceMu sync.Mutex // guards scans
 	scans         map[retentionScan]scanState

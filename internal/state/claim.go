@@ -50,7 +50,7 @@ type claimStore interface {
 // Forget frees each key that its claim's job has marked done.
 func (s *Store) Forget(ctx context.Context, claims ...Claim) error {
 	// A delayed outcome may be about to mark the key done.
-	if err := s.flushOutcomes(ctx); err != nil {
+	if err := s.Flush(ctx); err != nil {
 		return err
 	}
 	return s.forget(ctx, claims...)

@@ -7,19 +7,24 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 const (
 	// LeaseTime is how long a key stays blocked after its owner has crashed.
-	LeaseTime = 15 * time.Second
-	// maxDelayed bounds the outcomes that Record keeps through an outage.
+	LeaseTime       = 15 * time.Second
+	renewalInterval = LeaseTime / 3
+	// renewalRetry is the time until a renewal or a delayed outcome is tried again.
+	renewalRetry = 250 * time.Millisecond
+	// maxDelayed bounds the outcomes that Record and FinishSoon keep through an outage.
 	maxDelayed = 20_000
 )
 
 // leases are the keys that this OS process holds. One goroutine renews them in a batch.
 type leases struct {
+	flushing chan struct{} // capacity 1; full during Flush. Taken before mu.
+
 	mu          sync.Mutex
 	heldByOwner map[string]Claim
 	// delayed holds outcomes that could not be written. Hold fails until they are, which
@@ -29,21 +34,39 @@ type leases struct {
 	renewing bool
 	// retaken has the keys that were freed beside a renewal. They are freed once more after it.
 	retaken []Claim
-	stop    func() // nil until the first use
+	// These are nil until the first use. added has capacity 1, and tells of delayed outcomes.
+	stop  func()
+	added chan struct{}
 }
 
 // NewOwner returns a Claim.Owner. Use a new one for each call of Hold.
 func NewOwner() string { return strconv.FormatUint(rand.Uint64(), 36) }
 
 // Hold is Acquire for leases that the store renews until Commit, Release or Abandon. After an
-// error nothing is held.
+// error nothing is held. It is for publishers, so it ignores a grace period.
 func (s *Store) Hold(ctx context.Context, claims ...Claim) ([]Status, error) {
-	return s.HoldWith(ctx, claims, func() ([]Status, error) { return s.Acquire(ctx, LeaseTime, claims...) })
+	return s.hold(ctx, claims, func() ([]Status, error) { return s.Acquire(ctx, LeaseTime, claims...) })
 }
 
-// HoldWith is Hold for a script that takes the leases as part of its work. acquire may change the owners.
-func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) ([]Status, error) {
-	if err := s.flushOutcomes(ctx); err != nil {
+// HoldWith is Hold for jobs that are about to run; see Grant. acquire takes the leases, and may change the owners.
+func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) (statuses []Status, err error) {
+	isHeld := false
+	err = s.Grant(func() (err error) {
+		statuses, err = s.hold(ctx, claims, acquire)
+		isHeld = err == nil
+		return err
+	})
+	if err == nil {
+		return statuses, nil
+	}
+	if isHeld {
+		s.Release(ctx, claims...)
+	}
+	return nil, err
+}
+
+func (s *Store) hold(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) ([]Status, error) {
+	if err := s.Flush(ctx); err != nil {
 		return nil, err
 	}
 	statuses, err := acquire()
@@ -54,18 +77,12 @@ func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]
 	for i, c := range claims {
 		if err != nil { // the reply may have been lost
 			l.delayed = append(l.delayed, Claim{Key: c.Key, Owner: c.Owner})
+			notify.Wake(l.added)
 		} else if statuses[i].Acquired {
 			l.heldByOwner[c.Owner] = c
 		}
 	}
 	return statuses, err
-}
-
-func (s *Store) startRenewalsLocked() {
-	if l := &s.leases; l.stop == nil {
-		l.heldByOwner = map[string]Claim{}
-		l.stop = wait.Every(context.Background(), LeaseTime/3, s.renew)
-	}
 }
 
 // Abandon lets leases expire.
@@ -124,26 +141,38 @@ func (s *Store) finishThroughOutage(ctx context.Context, claims []Claim) error {
 // Record is Commit for owned keys that another OS process may have taken. No Hold limits their
 // number, so during a long outage it drops some, and those keys expire by themselves.
 func (s *Store) Record(ctx context.Context, claims ...Claim) {
-	l := &s.leases
-	l.mu.Lock()
-	// The renewal loop also writes the delayed outcomes.
-	s.startRenewalsLocked()
-	room := max(maxDelayed-len(l.delayed), 0)
-	l.mu.Unlock()
 	if s.health.Prolonged() || s.finishThroughOutage(ctx, claims) != nil {
-		s.FinishLater(claims[:min(room, len(claims))]...)
+		s.FinishSoon(claims...)
 	}
 }
 
-// FinishLater queues outcomes, which are written before the next Hold or renewal.
+// FinishSoon is FinishLater for outcomes that may be dropped during a long outage.
+func (s *Store) FinishSoon(claims ...Claim) {
+	l := &s.leases
+	l.mu.Lock()
+	s.startRenewalsLocked()
+	room := max(maxDelayed-len(l.delayed), 0)
+	l.mu.Unlock()
+	s.FinishLater(claims[:min(room, len(claims))]...)
+}
+
+// FinishLater queues outcomes, which are written in the background, or before the next Hold.
 func (s *Store) FinishLater(claims ...Claim) {
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
 	s.leases.delayed = append(s.leases.delayed, claims...)
+	notify.Wake(s.leases.added)
 }
 
-func (s *Store) flushOutcomes(ctx context.Context) error {
+// Flush writes the delayed outcomes, or waits for the call that does.
+func (s *Store) Flush(ctx context.Context) error {
 	l := &s.leases
+	select {
+	case l.flushing <- struct{}{}:
+		defer func() { <-l.flushing }()
+	case <-ctx.Done():
+		return storeError{ctx.Err()}
+	}
 	l.mu.Lock()
 	claims := l.delayed
 	l.delayed = nil
@@ -157,36 +186,4 @@ func (s *Store) flushOutcomes(ctx context.Context) error {
 		s.FinishLater(claims...)
 	}
 	return err
-}
-
-// renew ignores errors: they are logged, and the next renewal is still in time.
-func (s *Store) renew() {
-	ctx, l := context.Background(), &s.leases
-	var claims, owned []Claim
-	l.mu.Lock()
-	l.renewing = true
-	for owner, c := range l.heldByOwner {
-		if c.Owned {
-			owned = append(owned, Claim{Key: c.Key, Owner: owner, From: owner})
-		} else {
-			claims = append(claims, Claim{Key: c.Key, Owner: owner})
-		}
-	}
-	l.mu.Unlock()
-	_ = s.Transfer(ctx, LeaseTime, owned...)
-	_, _ = s.Acquire(ctx, LeaseTime, claims...)
-	l.mu.Lock()
-	l.renewing = false
-	l.mu.Unlock()
-	_ = s.flushOutcomes(ctx)
-}
-
-func (s *Store) closeLeases(ctx context.Context) error {
-	s.leases.mu.Lock()
-	stop := s.leases.stop
-	s.leases.mu.Unlock()
-	if stop != nil {
-		stop()
-	}
-	return s.flushOutcomes(ctx)
 }

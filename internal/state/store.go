@@ -68,8 +68,10 @@ type Store struct {
 	scripts ScriptRunner // either this or tables is set
 	tables  table.DB
 	name    string // prefix of its log events
+	isRoot  bool   // it is not from Separate or Quiet
 	log     *slog.Logger
 	leases  leases
+	grace   *grace
 	check   *Script // tells whether a server that refused a call has recovered
 
 	health   storehealth.Status
@@ -83,11 +85,14 @@ type Store struct {
 
 // New takes over a backend. It does not contact the server.
 func New(backend Backend, log *slog.Logger) *Store {
-	return newStore(backend, "state", log, checkScript)
+	s := newStore(backend, "state", log, checkScript, newGrace())
+	s.isRoot = true
+	return s
 }
 
-func newStore(backend Backend, name string, log *slog.Logger, check *Script) *Store {
-	s := &Store{backend: backend, tables: backend.Tables(), name: name, log: log, check: check}
+func newStore(backend Backend, name string, log *slog.Logger, check *Script, g *grace) *Store {
+	s := &Store{backend: backend, tables: backend.Tables(), name: name, log: log, check: check, grace: g}
+	s.leases.flushing = make(chan struct{}, 1)
 	if s.HasTables() {
 		s.claimStore = claimTables{s}
 	} else {
@@ -100,11 +105,13 @@ func newStore(backend Backend, name string, log *slog.Logger, check *Script) *St
 // Separate returns a store on the same backend that has its own health, so that its errors
 // never delay a job. It logs outages as NAME.unavailable and needs no closing.
 func (s *Store) Separate(name string) *Store {
-	return newStore(s.backend, name, s.log, checkCollectionsScript)
+	return newStore(s.backend, name, s.log, checkCollectionsScript, s.grace)
 }
 
 // Quiet is Separate for calls whose errors are not worth a log line.
-func (s *Store) Quiet() *Store { return New(s.backend, slog.New(slog.DiscardHandler)) }
+func (s *Store) Quiet() *Store {
+	return newStore(s.backend, "state", slog.New(slog.DiscardHandler), checkScript, s.grace)
+}
 
 // NewMemoryBackend returns an empty backend for one OS process.
 func NewMemoryBackend() Backend { return OnTables(new(table.Memory)) }
@@ -157,6 +164,7 @@ func (s *Store) send(ctx context.Context, script *Script, calls []Call) (replies
 func (s *Store) call(ctx context.Context, request func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, callTimeout+extraTime(ctx))
 	defer cancel()
+	began := time.Now()
 	err := request(limited)
 	status := err
 	if err == nil && s.refusing.Load() {
@@ -167,6 +175,10 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 	deadline, limits := ctx.Deadline()
 	if ctx.Err() == nil && (!limits || time.Now().Before(deadline)) {
 		s.observe(status)
+		// Another store may only lack a permission that leases do not need.
+		if s.isRoot || !isErrorReply(status) {
+			s.grace.observe(&s.grace.calls, began, status)
+		}
 	}
 	if err != nil {
 		return storeError{err}
@@ -269,6 +281,7 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 
 // Close writes the lease outcomes that an outage has delayed, and closes the backend.
 func (s *Store) Close(ctx context.Context) error {
+	s.grace.close()
 	return errors.Join(s.closeLeases(ctx), s.backend.Close())
 }
 

@@ -82,7 +82,9 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 	}
 	asks := l.enqueue(tickets)
 	if len(asks) > 0 {
-		if err := l.sync(ctx, asks); err != nil {
+		err := l.store.Grant(func() error { return l.sync(ctx, asks) })
+		if err != nil {
+			l.release(ctx, tickets)
 			return err
 		}
 	}

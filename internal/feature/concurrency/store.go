@@ -16,6 +16,7 @@ type store interface {
 	offerBusiest(ctx context.Context, process string, keys []listedKey) error
 	busiest(ctx context.Context, process string) ([]listedKey, error)
 	Probe(ctx context.Context) error
+	Grant(call func() error) error
 }
 
 func storeOn(shared *state.Store) store {

@@ -56,6 +56,9 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 		}
 		return statuses, err
 	})
+	if err != nil {
+		return err
+	}
 	for i, v := range verdicts {
 		switch {
 		case v.superseded:
@@ -68,7 +71,7 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 			tickets[i].Value = &lease{claims[i], v.sequence}
 		}
 	}
-	return err
+	return nil
 }
 
 type supersededError struct{ latestID string }

@@ -17,11 +17,15 @@ import (
 // Feature makes a host report to the fleet store and follow its overrides.
 func Feature(s *host.Service) (host.Attachment, error) {
 	attachment := host.Attachment{Name: "fleet", Diagnose: func(ctx context.Context, c *host.Checkup) { diagnose(ctx, s, c) }}
+	offerRollCall(s)
 	if s.Role() == host.RoleHost {
 		a := newAgent(s)
 		attachment.Value = a
 		attachment.Start = a.start
-		attachment.Reloaded = func(*config.Config) { notify.Wake(a.reloaded) }
+		attachment.Reloaded = func(*config.Config) {
+			offerRollCall(s)
+			notify.Wake(a.reloaded)
+		}
 		attachment.Extend = func(p *config.Process) core.Extension { return core.Extension{Listener: a.blocks.of(p.Name).listen} }
 		attachment.Relayed = func(e *core.Event) { a.blocks.of(e.Process).listen(e) }
 	}

@@ -61,7 +61,7 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 			return
 		}
 		previous := others[i]
-		if r.at.Sub(previous.SeenAt) < goneAfter {
+		if previous.silence < goneAfter {
 			return
 		}
 		removed, err := a.store.removeHeartbeat(ctx, previous.ID)

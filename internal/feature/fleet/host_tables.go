@@ -138,6 +138,7 @@ func (s tables) readRoster(ctx context.Context) (roster, error) {
 			r.hosts = append(r.hosts, beat)
 		}
 	}
+	r.markLost()
 	r.sortHosts()
 	return r, nil
 }

@@ -64,7 +64,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	if a.stopping.Load() {
 		h.Health = HealthStopping
 	}
-	return heartbeat{h, a.parts}
+	return heartbeat{HostStatus: h, ConfigParts: a.parts}
 }
 
 // longestJobs does not ask for an idle process, which the manager would look up among all.

@@ -65,6 +65,7 @@ func (s scripts) readRoster(ctx context.Context) (roster, error) {
 			r.hosts = append(r.hosts, beat)
 		}
 	}
+	r.markLost()
 	r.sortHosts()
 	return r, nil
 }

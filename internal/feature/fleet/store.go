@@ -72,6 +72,8 @@ func tooManySettings() error {
 type heartbeat struct {
 	HostStatus
 	ConfigParts map[string]string `json:"config_parts"`
+
+	silence time.Duration // see roster.markLost
 }
 
 // decodeHeartbeat rejects one that is unreadable or past its retention.
@@ -83,9 +85,6 @@ func decodeHeartbeat(body string, seen, now time.Time) (beat heartbeat, ok bool)
 	uptime := time.Duration(beat.UptimeSeconds * float64(time.Second))
 	beat.SeenAt = seen
 	beat.StartedAt = seen.Add(-uptime).Round(time.Second)
-	if now.Sub(seen) > lostAfter {
-		beat.Health = HealthLost
-	}
 	return beat, true
 }
 

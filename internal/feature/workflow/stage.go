@@ -66,7 +66,7 @@ func (s stage) admit(ctx context.Context, tickets []*core.Ticket) error {
 		}
 	}
 	for part := range slices.Chunk(others, callSteps) {
-		if openErr == nil && st.Up(ctx) && s.admitPart(ctx, st, part) == nil {
+		if openErr == nil && st.Up(ctx) && !st.InGrace() && s.admitPart(ctx, st, part) == nil {
 			continue
 		}
 		for _, r := range part {

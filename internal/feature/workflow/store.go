@@ -21,6 +21,8 @@ type store interface {
 
 	// Up reports whether the latest call succeeded. It does not wait.
 	Up(ctx context.Context) bool
+	// InGrace reports whether steps must wait for new leases, while running ones renew theirs after an outage.
+	InGrace() bool
 	// quiet returns the same store, without a log of its outages.
 	quiet() store
 }

@@ -1,0 +1,152 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
+)
+
+// The leases in the store expire during an outage, and their owners take them again afterwards. So that no
+// other job gets there first, a long outage is followed by a grace period, in which no job gets a new lease.
+// It ends as soon as the hosts from before the outage have had time to renew.
+const (
+	// leaseMargin is what is left of a lease when its renewal is due. It is the longest grace period.
+	leaseMargin = LeaseTime - renewalInterval
+	// noticeTime is how long an outage can last before a host makes a call.
+	noticeTime = 3 * time.Second
+	// unknownOutage is the assumed age of an outage during which a host starts.
+	unknownOutage = 5 * time.Minute
+	// renewalTime is how long a host needs to renew its leases once it can reach the store: a call from the
+	// outage times out, and is repeated.
+	renewalTime = callTimeout + renewalRetry
+)
+
+var errGrace = storeError{errors.New("it is back, and running jobs renew their leases first")}
+
+// RollCall reports whether all hosts that were alive some time ago can reach the store now.
+type RollCall func(ctx context.Context, ago time.Duration) bool
+
+// grace is shared by the stores on one backend.
+type grace struct {
+	ctx     context.Context // ends at close
+	cancel  context.CancelFunc
+	calling sync.WaitGroup
+
+	mu       sync.Mutex
+	rollCall RollCall // nil if there is no list of hosts
+	// calls follows all calls. grants follows those for new leases, which can fail while others succeed, as when
+	// one node of a Cluster is down.
+	calls, grants failures
+	hasSucceeded  bool
+	// No new lease is granted between these times.
+	from, until time.Time
+}
+
+// failures are the calls that have failed since the latest success.
+type failures struct{ firstBegan, lastEnded time.Time }
+
+func newGrace() *grace {
+	g := &grace{}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
+	return g
+}
+
+// SetRollCall lets grace periods end early.
+func (s *Store) SetRollCall(rollCall RollCall) {
+	s.grace.mu.Lock()
+	defer s.grace.mu.Unlock()
+	s.grace.rollCall = rollCall
+}
+
+// InGrace reports whether jobs must wait for new leases.
+func (s *Store) InGrace() bool {
+	g := s.grace
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := time.Now()
+	return now.After(g.from) && now.Before(g.until)
+}
+
+// Grant makes a call that takes new leases for jobs. It fails during a grace period, which that call itself may
+// begin. After any error, the caller must free what the call may have taken.
+func (s *Store) Grant(call func() error) error {
+	if s.InGrace() {
+		return errGrace
+	}
+	began := time.Now()
+	err := call()
+	s.grace.observe(&s.grace.grants, began, err)
+	if err == nil && s.InGrace() {
+		return errGrace
+	}
+	return err
+}
+
+// observe records the result of a call, and begins a grace period if that ends a long outage.
+func (g *grace) observe(series *failures, began time.Time, err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := time.Now()
+	if now.Sub(series.lastEnded) > leaseMargin { // they say nothing about the present
+		*series = failures{}
+	}
+	outageBegan := series.firstBegan
+	if err != nil {
+		if outageBegan.IsZero() {
+			series.firstBegan = began
+		}
+		series.lastEnded = now
+		return
+	}
+	isLong := series.lastEnded.Sub(outageBegan) >= storehealth.Patience
+	*series = failures{}
+	isFirst := !g.hasSucceeded
+	g.hasSucceeded = true
+	switch {
+	case isFirst && !outageBegan.IsZero():
+		g.beginLocked(outageBegan.Add(-unknownOutage))
+	case isLong:
+		g.beginLocked(outageBegan.Add(-noticeTime))
+	}
+}
+
+func (g *grace) beginLocked(outageBegan time.Time) {
+	g.grants = failures{}
+	now := time.Now()
+	if now.After(g.until) {
+		g.from = outageBegan.Add(leaseMargin)
+	}
+	until := now.Add(leaseMargin)
+	g.until = until
+	rollCall := g.rollCall
+	if rollCall != nil && g.ctx.Err() == nil {
+		g.calling.Go(func() { g.shorten(rollCall, outageBegan, until) })
+	}
+}
+
+// shorten ends the grace period that lasts until a time, once the hosts are back.
+func (g *grace) shorten(rollCall RollCall, outageBegan, until time.Time) {
+	ctx, cancel := context.WithDeadline(g.ctx, until.Add(-renewalTime))
+	defer cancel()
+	for !rollCall(ctx, time.Since(outageBegan)) {
+		if !wait.Sleep(ctx, renewalRetry) {
+			return
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.until.Equal(until) {
+		g.until = time.Now().Add(renewalTime)
+	}
+}
+
+func (g *grace) close() {
+	g.mu.Lock()
+	g.cancel()
+	g.mu.Unlock()
+	g.calling.Wait()
+}
