@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
+	"github.com/goconsumer/consumer/internal/feature/witness"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -39,6 +40,7 @@ func Features(sql databases.Options) []host.Feature {
 		ratelimit.Feature,
 		workflow.Feature,
 		checkpoint.Feature,
+		witness.Feature,
 		databases.Feature(sql),
 		outbox.Feature,
 		inserts.Feature,
