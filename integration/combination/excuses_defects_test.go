@@ -1,24 +1,11 @@
 package combination
 
 import (
-	"slices"
 	"time"
 )
 
 // These excuses cover known defects of the product. At-least-once delivery does not force them, so each goes
 // when its defect is fixed.
-
-// mayRunAlone covers a suspected poison job. It is admitted before it waits for the other handlers to return.
-// suspectsWereLostTwice keeps this from excusing any other job.
-func (m model) mayRunAlone(r *run) excuse {
-	return excuseIf(r.hold.isSuspect, "it waited to run alone")
-}
-
-// mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
-func (m model) mayLosePlace(r *run) excuse {
-	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })
-	return excuseIf(wasSuspect && !m.isKeyed && !m.isStrict, "it was appended as a suspect")
-}
 
 // mayLoseRecords covers a job whose host has acknowledged it while the tracking store was away, and has ended
 // with the record in its buffer.
@@ -41,10 +28,4 @@ func (m model) mayLoseListing(p *publish) excuse {
 	isListedLate := m.isDown(p.cause.begin, p.cause.end, stateStore)
 	isUndone := m.mayBeForgotten(p.cause.begin, p.cause.end.Add(leaseMargin)) != ""
 	return excuseIf(isListedLate && isUndone, "the state store lost the listing of its key")
-}
-
-// mayCountOutageTwice covers a job that was at RabbitMQ or Kafka during a fault of the broker. Their crash counts are
-// upper bounds: one fault can pass a job from a failing connection to another, and each loss counts.
-func (m model) mayCountOutageTwice(h *hold) excuse {
-	return excuseIf(m.settlesInTwoSteps && m.isFaulty(h.publish.cause.begin, h.from, broker), "a fault of the broker counted as crashes")
 }

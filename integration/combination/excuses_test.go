@@ -55,11 +55,14 @@ func (m model) mayBeRedelivered(h *hold) excuse {
 	}
 	ending := m.endOf(h.host)
 	hostEnds := ending != nil && !ending.begin.After(until)
+	isAway := m.isFaulty(h.from, until, broker) || (!isConfirmed && m.isDown(h.from, until, broker))
 	switch {
 	case hostEnds && ending.is(actCrash):
 		return "its host crashed before the acknowledgement"
-	case m.isFaulty(h.from, until, broker), !isConfirmed && m.isDown(h.from, until, broker):
-		return "the broker was away before the acknowledgement"
+	case isAway && hostEnds:
+		return "its host stopped while the broker was away"
+	case isAway && !m.keepsDeliveries:
+		return "the broker takes messages back with their connection"
 	case hostEnds && m.isDown(ending.begin, until, deadStore, trackingStore, stateStore):
 		return "its host stopped before a store took the outcome"
 	}
@@ -132,8 +135,28 @@ func (m model) mayOutliveItsDelivery(r *run, at time.Time) excuse {
 	if r.hold.outcome != "" && !m.hasBlindAcks {
 		return ""
 	}
-	isLost := m.isDown(r.Start, at, broker) || m.isRebalancing(r.Start, at) || !m.lastMoment(r.Host).After(at)
+	isDisconnected := !m.keepsDeliveries && m.isDown(r.Start, at, broker)
+	isLost := isDisconnected || m.isRebalancing(r.Start, at) || !m.lastMoment(r.Host).After(at)
 	return excuseIf(isLost && r.End.After(at.Add(-m.startLag)), "an earlier run had just lost its delivery")
+}
+
+// mayRunAlone covers a suspected poison job. It is admitted before it waits for the other handlers to return.
+// suspectsHaveSeenTwoCrashes keeps this from excusing any other job.
+func (m model) mayRunAlone(r *run) excuse {
+	return excuseIf(r.hold.isSuspect, "it waited to run alone")
+}
+
+// mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
+func (m model) mayLosePlace(r *run) excuse {
+	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })
+	return excuseIf(wasSuspect && !m.isKeyed && !m.isStrict, "it was appended as a suspect")
+}
+
+// mayTakeReconnectsForCrashes covers a broker that cannot tell them apart, while no state store can either.
+func (m model) mayTakeReconnectsForCrashes(h *hold) excuse {
+	from := h.publish.cause.begin
+	lacksStore := !m.hasWitness || m.isDown(h.from, h.from, stateStore) || m.mayBeForgotten(from, h.from) != ""
+	return excuseIf(!m.keepsDeliveries && lacksStore && m.isFaulty(from, h.from, broker), "no store told reconnects from crashes")
 }
 
 // mayDieWithHost covers what a host still had to write to a store about a delivery. It writes that before the
@@ -165,11 +188,14 @@ func (m model) mayLoseLateWrite(h *hold) excuse {
 	return m.mayBeForgotten(h.until, written)
 }
 
-// mayLoseLease covers the leases of a run at the given time. The store cannot tell a host that it does not
-// hear from a dead one.
+// mayLoseLease covers the leases of a run at the given time. A host that starts just after an outage
+// does not know that leases have expired meanwhile.
 func (m model) mayLoseLease(r *run, at time.Time) excuse {
-	hasLapsed := slices.ContainsFunc(m.outages(stateStore), func(p period) bool { return p.overlap(m.admittedAt(r), at) > leaseMargin })
-	return cmp.Or(excuseIf(hasLapsed, "a lease lapsed while the state store was away"), m.mayBeForgotten(r.hold.from, at))
+	hasNewcomer := slices.ContainsFunc(m.outages(stateStore), func(p period) bool {
+		startsHost := func(e *event) bool { return e.is(actCrash, actRestart) && e.overlaps(p.end.Add(-recoveryTime), p.end) }
+		return p.overlap(m.admittedAt(r), at) > leaseMargin && m.has(startsHost)
+	})
+	return cmp.Or(excuseIf(hasNewcomer, "a new host did not know of the outage"), m.mayBeForgotten(r.hold.from, at))
 }
 
 // mayForgetSuccess covers the mark that a successful run leaves in the state store.

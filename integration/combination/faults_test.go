@@ -101,3 +101,8 @@ func (h *history) isRebalancing(from, to time.Time) bool {
 		return e.is(actCrash, actRestart) && e.overlaps(from.Add(-h.rebalanceTime), to)
 	})
 }
+
+// leavesJobsBehind reports whether an event ends a host that cannot requeue its jobs.
+func (h *history) leavesJobsBehind(e *event) bool {
+	return e.is(actCrash) || (e.is(actRestart) && h.isDown(e.begin, e.end, broker))
+}

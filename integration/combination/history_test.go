@@ -26,6 +26,8 @@ type history struct {
 	events    []*event
 	publishes []*publish // in order
 	runs      []*run     // in order of start
+	// recoveries has the times at which a driver has counted crashes.
+	recoveries []time.Time
 
 	workflows     []*workflowRun
 	stepPublishes []*publish // one for each step of a workflow, whether or not it was published
@@ -39,6 +41,10 @@ type history struct {
 
 // traits are what the model must know about an environment.
 type traits struct {
+	// keepsDeliveries means that a delivery outlasts its connection.
+	keepsDeliveries bool
+	// hasWitness means that the hosts tell reconnects from crashes through the state store.
+	hasWitness bool
 	// startLag bounds the time from a store's answer to the start that it allows, and
 	// handlerLag the time from that start to the handler's first instruction.
 	startLag, handlerLag time.Duration
@@ -105,8 +111,9 @@ type run struct {
 
 // report comes from a handler or from its host. One of its fields is set.
 type report struct {
-	Run      *run      `json:",omitempty"`
-	Sighting *sighting `json:",omitempty"`
+	Run         *run      `json:",omitempty"`
+	Sighting    *sighting `json:",omitempty"`
+	RecoveredAt time.Time `json:",omitzero"`
 }
 
 func scriptOf(job *core.Job) (s script) {
@@ -173,10 +180,13 @@ func (r *run) String() string { return fmt.Sprintf("%s on host %d", r.publish, r
 // addReports makes the holds and runs of the publishes.
 func (h *history) addReports(t *testing.T, reports []report) {
 	for _, next := range reports {
-		if next.Run != nil {
+		switch {
+		case next.Run != nil:
 			h.addRun(t, next.Run)
-		} else {
+		case next.Sighting != nil:
 			h.mustFind(t, next.Sighting.Identity).addSighting(next.Sighting)
+		default:
+			h.recoveries = append(h.recoveries, next.RecoveredAt)
 		}
 	}
 	byStart := func(a, b *run) int { return a.Start.Compare(b.Start) }

@@ -51,6 +51,9 @@ func observer(hostID int, send func(report)) host.Feature {
 	kinds := []core.EventKind{fetched, core.EventSuspect, core.EventStarted, core.EventFinished, core.EventStale}
 	return sim.Extending(func(p *config.Process) core.Extension {
 		listen := func(e *core.Event) {
+			if e.Kind == core.EventRedelivered && e.Cause == "orphan" {
+				send(report{RecoveredAt: time.Now()})
+			}
 			if e.Job == nil || e.Job.Type == noticeType || !slices.Contains(kinds, e.Kind) {
 				return
 			}

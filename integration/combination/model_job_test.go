@@ -107,16 +107,37 @@ func (m model) attemptsRunOnce() {
 	}
 }
 
-// suspectsWereLostTwice counts every crash and every fault of the broker since the publish, because a
-// driver also holds messages that its engine has not fetched yet.
-func (m model) suspectsWereLostTwice() {
+// suspectsHaveSeenTwoCrashes counts every crash since the publish, because a driver also holds messages that its
+// engine has not fetched yet.
+func (m model) suspectsHaveSeenTwoCrashes() {
 	for _, p := range slices.Concat(m.publishes, m.stepPublishes) {
 		for _, h := range p.holds {
-			losses := m.losses(p.cause.begin, h.from)
-			unsettled := filter(p.holdsBy(h.from), func(earlier *hold) bool { return earlier != h && m.mayBeRedelivered(earlier) != "" })
-			if max(losses, len(unsettled)) < 2 {
-				m.expectUnless(m.mayCountOutageTwice(h), p, !h.isSuspect, "%s is a suspect at %s, after %d losses", p, m.clock(h.from), losses)
+			crashes := len(filter(m.events, func(e *event) bool {
+				return m.leavesJobsBehind(e) && e.overlaps(p.cause.begin.Add(-m.handlerLag), h.from)
+			}))
+			if crashes < 2 {
+				m.expectUnless(m.mayTakeReconnectsForCrashes(h), p, !h.isSuspect, "%s is a suspect at %s, after %d crashes", p, m.clock(h.from), crashes)
 			}
+		}
+	}
+}
+
+// outagesCostNoJob checks that a broker with leases blames no live host. The rule repeat checks that the results are kept.
+func (m model) outagesCostNoJob() {
+	if !m.keepsDeliveries {
+		return
+	}
+	for _, at := range m.recoveries {
+		hasCause := m.has(func(e *event) bool { return m.leavesJobsBehind(e) && !e.begin.After(at) })
+		m.expect(at, hasCause, "crashes were counted at %s, although no host had died", m.clock(at))
+	}
+	for _, r := range m.runs {
+		h := r.hold
+		mayStop := m.isKeyed && r.publish.partitionKey != "" && m.ordering != core.OrderingNone
+		// The driver cannot tell what became of a requeue whose reply was lost, once the job is claimed again.
+		mayBeRequeued := r.Result != "" && r.state() == ""
+		if !mayStop && !mayBeRequeued && m.isDown(h.from, h.until, broker) {
+			m.expectUnless(m.mayBeRedelivered(h), r.publish, !h.isStale, "%s was taken from its host at %s", r.publish, m.clock(h.until))
 		}
 	}
 }

@@ -88,7 +88,7 @@ func TestRealBrokers(t *testing.T) {
 	counts := newTally()
 	t.Cleanup(func() {
 		// These rules depend on the broker. The others have too few checks here, and are judged on the virtual clock.
-		counts.judge(t, len(quickPlans)+len(fullPlans), []string{"final state", "repeat", "commit", "order", "strict order", "key overlap", "limit", "resume", "record"})
+		counts.judge(t, len(quickPlans)+len(fullPlans), []string{"final state", "repeat", "outage", "commit", "order", "strict order", "key overlap", "limit", "resume", "record"})
 	})
 	for i, p := range plans {
 		seed := *firstSeed + i
@@ -113,7 +113,7 @@ func (p plan) openBroker(t *testing.T) e2e.Broker {
 }
 
 func (p plan) traits(b e2e.Broker) traits {
-	known := traits{isReal: true, startLag: realLag, handlerLag: realLag, storesOnBroker: p.stores == onBroker}
+	known := traits{isReal: true, hasWitness: true, startLag: realLag, handlerLag: realLag, storesOnBroker: p.stores == onBroker}
 	switch b.(type) {
 	case *e2e.Kafka:
 		known.settlesInTwoSteps = true
@@ -122,6 +122,7 @@ func (p plan) traits(b e2e.Broker) traits {
 		known.settlesInTwoSteps = true
 		known.hasBlindAcks = true
 	default:
+		known.keepsDeliveries = true
 		known.isKeyed = p.queue != plainQueue && p.queue != levelsQueue
 	}
 	return known

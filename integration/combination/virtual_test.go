@@ -111,7 +111,8 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		env.nodes = append(env.nodes, env.start())
 	}
 	time.Sleep(100 * time.Millisecond) // partitions are assigned
-	known := traits{startLag: 2 * admissionTTL, isKeyed: shape.Keyed}
+	known := traits{startLag: 2 * admissionTTL, isKeyed: shape.Keyed, hasWitness: s.hasWorkflows}
+	known.keepsDeliveries = shape.CrashCount != core.SupportWeaker
 	if shape.Partitions > 0 {
 		known.rebalanceTime = shape.Recovery + shape.Drain
 	}

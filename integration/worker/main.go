@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/database/mysql"
 	"github.com/goconsumer/consumer/database/postgres"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport"
 	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
@@ -37,6 +40,8 @@ type script struct {
 	// Do has one word for each attempt. The last word covers all further attempts, and an empty list means SUCCESS.
 	Do []string `json:"do"`
 	MS int      `json:"ms"` // how long a run takes
+	// Until makes the run last until a file of this name exists. PID stands for that of the worker.
+	Until string `json:"until"`
 	// MB is the memory that HOARD takes at once. With 0 it takes more and more until the worker is ended.
 	MB int `json:"mb"`
 	// Commit makes the run write to $DATABASE_URL and finish the job there, before it acts on its word.
@@ -50,6 +55,7 @@ type run struct {
 	ID      string `json:"id"`
 	Attempt int    `json:"attempt"`
 	Start   int64  `json:"start"` // unix ms
+	End     int64  `json:"end"`
 	Result  string `json:"result"`
 	PID     int    `json:"pid"`
 	Payload []byte `json:"payload"`
@@ -72,9 +78,7 @@ func play(ctx context.Context, job *core.Job) error {
 		record(job, start, "HANG")
 		select {} // ignores its context
 	}
-	select {
-	case <-time.After(time.Duration(s.MS) * time.Millisecond):
-	case <-ctx.Done():
+	if !s.pass(ctx) {
 		record(job, start, "CANCELLED")
 		return ctx.Err()
 	}
@@ -110,6 +114,21 @@ func play(ctx context.Context, job *core.Job) error {
 	return nil
 }
 
+// pass lets the run's time pass. It returns false if ctx ends first.
+func (s script) pass(ctx context.Context) bool {
+	file := strings.Replace(s.Until, "PID", strconv.Itoa(os.Getpid()), 1)
+	for pause := time.Duration(s.MS) * time.Millisecond; wait.Sleep(ctx, pause); pause = 100 * time.Millisecond {
+		if file == "" {
+			return true
+		}
+		_, err := os.Stat(file)
+		if err == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // hoard takes memory and uses it, until it has mb or something ends this process.
 func hoard(mb int) {
 	var kept [][]byte
@@ -134,7 +153,9 @@ func hoard(mb int) {
 // record appends one line with one write, so that lines of killed and of
 // concurrent workers never mix.
 func record(job *core.Job, start int64, result string) {
-	line, err := json.Marshal(run{job.ID, job.Attempt, start, result, os.Getpid(), job.Payload})
+	line, err := json.Marshal(run{
+		ID: job.ID, Attempt: job.Attempt, Start: start, End: time.Now().UnixMilli(), Result: result, PID: os.Getpid(), Payload: job.Payload,
+	})
 	if err != nil {
 		panic(err) // there is nothing in it that has no JSON
 	}

@@ -17,6 +17,7 @@ type Run struct {
 	ID      string `json:"id"`
 	Attempt int    `json:"attempt"`
 	Start   int64  `json:"start"` // unix ms
+	End     int64  `json:"end"`   // unix ms; only Worker records it
 	Result  string `json:"result"`
 	PID     int    `json:"pid"`
 	Payload []byte `json:"payload"`

@@ -52,6 +52,11 @@ func ruleFaults() []mutant {
 			new: "\t\treturn p.retried(job, r, text)",
 		},
 		{
+			says: "outage", bug: "a result is dropped while the broker is away", file: "core/settler.go",
+			old: "case errors.Is(err, ErrStale):",
+			new: "case !errors.Is(err, ErrTooLarge):",
+		},
+		{
 			says: "suspect", bug: "one crash makes a suspect", file: "core/suspect.go",
 			old: "found >= isolateAfter ||",
 			new: "found >= 1 ||",

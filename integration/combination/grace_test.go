@@ -1,0 +1,151 @@
+package combination
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/feature/all"
+	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// The scenarios end an outage for all hosts at once. In these tests, the host with the leases returns last.
+
+// rivals are two hosts. The owner runs a long job, and the other has a copy that waits for its lease.
+type rivals struct {
+	*sim.World
+	broker       *drivertest.Memory
+	owner, other *rival
+}
+
+type rival struct {
+	*sim.Host
+	store  *sim.Store
+	starts atomic.Int64
+}
+
+// onEachLease calls test after an outage of both stores, which has just ended for the other host.
+func onEachLease(t *testing.T, test func(*testing.T, *rivals)) {
+	for name, setting := range map[string]string{
+		"idempotency": ", idempotency: {ttl: 1h}", "limit": ", concurrency_limit: {limit: 1, by: type}", "step": "",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+				r := startRivals(t, w, setting)
+				r.owner.store.Down.Store(true)
+				r.other.store.Down.Store(true)
+				sim.Advance(2 * state.LeaseTime)
+				r.other.store.Down.Store(false)
+				test(t, r)
+			})
+		})
+	}
+}
+
+func startRivals(t *testing.T, w *sim.World, setting string) *rivals {
+	sim.SkipToPresent()
+	w.Features = all.Features(databases.Options{})
+	w.Config = fmt.Sprintf(`
+transports: {broker: {url: 'memory://broker'}}
+state: {store: memory}
+tracking: {store: memory, on_outage: wait}
+processes: {p: {transport: broker, queue: p, concurrency: 1, handler_timeout: 1h, shutdown_timeout: 1s%s}}`, setting)
+	r := &rivals{World: w, broker: w.AddBroker("broker", drivertest.Republishing())}
+	r.owner = r.start()
+	if setting == "" {
+		flows, err := workflow.Of(r.owner.Service)
+		must(t, err)
+		step := workflow.Step{Name: "only", Process: "p", Outgoing: core.Outgoing{Job: &core.Job{Type: "long", Payload: []byte("{}")}}}
+		_, _, err = flows.Submit(t.Context(), workflow.Definition{Steps: []workflow.Step{step}})
+		must(t, err)
+	} else {
+		r.push("job", "long")
+	}
+	sim.Advance(time.Second)
+	r.other = r.start()
+	r.broker.Push("p", r.broker.Held("p").InFlight[0])
+	sim.Advance(5 * time.Second)
+	return r
+}
+
+func (r *rivals) push(id, jobType string) {
+	r.broker.Push("p", fmt.Appendf(nil, `{"v":1,"jobId":%q,"jobType":%q,"payload":{}}`, id, jobType))
+}
+
+func (r *rivals) start() *rival {
+	h := &rival{store: r.State.Connect()}
+	registry := core.NewRegistry()
+	must(r.T, registry.Handle("*", func(ctx context.Context, _ *core.Job) error {
+		h.starts.Add(1)
+		wait.Sleep(ctx, time.Hour)
+		return ctx.Err()
+	}))
+	records := tracking.Intercept(r.Records, func(_ context.Context, call func() error) error {
+		if h.store.Down.Load() {
+			return errNetwork
+		}
+		return call()
+	})
+	h.Host = r.Start(sim.Program{Registry: registry, State: h.store, Records: records})
+	return h
+}
+
+// losses counts what the other host shows as lost.
+func (r *rivals) losses() (hosts, runs int) {
+	overview, err := fleet.Read(r.T.Context(), r.other.Service)
+	must(r.T, err)
+	for _, h := range overview.Hosts {
+		if h.Health == fleet.HealthLost {
+			hosts++
+		}
+	}
+	reader := tracking.New(r.Records, tracking.Options{})
+	defer reader.Close(r.T.Context())
+	job, err := reader.Get(r.T.Context(), r.broker.Held("p").IDs()[0])
+	must(r.T, err)
+	return hosts, len(filter(job.Attempts, func(a tracking.Attempt) bool { return a.Outcome == tracking.OutcomeLost }))
+}
+
+func TestAHostThatReturnsLateFromAnOutageKeepsItsLeases(t *testing.T) {
+	onEachLease(t, func(t *testing.T, r *rivals) {
+		sim.Advance(8 * time.Second)
+		hosts, runs := r.losses()
+		r.owner.store.Down.Store(false)
+		sim.Advance(time.Minute)
+		if hosts > 0 || runs > 0 || r.other.starts.Load() > 0 || r.owner.starts.Load() != 1 {
+			t.Errorf("%d hosts and %d runs are lost, and the copy has started %d times", hosts, runs, r.other.starts.Load())
+		}
+	})
+}
+
+func TestAHostThatNeverReturnsFromAnOutageLosesItsLeases(t *testing.T) {
+	onEachLease(t, func(t *testing.T, r *rivals) {
+		sim.Advance(state.LeaseTime + 3*time.Second)
+		hosts, _ := r.losses()
+		if hosts != 1 || r.other.starts.Load() != 1 {
+			t.Errorf("%d hosts are lost, and the copy has started %d times", hosts, r.other.starts.Load())
+		}
+	})
+}
+
+func TestNewJobsStartSoonOnceAllHostsAreBack(t *testing.T) {
+	onEachLease(t, func(t *testing.T, r *rivals) {
+		r.owner.store.Down.Store(false)
+		r.push("new", "other")
+		sim.Advance(4 * time.Second)
+		if r.other.starts.Load() != 1 {
+			t.Errorf("%d jobs have started", r.other.starts.Load())
+		}
+	})
+}
