@@ -20,6 +20,8 @@ import (
 // of an unreachable node are unassigned until another node names their master.
 type cluster struct {
 	pool *Pool
+	// anyNode takes the commands for unassigned slots. It has no connections of its own.
+	anyNode *goredis.Client
 
 	mu            sync.Mutex
 	clientsByAddr map[string]*goredis.Client
@@ -44,13 +46,22 @@ const (
 )
 
 func newCluster(p *Pool) *cluster {
-	return &cluster{pool: p, clientsByAddr: map[string]*goredis.Client{}, known: p.Endpoint.Hosts, moved: map[int]string{}}
+	c := &cluster{pool: p, clientsByAddr: map[string]*goredis.Client{}, known: p.Endpoint.Hosts, moved: map[int]string{}}
+	c.anyNode = goredis.NewClient(&goredis.Options{
+		Addr: "any node", PipelinePoolSize: -1, MaintNotificationsConfig: p.Endpoint.Options.MaintNotificationsConfig,
+	})
+	c.anyNode.AddHook(hook(c.sendToLiveNode))
+	return c
 }
 
 func (c *cluster) ForSlot(slot int) *goredis.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.clientLocked(c.routeLocked(slot))
+	addr := c.routeLocked(slot)
+	if addr == "" {
+		return c.anyNode
+	}
+	return c.clientLocked(addr)
 }
 
 func (c *cluster) ForAddr(addr string) *goredis.Client {
@@ -87,13 +98,13 @@ func (p *Pool) Masters() []*goredis.Client {
 	return masters
 }
 
-// routeLocked returns the master of a slot or, if that is unknown, the next node in turn.
+// routeLocked returns the master of a slot or else the only known node. It returns "" if a live node must be found first.
 func (c *cluster) routeLocked(slot int) string {
-	if addr := c.masterLocked(slot); addr != "" {
-		return addr
+	addr := c.masterLocked(slot)
+	if addr == "" && len(c.known) == 1 {
+		return c.known[0]
 	}
-	c.next++
-	return c.known[c.next%len(c.known)]
+	return addr
 }
 
 func (c *cluster) masterLocked(slot int) string {
@@ -127,11 +138,17 @@ func (c *cluster) clientLocked(addr string) *goredis.Client {
 	return client
 }
 
-func (c *cluster) dial(ctx context.Context, slot int) (net.Conn, string, error) {
+func (c *cluster) dial(ctx context.Context, slot int) (conn net.Conn, addr string, err error) {
 	c.mu.Lock()
-	addr := c.routeLocked(slot)
+	addr = c.routeLocked(slot)
 	c.mu.Unlock()
-	conn, err := c.pool.Endpoint.Options.Dialer(ctx, "tcp", addr)
+	if addr == "" {
+		addr, err = c.findLiveNode(ctx)
+		if err != nil {
+			return nil, "", err
+		}
+	}
+	conn, err = c.pool.Endpoint.Options.Dialer(ctx, "tcp", addr)
 	if err != nil {
 		c.unassign(addr)
 	}
@@ -142,6 +159,7 @@ func (c *cluster) Close() (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
+	_ = c.anyNode.Close()
 	for _, client := range c.clientsByAddr {
 		err = cmp.Or(err, client.Close())
 	}

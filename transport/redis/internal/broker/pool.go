@@ -97,7 +97,9 @@ func (p *Pool) NewClient() goredis.UniversalClient {
 		options := p.Endpoint.universal().Cluster()
 		// Routing policies need COMMAND. If an ACL denies it, go-redis asks again at every call.
 		options.DisableRoutingPolicies = true
-		return goredis.NewClusterClient(options)
+		client := goredis.NewClusterClient(options)
+		client.OnNewNode(func(node *goredis.Client) { node.AddHook(p.Endpoint.askSeedsToo(node.Options().Addr)) })
+		return client
 	}
 	return p.Endpoint.newMasterClient()
 }
@@ -118,7 +120,7 @@ func (p *Pool) rerouteBlocking(master func(slot int) string) {
 // newMasterClient returns a standalone or Sentinel client.
 func (e *Endpoint) newMasterClient() (client *goredis.Client) {
 	if e.Mode == Sentinel {
-		client = goredis.NewFailoverClient(e.universal().Failover())
+		client = e.newFailoverClient()
 	} else {
 		client = goredis.NewClient(new(e.Options))
 	}
