@@ -168,7 +168,10 @@ func migrateWithAnInterruption(current e2e.CLI, db testsql.DB) {
 	first.Signal(syscall.SIGKILL)
 	first.AwaitKilled()
 	blocker.Rollback()
-	// The queue and the tracking store each lack one, and either can report first.
+	if db.IsEmpty("consumer_tracking_jobs HAVING count(*) > 4500") {
+		t.Error("the old release has lost records")
+	}
+	// Each store lacks one, and either can report first.
 	wantExit78(current, "lacks the migration", "run", "--all")
 	migrate(current)
 }

@@ -14,6 +14,7 @@ import (
 
 // A migration is named NNN_PART.sql or NNN_PART_TOPIC.sql. A blank line follows each statement, and every
 // statement must be safe to repeat. Never change what a released migration does to its tables.
+// PART decides when it is applied, and what it may lock and change: see pgmigrate/stage.go.
 //
 //go:embed migrations
 var files embed.FS
@@ -58,6 +59,9 @@ var Migrations = sync.OnceValue(func() []Migration {
 	}
 	return append(all, commentsOf(all))
 })
+
+// Part returns the part whose tables it changes, or "" if no host needs it.
+func (m Migration) Part() Part { return m.part }
 
 // Statements returns those of the migration's file.
 func (m Migration) Statements() []string {

@@ -19,7 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
-// slowMigration is the time after which a migration says that it is still working.
+// slowMigration is the silence after which a migration says that it is still working.
 const slowMigration = 5 * time.Second
 
 func (p *program) dbCommand() *cobra.Command {
@@ -108,13 +108,13 @@ func printMigrationReport(w io.Writer, r migrationReport) {
 type migrationTarget struct {
 	section, name string
 	script        string
-	apply         func(context.Context) (applied []string, err error)
+	apply         func(ctx context.Context, report func(line string)) (applied []string, err error)
 }
 
 func migrationTargets(service *host.Service) (targets []migrationTarget, err error) {
 	cfg := service.Config()
 	for _, entry := range cfg.Databases {
-		apply := func(ctx context.Context) ([]string, error) {
+		apply := func(ctx context.Context, _ func(string)) ([]string, error) {
 			db, err := databases.Open(service, entry)
 			if err != nil {
 				return nil, err
@@ -130,7 +130,9 @@ func migrationTargets(service *host.Service) (targets []migrationTarget, err err
 		}
 		if db != nil {
 			fields := indexedFields(cfg, endpoint.Name)
-			apply := func(ctx context.Context) ([]string, error) { return pgmigrate.Migrate(ctx, db, fields...) }
+			apply := func(ctx context.Context, report func(string)) ([]string, error) {
+				return pgmigrate.MigrateWithProgress(ctx, db, report, fields...)
+			}
 			targets = append(targets, migrationTarget{section: "transport", name: endpoint.Name, script: pgmigrate.Script(db.Schema(), fields...), apply: apply})
 		}
 	}
@@ -180,17 +182,32 @@ func printMigrations(cmd *cobra.Command, targets []migrationTarget) error {
 }
 
 func migrate(cmd *cobra.Command, target migrationTarget) (applied []string, err error) {
-	noted := make(chan struct{})
-	note := time.AfterFunc(slowMigration, func() {
-		defer close(noted)
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s: still migrating; it converts data, builds an index or waits for a lock. You can interrupt and repeat it.\n", target.name)
-	})
-	applied, err = target.apply(cmd.Context())
-	if !note.Stop() {
-		<-noted
-	}
+	progress := make(chan string)
+	go func() {
+		defer close(progress)
+		applied, err = target.apply(cmd.Context(), func(line string) { progress <- line })
+	}()
+	printProgress(cmd.ErrOrStderr(), target.name, progress)
 	if err == nil || core.IsSetup(err) {
 		return applied, err
 	}
 	return applied, brokerError(fmt.Errorf("%s %s: %w", target.section, target.name, err))
+}
+
+// printProgress returns when progress is closed.
+func printProgress(w io.Writer, name string, progress <-chan string) {
+	silence := time.NewTimer(slowMigration)
+	defer silence.Stop()
+	for {
+		select {
+		case line, isOpen := <-progress:
+			if !isOpen {
+				return
+			}
+			fmt.Fprintf(w, "%s: %s\n", name, line)
+			silence.Reset(slowMigration)
+		case <-silence.C:
+			fmt.Fprintf(w, "%s: still migrating; it builds an index or waits for a lock. You can interrupt and repeat it.\n", name)
+		}
+	}
 }

@@ -2,7 +2,8 @@
 -- 365,000 days into the past. So it finds the jobs that are not filed yet without a further index, and
 -- a worker without these options still runs the filed ones.
 --
--- Writers queue behind a statement that waits for a lock, so each try is short. The first lock only stops autovacuum.
+-- Writers queue behind a statement that waits for a lock, but a try must outlast their open transactions. So the tries
+-- grow from 0.1 to 1.6 s, and each is followed by a pause of four times its length. The first lock only stops autovacuum.
 -- "consumer db migrate" builds the index of a large table afterwards, without blocking them.
 DO $$
 BEGIN
@@ -10,11 +11,12 @@ BEGIN
         RETURN;
     END IF;
     LOCK consumer_jobs IN SHARE UPDATE EXCLUSIVE MODE;
-    FOR try IN 1..120 LOOP
+    FOR try IN 0..19 LOOP
         DECLARE
             usual_timeout text := current_setting('lock_timeout');
+            wait_ms integer := 100 * 2 ^ (try % 5);
         BEGIN
-            SET LOCAL lock_timeout = '100ms';
+            PERFORM set_config('lock_timeout', wait_ms::text, true);
             ALTER TABLE consumer_jobs ADD key_id uuid;
             PERFORM set_config('lock_timeout', usual_timeout, true);
             IF pg_relation_size('consumer_jobs') < 8 * 1024 * 1024 THEN
@@ -22,7 +24,7 @@ BEGIN
             END IF;
             RETURN;
         EXCEPTION WHEN lock_not_available THEN
-            PERFORM pg_sleep(0.4);
+            PERFORM pg_sleep(4 * wait_ms / 1000.0);
         END;
     END LOOP;
     RAISE lock_not_available USING MESSAGE = 'a backup or an open transaction has been using consumer_jobs for a minute: migrate again when it has ended';

@@ -4,64 +4,58 @@ package pgmigrate
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
-// statementTime bounds a statement of a migration, which may have to read a large table.
-const statementTime = 6 * time.Hour
+const (
+	// statementTime bounds a statement of a migration, which may have to read a large table.
+	statementTime = 6 * time.Hour
 
-// Migrate applies the missing migrations, and returns their names. It then builds the missing indexes of
-// keys and of fields. Concurrent calls take turns, and a call that was interrupted can be repeated. On a current schema
-// it only reads.
+	// The users of a table queue behind a transaction that waits for its lock. So that rolls back after
+	// lockWait, and tries again after lockPause, until lockPatience has passed. Autovacuum gives way after a second.
+	lockWait     = 2 * time.Second
+	lockPause    = 4 * lockWait
+	lockPatience = time.Minute
+)
+
+// Migrate applies the missing migrations, builds the missing indexes of keys and of fields, and returns their
+// names. If it fails, either the earlier release or this one can use the schema, and the call can be repeated.
+// Concurrent calls take turns. On a current schema it only reads.
 func Migrate(ctx context.Context, db pgsql.DB, fields ...jobmatch.Field) (applied []string, err error) {
+	return MigrateWithProgress(ctx, db, func(string) {}, fields...)
+}
+
+// MigrateWithProgress is Migrate that reports on its slow steps, one line at a time.
+func MigrateWithProgress(ctx context.Context, db pgsql.DB, report func(line string), fields ...jobmatch.Field) (applied []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statementTime)
 	defer cancel()
-	err = refuseLiveHosts(ctx, db)
-	if err != nil {
-		return nil, err
-	}
-	m := &migrator{db: db}
-	for {
-		needed, err := m.applyMissing(ctx)
-		if err == nil && needed == nil {
+	m := &migrator{db: db, report: report}
+	for _, step := range []func() error{
+		func() error { return m.applyStage(ctx, queuesStage) },
+		func() error { return m.buildIndexes(ctx, []index{keyIndex}) },
+		func() error { return refuseLiveHosts(ctx, db) },
+		func() error { return m.applyStage(ctx, storesStage) },
+		func() error { return m.applyStage(ctx, commentsStage) },
+		func() error { return m.buildIndexes(ctx, indexesOf(fields)) },
+	} {
+		err = step()
+		if err != nil {
 			break
 		}
-		if err == nil {
-			err = needed.convert(ctx, m)
-		}
-		if err != nil {
-			return m.applied, err
-		}
-		m.converted = append(m.converted, needed.before)
 	}
-	err = m.buildIndexes(ctx, append(indexesOf(fields), keyIndex))
 	return m.applied, err
 }
 
 // migrator is one call of Migrate.
 type migrator struct {
 	db      pgsql.DB
+	report  func(line string)
 	applied []string
-	// converted has the migrations whose conversions have run.
-	converted []string
-}
-
-// conversion rewrites stored data in batches, before the migration that drops its old form.
-type conversion struct {
-	before string
-	// oldTable exists until that migration.
-	oldTable string
-	convert  func(context.Context, *migrator) error
-}
-
-var conversions = []conversion{
-	{before: stepsConverted, oldTable: oldLists, convert: convertSteps},
-	{before: recordsConverted, oldTable: oldRecords, convert: convertRecords},
 }
 
 // begin returns a transaction that has the migration lock, and in which unqualified names are those of the schema.
@@ -76,52 +70,56 @@ func (m *migrator) begin() *pgsql.Tx {
 	return tx
 }
 
-// applyMissing applies migrations in one transaction. It stops at one that needs a conversion, and returns that.
-func (m *migrator) applyMissing(ctx context.Context) (needed *conversion, err error) {
+// applyStage repeats the stage's transaction while other sessions keep it from a lock.
+func (m *migrator) applyStage(ctx context.Context, s stage) error {
+	started := time.Now()
+	for {
+		err := m.tryStage(ctx, s)
+		code := pgsql.Code(err)
+		if code != pgsql.CodeLockTimeout && code != pgsql.CodeDeadlock {
+			return err
+		}
+		if time.Since(started) >= lockPatience {
+			return fmt.Errorf("%w; look for long transactions in pg_stat_activity", err)
+		}
+		m.report(fmt.Sprintf("a backup or an open transaction is using a table; trying again in %s", lockPause))
+		if !wait.Sleep(ctx, lockPause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// tryStage applies the missing migrations of a stage in one transaction.
+func (m *migrator) tryStage(ctx context.Context, s stage) error {
 	tx := m.begin()
 	defer tx.Close()
 	missing, err := pgsql.MissingMigrations(ctx, tx)
+	missing = s.pick(missing)
 	if err != nil || len(missing) == 0 {
-		return nil, err
+		return err
 	}
+	tx.Queue(pgsql.LimitLockWait(lockWait))
 	err = prepareSchema(ctx, tx, m.db.Schema())
 	if err != nil {
-		return nil, fmt.Errorf("create %s: %w", pgsql.VersionTable, err)
+		return fmt.Errorf("create %s: %w", pgsql.VersionTable, err)
 	}
-	var applied []string
 	for _, migration := range missing {
-		needed, err = m.conversionBefore(ctx, tx, migration.Name)
-		if err != nil || needed != nil {
-			break
+		err = m.convertBefore(ctx, tx, migration.Name)
+		if err == nil {
+			err = apply(ctx, tx, migration)
 		}
-		err = apply(ctx, tx, migration)
 		if err != nil {
-			break
+			return err
 		}
-		applied = append(applied, migration.Name)
-	}
-	if err != nil {
-		return nil, err
 	}
 	err = tx.Commit(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("commit migrations: %w", err)
+		return fmt.Errorf("commit migrations: %w", err)
 	}
-	m.applied = append(m.applied, applied...)
-	return needed, nil
-}
-
-func (m *migrator) conversionBefore(ctx context.Context, tx *pgsql.Tx, migration string) (*conversion, error) {
-	i := slices.IndexFunc(conversions, func(c conversion) bool { return c.before == migration })
-	if i < 0 || slices.Contains(m.converted, migration) {
-		return nil, nil
+	for _, migration := range missing {
+		m.applied = append(m.applied, migration.Name)
 	}
-	var exists bool
-	err := tx.Send(ctx, pgsql.TableExists(&exists, m.db.Schema(), conversions[i].oldTable))
-	if err != nil || !exists {
-		return nil, err
-	}
-	return &conversions[i], nil
+	return nil
 }
 
 func apply(ctx context.Context, tx *pgsql.Tx, migration pgsql.Migration) error {
@@ -132,32 +130,6 @@ func apply(ctx context.Context, tx *pgsql.Tx, migration pgsql.Migration) error {
 		}
 	}
 	return nil
-}
-
-// inBatches calls batch in one transaction after the other, until it reports the end or another call has
-// finished the conversion.
-func (m *migrator) inBatches(ctx context.Context, oldTable string, batch func(*pgsql.Tx) (hasMore bool, err error)) error {
-	for {
-		hasMore, err := m.runBatch(ctx, oldTable, batch)
-		if err != nil || !hasMore {
-			return err
-		}
-	}
-}
-
-func (m *migrator) runBatch(ctx context.Context, oldTable string, batch func(*pgsql.Tx) (bool, error)) (hasMore bool, err error) {
-	tx := m.begin()
-	defer tx.Close()
-	var exists bool
-	err = tx.Send(ctx, pgsql.TableExists(&exists, m.db.Schema(), oldTable))
-	if err != nil || !exists {
-		return false, err
-	}
-	hasMore, err = batch(tx)
-	if err != nil {
-		return false, err
-	}
-	return hasMore, tx.Commit(ctx)
 }
 
 // prepareSchema creates the schema and the version table.

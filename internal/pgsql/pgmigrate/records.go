@@ -30,37 +30,54 @@ var insertRecords = pgrecord.NewWrite("INSERT INTO {schema}."+pgrecord.Table+" (
 	"(SELECT {values} FROM (SELECT {arrays}) arguments) new", 0)
 
 // convertRecords moves the records batch by batch, and then gives the indexed fields their new indexes.
-func convertRecords(ctx context.Context, m *migrator) error {
+func convertRecords(ctx context.Context, tx *pgsql.Tx, advance func(rows int64)) error {
+	tx.Queue(pgsql.Exec(passGuard))
 	from := ""
-	var names []string
-	err := m.inBatches(ctx, oldRecords, func(tx *pgsql.Tx) (hasMore bool, err error) {
+	for {
 		entries, err := takeEntries(ctx, tx, from)
-		if err != nil || len(entries) == 0 {
-			tx.Queue(pgsql.Column(&names, "SELECT field FROM consumer_tracking_fields WHERE build <> ''"))
-			return false, err
+		if err != nil {
+			return err
+		}
+		if len(entries) == 0 {
+			return indexOldFields(ctx, tx)
 		}
 		var rows []pgrecord.Row
+		var taken int64
 		for storedID, entry := range entries {
 			from = max(from, storedID)
+			taken += int64(len(entry.jobs))
 			rows, err = entry.appendRows(rows)
 			if err != nil {
-				return false, fmt.Errorf("job %q: %w; delete its rows from %s to go on without it", entry.ID, err, oldRecords)
+				return fmt.Errorf("job %q: %w; to go on without it, delete its rows from consumer_tracking_jobs, or from %s if that exists", entry.ID, err, oldRecords)
 			}
 		}
-		tx.Queue(pgsql.Exec(passGuard), insertRecords.Of(rows))
-		return true, nil
-	})
-	if err != nil {
-		return fmt.Errorf("convert the tracking records: %w", err)
+		err = tx.Send(ctx, insertRecords.Of(rows))
+		if err != nil {
+			return err
+		}
+		advance(taken)
 	}
-	var fields []jobmatch.Field
+}
+
+// indexOldFields blocks no writer, because the table has none before the conversion has ended.
+func indexOldFields(ctx context.Context, tx *pgsql.Tx) error {
+	var names []string
+	var canReadJSON bool
+	err := tx.Send(ctx, pgrecord.CanReadJSON(&canReadJSON), pgsql.Column(&names, "SELECT field FROM consumer_tracking_fields WHERE build <> ''"))
+	if err != nil || !canReadJSON {
+		return err
+	}
 	for _, name := range names {
 		field, unusable := jobmatch.ParseField(pgsql.FromText(name))
-		if unusable == nil {
-			fields = append(fields, field)
+		if unusable != nil {
+			continue
+		}
+		err = tx.Send(ctx, once(pgrecord.FieldIndex{Field: field}.Create("")))
+		if err != nil {
+			return fmt.Errorf("build the index of %s: %w", field.Name, err)
 		}
 	}
-	return m.buildIndexes(ctx, indexesOf(fields))
+	return nil
 }
 
 // oldEntry has the rows of one id in the table of release 0.4.0.

@@ -29,7 +29,7 @@ func Script(schema string, fields ...jobmatch.Field) string {
 		fmt.Fprintf(&script, "CREATE SCHEMA IF NOT EXISTS %s;\n\nSET search_path = %[1]s;\n\n", pgsql.Quote(schema))
 	}
 	script.WriteString(pgsql.CreateVersionTable + ";\n")
-	for _, m := range pgsql.Migrations() {
+	for _, m := range inStageOrder() {
 		if m.Name == stepsConverted {
 			script.WriteString("\n" + convertAllSteps())
 		}

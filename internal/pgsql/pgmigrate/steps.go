@@ -19,20 +19,20 @@ const (
 var convertStepsSQL string
 
 // convertSteps starts at the first step. Converting one again changes nothing.
-func convertSteps(ctx context.Context, m *migrator) error {
+func convertSteps(ctx context.Context, tx *pgsql.Tx, advance func(rows int64)) error {
 	run := ""
 	step := int64(-1)
-	err := m.inBatches(ctx, oldLists, func(tx *pgsql.Tx) (hasMore bool, err error) {
-		err = tx.Send(ctx, pgsql.Statement{SQL: convertStepsSQL, Args: []any{run, step, int64(stepsBatch)}, Each: func(row pgsql.Row) error {
-			hasMore = true
+	for {
+		found := false
+		err := tx.Send(ctx, pgsql.Statement{SQL: convertStepsSQL, Args: []any{run, step, int64(stepsBatch)}, Each: func(row pgsql.Row) error {
+			found = true
 			return row.Scan(&run, &step)
 		}})
-		return hasMore, err
-	})
-	if err != nil {
-		return fmt.Errorf("convert the steps of workflows: %w", err)
+		if err != nil || !found {
+			return err
+		}
+		advance(stepsBatch)
 	}
-	return nil
 }
 
 // convertAllSteps is convertSteps as one statement of a script.
