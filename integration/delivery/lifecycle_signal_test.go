@@ -58,6 +58,7 @@ func TestASecondSignalEndsAWorkerWithAStuckHandlerAtOnce(t *testing.T) {
 	}{
 		"Redis, SIGTERM":    {redis, syscall.SIGTERM, 143},
 		"Redis, SIGINT":     {redis, syscall.SIGINT, 130},
+		"Redis, SIGQUIT":    {redis, syscall.SIGQUIT, 131},
 		"RabbitMQ, SIGTERM": {func(t *testing.T) e2e.Broker { return e2e.NewRabbitMQ(t, testrabbit.V4, "quorum") }, syscall.SIGTERM, 143},
 		"Kafka, SIGTERM":    {func(t *testing.T) e2e.Broker { return e2e.NewKafka(t) }, syscall.SIGTERM, 143},
 	} {

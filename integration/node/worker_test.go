@@ -146,18 +146,26 @@ func TestRetiredWorkerIsReplacedAfterItsJobs(t *testing.T) {
 }
 
 func TestApplicationGetsSIGTERMAfterTheRunningJobs(t *testing.T) {
+	testHeldSignal(t, syscall.SIGTERM, "SIGTERM")
+}
+
+func TestApplicationGetsSIGQUITAfterTheRunningJobs(t *testing.T) {
+	testHeldSignal(t, syscall.SIGQUIT, "SIGQUIT")
+}
+
+func testHeldSignal(t *testing.T, signal syscall.Signal, name string) {
 	eachRuntime(t, func(t *testing.T, h host) {
 		h.publish("running", "hold")
 		worker, err := os.FindProcess(h.await(1, "worker.output", "running").PID)
 		must(t, err)
-		must(t, worker.Signal(syscall.SIGTERM))
-		contains(t, h.await(1, "worker.retired", "").Reason, "SIGTERM")
+		must(t, worker.Signal(signal))
+		contains(t, h.await(1, "worker.retired", "").Reason, name)
 		h.touch("running.go")
 		h.await(1, "job.done", "running")
 		contains(t, h.await(2, "worker.output", "").Line, "finally")
 		contains(t, h.await(3, "worker.output", "").Line, "closing")
 		h.expectNo("job.retry", "worker.exited")
-	}, "LISTEN_FOR_SIGTERM=1")
+	}, "LISTEN_FOR="+name)
 }
 
 func TestBrokenConnectionMakesNoDeadLetterWithoutAHook(t *testing.T) {

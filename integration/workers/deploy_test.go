@@ -31,9 +31,17 @@ func eachChildHandler(t *testing.T, test func(*testing.T, *e2e.Lab)) {
 }
 
 func TestSIGTERMToHostAndChildrenRequeuesRunningJobs(t *testing.T) {
+	testSignalToHostAndChildren(t, syscall.SIGTERM)
+}
+
+func TestSIGQUITToHostAndChildrenRequeuesRunningJobs(t *testing.T) {
+	testSignalToHostAndChildren(t, syscall.SIGQUIT)
+}
+
+func testSignalToHostAndChildren(t *testing.T, signal syscall.Signal) {
 	eachChildHandler(t, func(t *testing.T, l *e2e.Lab) {
 		writeFile(t, filepath.Join(l.Dir, "handler.sh"), `read -r job
-			case "$job" in *trap*) trap 'sleep 1; exit 1' TERM;; esac
+			case "$job" in *trap*) trap 'sleep 1; exit 1' TERM QUIT;; esac
 			echo -$$ $PPID >> pids
 			while :; do sleep 0.1; done`)
 		ids := append(l.Push("play", "t", 0, 3, payload(`{}`)), l.Push("play", "t", 3, 1, payload(`["trap"]`))...)
@@ -49,7 +57,7 @@ func TestSIGTERMToHostAndChildrenRequeuesRunningJobs(t *testing.T) {
 		for _, field := range slices.Compact(fields) {
 			pid, err := strconv.Atoi(field)
 			must(t, err)
-			_ = syscall.Kill(pid, syscall.SIGTERM) // the host may already have stopped its replica
+			_ = syscall.Kill(pid, signal) // the host may already have stopped its replica
 		}
 		if code := p.Wait(patience); code != 0 {
 			t.Errorf("exit code %d", code)
@@ -59,6 +67,30 @@ func TestSIGTERMToHostAndChildrenRequeuesRunningJobs(t *testing.T) {
 			contains(t, body, `"attempt":1`)
 		}
 	})
+}
+
+func TestSIGQUITLetsRunningJobsFinish(t *testing.T) {
+	t.Parallel()
+	for _, isolation := range []string{"goroutine", "os"} {
+		t.Run(isolation, func(t *testing.T) {
+			t.Parallel()
+			l := e2e.NewRedisLab(t, config(oneAttempt+", isolation: "+isolation, `{exec: {command: [sh, -c, "touch started; sleep 1"]}}`))
+			l.Dir = t.TempDir()
+			l.Push("play", "t", 0, 1, payload(`{}`))
+			p := l.Start(e2e.Stock, nil, "run", "--all")
+			e2e.Eventually(t, patience, "the job runs", func() bool {
+				_, err := os.Stat(filepath.Join(l.Dir, "started"))
+				return err == nil
+			})
+			p.Signal(syscall.SIGQUIT)
+			code := p.Wait(patience)
+			if code != 0 {
+				t.Fatalf("exit code %d", code)
+			}
+			left := l.Contents("play")
+			e2e.SameIDs(t, "unfinished jobs", slices.Concat(left.Ready, left.Processing, left.Dead), nil)
+		})
+	}
 }
 
 func TestSIGTERMToAHandlerAloneUsesAnAttempt(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 // A service manager may signal the host and its children together, and a child can exit
 // before the host has reacted. These limits bound the wait for the host's shutdown to begin.
 const (
-	stopSignalWait = 2 * time.Second        // the exit status shows SIGTERM or SIGINT
+	stopSignalWait = 2 * time.Second        // the exit status shows SIGTERM, SIGINT or SIGQUIT
 	otherExitWait  = 250 * time.Millisecond // the child may have trapped the signal
 )
 

@@ -23,14 +23,14 @@ func terminateGroup(leader *os.Process) error {
 	return err
 }
 
-// endedByStopSignal reports whether SIGTERM or SIGINT ended a process. Shells and many
+// endedByStopSignal reports whether SIGTERM, SIGINT or SIGQUIT ended a process. Shells and many
 // runtimes report that as exit code 128 plus the signal.
 func endedByStopSignal(state *os.ProcessState) bool {
 	signal := syscall.Signal(state.ExitCode() - 128)
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		signal = status.Signal()
 	}
-	return signal == syscall.SIGTERM || signal == syscall.SIGINT
+	return signal == syscall.SIGTERM || signal == syscall.SIGINT || signal == syscall.SIGQUIT
 }
 
 // killGroup sends SIGKILL to the process group. The leader may have exited, because a

@@ -9,7 +9,7 @@ import (
 )
 
 // watchdogScript keeps a list of process groups, and kills them when its input ends.
-const watchdogScript = `trap '' HUP INT TERM
+const watchdogScript = `trap '' HUP INT QUIT TERM
 groups=' '
 while read -r change id; do
 	case $change$groups in

@@ -60,7 +60,7 @@ type Process struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Env            []string // KEY=value, as os.Environ
-	// Signals delivers SIGINT, SIGTERM and SIGHUP (reload). If it is nil, Execute installs
+	// Signals delivers SIGINT, SIGTERM, SIGQUIT and SIGHUP (reload). If it is nil, Execute installs
 	// signal handlers and removes them when it returns.
 	Signals <-chan os.Signal
 }
@@ -80,12 +80,12 @@ const haltGrace = 500 * time.Millisecond
 const auditGrace = 50 * time.Millisecond
 
 // Execute runs one command line and returns its exit code. The first signal, or cancelling
-// ctx, stops the command gracefully. After a second signal, Execute returns ExitInterrupted or
+// ctx, stops the command gracefully. After a second signal, Execute returns ExitInterrupted, ExitQuit or
 // ExitTerminated within half a second, even if the command is still running.
 func Execute(ctx context.Context, opts Options, p Process) int {
 	if p.Signals == nil {
 		signals := make(chan os.Signal, 4)
-		signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+		signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP)
 		defer signal.Stop(signals)
 		p.Signals = signals
 	}
@@ -99,13 +99,17 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 	defer forceStop()
 	reload := make(chan struct{}, 1)
 	prog := &program{opts: opts, process: p, halt: halt, reload: reload}
+	coldGrace, quitIsCold := prog.coldShutdown()
 
 	done := make(chan int, 1)
 	go func() { done <- prog.run(ctx) }()
+	var coldDeadline <-chan time.Time // nil until a cold shutdown begins
 	for stopping := false; ; {
 		select {
 		case code := <-done:
 			return code
+		case <-coldDeadline:
+			forceStop()
 		case sig := <-p.Signals:
 			switch {
 			case sig == syscall.SIGHUP:
@@ -113,6 +117,10 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 				case reload <- struct{}{}:
 				default: // the pending reload covers this signal too
 				}
+			case sig == syscall.SIGQUIT && quitIsCold && coldDeadline == nil:
+				stopping = true
+				stop(&signalError{sig})
+				coldDeadline = time.After(coldGrace)
 			case !stopping:
 				stopping = true
 				stop(&signalError{sig})
@@ -129,4 +137,14 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 			}
 		}
 	}
+}
+
+// coldShutdownEnv is set by `celery consumer`, because SIGQUIT is Celery's cold shutdown. Its value is
+// the time that running jobs then get.
+const coldShutdownEnv = "CONSUMER_COLD_SHUTDOWN"
+
+func (p *program) coldShutdown() (grace time.Duration, isSet bool) {
+	text, _ := p.lookupEnv(coldShutdownEnv)
+	grace, err := time.ParseDuration(text)
+	return grace, err == nil
 }

@@ -19,6 +19,7 @@ const (
 	ExitUnreachable = 69  // a broker cannot be reached
 	ExitConfig      = 78  // invalid config, or one that the broker does not support
 	ExitInterrupted = 130 // a second SIGINT
+	ExitQuit        = 131 // a second SIGQUIT
 	ExitTerminated  = 143 // a second SIGTERM
 )
 
@@ -56,8 +57,11 @@ func exitCode(err error) int {
 		return coded.code
 	}
 	if sig, ok := errors.AsType[*signalError](err); ok {
-		if sig.signal == syscall.SIGTERM {
+		switch sig.signal {
+		case syscall.SIGTERM:
 			return ExitTerminated
+		case syscall.SIGQUIT:
+			return ExitQuit
 		}
 		return ExitInterrupted
 	}

@@ -21,7 +21,7 @@ import (
 type program struct {
 	opts    Options
 	process Process
-	halt    context.Context // cancelled by the second signal
+	halt    context.Context // cancelled by the second signal or a cold shutdown
 	// reload has capacity 1. SIGHUP and run --watch send to it, and run and serve receive.
 	reload chan struct{}
 

@@ -24,8 +24,9 @@ func (p *program) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run --process=NAME[,NAME…] | --all",
 		Short: "Run processes and handle their jobs",
-		Long: `Run processes until SIGINT or SIGTERM. Running jobs then get shutdown_timeout to finish,
-and the rest are requeued. A second signal exits immediately. SIGHUP reloads the config.`,
+		Long: `Run processes until SIGINT, SIGTERM or SIGQUIT. Running jobs then get shutdown_timeout
+to finish, and the rest are requeued. A second signal exits immediately.
+SIGHUP reloads the config.`,
 		Example: `  consumer run --process=orders,mails
   consumer run --all --embedded --watch`,
 		Args: noArgs,

@@ -51,7 +51,7 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 
 	err = running.Run(ctx)
 	if p.halt.Err() != nil {
-		return err // the second signal decides the exit code
+		return err // a second signal decides the exit code
 	}
 	p.logger.Info("host.stop", "exit", processes.ExitCode(err))
 	if err != nil {

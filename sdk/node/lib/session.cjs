@@ -35,7 +35,7 @@ class Session {
     const listeners = Object.entries({ unhandledRejection: this.#onRejection, uncaughtException: this.#onException, exit: this.#channel.flush });
     for (const [event, listener] of listeners) process.on(event, listener);
     // A host of protocol 2 sends the signal to end a job.
-    const releaseTermination = this.#channel.protocol === 3 ? holdTermination(() => this.retire("SIGTERM")) : undefined;
+    const releaseTermination = this.#channel.protocol === 3 ? holdTermination((signal) => this.retire(signal)) : undefined;
     try {
       const listening = this.#channel.listen((line) => this.#onLine(line));
       if (this.#channel.protocol === 3) this.#output.capture();

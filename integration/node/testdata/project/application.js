@@ -67,5 +67,5 @@ worker.handleBulk("rows", (jobs) => {
   for (const job of jobs) job.log(`log of ${job.id}`);
   return jobs.map((job) => (job.payload[0] === "fail" ? new Fail("bad row") : `stored ${job.id}`));
 });
-if (process.env.LISTEN_FOR_SIGTERM) process.once("SIGTERM", () => console.log("closing"));
+if (process.env.LISTEN_FOR) process.once(process.env.LISTEN_FOR, () => console.log("closing"));
 worker.run();

@@ -2,6 +2,7 @@
 "use strict";
 const { HttpException, Inject, Injectable, Module } = require("@nestjs/common");
 const { ContextIdFactory, DiscoveryModule, DiscoveryService, ModuleRef } = require("@nestjs/core");
+const { STOP_SIGNALS } = require("../termination.cjs");
 const { Worker } = require("../worker.cjs");
 const { getQueueToken, methodMarksOf, processorMarkOf } = require("./decorators.cjs");
 const { QueueWorker } = require("./queue-worker.cjs");
@@ -64,11 +65,11 @@ class NestWorker extends Worker {
 
   /**
    * Leaves the shutdown hooks to the app.close() that follows. The listener of enableShutdownHooks() would
-   * run them a second time. With this one, SIGTERM makes the worker finish its jobs and return.
+   * run them a second time. With this one, a stop signal makes the worker finish its jobs and return.
    * @override
    */
   async run() {
-    process.removeAllListeners("SIGTERM").on("SIGTERM", () => {});
+    for (const signal of STOP_SIGNALS) process.removeAllListeners(signal).on(signal, () => {});
     stopRegisteredTimers(this.#discovery.getProviders());
     for (const processor of this.#processors.values()) processor.announce();
     await super.run();

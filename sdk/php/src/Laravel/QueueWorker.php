@@ -60,7 +60,8 @@ final class QueueWorker extends Worker
     }
 
     /**
-     * Makes SIGTERM let the job finish, and reach a job that is Interruptible. Returns whether PHP can do that.
+     * Makes SIGTERM and SIGQUIT let the job finish, and reach a job that is Interruptible.
+     * Returns whether PHP can do that.
      *
      * @param list<string> $queues
      */
@@ -70,6 +71,9 @@ final class QueueWorker extends Worker
             return false;
         }
         $this->listenForSignals($connection, implode(',', $queues), $this->workerOptions);
+        if (!is_callable(pcntl_signal_get_handler(SIGQUIT))) { // Laravel 8 traps only SIGTERM
+            pcntl_signal(SIGQUIT, pcntl_signal_get_handler(SIGTERM));
+        }
         return true;
     }
 

@@ -123,6 +123,9 @@ def _become_host(
         for option, variable in _VARIABLES.items()
         if root.get(option)
     }
+    # This makes SIGQUIT a cold shutdown. Celery has the setting since 5.5.
+    grace_s = float(app.conf.get("worker_soft_shutdown_timeout") or 0)
+    variables["CONSUMER_COLD_SHUTDOWN"] = f"{grace_s:f}s"
     arguments = [program, f"--app-config={json.dumps(config_command)}", *command]
     sys.stdout.flush()
     os.execve(program, arguments, _ENVIRONMENT | variables)

@@ -32,7 +32,7 @@ declare class NestWorker extends Worker {
     sharedOptions(configKey?: string): QueueOptions | undefined;
     /**
      * Leaves the shutdown hooks to the app.close() that follows. The listener of enableShutdownHooks() would
-     * run them a second time. With this one, SIGTERM makes the worker finish its jobs and return.
+     * run them a second time. With this one, a stop signal makes the worker finish its jobs and return.
      * @override
      */
     run(): Promise<void>;
