@@ -189,10 +189,7 @@ func (k *keeper) readClaims(ctx context.Context, ids []int64) (map[int64]int64, 
 // finish applies a committed round.
 func (r renewal) finish(began time.Time, renewed bool) {
 	if !renewed {
-		wasAlive := r.lease.lose()
-		if wasAlive {
-			r.source.warn("this consumer's lease was over and its jobs were given to others", "lease", r.lease.id)
-		}
+		r.source.loseLease(r.lease)
 		return
 	}
 	r.lease.term.Renew(began, r.source.options.Lease)

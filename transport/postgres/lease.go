@@ -229,6 +229,14 @@ func (s *source) replaceLease(ctx context.Context) error {
 	return nil
 }
 
+// loseLease ends a lease that the server no longer has.
+func (s *source) loseLease(l *lease) {
+	wasAlive := l.lose()
+	if wasAlive {
+		s.warn("this consumer's lease was over and its jobs were given to others", "lease", l.id)
+	}
+}
+
 // currentLease returns nil if the lease is lost.
 func (s *source) currentLease() *lease {
 	s.mu.Lock()

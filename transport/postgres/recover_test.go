@@ -45,9 +45,18 @@ func TestAResultIsStaleOnceAnotherWorkerHasTheJob(t *testing.T) {
 		checkCrashes(t, again, 1)
 		other.apply(done(again[1])[0], dead(again[2], "failed"))
 		checkStale(t, slow.results(done(late...)...))
-		must(t, d.keeper.renew(t.Context(), []*source{slow.source}, time.Minute))
 		await(t, "the slow worker's jobs are cancelled", isClosed(late[0].Lost))
 		other.apply(done(again[0])...)
+	})
+}
+
+func TestARenewalFindsThatTheLeaseIsGone(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.insert("now()", "running")
+		w := f.worker(f.open(quick))
+		running := w.receive(1)
+		f.revoke(w)
+		await(t, "the job is cancelled", isClosed(running[0].Lost))
 	})
 }
 

@@ -51,7 +51,7 @@ func (s *source) explain(ctx context.Context, items []*settlement) {
 		}
 		item.result = fates[i].resultOf(item)
 		if !fates[i].leased {
-			s.driver.keeper.hurry()
+			s.loseLease(item.row.lease)
 		}
 	}
 }
