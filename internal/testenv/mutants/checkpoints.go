@@ -68,7 +68,7 @@ func checkpointRowMutants() []mutant {
 			old: "claim = $2 AND owner <> 0 FOR", new: "(claim = $2 OR owner <> 0) FOR",
 		},
 		{
-			bug: "checkpoint: a lost lease requeues its jobs without their progress", file: "transport/postgres/checkpoint.go", pkg: pkg, test: "TestAJobThatIsLostInAnOutageReturnsWithItsProgress",
+			bug: "checkpoint: a lost lease requeues its jobs without their progress", file: "transport/postgres/checkpoint.go", pkg: pkg, test: "TestAJobThatIsLeftUnsettledReturnsWithItsProgress",
 			old: "storeProgress, r.id, r.claim, body", new: "storeProgress, r.claim, r.id, body",
 		},
 	}

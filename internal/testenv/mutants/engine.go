@@ -74,12 +74,12 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "isolation does not wait for other jobs", file: "core/isolator.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
-			old: "\tcase <-next.alone:\n",
-			new: "\tdefault:\n",
+			old: "\tcase <-alone:\n",
+			new: "\tdefault:\n_ = alone\n",
 		},
 		{
 			bug: "fetching continues during isolation", file: "core/gate.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
-			old: "	g.closed = true\n", new: "",
+			old: "\tg.closedAt = time.Now()\n", new: "",
 		},
 		{
 			bug: "recovery counts ignored", file: "core/suspect.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
@@ -93,11 +93,11 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "a recovered job waits in memory for the next crash", file: "core/suspect.go", pkg: pkg, test: "TestJobsThatOnlyWaitedDuringTwoCrashesAreNoSuspects",
-			old: "if t.delivery.Found.N > 0 {", new: "if t.delivery.Found.N > 9 {",
+			old: "if t.found > 0 {", new: "if t.found > 9 {",
 		},
 		{
 			bug: "postponing hides a poison job", file: "core/suspect.go", pkg: pkg, test: "TestPoisonJobThatWaitsAfterEveryCrashIsDeadLettered",
-			old: "recoveries := t.recoveries + t.delivery.Found.N", new: "recoveries := t.delivery.Found.N",
+			old: "recoveries := t.recoveries + t.found", new: "recoveries := t.found",
 		},
 		{
 			bug: "isolation counts no crash", file: "core/suspect.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
@@ -111,17 +111,17 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "a Charged copy counts another crash at each delivery", file: "core/suspect.go", pkg: pkg, test: "TestCompletedIsolatedRunCountsNoCrash/retry/lanes",
-			old: "t.delivery.Charged && found == 0",
-			new: "t.delivery.Charged && found < 0",
+			old: "t.delivery.Charged && t.found == 0",
+			new: "t.delivery.Charged && t.found < 0",
 		},
 		{
-			bug: "a disconnect counts as a crash", file: "core/isolator.go", pkg: pkg, test: "TestDisconnectsDuringIsolationDoNotDeadLetter/upper_bound",
-			old: "t.stale || t.restoreBody != nil && t.isLost()",
+			bug: "a disconnect counts as a crash", file: "core/suspect.go", pkg: pkg, test: "TestDisconnectsDuringIsolationDoNotDeadLetter/upper_bound",
+			old: "t.stale || t.restoreBody != nil",
 			new: "false",
 		},
 		{
 			bug: "the handler of a lost delivery is not cancelled", file: "core/ownership.go", pkg: pkg, test: "TestResultOfALostDeliveryIsDroppedAndCounted",
-			old: "		l.cancel(ErrLost)\n", new: "		_ = l.cancel\n",
+			old: "l.cancel(ErrLost)\n\t\treportLosses()", new: "reportLosses()",
 		},
 		{
 			bug: "every second job of an ordering key is dropped", file: "core/sequencer.go", pkg: "./core/drivertest", test: "TestTheBrokerInMemoryKeepsTheContractInEveryShape/lanes/jobs_of_one_key_run_one_after_the_other_and_in_order",

@@ -15,7 +15,7 @@ func workflowMutants() []mutant {
 		},
 		{
 			bug: "workflow: uncommitted jobs fill the fetch window", file: "core/budget.go", pkg: "./core", test: "TestHeldJobsDoNotFillTheFetchWindow",
-			old: "min(load.waits.keyed, mostWaiting) + uncommitted",
+			old: "min(load.waits.keyed, mostWaiting) + setAside",
 			new: "min(load.waits.keyed, mostWaiting)",
 		},
 		{
