@@ -17,6 +17,7 @@ const (
 	partPublish = iota + 2*maxChannels - 1
 	partDelay   // the consumer of the delay queue
 	partMove    // moving due jobs to the job queue
+	partReply   // calls on the consuming connection
 	partCount
 )
 

@@ -3,10 +3,12 @@ package amqp
 import (
 	"context"
 	"crypto/rand"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
@@ -32,11 +34,27 @@ func (s *source) markIsolated(msg *amqp091.Publishing) {
 // count is already raised: it publishes the copy, waits for the confirm and acks the original.
 // When the copy arrives, its consumer is cancelled, so that no other job is prefetched while it
 // runs.
-func (s *source) Isolate(_ context.Context, d *core.Delivery, isolated []byte) (*core.Delivery, error) {
+func (s *source) Isolate(ctx context.Context, d *core.Delivery, isolated []byte) (*core.Delivery, error) {
 	h := d.Native.(*consume.Delivery)
 	msg := message.Copy(&h.Delivery, isolated)
 	s.markIsolated(&msg)
 	result := make(chan error, 1)
 	s.move(h, s.toJobQueue, "", s.topology.Jobs(), msg, func(err error) { result <- err })
-	return nil, <-result // the confirm timeout bounds this wait
+	return nil, awaitIsolation(ctx, result)
+}
+
+// awaitIsolation waits for a step of an isolation. A stalled broker holds up a shutdown only for
+// broker.CallTimeout, after which the delivery is left to Close.
+func awaitIsolation(ctx context.Context, result <-chan error) error {
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(broker.CallTimeout):
+		return core.ErrStale
+	}
 }

@@ -44,9 +44,10 @@ func (s *source) MarkAlone(ctx context.Context, d *core.Delivery) error {
 	if queue == "" {
 		return nil
 	}
-	err := broker.OnChannel(h.Session.Conn, broker.DeclareQueue(queue, amqp091.Table{
-		"x-queue-type": string(QueueClassic), "x-expires": markerTTL.Milliseconds(),
-	}))
+	declare := broker.DeclareQueue(queue, amqp091.Table{"x-queue-type": string(QueueClassic), "x-expires": markerTTL.Milliseconds()})
+	result := make(chan error, 1)
+	go func() { result <- broker.OnChannel(h.Session.Conn, declare) }()
+	err := awaitIsolation(ctx, result)
 	switch {
 	case err == nil:
 		h.HasMarker = true

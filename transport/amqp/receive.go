@@ -21,6 +21,10 @@ func (s *source) deliver(h *consume.Delivery) {
 	if s.delays.TakeEarly(h, s.prefetch()/2) {
 		return
 	}
+	if isIsolated(h) {
+		// This may ask the broker for the job's marker, and keeps the answer. Receive must not wait for it.
+		s.crashCount(h)
+	}
 	s.mu.Lock()
 	s.bufferLocked(h)
 	s.mu.Unlock()

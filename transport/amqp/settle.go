@@ -90,7 +90,12 @@ func (s *source) untrack(h *consume.Delivery, err error) {
 // move publishes msg and then acks h.
 func (s *source) move(h *consume.Delivery, by *confirm.Publisher, exchange, key string, msg amqp091.Publishing, report func(error)) {
 	report = s.begin(h, report)
-	by.Send(&confirm.Request{Exchange: exchange, Key: key, Msg: msg, Cancel: h.Session.Lost, Done: s.ackOnConfirm(h, report)})
+	request := &confirm.Request{Exchange: exchange, Key: key, Msg: msg, Cancel: h.Session.Lost, Done: s.ackOnConfirm(h, report)}
+	if isIsolated(h) || msg.Headers[message.HeaderIsolated] != nil {
+		// A stalled broker would store the repeated message too, and each copy of a poison job crashes workers.
+		request.MinTimeout = h.Session.Conn.SilenceLimit()
+	}
+	by.Send(request)
 }
 
 // ackOnConfirm returns the confirm callback for the message that replaces h.

@@ -93,7 +93,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 }
 
 func (s *source) open(ctx context.Context) (err error) {
-	if s.consuming, err = s.driver.dialer.OpenLink(ctx, nameOf(s.binding, "consumer"), s.consumingChanged); err != nil {
+	patience := &broker.Patience{IsNeeded: s.isWorking, OnState: s.onState(partReply)}
+	s.consuming, err = s.driver.dialer.OpenLink(ctx, nameOf(s.binding, "consumer"), patience, s.consumingChanged)
+	if err != nil {
 		return err
 	}
 	if s.publishing, err = s.driver.publishing.Lease(ctx, func(err error) { s.health.report(partPublish, err) }); err != nil {
@@ -130,6 +132,14 @@ func (s *source) open(ctx context.Context) (err error) {
 	}
 	s.startMonitors()
 	return nil
+}
+
+// isWorking is false while the source starts, and once it has stopped and the engine has none of its jobs.
+func (s *source) isWorking() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	hasEnded := s.stopped && len(s.inFlight) == 0
+	return s.subscribed.Load() && !hasEnded
 }
 
 // declareAtStart opens the promoter, which declares the delay queues, and declares the rest.

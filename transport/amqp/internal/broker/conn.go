@@ -12,7 +12,7 @@ import (
 )
 
 // Time limits for the broker. An unanswered call closes its connection, as a missed
-// heartbeat would later.
+// heartbeat would later; but see Patience.
 const (
 	// dialTimeout covers TCP, TLS and the AMQP handshake with one host.
 	dialTimeout = 10 * time.Second
@@ -31,6 +31,8 @@ type Conn struct {
 	err     error                 // the cause; valid once ended is closed
 	blocked atomic.Pointer[alarm] // nil unless publishing is blocked
 	killed  atomic.Bool
+	// patience is nil unless the connection belongs to a Link.
+	patience *Patience
 	// spare has open channels that OnChannel reuses. It is nil unless the connection is shared.
 	spare chan *amqp091.Channel
 
@@ -110,18 +112,30 @@ func (c *Conn) Kill() {
 	_ = c.Socket.Close()
 }
 
-// Within runs call and closes the connection if it takes longer than limit.
-func (c *Conn) Within(limit time.Duration, call func() error) error {
-	timer := time.AfterFunc(limit, c.Kill)
+// Call runs call. If that takes too long, it closes the connection and returns ErrNoReply.
+func (c *Conn) Call(call func() error) error {
+	var killedByIt atomic.Bool
+	returned := make(chan struct{})
+	defer close(returned)
+	timer := time.AfterFunc(CallTimeout, func() {
+		if !c.patience.await(returned, c.SilenceLimit()-CallTimeout) {
+			killedByIt.Store(!c.Closed())
+			c.Kill()
+		}
+	})
 	defer timer.Stop()
-	return call()
+	err := call()
+	if err != nil && killedByIt.Load() {
+		return ErrNoReply
+	}
+	return err
 }
 
 // Close performs the closing handshake, or closes the socket if ctx ends first.
 func (c *Conn) Close(ctx context.Context) {
 	stop := context.AfterFunc(ctx, c.Kill)
 	defer stop()
-	_ = c.Within(CallTimeout, c.AMQP.Close) // fails only if already closed
+	_ = c.Call(c.AMQP.Close) // fails only if already closed
 	c.Kill()
 	<-c.ended
 }
@@ -133,22 +147,12 @@ func (c *Conn) Version() (major, minor int) {
 	return major, minor
 }
 
-// ErrNoReply means that a call ran out of time and has closed its connection.
+// ErrNoReply means that a call has run out of time.
 var ErrNoReply = errors.New("the broker has not answered in time")
 
 // OnChannel runs call on a channel that nobody else uses meanwhile.
 func OnChannel(c *Conn, call func(ch *amqp091.Channel) error) error {
-	var killedByIt atomic.Bool
-	timer := time.AfterFunc(CallTimeout, func() {
-		killedByIt.Store(!c.Closed())
-		c.Kill()
-	})
-	defer timer.Stop()
-	err := c.onChannel(call)
-	if err != nil && killedByIt.Load() {
-		return ErrNoReply
-	}
-	return err
+	return c.Call(func() error { return c.onChannel(call) })
 }
 
 func (c *Conn) onChannel(call func(ch *amqp091.Channel) error) (err error) {

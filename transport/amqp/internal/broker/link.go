@@ -13,6 +13,7 @@ import (
 // Link keeps one connection open. It reconnects with backoff. It is safe for concurrent use.
 type Link struct {
 	dialer   *Dialer
+	patience *Patience
 	name     string      // connection name shown by the broker
 	onChange func(*Link) // called after every change; must not block
 
@@ -27,8 +28,8 @@ type Link struct {
 }
 
 // OpenLink connects and keeps reconnecting until Close.
-func (d *Dialer) OpenLink(ctx context.Context, name string, onChange func(*Link)) (*Link, error) {
-	l := &Link{dialer: d, name: name, onChange: onChange, done: make(chan struct{}), changed: make(chan struct{})}
+func (d *Dialer) OpenLink(ctx context.Context, name string, patience *Patience, onChange func(*Link)) (*Link, error) {
+	l := &Link{dialer: d, patience: patience, name: name, onChange: onChange, done: make(chan struct{}), changed: make(chan struct{})}
 	l.quit, l.stop = context.WithCancel(context.Background())
 	c, err := l.dial(ctx)
 	if err != nil {
@@ -41,7 +42,12 @@ func (d *Dialer) OpenLink(ctx context.Context, name string, onChange func(*Link)
 }
 
 func (l *Link) dial(ctx context.Context) (*Conn, error) {
-	return l.dialer.Dial(ctx, l.name, func() {})
+	c, err := l.dialer.Dial(ctx, l.name, func() {})
+	if err != nil {
+		return nil, err
+	}
+	c.patience = l.patience
+	return c, nil
 }
 
 // reconnect replaces each lost connection until Close.

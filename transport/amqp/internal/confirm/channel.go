@@ -47,7 +47,7 @@ type pending struct {
 
 func openChannel(c *connection, owner *Publisher) (*channel, error) {
 	o := &channel{conn: c, owner: owner, idle: true, largest: safeSize, done: make(chan struct{}), arm: make(chan struct{}, 1)}
-	err := c.Within(broker.CallTimeout, func() (err error) {
+	err := c.Call(func() (err error) {
 		if o.ch, err = c.AMQP.Channel(); err != nil {
 			return err
 		}
@@ -141,7 +141,8 @@ func (o *channel) publish(request *Request) bool {
 		o.mu.Unlock()
 		return false
 	}
-	o.pending = append(o.pending, pending{Request: request, deadline: time.Now().Add(o.owner.confirmTimeout)})
+	timeout := max(o.owner.confirmTimeout, request.MinTimeout)
+	o.pending = append(o.pending, pending{Request: request, deadline: time.Now().Add(timeout)})
 	o.idle = false
 	first := len(o.pending) == 1
 	o.mu.Unlock()
@@ -216,7 +217,7 @@ func (o *channel) abandon(closing *sync.WaitGroup, err error) {
 		if !held {
 			o.conn.WaitUnblocked()
 		}
-		_ = o.conn.Within(broker.CallTimeout, o.ch.Close) // fails only if already closed
+		_ = o.conn.Call(o.ch.Close) // fails only if already closed
 	})
 }
 

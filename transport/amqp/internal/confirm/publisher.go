@@ -43,6 +43,8 @@ type Request struct {
 	Msg           amqp091.Publishing
 	// NotMandatory is set for an exchange that would return every mandatory message.
 	NotMandatory bool
+	// MinTimeout replaces the publisher's confirm timeout if it is longer. Later requests then wait as long.
+	MinTimeout time.Duration
 	// Cancel withdraws the request if it is closed before the message is sent. Done then gets core.ErrStale.
 	Cancel <-chan struct{}
 	Done   func(error)

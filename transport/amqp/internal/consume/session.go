@@ -57,7 +57,7 @@ var errCancelled = errors.New("the broker cancelled the consumer (the queue was 
 // OpenSession opens a channel.
 func OpenSession(c *broker.Conn) (*Session, error) {
 	var ch *amqp091.Channel
-	err := c.Within(broker.CallTimeout, func() (err error) {
+	err := c.Call(func() (err error) {
 		ch, err = c.AMQP.Channel()
 		return err
 	})
@@ -77,7 +77,7 @@ func OpenSession(c *broker.Conn) (*Session, error) {
 func (s *Session) call(f func() error) error {
 	s.rpc.Lock()
 	defer s.rpc.Unlock()
-	return s.Conn.Within(broker.CallTimeout, f)
+	return s.Conn.Call(f)
 }
 
 // Consume starts a consumer. Each gets a new tag, because a quorum queue would count a

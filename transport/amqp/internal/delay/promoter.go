@@ -202,11 +202,8 @@ func (p *Promoter) closeDrainedLocked() {
 	p.retired = slices.DeleteFunc(p.retired, func(channel *consume.Subscription) bool {
 		drained := channel.Drained()
 		if drained {
-			p.changing.Go(func() {
-				ctx, cancel := context.WithTimeout(context.Background(), broker.CallTimeout)
-				defer cancel()
-				channel.Close(ctx)
-			})
+			// Each call has its own limit. A deadline here would close the connection under the running jobs.
+			p.changing.Go(func() { channel.Close(context.Background()) })
 		}
 		return drained
 	})
