@@ -1,10 +1,15 @@
 package amqp
 
 import (
+	"context"
+	"fmt"
 	"math"
+	"regexp"
+	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 )
 
@@ -12,9 +17,8 @@ import (
 // closes the channel. AMQP does not reveal the configured value.
 const consumerTimeout = 30 * time.Minute
 
-// longestHold returns half of the shortest consumer timeout of some queues. The other half is for the work
-// until a job's next checkpoint.
-func longestHold(queues []retention.Settings) time.Duration {
+// assumedTimeout returns the shortest consumer timeout of some queues, as far as their settings tell.
+func assumedTimeout(queues []retention.Settings) time.Duration {
 	shortest := time.Duration(math.MaxInt64)
 	for _, queue := range queues {
 		timeout, _ := queue.Duration("x-consumer-timeout")
@@ -23,7 +27,44 @@ func longestHold(queues []retention.Settings) time.Duration {
 		}
 		shortest = min(shortest, timeout)
 	}
-	return shortest / 2
+	return shortest
+}
+
+// watchConsumerTimeout asks the management API for a queue's consumer timeout until it has an answer. The API
+// shows it only in the statistics of a consumer, seconds after that has started.
+func (s *source) watchConsumerTimeout(ctx context.Context, queue string) {
+	begun := time.Now()
+	pause := time.Second
+	for wait.Sleep(ctx, pause) {
+		// If the call fails, q has no consumers. watchPolicies reports a failing API.
+		q, _ := s.driver.management.Queue(ctx, queue)
+		if len(q.Consumers) > 0 {
+			s.learnTimeout(q.ConsumerTimeout())
+			return
+		}
+		if time.Since(begun) > retention.StatisticsLag {
+			pause = s.driver.riskInterval
+		}
+	}
+}
+
+var timeoutInReply = regexp.MustCompile(`Timeout (?:value )?used: (\d+) ms`)
+
+// exceededTimeout returns the consumer timeout for which the broker has closed a channel, or 0.
+func exceededTimeout(cause error) time.Duration {
+	match := timeoutInReply.FindStringSubmatch(fmt.Sprint(cause))
+	if match == nil {
+		return 0
+	}
+	ms, _ := strconv.Atoi(match[1]) // it has only digits
+	return time.Duration(ms) * time.Millisecond
+}
+
+// learnTimeout applies a consumer timeout that the broker has reported, also to the running jobs.
+func (s *source) learnTimeout(timeout time.Duration) {
+	if s.timeout.Lower(timeout) {
+		warnConsumerTimeout(s.binding, s.options, timeout)
+	}
 }
 
 // mayTimeOut reports whether a delivery may stay unacknowledged for the given time. With a
@@ -37,9 +78,9 @@ func mayTimeOut(b core.Binding, o Options, timeout time.Duration) bool {
 	return b.Timeout <= 0 || b.Timeout >= timeout/rounds
 }
 
-func warnConsumerTimeout(b core.Binding, o Options) {
-	if mayTimeOut(b, o, consumerTimeout) {
+func warnConsumerTimeout(b core.Binding, o Options, timeout time.Duration) {
+	if mayTimeOut(b, o, timeout) {
 		b.Logger.Warn("deliveries may stay unsettled for longer than RabbitMQ's consumer_timeout, which redelivers all jobs of this process: lower handler_timeout or amqp.prefetch, or raise consumer_timeout at the server",
-			"queue", b.Queue, "handler_timeout", b.Timeout, "prefetch", o.Prefetch, "concurrency", b.Concurrency, "default_consumer_timeout", consumerTimeout)
+			"queue", b.Queue, "handler_timeout", b.Timeout, "prefetch", o.Prefetch, "concurrency", b.Concurrency, "consumer_timeout", timeout)
 	}
 }

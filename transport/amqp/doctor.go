@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/delay"
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
-	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
@@ -189,10 +188,9 @@ func (d *doctor) consumerTimeout(ctx context.Context, settings retention.Setting
 	if d.management != nil {
 		// If the call fails, q has no consumers, and the default is assumed.
 		q, _ := d.management.Queue(ctx, settings.Queue)
-		for _, consumer := range q.Consumers {
-			if ms := message.Number(consumer.Timeout); ms > 0 {
-				return time.Duration(ms) * time.Millisecond, "reported by the server"
-			}
+		timeout = q.ConsumerTimeout()
+		if timeout > 0 {
+			return timeout, "reported by the server"
 		}
 	}
 	return consumerTimeout, "assumed: the server does not report it"

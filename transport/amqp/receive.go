@@ -17,7 +17,8 @@ import (
 
 // deliver adds a delivery from the broker to the prefetch buffer, which Receive reads.
 func (s *source) deliver(h *consume.Delivery) {
-	h.YieldAt = time.Now().Add(s.longestHold)
+	h.Arrived = time.Now()
+	h.Timeout = &s.timeout
 	if s.delays.TakeEarly(h, s.prefetch()/2) {
 		return
 	}
@@ -80,6 +81,7 @@ func (s *source) byPriority(a, b *consume.Delivery) int {
 // onSessionEnd drops the deliveries of a closed channel and records that their redelivery is not
 // a crash.
 func (s *source) onSessionEnd(ended *consume.Session) {
+	s.learnTimeout(exceededTimeout(ended.Cause()))
 	s.delays.Drop(ended)
 	s.mu.Lock()
 	defer s.mu.Unlock()

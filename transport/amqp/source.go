@@ -26,8 +26,7 @@ type source struct {
 	caps        core.Capabilities
 	nackInPlace bool // a nack keeps the message's position
 	nackCounts  bool // a nack raises the delivery count
-	// longestHold is the time from a job's arrival until it yields at a checkpoint.
-	longestHold time.Duration
+	timeout     consume.Timeout
 	log         *slog.Logger
 	health      *health
 
@@ -39,7 +38,7 @@ type source struct {
 	delays      *delay.Promoter
 
 	keepAlive    *delay.KeepAlive   // nil unless it runs
-	monitors     sync.WaitGroup     // counts the goroutine that checks policies
+	monitors     sync.WaitGroup     // counts the goroutines that use the management API
 	stopMonitors context.CancelFunc // nil until startMonitors has run
 	expires      atomic.Int64       // shortest known x-expires of the queues in ns, or 0
 
@@ -122,8 +121,7 @@ func (s *source) open(ctx context.Context) (err error) {
 		s.nackInPlace = s.nackInPlace && nackKeepsPosition(mayBeQuorum(s.topology, queue), major)
 		s.nackCounts = s.nackCounts || queue.Type() != topology.Quorum || !since43(major, minor)
 	}
-	s.longestHold = longestHold(queues)
-	warnConsumerTimeout(s.binding, s.options)
+	s.learnTimeout(assumedTimeout(queues))
 	if err := s.startKeepAlive(ctx); err != nil {
 		return err
 	}
@@ -188,6 +186,9 @@ func (s *source) startMonitors() {
 	s.stopMonitors = cancel
 	if s.driver.management != nil {
 		s.monitors.Go(func() { s.watchPolicies(ctx) })
+		for _, queue := range s.topology.ReadyQueues() {
+			s.monitors.Go(func() { s.watchConsumerTimeout(ctx, queue) })
+		}
 	}
 }
 

@@ -17,8 +17,9 @@ type Delivery struct {
 	Sequence uint64      // arrival order across sessions
 	Settling atomic.Bool // a settlement is under way
 	Returned atomic.Bool // the job has yielded, and is back in the buffer
-	// YieldAt is the time from which the job must not stay on its channel. It is zero if there is none.
-	YieldAt time.Time
+	// Timeout counts from Arrived. It is nil unless the delivery is from a job queue.
+	Timeout *Timeout
+	Arrived time.Time
 	// Early is set if the job reached the job queue before its due time, and waits in memory.
 	Early bool
 	// Settled is nil unless the job runs alone. It is closed once the job is settled.
@@ -36,8 +37,10 @@ var (
 	_ core.Republisher = (*Delivery)(nil)
 )
 
-// MustYield implements core.HoldLimiter.
-func (h *Delivery) MustYield() bool { return !h.YieldAt.IsZero() && !time.Now().Before(h.YieldAt) }
+// MustYield implements core.HoldLimiter. It leaves half of the timeout for the work until the next checkpoint.
+func (h *Delivery) MustYield() bool {
+	return h.Timeout != nil && time.Since(h.Arrived) >= h.Timeout.Get()/2
+}
 
 // CanRepublish implements core.Republisher.
 func (*Delivery) CanRepublish() bool { return true }

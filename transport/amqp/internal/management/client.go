@@ -79,6 +79,21 @@ type Queue struct {
 	} `json:"consumer_details"`
 }
 
+// ConsumerTimeout returns the shortest timeout of the queue's consumers, or 0 if the server reports none.
+func (q Queue) ConsumerTimeout() time.Duration {
+	var timeouts []time.Duration
+	for _, consumer := range q.Consumers {
+		ms, _ := consumer.Timeout.(float64)
+		if ms > 0 {
+			timeouts = append(timeouts, time.Duration(ms)*time.Millisecond)
+		}
+	}
+	if len(timeouts) == 0 {
+		return 0
+	}
+	return slices.Min(timeouts)
+}
+
 // Values are arguments or a policy definition, with whole numbers as int64.
 type Values map[string]any
 
