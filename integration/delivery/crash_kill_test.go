@@ -156,7 +156,7 @@ func killWorkers(t *testing.T, l *e2e.Lab, numbers ...int) {
 	p.Stop(10 * time.Second)
 
 	h := l.Contents("play")
-	e2e.SameIDs(t, "dead letters", e2e.OnceEach(l.Broker, slices.Clone(h.Dead)), killers)
+	e2e.SameIDs(t, "dead letters", e2e.OnceEach(l.Broker, h.Dead), killers)
 	if h.Waiting() > 0 {
 		t.Errorf("%d jobs are still ready, %d delayed, %d in flight", len(h.Ready), len(h.Delayed), len(h.Processing))
 	}
@@ -166,22 +166,14 @@ func killWorkers(t *testing.T, l *e2e.Lab, numbers ...int) {
 		}
 	}
 	runs := e2e.Results(l.ReadLedger(), "KILL")
-	// Kafka copies a suspect twice if the commit after the first copy is lost. Each copy counts
-	// its own crashes and ends as its own dead letter.
-	copies := map[string]int{}
-	for _, id := range h.Dead {
-		copies[id]++
-	}
-	allowedRestarts := 0
+	const allowed = 2 + crashLimit + 1 // twice with others, then alone
 	for _, killer := range killers {
-		allowed := 2 + copies[killer]*(crashLimit+1) // twice with others, then alone
 		if runs[killer] > allowed {
-			t.Errorf("a killer with %d copies ran %d times, at most %d are allowed", copies[killer], runs[killer], allowed)
+			t.Errorf("a killer ran %d times, at most %d are allowed", runs[killer], allowed)
 		}
-		allowedRestarts += allowed
 	}
-	if restarts > allowedRestarts {
-		t.Errorf("the worker vanished %d times, at most %d are allowed", restarts, allowedRestarts)
+	if restarts > len(killers)*allowed {
+		t.Errorf("the worker vanished %d times, at most %d are allowed", restarts, len(killers)*allowed)
 	}
 	t.Logf("the killers ran %v times, %d restarts", runs, restarts)
 }

@@ -102,7 +102,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: isolation breaks strict order", file: dir + "group/isolate.go", pkg: pkg, test: "TestPoisonJobIsDeadLetteredInPlaceAndUnblocksItsKey",
-			old: "if e.key != nil {", new: "if false {",
+			old: "\tp, previous, due :=", new: "if e.key != nil {\nreturn nil, notify.Result(func(done func(error)) { s.replace(e, s.cfg.IsolatedCopy(e.record, body), done) })\n}\np, previous, due :=",
 		},
 		{
 			bug: "Kafka: in-place retries overflow the commit metadata", file: dir + "group/backpressure.go", pkg: pkg, test: "TestInPlaceRetriesAlwaysFitTheMetadata",

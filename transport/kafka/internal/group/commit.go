@@ -132,7 +132,7 @@ func (p *partition) snapshot(final bool) *snapshot {
 	p.crashes.Prune(&p.progress)
 	p.retries.Prune(&p.progress)
 	if final {
-		p.uncountCrash()
+		p.uncountCrashes()
 	}
 	snap := &snapshot{part: p, offset: kgo.EpochOffset{Epoch: p.leaderEpoch, Offset: p.progress.Base}, reserved: p.reserved, callbacks: p.callbacks, final: final}
 	meta := &offsets.Metadata{Owner: p.owner(), TopicID: p.topicID, Ranges: p.crashes.Ranges, Records: p.crashes.Records, Retries: p.retries, Finished: p.progress.Finished}

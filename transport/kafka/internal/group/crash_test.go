@@ -94,9 +94,8 @@ func TestIsolatedJobCountsACrashOnlyIfItRan(t *testing.T) {
 	q.Push(0, testqueue.Job("suspect"), testqueue.Job("other"))
 	s, _, proxy := q.Open()
 	ds := q.Receive(s, 2)
-	if alone, err := s.Isolate(t.Context(), ds[0], []byte(testqueue.Job("counted"))); alone != nil || err != nil {
-		t.Fatalf("Isolate: %v, %v", alone, err)
-	}
+	q.Produce(q.Topics().IsolatedCopy(group.RecordOf(ds[0]), []byte(testqueue.Job("counted"))))
+	q.Done(s, ds[0])
 	q.ReceiveNothing(s, 300*time.Millisecond) // while the other job is in flight
 	q.Done(s, ds[1])
 	q.Receive(s, 1) // without MarkAlone

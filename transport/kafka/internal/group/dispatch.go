@@ -173,9 +173,7 @@ func (p *partition) endFlight(e *entry) {
 		s.crashedInFlight--
 		notify.Wake(s.wakeReceive)
 	}
-	if p.isolated == e {
-		p.isolated = nil
-	}
+	p.setCounted(e, false)
 	if s.exclusive == e {
 		s.exclusive = nil
 		notify.Wake(s.wakeReceive)

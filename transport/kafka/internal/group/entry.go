@@ -17,12 +17,12 @@ type entry struct {
 	record *kgo.Record
 	// crashes counts the worker crashes during which the record may have been in flight.
 	crashes  int
-	isolated bool // a copy made by Isolate, which must run alone
+	isolated bool // a topics.Set.IsolatedCopy, which must run alone
 	foreign  bool // the value is another program's message
 	// dueRank orders the records of a due partition by when they became ready. It is 0 in other partitions.
 	dueRank int64
 	key     *keyQueue      // nil unless it is in strict order
-	retry   *offsets.Retry // nil unless it is retried in place
+	retry   *offsets.Retry // nil unless it is retried or isolated in place
 
 	// mayHaveRun is set if an earlier assignment may have started the job.
 	mayHaveRun bool

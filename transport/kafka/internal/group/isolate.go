@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -9,19 +10,10 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
-// Isolate implements core.Isolator. It replaces a suspected poison job with a copy in the due
-// topic, whose body counts one more crash in advance. The owner of that partition runs the copy
-// alone. In strict order, the job keeps its position instead.
+// Isolate implements core.Isolator. It commits the crash count of body as the record's retry state. A copy
+// of the record would take two steps, and a failure between them would leave two poison jobs.
 func (s *Source) Isolate(_ context.Context, d *core.Delivery, body []byte) (*core.Delivery, error) {
 	e := d.Native.(*entry)
-	if e.key != nil {
-		return s.isolateInPlace(d, e, body)
-	}
-	return nil, notify.Result(func(done func(error)) { s.replace(e, s.cfg.IsolatedCopy(e.record, body), done) })
-}
-
-// isolateInPlace commits the crash count of body as the retry state of e.
-func (s *Source) isolateInPlace(d *core.Delivery, e *entry, body []byte) (*core.Delivery, error) {
 	p, previous, due := e.part, e.retry, time.Now()
 	if previous != nil {
 		due = time.UnixMilli(previous.Due)
@@ -30,12 +22,13 @@ func (s *Source) isolateInPlace(d *core.Delivery, e *entry, body []byte) (*core.
 	if err != nil {
 		return nil, err
 	}
-	set := func(retry *offsets.Retry, isolated *entry) {
+	set := func(retry *offsets.Retry, isCounted bool) {
 		e.retry = retry
-		p.isolated = isolated
+		p.setCounted(e, isCounted)
 		p.retries.Set(e.record.Offset, retry)
 	}
-	if err := s.commitChange(p, func() { set(retry, e) }, func() { set(previous, nil) }); err != nil {
+	err = s.commitChange(e, func() { set(retry, true) }, func() { set(previous, false) })
+	if err != nil {
 		return nil, err
 	}
 	next := *d
@@ -47,21 +40,19 @@ func (s *Source) isolateInPlace(d *core.Delivery, e *entry, body []byte) (*core.
 	return &next, nil
 }
 
-// MarkAlone implements core.AloneMarker. It commits that the isolated job is in flight.
+// MarkAlone implements core.AloneMarker. It commits that an isolated copy is in flight.
 func (s *Source) MarkAlone(_ context.Context, d *core.Delivery) error {
 	e := d.Native.(*entry)
 	set := func(inFlight bool) {
 		e.part.crashes.SetInFlight(e.record.Offset, inFlight)
-		if e.retry != nil {
-			e.part.isolated = e
-		}
 	}
-	return s.commitChange(e.part, func() { set(true) }, func() { set(false) })
+	return s.commitChange(e, func() { set(true) }, func() { set(false) })
 }
 
-// commitChange applies a change to p, waits for its commit and undoes it if that fails. apply and
-// undo run under s.mu, and only while p is assigned.
-func (s *Source) commitChange(p *partition, apply, undo func()) error {
+// commitChange applies a change to e, waits for its commit and undoes it if that fails. apply and
+// undo run under s.mu, and only while e is not stale.
+func (s *Source) commitChange(e *entry, apply, undo func()) error {
+	p := e.part
 	err := notify.Result(func(done func(error)) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -82,10 +73,17 @@ func (s *Source) commitChange(p *partition, apply, undo func()) error {
 	return err
 }
 
-// uncountCrash removes the crash that isolateInPlace counted in advance. It is called when the
-// assignment ends during that attempt, which therefore did not crash the worker.
-func (p *partition) uncountCrash() {
-	if e := p.isolated; e != nil {
+func (p *partition) setCounted(e *entry, isCounted bool) {
+	p.counted = slices.DeleteFunc(p.counted, func(other *entry) bool { return other == e })
+	if isCounted {
+		p.counted = append(p.counted, e)
+	}
+}
+
+// uncountCrashes removes the crashes that Isolate counted in advance. It is called when the
+// assignment ends during those attempts, which therefore did not crash the worker.
+func (p *partition) uncountCrashes() {
+	for _, e := range p.counted {
 		p.retries.Set(e.retry.Offset, e.retry.WithoutCrash())
 	}
 }

@@ -92,7 +92,7 @@ func (m *member) seek(p *partition, start, end int64, cause error) {
 // reassignTruncated replaces p with a new assignment for the log [start, end). All unfinished
 // records are fetched again, and those in flight become stale.
 func (p *partition) reassignTruncated(start, end int64) *partition {
-	p.uncountCrash()
+	p.uncountCrashes()
 	delete(p.member.trimOffsets, p) // new records may reuse those offsets
 	q := newPartition(p.member, p.topicPartition, p.topicID)
 	q.resetting = true

@@ -74,8 +74,8 @@ type partition struct {
 	// See strict.go and isolate.go.
 	keys    map[string]*keyQueue
 	blocked int // entries that wait in key queues
-	// isolated is the entry that runs alone, or nil. Its state in retries counts one crash in advance.
-	isolated *entry
+	// counted has the entries in flight whose state in retries counts one crash in advance.
+	counted []*entry
 
 	// See delay.go.
 	toForward []*entry
@@ -178,7 +178,8 @@ func (p *partition) load(r *kgo.Record) *entry {
 	switch {
 	case p.kind == dueTopic:
 		e.crashes += message.Redeliveries(r)
-		_, e.isolated = message.Header(r, message.HeaderIsolated)
+		_, isCopy := message.Header(r, message.HeaderIsolated)
+		e.isolated = isCopy && e.retry == nil // a retry state replaces the count in the body
 		_, e.foreign = message.Header(r, message.HeaderUndecoded)
 	case e.retry == nil: // a retry has completed an attempt since the range was counted
 		e.crashes = max(e.crashes, p.crashes.RangeCount(r.Offset))

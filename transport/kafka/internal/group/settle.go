@@ -39,7 +39,9 @@ func (s *Source) SettleOne(item *core.Settlement, done func(error)) {
 		return
 	}
 	keepsPosition := item.KeepPosition && e.part.kind == jobTopic
-	if keepsPosition || e.key != nil && item.Next != nil {
+	isStrictRetry := e.key != nil && item.Next != nil
+	undoesIsolation := item.Verdict == core.VerdictRelease && !item.Progressed && e.retry != nil
+	if keepsPosition || isStrictRetry || undoesIsolation {
 		s.retryInPlace(e, item, done)
 		return
 	}

@@ -69,7 +69,7 @@ func (p *partition) unblockKey(q *keyQueue) {
 	notify.Wake(p.source.wakeReceive)
 }
 
-// schedule makes a record of the job topic ready, at once or when its retry is due.
+// schedule makes a record ready, at once or when its retry is due.
 func (p *partition) schedule(e *entry) {
 	if !p.active() {
 		return

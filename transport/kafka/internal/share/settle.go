@@ -81,7 +81,8 @@ func byPosition(a, b *acquired) int {
 	return cmp.Or(cmp.Compare(a.record.Partition, b.record.Partition), cmp.Compare(a.record.Offset, b.record.Offset))
 }
 
-// Isolate implements core.Isolator in the same way as a consumer group.
+// Isolate implements core.Isolator. A share group cannot store a count, so its record is replaced with a copy
+// in the due topic.
 func (s *Source) Isolate(ctx context.Context, d *core.Delivery, body []byte) (*core.Delivery, error) {
 	a, ok := d.Native.(*acquired)
 	if !ok {
