@@ -220,7 +220,8 @@ func (m *member) applyCommit(snap *snapshot) {
 	case err != nil:
 		p.dirty = true
 		p.reserved = append(p.reserved, snap.reserved...)
-		if isRebalanceError(err) && time.Since(p.waitingSince) < CommitTimeout {
+		awaitsRebalance := isRebalanceError(err) && time.Since(p.waitingSince) < CommitTimeout
+		if awaitsRebalance || p.holdsResultsLocked() {
 			p.callbacks = append(snap.callbacks, p.callbacks...)
 			snap.callbacks = nil
 		}

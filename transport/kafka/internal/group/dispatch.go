@@ -85,7 +85,7 @@ func (s *Source) takeExclusiveLocked() []*core.Delivery {
 	switch {
 	case e.inFlight || s.inFlight > 0:
 		return nil
-	case p.lanePaused || len(p.ready) == 0 || p.ready[0] != e:
+	case p.member.lapsed || p.lanePaused || len(p.ready) == 0 || p.ready[0] != e:
 		s.exclusive = nil
 		return nil
 	}
@@ -95,7 +95,7 @@ func (s *Source) takeExclusiveLocked() []*core.Delivery {
 // nextDispatchable returns the entry to dispatch, or nil. If the next entry lacks a reservation,
 // it requests one; see reserve.go.
 func (p *partition) nextDispatchable(firstInBatch bool) *entry {
-	if p.lanePaused || p.revoking || len(p.ready) == 0 {
+	if p.member.lapsed || p.lanePaused || p.revoking || len(p.ready) == 0 {
 		return nil
 	}
 	s := p.source
@@ -156,7 +156,13 @@ func (p *partition) dispatch(e *entry) *core.Delivery {
 			p.requestCommit()
 		}
 	}
-	return e.delivery()
+	d := e.delivery()
+	if e.mayBeOrdered() {
+		p.ordered[e] = struct{}{}
+		p.hasOrder = true
+		d.Lost = p.lapse
+	}
+	return d
 }
 
 // endFlight undoes the accounting of dispatch, if e is in flight.
@@ -174,6 +180,7 @@ func (p *partition) endFlight(e *entry) {
 		notify.Wake(s.wakeReceive)
 	}
 	p.setCounted(e, false)
+	delete(p.ordered, e)
 	if s.exclusive == e {
 		s.exclusive = nil
 		notify.Wake(s.wakeReceive)

@@ -33,6 +33,7 @@ func (s *Source) Isolate(_ context.Context, d *core.Delivery, body []byte) (*cor
 	}
 	next := *d
 	next.Foreign = false
+	next.Charged = false
 	next.Body = body
 	next.Attempt = retry.Attempt
 	next.Deferred = retry.Deferred
@@ -56,7 +57,7 @@ func (s *Source) commitChange(e *entry, apply, undo func()) error {
 	err := notify.Result(func(done func(error)) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if p.stale {
+		if e.isStale() {
 			done(core.ErrStale)
 			return
 		}
@@ -66,7 +67,7 @@ func (s *Source) commitChange(e *entry, apply, undo func()) error {
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil && !p.stale {
+	if err != nil && !e.isStale() {
 		undo()
 		p.dirty = true
 	}

@@ -2,13 +2,17 @@ package group_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
@@ -137,4 +141,63 @@ func TestPoisonJobIsDeadLetteredInPlaceAndUnblocksItsKey(t *testing.T) {
 	if reason, _ := message.Header(dead[0], message.HeaderReason); reason != core.ReasonCrashed || !strings.Contains(string(dead[0].Value), `"crashes":2`) {
 		t.Errorf("dead letter with reason %s: %s", reason, dead[0].Value)
 	}
+}
+
+func TestStallDuringAnIsolationLeavesOneJob(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"job topic", "due topic"} {
+		t.Run(topic, func(t *testing.T) {
+			t.Parallel()
+			q := testqueue.New(t, 1, kafka.Options{SessionTimeout: testqueue.ShortSession})
+			q.Push(0, testqueue.Job("poison"))
+			s, _, proxy := q.Open()
+			d := q.Receive(s, 1)[0]
+			if topic == "due topic" {
+				q.MustSettle(s, testqueue.Retry(t, d, 1, 0))
+				d = q.Receive(s, 1)[0]
+			}
+			proxy.FilterMessages(func(m testkafka.Message) testproxy.Action {
+				if m.Request == kmsg.OffsetCommit {
+					return testproxy.Cut
+				}
+				return testproxy.Pass
+			})
+			counted := []byte(strings.Replace(testqueue.Job("poison"), `"meta":{}`, `"meta":{"crashes":1}`, 1))
+			_, err := s.Isolate(t.Context(), d, counted)
+			if err == nil {
+				t.Fatal("Isolate has succeeded without a commit")
+			}
+			testqueue.Crash(proxy)
+			s, _, _ = q.Open()
+			d = q.Receive(s, 1)[0]
+			q.Done(s, d)
+			q.ReceiveNothing(s, 2*time.Second)
+		})
+	}
+}
+
+func TestIsolatedRetryCountsOnlyRealCrashes(t *testing.T) {
+	t.Parallel()
+	q := testqueue.New(t, 1, kafka.Options{SessionTimeout: testqueue.ShortSession})
+	q.Push(0, testqueue.Job("a"))
+	s, _, proxy := q.Open()
+	q.MustSettle(s, testqueue.Retry(t, q.Receive(s, 1)[0], 1, 0))
+	isolate := func(found int) *core.Delivery {
+		t.Helper()
+		d := q.Receive(s, 1)[0]
+		counted := strings.Replace(testqueue.Job("a"), `"meta":{}`, fmt.Sprintf(`"meta":{"crashes":%d}`, found+1), 1)
+		alone, err := s.Isolate(t.Context(), d, []byte(counted))
+		if err != nil || alone == nil || d.Crashes != found {
+			t.Fatalf("Isolate: %v, %v after %d crashes, want %d", alone, err, d.Crashes, found)
+		}
+		return alone
+	}
+	isolate(0)
+	testqueue.Crash(proxy)
+	s, _, _ = q.Open()
+	q.MustSettle(s, core.Settlement{D: isolate(1), Verdict: core.VerdictRelease, Next: []byte(testqueue.Job("a"))})
+	isolate(1)
+	q.Close(s)
+	s, _, _ = q.Open()
+	q.Done(s, isolate(1))
 }

@@ -41,6 +41,7 @@ const assignmentWait = 6 * time.Second
 func (m *member) onAssigned(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
 	s := m.source
 	s.mu.Lock()
+	m.renewLocked(time.Now())
 	m.touchSessionLocked()
 	s.mu.Unlock()
 	if s.cfg.NextProtocol && len(assigned) == 0 && !m.hasJoined() {
@@ -97,11 +98,11 @@ func (m *member) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time
 }
 
 // OnBrokerRead tracks heartbeat and JoinGroup responses.
-func (m *member) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+func (m *member) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, queued, read time.Duration, err error) {
 	switch kmsg.Key(key) {
 	case kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat:
 		if err == nil {
-			m.onHeartbeat()
+			m.onHeartbeat(time.Now().Add(-queued - read))
 		}
 	case kmsg.JoinGroup:
 		m.source.mu.Lock()

@@ -48,6 +48,9 @@ type member struct {
 	// lastContact is when the coordinator last confirmed the membership, by the wall clock.
 	lastContact  time.Time
 	lastFetchErr time.Time
+	// lastHeartbeat is when the last answered heartbeat was sent, by the wall clock.
+	lastHeartbeat time.Time
+	lapsed        bool // see lapse.go
 }
 
 // Fetch limits.
@@ -79,6 +82,11 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 	if role == health.Retries {
 		purpose, suffix = "retries", "-retries"
 	}
+	heartbeat := min(max(cfg.SessionTimeout/10, 50*time.Millisecond), 3*time.Second)
+	patience, err := m.patienceOptions(heartbeat)
+	if err != nil {
+		return nil, err
+	}
 	ctx, abort := context.WithCancel(context.Background())
 	decompressor := &cluster.Decompressor{Limit: 2 * fetchMemory}
 	opts := append(producer.Options(info.MaxBytes, producer.SettleTimeout),
@@ -89,7 +97,7 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		kgo.Balancers(kgo.CooperativeStickyBalancer()),
 		kgo.SessionTimeout(cfg.SessionTimeout),
 		kgo.RebalanceTimeout(cfg.RebalanceTimeout),
-		kgo.HeartbeatInterval(min(max(cfg.SessionTimeout/10, 50*time.Millisecond), 3*time.Second)),
+		kgo.HeartbeatInterval(heartbeat),
 		kgo.ConnIdleTimeout(connIdleTimeout),
 		kgo.DisableAutoCommit(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -105,6 +113,7 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		kgo.WithDecompressor(decompressor),
 		kgo.WithHooks(m.health, m, &m.sizer, decompressor),
 	)
+	opts = append(opts, patience...)
 	if cfg.InstanceID != "" {
 		m.instanceID = cfg.InstanceID + suffix
 		opts = append(opts, kgo.InstanceID(m.instanceID))

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -46,10 +48,12 @@ type Source struct {
 	ctx         context.Context // cancelled by Close
 	cancel      context.CancelFunc
 	wakeReceive chan struct{} // cap 1: a record may be dispatchable
+	closed      atomic.Bool
+	// evictAfter is the shortest time without a heartbeat after which the coordinator may evict a member.
+	evictAfter time.Duration
 
 	mu       sync.Mutex
-	peers    []*member // the members, each added before its client starts
-	closed   bool
+	peers    []*member    // the members, each added before its client starts
 	stopped  bool         // nothing more is dispatched
 	fatal    error        // a *core.SetupError for Receive to return
 	lanes    []*partition // job and due partitions, dispatched round-robin
@@ -91,6 +95,10 @@ func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 		unregister: func() {}, wakeReceive: make(chan struct{}, 1),
 	}
 	_, _ = rand.Read(s.id[:]) // never fails
+	s.evictAfter = min(cfg.SessionTimeout, cfg.RebalanceTimeout)
+	if cfg.NextProtocol {
+		s.evictAfter = nextSessionTimeout(ctx, cfg)
+	}
 	s.delayed = tier.NewWindow(s.onDue)
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return s
@@ -132,6 +140,7 @@ func (s *Source) start(info topics.Info, jobClient *kgo.Client) (err error) {
 	for _, m := range s.members() {
 		s.tasks.Go(m.pollLoop)
 		s.tasks.Go(m.commitLoop)
+		s.tasks.Go(m.watchSession)
 	}
 	s.tasks.Go(s.retryMember.trimLoop)
 	s.tasks.Go(func() { inspect.WatchRisks(s.ctx, s.cfg, s.notices) })
@@ -206,8 +215,7 @@ func (s *Source) Stop(context.Context) error {
 // Close implements core.Source. Unfinished records stay uncommitted, and no crash is counted.
 func (s *Source) Close(ctx context.Context) error {
 	s.mu.Lock()
-	wasClosed := s.closed
-	s.closed = true
+	wasClosed := s.closed.Swap(true)
 	s.stopped = true
 	s.mu.Unlock()
 	if wasClosed {

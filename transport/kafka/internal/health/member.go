@@ -73,8 +73,14 @@ func (m *Member) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.
 	case kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat:
 		if err == nil {
 			m.monitor.Report(membership+m.role, nil)
+			m.monitor.Report(silence+m.role, nil)
 		}
 	}
+}
+
+// ReportSilence reports that heartbeats have had no response for a whole session.
+func (m *Member) ReportSilence() {
+	m.monitor.Report(silence+m.role, fmt.Errorf("the coordinator of %s does not respond", m.group))
 }
 
 // PollError reports a fetch error or a group session error. The caller must clear a fetch

@@ -21,10 +21,11 @@ const (
 	Commit                   // committing offsets
 	Topic                    // a job topic exists, and all partitions have leaders
 
-	// Membership and connection have one component each for Jobs and Retries.
+	// Membership, connection and silence have one component each for Jobs and Retries.
 	membership = Topic + 1
 	connection = membership + 2
-	components = connection + 2
+	silence    = connection + 2
+	components = silence + 2
 )
 
 // Monitor reports changes of readiness to the engine, in order. It is safe for concurrent use.

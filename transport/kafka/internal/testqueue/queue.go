@@ -46,7 +46,12 @@ func New(t *testing.T, partitions int32, o kafka.Options) *Queue {
 // NewInAnyTier is New for the few tests that the default tier runs too.
 func NewInAnyTier(t *testing.T, partitions int32, o kafka.Options) *Queue {
 	t.Helper()
-	server := Server(t)
+	return NewOn(t, Server(t), partitions, o)
+}
+
+// NewOn is NewInAnyTier on the given server.
+func NewOn(t *testing.T, server *testkafka.Server, partitions int32, o kafka.Options) *Queue {
+	t.Helper()
 	q := &Queue{T: t, Server: server, Topic: server.Topic(t, partitions), Options: o, Logs: &Log{}}
 	if o.SessionTimeout == 0 {
 		q.Options.SessionTimeout = 10 * time.Second
