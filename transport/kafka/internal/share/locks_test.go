@@ -86,18 +86,3 @@ func TestLocksExpireWhileNoBrokerResponds(t *testing.T) {
 	proxy.Resume(testproxy.ToServer)
 	q.Done(s, q.Receive(s, n)...)
 }
-
-func TestStallWithinTheLockDurationCancelsNoJob(t *testing.T) {
-	t.Parallel()
-	q := newQueue(t, "30000", kafka.Options{})
-	testqueue.SetGroupConfig(t, q.Client, q.Options.Group, "share.session.timeout.ms", "45000")
-	q.Push(0, testqueue.Jobs(1)...)
-	s, proxy := q.OpenSource(&testqueue.Notices{})
-	d := q.Receive(s, 1)[0]
-	q.ReceiveNothing(s, time.Second) // leaves a fetch waiting
-	proxy.Stall(testproxy.ToServer)
-	<-time.After(13 * time.Second) // the client's default timeout is 10 s
-	proxy.Resume(testproxy.ToServer)
-	q.ReceiveNothing(s, 2*time.Second)
-	q.Done(s, d)
-}

@@ -65,8 +65,6 @@ const (
 	joinTimeout = 60 * time.Second
 	// connIdleTimeout is long, because a share session ends with its connection.
 	connIdleTimeout = 15 * time.Minute
-	// responseTimeout is the default duration of a lock, for the same reason: a timeout closes the connection.
-	responseTimeout = 30 * time.Second
 )
 
 // Open returns a source once both members have joined. For the share group, that takes one
@@ -124,7 +122,6 @@ func (s *Source) openClient(jobTopics []string) error {
 		kgo.FetchMaxWait(fetchMaxWait), kgo.FetchMaxBytes(group.FetchMaxBytes), kgo.FetchMaxPartitionBytes(group.FetchMaxPartitionBytes),
 		kgo.ShareAckCallback(s.results.add),
 		kgo.RetryTimeout(producer.SettleTimeout),
-		kgo.RequestTimeoutOverhead(responseTimeout),
 		kgo.ConnIdleTimeout(connIdleTimeout),
 		kgo.WithHooks(s.health, hooks{s}),
 	)
