@@ -68,14 +68,14 @@ func TestNineCutConnectionsCountNoCrash(t *testing.T) {
 	}, "RabbitMQ4", "RabbitMQClassic", "Kafka")
 }
 
-func TestTwoOutagesLeaveAnOrderIntact(t *testing.T) {
+func TestRepeatedOutagesLeaveAnOrderIntact(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		p := newLinkedProject(t, b, "queue")
 		first := p.Publish(`--payload={"ms":8000}`, withKey(0))
 		second := p.Publish(withKey(0))
-		p.passOn(2)
+		p.passOn(3) // on RabbitMQ, a host excuses one of the first two by itself
 		p.AwaitSuccess(time.Minute, first, second)
 		if !slices.Equal(slices.Compact(p.starts()), []string{first, second}) {
 			t.Errorf("the jobs started in the order %v", p.starts())
