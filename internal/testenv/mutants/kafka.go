@@ -10,7 +10,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a record is finished after its revocation", file: dir + "group/settle.go", pkg: pkg, test: "TestRevocationCommitsDrainedJobsAndLateResultsAreStale",
-			old: "\tif e.isStale() {\n\t\tdone(core.ErrStale)\n\t\treturn\n\t}\n", new: "",
+			old: "\tif p.stale {\n\t\tdone(core.ErrStale)\n\t\treturn\n\t}\n", new: "",
 		},
 		{
 			bug: "Kafka: finished offsets are not restored", file: dir + "group/restore.go", pkg: pkg, test: "TestNextOwnerSkipsOffsetsFinishedAboveAStuckRecord",
@@ -166,7 +166,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a final commit confirms the assignment", file: dir + "group/session.go", pkg: pkg, test: "TestFinalCommitDoesNotConfirmTheAssignment",
-			old: "s.confirmAssigned(e, f)", new: "f(nil)",
+			old: "s.confirmAssigned(p, f)", new: "f(nil)",
 		},
 	}
 }

@@ -221,7 +221,7 @@ func (m *member) applyCommit(snap *snapshot) {
 		p.dirty = true
 		p.reserved = append(p.reserved, snap.reserved...)
 		awaitsRebalance := isRebalanceError(err) && time.Since(p.waitingSince) < CommitTimeout
-		if awaitsRebalance || p.holdsResultsLocked() {
+		if awaitsRebalance {
 			p.callbacks = append(snap.callbacks, p.callbacks...)
 			snap.callbacks = nil
 		}

@@ -103,7 +103,7 @@ func (s *Source) forward(e *entry) {
 			s.retryForward(e, forwardBackoff)
 		}
 	}
-	s.confirmAssigned(e, func(err error) {
+	s.confirmAssigned(e.part, func(err error) {
 		if err != nil {
 			done(err)
 			return

@@ -158,9 +158,7 @@ func (p *partition) dispatch(e *entry) *core.Delivery {
 	}
 	d := e.delivery()
 	if e.mayBeOrdered() {
-		p.ordered[e] = struct{}{}
-		p.hasOrder = true
-		d.Lost = p.lapse
+		d.Lapsed = p.member.lapse
 	}
 	return d
 }
@@ -180,7 +178,6 @@ func (p *partition) endFlight(e *entry) {
 		notify.Wake(s.wakeReceive)
 	}
 	p.setCounted(e, false)
-	delete(p.ordered, e)
 	if s.exclusive == e {
 		s.exclusive = nil
 		notify.Wake(s.wakeReceive)

@@ -35,8 +35,6 @@ type entry struct {
 	// finished is set once the record is finished, or once a new entry has taken over for an in-place retry.
 	finished bool
 	detached bool
-	// lapsed is set once a new entry has taken over because the session has lapsed.
-	lapsed bool
 }
 
 var _ core.Republisher = (*entry)(nil)
@@ -48,9 +46,6 @@ const PoisonThreshold = 2
 func (e *entry) suspectedPoison() bool {
 	return e.crashes >= PoisonThreshold || e.retry != nil && e.retry.Crashes > 0
 }
-
-// isStale reports whether the delivery of e can no longer be settled. It requires source.mu.
-func (e *entry) isStale() bool { return e.part.stale || e.lapsed }
 
 // detach copies the record, which otherwise keeps its whole fetched batch in memory.
 func (e *entry) detach() {

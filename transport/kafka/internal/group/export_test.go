@@ -104,7 +104,7 @@ func (s *Source) ConfirmWithFinalCommit(ctx context.Context, d *core.Delivery, r
 	s.mu.Lock()
 	m.lastContact = time.Time{}
 	s.mu.Unlock()
-	s.confirmAssigned(d.Native.(*entry), result)
+	s.confirmAssigned(p, result)
 	return m.commitFinal(ctx, []*partition{p})
 }
 

@@ -27,7 +27,7 @@ func (s *Source) Isolate(_ context.Context, d *core.Delivery, body []byte) (*cor
 		p.setCounted(e, isCounted)
 		p.retries.Set(e.record.Offset, retry)
 	}
-	err = s.commitChange(e, func() { set(retry, true) }, func() { set(previous, false) })
+	err = s.commitChange(e.part, func() { set(retry, true) }, func() { set(previous, false) })
 	if err != nil {
 		return nil, err
 	}
@@ -47,17 +47,16 @@ func (s *Source) MarkAlone(_ context.Context, d *core.Delivery) error {
 	set := func(inFlight bool) {
 		e.part.crashes.SetInFlight(e.record.Offset, inFlight)
 	}
-	return s.commitChange(e, func() { set(true) }, func() { set(false) })
+	return s.commitChange(e.part, func() { set(true) }, func() { set(false) })
 }
 
-// commitChange applies a change to e, waits for its commit and undoes it if that fails. apply and
-// undo run under s.mu, and only while e is not stale.
-func (s *Source) commitChange(e *entry, apply, undo func()) error {
-	p := e.part
+// commitChange applies a change to p, waits for its commit and undoes it if that fails. apply and
+// undo run under s.mu, and only while p is assigned.
+func (s *Source) commitChange(p *partition, apply, undo func()) error {
 	err := notify.Result(func(done func(error)) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if e.isStale() {
+		if p.stale {
 			done(core.ErrStale)
 			return
 		}
@@ -67,7 +66,7 @@ func (s *Source) commitChange(e *entry, apply, undo func()) error {
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil && !e.isStale() {
+	if err != nil && !p.stale {
 		undo()
 		p.dirty = true
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -113,40 +112,11 @@ func (m *member) seekCoordinator(timeout time.Duration) {
 	_, _ = req.RequestWith(ctx, m.client) // OnBrokerRead notes the answer
 }
 
-// lapseLocked cancels the ordered jobs in flight. Their records run again if the member keeps its partitions.
+// lapseLocked makes the engine stop and release the ordered jobs in flight.
 func (m *member) lapseLocked() {
 	m.lapsed = true
-	for p := range m.partitionsLocked {
-		if len(p.ordered) == 0 {
-			continue
-		}
-		for e := range p.ordered {
-			p.takeBack(e)
-		}
-		close(p.lapse)
-		p.lapse = make(chan struct{})
-	}
-}
-
-// takeBack replaces an entry in flight with a ready one. That counts no crash.
-func (p *partition) takeBack(e *entry) {
-	next := &entry{
-		part: p, record: e.record, crashes: e.crashes, foreign: e.foreign, dueRank: e.dueRank, key: e.key, retry: e.retry,
-		isolated: e.isolated && e.retry == nil, mayHaveRun: true, reported: true,
-	}
-	if slices.Contains(p.counted, e) {
-		next.retry = e.retry.WithoutCrash()
-		p.retries.Set(e.record.Offset, next.retry)
-	}
-	if p.reservesRecords() {
-		p.crashes.SetInFlight(e.record.Offset, false)
-	}
-	p.dirty = true
-	e.lapsed = true
-	p.endFlight(e)
-	if p.active() {
-		p.insertReady(next)
-	}
+	close(m.lapse)
+	m.lapse = make(chan struct{})
 }
 
 // mayBeOrdered errs on the side of an order, because only the engine decodes a record.
@@ -156,10 +126,4 @@ func (e *entry) mayBeOrdered() bool {
 		return b.Ordering == core.OrderingPartition
 	}
 	return len(e.record.Key) > 0 || e.foreign || bytes.Contains(e.record.Value, []byte(`"partitionKey"`))
-}
-
-// holdsResultsLocked reports whether settlements wait for a later commit instead of failing. After a lapse the
-// engine would not repeat them, and so would never learn that their jobs are finished.
-func (p *partition) holdsResultsLocked() bool {
-	return p.hasOrder && p.member.isSilentLocked() && !p.source.stopped
 }

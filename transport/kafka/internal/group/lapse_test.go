@@ -18,9 +18,11 @@ import (
 
 var bothProtocols = []kafka.Protocol{kafka.ProtocolClassic, kafka.ProtocolNext}
 
-func isLost(d *core.Delivery) bool {
+func isCancelled(d *core.Delivery) bool {
 	select {
 	case <-d.Lost:
+		return true
+	case <-d.Lapsed:
 		return true
 	default:
 		return false
@@ -66,7 +68,7 @@ func TestOutageWithinTheSessionCancelsNoJob(t *testing.T) {
 			t.Cleanup(func() { q.Close(s) })
 			ds := q.Receive(s, 3)
 			checks = append(checks, func(outage string, job int) {
-				if isLost(ds[job]) {
+				if isCancelled(ds[job]) {
 					t.Errorf("%s, protocol %s: %s has cancelled the job", name, protocol, outage)
 					return
 				}
@@ -147,7 +149,7 @@ func TestCutOffMemberStopsOrderedJobsBeforeTheyRunElsewhere(t *testing.T) {
 				cutOff(proxy)
 				second, _, _ := q.Open()
 				q.Receive(second, 1)
-				if !isLost(ds[0]) {
+				if !isCancelled(ds[0]) {
 					t.Error("the job runs on both members")
 				}
 				if notices.Status().Ready {
@@ -155,11 +157,14 @@ func TestCutOffMemberStopsOrderedJobsBeforeTheyRunElsewhere(t *testing.T) {
 				}
 				proxy.Refuse(false)
 				proxy.Resume(testproxy.ToServer)
-				err := q.Settle(first, testqueue.AllDone(ds[0])...)[0]
-				if !errors.Is(err, core.ErrStale) {
-					t.Errorf("late settlement: %v, want ErrStale", err)
-				}
-				testqueue.Eventually(t, "the job without a key is cancelled too", func() bool { return isLost(ds[2]) })
+				testqueue.Eventually(t, "the late result is stale", func() bool {
+					err := q.Settle(first, testqueue.AllDone(ds[0])...)[0]
+					if err == nil {
+						t.Fatal("the late result is committed")
+					}
+					return errors.Is(err, core.ErrStale)
+				})
+				testqueue.Eventually(t, "the job without a key is cancelled too", func() bool { return isCancelled(ds[2]) })
 			})
 		}
 	}
@@ -175,5 +180,8 @@ func TestRebalanceThatOutlastsTheSessionCancelsNoJob(t *testing.T) {
 	_, _, proxy := q.Open()
 	testqueue.Crash(proxy)
 	q.Open() // waits for the crashed member
+	if isCancelled(ds[0]) {
+		t.Error("the ordered job is cancelled")
+	}
 	q.Done(s, ds...)
 }

@@ -50,7 +50,8 @@ type member struct {
 	lastFetchErr time.Time
 	// lastHeartbeat is when the last answered heartbeat was sent, by the wall clock.
 	lastHeartbeat time.Time
-	lapsed        bool // see lapse.go
+	lapsed        bool          // see lapse.go
+	lapse         chan struct{} // Delivery.Lapsed of the ordered jobs; closed and replaced at a lapse
 }
 
 // Fetch limits.
@@ -70,7 +71,7 @@ func (s *Source) newMember(role health.Component) *member {
 	return &member{
 		source: s, role: role, health: s.health.NewMember(role, "group "+s.cfg.ConsumerGroup(), s.fail),
 		clientSet: make(chan struct{}), joined: make(chan struct{}), pollDone: make(chan struct{}),
-		wakeCommit: make(chan struct{}, 1), wakePoll: make(chan struct{}, 1),
+		wakeCommit: make(chan struct{}, 1), wakePoll: make(chan struct{}, 1), lapse: make(chan struct{}),
 		parts: map[string]map[int32]*partition{}, trimOffsets: map[*partition]int64{},
 	}
 }

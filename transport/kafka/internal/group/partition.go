@@ -77,11 +77,6 @@ type partition struct {
 	// counted has the entries in flight whose state in retries counts one crash in advance.
 	counted []*entry
 
-	// See lapse.go.
-	ordered  map[*entry]struct{} // the entries in flight that may have an order
-	lapse    chan struct{}       // their Delivery.Lost
-	hasOrder bool                // such an entry has been dispatched
-
 	// See delay.go.
 	toForward []*entry
 	// forwarding counts the unconfirmed forwards. None starts once revoking is set.
@@ -108,7 +103,7 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 	p := &partition{
 		topicPartition: tp, source: s, member: m, topicID: topicID, leaderEpoch: -1, lost: make(chan struct{}),
 		lane: core.Lane(tp.topic + "/" + strconv.Itoa(int(tp.number))), lookahead: s.minLookahead(),
-		marker: message.LogMarker{TopicID: topicID}, ordered: map[*entry]struct{}{}, lapse: make(chan struct{}),
+		marker: message.LogMarker{TopicID: topicID},
 	}
 	switch delay, isTier := s.cfg.TierDelay(tp.topic); {
 	case isTier:

@@ -213,7 +213,6 @@ func (p *partition) unassign() {
 	delete(m.parts[p.topic], p.number)
 	s.lanes = slices.DeleteFunc(s.lanes, func(q *partition) bool { return q == p })
 	close(p.lost)
-	close(p.lapse)
 	for _, done := range p.callbacks {
 		done(core.ErrStale)
 	}

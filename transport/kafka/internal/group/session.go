@@ -36,13 +36,12 @@ func (m *member) onHeartbeat(sent time.Time) {
 	}
 }
 
-// confirmAssigned calls f with nil once the partition of e is known to be assigned, after a commit if necessary.
+// confirmAssigned calls f with nil once p is known to be assigned, after a commit if necessary.
 // Otherwise f receives an error, possibly with s.mu held.
-func (s *Source) confirmAssigned(e *entry, f func(error)) {
-	p := e.part
+func (s *Source) confirmAssigned(p *partition, f func(error)) {
 	s.mu.Lock()
 	switch {
-	case e.isStale():
+	case p.stale:
 		s.mu.Unlock()
 		f(core.ErrStale)
 	case p.member.mayBeEvictedLocked():
@@ -52,7 +51,7 @@ func (s *Source) confirmAssigned(e *entry, f func(error)) {
 				return
 			}
 			// The commit may have been the partition's final one, so the check is repeated.
-			s.confirmAssigned(e, f)
+			s.confirmAssigned(p, f)
 		})
 		p.requestCommit()
 		s.mu.Unlock()

@@ -62,7 +62,7 @@ func (s *Source) SettleOne(item *core.Settlement, done func(error)) {
 
 // replace produces r and then finishes e.
 func (s *Source) replace(e *entry, r *kgo.Record, done func(error)) {
-	s.confirmAssigned(e, func(err error) {
+	s.confirmAssigned(e.part, func(err error) {
 		if err != nil {
 			done(err)
 			return
@@ -116,7 +116,7 @@ func (s *Source) finish(e *entry, done func(error)) {
 
 func (s *Source) finishLocked(e *entry, done func(error)) {
 	p := e.part
-	if e.isStale() {
+	if p.stale {
 		done(core.ErrStale)
 		return
 	}
@@ -148,7 +148,7 @@ func (s *Source) release(e *entry) error {
 	defer s.mu.Unlock()
 	p := e.part
 	switch {
-	case e.isStale():
+	case p.stale:
 		return core.ErrStale
 	case !e.inFlight:
 		return nil

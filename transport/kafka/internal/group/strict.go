@@ -92,7 +92,7 @@ func (s *Source) retryInPlace(e *entry, item *core.Settlement, done func(error))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := e.part
-	if e.isStale() {
+	if p.stale {
 		done(core.ErrStale)
 		return
 	}
