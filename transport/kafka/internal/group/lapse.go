@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"math"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,6 +41,21 @@ func (m *member) retryTimeout(key int16) time.Duration {
 		}
 	}
 	return cluster.AdminTimeout
+}
+
+var _ kgo.HookBrokerConnect = (*member)(nil)
+
+// OnBrokerConnect stops dispatching after a failed connection, until a commit succeeds. The client repeats a
+// commit until it times out, and every job that started meanwhile might run twice.
+func (m *member) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if err == nil {
+		return
+	}
+	m.source.mu.Lock()
+	defer m.source.mu.Unlock()
+	for p := range m.partitionsLocked {
+		p.commitFailed = true
+	}
 }
 
 // lapseAfter is the silence after which the session lapses. Its margin lets handlers return.

@@ -185,3 +185,17 @@ func TestRebalanceThatOutlastsTheSessionCancelsNoJob(t *testing.T) {
 	}
 	q.Done(s, ds...)
 }
+
+func TestDispatchStopsAtARefusedConnection(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	q := orderedQueue(t, testqueue.Server(t), kafka.ProtocolClassic, 45*time.Second)
+	s, _, proxy := q.Open()
+	d := q.Receive(s, 1)[0]
+	testqueue.Crash(proxy)
+	s.Settle(testqueue.AllDone(d), func(int, error) {})
+	<-time.After(2 * time.Second) // the commit has not timed out yet
+	q.ReceiveNothing(s, 100*time.Millisecond)
+	proxy.Refuse(false)
+	q.Receive(s, 2)
+}

@@ -55,7 +55,7 @@ type partition struct {
 	crashes      offsets.Crashes
 	retries      offsets.Retries
 	dirty        bool // changed since the last commit
-	commitFailed bool // the last commit failed, and not because of a rebalance
+	commitFailed bool // the last commit failed, and not because of a rebalance; or a connection has failed since
 	metadataFull bool // the last commit could not list all finished offsets
 	callbacks    []func(error)
 	// waitingSince is when the first of the callbacks was added.
