@@ -74,7 +74,7 @@ func TestConnectionMistakesFailWithAFix(t *testing.T) {
 		"SASL without TLS":        {"kafka://worker:" + canary + "@" + both, true, "use kafka+tls://"},
 		"another CA":              {"kafka+tls://" + foreign, true, "set tls.ca of the transport"},
 		"nobody listens":          {"kafka://" + closed, false, closed},
-		"an unknown host":         {"kafka://nowhere.invalid:9092", false, "nowhere.invalid"},
+		"an unknown host":         {"kafka://no..where:9092", false, "no..where"}, // the resolver rejects it without a query
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
