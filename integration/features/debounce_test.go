@@ -162,7 +162,8 @@ func TestFailures(t *testing.T) {
 			s.after(100*time.Millisecond, "plain")
 			s.State.Down.Store(false)
 			s.State.Hangs.Store(false)
-			s.after(10*time.Second, "plain", "99")
+			s.after(9*time.Second, "plain") // without a list of hosts, the grace period takes 10 s
+			s.after(6*time.Second, "plain", "99")
 		})
 	}
 }
