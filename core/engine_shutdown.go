@@ -92,8 +92,9 @@ func (e *Engine) waitForHandlers(ctx context.Context) {
 }
 
 // drain waits for the jobs in flight and ends the engine's goroutines. Handlers that outlast
-// ShutdownTimeout are cancelled, and abandoned if they still do not return.
+// ShutdownTimeout are cancelled, and abandoned if they still do not return. Results wait as long for a broker that is away.
 func (e *Engine) drain() {
+	began := time.Now()
 	e.signals.draining.raise()
 	if !e.waitUntil(e.ledger.allDecided, e.settings.ShutdownTimeout, 0) {
 		e.signals.cancelHandlers(ErrStopping)
@@ -102,6 +103,7 @@ func (e *Engine) drain() {
 		}
 	}
 	e.waitUntil(e.ledger.isEmpty, settleWait, abortWait)
+	e.waitUntil(e.ledger.holdsNoJob, e.settings.ShutdownTimeout-time.Since(began), 0)
 	e.signals.quit.raise()
 	// This also unblocks an unresponsive DeadSink.
 	e.signals.cancelHandlers(ErrStopping)

@@ -45,7 +45,7 @@ func (e *Engine) createParts() {
 	e.runner.setSlots(s.Binding.Concurrency)
 	e.completer = &completer{stages: e.stages, handlerCtx: handlerCtx, woken: newWakeChannel()}
 	e.settler = &settler{
-		settings: s, events: e.events,
+		settings: s, events: e.events, draining: draining,
 		pendingAdded: newWakeChannel(), deadAdded: newWakeChannel(), resultsAdded: newWakeChannel(),
 	}
 

@@ -168,6 +168,9 @@ func (l *ledger) requestYield(lanes []Lane) {
 
 func (l *ledger) allDecided() bool { return l.undecided.Load() == 0 }
 
+// holdsNoJob is isEmpty, but ignores a Receive in progress.
+func (l *ledger) holdsNoJob() bool { return l.size.Load() == 0 }
+
 func (l *ledger) isEmpty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

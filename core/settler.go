@@ -22,6 +22,7 @@ type settler struct {
 	settlerLinks
 	settings *settings
 	events   *emitter
+	draining <-chan struct{}
 
 	// Owned by run.
 	source Source
@@ -289,5 +290,8 @@ func (s *settler) retryLater(t *task, err error) {
 		ev.N = t.failedSettles
 	})
 	retry := backoff.Policy{First: 50 * time.Millisecond, Limit: 5 * time.Second}
+	if isClosed(s.draining) { // the shutdown may end before a later try
+		retry.Limit = time.Second
+	}
 	time.AfterFunc(retry.Delay(t.failedSettles), func() { s.enqueue(t) })
 }

@@ -152,6 +152,21 @@ func TestAbortDoesNotWaitForHandlers(t *testing.T) {
 	})
 }
 
+func TestShutdownKeepsResultsThroughAnOutageWithinItsTimeout(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.pushJobs(1, "job", "job")
+		e := s.start(map[string]core.Handler{"job": work(time.Second)})
+		s.pass(time.Millisecond)
+		s.m.Down()
+		time.AfterFunc(23*time.Second, s.m.Up)
+		err := e.drain()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.wantOutcomes("job-0", core.OutcomeSuccess)
+	})
+}
+
 func TestShutdownDuringAnOutageListsUnsettledJobs(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		s.pushJobs(2, "job", "job")
