@@ -43,10 +43,7 @@ func onEachLease(t *testing.T, test func(*testing.T, *rivals)) {
 			t.Parallel()
 			sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 				r := startRivals(t, w, setting)
-				r.owner.store.Down.Store(true)
-				r.other.store.Down.Store(true)
-				sim.Advance(2 * state.LeaseTime)
-				r.other.store.Down.Store(false)
+				r.passOutage()
 				test(t, r)
 			})
 		})
@@ -77,6 +74,14 @@ processes: {p: {transport: broker, queue: p, concurrency: 1, handler_timeout: 1h
 	r.broker.Push("p", r.broker.Held("p").InFlight[0])
 	sim.Advance(5 * time.Second)
 	return r
+}
+
+// passOutage leaves the owner cut off.
+func (r *rivals) passOutage() {
+	r.owner.store.Down.Store(true)
+	r.other.store.Down.Store(true)
+	sim.Advance(2 * state.LeaseTime)
+	r.other.store.Down.Store(false)
 }
 
 func (r *rivals) push(id, jobType string) {
@@ -146,6 +151,22 @@ func TestNewJobsStartSoonOnceAllHostsAreBack(t *testing.T) {
 		sim.Advance(4 * time.Second)
 		if r.other.starts.Load() != 1 {
 			t.Errorf("%d jobs have started", r.other.starts.Load())
+		}
+	})
+}
+
+func TestTheBrokerHasTimeToRecoverAStepAfterAnOutage(t *testing.T) {
+	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+		r := startRivals(t, w, "")
+		r.other.Stop()
+		r.broker.Purge("p", 0)
+		r.other = r.start()
+		r.passOutage()
+		sim.Advance(state.LeaseTime + 10*time.Second)
+		early := r.other.starts.Load()
+		sim.Advance(state.LeaseTime)
+		if early != 0 || r.other.starts.Load() != 1 {
+			t.Errorf("the step was published %d times while its broker would recover it, and %d times in all", early, r.other.starts.Load())
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
@@ -77,7 +78,7 @@ func (s *simulation) startOnSharedState() {
 	service := s.OpenForTest(sim.Program{
 		Role: host.RoleHost, Registry: s.registry, Config: cfg,
 		Drivers:  map[string]core.Driver{cfg.Process("play").Transport: s.broker.Open()},
-		Features: []host.Feature{trackingfeature.Feature, idempotency.Feature},
+		Features: []host.Feature{trackingfeature.Feature, idempotency.Feature, fleet.Feature},
 	})
 	h, err := service.NewHost(cfg.Processes, host.RunOptions{})
 	must(s.t, err)

@@ -188,8 +188,8 @@ func (r *reconciler) reconcileRun(w *openWorkflow) bool {
 // check returns the queue that a step is waiting for, or nil if it runs or is not due.
 func (r *reconciler) check(w *openWorkflow, s *node) *queueRow {
 	if s.State.isRunning() && s.LeaseOwner != "" {
-		// The broker usually delivers the job of a crashed worker again by itself.
-		if r.now().Sub(later(s.leaseEnd(r.now()), r.GaplessSince)) > leaseTime {
+		// The broker usually delivers the job of a crashed worker again by itself. After an outage, its lease starts again too.
+		if r.now().Sub(later(s.leaseEnd(r.now()), r.GaplessSince.Add(leaseTime))) > leaseTime {
 			w.sendAgain(s, 1)
 		}
 		return nil

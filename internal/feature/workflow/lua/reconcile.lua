@@ -63,8 +63,8 @@ end
 local function check(w, s)
   local _, expiry = leaseOf(w, s)
   if RUNNING[s.state] and expiry then
-    -- The broker usually delivers the job of a crashed worker again by itself.
-    if now() > math.max(expiry, since) + LEASE then sendAgain(w, s, 1) end
+    -- The broker usually delivers the job of a crashed worker again by itself. After an outage, its lease starts again too.
+    if now() > math.max(expiry, since + LEASE) + LEASE then sendAgain(w, s, 1) end
     return nil
   end
 
