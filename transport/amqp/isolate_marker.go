@@ -61,8 +61,8 @@ func (s *source) MarkAlone(ctx context.Context, d *core.Delivery) error {
 	return err
 }
 
-// lockIsolation acquires the driver's isolation lock until h is settled or stale. With ordering:
-// queue no other job is prefetched, so the lock is not needed.
+// lockIsolation acquires the driver's isolation lock until h is settled or stale, and at most for
+// consume.IsolationTime. With ordering: queue no other job is prefetched, so the lock is not needed.
 func (s *source) lockIsolation(ctx context.Context, h *consume.Delivery) error {
 	if h.Settled == nil {
 		return nil
@@ -77,6 +77,7 @@ func (s *source) lockIsolation(ctx context.Context, h *consume.Delivery) error {
 	go func() {
 		select {
 		case <-h.Settled:
+		case <-time.After(consume.IsolationTime):
 		case <-h.Session.Lost:
 		}
 		<-s.driver.isolationLock

@@ -8,6 +8,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
@@ -151,4 +152,25 @@ func TestPausedWorkerDoesNotHoldTheIsolationLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.done(paused, next)
+}
+
+func TestLongIsolatedJobHoldsUpNoQueueForLong(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	w := newFixture(t, testrabbit.V4, Options{})
+	d := w.driver()
+	isolated := amqp091.Publishing{Body: []byte(job("j")), DeliveryMode: amqp091.Persistent, Headers: amqp091.Table{message.HeaderIsolated: markerPrefix + "x"}}
+	own, _ := w.openOn(d)
+	other, _ := w.openOn(d, func(b *core.Binding) { b.Queue = "other" })
+	w.push(isolated)
+	long := w.receive(own, 1)[0]
+	err := own.MarkAlone(t.Context(), long)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.push(raws(1)...)
+	w.pushTo("other", isolated)
+	w.done(own, w.receive(own, 1)[0])
+	w.done(other, w.receive(other, 1)[0])
+	w.done(own, long)
 }

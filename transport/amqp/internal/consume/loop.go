@@ -140,8 +140,12 @@ func (s *Subscription) restartAfter(session *Session, deliveries <-chan amqp091.
 	return s.resume(session, s.Prefetch())
 }
 
+// IsolationTime bounds how long an isolated job keeps others at the broker. It may wait long for its turn, or run
+// long, and the engine decides what starts beside it.
+const IsolationTime = 5 * time.Second
+
 // isolate cancels the consumer so that the prefetch can change. If h runs alone, it
-// requeues the later deliveries, passes h on and waits for its settlement. It reports
+// requeues the later deliveries, passes h on and waits for its settlement or IsolationTime. It reports
 // whether to consume again.
 func (s *Subscription) isolate(session *Session, deliveries <-chan amqp091.Delivery, h *Delivery, isolated bool) bool {
 	if !isolated {
@@ -174,9 +178,12 @@ func (s *Subscription) isolate(session *Session, deliveries <-chan amqp091.Deliv
 	for range len(kept) {
 		s.Deliver(<-kept)
 	}
+	limit := time.After(IsolationTime)
 	for {
 		select {
 		case <-h.Settled:
+			return true
+		case <-limit:
 			return true
 		case <-s.pauseChanged:
 			if s.paused.Load() {
