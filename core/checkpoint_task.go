@@ -33,6 +33,9 @@ func (s *settings) restoreCheckpoints(ctx context.Context, tasks []*task) {
 	var returned []*task
 	var jobs []*Job
 	for _, t := range tasks {
+		if t.job == nil || t.malformed != nil {
+			continue
+		}
 		if t.isRedelivered() || t.delivery.Returned || t.job.Checkpoint().Saves > 0 {
 			returned = append(returned, t)
 			jobs = append(jobs, t.job)

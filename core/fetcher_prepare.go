@@ -14,16 +14,20 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 	// After an interrupt, a count that the witness has not corrected could still end a job.
 	f.engine.countCrashes(context.WithoutCancel(ctx), tasks)
 	runnable = tasks[:0]
+	var ended []*task
 	for _, t := range tasks {
 		decision, decided := f.prepare(t)
-		if decided && decision.Reason == ReasonCrashed {
-			f.settings.restoreCheckpoints(ctx, []*task{t})
-		}
 		if decided {
-			f.engine.decide(t, decision)
+			t.decision = decision
+			ended = append(ended, t)
 		} else {
 			runnable = append(runnable, t)
 		}
+	}
+	// A dead letter gets the checkpoint, and the store's copy is deleted.
+	f.settings.restoreCheckpoints(context.WithoutCancel(ctx), ended)
+	for _, t := range ended {
+		f.engine.decide(t, t.decision)
 	}
 	return runnable, err
 }

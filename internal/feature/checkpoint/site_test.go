@@ -333,6 +333,24 @@ func TestJobsWithoutCheckpointsAndIdleHostsMakeNoCalls(t *testing.T) {
 	})
 }
 
+func TestCheckpointIsDeletedWhenItsJobExpiresAfterACrash(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		deadline := time.Now().Add(10 * time.Second).Unix()
+		s.broker.Push("p", fmt.Appendf(nil, `{"v":1,"jobId":"job","jobType":"long","payload":[1000],"meta":{"deadline":%d}}`, deadline))
+		w := s.work()
+		sim.Advance(3 * time.Second)
+		w.kill()
+		sim.Advance(time.Minute)
+		stored := len(s.State.Snapshot())
+		s.work()
+		sim.Advance(5 * time.Second)
+		left := s.State.Snapshot()
+		if stored != 1 || len(left) > 0 || s.runsStarted() != 1 {
+			t.Errorf("%d runs have stored %d checkpoints, and left %v", s.runsStarted(), stored, left)
+		}
+	})
+}
+
 func TestCheckpointIsDeletedWhenItsJobEnds(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.publish("job", "long", 300)
