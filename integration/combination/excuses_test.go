@@ -263,6 +263,13 @@ func (m model) mayBeUnrecorded(p *publish, at time.Time) excuse {
 	return ""
 }
 
+// mayBeRecordedAfter covers two publishes of one id that overlap. The client sees that a host has reviewed an
+// inserted row just before that host records it.
+func (m model) mayBeRecordedAfter(earlier, later *publish) excuse {
+	isInserted := m.isReal && m.keepsDeliveries && earlier != later && earlier.cause.is(actOutbox)
+	return excuseIf(isInserted && later.cause.begin.Sub(earlier.cause.end) < writeInterval, "a host was still recording the earlier publish")
+}
+
 // mayBeRewound covers the repeat of an ordered job after later ones. A log starts the next job before the
 // broker has confirmed the result of the last, unless its order is strict.
 func (m model) mayBeRewound(r *run) excuse {

@@ -161,12 +161,13 @@ func TestTheBrokerHasTimeToRecoverAStepAfterAnOutage(t *testing.T) {
 		r.other.Stop()
 		r.broker.Purge("p", 0)
 		r.other = r.start()
+		sim.Advance(2 * time.Second)
 		r.passOutage()
 		sim.Advance(state.LeaseTime + 10*time.Second)
 		early := r.other.starts.Load()
 		sim.Advance(state.LeaseTime)
 		if early != 0 || r.other.starts.Load() != 1 {
-			t.Errorf("the step was published %d times while its broker would recover it, and %d times in all", early, r.other.starts.Load())
+			t.Errorf("the step was published %d times while its broker would recover it, and %d times in all:\n%s", early, r.other.starts.Load(), &r.Log)
 		}
 	})
 }
