@@ -22,7 +22,7 @@ func TestNewCommandsAndHostsWorkWithADeadNodeInTheURL(t *testing.T) {
 			for _, node := range cluster.Nodes[1:] {
 				client := node.Client()
 				e2e.Eventually(t, limit, "the Cluster is healthy again", func() bool {
-					slots := fmt.Sprint(client.ClusterSlots(t.Context()).Val())
+					slots := fmt.Sprint(client.ClusterSlots(t.Context()).Val()) //nolint:staticcheck // the drivers use this command
 					return !strings.Contains(slots, dead.Addr) && strings.Contains(client.ClusterInfo(t.Context()).Val(), "cluster_state:ok")
 				})
 			}

@@ -56,7 +56,7 @@ func (c *cluster) findLiveNode(ctx context.Context) (string, error) {
 	addrs := slices.Concat(c.known[first:], c.known[:first])
 	c.mu.Unlock()
 	answer := askForSlots(ctx, addrs, func(ctx context.Context, addr string) *goredis.ClusterSlotsCmd {
-		return c.ForAddr(addr).ClusterSlots(ctx)
+		return clusterSlots(ctx, c.ForAddr(addr))
 	})
 	if isDown(answer.err) {
 		return "", answer.err
@@ -114,5 +114,9 @@ func (e *Endpoint) readSlots(ctx context.Context, addr string) *goredis.ClusterS
 	o.Addr = addr
 	client := goredis.NewClient(&o)
 	defer func() { _ = client.Close() }()
-	return client.ClusterSlots(ctx)
+	return clusterSlots(ctx, client)
+}
+
+func clusterSlots(ctx context.Context, node *goredis.Client) *goredis.ClusterSlotsCmd {
+	return node.ClusterSlots(ctx) //nolint:staticcheck // the routing uses this command; see loadSlots
 }
