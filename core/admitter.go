@@ -47,6 +47,7 @@ type admitter struct {
 	// see the next batch one after another.
 	contended                        bool
 	slowBatches                      int // consecutive admissions that took longer than admissionTTL
+	lastBatchTime                    time.Duration
 	stagesCalledAt, waitsRecheckedAt time.Time
 	waitersEmittedAt                 time.Time
 

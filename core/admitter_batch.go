@@ -7,7 +7,7 @@ import (
 )
 
 // maxSlowRepeats is how many slow admissions in a row are repeated. After that the stores count as
-// slow rather than stalled, and jobs start anyway.
+// slow rather than stalled, and jobs start anyway, unless an admission takes twice as long as the one before.
 const maxSlowRepeats = 3
 
 // admitBatch presents a batch to the stages, and then admits, keeps or decides each task. With an
@@ -56,10 +56,13 @@ func (a *admitter) decideObstructed(t *task) bool {
 // admissionTTL, the earliest answer is stale, so the tasks are dated back and confirm returns them.
 func (a *admitter) markAdmitted(tasks []*task, began time.Time) {
 	at := time.Now()
+	took := at.Sub(began)
+	hasStalled := took > 2*a.lastBatchTime
+	a.lastBatchTime = took
 	a.slowBatches++
-	if at.Sub(began) <= admissionTTL {
+	if took <= admissionTTL {
 		a.slowBatches = 0
-	} else if a.slowBatches <= maxSlowRepeats {
+	} else if a.slowBatches <= maxSlowRepeats || hasStalled {
 		at = began
 	}
 	for _, t := range tasks {
