@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
@@ -64,10 +65,11 @@ func TestStepsStayInTheirQueueDuringAnOutage(t *testing.T) {
 			}
 		}
 		s.State.Down.Store(false)
-		time.Sleep(soon)
+		const gracePeriod = 3 * time.Second
+		time.Sleep(gracePeriod + soon)
 		if n := s.runs(); n != steps {
 			t.Errorf("%d runs", n)
 		}
 		s.after(0, workflow.Succeeded, "")
-	})
+	}, fleet.Feature)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -274,7 +275,7 @@ func TestFaults(t *testing.T) {
 			if !isReady(service) || s.step("late").Attempt != 1 {
 				t.Errorf("ready: %t; %+v", isReady(service), s.step("late"))
 			}
-		})
+		}, fleet.Feature)
 	}
 	simulate(t, "other jobs go on when every slot's step has finished in an outage", "concurrency: 2", func(t *testing.T, s *simulation) {
 		s.work()
@@ -285,7 +286,7 @@ func TestFaults(t *testing.T) {
 		s.ran(15*time.Second, "plain")
 		s.State.Down.Store(false)
 		s.after(10*time.Second, workflow.Succeeded, "c d")
-	})
+	}, fleet.Feature)
 	simulate(t, "a shutdown during an outage requeues a finished step", "idempotency: {}", func(t *testing.T, s *simulation) {
 		_, stop := s.work()
 		s.submit("a slow", "b ok <a")
