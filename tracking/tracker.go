@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -91,11 +92,22 @@ func New(store Store, options Options) *Tracker {
 func (t *Tracker) Close(ctx context.Context) error {
 	t.stop()
 	t.loops.Wait()
-	err := t.Flush(ctx)
+	err := t.flushAtExit(ctx)
 	if err == nil && !t.writeParked(ctx) {
 		return storeError(errors.New("open transactions have locked some records, so their latest updates are lost"))
 	}
 	return err
+}
+
+// flushAtExit tries longer in a worker. The record of a publish is also written by its job's worker.
+func (t *Tracker) flushAtExit(ctx context.Context) error {
+	t.mu.Lock()
+	isWorker := len(t.hosted) > 0
+	t.mu.Unlock()
+	if !isWorker {
+		return t.Flush(ctx)
+	}
+	return storehealth.RetryAtExit(ctx, func() error { return t.Flush(ctx) })
 }
 
 // In returns a view of t in which a job id refers to the job of one process. Without it, an id

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -98,6 +99,43 @@ func (c outageCase) run(t *testing.T) {
 	blamed := s.countLogged("jobs.redelivered", "job.suspect", "workflow.step_lost")
 	if blamed > 0 {
 		t.Errorf("the hosts have counted crashes %d times", blamed)
+	}
+}
+
+func TestHostsThatStopDuringAnOutageStoreTheirResults(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T) failingServer{"postgres": restartingPostgres, "redis": restartingRedis} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testenv.Transport(t, name)
+			const hosts = 4
+			server := start(t)
+			s := newLeaseSite(t, server.url, 1, 0)
+			fail := server.startHosts(s, hosts)
+			ids := s.publish("play", "during", "--count="+strconv.Itoa(hosts))
+			s.awaitStarts(hosts)
+			restore := fail()
+			for _, host := range s.hosts {
+				host.Signal(syscall.SIGTERM)
+			}
+			s.signal("during")
+			time.Sleep(12 * time.Second)
+			restore()
+			for _, host := range s.hosts {
+				code := host.Wait(20 * time.Second)
+				if code != 0 {
+					t.Errorf("exit code %d", code)
+				}
+			}
+			e2e.SameIDs(t, "complete records", s.Tracked("complete"), ids)
+			for _, id := range ids {
+				s.publish("play", "during", "--meta=idempotencyKey="+id)
+			}
+			s.addHost(server.url)
+			s.awaitEnd(hosts)
+			e2e.SameIDs(t, "runs", s.RunIDs(), ids)
+		})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 func (s *Store) startRenewalsLocked() {
@@ -85,5 +86,11 @@ func (s *Store) closeLeases(ctx context.Context) error {
 	if stop != nil {
 		stop()
 	}
-	return s.Flush(ctx)
+	s.leases.mu.Lock()
+	hasSuccess := slices.ContainsFunc(s.leases.delayed, func(c Claim) bool { return c.TTL > 0 })
+	s.leases.mu.Unlock()
+	if !hasSuccess { // a command must not wait only to free leases
+		return s.Flush(ctx)
+	}
+	return storehealth.RetryAtExit(ctx, func() error { return s.Flush(ctx) })
 }

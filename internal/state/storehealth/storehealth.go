@@ -60,3 +60,11 @@ func Retry(ctx context.Context, call func() error, giveUp func() bool) error {
 		}
 	}
 }
+
+// RetryAtExit is Retry for the last writes of a host, which exits as soon as its broker is back. A client of Redis
+// can then repeat an old dial error for another second.
+func RetryAtExit(ctx context.Context, call func() error) error {
+	const reconnectTime = 1500 * time.Millisecond
+	began := time.Now()
+	return Retry(ctx, call, func() bool { return time.Since(began) >= reconnectTime })
+}
