@@ -43,6 +43,8 @@ func Wrap(op string, err error) error {
 		return fmt.Errorf("%s: another member still holds this static_id, and a crashed one keeps it until its session expires (the broker's group.consumer.session.timeout.ms): wait, or give each process a static_id of its own: %w: %w", op, core.ErrUnavailable, err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%s: no broker responded in time: check the hosts and ports in the transport's URL: %w", op, err)
+	case errors.Is(err, kerr.UnknownTopicID):
+		return fmt.Errorf("%s: the topic does not exist, or was recreated: %w: %w", op, core.ErrUnavailable, err)
 	case kerr.IsRetriable(err): // the client has already retried
 		return fmt.Errorf("%s: %w: %w", op, core.ErrUnavailable, err)
 	case strings.Contains(err.Error(), "tls alert record"): // the library has no type for it
