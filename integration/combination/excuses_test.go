@@ -140,18 +140,6 @@ func (m model) mayOutliveItsDelivery(r *run, at time.Time) excuse {
 	return excuseIf(isLost && r.End.After(at.Add(-m.startLag)), "an earlier run had just lost its delivery")
 }
 
-// mayRunAlone covers a suspected poison job. It is admitted before it waits for the other handlers to return.
-// suspectsHaveSeenTwoCrashes keeps this from excusing any other job.
-func (m model) mayRunAlone(r *run) excuse {
-	return excuseIf(r.hold.isSuspect, "it waited to run alone")
-}
-
-// mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
-func (m model) mayLosePlace(r *run) excuse {
-	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })
-	return excuseIf(wasSuspect && !m.isKeyed && !m.isStrict, "it was appended as a suspect")
-}
-
 // mayTakeReconnectsForCrashes covers a broker that cannot tell them apart, while no state store can either.
 func (m model) mayTakeReconnectsForCrashes(h *hold) excuse {
 	from := h.publish.cause.begin
@@ -186,16 +174,6 @@ func (m model) mayLoseLateWrite(h *hold) excuse {
 		return "its host ended before the state store was back"
 	}
 	return m.mayBeForgotten(h.until, written)
-}
-
-// mayLoseLease covers the leases of a run at the given time. A host that starts just after an outage
-// does not know that leases have expired meanwhile.
-func (m model) mayLoseLease(r *run, at time.Time) excuse {
-	hasNewcomer := slices.ContainsFunc(m.outages(stateStore), func(p period) bool {
-		startsHost := func(e *event) bool { return e.is(actCrash, actRestart) && e.overlaps(p.end.Add(-recoveryTime), p.end) }
-		return p.overlap(m.admittedAt(r), at) > leaseMargin && m.has(startsHost)
-	})
-	return cmp.Or(excuseIf(hasNewcomer, "a new host did not know of the outage"), m.mayBeForgotten(r.hold.from, at))
 }
 
 // mayForgetSuccess covers the mark that a successful run leaves in the state store.
@@ -261,13 +239,6 @@ func (m model) mayBeUnrecorded(p *publish, at time.Time) excuse {
 		return m.mayMissStore(trackingStore, p.cause.begin, p.cause.end)
 	}
 	return ""
-}
-
-// mayBeRecordedAfter covers two publishes of one id that overlap. The client sees that a host has reviewed an
-// inserted row just before that host records it.
-func (m model) mayBeRecordedAfter(earlier, later *publish) excuse {
-	isInserted := m.isReal && m.keepsDeliveries && earlier != later && earlier.cause.is(actOutbox)
-	return excuseIf(isInserted && later.cause.begin.Sub(earlier.cause.end) < writeInterval, "a host was still recording the earlier publish")
 }
 
 // mayBeRewound covers the repeat of an ordered job after later ones. A log starts the next job before the
