@@ -41,7 +41,7 @@ func (m model) mayRunAlone(r *run) excuse {
 // mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
 func (m model) mayLosePlace(r *run) excuse {
 	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })
-	return excuseIf(wasSuspect && !m.isKeyed && !m.isStrict, "it was appended as a suspect")
+	return excuseIf(wasSuspect && m.appendsSuspects, "it was appended as a suspect")
 }
 
 // mayLoseLease covers the leases of a run at the given time. A host that starts just after an outage

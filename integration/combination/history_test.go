@@ -56,6 +56,8 @@ type traits struct {
 	isKeyed bool
 	// settlesInTwoSteps means that a job moves by a publish and then an acknowledgement.
 	settlesInTwoSteps bool
+	// appendsSuspects means that the broker counts a crash in a copy of the job, at the end of the queue.
+	appendsSuspects bool
 	// hasBlindAcks means that the broker does not confirm an acknowledgement.
 	hasBlindAcks bool
 	// storesOnBroker means that a fault of the broker hits the tracking and state stores too.

@@ -121,6 +121,7 @@ func (p plan) traits(b e2e.Broker) traits {
 	case *e2e.RabbitMQ:
 		known.settlesInTwoSteps = true
 		known.hasBlindAcks = true
+		known.appendsSuspects = true
 	default:
 		known.keepsDeliveries = true
 		known.isKeyed = p.queue != plainQueue && p.queue != levelsQueue

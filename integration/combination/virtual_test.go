@@ -115,6 +115,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 	known.keepsDeliveries = shape.CrashCount != core.SupportWeaker
 	if shape.Partitions > 0 {
 		known.rebalanceTime = shape.Recovery + shape.Drain
+		known.appendsSuspects = true
 	}
 	play(t, s.steps, env, &history{settings: s.settings, traits: known}, counts)
 }

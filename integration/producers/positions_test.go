@@ -83,12 +83,7 @@ func TestHighlyCompressedRecordsAreReadInBoundedMemory(t *testing.T) {
 		return peek.Exited()
 	})
 	s.start()
-	// The records are 1.5 GB, and other tests share the CPU, so the time limit is for each third of them.
-	const skipped = "consumer_jobs_skipped_total"
-	for _, part := range []int{records / 3, 2 * records / 3} {
-		e2e.Eventually(t, patience, fmt.Sprint(part, " records are skipped"), func() bool { return s.metric(skipped, "billing") >= part })
-	}
-	s.awaitMetric(skipped, "billing", records)
+	s.awaitMetric("consumer_jobs_skipped_total", "billing", records)
 	hostKiB := e2e.PeakKiB(s.host.Cmd.Process.Pid)
 	t.Logf("peek took %d MiB and the host %d MiB", peekKiB>>10, hostKiB>>10)
 	if peek.Wait(patience) != 0 || max(peekKiB, hostKiB) > limitKiB {
