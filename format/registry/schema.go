@@ -107,14 +107,10 @@ func (s *schema) convert(f frame) (v value, err error) {
 
 func (s *schema) convertAvro(data []byte) (value, error) {
 	converted, err := s.avro.Convert(data)
-	if err != nil || s.resolver == nil || s.avro.IsBytes() {
-		return value{json: converted.JSON, name: converted.Name, unions: converted.Unions}, err
+	if err == nil && s.resolver != nil && !s.avro.IsBytes() {
+		converted, err = s.resolver.Convert(data)
 	}
-	data, err = s.resolver.Resolve(data)
-	if err != nil {
-		return value{}, err
-	}
-	return s.reader.convertAvro(data)
+	return value{json: converted.JSON, name: converted.Name, unions: converted.Unions}, err
 }
 
 func (s *schema) convertProtobuf(f frame) (value, error) {

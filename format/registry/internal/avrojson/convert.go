@@ -40,6 +40,11 @@ func (s *Schema) Convert(data []byte) (Value, error) {
 	if s.IsBytes() {
 		return Value{JSON: plain.AppendBytes(nil, data)}, nil
 	}
+	return s.convert(data)
+}
+
+// convert takes data in Avro's own encoding, in which all bytes have a length.
+func (s *Schema) convert(data []byte) (Value, error) {
 	c := converter{in: data, out: make([]byte, 0, s.keyBytes+len(data)*3/2+64), limit: plain.Limit(len(data)), tracksPath: s.hasAmbiguousUnion}
 	root := s.root
 	if root.kind == kindUnion { // a topic with several record types

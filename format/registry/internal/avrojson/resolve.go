@@ -14,8 +14,12 @@ type Source struct {
 	References []string
 }
 
-// Resolver rewrites the data of a writer's schema for a reader's, by Avro's rules of schema resolution.
-type Resolver struct{ resolved *avro.Schema }
+// Resolver reads the data of a writer's schema with a reader's, by Avro's rules of schema resolution.
+type Resolver struct {
+	resolved *avro.Schema
+	// output is the reader's schema with the writer's logical types.
+	output *Schema
+}
 
 // NewResolver fails if the reader cannot read the writer's data.
 func NewResolver(writer, reader Source) (*Resolver, error) {
@@ -28,23 +32,27 @@ func NewResolver(writer, reader Source) (*Resolver, error) {
 		return nil, err
 	}
 	resolved, err := avro.Resolve(written, read)
-	return &Resolver{resolved: resolved}, err
+	if err != nil {
+		return nil, err
+	}
+	output, err := withWrittenTypes(writer, reader)
+	return &Resolver{resolved: resolved, output: output}, err
 }
 
 var errUnresolved = errors.New("the data does not fit the latest schema")
 
-// Resolve takes data that Convert has accepted, which bounds its size. Its error does not quote the data.
-func (r *Resolver) Resolve(data []byte) ([]byte, error) {
+// Convert takes data that the writer's schema has accepted, which bounds its size. Its error does not quote the data.
+func (r *Resolver) Convert(data []byte) (Value, error) {
 	var value any
 	_, err := r.resolved.Decode(data, &value, avro.TaggedUnions())
 	if err != nil {
-		return nil, errUnresolved
+		return Value{}, errUnresolved
 	}
 	rewritten, err := r.resolved.Encode(value)
 	if err != nil {
-		return nil, errUnresolved
+		return Value{}, errUnresolved
 	}
-	return rewritten, nil
+	return r.output.convert(rewritten)
 }
 
 // parseStorage leaves out logical types, so that no value changes on its way through Go.

@@ -55,6 +55,8 @@ var primitives = map[string]kind{
 // node is one type of a schema. The nodes of a recursive schema form a cycle.
 type node struct {
 	kind kind
+	// stored is the kind without a logical type.
+	stored kind
 	// name is the full name of a named type, with its namespace.
 	name     string
 	children []*node  // field types, union branches, or the one type of items
@@ -66,6 +68,10 @@ type node struct {
 	time    timeFormat
 	// isAmbiguous marks a union with several named types.
 	isAmbiguous bool
+	// aliases are the former names of a named type, as the schema writes them.
+	aliases []string
+	// fieldNames has the name of each field, followed by its aliases.
+	fieldNames [][]string
 }
 
 // Compile parses a schema. references are the schemas whose named types it uses, each after its own
@@ -143,15 +149,15 @@ func relaxTree(tree any) {
 // compile converts a type that is written inside namespace.
 func (c *compiler) compile(s *avro.SchemaNode, namespace string) *node {
 	if primitive, ok := primitives[s.Type]; ok {
-		return withLogicalType(&node{kind: primitive}, s)
+		return withLogicalType(&node{kind: primitive, stored: primitive}, s)
 	}
 	switch {
 	case s.Type == "array" && s.Items != nil:
-		return &node{kind: kindArray, children: []*node{c.compile(s.Items, namespace)}}
+		return &node{kind: kindArray, stored: kindArray, children: []*node{c.compile(s.Items, namespace)}}
 	case s.Type == "map" && s.Values != nil:
-		return &node{kind: kindMap, children: []*node{c.compile(s.Values, namespace)}}
+		return &node{kind: kindMap, stored: kindMap, children: []*node{c.compile(s.Values, namespace)}}
 	case s.Type == "union" && s.Branches != nil:
-		n := &node{kind: kindUnion}
+		n := &node{kind: kindUnion, stored: kindUnion}
 		for i := range s.Branches {
 			n.children = append(n.children, c.compile(&s.Branches[i], namespace))
 		}
@@ -170,27 +176,31 @@ func (c *compiler) compile(s *avro.SchemaNode, namespace string) *node {
 }
 
 func (c *compiler) define(s *avro.SchemaNode) *node {
-	n := &node{name: fullName(s.Namespace, s.Name)}
+	n := &node{name: fullName(s.Namespace, s.Name), aliases: s.Aliases}
 	c.named[n.name] = n
 	switch s.Type {
 	case "fixed":
 		n.kind = kindBytes
+		n.stored = kindBytes
 		n.isFixed = true
 		n.size = s.Size
 		return withLogicalType(n, s)
 	case "enum":
 		n.kind = kindEnum
+		n.stored = kindEnum
 		for _, symbol := range s.Symbols {
 			n.labels = append(n.labels, string(rawjson.AppendString(nil, symbol)))
 		}
 		return n
 	}
 	n.kind = kindRecord
-	namespace := n.name[:max(strings.LastIndexByte(n.name, '.'), 0)]
+	n.stored = kindRecord
+	namespace := namespaceOf(n.name)
 	for i := range s.Fields {
 		label := string(rawjson.AppendString(nil, s.Fields[i].Name)) + ":"
 		c.keyBytes += len(label)
 		n.labels = append(n.labels, label)
+		n.fieldNames = append(n.fieldNames, append([]string{s.Fields[i].Name}, s.Fields[i].Aliases...))
 		n.children = append(n.children, c.compile(&s.Fields[i].Type, namespace))
 	}
 	if isVariableDecimal(n) {
@@ -205,6 +215,10 @@ func fullName(namespace, name string) string {
 	}
 	return namespace + "." + name
 }
+
+func namespaceOf(name string) string { return name[:max(strings.LastIndexByte(name, '.'), 0)] }
+
+func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 // isVariableDecimal recognizes Debezium's record for a NUMERIC column without a scale.
 func isVariableDecimal(n *node) bool {
