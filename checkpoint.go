@@ -21,6 +21,7 @@ const MaxCheckpointSize = core.MaxCheckpointSize
 var (
 	// ErrYield means that the checkpoint is saved, and that the job should continue in another run, for
 	// example because the worker is stopping. Return it: the job is requeued without using an attempt.
+	// A handler that goes on has yielded all the same, and its later saves and its result do not count.
 	ErrYield = core.ErrYield
 	// ErrInvalidCheckpoint means that the value has no JSON, or is too large. The previous checkpoint stays.
 	ErrInvalidCheckpoint = core.ErrInvalidCheckpoint
@@ -96,20 +97,12 @@ func SaveCheckpointInTx(ctx context.Context, tx database.Tx, value any) error {
 	case err != nil:
 		return err
 	case isUnderTest(ctx):
-		return saveAsIfCommitted(ctx, raw)
+		// The value counts as committed. After a yield, the handler would roll back the work behind it.
+		return core.SaveCheckpointWithoutYield(ctx, raw)
 	case tx.Exec == nil || tx.Dialect != database.Postgres:
 		return fmt.Errorf("%w: SaveCheckpointInTx needs a transaction from postgres.Tx or postgres.PgxTx", ErrInvalid)
 	}
 	return core.SaveCheckpointInTx(ctx, tx.Exec, raw)
-}
-
-// saveAsIfCommitted never yields, because the handler would roll back the work that the value counts.
-func saveAsIfCommitted(ctx context.Context, value json.RawMessage) error {
-	err := core.SaveCheckpoint(ctx, value)
-	if errors.Is(err, ErrYield) {
-		return nil
-	}
-	return err
 }
 
 // prepareCheckpoint returns the JSON of a value that the calling handler may save.

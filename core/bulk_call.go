@@ -144,7 +144,7 @@ func (c *bulkCall) runJob(t *task) {
 // Split. If FinishInTx has refused some jobs of a call that failed, it repeats the call for the others.
 func (c *bulkCall) callHandler(entries []*bulkEntry) {
 	end := c.invoke(entries)
-	results := c.resultsOf(end, entries)
+	results := keepBulkYield(entries, c.resultsOf(end, entries))
 	_, hasOwnResults := onlyBulkErrors(end.err)
 	wasRefused := end.err != nil && !hasOwnResults && slices.ContainsFunc(entries, (*bulkEntry).isRefused)
 	if results != nil && !wasRefused {

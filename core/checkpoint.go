@@ -15,6 +15,9 @@ import (
 // ErrYield is returned by a save if the job should continue in another run. The checkpoint is saved. A
 // handler that returns the error has its job requeued at once, which uses no attempt and no deferral.
 //
+// The job yields whatever the handler returns, and the run's later saves keep nothing. A handler that takes the
+// error for the failure of an item would otherwise skip work.
+//
 // A handler may also return it unasked. Without a new checkpoint, that is a deferral.
 var ErrYield error = &Result{Status: StatusDefer, Err: errors.New("the job yields at its checkpoint")}
 
@@ -37,14 +40,28 @@ func LoadCheckpoint(ctx context.Context) (json.RawMessage, error) {
 // SaveCheckpoint makes value the running job's checkpoint, and restarts its time limit. nil and null
 // clear the checkpoint. It does no I/O. Outside a handler it only checks the value.
 //
-// The value is saved if the error is [ErrYield], [ErrTimedOut] or [ErrCancelled], and not after any other.
+// The value is saved if the error is the run's first [ErrYield], [ErrTimedOut] or [ErrCancelled], and not after any other.
 // The handler should return the error.
 func SaveCheckpoint(ctx context.Context, value json.RawMessage) error {
 	c, value, err := prepareSave(ctx, value)
 	if c == nil {
 		return err
 	}
-	return c.save(value)
+	return c.noteYield(c.save(value))
+}
+
+// SaveCheckpointWithoutYield is [SaveCheckpoint] for a caller that cannot pass a yield on, such as one
+// that saves the value in a handler's final reply. It returns [ErrYield] only if an earlier save has.
+func SaveCheckpointWithoutYield(ctx context.Context, value json.RawMessage) error {
+	c, value, err := prepareSave(ctx, value)
+	if c == nil {
+		return err
+	}
+	err = c.save(value)
+	if errors.Is(err, ErrYield) && !c.yielded.Load() {
+		return nil
+	}
+	return err
 }
 
 // AwaitCheckpoint waits until the CheckpointStore has the value of a save. saved is the result of that
@@ -72,7 +89,7 @@ func SaveCheckpointInTx(ctx context.Context, exec ExecFunc, value json.RawMessag
 	case c == nil || c.task == nil:
 		return errors.New("save the checkpoint: pass the context of a handler that a worker runs")
 	}
-	return c.saveInTx(ctx, exec, value)
+	return c.noteYield(c.saveInTx(ctx, exec, value))
 }
 
 // RequestYield makes the running job's next save return [ErrYield]. It may be called from any goroutine.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -31,6 +32,8 @@ type checkpointer struct {
 	// decided is set if the run was abandoned and another goroutine decides the job. The worker's lock guards
 	// the field, and that goroutine closes the channel.
 	decided chan struct{}
+	// yielded is set once a save has returned ErrYield to the handler.
+	yielded atomic.Bool
 
 	// mu is a leaf, except for the calls of the store, the entry and a ProgressKeeper that do not block.
 	mu      sync.Mutex
@@ -236,6 +239,9 @@ func (c *checkpointer) beginSaveLocked() (int64, error) {
 	if !c.isOpenLocked() {
 		return 0, fmt.Errorf("save the checkpoint: %w", ErrLost)
 	}
+	if c.yielded.Load() {
+		return 0, ErrYield
+	}
 	c.used = true
 	c.storeIsRead = true
 	c.saves++
@@ -275,6 +281,9 @@ func (c *checkpointer) saveInTx(ctx context.Context, exec ExecFunc, value []byte
 	saves, err := c.beginSaveLocked()
 	c.inDoubt = c.inDoubt || err == nil
 	c.mu.Unlock()
+	if errors.Is(err, ErrYield) {
+		return fmt.Errorf("save the checkpoint: %w", errAfterYield)
+	}
 	if err != nil {
 		return err
 	}

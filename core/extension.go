@@ -59,9 +59,8 @@ func (cfg *EngineConfig) applyExtensions() {
 			cfg.Listeners = append(slices.Clip(cfg.Listeners), x.Listener)
 		}
 	}
-	if len(middleware) > 0 {
-		view := *cfg.Handlers
-		view.handlers = view.handlers.Map(func(h Handler) Handler { return chain(h, middleware) })
-		cfg.Handlers = &view
-	}
+	middleware = append(middleware, keepYield)
+	view := *cfg.Handlers
+	view.handlers = view.handlers.Map(func(h Handler) Handler { return chain(h, middleware) })
+	cfg.Handlers = &view
 }

@@ -49,6 +49,9 @@ func FinishInTx(ctx context.Context, exec ExecFunc) error {
 		return fmt.Errorf("finish the job: its queue is not in a database: %w", errors.ErrUnsupported)
 	}
 	t.refusal.Store(nil)
+	if t.hasYielded() {
+		return fmt.Errorf("finish the job: %w", errAfterYield)
+	}
 	guard, ok := ctx.Value(reporterKey{}).(interface{ ConfirmRun(context.Context) error })
 	if ok {
 		err := guard.ConfirmRun(ctx)

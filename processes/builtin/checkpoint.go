@@ -66,7 +66,12 @@ func (l *line) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return core.SaveCheckpoint(ctx, l.checkpoint)
+	continuesAtOnce := l.continues && l.status != core.StatusFail && l.delay <= 0
+	if l.request != 0 || continuesAtOnce {
+		return core.SaveCheckpoint(ctx, l.checkpoint)
+	}
+	// The reply has ended its run with a result of its own, which a yield must not replace.
+	return core.SaveCheckpointWithoutYield(ctx, l.checkpoint)
 }
 
 // concernsCheckpoint reports whether a reply saves or continues. A job that has succeeded or is discarded

@@ -10,6 +10,12 @@ const { Defer, Yielded } = require("./outcome.cjs");
 const maxBytes = 64 * 1024;
 const outageDelayMs = 1000;
 
+/**
+ * The jobs whose save has thrown Yielded. The host ignores how their runs end.
+ * @type {WeakSet<object>}
+ */
+const yieldedJobs = new WeakSet();
+
 /** Matches the host's answers to the requests that wait for them. */
 class Requests {
   #lastNumber = 0;
@@ -121,3 +127,4 @@ function encode(value) {
 
 exports.Checkpoint = Checkpoint;
 exports.Requests = Requests;
+exports.yieldedJobs = yieldedJobs;

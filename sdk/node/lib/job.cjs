@@ -1,8 +1,8 @@
 "use strict";
-const { Checkpoint } = require("./checkpoint.cjs");
+const { Checkpoint, yieldedJobs } = require("./checkpoint.cjs");
 const { context } = require("./context.cjs");
 const { entriesOf, parse, stringify } = require("./json.cjs");
-const { Fail, Retry } = require("./outcome.cjs");
+const { Fail, Retry, Yielded } = require("./outcome.cjs");
 const { stepsDocument } = require("./workflow.cjs");
 
 /** @import { Client, StepStatus } from "./client.cjs" */
@@ -96,7 +96,12 @@ class Job {
    */
   async saveCheckpoint(value, { wait = false } = {}) {
     if (this.skippedSteps.length > 0) throw new Fail("a checkpoint does not keep skips: skip steps after the last save");
-    await this.#savedCheckpoint().save(value, wait, this.addedSteps);
+    try {
+      await this.#savedCheckpoint().save(value, wait, this.addedSteps);
+    } catch (error) {
+      if (error instanceof Yielded) yieldedJobs.add(this);
+      throw error;
+    }
   }
 
   /**

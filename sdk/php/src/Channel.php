@@ -11,6 +11,7 @@ final class Channel
     public readonly int $protocol;
     /** Whether the host sends cancellations to descriptor 3, where it would otherwise terminate the worker. */
     public readonly bool $cancels;
+    public bool $refusesCheckpoints = false;
     public readonly bool $hostKeepsCheckpoints;
     /** @var resource has one call per line, and ends when the host stops the worker */
     public readonly mixed $calls;

@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace GoConsumer;
 
+use Illuminate\Container\Container;
+
 /** @internal The checkpoint of one job. Without a channel, as in a unit test, it stays in memory. */
 final class Checkpoint
 {
@@ -41,8 +43,9 @@ final class Checkpoint
         if (!$channel->hostKeepsCheckpoints) {
             throw new CheckpointError('this host keeps no checkpoints: upgrade it, and pass on its environment');
         }
-        if ($channel->cancels) {
-            throw new CheckpointError('this worker cannot save checkpoints, because another process reads its input');
+        self::requireNoTransaction();
+        if ($channel->refusesCheckpoints) {
+            throw new CheckpointError("Laravel's queue worker cannot save checkpoints: use a worker of your own");
         }
         // The value is taken from its text, because an iterator can be read only once.
         $message = ['checkpoint' => json_decode($json, false, Json::DECODE_DEPTH)];
@@ -74,6 +77,22 @@ final class Checkpoint
             throw new CheckpointError($answer['error']);
         }
         return $answer;
+    }
+
+    /** A worker of the application's own may have booted Laravel, whose connections it can then see. */
+    private static function requireNoTransaction(): void
+    {
+        if (!class_exists(Container::class, false) || !Container::getInstance()->resolved('db')) {
+            return;
+        }
+        foreach (Container::getInstance()->make('db')->getConnections() as $name => $connection) {
+            if ($connection->transactionLevel() > 0) {
+                throw new CheckpointError(
+                    "a transaction is open on the connection $name, and its rollback would not undo the checkpoint: "
+                    . 'commit first',
+                );
+            }
+        }
     }
 
     private static function encode(mixed $value): string

@@ -19,7 +19,7 @@ final class Errors
      */
     public function handle(\Throwable $error, Job $job): array
     {
-        if ($error instanceof Outcome) {
+        if ($error instanceof Outcome || $error instanceof Yielded) {
             return self::outcomeReply($error);
         }
         $job->retireReason ??= BrokenState::after($error);
@@ -39,7 +39,7 @@ final class Errors
     }
 
     /** @return array<string, string|int|bool> */
-    public static function outcomeReply(Outcome $outcome): array
+    public static function outcomeReply(Outcome|Yielded $outcome): array
     {
         $reply = ['status' => $outcome::STATUS, 'error' => $outcome->getMessage(), 'retryAfterMs' => $outcome->delayMs];
         if ($outcome instanceof Yielded) {

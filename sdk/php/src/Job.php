@@ -50,7 +50,7 @@ final class Job
      *
      * @param bool $wait returns only once the state store has the value
      * @throws Yielded if the job must continue in another run; let it pass
-     * @throws CheckpointError if the value is refused
+     * @throws CheckpointError if the value is refused, or if one of Laravel's transactions is open
      */
     public function saveCheckpoint(mixed $value, bool $wait = false): void
     {

@@ -6,6 +6,7 @@ import queue
 from typing import Any
 
 from ._channel import Channel
+from ._connections import open_django_transaction
 from ._json import encode
 from .errors import CheckpointError
 from .outcome import Defer, Yielded
@@ -82,6 +83,12 @@ class Checkpoint:
     def save(self, value: object, wait: bool, steps: dict[str, Any]) -> None:
         """Save a value. The host first adds the steps, which are then removed."""
         text = _encode(value)
+        database = open_django_transaction()
+        if database:
+            raise CheckpointError(
+                f"a transaction is open on the database {database}, and its rollback "
+                "would not undo the checkpoint: commit first"
+            )
         requests = self._requests
         if not requests:
             self._text = text

@@ -1,4 +1,4 @@
-"""Keeps a lost database connection from failing every later job of a worker."""
+"""Finds the application's lost database connections and open transactions."""
 
 import re
 import sys
@@ -13,6 +13,7 @@ _LOST = re.compile(
     r"|server has gone away|Lost connection to|^\(0, ''\)$"
 )
 _MAX_CAUSES = 20
+_LIBPQ_IN_TRANSACTION = (2, 3)  # The second is a transaction that has failed.
 
 
 def check_django_connections() -> None:
@@ -32,6 +33,25 @@ def check_django_pools() -> None:
             settings["CONN_HEALTH_CHECKS"] = True
             connections[alias].close()
             connections[alias].close_pool()  # a pool reads the setting only once
+
+
+def open_django_transaction() -> str:
+    """Return the alias of a database on which this thread has a transaction, or ""."""
+    connections = _django_connections()
+    for connection in connections.all(initialized_only=True) if connections else ():
+        if _is_in_transaction(connection):
+            return str(connection.alias)
+    return ""
+
+
+def _is_in_transaction(connection: Any) -> bool:  # noqa: ANN401 (Django is optional)
+    if connection.in_atomic_block:
+        # The blocks that a TestCase puts around a test are not the handler's.
+        blocks = connection.atomic_blocks
+        return not all(getattr(block, "_from_testcase", False) for block in blocks)
+    # Only the driver knows of a transaction that was begun in another way.
+    info = getattr(connection.connection, "info", None)
+    return getattr(info, "transaction_status", None) in _LIBPQ_IN_TRANSACTION
 
 
 def _django_connections() -> Any:  # noqa: ANN401 (Django is optional)

@@ -16,7 +16,7 @@ from ._output import JobOutput
 from ._registry import Registry, Route
 from ._reply import Reply
 from .job import Job
-from .outcome import Cancelled, Outcome, Retry, Split
+from .outcome import Cancelled, Outcome, Retry, Split, Yielded
 
 T = TypeVar("T")
 
@@ -106,7 +106,7 @@ class Execution:
                 return [Reply.success(first, result)]
             return [
                 await self._failure(value, job)
-                if isinstance(value, Exception | asyncio.CancelledError)
+                if isinstance(value, Exception | Yielded | asyncio.CancelledError)
                 else Reply.success(job, value)
                 for job, value in zip(jobs, results, strict=True)
             ]
@@ -127,7 +127,7 @@ class Execution:
         return first_half + await self._run(route, jobs[middle:])
 
     async def _failure(self, error: BaseException, job: Job) -> Reply:
-        if isinstance(error, Outcome):
+        if isinstance(error, Outcome | Yielded):
             return Reply.outcome(error)
         text = self._registry.describe(error)
         is_cancellation = isinstance(error, Cancelled | asyncio.CancelledError)

@@ -43,7 +43,7 @@ class Reply:
         return cls("SUCCESS", log=f"result dropped: {cause}")
 
     @classmethod
-    def outcome(cls, outcome: Outcome) -> "Reply":
+    def outcome(cls, outcome: Outcome | Yielded) -> "Reply":
         return cls(outcome.status, str(outcome), outcome.delay_ms, exception=outcome)
 
     def members(self) -> bytes:

@@ -68,7 +68,8 @@ class Job:
         """Record how far the job has come, and restart its time limit. None clears it.
 
         It raises Yielded if the job must continue in another run; let that pass. With
-        wait, it returns only once the state store has the value.
+        wait, it returns only once the state store has the value. Commit first: a
+        rollback does not undo a save, so one in Django's transaction is an error.
         """
         if self.skipped_steps:
             raise Fail(

@@ -33,11 +33,18 @@ class Hold(Defer):
     """
 
 
-class Yielded(Outcome):
+class Yielded(BaseException):
     """Ends a run whose checkpoint is saved.
 
-    The job continues at once in another run, without using an attempt.
+    The job continues at once in another run, without using an attempt. It is no
+    Outcome, so that "except Exception" does not catch it.
     """
+
+    status: ClassVar[str] = "RETRY"
+
+    def __init__(self, message: str = "", delay_ms: float = 0) -> None:
+        super().__init__(message)
+        self.delay_ms = delay_ms
 
 
 class Fail(Outcome):

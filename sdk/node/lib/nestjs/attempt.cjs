@@ -3,8 +3,9 @@
 "use strict";
 const { randomUUID } = require("node:crypto");
 const { isShutdown } = require("../call.cjs");
+const { yieldedJobs } = require("../checkpoint.cjs");
 const { stringify } = require("../json.cjs");
-const { Defer, Discard, Fail, Outcome, Retry } = require("../outcome.cjs");
+const { Defer, Discard, Fail, Outcome, Retry, Yielded } = require("../outcome.cjs");
 const { describe, isError } = require("../reply.cjs");
 const { reportToSentry } = require("../sentry.cjs");
 const { UnrecoverableError } = require("./errors.cjs");
@@ -55,6 +56,7 @@ class Attempt {
     try {
       if (job.stalledCounter > (options.maxStalledCount ?? 1)) throw new UnrecoverableError("job stalled more than allowable limit");
       result = await process(job, this.#id, this.#delivery.signal);
+      if (yieldedJobs.has(this.#delivery)) throw new Error("the processor has caught its yield");
       json = JSON.stringify(result) ?? "null";
     } catch (error) {
       throw await this.#fail(job, error);
@@ -112,6 +114,9 @@ class Attempt {
   async #fail(job, thrown) {
     const { options, emit } = this.#setup;
     const { signal } = this.#delivery;
+    if (thrown instanceof Yielded) return await this.#defer(job, 0, thrown);
+    // The host makes this reply a yield too, and warns of the catch.
+    if (yieldedJobs.has(this.#delivery)) return await this.#defer(job, 0);
     if (this.#run.until !== undefined) return await this.#defer(job, this.#run.until - Date.now());
     if (thrown instanceof Defer) return await this.#defer(job, thrown.delayMs, thrown);
     if (isShutdown(signal)) return await this.#defer(job, 0, new Retry(describe(thrown)));

@@ -93,6 +93,8 @@ final class WorkCommand extends Command
         $trapsSignals = $loops && $this->queueWorker->trapSignals($options->connection, $options->queues);
         $this->queueWorker->announceStart($options->connection, $options->queues ?: [$options->defaultQueue]);
         $channel = new Channel(!$this->foreground && Sentinel::isAvailable(), wantsStopSignal: $trapsSignals);
+        // Laravel would take a yield for a failure, and the sentinel would read the host's answers.
+        $channel->refusesCheckpoints = true;
         if ($channel->cancels) {
             $this->startSentinel($worker, $channel, $trapsSignals);
         }

@@ -22,7 +22,7 @@ from .._registry import Registry, Route
 from .._reply import describe
 from .._trial import Trial
 from ..job import Job
-from ..outcome import Cancelled, Defer, Fail, Retry
+from ..outcome import Cancelled, Defer, Fail, Retry, Yielded
 from ..worker import Worker
 from ._job import find_task
 from ._result import class_path, ready_result, update, with_class
@@ -74,7 +74,7 @@ class _Attempt:
         return value
 
     def fail(self, error: BaseException) -> None:
-        if isinstance(error, Defer):  # the attempt does not count
+        if isinstance(error, Defer | Yielded):  # the attempt does not count
             return
         text = "".join(traceback.format_exception(error))
         self.result.errors.append(
