@@ -13,7 +13,7 @@ import (
 // CircuitBreaker holds back a queue's jobs while the service that they call is failing. Workers
 // that share a state store share their breakers.
 type CircuitBreaker struct {
-	// By gives each job type ("type") or each value of a meta key ("meta.tenantId") its own breaker.
+	// By gives each job type ("type") or each value of a key ("meta.tenantId", "payload.tenant.id") its own breaker.
 	By string
 	// Failures is the number of jobs that fail in a row before the breaker opens. The default is 5.
 	Failures int

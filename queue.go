@@ -97,9 +97,12 @@ type QueueConfig struct {
 	Priorities bool
 	// Ordering defaults to [OrderingKey] on Kafka, and to none on PostgreSQL, Redis and RabbitMQ.
 	Ordering core.Ordering
+	// OrderBy takes the key of [OrderingKey] from the job, as in "payload.accountId"; see [core.Job.KeyBy]. A job
+	// without that value keeps its [Key]. It needs PostgreSQL or Redis.
+	OrderBy string
 	// RetryOrder defaults to [RetryRelaxed]. With [RetryStrict], the later jobs of a [Key] wait for its retry.
 	RetryOrder core.RetryOrder
-	// FairBy lets the job types ("type") or the values of a meta member ("meta.tenantId") take turns. It
+	// FairBy lets the job types ("type") or the values of a key ("meta.tenantId", "payload.tenant.id") take turns. It
 	// needs PostgreSQL or Redis, and is off by default.
 	FairBy string
 	// MaxSize limits an encoded job, in bytes. The default is 16 MiB.
@@ -199,6 +202,7 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Types = q.Types
 	spec.RetryOrder = q.RetryOrder
 	spec.FairBy = q.FairBy
+	spec.OrderBy = q.OrderBy
 	spec.DefaultJobType = q.DefaultJobType
 	spec.RetryUnregistered = q.RetryUnregistered
 	spec.SkipUnregistered = q.SkipUnregistered

@@ -28,7 +28,7 @@ type RateLimit struct {
 	Per time.Duration
 	// Burst is the number of jobs that may start at once after an idle time. The default is 1.
 	Burst int
-	// By gives each job type ("type") or each value of a meta key ("meta.tenantId") its own limit.
+	// By gives each job type ("type") or each value of a key ("meta.tenantId", "payload.tenant.id") its own limit.
 	By string
 }
 
@@ -36,7 +36,7 @@ type RateLimit struct {
 type ConcurrencyLimit struct {
 	// Limit is the number of jobs that may run at once.
 	Limit int
-	// By gives each job type ("type") or each value of a meta key ("meta.tenantId") its own limit.
+	// By gives each job type ("type") or each value of a key ("meta.tenantId", "payload.tenant.id") its own limit.
 	By string
 }
 

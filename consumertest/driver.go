@@ -30,7 +30,7 @@ func (d *driver) OpenSource(ctx context.Context, b core.Binding, notices core.No
 	if err != nil {
 		return nil, err
 	}
-	return source{Source: inner, needsKeys: b.FairBy != "" || b.RetryOrder == core.RetryStrict}, nil
+	return source{Source: inner, needsKeys: b.FairBy != "" || b.OrderBy != "" || b.RetryOrder == core.RetryStrict}, nil
 }
 
 func (d *driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishPort, error) {

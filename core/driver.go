@@ -100,6 +100,8 @@ type Binding struct {
 	// FairBy names the value by which jobs take turns, as Job.KeyBy reads it. It is empty for none.
 	FairBy     string
 	RetryOrder RetryOrder
+	// OrderBy names the key of OrderingKey in a keyed queue; see Job.OrderingKeyBy.
+	OrderBy string
 
 	// parser is set by Parser.Bind if the queue is keyed.
 	parser *Parser

@@ -50,7 +50,7 @@ func (e *Engine) endReceive(tasks []*task) {
 
 // assignBulk marks a decoded task that is to run in a batch.
 func (e *Engine) assignBulk(t *task) {
-	holdsItsKey := t.keyed && e.settings.Binding.Ordering == OrderingKey && t.job.OrderingKey() != ""
+	holdsItsKey := t.keyed && e.settings.Binding.Ordering == OrderingKey && t.job.OrderingKeyBy(e.settings.Binding.OrderBy) != ""
 	e.batcher.assign(t, holdsItsKey || e.subscription.Load().caps.InPlace)
 }
 

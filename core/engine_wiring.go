@@ -29,7 +29,7 @@ func (e *Engine) createParts() {
 	e.stages = newStageSet(s)
 
 	e.fetcher = &fetcher{settings: s, events: e.events, stages: e.stages, gate: s.gate, woken: newWakeChannel()}
-	e.sequencer = newSequencer(s.Binding.Ordering)
+	e.sequencer = newSequencer(s.Binding.Ordering, s.Binding.OrderBy)
 	e.admitter = &admitter{
 		settings: s, events: e.events, stages: e.stages,
 		poolsByPattern: reservingPools(s.Handlers), waits: newWaitList(), woken: newWakeChannel(),

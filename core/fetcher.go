@@ -31,6 +31,8 @@ type fetcher struct {
 	undecoded bool
 	// held is owned by run.
 	held heldLanes
+	// keyWatches are owned by run.
+	keyWatches []*keyWatch
 
 	// handover is held while a batch is passed on, so that withdraw finds all of it or none. It is
 	// taken before the engine's other locks.

@@ -24,6 +24,9 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 			runnable = append(runnable, t)
 		}
 	}
+	for _, watch := range f.keyWatches {
+		watch.see(f.settings, runnable)
+	}
 	// A dead letter gets the checkpoint, and the store's copy is deleted.
 	f.settings.restoreCheckpoints(context.WithoutCancel(ctx), ended)
 	for _, t := range ended {

@@ -91,7 +91,7 @@ func (b Binding) KeyOfJob(job *Job) string {
 	if b.FairBy != "" {
 		return storedKey(job.KeyBy(b.FairBy))
 	}
-	return storedKey(job.OrderingKey())
+	return storedKey(job.OrderingKeyBy(b.OrderBy))
 }
 
 // storedKey returns a key that any broker can store as text. Different keys stay different.
@@ -105,26 +105,6 @@ func storedKey(key string) string {
 	return strings.ToValidUTF8(start, "") + "…" + hex.EncodeToString(sum[:])
 }
 
-// KeyBy returns the value that a setting such as fair_by selects: the job's type for "type", a member of
-// meta for "meta.NAME" or "NAME", and "" for "".
-func (j *Job) KeyBy(by string) string {
-	switch by {
-	case "":
-		return ""
-	case "type":
-		return j.Type
-	}
-	return j.Meta.Text(strings.TrimPrefix(by, "meta."))
-}
-
-// isSameBy reports whether two settings select the same value of a job.
-func isSameBy(a, b string) bool {
-	if a == "type" || b == "type" {
-		return a == b
-	}
-	return strings.TrimPrefix(a, "meta.") == strings.TrimPrefix(b, "meta.")
-}
-
 // checkKeys returns a *SetupError if b asks for fairness or a strict order that it cannot have.
 func checkKeys(b Binding, c Capabilities, transport string) error {
 	switch {
@@ -132,6 +112,10 @@ func checkKeys(b Binding, c Capabilities, transport string) error {
 		return Setupf("process %s: transport %s does not support fair_by; use one that does, a concurrency_limit with by, or a process of its own for a busy tenant", b.Process, transport)
 	case b.FairBy != "" && b.Ordering != "" && b.Ordering != OrderingNone:
 		return Setupf("process %s: fair_by cannot be combined with an ordering, whose keys take turns already; remove one of them", b.Process)
+	case b.OrderBy != "" && !c.Keyed:
+		return Setupf("process %s: transport %s does not support order_by; use one that does, or publish each job with its key", b.Process, transport)
+	case b.OrderBy != "" && b.Ordering != OrderingKey:
+		return Setupf("process %s: order_by needs ordering: key; add that, or remove order_by", b.Process)
 	case b.Ordering == OrderingKey && c.Keyed && b.Priority == PriorityLevels:
 		return Setupf("process %s: ordering: key cannot be combined with priority: levels, because an urgent job would overtake the earlier jobs of its key; remove one of them", b.Process)
 	case b.RetryOrder != RetryStrict:

@@ -11,6 +11,7 @@ import (
 // return the tasks that may go on.
 type sequencer struct {
 	ordering Ordering
+	orderBy  string
 
 	// requeuing counts the sequences that have a requeued job among their active ones.
 	requeuing atomic.Int64
@@ -43,18 +44,15 @@ type orderingKey struct {
 	key  string
 }
 
-func newSequencer(ordering Ordering) *sequencer {
-	return &sequencer{ordering: ordering, open: map[orderingKey]*sequence{}, requeuedKeys: map[orderingKey]bool{}}
+func newSequencer(ordering Ordering, orderBy string) *sequencer {
+	return &sequencer{ordering: ordering, orderBy: orderBy, open: map[orderingKey]*sequence{}, requeuedKeys: map[orderingKey]bool{}}
 }
 
 // keyOf returns the task's ordering key, if it has one.
 func (s *sequencer) keyOf(t *task) (key orderingKey, ordered bool) {
 	switch s.ordering {
 	case OrderingKey:
-		key = orderingKey{lane: t.delivery.Lane, key: t.delivery.Key}
-		if key.key == "" {
-			key.key = t.job.OrderingKey()
-		}
+		key = orderingKey{lane: t.delivery.Lane, key: t.orderingKeyBy(s.orderBy)}
 		return key, key.key != ""
 	case OrderingPartition:
 		return orderingKey{lane: t.delivery.Lane}, true
@@ -62,6 +60,14 @@ func (s *sequencer) keyOf(t *task) (key orderingKey, ordered bool) {
 		return orderingKey{}, true
 	}
 	return orderingKey{}, false
+}
+
+// orderingKeyBy prefers the key of the broker's message, unless the process names one.
+func (t *task) orderingKeyBy(by string) string {
+	if by == "" && t.delivery.Key != "" {
+		return t.delivery.Key
+	}
+	return t.job.OrderingKeyBy(by)
 }
 
 // enter adds tasks to their sequences. It returns those that may go on, in the memory of tasks, and

@@ -11,6 +11,8 @@ import (
 // in Admit and Complete at once, but never with the same ticket. A call must end soon after
 // its context and must not keep the slice.
 type Stage struct {
+	// By names the key by which the stage groups jobs, as Job.KeyBy reads it. The engine warns while they have none.
+	By string
 	// Applies limits the stage to some jobs, and must be fast. A job to which no stage applies
 	// skips admission. Such a stage gets no health checks.
 	Applies func(*Job) bool

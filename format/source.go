@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -12,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/selector"
 )
 
 // source reads one value of a message, or of the job that its format has decoded. A missing or null
@@ -28,8 +28,8 @@ func CheckSource(text string) error {
 // parseSource reads one source, or several between bars.
 func parseSource(text string) (source, error) {
 	var sources []source
-	for part := range strings.SplitSeq(text, "|") {
-		next, err := parseSingle(strings.TrimSpace(part))
+	for part := range selector.Sources(text) {
+		next, err := parseSingle(part)
 		if err != nil {
 			return nil, err
 		}
@@ -48,18 +48,18 @@ func parseSource(text string) (source, error) {
 	}, nil
 }
 
-func parseSingle(text string) (source, error) {
-	kind, name, hasName := strings.Cut(indexPattern.ReplaceAllString(text, ".$1"), ".")
+func parseSingle(s selector.Source) (source, error) {
+	kind, name, hasName := s.Root, s.Path, s.HasPath
 	switch kind {
 	case "header", "property":
-		return fieldSource(kind, strings.TrimPrefix(text[len(kind):], "."))
+		return fieldSource(kind, strings.TrimPrefix(s.Text[len(kind):], "."))
 	case "route", "topic", "routing_key":
 		return withoutPath(kind, hasName, readRoute)
 	case "timestamp":
 		return withoutPath(kind, hasName, readTimestamp)
 	case "key":
 		return pathSource(readKey, name, hasName)
-	case "body":
+	case "body", "payload":
 		return pathSource(readBody, name, hasName)
 	case "meta":
 		return pathSource(readMeta, name, hasName)
@@ -70,9 +70,6 @@ func parseSingle(text string) (source, error) {
 	}
 	return nil, fmt.Errorf("must be header.NAME, property.NAME, key, route, timestamp, body.PATH or meta.PATH%s", hint)
 }
-
-// indexPattern matches the [0] of items[0], which is the same as items.0.
-var indexPattern = regexp.MustCompile(`\[(\d+)\]`)
 
 func fieldSource(kind, name string) (source, error) {
 	if name == "" {

@@ -115,6 +115,7 @@ func (p *process) binding(i int) core.Binding {
 		Ordering:    p.spec.Ordering,
 		RetryOrder:  p.spec.RetryOrder,
 		FairBy:      p.spec.FairBy,
+		OrderBy:     p.spec.OrderBy,
 		DeadLetters: p.spec.DeadLetter.DeadLetterPolicy,
 		Accept:      p.spec.Accept,
 		Options:     p.spec.Options,

@@ -21,6 +21,7 @@ type Spec struct {
 	Ordering    core.Ordering
 	RetryOrder  core.RetryOrder `json:",omitempty"`
 	FairBy      string          `json:",omitempty"` // see core.Binding
+	OrderBy     string          `json:",omitempty"` // see core.Binding
 
 	Retry           core.RetryPolicy
 	RetryTypes      []core.RetryRule

@@ -28,7 +28,15 @@ func configure(p transport.Process) core.Decoder {
 		lists.separator = separator
 	}
 	if transport.Get[bool](p, "celery.worker") {
+		refuseStrictOrder(p)
 		return workerDecoder{lists}
 	}
 	return decoder{lists}
+}
+
+func refuseStrictOrder(p transport.Process) {
+	if transport.Get[string](p, "retry_order") == string(core.RetryStrict) {
+		p.Unsupportedf("retry_order", "cannot be strict with Celery's worker, whose retry() sends a new message behind the later tasks of its key: "+
+			"leave retry_order out, and repeat a call that must keep its place inside the task")
+	}
 }

@@ -26,7 +26,7 @@ func (p *Process) HoldsJobs() bool { return p.NeedsState() || p.CircuitBreaker.E
 func circuitBreakerKey() schema.Key {
 	d := DefaultCircuitBreaker
 	return schema.Key{Name: "circuit_breaker", Optional: true, Doc: "Hold back jobs while the service that they call is failing.", Keys: []schema.Key{
-		{Name: "by", Type: schema.NonEmpty(), Doc: "Give each job type (type) or each value of a meta key (meta.tenantId) its own breaker."},
+		{Name: "by", Type: schema.Checked(checkKeyBy), Doc: "Give each job type (type) or each value of a key (meta.tenantId, payload.tenant.id) its own breaker."},
 		{Name: "failures", Type: positive(), Default: d.Failures, Doc: "Jobs that fail in a row before the breaker opens."},
 		{Name: "probe_interval", Type: schema.Duration(10 * time.Millisecond), Default: d.ProbeInterval,
 			Doc: "Time between two probes. After a successful one, jobs return gradually for twice as long."},

@@ -2,26 +2,31 @@ package config
 
 import (
 	"cmp"
-	"strings"
+	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/selector"
 	"github.com/goconsumer/consumer/transport"
 )
 
-// checkKeys reports the settings of ordering, retry_order and fair_by that a process cannot have.
+// checkKeys reports the settings of ordering, order_by, retry_order and fair_by that a process cannot have.
 func checkKeys(p transport.Process, t transport.Transport) {
 	title := cmp.Or(t.Title, t.Name)
 	ordering := core.Ordering(transport.Get[string](p, "ordering"))
-	fairBy := transport.Get[string](p, "fair_by")
-	isFair := fairBy != ""
+	isFair := transport.Get[string](p, "fair_by") != ""
+	hasOrderBy := transport.Get[string](p, "order_by") != ""
 	isStrict := transport.Get[string](p, "retry_order") == string(core.RetryStrict)
 	hasLevels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
 	switch {
 	case isFair && !t.Traits.Keyed:
 		p.Unsupportedf("fair_by", "is not supported on %s, which delivers in the order of arrival: "+
 			"use a PostgreSQL or Redis transport, a concurrency_limit with by, or a process of its own for a busy tenant", title)
-	case strings.HasPrefix(fairBy, "payload.") || fairBy == "meta.":
-		p.Errorf("fair_by", "must be type, or a member of meta such as meta.tenantId")
+	case hasOrderBy && !t.Traits.Keyed:
+		p.Unsupportedf("order_by", "is not supported on %s, where a message's place is fixed when it is published: "+
+			"use a PostgreSQL or Redis transport, or on Kafka publish each job with its key", title)
+	case hasOrderBy && ordering != core.OrderingKey:
+		p.Errorf("order_by", "has no effect with ordering: %s: set ordering to key, or leave order_by out", ordering)
 	case isFair && ordering != core.OrderingNone:
 		p.Errorf("fair_by", "cannot be combined with an ordering, whose keys take turns already: remove one of them")
 	case isStrict && ordering != core.OrderingKey && ordering != core.OrderingPartition:
@@ -33,4 +38,15 @@ func checkKeys(p transport.Process, t transport.Transport) {
 	case ordering == core.OrderingKey && hasLevels:
 		p.Errorf("priority", "cannot be levels with ordering: key, because an urgent job would overtake the earlier jobs of its key: remove one of them")
 	}
+}
+
+// checkKeyBy checks a setting that core.Job.KeyBy reads.
+func checkKeyBy(by string) error {
+	for source := range selector.Sources(by) {
+		_, err := rawjson.SplitPath(source.Text)
+		if err != nil {
+			return errors.New("must be type, or a path such as meta.tenantId or payload.tenant.id")
+		}
+	}
+	return nil
 }

@@ -103,6 +103,7 @@ func (p *Process) loadSpec(s section) {
 	p.Priority = core.PriorityMode(get[string](s, "priority"))
 	p.Ordering = core.Ordering(get[string](s, "ordering"))
 	p.FairBy = get[string](s, "fair_by")
+	p.OrderBy = get[string](s, "order_by")
 	if get[string](s, "retry_order") == string(core.RetryStrict) { // The default stays out of the fingerprint.
 		p.RetryOrder = core.RetryStrict
 	}

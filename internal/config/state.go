@@ -105,7 +105,7 @@ func concurrencyLimitKey() schema.Key {
 }
 
 func byKey() schema.Key {
-	return schema.Key{Name: "by", Type: schema.NonEmpty(), Doc: "Give each job type (type) or each value of a meta key (meta.tenantId) its own limit."}
+	return schema.Key{Name: "by", Type: schema.Checked(checkKeyBy), Doc: "Give each job type (type) or each value of a key (meta.tenantId, payload.tenant.id) its own limit."}
 }
 
 func rateLimitKey() schema.Key {

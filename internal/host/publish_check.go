@@ -72,6 +72,8 @@ func (s *Service) optionsError(process *config.Process, out core.Outgoing) error
 		return errors.New("debounce (meta.debounceKey) cannot be combined with ordering: queue, because later jobs overtake a debounced job")
 	case process.Ordering != core.OrderingNone && job.Meta.PartitionKey() != "":
 		return errors.New("debounce (meta.debounceKey) cannot be combined with an ordering key (meta.partitionKey), because later jobs overtake a debounced job")
+	case job.KeyBy(process.OrderBy) != "":
+		return fmt.Errorf("debounce (meta.debounceKey) cannot be combined with an ordering key (%s), because later jobs overtake a debounced job", process.OrderBy)
 	case hasDeadline && time.Until(deadline) <= wait:
 		return fmt.Errorf("the deadline (meta.deadline) is before the end of the debounce wait (meta.debounceMs) of %s, so the job would never run", wait)
 	}

@@ -119,6 +119,7 @@ func (s *Service) Binding(process *config.Process) core.Binding {
 		Ordering:    process.Ordering,
 		RetryOrder:  process.RetryOrder,
 		FairBy:      process.FairBy,
+		OrderBy:     process.OrderBy,
 		DeadLetters: process.DeadLetter.DeadLetterPolicy,
 		Accept:      process.Accept,
 		Timeout:     max(process.HandlerTimeout, 0),

@@ -23,6 +23,7 @@ type Explanation struct {
 	Ordering   core.Ordering      `json:"ordering"`
 	RetryOrder core.RetryOrder    `json:"retry_order,omitempty"`
 	FairBy     string             `json:"fair_by,omitempty"`
+	OrderBy    string             `json:"order_by,omitempty"`
 	Priority   core.PriorityMode  `json:"priority"`
 	Decoding   []string           `json:"decoding,omitempty"` // the settings of a format for other programs' messages
 	Topology   []transport.Object `json:"topology"`
@@ -70,7 +71,7 @@ func Explain(s *host.Service, process *config.Process) (Explanation, error) {
 		return Explanation{}, err
 	}
 	e := Explanation{
-		ProcessInfo: info, Ordering: process.Ordering, RetryOrder: process.RetryOrder, FairBy: process.FairBy, Priority: process.Priority,
+		ProcessInfo: info, Ordering: process.Ordering, RetryOrder: process.RetryOrder, FairBy: process.FairBy, OrderBy: process.OrderBy, Priority: process.Priority,
 		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
 		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(s.Config(), process),
 	}

@@ -21,7 +21,7 @@ func (j *Jobs) resumeInPlace(ctx context.Context, current tracking.Job, next *co
 	if err != nil || process.RetryOrder != core.RetryStrict {
 		return nil // The publish reports an unknown process.
 	}
-	if current.State.Finished() || current.StartedAt.IsZero() || next.OrderingKey() == "" {
+	if current.State.Finished() || current.StartedAt.IsZero() || next.OrderingKeyBy(process.OrderBy) == "" {
 		return nil
 	}
 	driver, err := j.service.CurrentDriver(process.Transport)

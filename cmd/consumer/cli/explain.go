@@ -42,6 +42,9 @@ func (p *program) explainCommand() *cobra.Command {
 func printExplanation(w io.Writer, e ops.Explanation) {
 	fmt.Fprintln(w, linesOf(fmt.Sprintf("Process %s consumes queue %s on %s.", e.Process, e.Queue, e.URL)))
 	fmt.Fprintf(w, "Replicas: %d, concurrency: %d, ordering: %s, priority: %s\n", e.Replicas, e.Concurrency, e.Ordering, e.Priority)
+	if e.OrderBy != "" {
+		fmt.Fprintf(w, "The ordering key is %s.\n", quoteUnsafe(e.OrderBy))
+	}
 	if e.RetryOrder != "" {
 		fmt.Fprintln(w, "The later jobs of a key wait for its retry.")
 	}

@@ -35,6 +35,7 @@ type permit struct {
 
 func (l *limiter) extension() core.Extension {
 	return core.Extension{Listener: l.listen, Stage: &core.Stage{
+		By:     l.By,
 		Attach: func(wake func(string)) { l.wake = wake },
 		Admit:  l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete, Recheck: l.recheck,
 	}}

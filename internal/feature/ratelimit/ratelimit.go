@@ -30,7 +30,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
 			l := newLimiter(storeOn(store), p.Name, p.RateLimit)
-			return core.Extension{Stage: &core.Stage{Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete}}
+			return core.Extension{Stage: &core.Stage{By: l.by, Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete}}
 		})
 	}}, nil
 }

@@ -37,6 +37,7 @@ type keys struct {
 	store   *state.Store
 	watch   func(context.Context, ...change) error
 	process string
+	orderBy string
 	// untilFinished is the default for jobs without meta.uniqueUntil.
 	untilFinished bool
 }
@@ -123,7 +124,8 @@ func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased
 	// blocked has the partition keys of the jobs that have failed.
 	blocked := map[string]bool{}
 	for _, c := range pending {
-		if order := c.out.Job.Meta.PartitionKey(); err != nil && (c.key != "" || blocked[order]) {
+		order := c.out.Job.OrderingKeyBy(k.orderBy)
+		if err != nil && (c.key != "" || blocked[order]) {
 			*c.err, blocked[order] = fmt.Errorf("check unique key: %w", err), order != ""
 			continue
 		}

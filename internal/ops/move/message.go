@@ -39,8 +39,12 @@ func (m *move) message(stored transport.StoredJob, job *core.Job) core.Message {
 	}
 	asStored, err := m.from.Format.Decode(stored.Body)
 	changed := err != nil || asStored.ID == "" || job.Origin() != nil
-	if stored.Key != "" && job.OrderingKey() == "" && utf8.ValidString(stored.Key) {
-		changed = job.Meta.Set("partitionKey", stored.Key) == nil || changed
+	key := stored.Key
+	if key == "" && m.to.OrderBy == "" { // The target would not find the key that the source takes from the payload.
+		key = job.KeyBy(m.from.OrderBy)
+	}
+	if key != "" && job.OrderingKey() == "" && utf8.ValidString(key) {
+		changed = job.Meta.Set("partitionKey", key) == nil || changed
 	}
 	if changed || m.from.Format != m.to.Format {
 		message.Body = job.As(m.to.Format).Append(nil)

@@ -14,8 +14,8 @@ func redisKeyMutants() []mutant {
 			old: "sha256.Sum256([]byte(key))", new: "sha256.Sum256([]byte(start))",
 		},
 		{
-			bug: "keys: the jobs of a limited tenant are rewritten", file: "core/keyed.go", pkg: pkg, test: kit + "a_key_that_a_limit_holds_back_is_passed_over_and_not_rewritten",
-			old: `== strings.TrimPrefix(b, "meta.")`, new: "== b",
+			bug: "keys: the jobs of a limited tenant are rewritten", file: "core/keyby.go", pkg: pkg, test: kit + "a_key_that_a_limit_holds_back_is_passed_over_and_not_rewritten",
+			old: "a == b || slices", new: "a == b && slices",
 		},
 		{
 			bug: "keys: Redis gives a key a turn while its ordered job runs", file: scripts + "keys_claim.lua", pkg: pkg, test: kit + "a_claim_takes_one_job_of_an_ordering_key",
