@@ -3,6 +3,7 @@ package producers
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -60,6 +61,25 @@ func TestDeadLettersFromBeforeAFormatReplayOnceItIsSet(t *testing.T) {
 		s.awaitDead(0)
 		in.checkNothingAdded(len(f.jobs))
 	})
+}
+
+func TestEventsOfTwoSourcesWithOneIDHaveARecordEach(t *testing.T) {
+	begin(t)
+	b := openBroker(t, "Redis").(e2e.Redis)
+	s := newSite(t, b, inGo, "processes: {events: {queue: events, format: cloudevents}}")
+	s.add(fmt.Sprintf("{transports: {store: {url: %q}}, tracking: {transport: store}}", b.URL()))
+	send := func(source string) {
+		request := fmt.Sprintf(`{"mode": "structured", "attributes": {"specversion": "1.0", "source": %q, "id": "1001", "type": "order.paid"}, "data": {}}`, source)
+		cloudEvents.send(t, []string{request}, b.URL(), b.Queue("events"))
+	}
+	s.fail(true)
+	s.start()
+	send("/shop")
+	s.await("job.dead", 1)
+	s.fail(false)
+	send("/market")
+	s.await("job.done", 1)
+	e2e.Eventually(t, patience, "both jobs are listed", func() bool { return len(s.Tracked("complete")) == 1 && len(s.Tracked("dead")) == 1 })
 }
 
 func TestMovedJobsKeepTheirOriginOnAnotherBroker(t *testing.T) {
