@@ -58,6 +58,7 @@ var sameSettings = map[string]QueueConfig{
 	"concurrency_limit: {limit: 2, by: type}":                          {ConcurrencyLimit: ConcurrencyLimit{2, "type"}},
 	"debounce: {wait: 1s, max_wait: 1h}":                               {DebounceWait: time.Second, DebounceMaxWait: time.Hour},
 	"ordering: key, retry_order: strict":                               {Ordering: OrderingKey, RetryOrder: RetryStrict},
+	"ordering: key, order_by: payload.id":                              {Ordering: OrderingKey, OrderBy: "payload.id"},
 	"unique: {until: finished}":                                        {UniqueUntilFinished: true},
 	"restart: {initial: 1s, max: 1h}":                                  {Restart: Restart{Initial: time.Second, Max: time.Hour}},
 	"recycle: {jobs: 2, after: 1h}":                                    {Recycle: Recycle{Jobs: 2, After: time.Hour}},

@@ -10,8 +10,12 @@ import (
 // can be trusted, so the job continues from the save that has yielded. The engine sees to that, and so it
 // holds in every language and with every release of a library.
 
-// errAfterYield refuses a transaction. It does not wrap ErrYield, after which the caller may commit.
-var errAfterYield = errors.New("the job has yielded at an earlier checkpoint: roll back and return")
+// abortAfterYield makes a transaction fail, because the next run would repeat what it commits. Its error does
+// not wrap ErrYield, after which the caller may commit.
+func abortAfterYield(ctx context.Context, exec ExecFunc) error {
+	_ = exec(ctx, "SELECT CAST('the job has yielded' AS integer)")
+	return errors.New("the job has yielded at an earlier checkpoint: roll back and return")
+}
 
 // noteYield takes the result of a save on its way to the handler.
 func (c *checkpointer) noteYield(saved error) error {

@@ -282,7 +282,7 @@ func (c *checkpointer) saveInTx(ctx context.Context, exec ExecFunc, value []byte
 	c.inDoubt = c.inDoubt || err == nil
 	c.mu.Unlock()
 	if errors.Is(err, ErrYield) {
-		return fmt.Errorf("save the checkpoint: %w", errAfterYield)
+		return fmt.Errorf("save the checkpoint: %w", abortAfterYield(ctx, exec))
 	}
 	if err != nil {
 		return err

@@ -50,7 +50,7 @@ func FinishInTx(ctx context.Context, exec ExecFunc) error {
 	}
 	t.refusal.Store(nil)
 	if t.hasYielded() {
-		return fmt.Errorf("finish the job: %w", errAfterYield)
+		return fmt.Errorf("finish the job: %w", abortAfterYield(ctx, exec))
 	}
 	guard, ok := ctx.Value(reporterKey{}).(interface{ ConfirmRun(context.Context) error })
 	if ok {

@@ -18,6 +18,7 @@ func keyCases() []Case {
 		needs: func(p Powers) bool { return p.StrictRetries }, run: strictRetry}
 	keyed := forKeyedQueues(
 		Case{Name: "three workers keep a strict order through retries while jobs arrive on two paths", run: strictOrderUnderLoad},
+		Case{Name: "a key from the payload orders the jobs that a publisher or a worker files", run: payloadKey},
 		Case{Name: "a claim takes one job of an ordering key", run: oneJobOfAKey},
 		Case{Name: "a failed job blocks only its key under a strict order", run: blockedKey},
 		Case{Name: "a dead job unblocks its key", run: deadJobUnblocks},
@@ -63,6 +64,7 @@ func (k *kit) withoutKeys(do func()) {
 	keyed := k.b
 	defer func() { k.b = keyed }()
 	k.b.FairBy = ""
+	k.b.OrderBy = ""
 	k.b.Ordering = core.OrderingNone
 	k.b.RetryOrder = ""
 	do()
@@ -172,6 +174,24 @@ func oneJobOfAKey(k *kit) {
 	k.done(first, ds...)
 	k.receiveExactly(second, "a-1")
 	k.receiveNothing(first, quietPeriod)
+}
+
+func payloadKey(k *kit) {
+	k.useOrdering(core.RetryStrict)
+	k.b.OrderBy = "payload.account"
+	jobs := slices.Concat(k.jobs(3, "a", "kit.job"), k.jobs(1, "b", "kit.job"))
+	for _, j := range jobs {
+		j.Payload = fmt.Appendf(nil, `{"account":%q}`, j.ID[:1])
+	}
+	d := k.open()
+	k.publish(d, jobs[:2]...)
+	k.withoutKeys(func() { k.publish(d, jobs[2:]...) })
+	s := k.source(d, nopNotices{})
+	for _, turn := range [][]string{{"a-0", "b-0"}, {"a-1"}, {"a-2"}} {
+		ds := k.receiveExactly(s, turn...)
+		k.receiveNothing(s, quietPeriod)
+		k.done(s, ds...)
+	}
 }
 
 func blockedKey(k *kit) {

@@ -118,6 +118,53 @@ func TestOtherTenantsPassTheFloodOfOneThatIsHeldBack(t *testing.T) {
 	}
 }
 
+func TestLimitsAndTurnsTakeTheirKeyFromThePayload(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	for name, c := range map[string]struct{ key, script string }{
+		"rate":        {"rate_limit: {limit: 1, per: 1h, by: body.shop.id}", `"ms":0`},
+		"concurrency": {"concurrency_limit: {limit: 1, by: payload.shop.id}", `"ms":100000`},
+		"breaker":     {"circuit_breaker: {failures: 1, probe_interval: 1h, by: payload.shop.id}", `"do":["RETRY"]`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
+				l := newLab(t, b, "fair_by: payload.shop.id", c.key)
+				l.Push("play", "play.job", 0, 500, func(int) string { return `{"shop":{"id":7},` + c.script + "}" })
+				host := l.work()
+				e2e.Eventually(t, limit, "the flood has begun", func() bool { return len(l.StartedRuns()) > 0 })
+				l.publish("other", `{"shop":{"id":8}}`)
+				l.awaitState("other", tracking.StateComplete)
+				l.awaitOutput("most jobs wait for 7 (", "stats")
+				if strings.Contains(host.Stderr.String(), "key.missing") {
+					t.Error("the host warns of a missing key")
+				}
+			})
+		})
+	}
+}
+
+func TestAKeyFromThePayloadOutlastsARetryByHandAndAMove(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b, "ordering: key", "order_by: payload.account", "retry_order: strict")
+		l.Edit("base_delay: 100ms", "base_delay: 5m", "processes:\n", "processes:\n  other: {transport: "+b.Transport()+", queue: other, ordering: key}\n")
+		l.publish("failing", `{"account":7,"do":["RETRY","SUCCESS"]}`)
+		l.publish("next", `{"account":"7"}`)
+		host := l.work()
+		l.awaitOutput("key 7 is blocked by job failing", "stats")
+		l.command("jobs", "retry", "failing")
+		l.awaitState("next", tracking.StateComplete)
+		wantRuns(t, l.ReadLedger(), "failing", "failing", "next")
+		host.Stop(limit)
+
+		l.publish("moved", `{"account":8}`)
+		l.command("move", "--from=play", "--to=other")
+		l.awaitOutput("most jobs wait for 8 (1)", "stats", "--process=other")
+	})
+}
+
 func TestJobsOfEverySourceWaitUnderTheirKey(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()

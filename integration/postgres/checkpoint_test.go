@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
 	sqlpostgres "github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -95,6 +96,36 @@ func TestOnlyACommittedCheckpointOutlastsAFailure(t *testing.T) {
 	shown := l.Command("dlq", "show", "job", "--process=play", "--output=json")
 	if !strings.Contains(shown, `"committed"`) || strings.Contains(shown, "rolled back") {
 		t.Errorf("the dead letter is %s", shown)
+	}
+}
+
+func TestAHandlerThatIgnoresItsYieldCannotCommit(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "")
+	commits := make(chan error, 2)
+	loaded := make(chan string, 1)
+	l.runHandler(time.Minute, func(ctx context.Context, pool *pgxpool.Pool) error {
+		value, err := consumer.LoadCheckpoint[string](ctx)
+		if value != "" {
+			loaded <- value
+			return err
+		}
+		ignore := func(error) error { return nil }
+		core.RequestYield(ctx)
+		err = saveInTx(ctx, pool, "at the yield", ignore)
+		commits <- saveInTx(ctx, pool, "later", ignore)
+		commits <- pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return ignore(consumer.FinishInTx(ctx, sqlpostgres.PgxTx(tx))) })
+		return err
+	})
+	for range cap(commits) {
+		err := <-commits
+		if !errors.Is(err, pgx.ErrTxCommitRollback) {
+			t.Fatalf("a commit after the yield returned %v", err)
+		}
+	}
+	value := <-loaded
+	if value != "at the yield" {
+		t.Errorf("the next run loaded %q", value)
 	}
 }
 

@@ -111,6 +111,30 @@ func TestLibrariesResumeAfterAFailureAndAReload(t *testing.T) {
 	})
 }
 
+func TestErrorHandlingAroundEachRowDoesNotSwallowAYield(t *testing.T) {
+	eachLanguage(t, func(t *testing.T, language scaffold.Language) {
+		l := newLibraryImportLab(t, language)
+		importThroughADeploy := func(caught string) (id string) {
+			id = l.Publish(fmt.Sprintf(`--payload={"import":{"rows":300,"ms":10,"catch":%q}}`, caught))
+			host := l.Work()
+			l.AwaitRows(id, 5)
+			host.Stop(patience)
+			if slices.Contains(l.Tracked("complete"), id) {
+				t.Fatalf("the job that catches %s has succeeded after its yield", caught)
+			}
+			host = l.Work()
+			e2e.Eventually(t, patience, "the job is complete", func() bool { return slices.Contains(l.Tracked("complete"), id) })
+			host.Stop(patience)
+			return id
+		}
+		l.WantEachRowOnce(importThroughADeploy("exceptions"))
+		rows := l.Imported(importThroughADeploy("everything"))
+		if len(rows) <= 300 || rows[300].Row < 5 || rows[300].Attempt != 1 {
+			t.Errorf("the second run has not continued from the yield in its first attempt: %v", rows)
+		}
+	})
+}
+
 func TestCommandContinuesThroughADeployWithoutAnAttempt(t *testing.T) {
 	t.Parallel()
 	l := newImportLab(t, e2e.Stock, "handlers: {play.job: {exec: {command: [sh, step.sh]}}}\n")

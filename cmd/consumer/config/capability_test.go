@@ -31,9 +31,11 @@ func TestMissingCapabilityOrHandlerFailsOnlyItsProcess(t *testing.T) {
 	const alternatives = "use a PostgreSQL or Redis transport, a concurrency_limit with by, or a process of its own for a busy tenant"
 	const handlers = "handlers: {\"demo.*\": {log: {}}}\n"
 	for name, test := range map[string]struct{ file, want string }{
-		"an order on Redis":        {small("ordering: partition"), `7: processes.p.ordering cannot be partition on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
-		"an order by defaults":     {"defaults: {ordering: queue}\n" + small(), `1: processes.p.ordering cannot be queue on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
-		"fairness on RabbitMQ":     {onRabbit("fair_by: type"), `7: processes.p.fair_by is not supported on RabbitMQ, which delivers in the order of arrival: ` + alternatives},
+		"an order on Redis":    {small("ordering: partition"), `7: processes.p.ordering cannot be partition on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
+		"an order by defaults": {"defaults: {ordering: queue}\n" + small(), `1: processes.p.ordering cannot be queue on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
+		"fairness on RabbitMQ": {onRabbit("fair_by: type"), `7: processes.p.fair_by is not supported on RabbitMQ, which delivers in the order of arrival: ` + alternatives},
+		"order_by on Kafka": {onKafka("order_by: payload.id"), `7: processes.p.order_by is not supported on Kafka, where a message's place is fixed when it is published: ` +
+			`use a PostgreSQL or Redis transport, or on Kafka publish each job with its key`},
 		"fairness on Kafka":        {onKafka("fair_by: type"), `7: processes.p.fair_by is not supported on Kafka, which delivers in the order of arrival: ` + alternatives},
 		"a cap on RabbitMQ":        {onRabbit("dead_letter: {max_len: 5}"), `7: processes.p.dead_letter.max_len cannot be kept by r, which keeps every dead letter: set 0, or dead_letter.driver: redis_list`},
 		"a cap on Kafka":           {onKafka("dead_letter: {max_len: 5}"), `7: processes.p.dead_letter.max_len cannot be kept by r, which keeps every dead letter: set 0, or dead_letter.driver: redis_list`},
@@ -77,7 +79,8 @@ func TestKeySettingsThatContradictEachOtherAreRefused(t *testing.T) {
 		"processes.p.fair_by cannot be combined with an ordering":      {"ordering: key", "fair_by: type"},
 		"processes.p.retry_order cannot be strict with ordering: none": {"retry_order: strict"},
 		"processes.p.priority cannot be levels with ordering: key":     {"ordering: key", "priority: levels"},
-		"processes.p.fair_by must be type, or a member of meta":        {"fair_by: payload.tenant"},
+		"processes.p.fair_by must be type, or a path":                  {"fair_by: payload..tenant"},
+		"processes.p.order_by has no effect with ordering: none":       {"order_by: payload.id"},
 	} {
 		_, err := loadHosted(t, small(keys...))
 		got := errorLines(t, err)

@@ -28,7 +28,7 @@ const (
 func (b *board) stage() *core.Stage {
 	return &core.Stage{
 		Applies: b.applies, Volatile: true, Admit: b.admit, Release: b.release, Postpone: b.postpone,
-		Ended: b.ended, Complete: b.complete,
+		Ended: b.ended, Complete: b.complete, By: b.by,
 	}
 }
 

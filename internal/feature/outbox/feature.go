@@ -55,5 +55,5 @@ func (t outboxTarget) Route(name string) (Route, error) {
 	if err != nil {
 		return Route{}, err
 	}
-	return Route{Ordered: process.Ordering == core.OrderingQueue, PublishID: t.StartupConfig().Tracking != nil}, nil
+	return Route{Ordered: process.Ordering == core.OrderingQueue, PublishID: t.StartupConfig().Tracking != nil, OrderBy: process.OrderBy}, nil
 }

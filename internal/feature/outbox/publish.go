@@ -21,8 +21,12 @@ func (d *drain) publish(ctx context.Context, route Route, batch []*row) (finishe
 	if route.Ordered {
 		group = roundsInOrder
 	}
+	valid := filter(batch, func(r *row) bool { return r.invalid == nil })
+	for _, r := range valid {
+		r.findKey(route.OrderBy)
+	}
 	start, confirmed := time.Now(), 0
-	for i, round := range group(filter(batch, func(r *row) bool { return r.invalid == nil })) {
+	for i, round := range group(valid) {
 		if i > 0 && time.Since(start) > maxBatchTime {
 			return false, nil
 		}

@@ -179,3 +179,15 @@ func TestUnknownProcessIsDrainedOncePerGracePeriod(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailedRowHoldsTheKeyInItsPayload(t *testing.T) {
+	rows := rowsOf(t, "p1 p2 p3")
+	for i, account := range []int{7, 7, 8} {
+		rows[i].out.Job.Payload = fmt.Appendf(nil, `{"account":%d}`, account)
+	}
+	target := &scriptedTarget{errs: map[string][]error{"p1": {errRefused}}}
+	_, err := newDrain(target).publish(t.Context(), Route{OrderBy: "payload.account"}, rows)
+	if err != nil || outcomesOf(rows) != "f-d" {
+		t.Errorf("the outcomes are %s, want f-d: %v", outcomesOf(rows), err)
+	}
+}

@@ -34,8 +34,9 @@ type Target interface {
 
 // Route says how the rows of a process are published.
 type Route struct {
-	Ordered   bool // the whole queue is ordered, so no row may pass one that failed
-	PublishID bool // jobs need meta.publishId, which only tracking reads
+	Ordered   bool   // the whole queue is ordered, so no row may pass one that failed
+	PublishID bool   // jobs need meta.publishId, which only tracking reads
+	OrderBy   string // see core.Binding
 }
 
 // Options are the timings of a relay.

@@ -16,7 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
-// partitionKey is a hash of meta.partitionKey, which keeps held rows small. A collision only
+// partitionKey is a hash of an ordering key, which keeps held rows small. A collision only
 // makes two keys wait for each other. A debounce key takes its place, because an older row that
 // is published late would supersede a newer one.
 type partitionKey uint64
@@ -50,11 +50,16 @@ func (r *row) decode(delayMs int64) error {
 	if job.ID == "" { // a derived id stays the same if the row is relayed again
 		job.ID = core.DeriveID(fmt.Sprintf("outbox/%d/%d", r.id, r.created), r.body)
 	}
-	if key := cmp.Or(duplicate.DebounceKey(job), job.Meta.PartitionKey()); key != "" {
-		r.key = partitionKey(maphash.String(keySeed, key) | 1) // the low bit keeps it from being noKey
-	}
 	r.out = core.Outgoing{Job: job, Delay: max(time.Duration(delayMs)*time.Millisecond-r.age, 0)}
 	return nil
+}
+
+// findKey sets the key of a valid row.
+func (r *row) findKey(orderBy string) {
+	key := cmp.Or(duplicate.DebounceKey(r.out.Job), r.out.Job.OrderingKeyBy(orderBy))
+	if key != "" {
+		r.key = partitionKey(maphash.String(keySeed, key) | 1) // the low bit keeps it from being noKey
+	}
 }
 
 // publishIDMember is the member of meta by which tracking tells publishes apart.

@@ -11,6 +11,14 @@ func checkpointEngineMutants() []mutant {
 	const pkg = "./core"
 	return []mutant{
 		{
+			bug: "checkpoint: a job succeeds after an ignored yield", file: "core/extension.go", pkg: pkg, test: "TestJobContinuesFromAYieldThatItsHandlerIgnores",
+			old: "middleware = append(middleware, keepYield)", new: "",
+		},
+		{
+			bug: "checkpoint: a save after an ignored yield skips work", file: "core/checkpointer.go", pkg: pkg, test: "TestJobContinuesFromAYieldThatItsHandlerIgnores",
+			old: "if c.yielded.Load() {", new: "if false {",
+		},
+		{
 			bug: "checkpoint: a job that a handler publishes inherits it", file: "core/checkpoint_task.go", pkg: pkg, test: "TestJobThatAHandlerPublishesAgainHasNoCheckpoint",
 			old: "*t.job.WithCheckpoint(Checkpoint{})", new: "*t.job",
 		},

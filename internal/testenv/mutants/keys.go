@@ -18,6 +18,10 @@ func redisKeyMutants() []mutant {
 			old: "a == b || slices", new: "a == b && slices",
 		},
 		{
+			bug: "keys: a job is not filed under the key in its payload", file: "core/keyed.go", pkg: pkg, test: kit + "a_key_from_the_payload_orders_the_jobs_that_a_publisher_or_a_worker_files",
+			old: "job.OrderingKeyBy(b.OrderBy)", new: "job.OrderingKey()",
+		},
+		{
 			bug: "keys: Redis gives a key a turn while its ordered job runs", file: scripts + "keys_claim.lua", pkg: pkg, test: kit + "a_claim_takes_one_job_of_an_ordering_key",
 			old: "score = in_flight", new: "score = last_turn(group.name)",
 		},

@@ -13,12 +13,14 @@ import django
 from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
 from django.db import ProgrammingError, connection, transaction
+from django.test import TestCase
 from django.utils import timezone
 
 os.environ["DJANGO_SETTINGS_MODULE"] = "shop.settings"
 django.setup()
 
 from goconsumer import (  # noqa: E402
+    CheckpointError,
     Client,
     Fail,
     Job,
@@ -79,6 +81,27 @@ class WithoutHostTest(unittest.TestCase):
                 self.assertTrue(Done.objects.filter(id=-2).exists())
                 transaction.set_rollback(True)
             self.assertFalse(Done.objects.filter(id=-2).exists())
+
+    def test_a_checkpoint_inside_a_transaction_is_an_error(self) -> None:
+        job = Job({}, checkpoint=1)
+        with transaction.atomic():
+            self.assertRaisesRegex(CheckpointError, "commit", job.save_checkpoint, 2)
+            self.assertEqual(job.load_checkpoint(), 1)
+            transaction.on_commit(lambda: job.save_checkpoint(3))
+        self.assertEqual(job.load_checkpoint(), 3)
+
+        transaction.set_autocommit(False)
+        self.addCleanup(transaction.set_autocommit, True)
+        Done.objects.count()
+        self.assertRaises(CheckpointError, job.save_checkpoint, 4)
+        transaction.commit()
+        job.save_checkpoint(4)
+
+    def test_the_transaction_of_a_test_case_allows_a_checkpoint(self) -> None:
+        TestCase.setUpClass()
+        self.addCleanup(TestCase.doClassCleanups)
+        self.addCleanup(TestCase.tearDownClass)
+        Job({}).save_checkpoint(1)
 
     def test_a_missing_outbox_names_the_remedy(self) -> None:
         error = self.assertRaisesRegex(ProgrammingError, "(?s)not exist.*db migrate")

@@ -17,7 +17,11 @@ worker.handle("play.job", async (job) => {
     await sleep(script.ms);
     appendFileSync(`${process.env.LEDGER}.rows`, `${job.id} ${row} ${job.attempt} ${process.pid} ${Date.now()}\n`);
     at.nextId += 1n;
-    await job.saveCheckpoint(at, { wait: script.wait });
+    try {
+      await job.saveCheckpoint(at, { wait: script.wait });
+    } catch (error) {
+      if (script.catch !== "everything") throw error;
+    }
   }
 });
 await worker.run();

@@ -25,7 +25,13 @@ $worker->handle('play.job', function (Job $job): void {
         $line = sprintf("%s %d %d %d %d\n", $job->id, $row, $job->attempt, getmypid(), microtime(true) * 1000);
         file_put_contents(getenv('LEDGER') . '.rows', $line, FILE_APPEND);
         $at['nextId']++;
-        $job->saveCheckpoint($at, wait: $script['wait'] ?? false);
+        try {
+            $job->saveCheckpoint($at, wait: $script['wait'] ?? false);
+        } catch (Exception $error) {
+            isset($script['catch']) || throw $error;
+        } catch (Throwable $error) {
+            ($script['catch'] ?? '') === 'everything' || throw $error;
+        }
     }
 });
 $worker->run();

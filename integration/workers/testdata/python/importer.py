@@ -2,11 +2,17 @@
 
 import os
 import time
+from contextlib import suppress
 
 from goconsumer import Fail, Job, Worker
 
 FIRST_ID = 2**53 + 1
 NESTED = {"a": [1, {"b": "é"}], "none": None}
+CAUGHT: dict[str | None, list[type[BaseException]]] = {
+    None: [],
+    "exceptions": [Exception],
+    "everything": [BaseException],
+}
 
 worker = Worker()
 
@@ -25,7 +31,8 @@ def import_rows(job: Job) -> None:
         with open(os.environ["LEDGER"] + ".rows", "a") as rows:
             rows.write(f"{job.id} {row} {job.attempt} {os.getpid()} {now}\n")
         at["nextId"] += 1
-        job.save_checkpoint(at, wait=script.get("wait", False))
+        with suppress(*CAUGHT[script.get("catch")]):
+            job.save_checkpoint(at, wait=script.get("wait", False))
 
 
 worker.run()

@@ -65,7 +65,7 @@ function processOf({ name, concurrency, opts, store }, transport) {
     transport,
     queue: name,
     concurrency,
-    priority: "levels",
+    priority: store.hasLevels ? "levels" : "none",
     handler_timeout: "0s",
     shutdown_timeout: "24h",
     max_defers: unlimited,

@@ -30,7 +30,7 @@ const { refuseOtherOptions } = require("./unsupported.cjs");
  * @property {DefaultJobOptions} [defaultJobOptions]
  * @property {boolean} [forceDisconnectOnShutdown]
  * @property {string} [prefix] of the keys of the queues and stores; the default is "bull"
- * @property {number[]} [priorities] the values, up to four, that the priority of a job may have
+ * @property {number[]} [priorities] the values, up to four, that the priority of a job may have; an empty list allows the host's ordering: key
  */
 
 /**

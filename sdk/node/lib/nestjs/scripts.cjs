@@ -33,6 +33,9 @@ for i, level in ipairs({'critical', 'high', 'medium', 'normal', 'low'}) do
   ready_lists[i] = ready_list(level)
 end
 
+-- With ordering: key or fair_by, the host moves the waiting jobs to this hash.
+local filed_jobs = key('ready', 'keys:jobs')
+
 local function is_finished(state)
   return state == 'completed' or state == 'failed'
 end
@@ -62,7 +65,7 @@ end
 local function state_of(id)
   local state = redis.call('HGET', key('job', id), 'state')
   if not state or is_finished(state) then return state end
-  if redis.call('EXISTS', key('delay'), unpack(ready_lists)) > 0 or count_claimed() > 0 then return state end
+  if redis.call('EXISTS', key('delay'), filed_jobs, unpack(ready_lists)) > 0 or count_claimed() > 0 then return state end
   delete(id)
   return false
 end
@@ -269,7 +272,7 @@ const count = `
 local counts = {
   paused = redis.call('EXISTS', key('paused')),
   active = count_claimed(),
-  due = redis.call('ZCOUNT', key('delay'), '-inf', now),
+  due = redis.call('ZCOUNT', key('delay'), '-inf', now) + redis.call('HLEN', filed_jobs),
   delayed = redis.call('ZCOUNT', key('delay'), now + 1, '+inf'),
   completed = redis.call('ZCARD', key('completed')),
   failed = redis.call('ZCARD', key('failed')),

@@ -25,11 +25,13 @@ class Store {
    * @param {(error: Error) => void} onError gets the errors of the connection
    * @param {object} [overrides] of the connection's options
    */
-  constructor(queue, { connection = {}, prefix = "bull", priorities = [] }, onError, overrides) {
+  constructor(queue, { connection = {}, prefix = "bull", priorities }, onError, overrides) {
     this.queue = queue;
     // The suffix keeps the keys apart from those of BullMQ. The host adds its own hash tags, so it takes no braces.
     this.prefix = `${prefix.replace(/[{}\s]/g, encodeURIComponent)}:consumer`;
     this.priorities = [...new Set(priorities)].sort((a, b) => a - b);
+    /** Without a list, another application may still add jobs with a priority. */
+    this.hasLevels = priorities?.length !== 0;
     this.client = openClient(connection, overrides);
     this.#tag = `{${queue}}`;
     this.#ownsClient = !isClient(connection);

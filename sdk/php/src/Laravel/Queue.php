@@ -6,6 +6,9 @@ namespace GoConsumer\Laravel;
 
 use GoConsumer\NewJob;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
+use Illuminate\Events\CallQueuedListener;
+use Illuminate\Mail\SendQueuedMailable;
+use Illuminate\Notifications\SendQueuedNotifications;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\InvalidPayloadException;
 
@@ -93,6 +96,27 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
             "the jobs of the connection {$this->getConnectionName()} come from a host: "
             . 'use `php artisan consumer:run` or `consumer run` in place of queue:work',
         );
+    }
+
+    /**
+     * Adds the result of consumerKeys(), because the host cannot read a serialized job. As a part of the payload,
+     * it also outlasts failed_jobs.
+     *
+     * @return array<string, mixed>
+     */
+    protected function createObjectPayload($job, $queue): array
+    {
+        $payload = parent::createObjectPayload($job, $queue);
+        $owner = match (true) {
+            $job instanceof SendQueuedMailable => $job->mailable,
+            $job instanceof SendQueuedNotifications => $job->notification,
+            $job instanceof CallQueuedListener => $job->data[0] ?? null,
+            default => $job,
+        };
+        if (is_object($owner) && method_exists($owner, 'consumerKeys')) {
+            $payload['keys'] = $owner->consumerKeys();
+        }
+        return $payload;
     }
 
     protected function queueName(mixed $queue): string

@@ -263,7 +263,10 @@ final class QueueWorker extends Worker
         return null;
     }
 
-    /** A job with more tries than the process's retry.max_attempts continues as a new job. */
+    /**
+     * A job with more tries than the process's retry.max_attempts continues as a new job. One with keys fails
+     * instead, because a new job would run after the later ones of its key.
+     */
     private function retry(QueuedJob $job, string $error): Outcome
     {
         $current = $job->consumerJob;
@@ -271,6 +274,15 @@ final class QueueWorker extends Worker
         $hostRetries = $current->maxAttempts === 0 || $current->attempt < $current->maxAttempts;
         if ($hostRetries || !$queue instanceof Queue || $this->foreground) {
             return new Retry($error, max($job->releaseDelayMs, 1)); // 0 would select the retry policy's delay
+        }
+        if (isset($current->payload['keys'])) {
+            $text = "a job with keys has at most the $current->maxAttempts attempts of the host's retry policy";
+            try {
+                $job->fail(new MaxAttemptsExceededException($text));
+            } catch (\Throwable $cause) { // The job's failed() has thrown it.
+                $this->exceptions->report($cause);
+            }
+            return new Fail("$text: $error");
         }
         $options = ['delay' => intdiv($job->releaseDelayMs, 1000), 'attempts' => $job->attempts()];
         try {

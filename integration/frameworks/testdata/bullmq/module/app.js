@@ -3,6 +3,7 @@ const { appendFileSync, existsSync, readFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { Module } = require("@nestjs/common");
+const { currentJob } = require("goconsumer");
 const { BullModule, JobHandler, OnWorkerEvent, Processor, WorkerHost } = require("goconsumer/nestjs");
 const { Cluster } = require("ioredis");
 
@@ -58,6 +59,29 @@ class Mail extends WorkerHost {
 Processor("mail")(Mail);
 for (const event of ["completed", "stalled", "drained", "error"]) decorate(Mail, event, Wrapped, OnWorkerEvent(event));
 
+class Ledger extends WorkerHost {
+  async process(job) {
+    if (job.name === "import") return await this.import(job);
+    if (job.data.entry === 3 && job.attemptsMade === 0) throw new Error("the bank is away");
+    note("posted", `${job.data.account} ${job.data.entry}`);
+  }
+
+  /** The first run saves until it yields, and catches that. */
+  async import(job) {
+    note("imports", `start ${job.attemptsStarted} after ${job.attemptsMade} attempts`);
+    if (await currentJob().loadCheckpoint()) return;
+    try {
+      for (let row = 1; row < 10_000; row++) {
+        await currentJob().saveCheckpoint(row);
+        await sleep(10);
+      }
+    } catch {
+      note("imports", "caught");
+    }
+  }
+}
+Processor("ledger", { concurrency: 4 })(Ledger);
+
 class Handlers {
   found() {
     note("handled", "by its type");
@@ -70,7 +94,8 @@ function newApplication() {
   const connection = options.cluster ? new Cluster(options.cluster) : options;
   class App {}
   const root = BullModule.forRoot({ connection, prefix: process.env.APP_NAME });
-  Module({ imports: [root, BullModule.registerQueue({ name: "mail" }, { name: "unread" })], providers: [Mail, Handlers] })(App);
+  const queues = BullModule.registerQueue({ name: "mail" }, { name: "unread" }, { name: "ledger", priorities: [] });
+  Module({ imports: [root, queues], providers: [Mail, Ledger, Handlers] })(App);
   return { App, connection };
 }
 

@@ -173,3 +173,9 @@ def hard(self: Task, stubborn: bool) -> None:
     if stubborn:
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1, signal.SIGTERM])
     time.sleep(600)
+
+
+@shared_task(ignore_result=True)
+def post(account: int, entry: int) -> None:
+    time.sleep(0.3 if entry == 0 else 0)
+    note("posted", account, entry)

@@ -49,3 +49,10 @@ def leave() -> None:
 @task
 def not_json() -> object:
     return object()
+
+
+@task(takes_context=True)
+def post(context: TaskContext, account: int, entry: int) -> None:
+    if entry == 3 and context.attempt == 1:
+        raise OSError("the bank is away")
+    note("posted", account, entry)

@@ -2,7 +2,7 @@
 
 declare(strict_types=1);
 
-use App\Jobs\{CloseOrder, Exclusive, Interrupted, Postponed, Report, Scripted, UniqueAndEncrypted};
+use App\Jobs\{CloseOrder, Exclusive, Interrupted, PostEntry, Postponed, Report, Scripted, UniqueAndEncrypted};
 use App\{Notes, Receipt};
 use Illuminate\Support\Facades\{Bus, Cache, DB, Mail, Queue, Route};
 
@@ -107,6 +107,12 @@ Route::post('/retrying-batch/{subject}', static function (string $subject): void
             Notes::add($subject, 'finally');
         })
         ->dispatch();
+});
+
+Route::post('/entries/{account}/{scripts}', static function (string $account, string $scripts): void {
+    foreach (explode('-', $scripts) as $script) {
+        PostEntry::dispatch($account, explode(',', $script), ['tries' => 9, 'backoff' => [1]]);
+    }
 });
 
 // The following routes need Laravel 13.
