@@ -76,7 +76,7 @@ func TestProcessWarnsWhileItsJobsHaveNoKey(t *testing.T) {
 }
 
 func TestOrderThatABrokerKeepsUnaskedNeedsNoKey(t *testing.T) {
-	onBroker(t, drivertest.Shape{Name: "lanes", Lanes: 2}, func(s *fixture) {
+	onBroker(t, drivertest.Lanes(), func(s *fixture) {
 		s.pushJobs(5, "job", "job")
 		s.start(map[string]core.Handler{"job": succeed}, orderedByKey)
 		s.pass(time.Minute)
