@@ -100,6 +100,11 @@ func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
 			continue
 		}
 		for _, sample := range samples(t, page, "yaml") {
+			// These add to a framework's config, with which integration/frameworks runs them.
+			isOfFramework := path.Base(page) == "django.md" || path.Base(page) == "nestjs.md"
+			if isOfFramework && strings.Contains(sample, "order_by:") {
+				continue
+			}
 			file := sample
 			if isWholeFile := strings.Contains(sample, "\nstate:"); !isWholeFile {
 				file = mergeSample(t, project, sample)

@@ -63,7 +63,7 @@ export type QueueOptions = {
      */
     prefix?: string;
     /**
-     * the values, up to four, that the priority of a job may have
+     * the values, up to four, that the priority of a job may have; an empty list allows the host's ordering: key
      */
     priorities?: number[];
 };

@@ -9,6 +9,8 @@ declare class Store {
     queue: string;
     prefix: string;
     priorities: number[];
+    /** Without a list, another application may still add jobs with a priority. */
+    hasLevels: boolean;
     client: any;
     /**
      * @param {string} queue
