@@ -141,7 +141,7 @@ func flag(set bool, text string) string {
 
 func (s *scripts) add(ctx context.Context, a addition) (effects, error) {
 	keys := []string{runKey(a.run)}
-	args := append(make([]string, 0, 10+6*len(a.steps)), a.run, strconv.Itoa(a.parent), strconv.Itoa(a.maxSteps), flag(a.isExtended(), "1"))
+	args := append(make([]string, 0, 10+6*len(a.steps)), a.run, strconv.Itoa(a.parent), strconv.Itoa(a.maxSteps), strconv.Itoa(a.formatVersion()))
 	if sub := a.submission; sub == nil {
 		args = append(args, make([]string, 6)...)
 	} else {

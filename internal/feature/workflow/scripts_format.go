@@ -55,6 +55,23 @@ func formatDetail(e event) (detail string) {
 	return micros(max(e.queued.delay, 0)) + " " + strconv.Itoa(max(e.queued.attempt, 0)) + " " + flag(e.queued.abandoned, "keep")
 }
 
+// The format versions of a run; see lua/codes.lua.
+const (
+	plainVersion    = 1
+	branchesVersion = 2
+)
+
+// formatVersion returns the lowest version that has all the steps of an addition.
+func (a addition) formatVersion() int {
+	version := plainVersion
+	for _, s := range a.steps {
+		if s.isSignal() || s.hasFallback || s.when == WhenFallback || s.when == WhenAny {
+			version = branchesVersion
+		}
+	}
+	return version
+}
+
 // letter is the stored form of a condition.
 func (w When) letter() string {
 	switch w {

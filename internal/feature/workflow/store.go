@@ -102,13 +102,6 @@ type addition struct {
 	submission *submission
 }
 
-// isExtended reports whether the addition has a step that format version 1 on Redis lacks.
-func (a addition) isExtended() bool {
-	return slices.ContainsFunc(a.steps, func(s addedStep) bool {
-		return s.isSignal() || s.hasFallback || s.when == WhenFallback || s.when == WhenAny
-	})
-}
-
 type submission struct {
 	id                 string
 	info               info

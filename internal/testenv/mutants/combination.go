@@ -20,7 +20,7 @@ func combinationMutants() []mutant {
 		},
 		{
 			bug: "combination: a plain workflow cancel spares ordinary steps", file: "internal/feature/workflow/lua/graph.lua", pkg: pkg, test: test, says: violation,
-			old: "w.stop == 2 or w.stop == 1 and not cleansUp(s) end", new: "w.stop == 2 end",
+			old: "then return not cleansUp(s) end", new: "then return false end",
 		},
 		{
 			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/stage.go", pkg: pkg, test: test, says: violation,

@@ -20,19 +20,19 @@ func workflowMutants() []mutant {
 		},
 		{
 			bug: "workflow: cleanup does not wait for a step that was admitted early", file: dir + "lua/rescan.lua", pkg: simulation, test: "TestEarlyAdmission",
-			old: "(not RUNNING[s.state] or", new: "(s.state ~= 'R' or",
+			old: "(not isRunning(s) or", new: "(s.state ~= State.RUNNING or",
 		},
 		{
 			bug: "workflow: a finished step runs again", file: dir + "lua/admit.lua", pkg: simulation, test: "TestFaults",
-			old: "if s.state == 'S' then return 'succeeded' end", new: "if s.state == 'S' then return end",
+			old: "if s.state == State.SUCCEEDED then return 'succeeded' end", new: "if s.state == State.SUCCEEDED then return end",
 		},
 		{
 			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: simulation, test: "TestFaults",
-			old: "if not ACTIVE[s.state] or rev < s.rev then return end", new: "if rev < s.rev then return end",
+			old: "if not isActive(s) or rev < s.rev then return end", new: "if rev < s.rev then return end",
 		},
 		{
 			bug: "workflow: dependants do not wait for added steps", file: dir + "lua/graph.lua", pkg: simulation, test: "TestAddedSteps",
-			old: "if each(w, s, fieldOf(w, s, 'c'), await) then complete", new: "if s then complete",
+			old: "if each(w, s, fieldOf(w, s, Field.ADDED), await) then complete", new: "if s then complete",
 		},
 		{
 			bug: "workflow: a failed publish is confirmed", file: dir + "publish.go", pkg: simulation, test: "TestFaults",

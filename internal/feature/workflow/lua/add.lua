@@ -5,9 +5,15 @@
 -- After the named arguments, each step has six: name, plan, job, the needs that are stored, the
 -- needs in this call, and whether a fallback needs it.
 -- @include rescan
-local run, parentIndex, maxSteps, isExtended, id, info, timeout, retention, submitted, isLast = ...
+local run, parentIndex, maxSteps, version, id, info, timeout, retention, submitted, isLast = ...
 local steps, WIDTH = {select(11, ...)}, 6
 local submitting, count = parentIndex == '0', #steps / WIDTH
+
+-- newRecord returns the record of a step without any history. traits has its condition and its process.
+local function newRecord(state, hasNeeds, traits)
+  return format({state = state, phase = Phase.OPEN, seen = Outcome.FINE, rev = 0, waiters = NONE, link = NONE, position = 1, at = 0,
+    traits = (hasNeeds and '1' or '0') .. traits})
+end
 
 if submitting then
   local stored = redis.call('HGET', key .. ':ids', id)
@@ -16,7 +22,8 @@ if submitting then
   if lacksKeys() then return {} end
   if submitted == '0' and redis.call('HLEN', key .. ':run:' .. run) == 0 then
     redis.call('SET', key, '1') -- a full server refuses this
-    write('HSET', key .. ':run:' .. run, 'version', '1', 'state', 'submitting', 'work', '-1', 's0', 'S-00 0 -1 -1 1 0 0s',
+    write('HSET', key .. ':run:' .. run, 'version', decimal(Version.PLAIN), 'state', 'submitting', 'work', decimal(NONE),
+      Field.RECORD .. '0', newRecord(State.SUCCEEDED, false, When.SUCCEEDED),
       'id', id, 'info', info, 'timeout', timeout, 'retention', retention)
   end
 end
@@ -27,11 +34,11 @@ if submitting and w.size < tonumber(submitted) then return {'refused', 'missing'
 
 local parent, base = load(w, tonumber(parentIndex)), w.size
 -- A parent that is back at the broker may still be running as a second copy.
-if not submitting and not RUNNING[parent.state] and parent.state ~= 'B' then return {'refused', 'not running', '', ''} end
+if not submitting and not isRunning(parent) and parent.state ~= State.RETURNED then return {'refused', 'not running', '', ''} end
 if base + count > tonumber(maxSteps) then return {'refused', 'too many', '', ''} end
 
 local names = {}
-for i = 1, count do names[i] = 'n:' .. steps[WIDTH * (i - 1) + 1] end
+for i = 1, count do names[i] = NAME_PREFIX .. steps[WIDTH * (i - 1) + 1] end
 if not submitting then -- this call may be resent, or another delivery of the parent may be adding them too
   for _, taken in ipairs(redis.call('HMGET', w.hash, unpack(names))) do
     if taken then return {'refused', 'name taken', '', ''} end
@@ -39,24 +46,28 @@ if not submitting then -- this call may be resent, or another delivery of the pa
 end
 
 local inherited = fallbackOf(w, parent) ~= '' and 'inherited'
-if isExtended ~= '' then w.version = EXTENDED end
+w.version = math.max(w.version, tonumber(version))
 
+local withNeeds, withoutNeeds = newRecord(State.WAITING, true, ''), newRecord(State.WAITING, false, '')
 local function shifted(position) return decimal(base + position) end
 for i = 1, count do
-  local index, plan, job, storedNeeds, newNeeds, hasFallback = decimal(base + i), unpack(steps, WIDTH * (i - 1) + 2, WIDTH * i)
+  local index = decimal(base + i)
+  local plan, job, storedNeeds, newNeeds, hasFallback = unpack(steps, WIDTH * (i - 1) + 2, WIDTH * i)
   local needs = newNeeds == '' and storedNeeds or storedNeeds .. newNeeds:gsub('%d+', shifted)
   put(w, names[i], index)
-  put(w, 'p' .. index, plan)
-  put(w, 'j' .. index, job)
-  if hasFallback ~= '' or inherited then put(w, 'f' .. index, hasFallback ~= '' and 'own' or inherited) end
-  if needs ~= '' then put(w, 'e' .. index, needs) end
-  put(w, 's' .. index, (needs == '' and 'W-00 0 -1 -1 1 0 0' or 'W-00 0 -1 -1 1 0 1') .. plan:match('^.\t[^\t]*'))
+  put(w, Field.PLAN .. index, plan)
+  put(w, Field.JOB .. index, job)
+  if hasFallback ~= '' or inherited then put(w, Field.FALLBACK .. index, hasFallback ~= '' and 'own' or inherited) end
+  if needs ~= '' then put(w, Field.NEEDS .. index, needs) end
+  put(w, Field.RECORD .. index, (needs == '' and withoutNeeds or withNeeds) .. plan:match('^.\t[^\t]*'))
 end
 if count > 0 then
-  local ranges, tail = parent.adds == '1' and fieldOf(w, parent, 'c') or '', '-' .. base .. ','
+  local ranges, tail = parent.hasAdded and fieldOf(w, parent, Field.ADDED) or '', '-' .. base .. ','
   local first = ranges:sub(-#tail) == tail and ranges:sub(1, -#tail - 1) or ranges .. (base + 1)
-  setField(w, parent, 'c', first .. '-' .. (base + count) .. ',')
-  w.size, w.W, parent.adds = base + count, w.W + count, '1'
+  setField(w, parent, Field.ADDED, first .. '-' .. (base + count) .. ',')
+  w.size = base + count
+  w[State.WAITING] = w[State.WAITING] + count
+  parent.hasAdded = true
   touch(w, parent)
 end
 reply('base', decimal(base))
@@ -73,7 +84,8 @@ write('HSET', key .. ':ids', id, run)
 write('ZADD', key .. ':list:', created, run)
 setSetting(w, 'created', created)
 callAll('HSET', w.hash, w.writes) -- the work below reads them
-w.writes, w.written = {}, 0
+w.writes = {}
+w.written = 0
 setWorkflowState(w, 'running', now() + timeout)
 conclude(w, parent)
 advanceAll()

@@ -10,51 +10,59 @@ local deliveries, WIDTH = {select(2, ...)}, 5
 -- revive makes a replayed job the current one of its failed step.
 local function revive(w, s, rev)
   setRevision(w, s, rev)
-  setState(w, s, 'Q')
-  s.phase, s.replayed = '-', true
-  if w.sweep == 0 or w.resume == 0 or w.cause == s.index or isCleanup(s) then resume(w, RESUME) end
+  setState(w, s, State.RELEASED)
+  s.phase = Phase.OPEN
+  s.replayed = true
+  if w.rescanStep == 0 or w.resume == Resume.NONE or w.failedStep == s.index or isCleanup(s) then resume(w, Resume.WITHDRAW_CLEANUP) end
 end
 
 -- mayRevive leaves a failure to its fallback, which may be running already.
-local function mayRevive(w, s) return FAILED[s.state] and w.stop == 0 and not isSignal(s) and fallbackOf(w, s) == '' end
+local function mayRevive(w, s) return hasFailed(s) and w.stop == Stop.NONE and not isSignal(s) and fallbackOf(w, s) == '' end
 
 -- isCleaningUp reports whether a cleanup step still runs that had started when the workflow was resumed.
 local function isCleaningUp(w)
   for index in w.cleaning:gmatch('%d+') do
     local cleanup = load(w, tonumber(index))
-    if RUNNING[cleanup.state] and (ownerOf(w, cleanup) or not leaseOf(w, cleanup)) then return true end
+    if isRunning(cleanup) and (ownerOf(w, cleanup) or not leaseOf(w, cleanup)) then return true end
   end
   return false
 end
 
 -- isOwnedByAnother lets the first delivery of a step overtake its early admission on another host.
 local function isOwnedByAnother(w, s, rev, owner, kind)
-  if s.state == 'Q' and s.rev == 1 then return false end -- it has never had a lease that still holds
-  if s.state == 'A' and rev == s.rev and kind == '' and process == s.process and not wasCleaning(w, s) then return false end
+  if s.state == State.RELEASED and s.rev == 1 then return false end -- it has never had a lease that still holds
+  if s.state == State.ADMITTED and rev == s.rev and kind == '' and process == s.process and not wasCleaning(w, s) then return false end
   local current = ownerOf(w, s)
   return current and current ~= owner
 end
 
-local function refusal(w, s, rev, owner, kind)
-  if s.state == 'S' then return 'succeeded' end
-  if s.state == 'D' and rev == s.rev then return 'dead', fieldOf(w, s, 'o') end
-  if FAILED[s.state] then return w.stop > 0 and 'stopped' or fallbackOf(w, s) ~= '' and 'handled' or 'ended' end
-  if not ACTIVE[s.state] then return 'superseded' end
+-- leaseStep gives a delivery the lease of its step, or returns why not.
+local function leaseStep(w, s, rev, owner, kind)
+  if s.state == State.SUCCEEDED then return 'succeeded' end
+  if s.state == State.DEAD and rev == s.rev then return 'dead', fieldOf(w, s, Field.ATTEMPT) end
+  if hasFailed(s) then
+    if w.stop ~= Stop.NONE then return 'stopped' end
+    if fallbackOf(w, s) ~= '' then return 'handled' end
+    return 'ended'
+  end
+  if not isActive(s) then return 'superseded' end
   -- Even an older job waits, because the running one may succeed and make it a duplicate.
   if isOwnedByAnother(w, s, rev, owner, kind) then return 'owned' end
   if rev < s.rev then return 'superseded' end
   if stops(w, s) then
-    finish(w, s, 'C')
+    finish(w, s, State.CANCELLED)
     return 'stopped'
   end
   if wasCleaning(w, s) then -- it has not started, or its worker has crashed
-    requeue(w, s, 'B')
+    requeue(w, s, State.RETURNED)
     return 'resuming'
   end
-  if w.resume > 0 and w.sweep > 0 and (rev > 1 or isCleanup(s)) or rev > 1 and isCleaningUp(w) then return 'resuming' end
+  local isResuming = w.resume ~= Resume.NONE and w.rescanStep > 0
+  if isResuming and (rev > 1 or isCleanup(s)) then return 'resuming' end
+  if rev > 1 and isCleaningUp(w) then return 'resuming' end
   if rev ~= s.rev then setRevision(w, s, rev) end
   if w.stalled == s.process then setStalled(w, '') end
-  setState(w, s, 'R')
+  setState(w, s, State.RUNNING)
   setOwner(w, s, owner)
 end
 
@@ -78,10 +86,11 @@ for at = 1, #deliveries, WIDTH do
   local why, detail
   if s then
     s.replayed = nil
-    why, detail = refusal(w, s, tonumber(rev), owner, kind)
+    why, detail = leaseStep(w, s, tonumber(rev), owner, kind)
   else
     local set = withdrawnOf(process)
-    why = set and redis.call('ZSCORE', set, run .. ' ' .. index .. ' ' .. rev) and 'stopped' or 'missing'
+    local isWithdrawn = set and redis.call('ZSCORE', set, run .. ' ' .. index .. ' ' .. rev)
+    why = isWithdrawn and 'stopped' or 'missing'
   end
   if why then reply('refused', why, decimal((at - 1) / WIDTH), detail) end
 end

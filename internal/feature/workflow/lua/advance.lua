@@ -2,7 +2,7 @@
 -- @include rescan
 for _, run in ipairs({...}) do
   local w = open(run)
-  if w then w.owner = true end
+  if w then w.ownsWork = true end
 end
 advanceAll()
 return save()

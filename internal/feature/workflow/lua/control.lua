@@ -10,27 +10,31 @@ local function refuse(why) return {'refused', why, '', ''} end
 local function reassignSteps()
   if w.stalled == from and from ~= to then setStalled(w, '') end
   setSetting(w, 'reassign', from .. '\t' .. to)
-  w.owner = true
+  w.ownsWork = true
   restart(w)
 end
 
 local function retry()
   if from == '' then from, to = w.stalled, w.stalled end
   -- A failure that a fallback handles is not a cause. A rescan may not have found the cause yet.
-  local hasFailed = w.stop > 0 or w.D + w.F + w.C > 0 and w.cause + w.sweep > 0
-  if w.state == 'succeeded' or not hasFailed and from == '' then return w.state end
-  if action == 'repeat' and w.A + w.R > 0 then return 'steps running' end
-  if hasFailed then
+  local hasFailure = countFailed(w) > 0 and (w.failedStep > 0 or w.rescanStep > 0)
+  local mustResume = hasFailure or w.stop ~= Stop.NONE
+  local hasWork = mustResume or from ~= ''
+  if w.state == 'succeeded' or not hasWork then return w.state end
+  if action == 'repeat' and countRunning(w) > 0 then return 'steps running' end
+  if mustResume then
     setSetting(w, 'stopped', '')
     setWorkflowState(w, 'running', now() + setting(w, 'timeout'))
-    w.stop, w.retry, w.owner = 0, 1, true
-    resume(w, action == 'repeat' and REPEAT or RESUME)
+    w.stop = Stop.NONE
+    w.retrying = YES
+    w.ownsWork = true
+    resume(w, action == 'repeat' and Resume.REPEAT_CLEANUP or Resume.WITHDRAW_CLEANUP)
   end
   if from ~= '' then reassignSteps() end
 end
 
 if setting(w, 'command') == commandID then
-  w.owner = true
+  w.ownsWork = true
 elseif action == 'retry' or action == 'repeat' then
   local why = retry()
   if why then return refuse(why) end
@@ -39,7 +43,7 @@ elseif w.state ~= 'running' then
 elseif action == 'reassign' then
   reassignSteps()
 else
-  local level = action == 'force' and 2 or 1
+  local level = action == 'force' and Stop.ALL or Stop.QUEUED
   if level > w.stop then stop(w, level, 'cancel') end
 end
 setSetting(w, 'command', commandID)

@@ -1,9 +1,11 @@
 -- Replies with the header of the workflow with an id, or without one with those of the runs that follow.
 -- @keys :ids :timers :audit
+-- @include codes
 local id = ...
 local runs = id == '' and {select(2, ...)} or {redis.call('HGET', key .. ':ids', id) or nil}
 local FIELDS = {'id', 'info', 'state', 'stopped', 'stalled', 'timeout', 'created', 'finished', 'version',
-  'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U', 'G', 'cause'}
+  State.WAITING, State.RELEASED, State.RETURNED, State.ADMITTED, State.RUNNING, State.SUCCEEDED,
+  State.DEAD, State.FAILED, State.CANCELLED, State.SKIPPED, State.UNNEEDED, State.AWAITING, 'cause'}
 
 local replies = {}
 local function add(value) replies[#replies + 1] = value or '' end
@@ -19,7 +21,8 @@ for _, run in ipairs(runs) do
     add(redis.call('ZSCORE', key .. ':timers', run))
     for i = 1, #FIELDS - 1 do add(header[i]) end
     local cause = header[#FIELDS] or '0'
-    for _, value in ipairs(redis.call('HMGET', hash, 'p' .. cause, 'o' .. cause, 's' .. cause)) do add(value) end
+    local failedStep = redis.call('HMGET', hash, Field.PLAN .. cause, Field.ATTEMPT .. cause, Field.RECORD .. cause)
+    for _, value in ipairs(failedStep) do add(value) end
   end
 end
 return replies

@@ -5,21 +5,27 @@
 -- the workflow's work stack, which any later call can continue.
 -- @include records
 
-local ACTIVE = {Q = true, B = true, A = true, R = true}
-local RUNNING = {A = true, R = true}
-local FAILED = {D = true, F = true, C = true}
-local FINAL = {y = true, h = true} -- the phases that no retry changes
+local function isQueued(s) return s.state == State.RELEASED or s.state == State.RETURNED end
+local function isRunning(s) return s.state == State.RUNNING or s.state == State.ADMITTED end
+local function isActive(s) return isRunning(s) or isQueued(s) end
+local function hasFailed(s) return s.state == State.DEAD or s.state == State.FAILED or s.state == State.CANCELLED end
 
--- What a step has seen among its needs. The highest rank counts. Only the condition any notes a success.
-local FINE, UNNEEDED, FAILURE, HANDLED, SUCCESS = '0', '1', '2', '3', '4'
-local RANKS = FINE .. UNNEEDED .. HANDLED .. SUCCESS .. FAILURE
-local FALLBACK, ANY = 'b', 'n' -- the conditions that do not have their first letter
+-- isFinal reports whether a step is complete in a way that no retry changes.
+local function isFinal(s) return s.phase == Phase.COMPLETE or s.phase == Phase.HANDLED end
+
+local function countQueued(w) return w[State.RELEASED] + w[State.RETURNED] end
+local function countRunning(w) return w[State.ADMITTED] + w[State.RUNNING] end
+local function countFailed(w) return w[State.DEAD] + w[State.FAILED] + w[State.CANCELLED] end
+
+-- RANKS orders the outcomes. The last one that any need has counts.
+local RANKS = Outcome.FINE .. Outcome.UNNEEDED .. Outcome.HANDLED .. Outcome.SUCCEEDED .. Outcome.FAILURE
 
 local early -- the process and the owner for an early admission, until a step has got it
 
 local function setState(w, s, state)
   w[s.state] = w[s.state] - 1
-  w[state], s.state = w[state] + 1, state
+  w[state] = w[state] + 1
+  s.state = state
   touch(w, s)
 end
 
@@ -31,7 +37,8 @@ local function setRevision(w, s, rev)
 end
 
 local function push(w, s)
-  s.link, w.work = w.work, s.index
+  s.link = w.work
+  w.work = s.index
   touch(w, s)
 end
 
@@ -50,11 +57,17 @@ local function setWorkflowState(w, state, timer)
   later('ZREM', key .. ':list:' .. (w.state == 'submitting' and 'running' or w.state), w.run)
   later('ZADD', key .. ':timers', decimal(timer), w.run)
   later('ZADD', key .. ':list:' .. state, setting(w, 'created'), w.run)
-  w.state, w.listed = state, math.min(w.listed, AWAITING)
+  w.state = state
+  w.listed = math.min(w.listed, Listed.AWAITING)
 end
 
 local function endWorkflow(w, succeeded)
-  local state = succeeded and 'succeeded' or setting(w, 'stopped') == 'cancel' and 'cancelled' or 'failed'
+  local state = 'failed'
+  if succeeded then
+    state = 'succeeded'
+  elseif setting(w, 'stopped') == 'cancel' then
+    state = 'cancelled'
+  end
   setWorkflowState(w, state, now() + setting(w, 'retention'))
   setStalled(w, '')
   put(w, 'finished', decimal(now()))
@@ -62,13 +75,19 @@ local function endWorkflow(w, succeeded)
   reply('ended', setting(w, 'id'), state)
 end
 
+local function completePhase(w, s, hasAddedFailure)
+  if s.state == State.SKIPPED then return Phase.FAILED end
+  if not hasAddedFailure and not hasFailed(s) then return Phase.COMPLETE end
+  if w.stop == Stop.NONE and fallbackOf(w, s) == 'own' then return Phase.HANDLED end
+  return Phase.FAILED
+end
+
 -- complete lets the dependants of a step go on. The step and all that it added have ended.
-local function complete(w, s, failed)
-  s.phase = (failed or FAILED[s.state] or s.state == 'K') and 'n' or 'y'
-  if s.phase == 'n' and s.state ~= 'K' and w.stop == 0 and fallbackOf(w, s) == 'own' then s.phase = 'h' end
+local function complete(w, s, hasAddedFailure)
+  s.phase = completePhase(w, s, hasAddedFailure)
   touch(w, s)
   if s.index == 0 then
-    endWorkflow(w, s.phase == 'y')
+    endWorkflow(w, s.phase == Phase.COMPLETE)
   elseif s.waiters ~= NONE then
     push(w, s)
   end
@@ -76,27 +95,32 @@ end
 
 -- conclude follows the end of a step's own job.
 local function conclude(w, s)
-  if s.adds == '0' then return complete(w, s, false) end
-  s.phase, s.position, s.at = 'a', 1, 0
+  if not s.hasAdded then return complete(w, s, false) end
+  s.phase = Phase.STARTING
+  s.position = 1
+  s.at = 0
   push(w, s)
 end
 
 -- noteFailure makes the first failure that no fallback handles the cause of the workflow's failure.
 local function noteFailure(w, s)
-  if FAILED[s.state] and w.cause == 0 and fallbackOf(w, s) == '' then w.cause = s.index end
+  if hasFailed(s) and w.failedStep == 0 and fallbackOf(w, s) == '' then w.failedStep = s.index end
 end
 
 local function finish(w, s, state)
   setState(w, s, state)
   noteFailure(w, s)
-  if w.sweep == 0 then conclude(w, s) end -- otherwise its parent finds it after the rescan
+  if w.rescanStep == 0 then conclude(w, s) end -- otherwise its parent finds it after the rescan
 end
 
 -- stops reports whether a cancellation or timeout of the workflow covers a step.
-local function stops(w, s) return w.stop == 2 or w.stop == 1 and not cleansUp(s) end
+local function stops(w, s)
+  if w.stop == Stop.QUEUED then return not cleansUp(s) end
+  return w.stop == Stop.ALL
+end
 
 -- isCleanup reports whether a step was released after a failure among its needs.
-local function isCleanup(s) return cleansUp(s) and s.seen == FAILURE end
+local function isCleanup(s) return cleansUp(s) and s.seen == Outcome.FAILURE end
 
 -- @include waits
 
@@ -120,7 +144,8 @@ local function each(w, s, ranges, visit)
       budget = budget - 0.5
       if not visit(w, s, index) then return false end
     end
-    s.position, budget = after + 1, budget - 0.5
+    s.position = after + 1
+    budget = budget - 0.5
   end
   return true
 end
@@ -129,21 +154,29 @@ local function see(s, outcome)
   if RANKS:find(outcome, 1, true) > RANKS:find(s.seen, 1, true) then s.seen = outcome end
 end
 
+local function outcomeOfParent(parent)
+  if parent.state == State.SUCCEEDED then return Outcome.FINE end
+  if parent.state == State.UNNEEDED then return Outcome.UNNEEDED end
+  return Outcome.FAILURE
+end
+
+-- await notes the outcome of a complete need. Otherwise it makes the step wait for it, and returns false.
 local function await(w, s, index)
   local need = peek(w, index)
-  if need.phase == 'n' then
-    s.seen = FAILURE
-  elseif need.phase == 'h' then
-    see(s, HANDLED)
-  elseif need.phase ~= 'y' then
+  if need.phase == Phase.FAILED then
+    s.seen = Outcome.FAILURE
+  elseif need.phase == Phase.HANDLED then
+    see(s, Outcome.HANDLED)
+  elseif need.phase ~= Phase.COMPLETE then
     need = load(w, index)
-    s.link, need.waiters = need.waiters, s.index
+    s.link = need.waiters
+    need.waiters = s.index
     touch(w, need)
     return false
-  elseif need.state == 'U' then
-    see(s, UNNEEDED)
-  elseif s.when == ANY then
-    see(s, SUCCESS)
+  elseif need.state == State.UNNEEDED then
+    see(s, Outcome.UNNEEDED)
+  elseif s.when == When.ANY then
+    see(s, Outcome.SUCCEEDED)
   end
   return true
 end
@@ -154,68 +187,74 @@ local function laterRevision(s) return math.max(math.floor(now() / 1000), s.rev 
 -- start gives a step whose needs are complete a new job.
 local function start(w, s)
   -- Only a job with a later revision waits for a cleanup step that was running when the workflow was resumed.
-  setRevision(w, s, s.rev == 0 and w.cleaning == '' and 1 or laterRevision(s))
+  local isFirstJob = s.rev == 0 and w.cleaning == ''
+  setRevision(w, s, isFirstJob and 1 or laterRevision(s))
   release(w, s)
   if early and early.process == s.process and s.rev == 1 then
-    setState(w, s, 'A')
+    setState(w, s, State.ADMITTED)
     setOwner(w, s, early.owner)
     reply('early')
     early = nil
   else
-    setState(w, s, 'Q')
+    setState(w, s, State.RELEASED)
   end
 end
 
 -- isNeeded reports whether the outcomes of its needs meet the condition of a step.
 local function isNeeded(s)
-  if s.when == 'a' then return true end
-  if s.when == 'f' then return s.seen == FAILURE or s.seen == HANDLED end
-  if s.when == FALLBACK then return s.seen == HANDLED end
-  return s.seen == FINE or s.seen == SUCCESS
+  if s.when == When.ALWAYS then return true end
+  if s.when == When.FAILED then return s.seen == Outcome.FAILURE or s.seen == Outcome.HANDLED end
+  if s.when == When.FALLBACK then return s.seen == Outcome.HANDLED end
+  return s.seen == Outcome.FINE or s.seen == Outcome.SUCCEEDED
 end
 
 -- evaluate releases or skips a waiting step, if its needs are complete.
 local function evaluate(w, s)
-  if s.hasNeeds and not each(w, s, fieldOf(w, s, 'e'), await) then return end
-  if w.version == EXTENDED and fieldOf(w, s, 'k') ~= '' then
-    finish(w, s, 'U')
-  elseif s.seen == FAILURE and not cleansUp(s) then
-    finish(w, s, 'K')
+  if s.hasNeeds and not each(w, s, fieldOf(w, s, Field.NEEDS), await) then return end
+  if isSkipRequested(w, s) then
+    finish(w, s, State.UNNEEDED)
+  elseif s.seen == Outcome.FAILURE and not cleansUp(s) then
+    finish(w, s, State.SKIPPED)
   elseif not isNeeded(s) then
-    finish(w, s, 'U')
+    finish(w, s, State.UNNEEDED)
   elseif stops(w, s) then
-    finish(w, s, 'C')
+    finish(w, s, State.CANCELLED)
   elseif isSignal(s) then
     beginWait(w, s)
   elseif s.replayed then -- the caller holds its job
-    setState(w, s, 'Q')
+    setState(w, s, State.RELEASED)
   else
     start(w, s)
   end
 end
 
+-- activate is for a step whose parent has ended.
 local function activate(w, parent, index)
   local s = load(w, index)
   budget = budget - 1
-  if s.state == 'W' then
-    local seen = parent.state == 'S' and FINE or parent.state == 'U' and UNNEEDED or FAILURE
+  if s.state == State.WAITING then
+    local seen = outcomeOfParent(parent)
     if s.seen ~= seen then s.seen = seen end
     evaluate(w, s)
-  elseif s.phase == '-' and not ACTIVE[s.state] and s.state ~= 'G' then
+  elseif s.phase == Phase.OPEN and not isActive(s) and s.state ~= State.AWAITING then
     conclude(w, s)
   end
   return true
 end
 
+-- work does what a step is on the work stack for, which its phase tells.
 local function work(w, s)
-  if s.phase == '-' then
+  if s.phase == Phase.OPEN then
     evaluate(w, s)
-  elseif s.phase == 'a' then
-    if not each(w, s, fieldOf(w, s, 'c'), activate) then return end
-    s.phase, s.seen, s.position, s.at = 'j', FINE, 1, 0
+  elseif s.phase == Phase.STARTING then
+    if not each(w, s, fieldOf(w, s, Field.ADDED), activate) then return end
+    s.phase = Phase.AWAITING
+    s.seen = Outcome.FINE
+    s.position = 1
+    s.at = 0
     push(w, s)
-  elseif s.phase == 'j' then
-    if each(w, s, fieldOf(w, s, 'c'), await) then complete(w, s, s.seen == FAILURE) end
+  elseif s.phase == Phase.AWAITING then
+    if each(w, s, fieldOf(w, s, Field.ADDED), await) then complete(w, s, s.seen == Outcome.FAILURE) end
   else -- moving all waiters to the stack first restores their order
     local waiter = load(w, s.waiters)
     s.waiters = waiter.link

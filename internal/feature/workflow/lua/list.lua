@@ -16,7 +16,10 @@ local function readPage(name)
     page = redis.call('ZRANGE', key .. ':list:' .. name, before, '-inf', 'BYSCORE', 'REV', 'LIMIT', 0, limit, 'WITHSCORES')
   end
   for i = 1, #page, 2 do
-    if not created[page[i]] then runs[#runs + 1], created[page[i]] = page[i], tonumber(page[i + 1]) end
+    if not created[page[i]] then
+      runs[#runs + 1] = page[i]
+      created[page[i]] = tonumber(page[i + 1])
+    end
   end
 end
 

@@ -20,9 +20,10 @@ local function delete(w)
   while w.size > 0 and budget > 0 do
     local s = load(w, w.size)
     if not isSignal(s) then later('ZREM', unpublishedOf(s.process), entryOf(w, s)) end
-    remove(w, 'n:' .. fieldOf(w, s, 'p'):match('^.\t[^\t]*\t([^\t]*)'))
-    for letter in (w.version == EXTENDED and 'spejcorldfk' or 'spejcorld'):gmatch('.') do remove(w, letter .. s.id) end
-    w.size, budget = w.size - 1, budget - 3
+    remove(w, NAME_PREFIX .. planOf(w, s).name)
+    for _, field in pairs(Field) do remove(w, field .. s.id) end
+    w.size = w.size - 1
+    budget = budget - 3
   end
   if w.size > 0 then return reply('deleting', w.run) end
   w.deleted = true
@@ -45,10 +46,10 @@ for _, run in ipairs({select(2, ...)}) do
   elseif mode == 'remove' then
     reply('refused', 'running')
   elseif isDue(':timers', run) then
-    stop(w, math.min(w.stop + 1, 2), 'timeout')
+    stop(w, math.min(w.stop + 1, Stop.ALL), 'timeout')
     later('ZADD', key .. ':timers', decimal(now() + CLEANUP_TIME), run)
   end
-  if w and isDue(':work', run) then w.owner = true end
+  if w and isDue(':work', run) then w.ownsWork = true end
 end
 advanceAll()
 return save()

@@ -18,7 +18,10 @@ local replies = {}
 local function decimal(n) return string.format('%d', n) end
 local function reply(kind, a, b, c)
   local n = #replies
-  replies[n + 1], replies[n + 2], replies[n + 3], replies[n + 4] = kind, a or '', b or '', c or ''
+  replies[n + 1] = kind
+  replies[n + 2] = a or ''
+  replies[n + 3] = b or ''
+  replies[n + 4] = c or ''
 end
 
 local running = redis.call('ZCARD', key .. ':list:') -- the list of running workflows lacks the parked ones

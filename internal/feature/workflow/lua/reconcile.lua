@@ -19,7 +19,8 @@ local MAX_RESENDS = 3
 local STALL_TIME = 25e6
 
 local round, at, since = unpack(redis.call('HMGET', key .. ':audit', 'round', 'at', 'since'))
-round, since = tonumber(round or now()), tonumber(since or now())
+round = tonumber(round or now())
+since = tonumber(since or now())
 -- After an outage, hosts need time to renew their leases and to report their workers.
 if math.abs(now() - (at or 0)) > LEASE then since = now() end
 
@@ -37,9 +38,9 @@ end
 local function sendAgain(w, s, resends)
   local queued = queuedOf(w, s) or {}
   setQueued(w, s, {due = now(), resends = resends, attempt = queued.attempt})
-  setField(w, s, 'l', '')
-  requeue(w, s, 'Q')
-  if s.state ~= 'Q' then return end
+  setField(w, s, Field.LEASE, '')
+  requeue(w, s, State.RELEASED)
+  if s.state ~= State.RELEASED then return end
   later('ZADD', unpublishedOf(s.process), decimal(now()), entryOf(w, s))
   reply('lost', setting(w, 'id'), s.process)
 end
@@ -47,14 +48,14 @@ end
 local function giveUp(w, s)
   local cause = 'its job was published ' .. (MAX_RESENDS + 1) .. ' times and left the queue of ' .. s.process .. ' without an outcome: ' ..
     'the broker drops it, or a program other than a current host consumes it'
-  setField(w, s, 'o', string.format('0\t0\t%d\tlost\t%s', now() / 1000, cause))
+  setField(w, s, Field.ATTEMPT, string.format('0\t0\t%d\tlost\t%s', now() / 1000, cause))
   withdraw(w, s)
-  finish(w, s, 'F')
+  finish(w, s, State.FAILED)
 end
 
 local function isUnpublished(w, s)
   local unpublished = unpublishedOf(s.process)
-  local expiry = unpublished and s.state == 'Q' and redis.call('ZSCORE', unpublished, entryOf(w, s))
+  local expiry = unpublished and s.state == State.RELEASED and redis.call('ZSCORE', unpublished, entryOf(w, s))
   if expiry and expiry - now() > 2 * LEASE then later('ZADD', unpublished, decimal(now()), entryOf(w, s)) end -- the clock has gone back
   return expiry
 end
@@ -62,7 +63,7 @@ end
 -- check returns the queue that a step is waiting for, or nil if it runs or is not due.
 local function check(w, s)
   local _, expiry = leaseOf(w, s)
-  if RUNNING[s.state] and expiry then
+  if isRunning(s) and expiry then
     -- The broker usually delivers the job of a crashed worker again by itself. After an outage, its lease starts again too.
     if now() > math.max(expiry, since + LEASE) + LEASE then sendAgain(w, s, 1) end
     return nil
@@ -71,14 +72,14 @@ local function check(w, s)
   local queued = queuedOf(w, s)
   if not queued then
     if isUnpublished(w, s) then return watch(s.process) end
-    queued = {due = now() + (s.state == 'Q' and delayOf(w, s) or 0), resends = 0}
+    queued = {due = now() + (s.state == State.RELEASED and delayOf(w, s) or 0), resends = 0}
     setQueued(w, s, queued)
   end
   if queued.due > now() then return nil end
 
   local queue = watch(s.process)
   local wasIdle = queue.idle > queued.due + IDLE_GRACE
-  local wasEmpty = queue.empty > queued.due + EMPTY_GRACE and not RUNNING[s.state]
+  local wasEmpty = queue.empty > queued.due + EMPTY_GRACE and not isRunning(s)
   if not (wasIdle or wasEmpty) or isUnpublished(w, s) then return queue end
   if not wasIdle then
     sendAgain(w, s, math.max(queued.resends, 1))
@@ -93,16 +94,19 @@ end
 -- reconcileRun reports false if the budget has ended first. The run then remembers where to continue.
 local function reconcileRun(w)
   local index, stalled = setting(w, 'audit'):match('^(%d+) (.*)$')
-  index, stalled = tonumber(index or 1), stalled or ''
+  index = tonumber(index or 1)
+  stalled = stalled or ''
   while index <= w.size and budget > 0 do
     if w.texts[index] == nil then fetchRange(w, index, math.min(index + 127, w.size)) end
-    if ACTIVE[w.texts[index]:sub(1, 1)] then
+    -- Most steps are not active, so only the state of a record is read at first.
+    if isActive({state = w.texts[index]:sub(1, 1)}) then
       local s = load(w, index)
       local queue = check(w, s)
       if queue and now() - math.max(queue.served, since) > STALL_TIME then stalled = s.process end
       budget = budget - 1
     end
-    index, budget = index + 1, budget - 0.25
+    index = index + 1
+    budget = budget - 0.25
   end
   if index <= w.size then
     setSetting(w, 'audit', decimal(index) .. ' ' .. stalled)
@@ -111,7 +115,8 @@ local function reconcileRun(w)
   if setting(w, 'audit') ~= '' then setSetting(w, 'audit', '') end
   if stalled ~= '' and w.stalled == '' then reply('stalled', setting(w, 'id'), stalled) end
   setStalled(w, stalled)
-  if w.leased == 1 and (redis.call('ZSCORE', key .. ':work', w.run) or 0) - now() > 2 * LEASE then w.owner = true end -- the clock has gone back
+  local hasClockGoneBack = w.leased == YES and (redis.call('ZSCORE', key .. ':work', w.run) or 0) - now() > 2 * LEASE
+  if hasClockGoneBack then w.ownsWork = true end
   return true
 end
 
@@ -120,7 +125,8 @@ for _, run in ipairs(runs) do
   local w = open(run)
   budget = budget - 2
   if w and w.state == 'running' and not reconcileRun(w) then break end
-  done, cursor = done + 1, redis.call('ZSCORE', key .. ':list:', run) or cursor
+  done = done + 1
+  cursor = redis.call('ZSCORE', key .. ':list:', run) or cursor
 end
 
 local pause = 0

@@ -1,20 +1,21 @@
 -- Reads and writes the records of workflows. docs/internals/workflows.md describes the format.
+-- In all scripts, w is a workflow and s is one of its steps.
+--
 -- A script loads each record once, changes it in memory, and writes all changes in save. It finds
 -- out on the way which processes' keys it needs, so it must not write earlier.
 -- @keys :ids :timers :work :totals :list: :list:running :list:succeeded :list:failed :list:cancelled :list:stalled
 -- @keys :list:awaiting :signal_timers
+-- @include codes
 
 local LEASE = 15e6 -- microseconds for a running step, a publish, or the next part of a workflow's work
 local NONE = -1 -- ends a list of steps
--- A workflow gets the second format version with its first signal step, branch or skip. Releases that
--- would misread those refuse it.
-local EXTENDED = 2
-local AWAITING, PARKED = 1, 2 -- the values of the field listed above 0; see relist
 
--- The fields of a workflow that scripts change. The single letters count the steps in each state.
--- The field sweep is the next step that a rescan resets, or 0 without a rescan; see rescan.lua.
+-- These are the fields of a workflow that scripts change. ALIASES has the names that some get in memory.
+-- rescanStep is the next step that a rescan resets, or 0 without a rescan.
 local NUMBERS = {'version', 'size', 'stop', 'work', 'sweep', 'retry', 'resume', 'leased', 'cause', 'listed',
-  'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U', 'G'}
+  State.WAITING, State.RELEASED, State.RETURNED, State.ADMITTED, State.RUNNING, State.SUCCEEDED,
+  State.DEAD, State.FAILED, State.CANCELLED, State.SKIPPED, State.UNNEEDED, State.AWAITING}
+local ALIASES = {sweep = 'rescanStep', retry = 'retrying', cause = 'failedStep'}
 local TEXTS = {'state', 'stalled', 'cleaning'}
 
 local budget = 1000 -- work that this call may still do, in steps
@@ -24,7 +25,10 @@ local function decimal(n) return string.format('%d', n) end
 
 local function reply(kind, a, b, c)
   local n = #replies
-  replies[n + 1], replies[n + 2], replies[n + 3], replies[n + 4] = kind, a or '', b or '', c or ''
+  replies[n + 1] = kind
+  replies[n + 2] = a or ''
+  replies[n + 3] = b or ''
+  replies[n + 4] = c or ''
 end
 
 -- later queues a command for save.
@@ -39,7 +43,9 @@ end
 
 local function put(w, field, value)
   local n = w.written
-  w.writes[n + 1], w.writes[n + 2], w.written = field, value, n + 2
+  w.writes[n + 1] = field
+  w.writes[n + 2] = value
+  w.written = n + 2
 end
 
 local function remove(w, field) w.deletes[#w.deletes + 1] = field end
@@ -72,10 +78,11 @@ local function openAny(run)
     w[TEXTS[i]] = stored[i]
   end
   for i = 1, #NUMBERS do
-    local n = stored[#TEXTS + i] and stored[#TEXTS + i] + 0 or 0
-    w[NUMBERS[i]], stored[#TEXTS + i] = n, n
+    local n = (stored[#TEXTS + i] or 0) + 0
+    w[ALIASES[NUMBERS[i]] or NUMBERS[i]] = n
+    stored[#TEXTS + i] = n
   end
-  if w.version ~= 1 and w.version ~= EXTENDED then
+  if w.version < Version.PLAIN or w.version > Version.BRANCHES then
     error('workflow data has format version ' .. w.version .. ', but this release reads versions 1 and 2')
   end
   opened[#opened + 1] = w
@@ -90,11 +97,12 @@ end
 -- fetch reads the records of steps in one command. ids has their indexes as text.
 local function fetch(w, ids)
   local fields = {}
-  for i = 1, #ids do fields[i] = 's' .. ids[i] end
+  for i = 1, #ids do fields[i] = Field.RECORD .. ids[i] end
   local texts = redis.call('HMGET', w.hash, unpack(fields))
   for i = 1, #ids do
     local index = ids[i] + 0
-    w.ids[index], w.texts[index] = ids[i], texts[i]
+    w.ids[index] = ids[i]
+    w.texts[index] = texts[i]
   end
 end
 
@@ -110,7 +118,8 @@ local function fetchArguments(args, width)
   for i = 1, #args, width do
     local run, index = args[i], args[i + 1]
     local ids = byRun[run] or {}
-    byRun[run], ids[#ids + 1] = ids, index
+    byRun[run] = ids
+    ids[#ids + 1] = index
   end
   for i = 1, #args, width do
     local ids, w = byRun[args[i]], open(args[i])
@@ -120,23 +129,32 @@ local function fetchArguments(args, width)
 end
 
 -- parse reads a record. The steps of a fan-out mostly have the same text, so it is parsed once.
+--
+--   seen          the Outcome that counts among the needs so far
+--   rev           the revision of the only job that may run, or 0 before the first
+--   waiters       the first of the steps that wait for this one
+--   link          the next step in the list of waiters, or on the work stack, that has this one
+--   position, at  the cursor into its needs or added steps: an offset in their ranges, and an index
+--   traits        the text that has hasNeeds, when and process
 local parsed = {}
 local function parse(text)
   local r = parsed[text]
   if r then return r end
   local state, phase, seen, adds, rev, waiters, link, position, at, traits =
     text:match('^(.)(.)(.)(.) (%S+) (%S+) (%S+) (%S+) (%S+) (.*)')
-  r = {state = state, phase = phase, seen = seen, adds = adds, rev = rev + 0, waiters = waiters + 0, link = link + 0,
+  r = {state = state, phase = phase, seen = seen, hasAdded = adds == '1', rev = rev + 0, waiters = waiters + 0, link = link + 0,
     position = position + 0, at = at + 0, traits = traits, when = traits:sub(2, 2), process = traits:sub(4),
     hasNeeds = traits:sub(1, 1) == '1'}
-  r.__index, parsed[text] = r, r
+  r.__index = r
+  parsed[text] = r
   return r
 end
 
 -- peek returns a step that must not be changed, or nil.
 local function peek(w, index)
   if w.texts[index] == nil then fetch(w, {decimal(index)}) end
-  return w.steps[index] or w.texts[index] and parse(w.texts[index]) or nil
+  if not w.texts[index] then return nil end
+  return w.steps[index] or parse(w.texts[index])
 end
 
 -- load returns a step, or nil. Step 0 stands for the submission, which adds the first steps.
@@ -150,25 +168,38 @@ local function load(w, index)
 end
 
 local function touch(w, s)
-  if not s.touched then s.touched, w.changed[#w.changed + 1] = true, s end
+  if s.touched then return end
+  s.touched = true
+  w.changed[#w.changed + 1] = s
 end
 
--- fieldOf returns the field of a step that starts with a letter, or '' if it has none.
-local function fieldOf(w, s, letter)
-  if not s[letter] then
-    s[letter] = redis.call('HGET', w.hash, letter .. s.id) or ''
-    budget = budget - #s[letter] / 1000
+-- fieldOf returns a Field of a step, or '' if it has none.
+local function fieldOf(w, s, field)
+  if not s[field] then
+    s[field] = redis.call('HGET', w.hash, field .. s.id) or ''
+    budget = budget - #s[field] / 1000
   end
-  return s[letter]
+  return s[field]
 end
 
-local function setField(w, s, letter, value)
-  s[letter] = value
-  if value == '' then remove(w, letter .. s.id) else put(w, letter .. s.id, value) end
+local function setField(w, s, field, value)
+  s[field] = value
+  if value == '' then remove(w, field .. s.id) else put(w, field .. s.id, value) end
 end
 
 -- fallbackOf returns 'own' if a fallback needs a step, 'inherited' if one needs a step that has added it, or ''.
-local function fallbackOf(w, s) return w.version == EXTENDED and fieldOf(w, s, 'f') or '' end
+local function fallbackOf(w, s)
+  if w.version == Version.PLAIN then return '' end
+  return fieldOf(w, s, Field.FALLBACK)
+end
+
+local function isSkipRequested(w, s) return w.version ~= Version.PLAIN and fieldOf(w, s, Field.SKIP) ~= '' end
+
+-- planOf returns the name of a step and the index of its parent.
+local function planOf(w, s)
+  local name, parent = fieldOf(w, s, Field.PLAN):match('^.\t[^\t]*\t([^\t]*)\t(%d+)')
+  return {name = name, parent = tonumber(parent)}
+end
 
 -- unpublishedOf returns the key of the released steps of a process that no broker has confirmed.
 local function unpublishedOf(process) return declared(key .. ':outbox:' .. process) end
@@ -180,46 +211,51 @@ local function entryOf(w, s) return w.run .. ' ' .. s.id .. (s.rev == 1 and ' 1'
 -- leaseOf returns the owner and the expiry of a step's lease, or nil. An expiry that is too far
 -- ahead comes from a clock that has gone back since.
 local function leaseOf(w, s)
-  local owner, expiry = fieldOf(w, s, 'l'):match('^(%S+) (%d+)')
-  return owner, owner and (expiry - now() <= 2 * LEASE and expiry + 0 or 0)
+  local owner, expiry = fieldOf(w, s, Field.LEASE):match('^(%S+) (%d+)')
+  if not owner then return nil end
+  if expiry - now() > 2 * LEASE then return owner, 0 end
+  return owner, expiry + 0
 end
 
 -- ownerOf returns the delivery whose lease of a step has not expired, or nil.
 local function ownerOf(w, s)
   local owner, expiry = leaseOf(w, s)
-  return owner and expiry > now() and owner or nil
+  if owner and expiry > now() then return owner end
+  return nil
 end
 
 local leaseEnd
 local function setOwner(w, s, owner)
   leaseEnd = leaseEnd or decimal(now() + LEASE)
-  put(w, 'l' .. s.id, owner .. ' ' .. leaseEnd)
-  s.l = w.writes[w.written]
+  setField(w, s, Field.LEASE, owner .. ' ' .. leaseEnd)
 end
 
 -- queuedOf returns what is known about the job of a step's current revision at the broker, or nil.
 local function queuedOf(w, s)
-  local rev, due, resends, attempt, returnedBy = fieldOf(w, s, 'd'):match('^(%d+) (%d+) (%d+) (%d+) (%S*)')
-  return rev and rev + 0 == s.rev and {due = due + 0, resends = resends + 0, attempt = attempt + 0, returnedBy = returnedBy} or nil
+  local rev, due, resends, attempt, returnedBy = fieldOf(w, s, Field.QUEUED):match('^(%d+) (%d+) (%d+) (%d+) (%S*)')
+  if not rev or rev + 0 ~= s.rev then return nil end
+  return {due = due + 0, resends = resends + 0, attempt = attempt + 0, returnedBy = returnedBy}
 end
 
 local function setQueued(w, s, queued)
   local text = string.format('%d %d %d %d ', s.rev, queued.due, queued.resends or 0, queued.attempt or 0)
-  setField(w, s, 'd', text .. (queued.returnedBy or ''))
+  setField(w, s, Field.QUEUED, text .. (queued.returnedBy or ''))
 end
 
 -- delayOf returns the delay of a step's first job, in microseconds.
-local function delayOf(w, s) return tonumber(fieldOf(w, s, 'j'):match('^%d+') or 0) end
+local function delayOf(w, s) return tonumber(fieldOf(w, s, Field.JOB):match('^%d+') or 0) end
 
 -- cleansUp reports whether a step runs after a failure that nothing handles, or after a cancellation.
-local function cleansUp(s) return s.when == 'a' or s.when == 'f' end
+local function cleansUp(s) return s.when == When.ALWAYS or s.when == When.FAILED end
 
 -- release hands a step to the caller, who must publish it and confirm that.
 local function release(w, s)
-  local entry, job = entryOf(w, s), redis.call('HGET', w.hash, 'j' .. s.id)
+  local entry, job = entryOf(w, s), redis.call('HGET', w.hash, Field.JOB .. s.id)
   local list = releases[s.process] or {key = unpublishedOf(s.process), expiry = decimal(now() + LEASE)}
   local n = #list
-  releases[s.process], list[n + 1], list[n + 2] = list, list.expiry, entry
+  releases[s.process] = list
+  list[n + 1] = list.expiry
+  list[n + 2] = entry
   budget = budget - #job / 2000
   reply('step', entry, s.process, job)
   if cleansUp(s) then reply('conditional') end
@@ -230,7 +266,7 @@ local function format(s)
   if s.rev ~= 1 or s.waiters ~= NONE or s.link ~= NONE or s.position ~= 1 or s.at ~= 0 then
     numbers = string.format(' %d %d %d %d %d ', s.rev, s.waiters, s.link, s.position, s.at)
   end
-  return s.state .. s.phase .. s.seen .. s.adds .. numbers .. s.traits
+  return s.state .. s.phase .. s.seen .. (s.hasAdded and '1' or '0') .. numbers .. s.traits
 end
 
 local function save()
@@ -238,12 +274,13 @@ local function save()
   for _, command in ipairs(commands) do write(unpack(command)) end
   for _, list in pairs(releases) do callAll('ZADD', list.key, list) end
   for _, w in ipairs(opened) do
-    for _, s in ipairs(w.changed) do put(w, 's' .. s.id, format(s)) end
+    for _, s in ipairs(w.changed) do put(w, Field.RECORD .. s.id, format(s)) end
     for i = 1, #TEXTS do
       if w[TEXTS[i]] ~= w.stored[i] then put(w, TEXTS[i], w[TEXTS[i]]) end
     end
     for i = 1, #NUMBERS do
-      if w[NUMBERS[i]] ~= w.stored[#TEXTS + i] then put(w, NUMBERS[i], decimal(w[NUMBERS[i]])) end
+      local n = w[ALIASES[NUMBERS[i]] or NUMBERS[i]]
+      if n ~= w.stored[#TEXTS + i] then put(w, NUMBERS[i], decimal(n)) end
     end
     if w.deleted then
       redis.call('DEL', w.hash)

@@ -1,8 +1,7 @@
 -- A rescan applies a retry, replay, cancellation or reassignment to every step of a workflow. Its
--- position is the stored field w.sweep. This file also continues the work that is left after any change.
+-- position is w.rescanStep. This file also continues the work that is left after any change.
 -- @include graph
 
-local RESUME, REPEAT = 1, 2 -- values of w.resume: the rescan withdraws queued cleanup steps, or also repeats finished ones
 local WITHDRAWN_TIME = 30 * 86400e6 -- how long after its due time a withdrawn job is still recognized
 
 local lastDue = {} -- the latest due time in each set of withdrawn jobs
@@ -24,7 +23,7 @@ end
 -- resend releases a queued step again, with the attempt and the due time that its job had.
 local function resend(w, s)
   local queued = queuedOf(w, s)
-  setState(w, s, 'Q')
+  setState(w, s, State.RELEASED)
   release(w, s)
   if queued then
     reply('resent', decimal(queued.attempt), decimal(math.max(queued.due - now(), 0)), queued.resends > 0 and 'lost' or '')
@@ -35,21 +34,25 @@ end
 
 local function setProcess(w, s, process)
   if s.rev > 0 then later('ZREM', unpublishedOf(s.process), entryOf(w, s)) end
-  local plan = fieldOf(w, s, 'p')
-  setField(w, s, 'p', plan:sub(1, 2) .. process .. plan:sub(3 + #s.process))
-  s.traits, s.process = s.traits:sub(1, 3) .. process, process
+  local plan = fieldOf(w, s, Field.PLAN)
+  setField(w, s, Field.PLAN, plan:sub(1, 2) .. process .. plan:sub(3 + #s.process))
+  s.traits = s.traits:sub(1, 3) .. process
+  s.process = process
   touch(w, s)
 end
 
 -- restart discards all cursors and lists, and derives them again from the states.
 local function restart(w)
   if w.state ~= 'running' then setWorkflowState(w, 'running', now() + setting(w, 'timeout')) end
-  w.sweep, w.work, w.cause = 1, NONE, 0
+  w.rescanStep = 1
+  w.work = NONE
+  w.failedStep = 0
 end
 
 -- resume is restart for failed steps that run again. Their cleanup steps must wait for the new outcome.
 local function resume(w, level)
-  w.resume, w.cleaning = math.max(w.resume, level), ''
+  w.resume = math.max(w.resume, level)
+  w.cleaning = ''
   restart(w)
 end
 
@@ -60,43 +63,43 @@ local function wasCleaning(w, s) return w.cleaning ~= '' and (',' .. w.cleaning)
 local function requeue(w, s, state)
   if stops(w, s) then
     withdraw(w, s)
-    return finish(w, s, 'C')
+    return finish(w, s, State.CANCELLED)
   end
   setState(w, s, state)
-  if wasCleaning(w, s) then resume(w, RESUME) end
+  if wasCleaning(w, s) then resume(w, Resume.WITHDRAW_CLEANUP) end
 end
 
 local function hasFinalParent(w, s)
-  local parent = tonumber(fieldOf(w, s, 'p'):match('^.\t[^\t]*\t[^\t]*\t(%d+)'))
-  return parent > 0 and FINAL[peek(w, parent).phase]
+  local parent = planOf(w, s).parent
+  return parent > 0 and isFinal(peek(w, parent))
 end
 
 -- mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
 -- release it again under a parent that is final, and its fallback has been skipped.
 local function mayRepeat(w, s)
-  if not cleansUp(s) or isSignal(s) or fieldOf(w, s, 'j') == '' then return false end
+  if not cleansUp(s) or isSignal(s) or fieldOf(w, s, Field.JOB) == '' then return false end
   return fallbackOf(w, s) ~= 'own' and not hasFinalParent(w, s)
 end
 
 local function rescanAwaiting(w, s)
   if stops(w, s) then
     closeWait(w, s, waitOf(w, s))
-    setState(w, s, 'C')
-  elseif w.resume > 0 and isCleanup(s) then
+    setState(w, s, State.CANCELLED)
+  elseif w.resume ~= Resume.NONE and isCleanup(s) then
     forgetWait(w, s)
-    setState(w, s, 'W')
+    setState(w, s, State.WAITING)
   end
 end
 
 local function rescanActive(w, s)
-  if stops(w, s) and (not RUNNING[s.state] or w.stop == 2) then
+  if stops(w, s) and (not isRunning(s) or w.stop == Stop.ALL) then
     withdraw(w, s)
-    setState(w, s, 'C')
-  elseif w.resume > 0 and isCleanup(s) and RUNNING[s.state] then
+    setState(w, s, State.CANCELLED)
+  elseif w.resume ~= Resume.NONE and isCleanup(s) and isRunning(s) then
     if not wasCleaning(w, s) then w.cleaning = w.cleaning .. s.id .. ',' end
-  elseif w.resume > 0 and isCleanup(s) then
+  elseif w.resume ~= Resume.NONE and isCleanup(s) then
     if not s.replayed then withdraw(w, s) end
-    setState(w, s, 'W')
+    setState(w, s, State.WAITING)
   end
 end
 
@@ -110,64 +113,74 @@ end
 
 local function reassign(w, s)
   local from, to = setting(w, 'reassign'):match('^(.*)\t(.*)$')
-  if s.process ~= from or s.state == 'S' then return end
-  local isQueued = s.state == 'Q' or s.state == 'B'
+  if s.process ~= from or s.state == State.SUCCEEDED then return end
   if to ~= from then
-    if isQueued then replace(w, s) end
+    if isQueued(s) then replace(w, s) end
     setProcess(w, s, to)
     reply('reassigned', w.run)
   end
-  if isQueued then resend(w, s) end
+  if isQueued(s) then resend(w, s) end
 end
 
 -- rescanNext resets the next step. Nothing else is derived until all are reset.
 local function rescanNext(w)
-  if w.sweep > w.size then
-    w.sweep, w.retry, w.resume = 0, 0, 0
+  if w.rescanStep > w.size then
+    w.rescanStep = 0
+    w.retrying = NO
+    w.resume = Resume.NONE
     if setting(w, 'reassign') ~= '' then setSetting(w, 'reassign', '') end
     return conclude(w, load(w, 0))
   end
-  if w.texts[w.sweep] == nil then fetchRange(w, w.sweep, math.min(w.sweep + 63, w.size)) end
-  local s = load(w, w.sweep)
-  w.sweep = w.sweep + 1
-  if w.resume == REPEAT and s.state == 'S' and mayRepeat(w, s) then
-    s.phase = '-'
-    setState(w, s, 'W')
+  if w.texts[w.rescanStep] == nil then fetchRange(w, w.rescanStep, math.min(w.rescanStep + 63, w.size)) end
+  local s = load(w, w.rescanStep)
+  w.rescanStep = w.rescanStep + 1
+  if w.resume == Resume.REPEAT_CLEANUP and s.state == State.SUCCEEDED and mayRepeat(w, s) then
+    s.phase = Phase.OPEN
+    setState(w, s, State.WAITING)
   end
-  if FINAL[s.phase] and s.waiters == NONE then return end
-  s.waiters, s.position, s.at = NONE, 1, 0
+  if isFinal(s) and s.waiters == NONE then return end
+  s.waiters = NONE
+  s.position = 1
+  s.at = 0
   touch(w, s)
+  if isFinal(s) then return end
   -- The steps that a step has added stay as they are once a fallback has taken its place.
-  if not FINAL[s.phase] then s.phase = fallbackOf(w, s) ~= '' and hasFinalParent(w, s) and 'y' or '-' end
-  if FINAL[s.phase] then return end
-  if s.state == 'K' then
-    setState(w, s, 'W')
-  elseif w.retry == 1 and FAILED[s.state] then
+  if fallbackOf(w, s) ~= '' and hasFinalParent(w, s) then
+    s.phase = Phase.COMPLETE
+    return
+  end
+  s.phase = Phase.OPEN
+  if s.state == State.SKIPPED then
+    setState(w, s, State.WAITING)
+  elseif w.retrying == YES and hasFailed(s) then
     if isSignal(s) then forgetWait(w, s) end
-    setState(w, s, 'W')
-  elseif s.state == 'G' then
+    setState(w, s, State.WAITING)
+  elseif s.state == State.AWAITING then
     rescanAwaiting(w, s)
-  elseif ACTIVE[s.state] then
+  elseif isActive(s) then
     rescanActive(w, s)
   end
   reassign(w, s)
   noteFailure(w, s)
 end
 
--- stop cancels the steps of a level: 1 spares running steps and cleanup steps, and 2 spares none.
+-- stop cancels the steps of a level of Stop.
 local function stop(w, level, why)
-  if w.stop == 0 then setSetting(w, 'stopped', why) end
-  w.stop, w.retry, w.resume, w.owner = level, 0, 0, true
+  if w.stop == Stop.NONE then setSetting(w, 'stopped', why) end
+  w.stop = level
+  w.retrying = NO
+  w.resume = Resume.NONE
+  w.ownsWork = true
   restart(w)
 end
 
 -- advance does a workflow's work within the budget. If some is left, the caller gets a lease on
 -- it. Other callers then only add to it, so that steps are released no faster than they are published.
 local function advance(w)
-  if w.leased == 1 and not w.owner then return end
-  while budget > 0 and (w.sweep > 0 or w.work ~= NONE) do
+  if w.leased == YES and not w.ownsWork then return end
+  while budget > 0 and (w.rescanStep > 0 or w.work ~= NONE) do
     budget = budget - 1
-    if w.sweep > 0 then
+    if w.rescanStep > 0 then
       rescanNext(w)
     else
       local s = load(w, w.work)
@@ -175,12 +188,13 @@ local function advance(w)
       work(w, s)
     end
   end
-  if w.sweep > 0 or w.work ~= NONE then
-    w.leased, w.owner = 1, false
+  if w.rescanStep > 0 or w.work ~= NONE then
+    w.leased = YES
+    w.ownsWork = false
     later('ZADD', key .. ':work', decimal(now() + LEASE), w.run)
     reply('more', w.run)
-  elseif w.leased == 1 then
-    w.leased = 0
+  elseif w.leased == YES then
+    w.leased = NO
     later('ZREM', key .. ':work', w.run)
   end
 end
@@ -188,15 +202,19 @@ end
 -- relist lists a workflow that waits for a signal. One that has nothing else to do is parked: it leaves
 -- the list of running workflows, which reconciliation reads.
 local function relist(w)
-  local listed = w.G == 0 and 0 or w.Q + w.B + w.A + w.R + w.leased == 0 and PARKED or AWAITING
+  local listed = Listed.RUNNING
+  if w[State.AWAITING] > 0 then
+    local isBusy = countQueued(w) + countRunning(w) > 0 or w.leased == YES
+    listed = isBusy and Listed.AWAITING or Listed.PARKED
+  end
   if listed == w.listed then return end
   w.listed = listed
-  if listed == 0 then
+  if listed == Listed.RUNNING then
     later('ZREM', key .. ':list:awaiting', w.run)
   else
     later('ZADD', key .. ':list:awaiting', setting(w, 'created'), w.run)
   end
-  if listed == PARKED then
+  if listed == Listed.PARKED then
     later('ZREM', key .. ':list:running', w.run)
     setStalled(w, '')
     if setting(w, 'audit') ~= '' then setSetting(w, 'audit', '') end

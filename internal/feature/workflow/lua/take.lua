@@ -11,8 +11,8 @@ for _, entry in ipairs({select(2, ...)}) do
     local w = open(run)
     local s = w and load(w, tonumber(index))
     local isCurrent = s and entryOf(w, s) == entry and s.process == process
-    if isCurrent and s.state == 'A' and not ownerOf(w, s) then requeue(w, s, 'Q') end
-    if isCurrent and s.state == 'Q' then resend(w, s) else later('ZREM', unpublished, entry) end
+    if isCurrent and s.state == State.ADMITTED and not ownerOf(w, s) then requeue(w, s, State.RELEASED) end
+    if isCurrent and s.state == State.RELEASED then resend(w, s) else later('ZREM', unpublished, entry) end
   end
 end
 advanceAll()

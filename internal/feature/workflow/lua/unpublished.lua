@@ -3,7 +3,9 @@
 local processes, replies = {...}, {}
 local function reply(kind, process, value)
   local n = #replies
-  replies[n + 1], replies[n + 2], replies[n + 3] = kind, process, value
+  replies[n + 1] = kind
+  replies[n + 2] = process
+  replies[n + 3] = value
 end
 for at = 1, #processes, 2 do
   local process, limit = processes[at], processes[at + 1]

@@ -11,14 +11,14 @@ local function blankWait() return {started = 0, ended = 0, due = 0, sent = 0, se
 
 -- waitOf reads the field that is the last attempt in other steps. Its times are milliseconds, or 0.
 local function waitOf(w, s)
-  local started, ended, due, sent, sender, reason, cause = fieldOf(w, s, 'o'):match('^(%d+)\t(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t([^\t]*)\t(.*)$')
+  local started, ended, due, sent, sender, reason, cause = fieldOf(w, s, Field.ATTEMPT):match('^(%d+)\t(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t([^\t]*)\t(.*)$')
   if not started then return blankWait() end
   return {started = started + 0, ended = ended + 0, due = due + 0, sent = sent + 0, sender = sender, reason = reason, error = cause}
 end
 
 local function setWait(w, s, wait)
   local times = string.format('%d\t%d\t%d\t%d\t', wait.started, wait.ended, wait.due, wait.sent)
-  setField(w, s, 'o', times .. wait.sender .. '\t' .. wait.reason .. '\t' .. wait.error)
+  setField(w, s, Field.ATTEMPT, times .. wait.sender .. '\t' .. wait.reason .. '\t' .. wait.error)
 end
 
 local function dropTimer(w, s) later('ZREM', key .. ':signal_timers', w.run .. ' ' .. s.id) end
@@ -26,7 +26,8 @@ local function dropTimer(w, s) later('ZREM', key .. ':signal_timers', w.run .. '
 -- closeWait stores the end of a wait, and leaves the state of the step to its caller.
 local function closeWait(w, s, wait)
   dropTimer(w, s)
-  wait.due, wait.ended = 0, millis()
+  wait.due = 0
+  wait.ended = millis()
   setWait(w, s, wait)
 end
 
@@ -39,7 +40,7 @@ end
 -- endWait gives a step the outcome of its signal or of its timeout.
 local function endWait(w, s, wait)
   closeWait(w, s, wait)
-  finish(w, s, wait.reason == '' and 'S' or 'F')
+  finish(w, s, wait.reason == '' and State.SUCCEEDED or State.FAILED)
 end
 
 -- beginWait is for a step whose needs are complete. A signal that has come early ends it at once.
@@ -52,17 +53,19 @@ local function beginWait(w, s)
     later('ZADD', key .. ':signal_timers', decimal(wait.due * 1000), w.run .. ' ' .. s.id)
   end
   setWait(w, s, wait)
-  setState(w, s, 'G')
+  setState(w, s, State.AWAITING)
 end
 
 -- timeOut ends a wait whose time has passed, or with isForced any wait that has a timeout.
 local function timeOut(w, s, isForced)
   local wait = waitOf(w, s)
-  if wait.due == 0 or wait.due > millis() and not isForced then return end
+  local isDue = isForced or wait.due <= millis()
+  if wait.due == 0 or not isDue then return end
   if stops(w, s) then -- the cancellation came first, and its rescan has not reached the step
     closeWait(w, s, wait)
-    return finish(w, s, 'C')
+    return finish(w, s, State.CANCELLED)
   end
-  wait.reason, wait.error = TIMED_OUT, 'no signal came in time'
+  wait.reason = TIMED_OUT
+  wait.error = 'no signal came in time'
   endWait(w, s, wait)
 end
