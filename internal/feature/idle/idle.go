@@ -24,6 +24,8 @@ const (
 	timeout = 5 * time.Second
 	// maxInspections bounds those at once. RabbitMQ and Kafka open a connection for each.
 	maxInspections = 4
+	// shortBacklog is the most ready jobs that a guess may take for gone.
+	shortBacklog = 1000
 )
 
 // Evidence is what a host has seen of a process. A zero time means never.
@@ -35,10 +37,16 @@ type Evidence struct {
 	IdleAt time.Time
 	// EmptyAt is a time at which the queue had no job that was due, although workers may have had some.
 	EmptyAt time.Time
+	// PassedAt is for a queue that is not empty. Its ready jobs seem to have become due after this time. That
+	// rests on the times in single jobs, so it is the earlier of two readings.
+	PassedAt time.Time
 }
 
 // Observer collects evidence for one goroutine.
 type Observer struct {
+	// Starts stands in for the age of the oldest job where a broker reports none. It may be nil.
+	Starts *Starts
+
 	service         *host.Service
 	queuesByProcess map[string]*queue
 }
@@ -47,6 +55,7 @@ type queue struct {
 	Evidence
 	inspectedAt time.Time
 	lastIdleAt  time.Time
+	lastHeadDue time.Time
 }
 
 // NewObserver returns an observer for a host.
@@ -128,7 +137,13 @@ func (o *Observer) inspect(ctx context.Context, name string, q *queue, w workers
 	began := time.Now()
 	stats, err := o.service.Inspect(ctx, name)
 	q.inspectedAt = began
-	if err != nil || !isEmpty(stats, w) {
+	if err != nil {
+		return
+	}
+	if !isEmpty(stats, w) {
+		due := o.headDue(name, stats, w, began)
+		q.PassedAt = slices.MinFunc([]time.Time{due, q.lastHeadDue}, time.Time.Compare)
+		q.lastHeadDue = due
 		return
 	}
 	q.EmptyAt = began
@@ -136,6 +151,24 @@ func (o *Observer) inspect(ctx context.Context, name string, q *queue, w workers
 		q.IdleAt = q.lastIdleAt
 		q.lastIdleAt = began
 	}
+}
+
+// headDue returns when the oldest ready job became due, or the zero time if that is unknown.
+func (o *Observer) headDue(name string, stats core.QueueStats, w workers, now time.Time) time.Time {
+	process := o.service.Config().Process(name)
+	if process == nil || !w.fetching || w.outdated {
+		return time.Time{}
+	}
+	if stats.OldestSeconds != nil {
+		return now.Add(-time.Duration(*stats.OldestSeconds * float64(time.Second)))
+	}
+	// A job that has started may have overtaken others. That guess is made only where an error costs little.
+	isOneLine := process.Priority != core.PriorityLevels && stats.Keys == nil && stats.Lag == nil
+	isShort := stats.Ready != nil && *stats.Ready <= shortBacklog
+	if o.Starts == nil || (!isOneLine && !isShort) {
+		return time.Time{}
+	}
+	return o.Starts.lastDue(name)
 }
 
 // isEmpty reports whether no job is ready. A job that is due stays among the delayed ones until a
