@@ -34,9 +34,12 @@ const (
 	WhenFailed = workflow.WhenFailed
 	// WhenFallback runs a step if one of them failed, and in its place: that failure does not fail the workflow.
 	WhenFallback = workflow.WhenFallback
-	// WhenAny joins branches. It runs a step once they have ended, if at least one succeeded and none
-	// failed without a fallback.
+	// WhenAny joins branches. It runs a step once they have ended, if at least one succeeded and the step
+	// also waits for a fallback of each that failed.
 	WhenAny = workflow.WhenAny
+	// WhenFirst runs a step as soon as one of them has succeeded. On its other branches, the steps that
+	// still wait for a signal or a delay are skipped.
+	WhenFirst = workflow.WhenFirst
 )
 
 // Steps is a part of a workflow: one step, a [Chain] or a [Batch]. The zero value is empty.

@@ -67,7 +67,7 @@ type WorkflowPage = workflow.Page
 //	Process     string
 //	Type        string
 //	JobID       string
-//	When        When      // One of succeeded, always, failed, fallback, any.
+//	When        When      // One of succeeded, always, failed, fallback, any, first.
 //	State       StepState // One of waiting, awaiting, queued, running, succeeded, failed, skipped, cancelled.
 //	Needs       []string  // The first 20 steps that it needs.
 //	NeedCount   int
@@ -78,7 +78,7 @@ type WorkflowPage = workflow.Page
 //	Result      json.RawMessage
 //	StartedAt   time.Time // Of that attempt, or of the wait for a signal.
 //	FinishedAt  time.Time
-//	Handled     bool      // It or a step that it added has failed, and a fallback takes its place.
+//	Handled     bool      // It or a step that it added has failed, and a fallback or a first step takes its place.
 //	Signal      bool      // It waits for a signal, and has no process, type or job.
 //	TimeoutAt   time.Time // When an awaiting step fails.
 //	SignalledAt time.Time // When its signal or rejection came.

@@ -56,6 +56,7 @@ var rules = map[string]func(model){
 	"step owner":      model.stepsHaveOneOwner,
 	"signal":          model.sendersLearnWhatWon,
 	"branch":          model.branchesExcludeEachOther,
+	"rejected branch": model.rejectedBranchesNeverRun,
 }
 
 // check is one application of a rule.

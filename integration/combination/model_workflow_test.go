@@ -88,7 +88,7 @@ func (m model) stepMatchesRuns(w *workflowRun, s *stepSpec, now time.Time) {
 
 // maySkip reports whether the final states give a cause to skip a step.
 func (w *workflowRun) maySkip(s *stepSpec) bool {
-	if s.when == workflow.WhenFailed || s.when == workflow.WhenFallback || s.mayBeSkipped() {
+	if s.when == workflow.WhenFailed || s.when == workflow.WhenFallback || s.mayBeSkipped() || w.isOutrun(s) {
 		return true
 	}
 	lacksSuccess := func(need *stepSpec) bool { return w.states[need.Step].State != workflow.StepSucceeded }
@@ -108,6 +108,11 @@ func (m model) stepsWaitForNeeds() {
 // runWaitsForNeeds checks a step with a condition only until an operator steps in, because a
 // need can then end without a run, or run again.
 func (m model) runWaitsForNeeds(w *workflowRun, s *stepSpec, r *run) {
+	if s.when == workflow.WhenFirst {
+		hasWon := func(need *stepSpec) bool { return m.succeededBy(need, r.Start) }
+		m.expect(r.publish, slices.ContainsFunc(s.needs, hasWon), "%s started at %s, before any need had succeeded", s.Step, m.clock(r.Start))
+		return
+	}
 	isStopped := m.mayBeStopped(w, r.Start)
 	// A step fails without a run if the store does not know it at its delivery.
 	mayFailUnseen := func(need *stepSpec) excuse { return m.mayForgetStep(m.publishOf(need)) }

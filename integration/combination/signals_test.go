@@ -55,6 +55,13 @@ func (s settings) newApproval(r *rand.Rand) *workflowSpec {
 		branches = append(branches, add("decline", anyResults(), workflow.WhenFallback, w.signal))
 	}
 	add("close", "SUCCESS", workflow.WhenAny, branches...)
+	// These joins have a need that succeeds, and do not wait for the fallback of the approval.
+	add("ship", "SUCCESS", workflow.WhenAny, quote, pick(r, w.signal, card))
+	if r.IntN(3) == 0 {
+		waiver := add("waiver", "SUCCESS", workflow.WhenSucceeded, quote)
+		waiver.delay = millis(r, 500, 2000)
+		add("release", "SUCCESS", workflow.WhenFirst, w.signal, waiver)
+	}
 	return w
 }
 
@@ -129,6 +136,45 @@ func (m model) fallbackFollowsAFailure(w *workflowRun, fallback *stepSpec, first
 	for _, r := range m.publishOf(primary).runs {
 		m.expectUnless(cmp.Or(reason, m.mayRunAlone(r)), p, !m.admittedAt(r).After(first.Start), "%s started at %s, after its fallback", primary.Step, m.clock(r.Start))
 	}
+}
+
+// rejectedBranchesNeverRun checks the steps that need a success against the failures that fallbacks have handled.
+func (m model) rejectedBranchesNeverRun() {
+	for _, w := range m.workflows {
+		for _, s := range w.steps {
+			needsSuccess := slices.Contains([]workflow.When{workflow.WhenSucceeded, workflow.WhenAny, workflow.WhenFirst}, s.when)
+			failure := w.rejectionBefore(s, s)
+			if !needsSuccess || failure == nil {
+				continue
+			}
+			p := m.publishOf(s)
+			reason := firstExcuse(p.runs, func(r *run) excuse { return m.mayBeForgotten(r.hold.from, r.Start) })
+			m.expectUnless(reason, p, len(p.runs) == 0, "%s ran, although a fallback has taken the place of %s", s.Step, failure.Step)
+		}
+	}
+}
+
+// rejectionBefore follows the needs of s through skipped steps, to a failure whose fallback the join does not wait for.
+func (w *workflowRun) rejectionBefore(join, s *stepSpec) *stepSpec {
+	for _, need := range s.needs {
+		fallback := lastOf(w.steps, func(other *stepSpec) bool { return other.when == workflow.WhenFallback && other.needs[0] == need })
+		if w.states[need.Step].Handled && fallback != nil && !slices.Contains(join.needs, fallback) {
+			return need
+		}
+		earlier := w.rejectionBefore(join, need)
+		if earlier != nil && w.states[need.Step].State == workflow.StepSkipped {
+			return earlier
+		}
+	}
+	return nil
+}
+
+// isOutrun reports whether a step has a delay, and another need of a first step has succeeded.
+func (w *workflowRun) isOutrun(s *stepSpec) bool {
+	hasWon := func(need *stepSpec) bool { return w.states[need.Step].State == workflow.StepSucceeded }
+	return s.delay > 0 && slices.ContainsFunc(w.steps, func(join *stepSpec) bool {
+		return join.when == workflow.WhenFirst && slices.Contains(join.needs, s) && slices.ContainsFunc(join.needs, hasWon)
+	})
 }
 
 // unhandledFailures counts the failed steps whose place no fallback has taken.

@@ -110,3 +110,60 @@ func TestOldSignalsTimeoutsAndBranchesOpenWhole(t *testing.T) {
 		}
 	})
 }
+
+const (
+	orderFile = `id: order
+steps:
+  check: {signal: {}}
+  approve: {signal: {}, needs: [check]}
+  decline: {type: report, needs: [approve], when: fallback}
+  stock: {signal: {}}
+  ship: {type: report, needs: [check, approve, stock], when: any}`
+	raceFile = `id: race
+steps:
+  ann: {signal: {}}
+  bob: {signal: {}}
+  ship: {type: report, needs: [ann, bob], when: first}`
+)
+
+func wantCounts(c e2e.CLI, id string, want workflow.Counts) {
+	c.T.Helper()
+	var status workflow.Status
+	c.Decode(&status, "workflows", "show", id)
+	if status.Counts != want {
+		c.T.Errorf("workflow %s has %+v, want %+v", id, status.Counts, want)
+	}
+}
+
+func TestOldJoinDoesNotRunAfterAnOldRejection(t *testing.T) {
+	t.Parallel()
+	fromKeysRelease(t, nil, func(_ *testing.T, old, current e2e.CLI) {
+		submitFile(old, orderFile)
+		old.Command("workflows", "signal", "order", "check")
+		old.Command("workflows", "signal", "order", "approve", "--reject=no")
+		migrate(current)
+		current.Command("workflows", "signal", "order", "stock")
+		wantCounts(current, "order", workflow.Counts{Total: 5, Succeeded: 2, Failed: 1, Queued: 1, Skipped: 1})
+	})
+}
+
+func TestOldReleaseRefusesAFirstStepOrWaitsForAllItsNeeds(t *testing.T) {
+	t.Parallel()
+	fromKeysRelease(t, nil, func(t *testing.T, old, current e2e.CLI) {
+		migrate(current)
+		submitFile(current, raceFile)
+		if isOnPostgres(current) {
+			old.Command("workflows", "signal", "race", "ann")
+			wantCounts(current, "race", workflow.Counts{Total: 3, Succeeded: 1, Awaiting: 1, Waiting: 1})
+			current.Command("workflows", "signal", "race", "bob", "--reject=no")
+			wantCounts(current, "race", workflow.Counts{Total: 3, Succeeded: 1, Failed: 1, Queued: 1})
+			return
+		}
+		code, _, stderr := old.Run(old.Binary, "workflows", "signal", "race", "ann")
+		if code == 0 || !strings.Contains(stderr, "format version 3") {
+			t.Errorf("the old command exits with %d: %s", code, stderr)
+		}
+		current.Command("workflows", "signal", "race", "ann")
+		wantCounts(current, "race", workflow.Counts{Total: 3, Succeeded: 1, Skipped: 1, Queued: 1})
+	})
+}

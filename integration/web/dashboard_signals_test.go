@@ -48,7 +48,7 @@ func (b browser) testWorkflowSignals(t *testing.T) {
 	p.checkAccessibility("reject")
 	p.press("dialog form button", "Reject")
 	p.see(".workflow-summary .badge", "Succeeded")
-	p.see(".steps .badge", "Handled by a fallback")
+	p.see(".steps .badge", "Failure handled")
 	p.seeCount(".signals, .injected", 0)
 	p.openStep(".node", "legal")
 	p.see("dialog dd", "token approver")

@@ -16,19 +16,44 @@ const (
 	WhenFailed    When = "failed"
 	// WhenFallback runs a step in place of a need that has failed. That failure then counts as handled.
 	WhenFallback When = "fallback"
-	// WhenAny runs a step if a need has succeeded, and the others were not needed or their failures are handled.
+	// WhenAny runs a step if a need has succeeded, and the others were not needed or have failed
+	// with a fallback that the step waits for.
 	WhenAny When = "any"
+	// WhenFirst runs a step as soon as a need has succeeded, and ends the waits on its other branches.
+	WhenFirst When = "first"
 )
 
 func (w When) check() error {
-	if slices.Contains([]When{WhenSucceeded, WhenAlways, WhenFailed, WhenFallback, WhenAny}, w) {
+	if slices.Contains([]When{WhenSucceeded, WhenAlways, WhenFailed, WhenFallback, WhenAny, WhenFirst}, w) {
 		return nil
 	}
-	return fmt.Errorf("when must be succeeded, always, failed, fallback or any, not %s", quote(string(w)))
+	return fmt.Errorf("when must be succeeded, always, failed, fallback, any or first, not %s", quote(string(w)))
 }
 
 // cleansUp reports whether a step runs after a failure that nothing handles, or after a cancellation.
 func (w When) cleansUp() bool { return w == WhenAlways || w == WhenFailed }
+
+// maxRivals limits the needs of a first step, which it reads whenever one ends, and the first steps that need one step.
+const maxRivals = 1000
+
+func checkFirstSteps(steps []prepared) error {
+	listeners := map[string]int{}
+	for _, step := range steps {
+		if step.when != WhenFirst {
+			continue
+		}
+		if len(step.needs) == 0 || len(step.needs) > maxRivals {
+			return StepError(step.name, fmt.Errorf("with when: first it must need 1 to %d steps", maxRivals))
+		}
+		for _, name := range step.needs {
+			listeners[name]++
+			if listeners[name] > maxRivals {
+				return StepError(step.name, fmt.Errorf("more than %d steps with when: first need %s: put one such step before the others", maxRivals, quote(name)))
+			}
+		}
+	}
+	return nil
+}
 
 // markFallbacks tells the steps that a fallback needs about it. A step learns that when it is stored, so
 // the two must come together.

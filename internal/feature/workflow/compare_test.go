@@ -305,7 +305,7 @@ func (c *caller) read(t *testing.T) (answers []any) {
 		indexes, err := c.store.indexes(c.ctx, h.run, []string{"taken", "s2", "s" + strconv.Itoa(c.names-c.IntN(9))})
 		must(t, err)
 		answers = append(answers, *h, indexes)
-		wanted := stepParts{attempt: c.IntN(4) > 0, result: c.IntN(4) > 0, needs: c.IntN(4) > 0, added: c.IntN(4) > 0}
+		wanted := stepParts{attempt: c.IntN(4) > 0, result: c.IntN(4) > 0, needs: c.IntN(4) > 0, added: c.IntN(4) > 0, fallback: true}
 		answers = append(answers, c.store.steps(c.ctx, h.run, append(allIndexes(h), h.Counts.Total+1), wanted, func(s storedStep) bool {
 			s.needs = formatRanges(slices.Collect(indexesOf(s.needs))) // Adjacent ranges may be joined or not.
 			answers = append(answers, s)

@@ -112,7 +112,7 @@ func (w *Workflows) prepare(h *header, steps []Step) (ordered []prepared, outsid
 			return nil, nil, StepError(steps[position].Name, err)
 		}
 	}
-	return ordered, outside, markFallbacks(ordered)
+	return ordered, outside, cmp.Or(checkFirstSteps(ordered), markFallbacks(ordered))
 }
 
 func prepareSignal(h *header, step Step, when When) (prepared, error) {

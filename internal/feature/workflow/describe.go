@@ -27,6 +27,7 @@ func (h *header) setTrace(trace map[string]string) {
 
 // explainFailure sets the error. step is the first that has failed, or "".
 func (h *header) explainFailure(stoppedBy, step string, state StepState, last attempt) {
+	h.isStopped = stoppedBy != ""
 	if h.State == Succeeded {
 		return
 	}

@@ -36,7 +36,7 @@ type StepDocument struct {
 	DelayMS     integer         `json:"delay_ms,omitempty" minimum:"0" doc:"Counts from when the step is published."`
 	MaxAttempts integer         `json:"max_attempts,omitempty" minimum:"0"`
 	Needs       []string        `json:"needs,omitempty" doc:"Steps that must have ended first."`
-	When        When            `json:"when,omitempty" enum:"succeeded,always,failed,fallback,any"`
+	When        When            `json:"when,omitempty" enum:"succeeded,always,failed,fallback,any,first"`
 	Signal      *WaitDocument   `json:"signal,omitempty" doc:"The step waits for a signal, and has no job."`
 }
 

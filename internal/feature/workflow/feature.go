@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/idle"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -43,8 +44,9 @@ type Workflows struct {
 	dead          map[string]deadSteps
 	evictLoggedAt time.Time
 
-	runs  runs
-	early earlyAdmissions
+	runs   runs
+	early  earlyAdmissions
+	starts idle.Starts
 }
 
 // Feature runs the steps of workflows in every process, and makes Of work.
@@ -65,7 +67,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Jobs = host.JobHooks{Moved: w.moved, Recount: w.recount}
 	a.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(w.metrics.collect))}
 	a.Extend = func(p *config.Process) core.Extension {
-		return core.Extension{Stage: stage{w, p.Name}.hooks(), Middleware: w.middleware}
+		steps := stage{Workflows: w, process: p.Name, idempotencyTTL: p.IdempotencyTTL}
+		return core.Extension{Stage: steps.hooks(), Middleware: w.middleware, Listener: w.starts.Listener(p.Name)}
 	}
 	return a, nil
 }

@@ -45,7 +45,7 @@ func (f *flow) remove() {
 	f.broker.Purge("p", 0)
 }
 
-// parse reads lines such as "b <a,c any" or "c signal=50": a name, and then needs, a condition, or the
+// parse reads lines such as "b <a,c any" or "c signal=50": a name, and then needs, a condition, "delayed", or the
 // timeout of a signal step in milliseconds.
 func (f *flow) parse(lines ...string) []Step {
 	f.Helper()
@@ -65,6 +65,8 @@ func stepsJSON(lines ...string) []byte {
 			case isSignal:
 				step["signal"] = map[string]int{"timeout_ms": number(timeout)}
 				delete(step, "type")
+			case word == "delayed":
+				step["delay_ms"] = 3_600_000
 			case word[0] == '<':
 				step["needs"] = strings.Split(word[1:], ",")
 			default:

@@ -17,6 +17,10 @@ func (m *model) extend(s *modelStep) {
 		return
 	}
 	s.When = teststate.Pick(m.Rand, s.When, s.When, WhenFallback, WhenFallback, WhenAny)
+	if m.races && m.IntN(3) == 0 {
+		s.When = WhenFirst
+		return
+	}
 	for _, name := range s.Needs {
 		need := m.steps[name]
 		if s.When == WhenSucceeded && need.When == WhenFallback && slices.Contains(s.Needs, need.Needs[0]) {
@@ -28,6 +32,14 @@ func (m *model) extend(s *modelStep) {
 			need.skips = append(need.skips, s.Name)
 		}
 	}
+}
+
+// awaitedNeeds returns the needs that must have ended before a step starts.
+func (s *modelStep) awaitedNeeds() []string {
+	if s.When == WhenFirst {
+		return nil
+	}
+	return s.Needs
 }
 
 // signal picks any signal step, whatever its state.

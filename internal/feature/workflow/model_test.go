@@ -49,6 +49,7 @@ type modelStep struct {
 	fails     bool
 	skips     []string
 	fallbacks []*modelStep
+	progress
 
 	added, succeeded bool
 	released         bool
@@ -72,7 +73,9 @@ type model struct {
 	steps map[string]*modelStep
 	// extended adds signal steps, branches and skips.
 	extended bool
-	signals  []*modelStep
+	// races adds first steps.
+	races   bool
+	signals []*modelStep
 
 	queued, running, dead []copyOfJob
 	early                 []copyOfJob // admitted early, and the result is not reported
@@ -106,49 +109,6 @@ func (m *model) shuffled(steps []*modelStep) (shuffled []Step) {
 	return shuffled
 }
 
-// expected is the reference: the state of a step, and what its dependants make of it and of the steps that it added.
-func (m *model) expected(s *modelStep) (state StepState, outcome needOutcome) {
-	state, outcome = m.expectedAlone(s)
-	for _, added := range s.adds {
-		_, ofAdded := m.expected(added)
-		if s.added && ofAdded == needFailure {
-			outcome = needFailure
-		}
-	}
-	if outcome == needFailure && state != StepSkipped && len(s.fallbacks) > 0 {
-		return state, needHandled
-	}
-	return state, outcome
-}
-
-func (m *model) expectedAlone(s *modelStep) (StepState, needOutcome) {
-	has, isSkipped := map[needOutcome]bool{}, false
-	if s.parent != nil {
-		_, outcome := m.expectedAlone(s.parent)
-		has[needFailure] = outcome == needFailure
-	}
-	for _, name := range s.Needs {
-		state, outcome := m.expected(m.steps[name])
-		has[outcome] = true
-		isSkipped = isSkipped || state == StepSucceeded && slices.Contains(m.steps[name].skips, s.Name)
-	}
-	runs := map[When]bool{
-		WhenSucceeded: !has[needUnneeded] && !has[needHandled], WhenAlways: true, WhenFailed: has[needFailure] || has[needHandled],
-		WhenFallback: has[needHandled], WhenAny: has[needFine] || len(s.Needs) == 0,
-	}
-	switch {
-	case isSkipped:
-		return StepSkipped, needUnneeded
-	case has[needFailure] && s.When != WhenAlways && s.When != WhenFailed:
-		return StepSkipped, needFailure
-	case !runs[s.When]:
-		return StepSkipped, needUnneeded
-	case s.fails:
-		return StepFailed, needFailure
-	}
-	return StepSucceeded, needFine
-}
-
 func (m *model) apply(e effects, err error) effects {
 	m.Helper()
 	must(m.T, err)
@@ -167,7 +127,7 @@ func (m *model) apply(e effects, err error) effects {
 // checkStart checks the release of a step.
 func (m *model) checkStart(s *modelStep) {
 	early := s.When == WhenSucceeded && s.parent != nil && !s.parent.succeeded
-	for _, name := range s.Needs {
+	for _, name := range s.awaitedNeeds() {
 		early = early || s.When == WhenSucceeded && !m.hasSucceeded(m.steps[name]) || m.pending(m.steps[name])
 	}
 	if s.succeeded || early {
@@ -207,13 +167,13 @@ func (m *model) run(c copyOfJob) {
 	if c.step.succeeded || c.step.owner != "" {
 		m.Fatalf("%s runs again, or twice at once", c.step.Name)
 	}
-	for _, name := range c.step.Needs {
+	for _, name := range c.step.awaitedNeeds() {
 		if m.steps[name].owner != "" && !m.forced {
 			m.Fatalf("%s starts while %s runs", c.step.Name, name)
 		}
 	}
 	for _, other := range m.steps {
-		if other.owner != "" && slices.Contains(other.Needs, c.step.Name) && !m.forced {
+		if other.owner != "" && slices.Contains(other.awaitedNeeds(), c.step.Name) && !m.forced {
 			m.Fatalf("%s starts while its dependant %s runs", c.step.Name, other.Name)
 		}
 	}
@@ -325,6 +285,9 @@ func (m *model) play(actions int) Status {
 
 func playModel(t *testing.T, w *Workflows, small store, seed uint64, extended bool) {
 	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), w: w, store: small, steps: map[string]*modelStep{}, extended: extended}
+	// With repeated and delayed calls, the reference cannot tell who wins a race. The other checks still hold.
+	m.races = extended && seed%3 == 2
+	m.disturbed = m.races
 	m.h = &header{Status: Status{ID: fmt.Sprint("seed-", seed, extended)}, run: newRun(), timeout: time.Hour}
 	defer func() {
 		if t.Failed() {

@@ -24,6 +24,7 @@ const (
 // reportQueues tells the store what this host sees of the processes that reconciliation watches.
 func (w *Workflows) reportQueues(ctx context.Context, st store, watched <-chan []string) {
 	observer := idle.NewObserver(w.service)
+	observer.Starts = &w.starts
 	for {
 		var processes []string
 		select {
@@ -33,7 +34,9 @@ func (w *Workflows) reportQueues(ctx context.Context, st store, watched <-chan [
 		}
 		var reports []queueReport
 		for process, seen := range observer.Observe(ctx, processes) {
-			reports = append(reports, queueReport{process: process, hasWorker: seen.HasWorker, idleAt: seen.IdleAt, emptyAt: seen.EmptyAt})
+			// For a step, a queue that has only later jobs is as good as empty.
+			emptyAt := later(seen.EmptyAt, seen.PassedAt)
+			reports = append(reports, queueReport{process: process, hasWorker: seen.HasWorker, idleAt: seen.IdleAt, emptyAt: emptyAt})
 		}
 		if len(reports) > 0 {
 			_ = st.report(ctx, reports) // the store logs it

@@ -34,11 +34,16 @@ type Run struct {
 	job      *core.Job
 	ticket   *core.Ticket
 	readOnly bool // see Foreground
+	// idempotencyTTL is 0 in a process without idempotency.
+	idempotencyTTL time.Duration
 
 	// Owned by the stage.
 	owner   string      // names the delivery in the step's lease; changes only while the Run is not registered
 	mayOwn  bool        // the store may have given it that lease
 	refusal refusalKind // why the store has rejected it
+	// These are for a step whose work was done before; see choice.go.
+	hasRepeatedChoice bool
+	choiceError       error
 
 	leasedAt time.Time // guarded by runs.mu
 
@@ -50,7 +55,8 @@ type Run struct {
 	failure error           // replaces a successful result, unless it is nil
 
 	// skipped has the indexes of the steps that a success skips.
-	skipped []int
+	skipped      []int
+	skippedNames []string
 	// replySkips has the names in the handler's reply, which are not checked yet.
 	replySkips []string
 	// hasSkips is set once the handler has asked for a skip in any way.
@@ -75,13 +81,19 @@ func (w *Workflows) middleware(next core.Handler) core.Handler {
 		r.ctx = ctx
 		r.started = time.Now()
 		r.skipped = nil
+		r.skippedNames = nil
 		r.replySkips = nil
 		r.hasSkips = false
 		r.mu.Unlock()
 		if err := next(core.WithReporter(context.WithValue(ctx, stepctx.Key{}, r), reporter{r, ctx}), job); err != nil {
 			return err
 		}
-		return r.afterSuccess(ctx)
+		err := r.afterSuccess(ctx)
+		if err == nil && ctx.Err() != nil {
+			// The handler may have been abandoned. Idempotency then counts its success, which is never committed.
+			return AsResult(w.saveChoices(context.WithoutCancel(ctx), r))
+		}
+		return err
 	}
 }
 

@@ -59,12 +59,16 @@ func formatDetail(e event) (detail string) {
 const (
 	plainVersion    = 1
 	branchesVersion = 2
+	firstVersion    = 3
 )
 
 // formatVersion returns the lowest version that has all the steps of an addition.
 func (a addition) formatVersion() int {
 	version := plainVersion
 	for _, s := range a.steps {
+		if s.when == WhenFirst {
+			return firstVersion
+		}
 		if s.isSignal() || s.hasFallback || s.when == WhenFallback || s.when == WhenAny {
 			version = branchesVersion
 		}
@@ -79,6 +83,8 @@ func (w When) letter() string {
 		return "b"
 	case WhenAny:
 		return "n"
+	case WhenFirst:
+		return "i"
 	}
 	return string(w[:1])
 }
@@ -102,6 +108,8 @@ func parsePlan(text string) (p plan) {
 		p.when = WhenFallback
 	case "n":
 		p.when = WhenAny
+	case "i":
+		p.when = WhenFirst
 	}
 	return p
 }
@@ -131,6 +139,14 @@ func stateOf(record string) StepState {
 		return StepAwaiting
 	}
 	return StepWaiting
+}
+
+// revisionOf reads the second word of a step's record.
+func revisionOf(record string) int64 {
+	_, rest, _ := strings.Cut(record, " ")
+	word, _, _ := strings.Cut(rest, " ")
+	revision, _ := strconv.ParseInt(word, 10, 64) // A script has written a valid number.
+	return revision
 }
 
 func formatAttempt(a attempt) string {
@@ -171,8 +187,8 @@ func parseHeader(f []string) (*header, error) {
 	counts, causePlan, causeAttempt, causeRecord := f[13:25], parsePlan(f[25]), f[26], f[27]
 
 	var stored info
-	if version != "1" && version != "2" || json.Unmarshal([]byte(encoded), &stored) != nil {
-		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads versions 1 and 2", quote(id), version)
+	if number(version) < plainVersion || number(version) > firstVersion || json.Unmarshal([]byte(encoded), &stored) != nil {
+		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads versions 1 to 3", quote(id), version)
 	}
 	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), now: timeOf(now), reconciledAt: timeOf(reconciled)}
 	h.Status = Status{ID: id, Name: stored.Name, State: state, CreatedAt: timeOf(created), ExpiresAt: timeOf(timer)}

@@ -100,7 +100,7 @@ func (s *scripts) indexes(ctx context.Context, run string, names []string) ([]in
 }
 
 func (s *scripts) steps(ctx context.Context, run string, indexes []int, wanted stepParts, visit func(storedStep) bool) error {
-	letters := "sp" + flag(wanted.attempt, "o") + flag(wanted.result, "r") + flag(wanted.needs, "e") + flag(wanted.added, "c")
+	letters := "sp" + flag(wanted.attempt, "o") + flag(wanted.result, "r") + flag(wanted.needs, "e") + flag(wanted.added, "c") + flag(wanted.fallback, "f")
 	// A reply can end within a step. values keeps that step's fields for the next reply.
 	var values []string
 	for len(indexes) > 0 {
@@ -146,6 +146,8 @@ func parseStep(r ref, letters string, values []string) storedStep {
 		index: r.index, parent: p.parent, complete: strings.HasPrefix(field('s'), "Sy"), needs: indexRanges(field('e')), added: indexRanges(field('c')),
 		StepStatus: p.status(r, stateOf(field('s'))),
 	}
+	s.revision = revisionOf(field('s'))
+	s.hasFallback = field('f') != ""
 	s.Handled = strings.IndexByte(field('s'), 'h') == 1
 	s.setAttempt(parseLast(p, field('o')))
 	if s.State == StepSucceeded && field('r') != "" {

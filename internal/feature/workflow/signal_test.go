@@ -295,7 +295,7 @@ func TestBadSignalStepsAndBranchesNameTheCause(t *testing.T) {
 		`"s": {"signal": {"timeout_ms": -1}}`:                     "between 0 and 10 years",
 		`"s": {"signal": {"timeout_ms": 9223372036854775807}}`:    "between 0 and 10 years",
 		`"s": {"signal": {"timeout_ms": 2592000000}}`:             "not less than the workflow's timeout",
-		`"s": {"signal": [], "when": "often"}`:                    "fallback or any",
+		`"s": {"signal": [], "when": "often"}`:                    "any or first",
 		`"s": {"type": "t", "when": "fallback"}`:                  "must need the steps whose failure it handles",
 		`"s": {"type": "t", "when": "fallback", "needs": ["no"]}`: `"no" is not among them`,
 

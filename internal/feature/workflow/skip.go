@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
@@ -22,11 +23,7 @@ func (r *Run) Skip(ctx context.Context, names []string) error {
 		divert(names)
 		return nil
 	}
-	indexes, err := r.dependants(ctx, slices.Compact(slices.Sorted(slices.Values(names))))
-	if err == nil {
-		err = r.addSkipped(indexes)
-	}
-	return AsResult(err)
+	return AsResult(r.addSkipped(ctx, names))
 }
 
 // DivertSkips gives the names of Skip to record, unchecked. It is for a test that runs a step without its dependants.
@@ -87,21 +84,34 @@ func (r *Run) checkSkip(s storedStep) error {
 	if s.parent != r.index && !s.needs.contains(r.index) {
 		return invalid("cannot skip %s: it does not have %s among its needs", quote(s.Name), quote(own))
 	}
+	if s.When == WhenFirst && s.parent != r.index {
+		return invalid("cannot skip %s: it has when: first, so it may have started", quote(s.Name))
+	}
 	if s.When == WhenFallback {
 		return invalid("cannot skip %s: it is a fallback, which runs only after a failure", quote(s.Name))
 	}
 	return nil
 }
 
-func (r *Run) addSkipped(indexes []int) error {
+func (r *Run) addSkipped(ctx context.Context, names []string) error {
+	indexes, err := r.dependants(ctx, union(nil, names))
+	if err != nil {
+		return err
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := slices.Concat(r.skipped, indexes)
-	slices.Sort(all)
-	all = slices.Compact(all)
+	all := union(r.skipped, indexes)
 	if len(all) > MaxSkipped {
 		return errTooManySkipped
 	}
 	r.skipped = all
+	r.skippedNames = union(r.skippedNames, names)
 	return nil
+}
+
+// union returns the distinct items in a new slice, in ascending order.
+func union[T cmp.Ordered](a, b []T) []T {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
 }

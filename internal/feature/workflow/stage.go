@@ -28,7 +28,8 @@ var errStoreDown = host.Errorf(core.ErrUnavailable, "the state store is unavaila
 // stage takes part in the admission and completion of one process's steps. A ticket's value is its *Run.
 type stage struct {
 	*Workflows
-	process string
+	process        string
+	idempotencyTTL time.Duration
 }
 
 func (s stage) hooks() *core.Stage {
@@ -44,7 +45,7 @@ func workKey(job *core.Job) string { return fmt.Sprint(job.ID, " ", jobRefOf(job
 func (s stage) runOf(ticket *core.Ticket) *Run {
 	if ticket.Value == nil {
 		job := ticket.Job()
-		ticket.Value = &Run{workflows: s.Workflows, jobRef: jobRefOf(job), job: job, ticket: ticket, owner: state.NewOwner()}
+		ticket.Value = &Run{workflows: s.Workflows, jobRef: jobRefOf(job), job: job, ticket: ticket, owner: state.NewOwner(), idempotencyTTL: s.idempotencyTTL}
 	}
 	return ticket.Value.(*Run)
 }
@@ -171,6 +172,25 @@ func (s stage) areCancelled(ctx context.Context, tickets []*core.Ticket) ([]bool
 
 // commit stores the final outcomes.
 func (s stage) commit(ctx context.Context, tickets []*core.Ticket) error {
+	err := s.repeatChoices(ctx, tickets)
+	if err != nil {
+		return err
+	}
+	err = s.recordOutcomes(ctx, tickets)
+	if err != nil || s.idempotencyTTL == 0 {
+		return err
+	}
+	// The choices follow the outcomes, because until then a step can run again and choose otherwise.
+	var succeeded []*Run
+	for _, ticket := range tickets {
+		if ticket.Completion().Outcome == core.OutcomeSuccess {
+			succeeded = append(succeeded, s.runOf(ticket))
+		}
+	}
+	return s.saveChoices(ctx, succeeded...)
+}
+
+func (s stage) recordOutcomes(ctx context.Context, tickets []*core.Ticket) error {
 	events := make([]event, 0, len(tickets))
 	for _, ticket := range tickets {
 		r, end := s.runOf(ticket), ticket.Completion()
@@ -235,6 +255,10 @@ func (s stage) complete(ctx context.Context, tickets []*core.Ticket) {
 func (r *Run) event(kind eventKind, end core.Completion) event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if kind == eventSucceeded && r.choiceError != nil {
+		kind = eventFailed
+		end.Error = r.choiceError.Error()
+	}
 	e := event{jobRef: r.jobRef, owner: r.owner, kind: kind}
 	last := attempt{number: r.job.Attempt, started: r.started, ended: time.Now(), err: errtext.Cut(end.Error, maxErrorBytes)}
 	if end.Started && !r.started.IsZero() {

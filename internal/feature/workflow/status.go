@@ -98,7 +98,7 @@ type StepStatus struct {
 	Process string    `json:"process"`
 	Type    string    `json:"type"`
 	JobID   string    `json:"job_id"`
-	When    When      `json:"when" enum:"succeeded,always,failed,fallback,any"`
+	When    When      `json:"when" enum:"succeeded,always,failed,fallback,any,first"`
 	State   StepState `json:"state" enum:"waiting,awaiting,queued,running,succeeded,failed,skipped,cancelled"`
 
 	Needs     []string `json:"needs,omitempty" doc:"The first 20 steps that it needs."`
@@ -111,7 +111,7 @@ type StepStatus struct {
 	Result     json.RawMessage `json:"result,omitempty"`
 	StartedAt  time.Time       `json:"started_at,omitzero" doc:"Of that attempt, or of the wait for a signal."`
 	FinishedAt time.Time       `json:"finished_at,omitzero"`
-	Handled    bool            `json:"handled,omitempty" doc:"It or a step that it added has failed, and a fallback takes its place."`
+	Handled    bool            `json:"handled,omitempty" doc:"It or a step that it added has failed, and a fallback or a first step takes its place."`
 
 	Signal      bool      `json:"signal,omitempty" doc:"It waits for a signal, and has no process, type or job."`
 	TimeoutAt   time.Time `json:"timeout_at,omitzero" doc:"When an awaiting step fails."`
@@ -168,7 +168,7 @@ type Node struct {
 	Name    string `json:"name" doc:"Of its first step."`
 	Process string `json:"process"`
 	Type    string `json:"type"`
-	When    When   `json:"when" enum:"succeeded,always,failed,fallback,any"`
+	When    When   `json:"when" enum:"succeeded,always,failed,fallback,any,first"`
 	Counts  Counts `json:"counts"`
 	Signal  bool   `json:"signal,omitempty" doc:"Its steps wait for signals."`
 }

@@ -346,6 +346,8 @@ type header struct {
 	run     string
 	timeout time.Duration
 	trace   map[string]string
+	// isStopped is set from a cancellation or the timeout until a retry.
+	isStopped bool
 
 	// now is the time of the read.
 	now time.Time
@@ -370,7 +372,7 @@ type plan struct {
 func (p plan) isSignal() bool { return p.process == "" }
 
 // stepParts selects the optional parts of a storedStep.
-type stepParts struct{ attempt, result, needs, added bool }
+type stepParts struct{ attempt, result, needs, added, fallback bool }
 
 // storedStep is a step without the names of its needs and of its parent.
 type storedStep struct {
@@ -378,6 +380,8 @@ type storedStep struct {
 	index, parent int
 	complete      bool // it has succeeded, and no step that it added has failed or is unfinished
 	needs, added  indexRanges
+	revision      int64
+	hasFallback   bool // a fallback needs it, or a step that has added it
 }
 
 // nextCall returns how many of the items fit in one call.

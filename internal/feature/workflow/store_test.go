@@ -176,10 +176,10 @@ func TestAnotherFormatVersionIsRefused(t *testing.T) {
 	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)})
 	must(t, err)
 	run := server.HGet(t.Context(), "test:v1:{workflows}:ids", id).Val()
-	must(t, server.HSet(t.Context(), "test:v1:{workflows}:run:"+run, "version", 3).Err())
+	must(t, server.HSet(t.Context(), "test:v1:{workflows}:run:"+run, "version", 4).Err())
 	_, err = w.Get(t.Context(), id)
 	for _, err := range []error{err, w.Cancel(t.Context(), id, true)} {
-		if err == nil || !strings.Contains(err.Error(), "format version 3") {
+		if err == nil || !strings.Contains(err.Error(), "format version 4") {
 			t.Errorf("got %v", err)
 		}
 	}

@@ -79,7 +79,7 @@ func (w *openWorkflow) leaseStep(s *node, process string, d delivery) refusalKin
 		return refusedDead
 	case s.State.hasFailed() && w.StopLevel > 0:
 		return refusedStopped
-	case s.State.hasFailed() && s.Fallback != noFallback:
+	case s.State.hasFailed() && s.State != jobCancelled && s.Fallback != noFallback:
 		return refusedHandled
 	case s.State.hasFailed():
 		return refusedEnded

@@ -20,7 +20,7 @@ type change struct {
 	// spentJobs are to be deleted, after the releases have read their own jobs.
 	spentJobs []jobRow
 
-	// hasExtraTime allows a rescan to count manyEdges.
+	// hasExtraTime allows a rescan to count manyEdges, and a join to walk a large workflow.
 	hasExtraTime bool
 
 	// earlyProcess and earlyOwner offer an early admission, until a step has got it.
@@ -42,6 +42,8 @@ type openWorkflow struct {
 	ownsWork  bool    // this call may continue work that is leased
 	endings   []State // the final states that the workflow has reached in this call
 	isDeleted bool
+	// needsRescan is set if a join has changed an outcome that other steps have counted.
+	needsRescan bool
 }
 
 // node is a step in a change.

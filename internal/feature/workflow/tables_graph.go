@@ -76,7 +76,7 @@ func (w *openWorkflow) completeIfDone(s *node) {
 	if s.AddedFailed || s.State.hasFailed() || s.State == jobSkipped {
 		s.Phase = phaseFailed
 	}
-	if s.Phase == phaseFailed && s.State != jobSkipped && w.StopLevel == 0 && s.Fallback == ownFallback {
+	if s.Phase == phaseFailed && s.State != jobSkipped && w.mayFallBack(s) {
 		s.Phase = phaseHandled
 	}
 	if s.Step == 0 {
@@ -89,6 +89,18 @@ func (w *openWorkflow) completeIfDone(s *node) {
 		report.Parent = s.Parent
 	}
 	w.addTask(report)
+}
+
+// mayFallBack is false after a cancellation, with which an operator has stopped the work. A step does not know
+// how its added steps have failed, so there any cancelled step counts. The workflow fails then in any case.
+func (w *openWorkflow) mayFallBack(s *node) bool {
+	if w.StopLevel > 0 || s.State == jobCancelled {
+		return false
+	}
+	if s.AddedFailed && w.Cancelled > 0 && w.FailedStep > 0 {
+		return false
+	}
+	return s.Fallback == ownFallback
 }
 
 // reportToParent ends a taskReport. A parent that has not counted the step finds it complete later.
@@ -125,7 +137,8 @@ func (w *openWorkflow) finish(s *node, state jobState) {
 
 // noteFailure makes the first failure that no fallback handles the cause of the workflow's failure.
 func (w *openWorkflow) noteFailure(s *node) {
-	if s.State.hasFailed() && w.FailedStep == 0 && s.Fallback == noFallback {
+	isUnhandled := s.Fallback == noFallback || s.State == jobCancelled
+	if s.State.hasFailed() && w.FailedStep == 0 && isUnhandled {
 		w.FailedStep = s.Step
 	}
 }
@@ -139,7 +152,7 @@ func (w *openWorkflow) start(s *node) {
 	}
 	w.setRevision(s, revision)
 	w.release(s)
-	if w.earlyOwner == "" || w.earlyProcess != s.Process || revision != 1 {
+	if w.earlyOwner == "" || w.earlyProcess != s.Process || revision != 1 || s.Delay > 0 {
 		w.setStepState(s, jobReleased)
 		return
 	}
@@ -152,6 +165,9 @@ func (w *openWorkflow) start(s *node) {
 // evaluate releases or skips a step, if it is ready.
 func (w *openWorkflow) evaluate(s *node) {
 	if !s.isReady() {
+		return
+	}
+	if w.walksBranches(s) && !w.resolveJoin(s) {
 		return
 	}
 	switch {

@@ -225,6 +225,8 @@ func (s *stepRow) describe(tx *table.Tx, wanted stepParts) (step storedStep, fou
 		index: s.Step, parent: s.Parent, complete: s.State == jobSucceeded && s.Phase == phaseComplete,
 		StepStatus: p.status(s.job().ref, s.State.public()),
 	}
+	step.revision = s.Revision
+	step.hasFallback = wanted.fallback && s.Fallback != noFallback
 	step.Handled = s.Phase == phaseHandled
 	if wanted.attempt {
 		step.setAttempt(s.lastAttempt())

@@ -54,6 +54,7 @@ func (w *openWorkflow) restart() {
 		w.startTimeout()
 	}
 	w.dropTasks()
+	w.needsRescan = false
 	w.RescanStep = 1
 	w.FailedStep = 0
 }

@@ -181,7 +181,7 @@ const (
 	needFine      needOutcome = "fine"
 	needUnneeded  needOutcome = "unneeded"
 	needHandled   needOutcome = "handled"
-	needSucceeded needOutcome = "succeeded" // it stands for needFine with the condition any
+	needSucceeded needOutcome = "succeeded" // it stands for needFine in a join
 	needFailure   needOutcome = "failure"
 )
 

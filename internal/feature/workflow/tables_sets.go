@@ -20,6 +20,11 @@ type sets interface {
 	countNeeds(run string, first, last int)
 	// notifyDependants follows up to limit edges of the tasks, in their order.
 	notifyDependants(tasks []taskRow, limit int) notified
+	// branchesOf follows each branch of a join back to the last step that has begun. It returns the handled
+	// failures and the open waits on the way.
+	branchesOf(run string, join int) (found []int, visited int)
+	// replacedFor returns the needs of the fallbacks that a join waits for, among the steps after one.
+	replacedFor(run string, join, after int) (replaced []int, visited int)
 
 	// addTotals changes the totals without waiting for another transaction.
 	addTotals(delta totalsRow)
@@ -29,7 +34,7 @@ type sets interface {
 
 // notified is the result of sets.notifyDependants.
 type notified struct {
-	// ready has the activated steps whose last open need it has closed.
+	// ready has the steps that it has changed, and that are ready.
 	ready []stepRow
 	// finished is the number of tasks whose edges it has all followed. It has left the next one after the step stoppedAt.
 	finished, stoppedAt int
@@ -104,6 +109,45 @@ func (m memorySets) notifyDependants(tasks []taskRow, limit int) (result notifie
 		result.finished++
 	}
 	return result
+}
+
+// walk returns the needs of a step, and in turn those of each step that passes.
+func (m memorySets) walk(run string, from int, passes func(*stepRow) bool) (found []stepRow) {
+	isFound := map[int]bool{}
+	for pending := []int{from}; len(pending) > 0; pending = pending[1:] {
+		for _, index := range m.needsOf(run, pending[:1])[0] {
+			if isFound[index] {
+				continue
+			}
+			need, _ := stepRows.Get(m.tx, stepRow{Run: run, Step: index})
+			isFound[index] = true
+			found = append(found, need)
+			if passes(&need) {
+				pending = append(pending, index)
+			}
+		}
+	}
+	return found
+}
+
+func (m memorySets) branchesOf(run string, join int) (found []int, visited int) {
+	steps := m.walk(run, join, (*stepRow).hasNotBegun)
+	for _, s := range steps {
+		if s.Phase == phaseHandled || s.isOpenWait() {
+			found = append(found, s.Step)
+		}
+	}
+	return found, len(steps)
+}
+
+func (m memorySets) replacedFor(run string, join, after int) (replaced []int, visited int) {
+	steps := m.walk(run, join, func(s *stepRow) bool { return s.Step > after })
+	for _, s := range steps {
+		if s.Condition == WhenFallback {
+			replaced = append(replaced, m.needsOf(run, []int{s.Step})[0]...)
+		}
+	}
+	return replaced, len(steps)
 }
 
 func (m memorySets) addTotals(delta totalsRow) {

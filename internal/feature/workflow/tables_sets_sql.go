@@ -15,6 +15,10 @@ var (
 	lastEdgeSQL string
 	//go:embed sql/count_needs.sql
 	countNeedsSQL string
+	//go:embed sql/branches_of.sql
+	branchesOfSQL string
+	//go:embed sql/replaced_for.sql
+	replacedForSQL string
 	//go:embed sql/add_totals.sql
 	addTotalsSQL string
 	//go:embed sql/clear_totals.sql
@@ -67,6 +71,16 @@ func (s sqlSets) notifyDependants(tasks []taskRow, limit int) (result notified) 
 	result.ready = stepRows.Change(s.tx, notifyDependantsSQL, runs, needs, afters, untils, outcomes, limit)
 	result.finished = unfinished - 1
 	return result
+}
+
+func (s sqlSets) branchesOf(run string, join int) (found []int, visited int) {
+	s.tx.Send(pgsql.Exec(branchesOfSQL, pgsql.Text(run), join).Into(&found, &visited))
+	return found, visited
+}
+
+func (s sqlSets) replacedFor(run string, join, after int) (replaced []int, visited int) {
+	s.tx.Send(pgsql.Exec(replacedForSQL, pgsql.Text(run), join, after).Into(&replaced, &visited))
+	return replaced, visited
 }
 
 func (s sqlSets) addTotals(d totalsRow) {

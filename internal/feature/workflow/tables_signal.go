@@ -61,7 +61,7 @@ func (w *openWorkflow) refusalOfSignal(s *node, sig signal) refusalKind {
 		return refusalKind(EndedByTimeout)
 	case isStopped:
 		return refusalKind(EndedByCancellation)
-	case s.State.public() == StepSkipped:
+	case s.State.public() == StepSkipped, s.State == jobWaiting && s.SkipRequested:
 		return refusalKind(EndedBySkip)
 	case hasSignal && s.Reason == ReasonRejected:
 		return refusalKind(EndedByRejection)

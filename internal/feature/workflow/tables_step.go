@@ -84,7 +84,11 @@ func (s *stepRow) isNeeded() bool {
 	return s.WorstNeed == needFine || s.WorstNeed == needSucceeded
 }
 
-func (s *stepRow) isReady() bool { return s.State == jobWaiting && s.Activated && s.OpenNeeds == 0 }
+// isReady reports whether to evaluate a step. A first step is evaluated after each of its needs.
+func (s *stepRow) isReady() bool {
+	hasWaited := s.OpenNeeds == 0 || s.Condition == WhenFirst
+	return s.State == jobWaiting && s.Activated && hasWaited
+}
 
 func (s *stepRow) setResult(tx *table.Tx, result string) {
 	s.ResultBytes = len(result)

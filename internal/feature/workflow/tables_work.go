@@ -55,6 +55,12 @@ func (c *change) advanceAll() {
 		}
 	}
 	for c.budget > 0 && c.doRound(working) {
+		for _, w := range working {
+			if w.needsRescan {
+				w.restart()
+				w.rescanWithinBudget()
+			}
+		}
 	}
 	for _, w := range working {
 		w.WorkLeasedUntil = time.Time{}

@@ -163,8 +163,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "step needs", bug: "a step waits for all its needs but one", file: "internal/feature/workflow/tables_step.go",
-			old: "s.OpenNeeds == 0 }",
-			new: "s.OpenNeeds <= 1 }",
+			old: "s.OpenNeeds == 0 ||",
+			new: "s.OpenNeeds <= 1 ||",
 		},
 		{
 			says: "step once", bug: "the copy of a step that has succeeded runs", file: "internal/feature/workflow/stage.go",
@@ -185,6 +185,11 @@ func ruleFaults() []mutant {
 			says: "branch", bug: "the skips of a reply are dropped", file: "internal/feature/workflow/skip.go",
 			old: "r.replySkips = names",
 			new: "r.replySkips = nil",
+		},
+		{
+			says: "rejected branch", bug: "a join ignores a failure whose fallback it does not wait for", file: "internal/feature/workflow/tables_joins.go",
+			old: "return len(failures) > 0",
+			new: "return false",
 		},
 		{
 			says: "commit", bug: "a job that has committed runs again", file: "core/fetcher_prepare.go", test: "TestRealBrokers/PostgreSQL/plain",

@@ -55,6 +55,14 @@ func workflowMutants() []mutant {
 			old: "!s.isSignal() && s.Fallback == noFallback", new: "!s.isSignal()",
 		},
 		{
+			bug: "workflow: a rejection does not pass a skipped step", file: dir + "lua/joins.lua", pkg: "./" + dir, test: "TestEveryStateOfARandomGraphMatchesTheReference",
+			old: " or s.state == State.UNNEEDED end", new: " end",
+		},
+		{
+			bug: "workflow: a duplicate forgets the skips", file: dir + "choice.go", pkg: simulation, test: "TestStepThatIsDoneBeforeMakesTheSameChoice",
+			old: "r.repeatChoice(ctx, choice.JobID)", new: "r.repeatChoice(ctx, choice.JobID[:0])",
+		},
+		{
 			bug: "workflow: a rescheduled job cancels its step", file: dir + "events.go", pkg: simulation, test: "TestEveryWorkflowEnds",
 			old: "storedRevision(job)+1", new: "storedRevision(job)",
 		},

@@ -1,7 +1,7 @@
 // The steps of a workflow, and shorthands that connect them.
 "use strict";
 
-/** @typedef {"succeeded" | "always" | "failed" | "fallback" | "any"} When */
+/** @typedef {"succeeded" | "always" | "failed" | "fallback" | "any" | "first"} When */
 
 /**
  * A named job that is published once the steps that it needs have ended.

@@ -10,7 +10,7 @@ final class Step implements \JsonSerializable
     /**
      * @param array<mixed>|object|null $payload
      * @param list<string> $needs
-     * @param 'succeeded'|'always'|'failed'|'fallback'|'any'|null $when
+     * @param 'succeeded'|'always'|'failed'|'fallback'|'any'|'first'|null $when
      * @param ?string $process optional if exactly one process takes the type
      * @param array<string, mixed> $meta
      * @param ?Signal $signal takes the place of the type and of the job's other members

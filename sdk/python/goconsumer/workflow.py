@@ -49,7 +49,7 @@ class Step:
     payload: object = None
     _: KW_ONLY
     needs: Sequence[str] = ()
-    when: Literal["succeeded", "always", "failed", "fallback", "any"] | None = None
+    when: Literal["succeeded", "always", "failed", "fallback", "any", "first"] | None = None
     process: str | None = None
     meta: Mapping[str, object] | None = None
     priority: str | int | None = None

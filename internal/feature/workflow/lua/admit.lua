@@ -42,7 +42,7 @@ local function leaseStep(w, s, rev, owner, kind)
   if s.state == State.DEAD and rev == s.rev then return 'dead', fieldOf(w, s, Field.ATTEMPT) end
   if hasFailed(s) then
     if w.stop ~= Stop.NONE then return 'stopped' end
-    if fallbackOf(w, s) ~= '' then return 'handled' end
+    if s.state ~= State.CANCELLED and fallbackOf(w, s) ~= '' then return 'handled' end
     return 'ended'
   end
   if not isActive(s) then return 'superseded' end

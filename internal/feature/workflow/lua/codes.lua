@@ -26,7 +26,7 @@ local Phase = {
   HANDLED = 'h', -- it is complete, with a failure that a fallback handles
 }
 
-local When = {SUCCEEDED = 's', ALWAYS = 'a', FAILED = 'f', FALLBACK = 'b', ANY = 'n'}
+local When = {SUCCEEDED = 's', ALWAYS = 'a', FAILED = 'f', FALLBACK = 'b', ANY = 'n', FIRST = 'i'}
 
 -- An outcome is what a step makes of a complete need. Only a join tells SUCCEEDED from FINE.
 local Outcome = {FINE = '0', UNNEEDED = '1', FAILURE = '2', HANDLED = '3', SUCCEEDED = '4'}
@@ -34,13 +34,13 @@ local Outcome = {FINE = '0', UNNEEDED = '1', FAILURE = '2', HANDLED = '3', SUCCE
 -- The name of a step's field is one of these, followed by its index.
 local Field = {
   RECORD = 's', PLAN = 'p', NEEDS = 'e', ADDED = 'c', JOB = 'j', LEASE = 'l', QUEUED = 'd', ATTEMPT = 'o', RESULT = 'r',
-  FALLBACK = 'f', SKIP = 'k',
+  FALLBACK = 'f', SKIP = 'k', LISTENERS = 'w',
 }
 local NAME_PREFIX = 'n:' -- with the name of a step, it names the field that has its index
 
 -- A workflow gets a later format version with the first step or skip that needs it. Releases that would
 -- misread those refuse the workflow.
-local Version = {PLAIN = 1, BRANCHES = 2}
+local Version = {PLAIN = 1, BRANCHES = 2, FIRST = 3}
 
 -- Stop.QUEUED spares running steps and cleanup steps.
 local Stop = {NONE = 0, QUEUED = 1, ALL = 2}

@@ -20,6 +20,8 @@ local function countFailed(w) return w[State.DEAD] + w[State.FAILED] + w[State.C
 -- RANKS orders the outcomes. The last one that any need has counts.
 local RANKS = Outcome.FINE .. Outcome.UNNEEDED .. Outcome.HANDLED .. Outcome.SUCCEEDED .. Outcome.FAILURE
 
+local LISTENING = -1 -- the cursor of a first step that waits, and is not on the work stack
+
 local early -- the process and the owner for an early admission, until a step has got it
 
 local function setState(w, s, state)
@@ -75,17 +77,37 @@ local function endWorkflow(w, succeeded)
   reply('ended', setting(w, 'id'), state)
 end
 
+-- mayFallBack is false after a cancellation, with which an operator has stopped the work. A step does not know
+-- how its added steps have failed, so there any cancelled step counts. The workflow fails then in any case.
+local function mayFallBack(w, s, hasAddedFailure)
+  if w.stop ~= Stop.NONE or s.state == State.CANCELLED then return false end
+  if hasAddedFailure and w[State.CANCELLED] > 0 and w.failedStep > 0 then return false end
+  return fallbackOf(w, s) == 'own'
+end
+
 local function completePhase(w, s, hasAddedFailure)
   if s.state == State.SKIPPED then return Phase.FAILED end
   if not hasAddedFailure and not hasFailed(s) then return Phase.COMPLETE end
-  if w.stop == Stop.NONE and fallbackOf(w, s) == 'own' then return Phase.HANDLED end
+  if mayFallBack(w, s, hasAddedFailure) then return Phase.HANDLED end
   return Phase.FAILED
+end
+
+local function wakeListeners(w, s)
+  for index in fieldOf(w, s, Field.LISTENERS):gmatch('%d+') do
+    local listener = load(w, tonumber(index))
+    budget = budget - 0.5
+    if listener.at == LISTENING then
+      listener.at = 0
+      push(w, listener)
+    end
+  end
 end
 
 -- complete lets the dependants of a step go on. The step and all that it added have ended.
 local function complete(w, s, hasAddedFailure)
   s.phase = completePhase(w, s, hasAddedFailure)
   touch(w, s)
+  if w.version >= Version.FIRST then wakeListeners(w, s) end
   if s.index == 0 then
     endWorkflow(w, s.phase == Phase.COMPLETE)
   elseif s.waiters ~= NONE then
@@ -104,7 +126,8 @@ end
 
 -- noteFailure makes the first failure that no fallback handles the cause of the workflow's failure.
 local function noteFailure(w, s)
-  if hasFailed(s) and w.failedStep == 0 and fallbackOf(w, s) == '' then w.failedStep = s.index end
+  if w.failedStep > 0 or not hasFailed(s) then return end
+  if s.state == State.CANCELLED or fallbackOf(w, s) == '' then w.failedStep = s.index end
 end
 
 local function finish(w, s, state)
@@ -160,25 +183,40 @@ local function outcomeOfParent(parent)
   return Outcome.FAILURE
 end
 
+-- outcomeOf returns nil for a step that is not complete.
+local function outcomeOf(need)
+  if need.phase == Phase.FAILED then return Outcome.FAILURE end
+  if need.phase == Phase.HANDLED then return Outcome.HANDLED end
+  if need.phase ~= Phase.COMPLETE then return nil end
+  if need.state == State.UNNEEDED then return Outcome.UNNEEDED end
+  return Outcome.FINE
+end
+
 -- await notes the outcome of a complete need. Otherwise it makes the step wait for it, and returns false.
 local function await(w, s, index)
-  local need = peek(w, index)
-  if need.phase == Phase.FAILED then
-    s.seen = Outcome.FAILURE
-  elseif need.phase == Phase.HANDLED then
-    see(s, Outcome.HANDLED)
-  elseif need.phase ~= Phase.COMPLETE then
-    need = load(w, index)
+  local outcome = outcomeOf(peek(w, index))
+  if not outcome then
+    local need = load(w, index)
     s.link = need.waiters
     need.waiters = s.index
     touch(w, need)
     return false
-  elseif need.state == State.UNNEEDED then
-    see(s, Outcome.UNNEEDED)
+  end
+  if outcome ~= Outcome.FINE then
+    see(s, outcome)
   elseif s.when == When.ANY then
     see(s, Outcome.SUCCEEDED)
   end
   return true
+end
+
+-- @include joins
+
+-- awaitNeeds reports whether a step has waited long enough for its needs.
+local function awaitNeeds(w, s)
+  if not s.hasNeeds then return true end
+  if s.when == When.FIRST then return awaitFirst(w, s) end
+  return each(w, s, fieldOf(w, s, Field.NEEDS), await)
 end
 
 -- A replay adds 1 to a revision, so a later release takes the time to be above all replays.
@@ -189,8 +227,8 @@ local function start(w, s)
   -- Only a job with a later revision waits for a cleanup step that was running when the workflow was resumed.
   local isFirstJob = s.rev == 0 and w.cleaning == ''
   setRevision(w, s, isFirstJob and 1 or laterRevision(s))
-  release(w, s)
-  if early and early.process == s.process and s.rev == 1 then
+  local isDue = release(w, s)
+  if early and isDue and early.process == s.process and s.rev == 1 then
     setState(w, s, State.ADMITTED)
     setOwner(w, s, early.owner)
     reply('early')
@@ -210,7 +248,8 @@ end
 
 -- evaluate releases or skips a waiting step, if its needs are complete.
 local function evaluate(w, s)
-  if s.hasNeeds and not each(w, s, fieldOf(w, s, Field.NEEDS), await) then return end
+  if not awaitNeeds(w, s) then return end
+  if s.seen == Outcome.SUCCEEDED then resolveJoin(w, s) end
   if isSkipRequested(w, s) then
     finish(w, s, State.UNNEEDED)
   elseif s.seen == Outcome.FAILURE and not cleansUp(s) then

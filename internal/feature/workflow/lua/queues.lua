@@ -3,7 +3,7 @@
 --   watched  when reconciliation last found such a step
 --   served   when a host last had a worker for the process, or else when the entry was made
 --   idle     when neither its queue nor any worker had a job that was due
---   empty    when its queue had none, although workers may have had some
+--   empty    its queue has no job that was due before this time, although workers may have some
 -- @keys :queues
 
 -- readQueue returns nil for a process without an entry. A time in the future comes from a wrong clock.

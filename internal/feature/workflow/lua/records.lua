@@ -82,8 +82,8 @@ local function openAny(run)
     w[ALIASES[NUMBERS[i]] or NUMBERS[i]] = n
     stored[#TEXTS + i] = n
   end
-  if w.version < Version.PLAIN or w.version > Version.BRANCHES then
-    error('workflow data has format version ' .. w.version .. ', but this release reads versions 1 and 2')
+  if w.version < Version.PLAIN or w.version > Version.FIRST then
+    error('workflow data has format version ' .. w.version .. ', but this release reads versions 1 to 3')
   end
   opened[#opened + 1] = w
   return w
@@ -167,6 +167,9 @@ local function load(w, index)
   return s
 end
 
+-- hasIndex reports whether a list such as "3,7," has a step.
+local function hasIndex(list, s) return (',' .. list):find(',' .. s.id .. ',', 1, true) ~= nil end
+
 local function touch(w, s)
   if s.touched then return end
   s.touched = true
@@ -248,7 +251,7 @@ local function delayOf(w, s) return tonumber(fieldOf(w, s, Field.JOB):match('^%d
 -- cleansUp reports whether a step runs after a failure that nothing handles, or after a cancellation.
 local function cleansUp(s) return s.when == When.ALWAYS or s.when == When.FAILED end
 
--- release hands a step to the caller, who must publish it and confirm that.
+-- release hands a step to the caller, who must publish it and confirm that. It reports whether the job is due at once.
 local function release(w, s)
   local entry, job = entryOf(w, s), redis.call('HGET', w.hash, Field.JOB .. s.id)
   local list = releases[s.process] or {key = unpublishedOf(s.process), expiry = decimal(now() + LEASE)}
@@ -259,6 +262,25 @@ local function release(w, s)
   budget = budget - #job / 2000
   reply('step', entry, s.process, job)
   if cleansUp(s) then reply('conditional') end
+  return job:sub(1, 2) == '0 '
+end
+
+local WITHDRAWN_TIME = 30 * 86400e6 -- how long after its due time a withdrawn job is still recognized
+
+local lastDue = {} -- the latest due time in each set of withdrawn jobs
+
+-- withdraw records that the job of a step will not run, although the broker may still have it.
+local function withdraw(w, s)
+  local queued, set = queuedOf(w, s), withdrawnOf(s.process)
+  local due = math.max(queued and queued.due or now() + delayOf(w, s), now())
+  later('ZADD', set, decimal(due), entryOf(w, s))
+  if set and due > (lastDue[set] or 0) then
+    local last = redis.call('ZRANGE', set, -1, -1, 'WITHSCORES')[2]
+    lastDue[set] = math.max(due, tonumber(last or 0))
+    later('PEXPIRE', set, decimal((lastDue[set] + WITHDRAWN_TIME - now()) / 1000))
+  end
+  reply('withdrawn', entryOf(w, s))
+  budget = budget - 2
 end
 
 local function format(s)

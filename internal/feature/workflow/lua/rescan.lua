@@ -2,24 +2,6 @@
 -- position is w.rescanStep. This file also continues the work that is left after any change.
 -- @include graph
 
-local WITHDRAWN_TIME = 30 * 86400e6 -- how long after its due time a withdrawn job is still recognized
-
-local lastDue = {} -- the latest due time in each set of withdrawn jobs
-
--- withdraw records that the job of a step will not run, although the broker may still have it.
-local function withdraw(w, s)
-  local queued, set = queuedOf(w, s), withdrawnOf(s.process)
-  local due = math.max(queued and queued.due or now() + delayOf(w, s), now())
-  later('ZADD', set, decimal(due), entryOf(w, s))
-  if set and due > (lastDue[set] or 0) then
-    local last = redis.call('ZRANGE', set, -1, -1, 'WITHSCORES')[2]
-    lastDue[set] = math.max(due, tonumber(last or 0))
-    later('PEXPIRE', set, decimal((lastDue[set] + WITHDRAWN_TIME - now()) / 1000))
-  end
-  reply('withdrawn', entryOf(w, s))
-  budget = budget - 2
-end
-
 -- resend releases a queued step again, with the attempt and the due time that its job had.
 local function resend(w, s)
   local queued = queuedOf(w, s)
@@ -44,6 +26,7 @@ end
 -- restart discards all cursors and lists, and derives them again from the states.
 local function restart(w)
   if w.state ~= 'running' then setWorkflowState(w, 'running', now() + setting(w, 'timeout')) end
+  w.needsRescan = false
   w.rescanStep = 1
   w.work = NONE
   w.failedStep = 0
@@ -57,7 +40,7 @@ local function resume(w, level)
 end
 
 -- wasCleaning reports whether a step was a running cleanup step when the workflow was resumed.
-local function wasCleaning(w, s) return w.cleaning ~= '' and (',' .. w.cleaning):find(',' .. s.id .. ',', 1, true) end
+local function wasCleaning(w, s) return w.cleaning ~= '' and hasIndex(w.cleaning, s) end
 
 -- requeue is for a step that was running. If a cancellation has waited for it, it ends instead.
 local function requeue(w, s, state)
@@ -186,6 +169,7 @@ local function advance(w)
       local s = load(w, w.work)
       w.work = s.link
       work(w, s)
+      if w.needsRescan then restart(w) end
     end
   end
   if w.rescanStep > 0 or w.work ~= NONE then

@@ -17,6 +17,7 @@ local function refusal(wait)
     return setting(w, 'stopped') == 'timeout' and 'timeout' or 'cancellation'
   end
   if s.state == State.SKIPPED or s.state == State.UNNEEDED then return 'skip' end
+  if s.state == State.WAITING and isSkipRequested(w, s) then return 'skip' end
   if hasSignal then return wait.reason == REJECTED and 'rejection' or 'signal' end
   if not isOpen then return 'timeout' end
 end

@@ -11,7 +11,8 @@ local function blankWait() return {started = 0, ended = 0, due = 0, sent = 0, se
 
 -- waitOf reads the field that is the last attempt in other steps. Its times are milliseconds, or 0.
 local function waitOf(w, s)
-  local started, ended, due, sent, sender, reason, cause = fieldOf(w, s, Field.ATTEMPT):match('^(%d+)\t(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t([^\t]*)\t(.*)$')
+  local started, ended, due, sent, sender, reason, cause =
+    fieldOf(w, s, Field.ATTEMPT):match('^(%d+)\t(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t([^\t]*)\t(.*)$')
   if not started then return blankWait() end
   return {started = started + 0, ended = ended + 0, due = due + 0, sent = sent + 0, sender = sender, reason = reason, error = cause}
 end

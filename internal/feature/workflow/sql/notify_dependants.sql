@@ -22,4 +22,4 @@ WITH edge AS MATERIALIZED (
     WHERE stored.ctid = found.ctid AND stored.state = 'waiting'
     RETURNING stored.*
 )
-SELECT {columns} FROM changed t WHERE t.open_needs = 0 AND t.activated
+SELECT {columns} FROM changed t WHERE (t.open_needs = 0 OR t.condition = 'first') AND t.activated

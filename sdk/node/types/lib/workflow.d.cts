@@ -2,7 +2,7 @@ export { batch };
 export { chain };
 export { Steps };
 export { stepsDocument };
-export type When = "succeeded" | "always" | "failed" | "fallback" | "any";
+export type When = "succeeded" | "always" | "failed" | "fallback" | "any" | "first";
 export type Step = {
     name: string;
     type: string;
@@ -31,7 +31,7 @@ export type SignalStep = {
     type?: undefined;
 };
 export type Part = Step | SignalStep | Steps | Iterable<Step | SignalStep | Steps>;
-/** @typedef {"succeeded" | "always" | "failed" | "fallback" | "any"} When */
+/** @typedef {"succeeded" | "always" | "failed" | "fallback" | "any" | "first"} When */
 /**
  * A named job that is published once the steps that it needs have ended.
  * @typedef {object} Step

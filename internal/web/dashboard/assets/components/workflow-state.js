@@ -9,7 +9,7 @@ import { Badge } from "./display.js";
 /** @param {{state: StepState, stopping?: boolean, stalled?: string, awaiting?: number, handled?: boolean}} props */
 export function WorkflowState({ state, stopping, stalled, awaiting, handled }) {
   if (stalled) return html`<${Badge} state="Stalled" tone="amber" />`;
-  if (handled) return html`<${Badge} state="Handled by a fallback" tone="amber" />`;
+  if (handled) return html`<${Badge} state="Failure handled" tone="amber" />`;
   if (state === "awaiting" || (awaiting && !stopping)) return html`<${Badge} state="Awaiting signal" tone=${tones.awaiting} />`;
   return stopping && state === "running" ? html`<${Badge} state="Stopping" tone="amber" />` : html`<${Badge} state=${capitalize(state)} tone=${tones[state]} />`;
 }

@@ -23,7 +23,7 @@ export const stepStates = /** @type {StepState[]} */ (Object.keys(tones));
  * Says when a step runs. The default condition has no text.
  * @type {Record<string, string | undefined>}
  */
-export const conditions = { always: "always", failed: "on failure", fallback: "as a fallback", any: "after any branch" };
+export const conditions = { always: "always", failed: "on failure", fallback: "as a fallback", any: "after any branch", first: "at the first success" };
 
 /** @param {{type: string, signal?: boolean}} step or a node of the graph */
 export const typeOf = ({ type, signal }) => (signal ? "signal" : type);

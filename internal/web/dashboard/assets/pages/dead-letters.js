@@ -29,8 +29,8 @@ const commands = {
 async function change(command, process, selection) {
   const url = path`processes/${process}/dead-letters/${command}`;
   if (command === "purge" || !selection.ids) return runBulk({ ...commands[command], noun: "dead letter", process, steps: [{ url, body: selection }] });
-  const { count, skipped } = await request("POST", url, selection);
-  return `Replayed ${plural(count, "dead letter")}.${skipped ? ` Skipped ${skipped} that cannot be replayed.` : ""}`;
+  const { count, skipped, detail } = await request("POST", url, selection);
+  return `Replayed ${plural(count, "dead letter")}.${skipped ? ` Skipped ${skipped} that cannot be replayed${detail ? `: ${detail}` : ""}.` : ""}`;
 }
 
 /** @type {(process: string, entry: DeadLetter) => void} */

@@ -1,0 +1,104 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// ReplayCheck returns checkRerun for the dead letters of one replay. It waits only once for a store that is down.
+func ReplayCheck(ctx context.Context, s *host.Service) func(*core.Job) error {
+	var outage error
+	return func(dead *core.Job) error {
+		if !isStep(dead) {
+			return nil
+		}
+		if outage != nil {
+			return outage
+		}
+		job, err := deadletter.Revive(dead, time.Now())
+		if err != nil {
+			return err
+		}
+		err = checkRerun(ctx, s, job)
+		if errors.Is(err, core.ErrUnavailable) {
+			outage = err
+		}
+		return err
+	}
+}
+
+// CheckReplacement is checkRerun for a job that is yet to go through Replace.
+func CheckReplacement(ctx context.Context, s *host.Service, job *core.Job) error {
+	replacement := *job
+	Replace(&replacement)
+	return checkRerun(ctx, s, &replacement)
+}
+
+// checkRerun is called before an operator publishes a job again, with the envelope that it will have. If
+// that is a step which its workflow would not run, the error says why and matches tracking.ErrWrongState.
+func checkRerun(ctx context.Context, s *host.Service, job *core.Job) error {
+	if !isStep(job) {
+		return nil
+	}
+	w, err := Of(s)
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded) {
+		return nil // Only the workers can reach the workflow.
+	}
+	if err != nil {
+		return err
+	}
+	r := &Run{workflows: w, jobRef: jobRefOf(job), job: job}
+	id, name := r.Names()
+	why, err := r.obstacle(ctx)
+	switch {
+	case errors.Is(err, tracking.ErrNotFound):
+		why = "the workflow is no longer stored"
+	case err != nil:
+		return fmt.Errorf("read workflow %s: %w", quote(id), err)
+	case why == "":
+		return nil
+	}
+	return host.Errorf(tracking.ErrWrongState, "step %s of workflow %s would not run, because %s", quote(name), quote(id), why)
+}
+
+// obstacle returns why the store would refuse the job at its admission, or "".
+func (r *Run) obstacle(ctx context.Context) (string, error) {
+	h, err := r.header(ctx)
+	if err != nil {
+		return "", err
+	}
+	step, err := r.workflows.step(ctx, r.ref, stepParts{fallback: true})
+	if err != nil {
+		return "", err
+	}
+	switch step.State {
+	case StepSucceeded:
+		return "it has succeeded", nil
+	case StepSkipped:
+		return "it is skipped", nil
+	case StepWaiting:
+		return "it waits for the steps that it needs", nil
+	case StepQueued, StepRunning:
+		return flag(r.revision < step.revision, "it has a later job"), nil
+	}
+	switch {
+	case step.Handled:
+		return "a fallback has taken its place", nil
+	case h.isStopped:
+		return "the workflow was cancelled or has timed out: retry the workflow", nil
+	case step.hasFallback && step.State == StepFailed:
+		return "its failure is left to a fallback", nil
+	case step.hasFallback:
+		return "it was cancelled and has a fallback: retry the workflow", nil
+	case r.revision == step.revision || r.job.Meta.Replayed() == 0:
+		return "it has failed since: retry the workflow", nil
+	}
+	return "", nil
+}
