@@ -76,6 +76,9 @@ func (r *replay) edit(e *Entry, payload []byte) error {
 	if e.Record.Job.Type == core.TypeUndecoded {
 		return fmt.Errorf("%w: its message was not decoded, so it has no type and no payload", ErrUnreadable)
 	}
+	if r.isRefused(e) {
+		return r.report.Refusal
+	}
 	edited := *e.Record.Job
 	edited.Payload = payload
 	revived, err := r.options.Revive(&edited, time.Now())

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,8 @@ type ReplayOptions struct {
 	Target core.Parser
 	// DropCheckpoint makes the jobs start from the beginning.
 	DropCheckpoint bool
+	// Check gets each job as it is stored. With an error, its dead letter is kept. It may be nil.
+	Check func(*core.Job) error
 }
 
 // Revive is the function [Revive] with these options.
@@ -57,7 +60,13 @@ type Report struct {
 	Unreadable int // matched, but kept because they contain no readable job
 	Doubled    int // published, but perhaps not removed: they may run twice
 	TooLarge   int // matched, but kept because they exceed ReplayOptions.MaxSize
+	Refused    int // matched, but kept because of ReplayOptions.Check
+	// Refusal is the first error of ReplayOptions.Check.
+	Refusal error
 }
+
+// Skipped returns the number of entries that have matched and are kept.
+func (r Report) Skipped() int { return r.Unreadable + r.TooLarge + r.Refused }
 
 // Replay republishes the jobs that match f, oldest first, with their attempts reset. If the
 // store's pages implement Mover, each job moves atomically. Otherwise its entry is removed after
@@ -147,7 +156,20 @@ func (r *replay) isReadable(e *Entry) bool {
 		r.report.TooLarge++
 		return false
 	}
-	return true
+	return !r.isRefused(e)
+}
+
+// isRefused also counts the refusal.
+func (r *replay) isRefused(e *Entry) bool {
+	if r.options.Check == nil {
+		return false
+	}
+	err := r.options.Check(e.Record.Job)
+	if err != nil {
+		r.report.Refused++
+		r.report.Refusal = cmp.Or(r.report.Refusal, err)
+	}
+	return err != nil
 }
 
 func (r *replay) tooLarge(e *Entry) bool {

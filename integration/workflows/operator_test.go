@@ -206,3 +206,33 @@ func TestSubmitSaysWhenItsWorkflowStalls(t *testing.T) {
 		}
 	}
 }
+
+func TestReplayKeepsTheDeadLetterOfAStepThatWouldNotRun(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	s := newSite(t, "p", fmt.Sprintf(`
+transports: {redis: {url: %q}}
+state: {transport: redis}
+tracking: {transport: redis}
+processes: {p: {transport: redis, queue: p}}
+`, testredis.Start(t).URL()))
+	host := s.Work()
+	for _, id := range []string{"removed", "kept"} {
+		s.submit(id, "unknown", "a")
+		s.awaitState(id, consumer.WorkflowFailed)
+	}
+	host.Stop(patience)
+	s.Command("workflows", "rm", "removed")
+	const reason = `step "a" of workflow "removed" would not run, because the workflow is no longer stored`
+	code, stdout, stderr := s.Run(s.Binary, "dlq", "replay", "--process=p", "--yes")
+	if code != 1 || !strings.Contains(stdout+stderr, "1 job replayed") || !strings.Contains(stderr, reason) {
+		t.Errorf("the replay exits with %d:\n%s%s", code, stdout, stderr)
+	}
+	s.wantOutput(reason, "jobs", "retry", "--state=dead", "--yes")
+	var letters []struct{ ID string }
+	s.Decode(&letters, "dlq", "ls", "--process=p")
+	if len(letters) != 1 {
+		t.Fatalf("the dead letters are %v", letters)
+	}
+	s.wantOutput(reason, "jobs", "retry", letters[0].ID)
+}

@@ -202,6 +202,9 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 
 // isBrokerError reports whether a publish failed for a reason that later jobs would meet too.
 func isBrokerError(err error) bool {
+	if errors.Is(err, tracking.ErrWrongState) {
+		return false
+	}
 	return unlessResumed(err) != nil && !errors.Is(err, core.ErrTooLarge) && !errors.Is(err, host.ErrUnknownProcess)
 }
 

@@ -81,6 +81,9 @@ func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *
 	}})
 	b.report.Done = before + report.Replayed
 	b.report.Incomplete = b.report.Incomplete || errors.Is(err, deadletter.ErrUnconfirmed)
+	for range report.Refused {
+		b.skip(report.Refusal)
+	}
 	b.fail(report.TooLarge, errors.New("a dead letter exceeds the max_size of its process"))
 	b.fail(report.Unreadable, errors.New("a dead letter is unreadable"))
 	b.fail(report.Doubled, errors.New("a job was published, but its dead letter may remain"))

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -73,7 +74,7 @@ func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.F
 	}
 	finished := d.logAction(ctx, "replay_dead_letters", to, filter, opts.DryRun)
 	report, err := deadletter.Replay(ctx, d.Store, port, d.Own(filter), opts)
-	finished(report.Replayed, report.Unreadable+report.TooLarge, err)
+	finished(report.Replayed, report.Skipped(), err)
 	return report, err
 }
 
@@ -130,6 +131,7 @@ func (d *DeadLetters) openTarget(ctx context.Context, to string, opts *deadlette
 		return nil, err
 	}
 	trackReplay(ctx, d.service, target, opts)
+	opts.Check = workflow.ReplayCheck(ctx, d.service)
 	opts.Format = cmp.Or(opts.Format, target.Format)
 	opts.Target = target.Parser()
 	opts.MaxSize = cmp.Or(opts.MaxSize, target.MaxSize)

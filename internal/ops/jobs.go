@@ -72,7 +72,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	if job.State == tracking.StateDead || job.State == tracking.StateInactive {
 		found, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			report, err := letters.Replay(ctx, "", filter, deadletter.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
-			return report.Replayed, err
+			return report.Replayed, cmp.Or(err, report.Refusal)
 		})
 		if found || err != nil {
 			return cmp.Or(err, j.Flush(ctx))

@@ -30,6 +30,10 @@ func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job
 	if err != nil {
 		return err
 	}
+	err = workflow.CheckReplacement(ctx, j.service, next)
+	if err != nil {
+		return err
+	}
 	return j.publishTo(ctx, routeOf(current, delay), []core.Outgoing{{Job: next, Delay: delay}})[0]
 }
 
@@ -39,6 +43,10 @@ func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []e
 	errs := make([]error, len(batch))
 	for i, r := range batch {
 		errs[i] = j.resumeInPlace(ctx, r.Current, r.Next, 0)
+		if errs[i] != nil {
+			continue
+		}
+		errs[i] = workflow.CheckReplacement(ctx, j.service, r.Next)
 		if errs[i] != nil {
 			continue
 		}

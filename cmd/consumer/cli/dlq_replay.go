@@ -88,6 +88,8 @@ func (d *dlqChange) confirmAndReplay(target string) error {
 	// The confirmed count can end the replay before it reaches the dead letters that it would skip.
 	report.Unreadable = max(report.Unreadable, expected.Unreadable)
 	report.TooLarge = max(report.TooLarge, expected.TooLarge)
+	report.Refused = max(report.Refused, expected.Refused)
+	report.Refusal = cmp.Or(report.Refusal, expected.Refusal)
 	return d.reportReplay(target, report, err)
 }
 
@@ -104,7 +106,7 @@ func (d *dlqChange) replay(target string) (deadletter.Report, error) {
 func (d *dlqChange) reportReplay(target string, result deadletter.Report, err error) error {
 	outcome := d.replayError(result, err)
 	report := tracking.ActionReport{
-		Done: result.Replayed, Skipped: result.Unreadable + result.TooLarge, Incomplete: errors.Is(err, deadletter.ErrUnconfirmed),
+		Done: result.Replayed, Skipped: result.Skipped(), Incomplete: errors.Is(err, deadletter.ErrUnconfirmed),
 	}
 	hasJSONToPrint := *d.flags.output == outputJSON && report.Skipped > 0
 	if outcome != nil && report.Done == 0 && !report.Incomplete && !hasJSONToPrint {
@@ -125,7 +127,7 @@ func (d *dlqChange) replayError(report deadletter.Report, err error) error {
 		return brokerError(fmt.Errorf("the replay is incomplete, up to %s may run twice; replay again for the rest: %w", counted(report.Doubled, "job", "jobs"), err))
 	case err != nil:
 		return brokerError(fmt.Errorf("the replay is incomplete, replay again for the rest: %w", err))
-	case report.Unreadable+report.TooLarge > 0:
+	case report.Skipped() > 0:
 		return skippedError(report, d.Process.Name)
 	case d.filter.ID != "" && report.Replayed == 0:
 		return unknownDeadLetter(d.Process.Name, d.filter.ID)
@@ -141,6 +143,9 @@ func skippedError(report deadletter.Report, process string) error {
 	}
 	if n := report.TooLarge; n > 0 {
 		reasons = append(reasons, counted(n, "dead letter", "dead letters")+" larger than the target's max_size")
+	}
+	if report.Refused > 0 {
+		reasons = append(reasons, fmt.Sprintf("%s of workflows (%v)", counted(report.Refused, "dead letter", "dead letters"), report.Refusal))
 	}
 	return fmt.Errorf("skipped %s: see consumer dlq ls --process=%s", strings.Join(reasons, " and "), process)
 }

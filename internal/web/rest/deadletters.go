@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 )
 
@@ -53,8 +54,9 @@ type editRequest struct {
 }
 
 type deadReport struct {
-	Count   int `json:"count" doc:"Dead letters replayed or purged."`
-	Skipped int `json:"skipped" doc:"Matches that stay because they cannot be replayed."`
+	Count   int    `json:"count" doc:"Dead letters replayed or purged."`
+	Skipped int    `json:"skipped" doc:"Matches that stay because they cannot be replayed."`
+	Detail  string `json:"detail,omitempty" doc:"Why the first of the workflow steps among those would not run."`
 }
 
 type (
@@ -201,7 +203,11 @@ func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]
 }
 
 func replayReport(r deadletter.Report) deadReport {
-	return deadReport{Count: r.Replayed, Skipped: r.Unreadable + r.TooLarge}
+	report := deadReport{Count: r.Replayed, Skipped: r.Skipped()}
+	if r.Refusal != nil {
+		report.Detail = host.Masked(r.Refusal)
+	}
+	return report
 }
 
 func (a *API) editDead(ctx context.Context, in *editDeadInput) (deadReport, error) {
