@@ -111,7 +111,7 @@ func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
 }
 
 // PauseAllHosts stops every host from fetching the jobs of a queue, including hosts that start
-// later. Running jobs finish. It waits up to three seconds for the live hosts, and the result says
+// later. Running jobs finish or yield. It waits up to three seconds for the live hosts, and the result says
 // how many have complied.
 func (c *Client) PauseAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
 	return c.changeOverride(ctx, queue, fleet.Pause)

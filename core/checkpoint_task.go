@@ -93,7 +93,7 @@ func (t *task) shouldYield() bool {
 	r := t.ctx.run
 	limiter, isLimited := t.delivery.Native.(HoldLimiter)
 	switch {
-	case t.isAskedToYield(), r.worker.runner.isEnding(), isLimited && limiter.MustYield():
+	case t.isAskedToYield(), r.worker.runner.isEnding(), r.worker.runner.isPaused(), isLimited && limiter.MustYield():
 		return true
 	case t.isIsolated() && time.Since(r.started) >= longestIsolation:
 		return true

@@ -215,7 +215,7 @@ func (e *Engine) serve(ctx context.Context) (windDown bool) {
 // paused, and jobs can be started and settled.
 func (e *Engine) Status() Status { return e.health.status() }
 
-// Pause stops fetching and requeues prefetched jobs. Running jobs finish. A paused engine stays
+// Pause stops fetching and requeues prefetched jobs. Running jobs finish or yield. A paused engine stays
 // ready.
 func (e *Engine) Pause() { e.health.setPaused(true) }
 

@@ -91,10 +91,11 @@ func (e *Engine) linkStartingParts() {
 // linkFinishingParts connects the parts that run a job and store its outcome.
 func (e *Engine) linkFinishingParts() {
 	e.runner.runnerLinks = runnerLinks{
-		engine:  e,
-		batcher: e.batcher,
-		confirm: e.admitter.confirm,
-		fail:    e.health.fail,
+		engine:   e,
+		batcher:  e.batcher,
+		confirm:  e.admitter.confirm,
+		fail:     e.health.fail,
+		isPaused: e.health.isPaused,
 	}
 	e.completer.completerLinks = completerLinks{
 		engine: e,

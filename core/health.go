@@ -77,6 +77,12 @@ func (h *health) readinessLocked() (reason string, ready bool) {
 // pausedLocked reports whether the engine is paused, locally or at the broker.
 func (h *health) pausedLocked() bool { return h.paused || h.source.Paused }
 
+func (h *health) isPaused() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.pausedLocked()
+}
+
 // isHalted reports whether the engine is paused, or one of its pools cannot run jobs.
 func (h *health) isHalted() bool {
 	h.mu.Lock()

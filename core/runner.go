@@ -41,10 +41,11 @@ type runner struct {
 }
 
 type runnerLinks struct {
-	engine  runnerEngine
-	batcher runnerBatcher
-	confirm func(*task) bool
-	fail    func(error)
+	engine   runnerEngine
+	batcher  runnerBatcher
+	confirm  func(*task) bool
+	fail     func(error)
+	isPaused func() bool
 }
 
 // runnerEngine lists the methods of Engine that the runner's workers call.

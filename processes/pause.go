@@ -11,7 +11,7 @@ import (
 // usually takes milliseconds.
 const pauseNoticeTimeout = time.Second
 
-// Pause stops a process from fetching. Running jobs finish, and the process stays ready. If
+// Pause stops a process from fetching. Running jobs finish or yield, and the process stays ready. If
 // the driver is a core.QueuePauser, the queue is paused for all hosts; otherwise only for this
 // one. Pause waits up to a second for Status to show the change.
 func (m *Manager) Pause(ctx context.Context, name string) error { return m.setPaused(ctx, name, true) }

@@ -30,7 +30,7 @@ func (p *program) controlCommands() []*cobra.Command {
 		viaBroker = "On Redis and PostgreSQL this applies to every host. On other brokers it applies to the host at the\nconfig's admin address, unless you add --all-hosts."
 	)
 	return []*cobra.Command{
-		p.withAllHosts(p.controlCommand("pause", "Stop fetching jobs and let running ones finish", viaBroker, p.pause),
+		p.withAllHosts(p.controlCommand("pause", "Stop fetching jobs and let running ones finish or yield", viaBroker, p.pause),
 			fleet.Pause, "pause through the state store, also the hosts that start later"),
 		p.withAllHosts(p.controlCommand("resume", "Fetch jobs again after a pause", viaBroker, p.pause),
 			fleet.Resume, "lift a pause that was made with --all-hosts"),
