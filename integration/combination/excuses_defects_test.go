@@ -24,14 +24,6 @@ func (m model) mayLoseRecords(p *publish) excuse {
 	})
 }
 
-// mayLoseListing covers a unique key that was taken during a fault of the store, which was then rolled back. Its
-// publisher lists the key late, and the rollback can undo that alone. The key then stays until it expires.
-func (m model) mayLoseListing(p *publish) excuse {
-	isListedLate := m.isDown(p.cause.begin, p.cause.end, stateStore)
-	isUndone := m.mayBeForgotten(p.cause.begin, p.cause.end.Add(leaseMargin)) != ""
-	return excuseIf(isListedLate && isUndone, "the state store lost the listing of its key")
-}
-
 // mayRunAlone covers a suspected poison job. It is admitted before it waits for the other handlers to return.
 // suspectsHaveSeenTwoCrashes keeps this from excusing any other job.
 func (m model) mayRunAlone(r *run) excuse {

@@ -1,7 +1,6 @@
 package combination
 
 import (
-	"cmp"
 	"encoding/hex"
 	"fmt"
 	"maps"
@@ -23,7 +22,7 @@ func (m model) noKeyIsLeft() {
 		if p.untilFinishedKey != "" && p == m.ownerOf(key, len(m.events)) {
 			_, isLeft := left[key]
 			delete(left, key)
-			m.expectUnless(cmp.Or(m.mayLeaveKey(p), m.mayLoseListing(p)), p, !isLeft, "%s did not free its key", p)
+			m.expectUnless(m.mayLeaveKey(p), p, !isLeft, "%s did not free its key", p)
 		}
 	}
 	for key, value := range left {

@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"sync/atomic"
 
@@ -122,6 +123,14 @@ func appendPointers(args []any, values []string) []any {
 
 // Close implements Backend.
 func (r *Redis) Close() error { return r.client.Close() }
+
+// denied matches the replies of Redis versions to a command that the ACL lacks.
+var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)
+
+// IsDenied reports whether a call has failed because the store's user lacks a permission.
+func IsDenied(err error) bool {
+	return err != nil && (denied.MatchString(err.Error()) || pgsql.Code(err) == pgsql.CodeNoPermission)
+}
 
 func isErrorReply(err error) bool {
 	_, ok := errors.AsType[redis.Error](err)

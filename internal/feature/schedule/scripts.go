@@ -3,7 +3,6 @@ package schedule
 import (
 	"context"
 	"embed"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,9 +74,6 @@ func (s scripts) pause(ctx context.Context, name string, action pauseAction) (pa
 	return replies[0] == "paused", parseNumber(replies[0]), nil
 }
 
-// denied matches the replies of Redis versions to a command that the ACL lacks.
-var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)
-
 // call runs a script of the catalog, which may use the due times of the given shards.
 func (s scripts) call(ctx context.Context, script *state.Script, shards []string, args ...string) ([]string, error) {
 	call := state.Call{Key: catalogKey, Args: args}
@@ -85,7 +81,7 @@ func (s scripts) call(ctx context.Context, script *state.Script, shards []string
 		call.Keys = append(call.Keys, ":due:"+shard)
 	}
 	replies, err := s.Run(ctx, script, call)
-	if err != nil && denied.MatchString(err.Error()) {
+	if state.IsDenied(err) {
 		return nil, core.Setupf("run-time schedules need the state store ACL listed in docs/reference/redis.md: %s", err)
 	}
 	return replies, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -121,6 +122,9 @@ func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased
 	if err == nil {
 		statuses, err = k.store.Hold(ctx, claimsOf(pending)...)
 	}
+	if err == nil {
+		err = k.listLeased(ctx, pending, statuses)
+	}
 	// blocked has the partition keys of the jobs that have failed.
 	blocked := map[string]bool{}
 	for _, c := range pending {
@@ -145,25 +149,46 @@ func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased
 	return free, leased
 }
 
+// listLeased lists the leased keys that will last until their jobs finish. After an error it frees all leases.
+//
+// A key is listed before it is taken, so a failover that loses the latest writes cannot leave one that no host
+// sees. The key of a failed publish stays listed until the queue is idle.
+func (k keys) listLeased(ctx context.Context, pending []*candidate, statuses []state.Status) error {
+	var leases []state.Claim
+	var changes []change
+	keyed := slices.DeleteFunc(slices.Clone(pending), func(c *candidate) bool { return c.key == "" })
+	for i, c := range keyed {
+		if !statuses[i].Acquired {
+			continue
+		}
+		leases = append(leases, state.Claim{Key: c.claim.Key, Owner: c.claim.Owner})
+		if c.claim.Owned {
+			changes = append(changes, change{kind: changeSet, process: k.process, claim: c.claim, delay: c.out.Delay})
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	err := k.watch(ctx, changes...)
+	if err != nil {
+		k.store.Abandon(leases...)
+		k.store.FinishLater(leases...)
+	}
+	return err
+}
+
 // publishClaimed publishes jobs, takes the keys of the confirmed ones and frees the others.
 // It returns the error for the jobs of the batch that are still waiting.
 func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.PublishFunc) (failed error) {
 	jobs := make([]core.Outgoing, len(free))
-	var watched []change
 	for i, c := range free {
 		jobs[i] = *c.out
 		if c.claim.Owned {
 			setOwner(c.out.Job, c.claim.Owner, k.process)
-			watched = append(watched, change{kind: changeSet, process: k.process, claim: c.claim, delay: c.out.Delay})
 		}
 	}
 	// This has an effect only after a panic, which skips the Commit below.
 	defer k.store.Abandon(claimsOf(free)...)
-	// This precedes the publish, or it could follow the worker's removal. The key of a failed publish
-	// stays listed until the queue is idle.
-	if len(watched) > 0 {
-		_ = k.watch(ctx, watched...) // the changes stay pending if this fails
-	}
 	for i, err := range next(ctx, jobs) {
 		if err != nil {
 			*free[i].err = err

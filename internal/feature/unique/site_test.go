@@ -3,6 +3,7 @@ package unique
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -185,4 +186,23 @@ func TestWorkerFreesTheKeyOfAFinishedJob(t *testing.T) {
 		sim.Advance(time.Second)
 		s.publish("k", "finished", nil)
 	})
+}
+
+func TestKeyThatIsTakenWhileCallsFailIsFreedAfterAFailover(t *testing.T) {
+	for call := 1; call <= 3; call++ {
+		t.Run(fmt.Sprint("call ", call), func(t *testing.T) {
+			onSite(t, func(t *testing.T, s *site) {
+				job := jobWith("first", "uniqueKey", "k")
+				s.want(job.Meta.Set("uniqueUntil", "finished"), nil)
+				s.State.FailCall(call)
+				_ = s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: job}}) // The key must be freed after either result.
+				failOver := s.State.Backup()
+				s.work()
+				sim.Advance(time.Minute)
+				failOver()
+				sim.Advance(time.Minute)
+				s.publish("k", "finished", nil)
+			})
+		})
+	}
 }

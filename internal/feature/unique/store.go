@@ -18,8 +18,6 @@ type store interface {
 	overdue(ctx context.Context, process string, age time.Duration, limit int) ([]state.Claim, error)
 	// Up reports whether the latest call succeeded. It does not wait.
 	Up(ctx context.Context) bool
-	// Responsive returns an error if a call has just timed out.
-	Responsive() error
 }
 
 func storeOn(shared *state.Store) store {

@@ -63,7 +63,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				if err != nil {
 					return slices.Repeat([]error{err}, len(jobs))
 				}
-				k := keys{store: store, watch: w.applyAfterReply, process: p.Name, orderBy: p.OrderBy, untilFinished: p.UniqueUntilFinished}
+				k := keys{store: store, watch: w.list, process: p.Name, orderBy: p.OrderBy, untilFinished: p.UniqueUntilFinished}
 				return k.publish(ctx, jobs, cmp.Or(p.UniqueWindow, config.DefaultUniqueWindow), next)
 			}
 		}}

@@ -55,16 +55,6 @@ func (w *watcher) open() (store, error) {
 // apply writes changes after those that are pending. Changes that the store misses become pending.
 // If they are lost too, a key expires by itself or is freed early.
 func (w *watcher) apply(ctx context.Context, changes ...change) error {
-	return w.submit(ctx, changes, false)
-}
-
-// applyAfterReply is apply for a caller whom the state store has just answered, so an earlier failure
-// does not delay the changes. A failover during that delay would leave a key that no host sees.
-func (w *watcher) applyAfterReply(ctx context.Context, changes ...change) error {
-	return w.submit(ctx, changes, true)
-}
-
-func (w *watcher) submit(ctx context.Context, changes []change, hasReplied bool) error {
 	w.mu.Lock()
 	changes = append(w.pending, changes...)
 	w.pending = nil
@@ -73,13 +63,28 @@ func (w *watcher) submit(ctx context.Context, changes []change, hasReplied bool)
 		return nil
 	}
 	notify.Wake(w.used)
-	err := w.write(ctx, changes, hasReplied)
+	err := w.write(ctx, changes)
 	if err != nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		changes = append(changes, w.pending...)
 		w.pending = changes[max(len(changes)-maxPending, 0):]
 		w.startRetriesLocked()
+	}
+	return err
+}
+
+// list is apply for new keys, which must not become pending. It tries the store even after an earlier failure.
+// An account that may not list keys can still take them, so that is no error.
+func (w *watcher) list(ctx context.Context, changes ...change) error {
+	st, err := w.open()
+	if err != nil {
+		return err
+	}
+	notify.Wake(w.used)
+	err = applyByProcess(ctx, st, changes)
+	if state.IsDenied(err) {
+		return nil
 	}
 	return err
 }
@@ -106,15 +111,18 @@ func (w *watcher) close(ctx context.Context) error {
 	return nil
 }
 
-func (w *watcher) write(ctx context.Context, changes []change, hasReplied bool) error {
+func (w *watcher) write(ctx context.Context, changes []change) error {
 	st, err := w.open()
 	if err != nil {
 		return err
 	}
-	isBack := hasReplied && st.Responsive() == nil
-	if !isBack && !st.Up(ctx) {
+	if !st.Up(ctx) {
 		return host.Errorf(core.ErrUnavailable, "the state store cannot list unique keys")
 	}
+	return applyByProcess(ctx, st, changes)
+}
+
+func applyByProcess(ctx context.Context, st store, changes []change) error {
 	byProcess := map[string][]change{}
 	for _, c := range changes {
 		byProcess[c.process] = append(byProcess[c.process], c)
