@@ -29,6 +29,8 @@ type Status struct {
 	Done     bool
 	// JobID names the job that marked the key done.
 	JobID string
+	// Holder is the other owner.
+	Holder string
 }
 
 // claimStore keeps the keys of idempotency, unique jobs, debounce and schedules. Each change of a

@@ -44,6 +44,7 @@ func (s claimScripts) Acquire(ctx context.Context, lease time.Duration, claims .
 			statuses[i] = Status{Done: true, JobID: id}
 		} else {
 			statuses[i].Acquired = value == ""
+			statuses[i].Holder = strings.TrimPrefix(value, leasedPrefix)
 		}
 	}
 	return statuses, err

@@ -20,7 +20,8 @@ var (
 	markKeysDone string
 )
 
-const selectRefusedKeys = `SELECT wanted.key, stored.done, stored.job_id FROM unnest($1::text[], $2::text[]) wanted (key, owner),
+const selectRefusedKeys = `SELECT wanted.key, stored.done, stored.job_id, CASE WHEN stored.done THEN '' ELSE stored.owner END
+	FROM unnest($1::text[], $2::text[]) wanted (key, owner),
 	LATERAL (SELECT done, owner, job_id FROM {schema}.consumer_keys WHERE key = wanted.key LIMIT 1) stored
 	WHERE stored.done OR stored.owner <> wanted.owner`
 
@@ -57,10 +58,10 @@ func (s claimTables) acquireInSQL(ctx context.Context, lease time.Duration, clai
 		refused := map[string]Status{}
 		read := pgsql.Exec(selectRefusedKeys, keys, owners)
 		read.Each = func(row pgsql.Row) error {
-			var key, jobID string
+			var key, jobID, holder string
 			var done bool
-			err := row.Scan(&key, &done, &jobID)
-			refused[pgsql.FromText(key)] = Status{Done: done, JobID: pgsql.FromText(jobID)}
+			err := row.Scan(&key, &done, &jobID, &holder)
+			refused[pgsql.FromText(key)] = Status{Done: done, JobID: pgsql.FromText(jobID), Holder: pgsql.FromText(holder)}
 			return err
 		}
 		tx.Queue(pgsql.Exec(acquireKeys, keys, owners, lease), read)

@@ -50,7 +50,7 @@ func (k Keys) Acquire(c Claim, lease time.Duration) Status {
 	case row.Done:
 		return Status{Done: true, JobID: row.JobID}
 	case taken && row.Owner != c.Owner:
-		return Status{}
+		return Status{Holder: row.Owner}
 	}
 	k.put(c.leased(), lease)
 	return Status{Acquired: true}

@@ -39,10 +39,10 @@ func TestRenewalKeepsTheOutcomeOfALeaseThatEndsMeanwhile(t *testing.T) {
 		"success":                  {func(ctx context.Context, s *state.Store) { s.Commit(ctx, done) }, state.Status{Done: true, JobID: "a"}},
 		"failure beside successes": {func(ctx context.Context, s *state.Store) { s.Commit(ctx, lease) }, state.Status{Acquired: true}},
 		"release":                  {func(ctx context.Context, s *state.Store) { s.Release(ctx, lease) }, state.Status{Acquired: true}},
-		"abandoned":                {func(_ context.Context, s *state.Store) { s.Abandon(lease) }, state.Status{}},
+		"abandoned":                {func(_ context.Context, s *state.Store) { s.Abandon(lease) }, state.Status{Holder: lease.Owner}},
 		"handover": {func(ctx context.Context, s *state.Store) {
 			s.ReleaseWith([]state.Claim{lease}, func() error { return s.Transfer(ctx, state.LeaseTime, handover) })
-		}, state.Status{}},
+		}, state.Status{Holder: lease.Owner}},
 	} {
 		for order, latency := range map[string]time.Duration{"before the renewal": 0, "after the renewal": 5 * renewalLatency} {
 			t.Run(name+" arrives "+order, func(t *testing.T) {

@@ -37,8 +37,8 @@ func testClaims(t *testing.T, store *state.Store) {
 		}
 	}
 	held := state.Status{Acquired: true}
-	check("lease and renewal", nil, []state.Claim{a, b, a, {Key: "other"}}, held, state.Status{}, held, held)
-	check("release by another owner", []state.Claim{b}, []state.Claim{b}, state.Status{})
+	check("lease and renewal", nil, []state.Claim{a, b, a, {Key: "other"}}, held, state.Status{Holder: a.Owner}, held, held)
+	check("release by another owner", []state.Claim{b}, []state.Claim{b}, state.Status{Holder: a.Owner})
 	check("release", []state.Claim{a}, []state.Claim{b}, held)
 	a.TTL = time.Hour
 	check("success after losing the lease", []state.Claim{a, b}, []state.Claim{b}, state.Status{Done: true, JobID: "first"})

@@ -275,6 +275,25 @@ func TestDuplicateWaitsForAResumedJobThatIsRequeuedBeforeItSaves(t *testing.T) {
 	})
 }
 
+func TestDuplicateWaitsWhileAJobThatHasYieldedIsBehindABacklog(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		const backlog, steps = 60, 100
+		s.yieldIdempotentJob()
+		yielded := s.broker.Purge("p", 0)[0].Body
+		s.publish("job", "long", 1000)
+		for i := range backlog {
+			s.publish(strconv.Itoa(i), "long", steps)
+		}
+		s.broker.Push("p", yielded)
+		s.Config = strings.Replace(s.Config, "concurrency: 100", "concurrency: 1", 1)
+		s.work()
+		sim.Advance(3 * time.Minute)
+		if s.stepsDone() != 1000+backlog*steps || s.broker.Held("p").Waiting() > 0 {
+			t.Errorf("runs started at %v and did %d steps, and %v wait", s.starts, s.stepsDone(), s.broker.Held("p").IDs())
+		}
+	})
+}
+
 func TestJobThatHasYieldedTakesItsKeyAtOnce(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.yieldIdempotentJob()

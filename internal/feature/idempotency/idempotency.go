@@ -5,9 +5,7 @@ package idempotency
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
+	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -22,12 +20,13 @@ const retryDelay = 100 * time.Millisecond
 
 // Feature implements the idempotency section of a process.
 func Feature(s *host.Service) (host.Attachment, error) {
-	return host.Attachment{Name: "idempotency", Extend: func(p *config.Process) core.Extension {
+	standIns := newStandIns(s)
+	return host.Attachment{Name: "idempotency", Jobs: standIns.hooks(), Close: standIns.close, Extend: func(p *config.Process) core.Extension {
 		if p.IdempotencyTTL == 0 {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			k := &keys{store, p.Name, p.IdempotencyTTL}
+			k := &keys{store: store, standIns: standIns, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering}
 			stage := &core.Stage{Admit: k.admit, Release: k.release, Complete: k.complete, WorkKey: k.keyOf}
 			return core.Extension{Stage: stage, Listener: k.listen}
 		})
@@ -50,9 +49,11 @@ func Forget(ctx context.Context, s *host.Service, process string, jobs []*core.J
 
 // keys are the idempotency keys of one process. A ticket's value is the *state.Claim that it holds.
 type keys struct {
-	store   *state.Store
-	process string
-	ttl     time.Duration
+	store    *state.Store
+	process  string
+	ttl      time.Duration
+	ordering core.Ordering
+	standIns *standIns
 }
 
 func (k *keys) keyOf(job *core.Job) string {
@@ -61,13 +62,6 @@ func (k *keys) keyOf(job *core.Job) string {
 
 func (k *keys) claim(job *core.Job) state.Claim {
 	return state.Claim{Key: k.keyOf(job), Owner: state.NewOwner(), JobID: job.ID}
-}
-
-// standIn is the owner of a key while its job waits to continue from a checkpoint, so that a duplicate
-// does not start the work again. No job runs as this owner: the first that takes the lease from it wins.
-func standIn(job *core.Job) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", job.Attempt, job.Checkpoint().Saves, job.ID))
-	return hex.EncodeToString(sum[:8])
 }
 
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
@@ -79,8 +73,9 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 	for i, ticket := range tickets {
 		claims[i] = k.claim(ticket.Job())
 		if ticket.Job().Checkpoint().Saves > 0 {
-			claims[i].From = standIn(ticket.Job())
-			resumed = append(resumed, claims[i])
+			for _, held := range k.standInClaims(ticket.Job()) {
+				resumed = append(resumed, state.Claim{Key: held.Key, Owner: claims[i].Owner, From: held.Owner})
+			}
 		}
 	}
 	statuses, err := k.store.HoldWith(ctx, claims, func() ([]state.Status, error) {
@@ -98,6 +93,7 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: status.JobID}))
 		default:
 			tickets[i].Wait(core.Wait{Reason: "idempotency key in use", Key: claims[i].Key, Retry: retryDelay})
+			k.standIns.noteWait(k.process, tickets[i].Job(), state.Claim{Key: claims[i].Key, Owner: status.Holder})
 		}
 	}
 	return err
@@ -112,25 +108,44 @@ func takeClaim(ticket *core.Ticket) (claim *state.Claim, held bool) {
 // freeing collects the claims that some tickets give up.
 type freeing struct {
 	ended []state.Claim
-	// paused has the claims of jobs that will continue from a checkpoint, and handovers their transfers.
-	paused, handovers []state.Claim
+	// paused has the claims of jobs that will continue from a checkpoint.
+	paused []state.Claim
+	// These are the transfers of the paused claims, by where their jobs wait.
+	inPlace, behindBacklog []state.Claim
 }
 
 // pause gives up the claim of a job that will be admitted again.
-func (f *freeing) pause(claim *state.Claim, job *core.Job) {
+func (f *freeing) pause(claim *state.Claim, job *core.Job, keepsPlace bool) {
 	if job.Checkpoint().Saves == 0 {
 		f.ended = append(f.ended, *claim)
 		return
 	}
 	f.paused = append(f.paused, *claim)
-	f.handovers = append(f.handovers, state.Claim{Key: claim.Key, Owner: standIn(job), From: claim.Owner})
+	transfer := state.Claim{Key: claim.Key, Owner: standIn(job), From: claim.Owner}
+	if keepsPlace {
+		f.inPlace = append(f.inPlace, transfer)
+	} else {
+		f.behindBacklog = append(f.behindBacklog, transfer)
+	}
+}
+
+// isOrdered reports whether a job keeps its place when it yields. If it loses that after all, a duplicate can
+// be ahead of it in its order, and they would wait for each other throughout a long lease.
+func (k *keys) isOrdered(ticket *core.Ticket) bool {
+	if k.ordering == core.OrderingKey {
+		return ticket.Delivery().Key != "" || ticket.Job().OrderingKey() != ""
+	}
+	return k.ordering == core.OrderingPartition || k.ordering == core.OrderingQueue
 }
 
 // handOver frees the keys after an error, as a retry does.
 func (k *keys) handOver(ctx context.Context, f *freeing) {
-	if len(f.paused) > 0 {
-		k.store.ReleaseWith(f.paused, func() error { return k.store.Transfer(ctx, state.LeaseTime, f.handovers...) })
+	if len(f.paused) == 0 {
+		return
 	}
+	k.store.ReleaseWith(f.paused, func() error {
+		return errors.Join(k.store.Transfer(ctx, state.LeaseTime, f.inPlace...), k.store.Transfer(ctx, standInLease, f.behindBacklog...))
+	})
 }
 
 func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
@@ -138,7 +153,7 @@ func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		if held {
-			f.pause(claim, ticket.Job())
+			f.pause(claim, ticket.Job(), k.isOrdered(ticket))
 		}
 	}
 	k.store.Release(ctx, f.ended...)
@@ -157,7 +172,8 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		}
 		switch {
 		case !held && hasEnded(end) && ticket.Job().Checkpoint().Saves > 0:
-			claim = &state.Claim{Key: k.keyOf(ticket.Job()), Owner: standIn(ticket.Job())}
+			f.ended = append(f.ended, k.standInClaims(ticket.Job())...)
+			continue
 		case !held:
 			continue
 		case end.Abandoned: // the retry must not start at once beside the abandoned handler
@@ -167,7 +183,7 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 			claim.TTL = k.ttl
 			finish = k.store.Commit
 		case end.Verdict == core.VerdictRelease && !end.Lost:
-			f.pause(claim, cmp.Or(end.Checkpointed, ticket.Job()))
+			f.pause(claim, cmp.Or(end.Checkpointed, ticket.Job()), k.isOrdered(ticket))
 			continue
 		}
 		f.ended = append(f.ended, *claim)
