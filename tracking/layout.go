@@ -143,4 +143,11 @@ func markerLayout(c *codec.Codec, m *marker) {
 	}
 	codec.Ints(c, &m.floor)
 	codec.Items(c, &m.cancelled, func(c *codec.Codec, p *publish) { publishLayout(c, p, m.cancelBelow) })
+	hasLock := !m.lockedUntil.IsZero()
+	if c.Reading() {
+		hasLock = !c.AtEnd()
+	}
+	if hasLock {
+		codec.Times(c, &m.lockedUntil)
+	}
 }

@@ -224,6 +224,8 @@ type marker struct {
 	reports     int64
 	floor       int64
 	cancelled   []publish
+	// lockedUntil is record.lockedUntil of an unfinished job.
+	lockedUntil time.Time
 }
 
 // marker returns nil if workers need nothing from the entry.
@@ -235,6 +237,9 @@ func (n *entry) marker() *marker {
 		}
 		m.reports = m.reports + e.reports
 		m.floor = max(m.floor, e.floor)
+		if !e.lockedUntil.IsZero() && e.unfinished() {
+			m.lockedUntil = later(m.lockedUntil, e.lockedUntil)
+		}
 		if e.slot == 0 {
 			m.cancelBelow = e.cancelBelow
 		}
@@ -244,7 +249,7 @@ func (n *entry) marker() *marker {
 			}
 		}
 	}
-	if m.cancelBelow == 0 && m.reports == 0 && m.floor == 0 && m.cancelled == nil {
+	if m.cancelBelow == 0 && m.reports == 0 && m.floor == 0 && m.cancelled == nil && m.lockedUntil.IsZero() {
 		return nil
 	}
 	return new(m)
@@ -265,6 +270,12 @@ func (m *marker) cancels(s *subject) (cancelled bool, guess *publish) {
 		}
 	}
 	return s.below(m.floor), nil
+}
+
+// holdsBack reports whether a delivery must wait, because Republish may be about to cancel it. The replacement
+// need not: its revision is no earlier than the lock.
+func (m *marker) holdsBack(s *subject) bool {
+	return m != nil && m.lockedUntil.After(time.Now()) && s.revision < m.lockedUntil.Add(-republishTimeout).UnixMicro()
 }
 
 // below reports whether a job is in the cancelled range of revisions. The revision of a replay

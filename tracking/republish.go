@@ -11,11 +11,21 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
-// republishTimeout limits how long Republish locks a job.
-const republishTimeout = 30 * time.Second
+const (
+	// republishTimeout limits how long Republish locks a job.
+	republishTimeout = 30 * time.Second
+	// heldRetry is how often a worker looks at a job that a lock holds back.
+	heldRetry = 50 * time.Millisecond
+	// startLag is the time in which the store learns of a run that was admitted just before a lock. The engine
+	// allows 200 ms until the start, whose update then waits for up to twice writeDelay.
+	startLag = 500 * time.Millisecond
+	// maxClockLead is how far the clock of another program may be ahead.
+	maxClockLead = time.Second
+)
 
 func (r *record) checkUnlocked(now time.Time) error {
 	if r.lockedUntil.After(now) {
@@ -27,7 +37,7 @@ func (r *record) checkUnlocked(now time.Time) error {
 // Republish replaces a job that is not running with a new publish. It calls publish with
 // the job's record and new envelope; publish may adjust the envelope and must send it
 // through a tracked publisher. The old publish is cancelled only after that, so an
-// interruption can run the job twice but cannot lose it.
+// interruption can run the job twice but cannot lose it. A job that starts meanwhile is ErrWrongState.
 func (t *Tracker) Republish(ctx context.Context, id string, publish func(context.Context, Job, *core.Job) error) error {
 	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
 	defer cancel()
@@ -35,7 +45,11 @@ func (t *Tracker) Republish(ctx context.Context, id string, publish func(context
 	if err != nil {
 		return err
 	}
-	next, err := t.storedJob(ctx, &old.record)
+	var next *core.Job
+	loaded, err := t.loadLocked(ctx, []*edit{old})
+	if err == nil {
+		next, err = old.unstartedJob(loaded[old.key()])
+	}
 	if err == nil {
 		next, err = t.nextRevision(&old.record, next)
 	}
@@ -67,11 +81,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 	if err != nil {
 		return errs, err
 	}
-	keys := make([]string, len(refs))
-	for i, ref := range refs {
-		keys[i] = ref.key
-	}
-	loaded, err := t.loadKeys(ctx, keys)
+	loaded, err := t.loadLocked(ctx, olds)
 	var batch []Replacement
 	var positions []int
 	for i, old := range olds {
@@ -81,7 +91,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 		var next *core.Job
 		errs[i] = err
 		if err == nil {
-			next, errs[i] = old.jobFrom(loaded[keys[i]])
+			next, errs[i] = old.unstartedJob(loaded[old.key()])
 		}
 		if errs[i] == nil {
 			next, errs[i] = t.nextRevision(&old.record, next)
@@ -98,7 +108,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 	return errs, cmp.Or(err, t.endRepublish(ctx, olds, errs))
 }
 
-// lock keeps other changes away from a job while it is republished.
+// lock keeps workers and other changes away from a job while it is republished.
 func (e *edit) lock(now time.Time) error {
 	switch {
 	case e.State == StateActive:
@@ -107,10 +117,44 @@ func (e *edit) lock(now time.Time) error {
 		return fmt.Errorf("%w: the payload of job %q is not stored (see tracking.payloads and tracking.max_value_size)", ErrWrongState, e.ID)
 	}
 	err := e.checkUnlocked(now)
-	if err == nil {
-		e.lockedUntil = now.Add(republishTimeout)
+	if err != nil {
+		return err
 	}
-	return err
+	// The lock holds back the revisions before its start, which must include the current one.
+	lead := min(max(time.UnixMicro(e.revision+1).Sub(now), 0), maxClockLead)
+	e.lockedUntil = now.Add(lead + republishTimeout)
+	return nil
+}
+
+// loadLocked reads the records that are not nil again, once they show every run that their locks came too late for.
+func (t *Tracker) loadLocked(ctx context.Context, olds []*edit) (map[string]*record, error) {
+	var keys []string
+	mayBeStarting := false
+	for _, old := range olds {
+		if old != nil {
+			keys = append(keys, old.key())
+			isDue := !old.isDelayed() || time.Until(old.RunAt) < maxClockLead
+			mayBeStarting = mayBeStarting || (isDue && !old.State.Finished())
+		}
+	}
+	if mayBeStarting && !wait.Sleep(ctx, startLag) {
+		return nil, ctx.Err()
+	}
+	return t.loadKeys(ctx, keys)
+}
+
+// unstartedJob is jobFrom, unless the job has started or ended since r was read.
+func (r *record) unstartedJob(loaded *record) (*core.Job, error) {
+	job, err := r.jobFrom(loaded)
+	switch {
+	case err != nil:
+		return nil, err
+	case !loaded.StartedAt.Equal(r.StartedAt):
+		return nil, fmt.Errorf("%w: job %q has just started", ErrWrongState, r.ID)
+	case loaded.State == StateActive, loaded.State.Finished() != r.State.Finished():
+		return nil, wrongState(loaded)
+	}
+	return job, nil
 }
 
 // nextRevision turns the stored envelope of old into its replacement. A finished job gets all

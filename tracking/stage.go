@@ -74,6 +74,11 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 		return nil
 	}
 	h.applyMarkers(markers, runs)
+	for _, r := range runs {
+		if markers[r.job.ID].holdsBack(&r.subject) {
+			r.ticket.Wait(core.Wait{Reason: "being changed", Key: r.job.ID, Stay: true, Retry: heldRetry})
+		}
+	}
 	return storeError(err)
 }
 
@@ -88,6 +93,9 @@ func (h *hooks) recheck(ctx context.Context, tickets []*core.Ticket) error {
 	}
 	markers, err := h.lookUp(ctx, jobIDs(tickets))
 	h.applyMarkers(markers, runs)
+	if slices.ContainsFunc(runs, func(r *run) bool { return markers[r.job.ID].holdsBack(&r.subject) }) {
+		return errBeingReplaced
+	}
 	return storeError(err)
 }
 

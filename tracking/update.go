@@ -148,6 +148,10 @@ func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
 		e.advance(u, now)
 	case u.ran || dropped:
 		e.addReport(report{logs: u.logs}, now)
+		// The drop deletes the checkpoint that a crash has left in the state store, and an operator may still retry the job.
+		if dropped && p.current {
+			e.keepCheckpoint(u)
+		}
 	}
 }
 
@@ -279,11 +283,7 @@ func (e *edit) advance(u *update, now time.Time) {
 	if u.attempt.Outcome == "" {
 		return
 	}
-	if u.checkpointed != nil {
-		latest := u.subject
-		latest.job = u.checkpointed
-		e.envelope = latest.storedEnvelope()
-	}
+	e.keepCheckpoint(u)
 	if !u.runAt.IsZero() {
 		e.RunAt = u.runAt
 	}
@@ -303,6 +303,14 @@ func (e *edit) advance(u *update, now time.Time) {
 		e.conclude(u.attempt.Outcome, u.attempt.Error, e.Error, u.attempt.FinishedAt)
 	default:
 		e.conclude(u.attempt.Outcome, u.reason, u.attempt.Error, u.attempt.FinishedAt)
+	}
+}
+
+func (e *edit) keepCheckpoint(u *update) {
+	if u.checkpointed != nil {
+		latest := u.subject
+		latest.job = u.checkpointed
+		e.envelope = latest.storedEnvelope()
 	}
 }
 

@@ -78,12 +78,40 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 			return cmp.Or(err, j.Flush(ctx))
 		}
 	}
+	if job.State == tracking.StateInactive {
+		return alreadyIn(job)
+	}
 	return j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
-		if current.State == tracking.StateInactive || current.State != job.State {
-			return host.Errorf(tracking.ErrWrongState, "job %q is already %s", id, current.State.Label())
+		if current.State != job.State {
+			return alreadyIn(current)
 		}
 		return j.publish(ctx, current, next, 0)
 	})
+}
+
+// alreadyIn refuses to run a job now that is in its state already.
+func alreadyIn(job tracking.Job) error {
+	if job.State == tracking.StateInactive && job.Reason != "" {
+		return host.Errorf(tracking.ErrWrongState, "job %q is already %s (%s)", job.ID, job.State.Label(), job.Reason)
+	}
+	return host.Errorf(tracking.ErrWrongState, "job %q is already %s", job.ID, job.State.Label())
+}
+
+// checkKeepsPlace refuses to replace an ordered job that is ready by one that is ready too. That would not
+// run sooner, and the later jobs of its order would overtake it.
+func (j *Jobs) checkKeepsPlace(current tracking.Job, next *core.Job, delay time.Duration) error {
+	process := j.service.Config().Process(current.Process)
+	if process == nil || current.State != tracking.StateInactive || delay > 0 {
+		return nil
+	}
+	isOrdered := process.Ordering == core.OrderingPartition || process.Ordering == core.OrderingQueue
+	if process.Ordering == core.OrderingKey {
+		isOrdered = next.OrderingKey() != ""
+	}
+	if !isOrdered {
+		return nil
+	}
+	return host.Errorf(tracking.ErrWrongState, "job %q is already ready, and would only lose its place in its order", current.ID)
 }
 
 // SetPriority changes the priority of a waiting job. It keeps its due time.

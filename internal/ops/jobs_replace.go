@@ -27,6 +27,12 @@ func routeOf(current tracking.Job, delay time.Duration) route {
 // publish sends one replacement.
 func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job, delay time.Duration) error {
 	err := j.resumeInPlace(ctx, current, next, delay)
+	if err == nil {
+		err = j.checkKeepsPlace(current, next, delay)
+	}
+	if err == nil {
+		err = j.restoreCheckpoint(ctx, current, next)
+	}
 	if err != nil {
 		return err
 	}
@@ -43,6 +49,9 @@ func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []e
 	errs := make([]error, len(batch))
 	for i, r := range batch {
 		errs[i] = j.resumeInPlace(ctx, r.Current, r.Next, 0)
+		if errs[i] == nil {
+			errs[i] = j.restoreCheckpoint(ctx, r.Current, r.Next)
+		}
 		if errs[i] != nil {
 			continue
 		}
