@@ -417,6 +417,8 @@ type QueueStats struct {
 	OldestSeconds *float64 // time since the oldest ready job became due; see Job.DueAt
 	Lag           *int64
 	Paused        *bool // see QueuePauser
+	// Counted is 0 unless Ready or Delayed is an estimate. It is then a lower bound of their sum.
+	Counted int64
 	// Blocked says why no worker can receive some of the ready jobs, if the broker is the cause.
 	Blocked string
 	// InFlightIsLocal means that the jobs which other OS processes hold are in none of the counts.

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -12,8 +13,34 @@ type Drainer interface {
 	// Drain passes the ready and delayed jobs of b to store in bounded batches, one
 	// batch at a time, until none is left or limit jobs were passed (0 means no limit).
 	// A batch is removed only after store returns nil, so a crash repeats at most one
-	// batch. An error from store leaves the batch at the broker and is returned.
+	// batch. An error from store leaves the batch at the broker and is returned. After a
+	// *PartialError, the driver should remove the jobs that it names; see StoredOf.
 	Drain(ctx context.Context, b core.Binding, limit int, store func([]StoredJob) error) error
+}
+
+// PartialError is the error of a store that has taken only some jobs of a batch. If they stay at the broker,
+// the next drain duplicates them.
+type PartialError struct {
+	// Stored has an element for each job of the batch.
+	Stored []bool
+	Err    error
+}
+
+func (e *PartialError) Error() string { return e.Err.Error() }
+func (e *PartialError) Unwrap() error { return e.Err }
+
+// StoredOf returns the elements of a batch that a Drainer removes after its store has returned err.
+func StoredOf[T any](batch []T, err error) (stored []T) {
+	if err == nil {
+		return batch
+	}
+	partial, isPartial := errors.AsType[*PartialError](err)
+	for i, element := range batch {
+		if isPartial && partial.Stored[i] {
+			stored = append(stored, element)
+		}
+	}
+	return stored
 }
 
 // StoredJob is a message that waits at a broker.
@@ -22,6 +49,8 @@ type StoredJob struct {
 	ID   string    // the broker's identity of the message, as core.Delivery.ID
 	Key  string    // ordering key; may be empty
 	Due  time.Time // zero for a ready job
+	// Returned means that a worker has had this message before.
+	Returned bool
 
 	// These fields have the values that a worker would get in its core.Delivery.
 	Ref        string

@@ -71,7 +71,8 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 	return e.report, err
 }
 
-// count returns the waiting jobs, and the further messages that belong to cancelled jobs.
+// count returns the waiting jobs, and the further messages that belong to cancelled jobs. Unless complete is
+// set, jobs is a lower bound, which no caller may take for a limit.
 func (e *emptying) count(ctx context.Context) (jobs, stale int, complete bool, err error) {
 	stats, err := e.service.Inspect(ctx, e.process.Name)
 	if errors.Is(err, host.ErrNoCounts) {
@@ -83,7 +84,11 @@ func (e *emptying) count(ctx context.Context) (jobs, stale int, complete bool, e
 	sum := func() int { return int(*cmp.Or(stats.Ready, new(int64)) + *cmp.Or(stats.Delayed, new(int64))) }
 	messages := sum()
 	e.service.Recount(ctx, e.process.Name, &stats)
-	return sum(), max(messages-sum(), 0), stats.Ready != nil && stats.Delayed != nil, nil
+	stale = max(messages-sum(), 0)
+	if stats.Counted > 0 {
+		return max(int(stats.Counted)-stale, 0), stale, false, nil
+	}
+	return sum(), stale, stats.Ready != nil && stats.Delayed != nil, nil
 }
 
 // room is how many more jobs the limit allows.

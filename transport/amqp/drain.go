@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -111,11 +112,10 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 		for i, held := range page {
 			jobs[i] = storedJob(m.binding, r.Queue, &held.Delivery.Delivery)
 		}
-		if err := m.store(jobs); err != nil {
-			return err
-		}
-		if _, err := r.Remove(page); err != nil {
-			return err
+		refusal := m.store(jobs)
+		_, err = r.Remove(transport.StoredOf(page, refusal))
+		if refusal != nil || err != nil {
+			return errors.Join(refusal, err)
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func storedJob(b core.Binding, queue string, m *amqp091.Delivery) transport.Stor
 	noteArrival(b, queue, m, true)
 	d := message.Read(m, b.Queue, b.Content)
 	return transport.StoredJob{
-		Body: d.Body, ID: d.ID, Due: message.Due(m), Headers: d.Headers,
+		Body: d.Body, ID: d.ID, Due: message.Due(m), Returned: m.Redelivered, Headers: d.Headers,
 		Route: d.Route, Timestamp: d.Timestamp, Properties: d.Properties, Foreign: d.Foreign,
 	}
 }

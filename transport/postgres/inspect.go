@@ -77,6 +77,10 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 	if err != nil {
 		return core.QueueStats{}, err
 	}
+	var counted int64
+	if manyReady || delayed > exact {
+		counted = ready + delayed
+	}
 	var estimates []pgsql.Statement
 	estimate := func(count *int64, table, condition string) {
 		estimates = append(estimates, query(func(row pgsql.Row) error {
@@ -102,5 +106,5 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 	if oldest != nil { // callers make a time.Duration of it
 		*oldest = math.Min(*oldest, maxWait.Seconds())
 	}
-	return core.QueueStats{Ready: &ready, Delayed: &delayed, InFlight: &inFlight, Dead: &dead, OldestSeconds: oldest, Paused: &paused}, nil
+	return core.QueueStats{Ready: &ready, Delayed: &delayed, InFlight: &inFlight, Dead: &dead, OldestSeconds: oldest, Paused: &paused, Counted: counted}, nil
 }

@@ -110,17 +110,20 @@ func (d *drain) ready(ctx context.Context, limit int) (int, error) {
 	for i, job := range claimed {
 		jobs[i].Body = d.queue.Keys.WithListPriority(job.Body, job.Native.(*lease.Delivery).List)
 		jobs[i].Foreign = job.Foreign
+		jobs[i].Returned = job.Found.N > 0
 		batch[i] = core.Settlement{D: job, Verdict: core.VerdictDone}
 	}
-	if err := d.store(jobs); err != nil {
-		return 0, err
+	refusal := d.store(jobs)
+	batch = transport.StoredOf(batch, refusal)
+	if len(batch) == 0 {
+		return 0, refusal
 	}
 	results := make(chan error, len(batch))
 	d.Settle(batch, func(_ int, err error) { results <- err })
 	for range batch {
 		err = cmp.Or(err, <-results)
 	}
-	return len(jobs), d.explain(err)
+	return len(jobs), errors.Join(refusal, d.explain(err))
 }
 
 // claim files the jobs of a keyed queue's ready lists when no others are left.
@@ -164,11 +167,13 @@ func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error)
 		size += len(jobs[i].Body)
 	}
 	d.nextPageSize = min(deadlist.NextPageSize(len(jobs), size), script.MaxBatch)
-	if err := d.store(jobs); err != nil {
-		return 0, err
+	refusal := d.store(jobs)
+	members = transport.StoredOf(members, refusal)
+	if len(members) == 0 {
+		return 0, refusal
 	}
 	err = d.queue.Client().ZRem(context.WithoutCancel(ctx), set, members...).Err()
-	return len(jobs), d.queue.WrapSetup("remove moved jobs from "+set, err)
+	return len(jobs), errors.Join(refusal, d.queue.WrapSetup("remove moved jobs from "+set, err))
 }
 
 // readDelayed returns up to n of the queue's jobs in a delay set.

@@ -27,7 +27,7 @@ The command shows the count and asks first. On Kafka, stop the workers of the pr
 		}
 		defer service.Close()
 		return brokerError(p.runAction(cmd, flags, bulkAction{
-			label: "Delete", done: "deleted", scope: " of " + process.Name,
+			label: "Delete", done: "deleted", scope: " of " + process.Name, countsAtBroker: true,
 			run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
 				return ops.Empty(cmd.Context(), service, process.Name, options)
 			},

@@ -32,6 +32,8 @@ type bulkAction struct {
 	label, done string
 	scope       string // follows the count, such as " of orders"
 	run         func(tracking.ActionOptions) (tracking.ActionReport, error)
+	// countsAtBroker means that the count of a dry run can lag behind the queue.
+	countsAtBroker bool
 }
 
 // runAction counts the jobs, asks, and then acts on at most that many.
@@ -45,7 +47,10 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 			fmt.Fprintf(w, "%s would be %s%s\n", action.describe(r), action.done, leftOut(r))
 		})
 	}
-	if expected.Done == 0 && !expected.Incomplete {
+	// The count is no limit if the user confirms "at least" that many, or if it may be too low and nobody has seen it.
+	isUnseen := action.countsAtBroker && flags.yes
+	isLimit := !expected.Incomplete && !isUnseen
+	if expected.Done == 0 && isLimit {
 		p.change().Report(0, expected.Skipped, 0, nil)
 		return action.report(cmd, flags, expected, nil)
 	}
@@ -56,8 +61,7 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 		return err
 	}
 	limit := expected.Done
-	// The user has confirmed "at least" the count, so the count is no limit.
-	if expected.Incomplete {
+	if !isLimit {
 		limit = flags.limit
 	}
 	bar := p.startProgress(action.done, func() (int64, error) { return int64(expected.Done + expected.Skipped), nil })

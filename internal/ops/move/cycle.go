@@ -46,7 +46,9 @@ func (m *move) newCycleDetector(ctx context.Context) *cycleDetector {
 	dryRun := move{service: m.service, from: m.from}
 	// If the count fails, the backlog is 0 and every batch is checked.
 	_ = dryRun.count(ctx)
-	return &cycleDetector{backlog: dryRun.report.Total(), returns: map[string]int{}}
+	// The count may be an estimate. Jobs that share an id must not look like a cycle because it is too low.
+	backlog := dryRun.report.Total()
+	return &cycleDetector{backlog: backlog + backlog/2, returns: map[string]int{}}
 }
 
 // cycles records a batch and reports whether its jobs keep returning.

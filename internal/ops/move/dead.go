@@ -62,11 +62,10 @@ func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
 			failed = fmt.Errorf("store dead letter %q at %s: %w", entry.ID, m.to.Name, errs[i])
 		}
 	}
-	m.track(ctx, ids)
 	_, err := page.Remove(ctx, confirmed)
 	m.report.Dead += len(confirmed)
 	m.progress()
-	return errors.Join(failed, err)
+	return errors.Join(failed, err, m.track(ctx, ids))
 }
 
 // record readdresses a dead letter to the target and keeps its time, reason and error.

@@ -31,14 +31,14 @@ func (m *move) decode(ctx context.Context, stored transport.StoredJob) (*core.Jo
 }
 
 // message prepares a job for the target. The body changes only if the job would otherwise lose its
-// type, id, key or origin. A malformed body, whose job is nil, is moved as it is.
+// type, id, key, origin or checkpoint. A malformed body, whose job is nil, is moved as it is.
 func (m *move) message(stored transport.StoredJob, job *core.Job) core.Message {
 	message := core.Message{Body: stored.Body, ID: stored.ID, Key: stored.Key, Delay: delayUntil(stored.Due)}
 	if job == nil {
 		return message
 	}
 	asStored, err := m.from.Format.Decode(stored.Body)
-	changed := err != nil || asStored.ID == "" || job.Origin() != nil
+	changed := err != nil || asStored.ID == "" || job.Origin() != nil || asStored.Checkpoint().Saves != job.Checkpoint().Saves
 	key := stored.Key
 	if key == "" && m.to.OrderBy == "" { // The target would not find the key that the source takes from the payload.
 		key = job.KeyBy(m.from.OrderBy)

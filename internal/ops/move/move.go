@@ -4,16 +4,20 @@ package move
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -50,14 +54,16 @@ type move struct {
 	opts     Options
 	report   Report
 	cycle    *cycleDetector
-	tracker  *tracking.Tracker // nil if tracking is off or has failed
+	tracker  *tracking.Tracker // nil if tracking is off
 	removal  waiting.Removal
 
 	storeFailed bool
+	// largest is the size of the largest message that the target has confirmed.
+	largest int
 }
 
-// Run transfers the waiting jobs of one process to another. A batch leaves the source only
-// after the target has confirmed it, so a failure duplicates at most one batch and loses
+// Run transfers the waiting jobs of one process to another. A job leaves the source only
+// after the target has confirmed it, so a crash duplicates at most one batch and loses
 // nothing. Publish hooks do not run, because the jobs are not new.
 func Run(ctx context.Context, s *host.Service, from, to string, opts Options) (Report, error) {
 	source, drainer, err := host.DriverAs[transport.Drainer](s, from, "move")
@@ -81,6 +87,10 @@ func Run(ctx context.Context, s *host.Service, from, to string, opts Options) (R
 }
 
 func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
+	err := m.checkOrderHolds(ctx, drainer)
+	if err != nil {
+		return err
+	}
 	port, err := m.service.Port(ctx, m.to.Name)
 	if err != nil {
 		return err
@@ -93,6 +103,12 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	}
 	m.cycle = m.newCycleDetector(ctx)
 	m.tracker, _ = host.Lookup[*tracking.Tracker](m.service)
+	if m.tracker != nil {
+		err = m.tracker.Check(ctx)
+	}
+	if err != nil {
+		return err
+	}
 	finishing, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(moveGrace, abort) })()
@@ -109,59 +125,47 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	return dead.source.Store.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, page), ctx.Err()) })
 }
 
-func (m *move) publish(ctx context.Context, port core.PublishPort, batch []transport.StoredJob) error {
-	messages, ids := make([]core.Message, len(batch)), make([]string, len(batch))
-	var jobs []core.Outgoing
-	for i, stored := range batch {
-		job, err := m.decode(ctx, stored)
+// checkOrderHolds refuses to move the jobs of a strict order beside workers. A job that one of them holds or takes
+// stays behind, and the later jobs of its key would run at the target before it.
+func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) error {
+	_, isExclusive := drainer.(transport.DrainChecker)
+	if m.from.RetryOrder != core.RetryStrict || isExclusive {
+		return nil
+	}
+	workers, _ := fleet.ReadWorkers(ctx, m.service)
+	isInUse := slices.ContainsFunc(workers, func(w fleet.Worker) bool { return w.Process == m.from.Name && w.Fetching })
+	if !isInUse {
+		// A drain begins by requeueing the jobs of crashed workers, which would count as in flight.
+		errLooking := errors.New("the move has not begun")
+		err := drainer.Drain(ctx, m.service.Binding(m.from), 1, func([]transport.StoredJob) error { return errLooking })
+		if !errors.Is(err, errLooking) {
+			return err
+		}
+		stats, err := ops.BrokerStats(ctx, m.service, m.from.Name)
 		if err != nil {
 			return err
 		}
-		messages[i] = m.message(stored, job)
-		ids[i] = messages[i].ID
-		if job != nil && job.Type != core.TypeUndecoded {
-			jobs = append(jobs, core.Outgoing{Job: job, Delay: messages[i].Delay})
-		}
+		isInUse = stats.InFlight != nil && *stats.InFlight > 0
 	}
-	if m.cycle.cycles(ids) {
-		return host.Errorf(host.ErrInvalid, "the same jobs keep returning to %s, so %s seems to use the same queue; no job was lost", m.from.Name, m.to.Name)
+	if !isInUse {
+		return nil
 	}
-	for i, err := range port.Publish(ctx, messages) {
-		if err != nil {
-			m.report.Incomplete = true
-			return fmt.Errorf("publish job %q to %s: %w", messages[i].ID, m.to.Name, err)
-		}
-	}
-	m.track(ctx, ids)
-	m.tellFeatures(ctx, jobs)
-	for _, out := range jobs {
-		if out.Delay > 0 {
-			m.removal.Add(out.Job, time.Now().Add(out.Delay))
-		}
-	}
-	for _, message := range messages {
-		if message.Delay > 0 {
-			m.report.Delayed++
-		} else {
-			m.report.Ready++
-		}
-	}
-	m.progress()
-	return nil
+	return host.Errorf(tracking.ErrWrongState,
+		"process %s has a strict order, which a move beside its workers would break: pause or stop them, and wait until no job is in flight", m.from.Name)
 }
 
-// track updates the records of moved jobs, so that jobs retry sends them to the target.
-// After a store error the move continues without tracking.
-func (m *move) track(ctx context.Context, ids []string) {
+// track updates the records of moved jobs, so that jobs retry sends them to the target. It waits through a short outage.
+func (m *move) track(ctx context.Context, ids []string) error {
 	if m.tracker == nil || len(ids) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, moveGrace)
 	defer cancel()
-	if err := m.tracker.Moved(ctx, m.from.Name, m.to.Name, ids); err != nil {
-		m.tracker = nil
-		m.service.Logger().Warn("tracking.move_not_recorded", "error", host.Masked(err))
+	err := storehealth.Retry(ctx, func() error { return m.tracker.Moved(ctx, m.from.Name, m.to.Name, ids) }, nil)
+	if err != nil {
+		return fmt.Errorf("the records of the last %d moved jobs still name %s: %w", len(ids), m.from.Name, err)
 	}
+	return nil
 }
 
 // tellFeatures lets workflows and unique keys follow their jobs. After a store error the move

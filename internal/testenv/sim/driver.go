@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 
 	"github.com/goconsumer/consumer/core"
@@ -31,9 +32,13 @@ func (d Driver) Drain(_ context.Context, b core.Binding, limit int, store func([
 		if len(batch) == 0 {
 			break
 		}
-		if err := store(batch); err != nil {
-			for _, job := range batch {
-				d.broker.Push(b.Queue, job.Body)
+		err := store(batch)
+		if err != nil {
+			partial, isPartial := errors.AsType[*transport.PartialError](err)
+			for i, job := range batch {
+				if !isPartial || !partial.Stored[i] {
+					d.broker.Push(b.Queue, job.Body)
+				}
 			}
 			return err
 		}

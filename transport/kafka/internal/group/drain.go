@@ -3,7 +3,9 @@ package group
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -73,26 +75,43 @@ func (d *drain) drainTopic(ctx context.Context, name string) error {
 
 // storeBatch stores the unfinished records and then commits them.
 func (d *drain) storeBatch(ctx context.Context, parts map[int32]*partition, records []*kgo.Record) error {
+	var entries []*entry
 	var jobs []transport.StoredJob
 	for _, r := range records {
 		if len(jobs) == d.left {
 			break
 		}
-		p := parts[r.Partition]
-		if e := p.load(r); e != nil {
-			jobs = append(jobs, e.stored())
-			p.leaderEpoch = max(p.leaderEpoch, r.LeaderEpoch)
-			p.finish(r.Offset, r.Offset+1)
+		e := parts[r.Partition].load(r)
+		if e != nil {
+			entries = append(entries, e)
+			jobs = append(jobs, e.movable())
 		}
 	}
 	if len(jobs) == 0 {
 		return nil
 	}
-	if err := d.store(jobs); err != nil {
-		return err
+	refusal := d.store(jobs)
+	entries = transport.StoredOf(entries, refusal)
+	if len(entries) == 0 {
+		return refusal
 	}
-	d.left -= len(jobs)
-	return d.commitOffsets(ctx, parts)
+	for _, e := range entries {
+		e.part.leaderEpoch = max(e.part.leaderEpoch, e.record.LeaderEpoch)
+		e.part.finish(e.record.Offset, e.record.Offset+1)
+	}
+	d.left -= len(entries)
+	return errors.Join(refusal, d.commitOffsets(ctx, parts))
+}
+
+// movable is stored for a job that leaves its partition. A retry in place is ready, because the later jobs of its key
+// would overtake a delayed one.
+func (e *entry) movable() transport.StoredJob {
+	job := e.stored()
+	job.Returned = e.mayHaveRun || e.crashes > 0 || e.retry != nil
+	if e.retry != nil {
+		job.Due = time.Time{}
+	}
+	return job
 }
 
 // commitOffsets ignores cancellation, which would duplicate a batch that is stored.
