@@ -41,6 +41,9 @@ type Options struct {
 	Child        ChildFunc       // required for IsolationOS
 	Relayed      []core.Listener // receive the events of child processes, without Event.Job
 	FirstReplica int             // the index of the replica that a child process runs
+	// Flush is called when a shutdown has stopped all processes, to write what they have left in buffers. Its context
+	// ends with their longest ShutdownTimeout, or at Abort. It may be nil.
+	Flush func(context.Context)
 }
 
 // Manager supervises processes. Create it with New and call Run once. All other methods are
@@ -55,6 +58,8 @@ type Manager struct {
 
 	stopping context.Context // cancelled to shut down independently of Run's context
 	stop     context.CancelFunc
+	aborted  context.Context // cancelled by Abort
+	abort    context.CancelFunc
 
 	overriding sync.Mutex // serializes SetOverrides
 	overrides  atomic.Pointer[overrides]
@@ -94,6 +99,7 @@ func New(specs []Spec, opts Options) (*Manager, error) {
 	}
 	m.overrides.Store(&overrides{})
 	m.stopping, m.stop = context.WithCancel(context.Background())
+	m.aborted, m.abort = context.WithCancel(context.Background())
 	m.setup = Setup{Specs: specs, Endpoints: opts.Endpoints, Registry: opts.Registry, Registries: opts.Registries, Child: opts.Child}
 	created, err := m.newProcesses(m.setup)
 	for _, p := range created {
@@ -131,6 +137,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(m.stopping, stop)()
+	stoppedAt := make(chan time.Time, 1)
+	context.AfterFunc(running, func() { stoppedAt <- time.Now() })
 
 	m.mu.Lock()
 	m.running = running
@@ -149,8 +157,22 @@ func (m *Manager) Run(ctx context.Context) error {
 	requested := m.awaitEnd(running)
 	stop()
 	watcher.Wait()
+	if requested && m.opts.Flush != nil {
+		m.flush(<-stoppedAt)
+	}
 	m.drivers.close(m.opts.Logger)
 	return m.exitError(requested)
+}
+
+// flush gives Options.Flush what is left of the longest ShutdownTimeout.
+func (m *Manager) flush(stoppedAt time.Time) {
+	var timeout time.Duration
+	for _, p := range m.current() {
+		timeout = max(timeout, p.spec.ShutdownTimeout)
+	}
+	ctx, cancel := context.WithDeadline(m.aborted, stoppedAt.Add(timeout))
+	defer cancel()
+	m.opts.Flush(ctx)
 }
 
 // launch runs p in a new goroutine. The caller holds mu.
@@ -198,6 +220,7 @@ func (m *Manager) awaitEnd(running context.Context) (requested bool) {
 // Abort forces shutdown. Handlers are cancelled, and Run returns after one attempt to requeue
 // their jobs. Abort is idempotent.
 func (m *Manager) Abort() {
+	m.abort()
 	m.stop()
 	for _, p := range m.current() {
 		p.abort()

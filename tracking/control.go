@@ -88,6 +88,7 @@ func (t *Tracker) cancel(e *edit, now time.Time) error {
 	if err := e.checkUnlocked(now); err != nil || !e.unfinished() {
 		return err
 	}
+	e.reopenIfLost()
 	e.floor = max(e.floor, e.forgottenBelow)
 	for i := range e.publishes {
 		if p := &e.publishes[i]; p.live() {

@@ -135,6 +135,9 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 // dropped reports that p was cancelled and unfinished before the update.
 func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
 	state, _ := transition(u.attempt.Outcome)
+	if p.current {
+		e.reopenIfLost()
+	}
 	// Two runs with the same worker name and start time look like one, but a final outcome counts.
 	concludes := p.current && state.rank() > e.State.rank()
 	if u.ran {

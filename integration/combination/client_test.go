@@ -106,6 +106,7 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 		env.drain()
 	}
 	h.keys = env.stateKeys()
+	c.awaitRecords(ctx)
 	defer time.AfterFunc(30*time.Second, cancel).Stop()
 	c.waiters.Wait()
 	c.readFinalState(t.Context())
@@ -118,6 +119,17 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 	checkModel(t, h, counts)
 	if t.Failed() {
 		t.Log(h)
+	}
+}
+
+// awaitRecords gives hosts the time to end the records of jobs that are gone. The model reports those that are left.
+func (c *client) awaitRecords(ctx context.Context) {
+	for deadline := time.Now().Add(2 * time.Minute); c.tracked() && time.Now().Before(deadline); time.Sleep(time.Second) {
+		counts, err := c.jobs.Counts(ctx, "", "")
+		unfinished := counts[tracking.StateInactive] + counts[tracking.StateActive] + counts[tracking.StateDelayed] + counts[tracking.StateFailed]
+		if err == nil && unfinished == 0 {
+			return
+		}
 	}
 }
 

@@ -9,18 +9,18 @@ import (
 // These excuses cover known defects of the product. At-least-once delivery does not force them, so each goes
 // when its defect is fixed.
 
-// mayLoseRecords covers a job whose host has acknowledged it while the tracking store was away, and has ended
-// with the record in its buffer.
-func (m model) mayLoseRecords(p *publish) excuse {
+// mayLoseOutcome covers a job whose end was acknowledged during an outage of the tracking store that has outlasted its
+// host. Its record must still end, but says "lost". Only the broker could keep the outcome, in a new kind of message.
+func (m model) mayLoseOutcome(p *publish) excuse {
 	return firstExcuse(p.holds, func(h *hold) excuse {
 		ending := m.endOf(h.host)
-		if ending == nil || !m.staysDown(h.until, ending.begin, trackingStore) {
+		if ending == nil || !m.staysDown(h.until, ending.end, trackingStore) {
 			return ""
 		}
 		// Before a crash, an acknowledgement waits for the store this long.
 		const commitWait = 5 * time.Second
 		hasGivenUp := ending.is(actRestart) || m.downtime(trackingStore, h.until, h.until) > commitWait
-		return excuseIf(hasGivenUp, "its host ended with the record in its buffer")
+		return excuseIf(hasGivenUp, "an outage outlasted the host that knew its outcome")
 	})
 }
 

@@ -173,9 +173,7 @@ func (m model) operationsSucceed() {
 		}
 		m.findsItsJob(e)
 		if e.is(actWait) && errors.Is(e.err, context.Canceled) {
-			sameRecord := filter(m.publishes, func(p *publish) bool { return p.address == e.job.address })
-			reason := cmp.Or(firstExcuse(sameRecord, m.mayLoseRecords), firstExcuse(sameRecord, m.mayBeDeleted))
-			m.expectUnless(reason, e, false, "%s/%s still has a waiter", e.job.process, e.job.id)
+			m.expect(e, false, "%s/%s still has a waiter", e.job.process, e.job.id)
 			continue
 		}
 		isAnswer := e.err == nil || e.refused() || errors.Is(e.err, unique.ErrDuplicate) || errors.Is(e.err, tracking.ErrFailed)

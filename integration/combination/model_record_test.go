@@ -26,8 +26,8 @@ func (m model) recordsMatchRuns() {
 func (m model) recordMatchesRuns(publishes []*publish) {
 	latest := publishes[len(publishes)-1]
 	record, exists := m.records[latest.address]
-	lost := cmp.Or(firstExcuse(publishes, m.mayLoseRecords), firstExcuse(publishes, m.mayBeDeleted))
 	if !exists {
+		lost := cmp.Or(m.mayLoseOutcome(latest), m.mayBeDeleted(latest))
 		isUnseen := latest.cause.is(actForeign) && len(latest.runs) == 0 && m.mayBeCancelled(latest)
 		m.expectUnless(lost, latest, !latest.confirmed || isUnseen || m.mayBeRemoved(latest), "%s has no record", latest)
 		return
@@ -43,6 +43,7 @@ func (m model) recordMatchesRuns(publishes []*publish) {
 		reason := firstExcuse(publishes, func(p *publish) excuse { return m.mayMissStore(trackingStore, p.cause.begin, p.cause.end) })
 		m.expectUnless(cmp.Or(reason, m.mayBeRecordedAfter(shown, latest)), latest, shown == latest, "%s is the latest publish, but the record shows %s", latest, shown)
 	}
+	lost := excuseIf(record.Reason == tracking.ReasonLost, cmp.Or(m.mayLoseOutcome(shown), m.mayBeDeleted(shown)))
 	m.expectUnless(lost, latest, m.mayEndAs(shown, record.State), "%s is recorded as %s (%s: %s)", shown, record.State, record.Reason, record.Error)
 	if shown.reached(tracking.StateComplete) {
 		m.expectUnless(cmp.Or(lost, m.mayEndTwice(shown)), latest, record.State == tracking.StateComplete, "%s succeeded, but is recorded as %s", shown, record.State)

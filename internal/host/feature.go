@@ -49,6 +49,8 @@ type Attachment struct {
 	Collectors []prometheus.Collector
 	// Reloaded is called after a Host has switched to a new configuration.
 	Reloaded func(*config.Config)
+	// Flush may delay the end of a graceful shutdown until a store is back; see processes.Options.
+	Flush func(context.Context)
 	// Close flushes and frees the feature. It is called after all engines have stopped
 	// and before the drivers are closed.
 	Close func(context.Context) error

@@ -142,6 +142,7 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 		Listeners:   h.listeners,
 		Hooks:       h.opts.Hooks,
 		GiveUpAfter: h.opts.GiveUpAfter,
+		Flush:       h.flush,
 		Logger:      s.Logger(),
 		Extensions:  []processes.ExtensionFunc{func(processes.Spec) core.Extension { return core.Extension{Context: s.Context} }},
 	}
@@ -151,6 +152,14 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 		}
 	}
 	return options
+}
+
+func (h *Host) flush(ctx context.Context) {
+	for _, a := range h.service.attachments {
+		if a.Flush != nil {
+			a.Flush(ctx)
+		}
+	}
 }
 
 // emit passes an event that no engine produced to the host's listeners.

@@ -69,7 +69,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 		return err
 	}
 	// A broker can dead-letter a waiting job by itself, for example after a TTL.
-	if job.State == tracking.StateDead || job.State == tracking.StateInactive {
+	if job.State == tracking.StateDead || job.State == tracking.StateInactive || job.Reason == tracking.ReasonLost {
 		found, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			report, err := letters.Replay(ctx, "", filter, deadletter.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
 			return report.Replayed, cmp.Or(err, report.Refusal)
@@ -178,7 +178,7 @@ func (j *Jobs) Remove(ctx context.Context, id string) error {
 	if err != nil && !errors.Is(err, tracking.ErrNotFound) { // Tracker.Remove waits for a new job
 		return err
 	}
-	if job.State == tracking.StateDead {
+	if job.State == tracking.StateDead || job.Reason == tracking.ReasonLost {
 		_, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			if err := letters.awaitNamed(ctx, filter); err != nil {
 				return 0, err

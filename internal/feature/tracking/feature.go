@@ -51,11 +51,18 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	tracker.NotifyCancelledWith(notifier{service: s})
 	a.Value = tracker
 	a.Run = func(ctx context.Context) error {
+		var err error
 		if cfg.Store != nil {
-			return verifyGivenStore(ctx, tracker)
+			err = verifyGivenStore(ctx, tracker)
+		} else {
+			err = s.VerifyTables(ctx, startup, cfg.Transport, pgsql.Tracking)
 		}
-		return s.VerifyTables(ctx, startup, cfg.Transport, pgsql.Tracking)
+		if err == nil {
+			discardLostJobs(ctx, s, tracker)
+		}
+		return err
 	}
+	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
 	a.Extend = func(p *config.Process) core.Extension {
 		return tracker.ExtensionWith(p.Name, outagePolicy(s, tracker, p))
 	}

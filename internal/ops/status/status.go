@@ -88,6 +88,7 @@ var checks = []check{
 	{"key_blocked", blockedKeys},
 	{"jobs_dead", func(_ context.Context, f *facts) ([]Problem, error) { return f.deadJobs() }},
 	{"jobs_failing", failingJobs},
+	{"jobs_lost", lostJobs},
 	{"old_backlog", oldBacklogs},
 	{"workflows_stalled", stalledWorkflows},
 	{"workflows_failed", failedWorkflows},

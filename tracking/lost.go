@@ -1,0 +1,77 @@
+package tracking
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
+)
+
+// A job is acknowledged even while the store is down, so its outcome can end with its host. A job can also leave
+// its queue without a worker. Its record would then wait for ever, and so would Wait.
+
+// ReasonLost is the Reason of a discarded job that has left its queue without a recorded outcome. It may have
+// succeeded. If a worker reports the job after all, the record follows that.
+const ReasonLost = "lost"
+
+const lostText = "the job has left its queue, but no outcome was recorded: it may have run"
+
+// FlushOutcomes is Flush for a worker that is about to exit. It waits through an outage until ctx ends, but only for
+// the outcomes of finished jobs, which no other worker will report.
+func (t *Tracker) FlushOutcomes(ctx context.Context) error {
+	t.mu.Lock()
+	hasOutcome := slices.ContainsFunc(t.buffer.updates, func(u *update) bool {
+		next, _ := transition(u.attempt.Outcome)
+		return next.Finished()
+	})
+	t.mu.Unlock()
+	if !hasOutcome {
+		return nil
+	}
+	t.options.Logger.Warn("tracking.awaited", "detail", "the shutdown waits for the tracking store, to record finished jobs")
+	return storehealth.Retry(ctx, func() error { return t.Flush(ctx) }, nil)
+}
+
+// DiscardLost ends the records of a process whose jobs have been ready since before a time, and returns their number.
+// isIdle must report whether neither the queue nor a worker has a job now. It is called after each batch has
+// been listed, because the record of a job in a long transaction is old when it appears.
+func (t *Tracker) DiscardLost(ctx context.Context, process string, before time.Time, isIdle func() bool) (discarded int, _ error) {
+	// After an outage, the other hosts need time to write what they have kept.
+	if t.contact.Unbroken(heartbeatInterval) < activeLease {
+		return 0, nil
+	}
+	query := Query{Process: process, State: StateInactive, Ascending: true, Limit: dueBatch}
+	for after := int64(0); ; {
+		found, err := t.store.scan(ctx, query, after)
+		if err != nil || len(found) == 0 || !isIdle() {
+			return discarded, storeError(err)
+		}
+		now := time.Now()
+		lost := map[string]bool{}
+		err = t.modifyListed(ctx, found, func(s State) bool { return s == StateInactive }, func(e *edit) {
+			if e.Process == process && later(e.UpdatedAt, e.RunAt).Before(before) {
+				e.conclude(core.OutcomeDiscarded, ReasonLost, lostText, now)
+				t.options.touch(e, now)
+				lost[e.key()] = true
+			}
+		})
+		if err != nil {
+			return discarded, storeError(err)
+		}
+		discarded += len(lost)
+		after = found[len(found)-1].Seq
+	}
+}
+
+// reopenIfLost takes back DiscardLost.
+func (e *edit) reopenIfLost() {
+	if e.State != StateDiscarded || e.Reason != ReasonLost {
+		return
+	}
+	e.State = StateInactive
+	e.Reason = ""
+	e.Error = ""
+	e.FinishedAt = time.Time{}
+}
