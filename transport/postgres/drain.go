@@ -3,6 +3,7 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -21,11 +22,22 @@ const (
 	drainTimeout = 5 * time.Minute
 )
 
-// takeStatement leaves a finished job to its worker, since a copy of it would run again.
+// takeStatement locks the next rows. It leaves a finished job to its worker, since a copy of it would run again.
 func takeStatement(condition string) string {
-	return `DELETE FROM {schema}.consumer_jobs WHERE ctid = ANY (` + nextRows(condition+` AND coalesce(owner, 0) = 0 AND NOT finished`, "") + `)
-		RETURNING ` + rowColumns
+	return `SELECT ` + rowColumns + `, ctid::text FROM {schema}.consumer_jobs
+		WHERE ctid = ANY (` + nextRows(condition+` AND coalesce(owner, 0) = 0 AND NOT finished`, "") + `)`
 }
+
+const (
+	// deleteTaken deletes the rows $1, which their locks have kept in place.
+	deleteTaken = `DELETE FROM {schema}.consumer_jobs WHERE ctid = ANY ($1::text[]::tid[])`
+
+	// deleteTakenFromKeys also ends the rests of their keys. A drain takes the first job of a key first, so the job
+	// for which the others have waited is gone.
+	deleteTakenFromKeys = `WITH deleted AS (` + deleteTaken + ` RETURNING key_id)
+		UPDATE {schema}.consumer_job_keys SET turn_at = least(turn_at, clock_timestamp()), held_job = NULL, blocked_at = NULL
+		WHERE id = ANY (ARRAY(SELECT key_id FROM deleted)) AND held_job IS NOT NULL AND claim IS NULL`
+)
 
 var (
 	takeReady   = takeStatement("due_at <= now()")
@@ -65,7 +77,7 @@ func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) ([]transpo
 	return jobs, nil
 }
 
-// Drain implements transport.Drainer. Each batch is deleted in a transaction that commits after store
+// Drain implements transport.Drainer. Each batch is locked in a transaction that deletes it after store
 // has returned, so workers may keep running. It also takes the jobs of crashed workers.
 func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	_, err := d.resolve(b)
@@ -136,10 +148,19 @@ func (d *drain) batch(ctx context.Context, sql string, after starts) (rows []job
 	defer tx.Close()
 	tx.AllowSilence(drainTimeout)
 	var now time.Time
+	ctidsByPosition := map[position]string{}
+	read := func(result pgsql.Row) error {
+		var r jobRow
+		var ctid string
+		err := result.Scan(append(r.columns(), &ctid)...)
+		rows = append(rows, r)
+		ctidsByPosition[r.position] = ctid
+		return err
+	}
 	dues, ids := after.columns()
 	err = tx.Send(reading,
 		pgsql.Exec("SELECT now()").Into(&now),
-		readRows(&rows, sql, d.binding.Queue, dues, ids, min(d.left, maxBatch), maxBatchBytes))
+		query(read, sql, d.binding.Queue, dues, ids, min(d.left, maxBatch), maxBatchBytes))
 	if err != nil || len(rows) == 0 {
 		return nil, d.driver.wrapSetup("read the jobs of "+d.binding.Queue, err)
 	}
@@ -149,11 +170,20 @@ func (d *drain) batch(ctx context.Context, sql string, after starts) (rows []job
 	for i := range rows {
 		jobs[i] = rows[i].movable(&d.binding, now, localNow)
 	}
-	err = d.store(jobs)
-	if err != nil {
-		return nil, err
+	refusal := d.store(jobs)
+	var ctids []string
+	for _, r := range transport.StoredOf(rows, refusal) {
+		ctids = append(ctids, ctidsByPosition[r.position])
 	}
-	return rows, d.driver.wrapSetup("remove moved jobs from "+d.binding.Queue, tx.Commit(lasting))
+	if len(ctids) == 0 {
+		return nil, refusal
+	}
+	remove := deleteTaken
+	if d.binding.IsKeyed() {
+		remove = deleteTakenFromKeys
+	}
+	err = tx.Commit(lasting, pgsql.Exec(remove, ctids))
+	return rows, errors.Join(refusal, d.driver.wrapSetup("remove moved jobs from "+d.binding.Queue, err))
 }
 
 // stored returns the row as a worker would receive it.
@@ -166,6 +196,7 @@ func (r *jobRow) stored(b *core.Binding) transport.StoredJob {
 // movable is stored with the row's priority, and with its due time on the local clock.
 func (r *jobRow) movable(b *core.Binding, serverNow, localNow time.Time) transport.StoredJob {
 	job := r.stored(b)
+	job.Returned = r.crashes > 0
 	switch {
 	case r.due.InfinityModifier == pgtype.Infinity:
 		job.Due = localNow.Add(maxWait)

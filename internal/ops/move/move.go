@@ -4,16 +4,13 @@ package move
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -123,35 +120,6 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		return err
 	}
 	return dead.source.Store.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, page), ctx.Err()) })
-}
-
-// checkOrderHolds refuses to move the jobs of a strict order beside workers. A job that one of them holds or takes
-// stays behind, and the later jobs of its key would run at the target before it.
-func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) error {
-	_, isExclusive := drainer.(transport.DrainChecker)
-	if m.from.RetryOrder != core.RetryStrict || isExclusive {
-		return nil
-	}
-	workers, _ := fleet.ReadWorkers(ctx, m.service)
-	isInUse := slices.ContainsFunc(workers, func(w fleet.Worker) bool { return w.Process == m.from.Name && w.Fetching })
-	if !isInUse {
-		// A drain begins by requeueing the jobs of crashed workers, which would count as in flight.
-		errLooking := errors.New("the move has not begun")
-		err := drainer.Drain(ctx, m.service.Binding(m.from), 1, func([]transport.StoredJob) error { return errLooking })
-		if !errors.Is(err, errLooking) {
-			return err
-		}
-		stats, err := ops.BrokerStats(ctx, m.service, m.from.Name)
-		if err != nil {
-			return err
-		}
-		isInUse = stats.InFlight != nil && *stats.InFlight > 0
-	}
-	if !isInUse {
-		return nil
-	}
-	return host.Errorf(tracking.ErrWrongState,
-		"process %s has a strict order, which a move beside its workers would break: pause or stop them, and wait until no job is in flight", m.from.Name)
 }
 
 // track updates the records of moved jobs, so that jobs retry sends them to the target. It waits through a short outage.

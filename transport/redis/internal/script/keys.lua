@@ -215,6 +215,10 @@ function keyed.hold(entry, job_id, has_failed)
 	end
 end
 
+local function has_hold(name)
+	return redis.call('HMGET', keyed.held, name)[1] ~= false
+end
+
 local function forget_holds(names)
 	if #names > 0 and redis.call('EXISTS', keyed.held) == 1 then
 		call_all('HDEL', keyed.held, names)
@@ -243,8 +247,14 @@ end
 -- groups have got a turn.
 function keyed.advance(consumer, entries)
 	local names = {}
-	for _, entry in ipairs(takes_turns(consumer) and entries or names) do
-		if string.byte(entry, 16) == ordered_mark then
+	local in_turn = takes_turns(consumer)
+	for _, entry in ipairs(entries) do
+		local frees_group = string.byte(entry, 16) == ordered_mark
+		if not in_turn then
+			-- A move takes the first job of a group first, so it has taken the one for which the group rests.
+			frees_group = has_hold(group_of(entry)) and not is_in_flight(group_of(entry))
+		end
+		if frees_group then
 			names[#names + 1] = group_of(entry)
 		end
 	end

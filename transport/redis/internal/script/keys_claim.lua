@@ -57,7 +57,7 @@ local function take()
 			group.delivered = true
 		end
 	end
-	local turns, emptied, unheld = {}, {}, {}
+	local turns, emptied = {}, {}
 	for _, group in ipairs(groups) do
 		local size = group.last - group.first + 1
 		local score
@@ -66,12 +66,11 @@ local function take()
 			score = size > 0 and last_turn(group.name)
 		end
 		if not in_turn then
-			-- The order of the groups stays, and so does a job in flight.
+			-- The order of the groups stays, and so does a job in flight. A hold stays until its job has
+			-- left, because the target may refuse that.
 			score = nil
-			if is_in_flight(group.name) then
+			if is_in_flight(group.name) or (group.delivered and has_hold(group.name)) then
 				size = 1
-			elseif group.delivered then
-				unheld[#unheld + 1] = group.name
 			end
 		elseif group.delivered and is_ordered(group.name) then
 			score = in_flight
@@ -88,7 +87,6 @@ local function take()
 	call_all('ZADD', keyed.turns, turns)
 	call_all('ZREM', keyed.turns, emptied)
 	call_all('HDEL', keyed.jobs, {unpack(fields, 1, #entries)})
-	forget_holds(unheld)
 	local has_changed = #served + #emptied > 0
 	return taken, #entries == n or #entries < #fields or #taken < #entries or has_others and has_changed
 end
