@@ -307,10 +307,3 @@ func (m model) mayForgetStep(p *publish) excuse {
 func (m model) mayForgetStepSuccess(r *run) excuse {
 	return cmp.Or(m.mayBeRedelivered(r.hold), m.mayBeForgotten(r.hold.from, r.hold.until))
 }
-
-// mayLoseStep covers a deleted job for which its workflow does not wait: a replay, a cancelled one, or one whose
-// publish the state store has lost. Nobody can finish its record.
-func (m model) mayLoseStep(w *workflowRun, p *publish) excuse {
-	isUnknown := len(w.replays) > 0 || m.mayBeStopped(w, time.Now()) || m.mayBeForgotten(w.submission.begin, time.Now()) != ""
-	return excuseIf(isUnknown, m.mayBeDeleted(p))
-}

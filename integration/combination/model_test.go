@@ -26,6 +26,7 @@ var rules = map[string]func(model){
 	"outage":      model.outagesCostNoJob,
 	"pause":       model.pausedHostsStartNothing,
 	"operation":   model.operationsSucceed,
+	"action":      model.actionsHaveTheirEffect,
 	"commit":      model.commitsAreFinal,
 
 	"order":        model.orderHolds,

@@ -81,8 +81,7 @@ func (m model) stepMatchesRuns(w *workflowRun, s *stepSpec, now time.Time) {
 	}
 	record, exists := w.records[s.Step]
 	if exists {
-		reason := cmp.Or(m.mayLoseRecords(p), m.mayLoseStep(w, p))
-		m.expectUnless(reason, p, record.State.Finished(), "%s is %s, but recorded as %s", s.Step, status.State, record.State)
+		m.expect(p, record.State.Finished(), "%s is %s, but recorded as %s", s.Step, status.State, record.State)
 	}
 }
 

@@ -229,6 +229,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.variant == crashes {
 		s.addCrashes(workflows)
 	}
+	if s.tracked() && (s.variant == crashes || s.variant == outside) {
+		s.addHastyActions()
+	}
 	return s
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -113,4 +115,14 @@ func TestEmptyKeepsTheJobsWhileTheStoreIsDown(t *testing.T) {
 		t.Fatalf("got %+v, %v; want an error", report, err)
 	}
 	l.awaitStats(3, 0)
+}
+
+func TestEmptyTakesNoEstimateForItsLimit(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newBulkLab(e2e.NewPlay(t, e2e.NewPostgres(t, testsql.Postgres), "1"), "")
+	l.Push("play", "play.job", 0, 105_000, func(int) string { return "{}" })
+	l.command("empty --process=play --dry-run", 0, "at least 100001 jobs")
+	l.command("empty --process=play --yes", 0, "105000 jobs of play deleted")
+	l.awaitStats(0, 0)
 }

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -153,4 +154,35 @@ func TestMoveShowsProgressOnATerminal(t *testing.T) {
 	l.Edit("processes:\n", "processes:\n  other: {transport: redis, queue: other}\n")
 	l.Push("play", "play.job", 0, 10, func(int) string { return "{}" })
 	l.StartTerminal(24, 120, nil, "move", "--from=redis", "--to=other").Shows(time.Minute, "10 / 10", "moved 10 jobs from redis to other")
+}
+
+func TestRepeatedMoveThatTheTargetRefusesDuplicatesNothing(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+		l, target := newToolLab(t, b), e2e.NewKafka(t)
+		runTool(l, 0, "topology", "apply")
+		target.Add(t, target.Queue("small"), 1, "max.message.bytes=5000")
+		l.Edit("transports:\n", fmt.Sprintf("transports:\n  target: {url: %q}\n", target.URL()),
+			"processes:\n", fmt.Sprintf("processes:\n  small: {transport: target, queue: %s, kafka: {group: %s}}\n", target.Queue("small"), target.Group("small")))
+		noise := make([]byte, 20_000)
+		_, _ = rand.Read(noise) // It never fails.
+		ids := l.Push("play", "play.job", 0, 20, func(i int) string {
+			if i == 10 {
+				return fmt.Sprintf(`"%x"`, noise)
+			}
+			return "{}"
+		})
+		for range 3 {
+			code, _, stderr := l.Run(e2e.Stock, "move", "--from="+b.Transport(), "--to=small")
+			if code == 0 || !strings.Contains(stderr, ids[10]) {
+				t.Fatalf("exit code %d: %s", code, stderr)
+			}
+		}
+		arrived := target.Contents(t, "small").Ready
+		if len(arrived) == 0 {
+			t.Error("no job has arrived")
+		}
+		e2e.SameIDs(t, "jobs", slices.Sorted(slices.Values(append(arrived, l.Contents("play").Ready...))), ids)
+	})
 }

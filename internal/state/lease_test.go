@@ -42,7 +42,7 @@ func TestRenewalKeepsTheOutcomeOfALeaseThatEndsMeanwhile(t *testing.T) {
 		"abandoned":                {func(_ context.Context, s *state.Store) { s.Abandon(lease) }, state.Status{Holder: lease.Owner}},
 		"handover": {func(ctx context.Context, s *state.Store) {
 			s.ReleaseWith([]state.Claim{lease}, func() error { return s.Transfer(ctx, state.LeaseTime, handover) })
-		}, state.Status{Holder: lease.Owner}},
+		}, state.Status{Holder: "next"}},
 	} {
 		for order, latency := range map[string]time.Duration{"before the renewal": 0, "after the renewal": 5 * renewalLatency} {
 			t.Run(name+" arrives "+order, func(t *testing.T) {

@@ -32,6 +32,11 @@ func ruleFaults() []mutant {
 			new: "\t\treturn nil\n\t}\n\th.applyMarkers(markers, runs[:0])\n",
 		},
 		{
+			says: "action", bug: "a reschedule overlooks a start", file: "tracking/republish.go",
+			old: "if mayBeStarting && !wait.Sleep(ctx, startLag) {",
+			new: "if mayBeStarting && !wait.Sleep(ctx, 0) {",
+		},
+		{
 			says: "notice", bug: "only a running job gets a notice", file: "tracking/control.go",
 			old: "e.withdrawn = !e.State.Finished() && e.State != StateActive",
 			new: "e.withdrawn = e.State == StateActive",
