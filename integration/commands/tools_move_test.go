@@ -169,7 +169,7 @@ func TestRepeatedMoveThatTheTargetRefusesDuplicatesNothing(t *testing.T) {
 		_, _ = rand.Read(noise) // It never fails.
 		ids := l.Push("play", "play.job", 0, 20, func(i int) string {
 			if i == 10 {
-				return fmt.Sprintf(`"%x"`, noise)
+				return fmt.Sprintf(`["%x"]`, noise)
 			}
 			return "{}"
 		})

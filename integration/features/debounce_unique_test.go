@@ -163,18 +163,18 @@ func TestUniqueKeyFollowsItsQueue(t *testing.T) {
 }
 
 func TestUniqueKeyOutlivesNoJobAfterAStoreFault(t *testing.T) {
-	simulateDebounce(t, "a publisher could not list it", "", func(_ *testing.T, s *debounceSimulation) {
+	simulateDebounce(t, "a publisher could not list it", "", func(t *testing.T, s *debounceSimulation) {
 		s.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
 			if slices.Contains(calls[0].Args, "set") {
 				return sim.ErrInjected
 			}
 			return apply()
 		})
-		s.publish(untilFinished, "a")
+		err := s.send(s.job("a", untilFinished))
+		if !errors.Is(err, sim.ErrInjected) || s.broker.Held("p").Waiting() > 0 {
+			t.Errorf("the publish returned %v, and has stored %v", err, s.broker.Held("p").IDs())
+		}
 		s.State.Intercept(nil)
-		s.broker.Purge("p", 0)
-		s.work()
-		s.after(2 * time.Minute)
 		s.owner("")
 	})
 	for name, end := range map[string]func(*debounceSimulation){"finished": func(*debounceSimulation) {}, "purged": func(s *debounceSimulation) { s.broker.Purge("p", 0) }} {

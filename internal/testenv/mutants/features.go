@@ -13,6 +13,14 @@ func featureMutants() []mutant {
 			old: "or number == latest", new: "or number <= latest",
 		},
 		{
+			bug: "feature: a key is taken without its listing", file: "internal/feature/unique/publish.go", pkg: "./internal/feature/unique", test: "TestKeyThatIsTakenWhileCallsFailIsFreedAfterAFailover",
+			old: "err := k.watch(ctx, changes...)", new: "_, err := k.watch(ctx, changes...), error(nil)",
+		},
+		{
+			bug: "feature: a key lapses behind a backlog", file: "internal/feature/idempotency/standin.go", pkg: "./internal/feature/checkpoint", test: "TestDuplicateWaitsWhileAJobThatHasYieldedIsBehindABacklog",
+			old: "standInLease = 24 * time.Hour", new: "standInLease = state.LeaseTime",
+		},
+		{
 			bug: "feature: a retry frees its unique key", file: "internal/feature/unique/finished.go", pkg: "./integration/features", test: "TestUniqueKeyIsKept",
 			old: "case end.Next != nil, end.Verdict == core.VerdictRelease:", new: "case false:",
 		},
