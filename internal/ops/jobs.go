@@ -106,7 +106,7 @@ func (j *Jobs) checkKeepsPlace(current tracking.Job, next *core.Job, delay time.
 	}
 	isOrdered := process.Ordering == core.OrderingPartition || process.Ordering == core.OrderingQueue
 	if process.Ordering == core.OrderingKey {
-		isOrdered = next.OrderingKey() != ""
+		isOrdered = next.OrderingKeyBy(process.OrderBy) != ""
 	}
 	if !isOrdered {
 		return nil

@@ -26,7 +26,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			k := &keys{store: store, standIns: standIns, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering}
+			k := &keys{store: store, standIns: standIns, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering, orderBy: p.OrderBy}
 			stage := &core.Stage{Admit: k.admit, Release: k.release, Complete: k.complete, WorkKey: k.keyOf}
 			return core.Extension{Stage: stage, Listener: k.listen}
 		})
@@ -53,6 +53,7 @@ type keys struct {
 	process  string
 	ttl      time.Duration
 	ordering core.Ordering
+	orderBy  string
 	standIns *standIns
 }
 
@@ -133,7 +134,7 @@ func (f *freeing) pause(claim *state.Claim, job *core.Job, keepsPlace bool) {
 // be ahead of it in its order, and they would wait for each other throughout a long lease.
 func (k *keys) isOrdered(ticket *core.Ticket) bool {
 	if k.ordering == core.OrderingKey {
-		return ticket.Delivery().Key != "" || ticket.Job().OrderingKey() != ""
+		return ticket.Delivery().Key != "" || ticket.Job().OrderingKeyBy(k.orderBy) != ""
 	}
 	return k.ordering == core.OrderingPartition || k.ordering == core.OrderingQueue
 }
