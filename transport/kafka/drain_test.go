@@ -51,7 +51,9 @@ func TestDrainMovesExactlyTheUnfinishedJobs(t *testing.T) {
 				t.Fatalf("with limit 1: %+v", got)
 			}
 			got := drainJobs(q, 0)
-			if len(got) != 1 || got[0].Key != "c" || !strings.Contains(string(got[0].Body), `"attempt":2`) || got[0].Due.Before(due) {
+			// The later jobs of its key would overtake a strict retry that kept its delay.
+			isReady := o.RetryOrder == kafka.RetryStrict
+			if len(got) != 1 || got[0].Key != "c" || !strings.Contains(string(got[0].Body), `"attempt":2`) || got[0].Due.Before(due) != isReady {
 				t.Fatalf("the retry: %+v", got)
 			}
 			q.Push(0, testqueue.Jobs(2500)...)

@@ -476,7 +476,7 @@ func TestDrainDescribesMessagesAsAWorkerGetsThem(t *testing.T) {
 	if len(got) != 2 {
 		t.Fatalf("drained %+v", got)
 	}
-	if !got[0].Foreign || got[0].Ref != d.Ref || describeOrigin(got[0].Delivery().Origin()) != describeRecord(r) || time.Until(got[0].Due) < time.Minute {
+	if !got[0].Foreign || got[0].Ref != d.Ref || describeOrigin(got[0].Delivery().Origin()) != describeRecord(r) || !got[0].Due.IsZero() {
 		t.Errorf("the foreign message is %+v", got[0])
 	}
 	if got[1].Foreign || string(got[1].Body) != testqueue.Job("own") || !got[1].Due.IsZero() {
