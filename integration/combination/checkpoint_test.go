@@ -65,7 +65,11 @@ func (r *run) workInParts(ctx context.Context, s script, work time.Duration, rep
 	c.LoadedAt = time.Now()
 	report(*r)
 	for wait.Sleep(ctx, work/parts) {
-		err = core.SaveCheckpoint(ctx, fmt.Appendf(nil, `{"Owner":%q,"Parts":%d}`, s.owner(), c.Saved+1))
+		save := core.SaveCheckpoint
+		if (c.Saved+1)%parts == 0 { // The result follows the last part, and a yield would replace it.
+			save = core.SaveCheckpointWithoutYield
+		}
+		err = save(ctx, fmt.Appendf(nil, `{"Owner":%q,"Parts":%d}`, s.owner(), c.Saved+1))
 		if errors.Is(err, core.ErrLost) {
 			return false
 		}
