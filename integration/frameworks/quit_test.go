@@ -65,8 +65,8 @@ func quitCelery(a *pythonApp, command string, taskSeconds int, quit func(*e2e.Pr
 func TestSIGQUITIsCelerysColdShutdown(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	stock := newCeleryApp(t, "shop", testredis.Start(t), nil)
-	want := quitCelery(stock, "python -m celery -A shop worker", 3600, func(p *e2e.Program) { p.Cmd.Process.Signal(syscall.SIGQUIT) })
+	// This is Celery's EX_FAILURE. Its own worker is no steady reference, because it can hang in a cold shutdown.
+	const want = 1
 	for name, quit := range quitters {
 		for _, isolation := range []string{"goroutine", "os"} {
 			t.Run(name+"/"+isolation, func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestSIGQUITIsCelerysColdShutdown(t *testing.T) {
 				a.add("consumer.yaml", "processes: {celery: {isolation: "+isolation+"}}")
 				code := quitCelery(a, celeryHost, 3600, quit)
 				if code != want {
-					t.Fatalf("exit code %d, and %d from Celery's worker", code, want)
+					t.Fatalf("exit code %d, want %d", code, want)
 				}
 				var stats []e2e.Stats
 				a.must(json.Unmarshal([]byte(a.run(celeryHost+" stats -o json")), &stats))
