@@ -45,10 +45,3 @@ func (m model) mayLoseLease(r *run, at time.Time) excuse {
 	})
 	return cmp.Or(excuseIf(hasNewcomer, "a new host did not know of the outage"), m.mayBeForgotten(r.hold.from, at))
 }
-
-// mayBeRecordedAfter covers two publishes of one id that overlap. The client sees that a host has reviewed an
-// inserted row just before that host records it.
-func (m model) mayBeRecordedAfter(earlier, later *publish) excuse {
-	isInserted := m.isReal && m.keepsDeliveries && earlier != later && earlier.cause.is(actOutbox)
-	return excuseIf(isInserted && later.cause.begin.Sub(earlier.cause.end) < writeInterval, "a host was still recording the earlier publish")
-}

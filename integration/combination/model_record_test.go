@@ -41,7 +41,7 @@ func (m model) recordMatchesRuns(publishes []*publish) {
 	isRecordedLate := func(p *publish) bool { return p.cause.is(actForeign) || p.cause.err != nil }
 	if len(publishes) > 1 && !slices.ContainsFunc(publishes, isRecordedLate) {
 		reason := firstExcuse(publishes, func(p *publish) excuse { return m.mayMissStore(trackingStore, p.cause.begin, p.cause.end) })
-		m.expectUnless(cmp.Or(reason, m.mayBeRecordedAfter(shown, latest)), latest, shown == latest, "%s is the latest publish, but the record shows %s", latest, shown)
+		m.expectUnless(reason, latest, shown == latest, "%s is the latest publish, but the record shows %s", latest, shown)
 	}
 	lost := excuseIf(record.Reason == tracking.ReasonLost, cmp.Or(m.mayLoseOutcome(shown), m.mayBeDeleted(shown)))
 	m.expectUnless(lost, latest, m.mayEndAs(shown, record.State), "%s is recorded as %s (%s: %s)", shown, record.State, record.Reason, record.Error)

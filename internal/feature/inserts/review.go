@@ -119,7 +119,23 @@ func (r *review) Publish(ctx context.Context, msgs []core.Message) []error {
 	for i, m := range msgs {
 		positions[i] = r.positions[m.ID]
 	}
+	r.recordEarly(ctx, msgs)
 	return r.batch.Replace(ctx, positions, msgs)
+}
+
+// recordEarly records jobs before their rows count as reviewed, because a search by id would find neither in between.
+// It takes only those with a publishId. Each reviewer gives any other job an identity of its own, and only one wins.
+func (r *review) recordEarly(ctx context.Context, msgs []core.Message) {
+	if r.tracker == nil || !r.tracker.Healthy() || !r.held {
+		return
+	}
+	for _, m := range msgs {
+		job, err := r.process.Format.Decode(m.Body)
+		if err == nil && job.Meta.String("publishId") != "" {
+			r.tracker.Published(ctx, r.process.Name, core.Outgoing{Job: job, Delay: m.Delay})
+		}
+	}
+	_ = r.tracker.Flush(ctx) // The tracker logs an error, and repeats the write.
 }
 
 // Close implements core.PublishPort.
