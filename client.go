@@ -97,7 +97,7 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 //	Lag           *int64
 //	Blocked       string         // Why no worker can receive some of the ready jobs, if the broker is the cause.
 //	Waiting       *core.Waiting  // The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown.
-//	Keys          *core.KeyStats // Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis.
+//	Keys          *core.KeyStats // Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis, or a strict order on Kafka.
 //	Scope         string         // One of fleet, host. Whose jobs the rates and times cover. Absent if no host reports them.
 //	FailureRate   *float64       // Failed attempts per second.
 //	WaitSeconds   *float64       // Mean time from due to start.

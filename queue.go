@@ -25,6 +25,7 @@ const (
 const (
 	RetryRelaxed = core.RetryRelaxed
 	RetryStrict  = core.RetryStrict
+	RetryHold    = core.RetryHold
 )
 
 // The values of QueueConfig.Format.
@@ -101,6 +102,7 @@ type QueueConfig struct {
 	// without that value keeps its [Key]. It needs PostgreSQL or Redis.
 	OrderBy string
 	// RetryOrder defaults to [RetryRelaxed]. With [RetryStrict], the later jobs of a [Key] wait for its retry.
+	// With [RetryHold] they also wait for a job that has failed for good, until it is retried or cancelled. That needs tracking.
 	RetryOrder core.RetryOrder
 	// FairBy lets the job types ("type") or the values of a key ("meta.tenantId", "payload.tenant.id") take turns. It
 	// needs PostgreSQL or Redis, and is off by default.
@@ -200,7 +202,7 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Restart.Limit = cmp.Or(q.Restart.Limit, spec.Restart.Limit)
 	spec.Recycle = processes.Recycle{Jobs: q.Recycle.Jobs, After: q.Recycle.After}
 	spec.Types = q.Types
-	spec.RetryOrder = q.RetryOrder
+	spec.SetRetryOrder(q.RetryOrder)
 	spec.FairBy = q.FairBy
 	spec.OrderBy = q.OrderBy
 	spec.DefaultJobType = q.DefaultJobType

@@ -115,8 +115,11 @@ func (a *admitter) removeSurplusLocked(now time.Time, limit int) []*task {
 	overLimit := a.waits.postponable > limit
 	share := limit / 2 / max(len(a.waits.queues), 1) // the other half is for new arrivals
 	surplus := a.waits.remove(func(q *waitQueue, position int, t *task) bool {
-		if t.waitsForOwnKey { // it would only be fetched again
-			return t.isPostponable() && overLimit && position >= q.keptAtBroker(share)
+		if t.waitsForOwnKey {
+			// As a rule it stays, because it would only be fetched again. But while a key has too many jobs here,
+			// the source delivers none of them, not even an urgent one.
+			mustLeave := overLimit || a.settings.Binding.Priority == PriorityLevels
+			return t.isPostponable() && mustLeave && position >= q.keptAtBroker(share)
 		}
 		kept := position < max(min(q.keep, share), keptPerKey)
 		waitsLong := now.Sub(t.waitingSince) > shortWait

@@ -253,8 +253,10 @@ type Settlement struct {
 	Delay time.Duration // minimum delay for VerdictRetry and VerdictDefer
 	Dead  *DeadRecord   // set for VerdictDead
 	// StaysFirst is set only in a keyed queue, and for every VerdictRelease there. The job returns to the
-	// front of its key, which rests for Delay. After VerdictRetry the key is blocked until the job has ended.
+	// front of its key, which rests for Delay.
 	StaysFirst bool
+	// BlocksKey marks a retry or deferral under a strict order. The key counts as blocked until the job has ended.
+	BlocksKey bool
 }
 
 // Notices is the set of callbacks from a source to its engine. It is safe for concurrent use.
@@ -426,6 +428,6 @@ type QueueStats struct {
 	// Waiting describes those of the ready and in-flight jobs that a limit or circuit breaker holds
 	// back. Drivers leave it nil.
 	Waiting *Waiting
-	// Keys is nil unless the queue is keyed.
+	// Keys is nil unless the queue is keyed or has a strict order.
 	Keys *KeyStats
 }

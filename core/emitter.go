@@ -70,6 +70,9 @@ func (m *emitter) emitFinished(t *task) {
 		ev.Cost = t.cost
 		ev.Wait = t.waited
 		ev.Delay = d.Delay
+		if d.Reason == ReasonHeld { // It has no next run.
+			ev.Delay = 0
+		}
 		if d.Spared {
 			ev.Outcome = OutcomeRequeued
 			ev.Reason = ReasonSpared

@@ -184,8 +184,8 @@ func (e *Engine) start(fetching context.Context, sub *subscription) {
 	for _, pool := range e.admitter.poolsByPattern {
 		start(func() { e.admitter.reserveWorkers(fetching, pool) })
 	}
-	if retries, ok := sub.source.(RetryHolder); ok && e.stages.reportsCancellations() {
-		start(func() { expediteCancelled(fetching, retries, e.stages) })
+	if retries, ok := sub.source.(RetryHolder); ok && e.stages.watchesRetries() {
+		start(func() { expediteRetries(fetching, retries, e.stages, sub.isKeyed) })
 	}
 	start(func() { e.isolator.run(fetching, quit.Done(), sub.source) })
 	start(func() { e.fetcher.run(fetching, sub.source) })

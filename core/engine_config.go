@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"time"
 )
 
@@ -34,6 +35,9 @@ type EngineConfig struct {
 	DefaultJobType    string        // job type for messages that name none; "" = treat them as malformed
 	RetryUnregistered bool          // defer jobs that have no handler instead of dead-lettering them
 	SkipUnregistered  bool          // discard jobs that have no handler
+	// HoldFailed keeps a job that would become a dead letter first in its key, until an operator retries or cancels it.
+	// It needs RetryStrict, and an extension with Stage.Resumed.
+	HoldFailed bool
 
 	DeadSink  DeadSink   // nil = the transport's dead-letter queue
 	Gate      *Gate      // shared by all engines of the OS process; nil = its own
@@ -108,9 +112,13 @@ func (cfg *EngineConfig) validate() error {
 		return errors.New("a decoder cannot be used with format delayqueue")
 	case cfg.RetryUnregistered && cfg.SkipUnregistered:
 		return errors.New("unregistered jobs cannot be both retried and skipped")
+	case cfg.HoldFailed && !slices.ContainsFunc(cfg.Extensions, resumesJobs):
+		return Setupf("process %s: retry_order: hold needs tracking, through which a held job is retried or cancelled; turn that on, or use strict", cfg.Binding.Process)
 	}
 	return cfg.Format.check()
 }
+
+func resumesJobs(x Extension) bool { return x.Stage != nil && x.Stage.Resumed != nil }
 
 func (cfg *EngineConfig) applyDefaults() {
 	setDefault(&cfg.Logger, slog.New(slog.DiscardHandler))

@@ -171,6 +171,7 @@ func (e *Engine) decide(t *task, d Decision) {
 	if d.Next != nil && d.Wait == nil {
 		d.Next = d.Next.dueAfter(d.Delay)
 	}
+	d = t.holdIfDead(d)
 	if d.Reason == reasonExpired {
 		e.events.emitTask(EventExpired, t, nil)
 	}

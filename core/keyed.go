@@ -25,6 +25,8 @@ type RetryOrder string
 const (
 	RetryRelaxed RetryOrder = "relaxed" // later jobs overtake a retry
 	RetryStrict  RetryOrder = "strict"  // later jobs wait until it has finished
+	// RetryHold is RetryStrict with EngineConfig.HoldFailed. It is for settings, and never in a Binding.
+	RetryHold RetryOrder = "hold"
 )
 
 // MaxKeyBytes is the length of the longest key that a broker stores. Longer keys are hashed.
@@ -42,7 +44,7 @@ type KeyLimiter interface {
 type KeyStats struct {
 	Largest []KeyBacklog `json:"largest" nullable:"false" doc:"Up to 10 keys, most jobs first."`
 	Oldest  []KeyBacklog `json:"oldest" nullable:"false" doc:"Up to 10 keys, oldest job first."`
-	Blocked []BlockedKey `json:"blocked" nullable:"false" doc:"Up to 10 keys whose first job has failed under retry_order: strict, longest first."`
+	Blocked []BlockedKey `json:"blocked" nullable:"false" doc:"Up to 10 keys whose first job waits for a retry, a deferral or an operator. Those that hold up jobs come first."`
 	// BlockedKeys counts all blocked keys.
 	BlockedKeys int64 `json:"blocked_keys"`
 }
@@ -54,12 +56,13 @@ type KeyBacklog struct {
 	OldestSeconds float64 `json:"oldest_seconds" doc:"Time since the oldest of them became due."`
 }
 
-// BlockedKey is an ordering key whose later jobs wait for a job that has failed.
+// BlockedKey is an ordering key whose later jobs wait for a job that has failed or is deferred.
 type BlockedKey struct {
 	Key     string  `json:"key"`
-	JobID   string  `json:"job_id" doc:"The job that has failed."`
+	JobID   string  `json:"job_id" doc:"The job that blocks the key."`
 	Behind  int64   `json:"behind" doc:"The jobs that wait for it."`
-	Seconds float64 `json:"seconds" doc:"Time since its first failure."`
+	Seconds float64 `json:"seconds" doc:"Time since its first failure or deferral. On Kafka, since its publish."`
+	Held    bool    `json:"held,omitempty" doc:"The job has failed for good, and waits for an operator under retry_order: hold."`
 }
 
 // IsKeyed reports whether b asks for an order per key or for fairness between keys.

@@ -43,7 +43,7 @@ func (p Parser) Bind(b Binding) Binding {
 	if splitter, ok := p.Decoder.(QueueSplitter); ok {
 		b.LowerQueues = splitter.LowerQueues(p.Queue)
 	}
-	if b.IsKeyed() {
+	if b.IsKeyed() || b.Ordering == OrderingPartition {
 		b.parser = new(p)
 	}
 	return b

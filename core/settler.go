@@ -192,7 +192,7 @@ func (s *settler) takeResults() []settleResult {
 
 func (s *settler) settlement(t *task) Settlement {
 	d := t.decision
-	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft(), StaysFirst: t.staysFirst()}
+	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft(), StaysFirst: t.staysFirst(), BlocksKey: t.blocksKey()}
 	if t.admissionState != nil && t.keyRest > 0 && d.Verdict == VerdictRelease {
 		out.Delay = t.keyRest
 	}

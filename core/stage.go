@@ -57,6 +57,8 @@ type Stage struct {
 	WorkKey func(*Job) string
 	// Cancelled reports which of the retries that a RetryHolder keeps are cancelled.
 	Cancelled func(context.Context, []*Ticket) []bool
+	// Resumed reports which of those retries are to run now.
+	Resumed func(context.Context, []*Ticket) []bool
 }
 
 // Wait says why a job cannot start yet. Waiting uses no slot and no attempt.
@@ -137,6 +139,7 @@ type Completion struct {
 	Cost      time.Duration // the handler's run time
 	Abandoned bool          // the handler ignored its cancellation and may still be running
 	Lost      bool          // the broker took the delivery back, so the decision has no effect
+	BlocksKey bool          // see Settlement.BlocksKey
 	Rejection error         // the argument of Ticket.Reject, if a stage has ended the job with it
 	// Checkpointed is the job with its latest checkpoint. It is nil if the delivered body has that.
 	Checkpointed *Job
@@ -147,7 +150,7 @@ func (k *Ticket) Completion() Completion {
 	t := k.task
 	end := Completion{
 		Decision: t.decision, Started: t.ctx.run != nil, Cost: t.cost,
-		Abandoned: t.abandoned, Lost: t.isLost(), Rejection: t.rejected,
+		Abandoned: t.abandoned, Lost: t.isLost(), Rejection: t.rejected, BlocksKey: t.blocksKey(),
 	}
 	job, changed := t.withCheckpoint(t.job)
 	if changed {

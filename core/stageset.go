@@ -175,8 +175,8 @@ func (s *stageSet) complete(ctx context.Context, tasks []*task) {
 	})
 }
 
-func (s *stageSet) reportsCancellations() bool {
-	return slices.ContainsFunc(s.list, func(stage *Stage) bool { return stage.Cancelled != nil })
+func (s *stageSet) watchesRetries() bool {
+	return slices.ContainsFunc(s.list, func(stage *Stage) bool { return stage.Cancelled != nil || stage.Resumed != nil })
 }
 
 // call calls fn with one stage's tickets, and turns a panic into an error. A stage that applies to

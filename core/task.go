@@ -128,19 +128,11 @@ func (t *task) staysInMemory() bool { return t.ordered && !t.keyed }
 
 // staysFirst implements Settlement.StaysFirst.
 func (t *task) staysFirst() bool {
-	d := &t.decision
-	switch {
-	case !t.keyed:
+	if !t.keyed {
 		return false
-	case d.Verdict == VerdictRelease:
-		return true
-	case !t.ordered || d.Next == nil:
-		return false
-	case d.Wait != nil:
-		return true
 	}
-	isNotDue := d.Reason == ReasonPostponed && t.ctx.run == nil && t.job.isFreshlyDecoded()
-	return !isNotDue && t.settings.Binding.RetryOrder == RetryStrict
+	waitsForLimit := t.ordered && t.decision.Wait != nil
+	return t.decision.Verdict == VerdictRelease || waitsForLimit || t.blocksKey()
 }
 
 // isIsolated reports whether the gate was closed for this task.

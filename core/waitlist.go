@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ func newWaitList() waitList {
 	return waitList{queues: map[waitKey]*waitQueue{}, woken: map[waitKey]struct{}{}}
 }
 
-// byWaitOrder orders waiting tasks by their arrival. A Charged copy comes first, because the job that it
+// byWaitOrder orders waiting tasks by their priority, and then by their arrival. A Charged copy comes first, because the job that it
 // replaces was admitted already.
 func byWaitOrder(a, b *task) int {
 	switch {
@@ -53,7 +54,16 @@ func byWaitOrder(a, b *task) int {
 	case b.delivery.Charged && !a.delivery.Charged:
 		return 1
 	}
-	return byArrival(a, b)
+	return cmp.Or(cmp.Compare(a.level(), b.level()), byArrival(a, b))
+}
+
+// level is lowest for the most urgent task. It is equal for all tasks of a process without priorities.
+func (t *task) level() Priority {
+	if t.settings.Binding.Priority != PriorityLevels {
+		return PriorityNormal
+	}
+	priority, _ := t.job.Meta.Priority()
+	return priority
 }
 
 // isPostponable reports whether a task may be postponed as a surplus. For a Charged copy, see
@@ -128,6 +138,7 @@ func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
 		return nil
 	}
 	l.nextDue = now.Add(time.Hour)
+	l.advanceUrgent(now)
 	for _, q := range l.queues {
 		if q.pool != nil {
 			continue
@@ -142,6 +153,29 @@ func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
 	}
 	slices.SortFunc(due, byWaitOrder)
 	return due
+}
+
+// advanceUrgent is for a key with several limits, whose jobs wait in several queues. When one queue is due, so is each
+// other one that has a more urgent job. That job would otherwise lose its turn while it waits for the wrong limit.
+func (l *waitList) advanceUrgent(now time.Time) {
+	leastUrgent := map[string]Priority{} // among the due queues, by Wait.Label
+	for _, q := range l.queues {
+		first := q.tasks[0]
+		if first.settings.Binding.Priority != PriorityLevels {
+			return
+		}
+		level, known := leastUrgent[first.wait.Label]
+		isDue := q.pool == nil && !now.Before(q.due)
+		if isDue && (!known || first.level() > level) {
+			leastUrgent[first.wait.Label] = first.level()
+		}
+	}
+	for _, q := range l.queues {
+		level, known := leastUrgent[q.tasks[0].wait.Label]
+		if known && q.tasks[0].level() < level {
+			q.due = now
+		}
+	}
 }
 
 // takeFirst removes up to n tasks that are to try again.

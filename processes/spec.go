@@ -22,6 +22,7 @@ type Spec struct {
 	RetryOrder  core.RetryOrder `json:",omitempty"`
 	FairBy      string          `json:",omitempty"` // see core.Binding
 	OrderBy     string          `json:",omitempty"` // see core.Binding
+	HoldFailed  bool            `json:",omitempty"` // see core.EngineConfig
 
 	Retry           core.RetryPolicy
 	RetryTypes      []core.RetryRule
@@ -162,4 +163,13 @@ func (s Spec) withDefaults() Spec {
 	s.Restart.Max = cmp.Or(s.Restart.Max, d.Restart.Max)
 	s.Restart.Limit = cmp.Or(s.Restart.Limit, d.Restart.Limit)
 	return s
+}
+
+// SetRetryOrder sets RetryOrder and HoldFailed from one setting.
+func (s *Spec) SetRetryOrder(order core.RetryOrder) {
+	s.RetryOrder = order
+	s.HoldFailed = order == core.RetryHold
+	if s.HoldFailed {
+		s.RetryOrder = core.RetryStrict
+	}
 }

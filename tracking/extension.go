@@ -22,7 +22,7 @@ func (t *Tracker) Extension(process string) core.Extension {
 func (t *Tracker) ExtensionWith(process string, onOutage OutagePolicy) core.Extension {
 	h := &hooks{Tracker: t, process: process, required: onOutage == OutageWait}
 	return core.Extension{
-		Stage:      &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled},
+		Stage:      &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled, Resumed: h.resumed},
 		Middleware: t.trackHandler,
 		Publish:    h.publish,
 		Listener:   t.listen,

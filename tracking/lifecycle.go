@@ -89,6 +89,8 @@ func (o *Options) touch(e *edit, now time.Time) {
 		e.due = now.Add(min(time.Minute, o.Retention))
 	case e.State == StateActive:
 		e.due = now.Add(activeLease)
+	case e.BlocksKey() && e.RunAt.IsZero(): // It waits for an operator.
+		e.due = now.Add(o.retention(StateInactive))
 	case e.State == StateDelayed || e.State == StateFailed:
 		e.due = e.RunAt
 	case e.State.Finished():

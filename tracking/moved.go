@@ -16,6 +16,7 @@ func (t *Tracker) Moved(ctx context.Context, from, to string, ids []string) erro
 				e.Process = to
 				e.origin = ""
 				e.changed = true
+				e.leaveKey()
 				for i := range e.publishes {
 					e.publishes[i].queue = ""
 				}

@@ -104,7 +104,8 @@ func (r *run) finish(cancel bool) *update {
 	if end.Wait != nil {
 		u.heldBy = end.Wait.Reason
 	}
-	if end.Next != nil {
+	u.blocksKey = end.BlocksKey && end.Next != nil
+	if end.Next != nil && end.Reason != core.ReasonHeld {
 		u.runAt = a.FinishedAt.Add(end.Delay)
 	}
 	r.addCheckpointLocked(u, end)

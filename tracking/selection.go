@@ -86,6 +86,7 @@ type Ref struct {
 	ID, Process string
 	State       State
 	FinishedAt  time.Time
+	BlocksKey   bool // see Job.BlocksKey
 
 	key      string
 	identity identity
@@ -102,7 +103,7 @@ func (r Ref) Describes(envelope *core.Job) bool {
 func refOf(r *record, byState bool) Ref {
 	ref := Ref{
 		Process: unique.Make(r.Process).Value(), State: unique.Make(r.State).Value(), FinishedAt: r.FinishedAt,
-		key: strings.Clone(r.key()), byState: byState,
+		BlocksKey: r.BlocksKey(), key: strings.Clone(r.key()), byState: byState,
 	}
 	ref.ID = ref.key[:len(r.ID)]
 	if r.current() != nil {

@@ -52,6 +52,8 @@ type update struct {
 	heldBy  string    // why the job was postponed although it is due
 	failed  bool      // the run has failed, although the job keeps its attempt
 	runAt   time.Time // end of the delay that follows
+	// blocksKey reports that the later jobs of its ordering key wait for the job.
+	blocksKey bool
 
 	// checkpointed is the job with the checkpoint that its run has left. It is nil if that is unchanged.
 	checkpointed *core.Job
@@ -146,6 +148,9 @@ func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
 			return
 		}
 	}
+	if !p.current {
+		e.followBlocker(u)
+	}
 	switch {
 	case p.current && e.accepts(u, state):
 		e.advance(u, now)
@@ -199,6 +204,7 @@ func (e *edit) show(p *publish, u *update) {
 	if !e.visible() {
 		e.Job = Job{ID: e.ID, CreatedAt: createdAt(u)}
 	}
+	earlier := e.Job
 	e.Job = Job{
 		ID: e.ID, Seq: e.Seq, CreatedAt: e.CreatedAt, Attempts: e.Attempts,
 		Process: u.process, Type: core.CutText(u.job.Type, maxTypeBytes), State: StateInactive,
@@ -216,6 +222,9 @@ func (e *edit) show(p *publish, u *update) {
 	if u.attempt.Outcome == "" && u.runAt.After(u.at) {
 		e.State = StateDelayed
 		e.RunAt = u.runAt
+	}
+	if earlier.BlocksKey() && e.State == StateInactive { // See followBlocker.
+		e.Reason = earlier.Reason
 	}
 	e.emit(EventEnqueue, u.at)
 }
@@ -298,6 +307,8 @@ func (e *edit) advance(u *update, now time.Time) {
 		e.promote(u.at)
 		e.State = StateInactive
 		e.Reason = u.reason
+	case u.blocksKey:
+		e.blockKey(u)
 	case u.heldBy != "" && u.ran:
 		e.conclude(core.OutcomeReleased, u.heldBy, u.attempt.Error, u.attempt.FinishedAt)
 	case u.heldBy != "":

@@ -100,7 +100,7 @@ func (k *filingKey) hold(msg *message, item core.Settlement) {
 		k.returned = msg
 		msg.found = 0
 	}
-	if item.Verdict == core.VerdictRetry && k.blockedAt.IsZero() {
+	if item.BlocksKey && k.blockedAt.IsZero() {
 		k.blockedAt = time.Now()
 	}
 }
@@ -176,6 +176,7 @@ func (q *queue) addKeyStats(b core.Binding, stats *core.QueueStats) {
 			continue
 		}
 		entry := core.BlockedKey{Key: key.name, JobID: jobIDOf(key.returned.body), Behind: backlog.Jobs, Seconds: time.Since(key.blockedAt).Seconds()}
+		entry.Held = core.IsHold(time.Until(key.restsUntil))
 		if key.returned.claim == nil {
 			entry.Behind--
 		}
@@ -184,7 +185,7 @@ func (q *queue) addKeyStats(b core.Binding, stats *core.QueueStats) {
 	stats.Keys = &core.KeyStats{
 		Largest:     highest(backlogs, func(k core.KeyBacklog) float64 { return float64(k.Jobs) }),
 		Oldest:      highest(backlogs, func(k core.KeyBacklog) float64 { return k.OldestSeconds }),
-		Blocked:     highest(blocked, func(k core.BlockedKey) float64 { return k.Seconds }),
+		Blocked:     highest(blocked, func(k core.BlockedKey) float64 { return float64(k.Behind) }),
 		BlockedKeys: int64(len(blocked)),
 	}
 }

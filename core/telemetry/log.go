@@ -78,6 +78,9 @@ func (l *logListener) finished(e *core.Event) {
 		}
 	case core.OutcomeRequeued:
 		level, message = slog.LevelWarn, "job.retry"
+		if e.Reason == core.ReasonHeld {
+			level, message = slog.LevelError, "job.held"
+		}
 	case core.OutcomeDead:
 		level, message = slog.LevelError, "job.dead"
 	case core.OutcomeDiscarded:

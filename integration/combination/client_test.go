@@ -85,6 +85,9 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	if h.holdsFailed {
+		go c.retryHeldJobs(ctx)
+	}
 	for i, s := range steps {
 		hostID := c.awaitTimeOf(ctx, s)
 		e := &event{step: s, index: i, hostID: hostID, period: period{begin: time.Now()}}

@@ -146,7 +146,7 @@ func handle(ctx context.Context, job *core.Job, r run, report func(run)) (result
 func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.Context, work time.Duration) string) {
 	s := scriptOf(job)
 	r.ID = rand.Int64()
-	r.Identity, r.Attempt, r.Deferrals, r.Start = identityOf(job), job.Attempt, job.Meta.Deferred(), time.Now()
+	r.Identity, r.Attempt, r.Deferrals, r.Start = identityOf(job), job.Attempt, deferralsOf(job), time.Now()
 	if deadline, set := job.Meta.Deadline(); set {
 		r.Deadline = deadline
 	}

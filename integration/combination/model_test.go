@@ -36,6 +36,7 @@ var rules = map[string]func(model){
 	"rate":        model.rateHolds,
 	"concurrency": model.concurrencyHolds,
 	"limit":       model.concurrencyLimitHolds,
+	"priority":    model.priorityHoldsWithinLimits,
 
 	"checkpoint": model.checkpointsAreOwn,
 	"resume":     model.runsResume,

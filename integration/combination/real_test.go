@@ -136,9 +136,9 @@ func (p plan) scenario(seed int, b e2e.Broker) scenario {
 		if seed%2 == 0 {
 			s.useEveryFeature()
 		}
-		// With a mapping, the client's jobs would go to Kafka's due topic, which has no strict order.
+		// With a mapping, the client's jobs go to Kafka's due topic. One strict plan covers that, and one the job topic.
 		if p.broker == "Kafka" && s.isStrict {
-			s.mapped = false
+			s.mapped = p.has(actReboot)
 		}
 	})
 	s.steps = slices.DeleteFunc(s.steps, func(next step) bool {

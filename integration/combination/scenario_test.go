@@ -33,6 +33,7 @@ type settings struct {
 	bulkWait           time.Duration
 	ordering           core.Ordering
 	isStrict           bool // later jobs of a key wait for a retry
+	holdsFailed        bool // they wait for a job that has failed for good, too
 	hasPriorities      bool
 	hasMoves           bool // no id is used twice then, so that it names a record in any process
 	isFair             bool // tenants take turns
@@ -232,6 +233,12 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.tracked() && (s.variant == crashes || s.variant == outside) {
 		s.addHastyActions()
 	}
+	if s.holdsFailed {
+		s.holdFailures()
+	}
+	if s.limitsTenantsInTurn() {
+		s.addFlood(r)
+	}
 	return s
 }
 
@@ -253,7 +260,7 @@ func (s settings) newJob(r *rand.Rand, earlier []*jobSpec) *jobSpec {
 	if s.hasPriorities {
 		job.priority = pick(r, "", "critical", "high", "low")
 	}
-	if len(earlier) > 0 && r.IntN(4) == 0 && !s.hasMoves {
+	if len(earlier) > 0 && r.IntN(4) == 0 && !s.hasMoves && !s.holdsFailed {
 		job.id = pickRecent(r, earlier).id
 	}
 	return job
@@ -264,7 +271,9 @@ func (s settings) config(extra ...string) string {
 	lines := append(slices.Clip(extra), "max_crashes: 20", "shutdown_timeout: 1s",
 		fmt.Sprint("concurrency: ", s.concurrency), fmt.Sprint("ordering: ", s.ordering),
 		fmt.Sprintf("retry: {type: fixed, max_attempts: %d, base_delay: 700ms, jitter: 0}", maxAttempts))
-	if s.isStrict {
+	if s.holdsFailed {
+		lines = append(lines, "retry_order: hold")
+	} else if s.isStrict {
 		lines = append(lines, "retry_order: strict")
 	}
 	if s.hasPriorities {

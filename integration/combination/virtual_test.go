@@ -135,6 +135,11 @@ func pickBroker(r *rand.Rand, s *settings) drivertest.Shape {
 		s.isStrict = !s.isFair && r.IntN(3) > 0
 	}
 	s.hasPriorities = shape.Priority && s.ordering == core.OrderingNone && pick(r, true, false)
+	if s.isFair && s.hasPriorities {
+		s.limit = max(s.limit, 1)
+		s.limitByTenant = true
+	}
+	s.holdsFailed = s.isStrict && s.tracked() && !s.hasWorkflows && s.burst == 1
 	return shape
 }
 
@@ -225,7 +230,7 @@ func (s *simulation) commits() []string { return nil }
 func errorOf(result string) error {
 	scripted := errors.New("scripted")
 	return map[string]error{
-		"": context.Canceled, "SUCCESS": nil, "RETRY": scripted, yielded: core.ErrYield,
+		"": context.Canceled, "SUCCESS": nil, "RETRY": scripted, yielded: core.ErrYield, heldResult: core.Fail(errHeld),
 		"FAIL": core.Fail(scripted), "DISCARD": core.Discard(scripted), "DEFER": core.Defer(scripted),
 	}[result]
 }

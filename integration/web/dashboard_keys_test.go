@@ -29,7 +29,7 @@ func (b browser) testKeys(t *testing.T) {
 	p.visit("")
 	p.see("td", "<b>account</b>")
 	p.checkAccessibility("keys-overview-phone")
-	p.press("a", "Open the failing job")
+	p.press("a", "Open the blocking job")
 	p.see("body", "HTTP 503")
 
 	s.call("POST /api/v1/jobs/failing/cancel", "", http.StatusNoContent)

@@ -16,7 +16,8 @@ func checkKeys(p transport.Process, t transport.Transport) {
 	ordering := core.Ordering(transport.Get[string](p, "ordering"))
 	isFair := transport.Get[string](p, "fair_by") != ""
 	hasOrderBy := transport.Get[string](p, "order_by") != ""
-	isStrict := transport.Get[string](p, "retry_order") == string(core.RetryStrict)
+	retryOrder := core.RetryOrder(transport.Get[string](p, "retry_order"))
+	isStrict := retryOrder == core.RetryStrict || retryOrder == core.RetryHold
 	hasLevels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
 	switch {
 	case isFair && !t.Traits.Keyed:
@@ -30,7 +31,7 @@ func checkKeys(p transport.Process, t transport.Transport) {
 	case isFair && ordering != core.OrderingNone:
 		p.Errorf("fair_by", "cannot be combined with an ordering, whose keys take turns already: remove one of them")
 	case isStrict && ordering != core.OrderingKey && ordering != core.OrderingPartition:
-		p.Errorf("retry_order", "cannot be strict with ordering: %s: set ordering to key, or leave retry_order out", ordering)
+		p.Errorf("retry_order", "cannot be %s with ordering: %s: set ordering to key, or leave retry_order out", retryOrder, ordering)
 	case !t.Traits.Keyed:
 		return
 	case ordering == core.OrderingPartition || ordering == core.OrderingQueue:

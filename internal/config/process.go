@@ -104,8 +104,9 @@ func (p *Process) loadSpec(s section) {
 	p.Ordering = core.Ordering(get[string](s, "ordering"))
 	p.FairBy = get[string](s, "fair_by")
 	p.OrderBy = get[string](s, "order_by")
-	if get[string](s, "retry_order") == string(core.RetryStrict) { // The default stays out of the fingerprint.
-		p.RetryOrder = core.RetryStrict
+	retryOrder := core.RetryOrder(get[string](s, "retry_order"))
+	if retryOrder != core.RetryRelaxed { // The default stays out of the fingerprint.
+		p.SetRetryOrder(retryOrder)
 	}
 	p.HandlerTimeout = cmp.Or(get[time.Duration](s, "handler_timeout"), -1) // 0s means none
 	p.ShutdownTimeout = get[time.Duration](s, "shutdown_timeout")

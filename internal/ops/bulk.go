@@ -141,13 +141,20 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 
 func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
 	err := b.each(ctx, s, func(refs []tracking.Ref) error {
-		var others []tracking.Ref
+		var blocking, others []tracking.Ref
 		for _, ref := range refs {
-			if ref.State == tracking.StateDead {
+			switch {
+			case ref.State == tracking.StateDead:
 				b.dead = append(b.dead, ref)
-			} else {
+			case ref.BlocksKey && b.action == ActionRetry:
+				blocking = append(blocking, ref)
+			default:
 				others = append(others, ref)
 			}
+		}
+		err := b.resumeAll(ctx, blocking)
+		if err != nil {
+			return err
 		}
 		if err := b.change(ctx, others); err != nil || len(b.dead) < deadRound {
 			return err
@@ -184,6 +191,11 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 	case ActionRemove:
 		errs, err = b.RemoveAll(ctx, refs)
 	}
+	return b.tally(refs, errs, err)
+}
+
+// tally adds the result of each job to the report. It returns err, which is the error of the whole batch.
+func (b *bulk) tally(refs []tracking.Ref, errs []error, err error) error {
 	for i, err := range errs {
 		switch {
 		case unlessResumed(err) == nil:

@@ -75,6 +75,9 @@ func Explain(s *host.Service, process *config.Process) (Explanation, error) {
 		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
 		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(s.Config(), process),
 	}
+	if process.HoldFailed {
+		e.RetryOrder = core.RetryHold
+	}
 	for _, rule := range process.RetryTypes {
 		e.Retries = append(e.Retries, retrySchedule(rule.Pattern, rule.Policy))
 	}
@@ -116,6 +119,9 @@ func retrySchedule(types string, policy core.RetryPolicy) RetrySchedule {
 
 func outcomes(p *config.Process) []Outcome {
 	dead := func(reason string) string {
+		if p.HoldFailed && reason != core.ReasonMalformed {
+			return "held first in its key (" + reason + ")"
+		}
 		if p.DeadLetter.Driver == processes.DeadLogOnly {
 			return "logged and dropped (" + reason + ")"
 		}

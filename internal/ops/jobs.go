@@ -68,6 +68,9 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	if job.BlocksKey() {
+		return j.resume(ctx, id, 0)
+	}
 	// A broker can dead-letter a waiting job by itself, for example after a TTL.
 	if job.State == tracking.StateDead || job.State == tracking.StateInactive || job.Reason == tracking.ReasonLost {
 		found, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {

@@ -25,7 +25,7 @@ type ProcessStats struct {
 	Lag           *int64         `json:"lag"`
 	Blocked       string         `json:"blocked,omitempty" doc:"Why no worker can receive some of the ready jobs, if the broker is the cause."`
 	Waiting       *core.Waiting  `json:"waiting,omitempty" doc:"The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown."`
-	Keys          *core.KeyStats `json:"keys,omitempty" doc:"Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis."`
+	Keys          *core.KeyStats `json:"keys,omitempty" doc:"Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis, or a strict order on Kafka."`
 	Scope         string         `json:"scope,omitempty" enum:"fleet,host" doc:"Whose jobs the rates and times cover. Absent if no host reports them."`
 	Activity
 	Rate   *float64 `json:"rate" doc:"Completed, discarded and dead jobs per second."`

@@ -25,7 +25,14 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 	if err != nil {
 		return core.QueueStats{}, err
 	}
-	return inspect.Stats(ctx, cfg, d.sources.InFlight)
+	stats, err := inspect.Stats(ctx, cfg, d.sources.InFlight)
+	if err != nil || !cfg.StrictOrder {
+		return stats, err
+	}
+	err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) error {
+		return group.AddBlockedKeys(ctx, cfg, adm, &stats)
+	})
+	return stats, err
 }
 
 // Diagnose implements transport.Diagnoser.

@@ -77,7 +77,11 @@ func configKeys() []schema.Key {
 
 func configure(p transport.Process) any {
 	p.SetDefault("kafka.group", p.Name())
-	p.SetDefault("kafka.retry_order", transport.Get[string](p, "retry_order"))
+	retryOrder := core.RetryOrder(transport.Get[string](p, "retry_order"))
+	if retryOrder == core.RetryHold { // The engine does the rest.
+		retryOrder = core.RetryStrict
+	}
+	p.SetDefault("kafka.retry_order", string(retryOrder))
 	o := Options{
 		Group:            transport.Get[string](p, "kafka.group"),
 		OwnPrefix:        transport.Get[string](p, "own_prefix"),

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -24,7 +25,9 @@ func (d *Driver) addKeyStats(ctx context.Context, queue string, stats *core.Queu
 	}
 	readBlocked := func(row pgsql.Row) error {
 		var b core.BlockedKey
-		err := row.Scan(&b.Key, &b.JobID, &b.Behind, &b.Seconds)
+		var restSeconds int64
+		err := row.Scan(&b.Key, &b.JobID, &b.Behind, &b.Seconds, &restSeconds)
+		b.Held = core.IsHold(time.Duration(restSeconds) * time.Second)
 		b.JobID = pgsql.FromText(b.JobID)
 		blocked = append(blocked, b)
 		return err
@@ -32,12 +35,12 @@ func (d *Driver) addKeyStats(ctx context.Context, queue string, stats *core.Queu
 	err := runUnlessLocked(ctx, d.work, limitCountWait,
 		pgsql.Exec(countKeys, queue, exactCounts).Into(&running, &resting, &blockedKeys),
 		query(readBacklog, selectBacklogs, queue, keyqueue.Listed, exactKeyCounts, pgsql.Qualify(d.options.Schema, jobsTable), samplePages),
-		query(readBlocked, selectBlocked, queue, keyqueue.Listed, exactKeyCounts+1))
+		query(readBlocked, selectBlocked, queue, keyqueue.Listed, exactKeyCounts+1, keyqueue.Examined))
 	if err != nil {
 		return err
 	}
 	stats.Keys = keyqueue.Summarize(backlogs)
-	stats.Keys.Blocked = append(stats.Keys.Blocked, blocked...)
+	stats.Keys.Blocked = keyqueue.ListBlocked(blocked)
 	stats.Keys.BlockedKeys = blockedKeys
 	// Behind a large backlog, the count of the first rows misses running jobs.
 	if *stats.Ready+*stats.InFlight > exactCounts {

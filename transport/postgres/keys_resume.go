@@ -39,7 +39,7 @@ func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID strin
 
 // HeldRetries implements core.RetryHolder. After an error it returns none, and the keeper reports the outage.
 func (s *source) HeldRetries() (held []*core.Delivery) {
-	if s.binding.RetryOrder != core.RetryStrict || s.keys == nil {
+	if s.keys == nil {
 		return nil
 	}
 	err := run(s.fetching, s.driver.work, query(func(row pgsql.Row) error {

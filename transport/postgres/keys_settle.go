@@ -20,7 +20,7 @@ const (
 		WHERE id = ANY ($1) AND ((id, claim) IN (SELECT * FROM unnest($1::uuid[], $2::bigint[]))) IS TRUE`
 
 	// returnToKey is for the key $1 of a job that has returned to its front. $2 is the claim of an ordering key, $3 the rest
-	// in microseconds, $4 the job's id unless it was only requeued, $5 whether it has failed, and $6 whether the turn has ended.
+	// in microseconds, $4 the job's id unless it was only requeued, $5 whether it blocks the key, and $6 whether the turn has ended.
 	returnToKey = `UPDATE {schema}.consumer_job_keys SET claim = CASE WHEN NOT $6::boolean THEN claim END, idle = false,
 			held_job = coalesce($4, held_job), blocked_at = CASE WHEN $5::boolean THEN coalesce(blocked_at, now()) ELSE blocked_at END,
 			turn_at = CASE WHEN $3::bigint > 0 THEN clock_timestamp() + $3 * interval '1 microsecond'
@@ -94,7 +94,8 @@ func returnStatement(item *settlement, endsTurn bool) pgsql.Statement {
 	if item.Verdict != core.VerdictRelease {
 		heldJob = new(pgsql.Text(keyqueue.JobID(item.Next)))
 	}
-	return pgsql.Exec(returnToKey, item.row.key, claim, microseconds(item.Delay), heldJob, item.Verdict == core.VerdictRetry, endsTurn)
+	blocksKey := item.BlocksKey || item.Verdict == core.VerdictRetry
+	return pgsql.Exec(returnToKey, item.row.key, claim, microseconds(item.Delay), heldJob, blocksKey, endsTurn)
 }
 
 // endedClaims returns the claims that have no unsettled job beside these.

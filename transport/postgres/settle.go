@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 )
 
 // Each statement changes a row only under the claim of its delivery, so a repeat changes nothing.
@@ -186,7 +187,7 @@ func (s *source) statementFor(item *settlement) pgsql.Statement {
 	if item.returnsToKey() {
 		return counted(&item.changed, holdRow, r.id, r.claim, item.Next)
 	}
-	return counted(&item.changed, retryRow, r.id, r.claim, item.Next, retryLevel(r.level, item.Next), microseconds(item.Delay))
+	return counted(&item.changed, retryRow, r.id, r.claim, item.Next, retryLevel(r.level, item.Next), microseconds(keyqueue.DelayOutsideKey(&item.Settlement)))
 }
 
 func rowsOf(items []*settlement) []*claimedRow {

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -31,7 +32,7 @@ func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID strin
 // HeldRetries implements core.RetryHolder. After an error it returns none, and the receiver reports the outage.
 func (s *source) HeldRetries() (held []*core.Delivery) {
 	q := s.queue
-	if q.Binding.RetryOrder != core.RetryStrict {
+	if !q.Keys.Keyed {
 		return nil
 	}
 	ctx := broker.InBackground(s.maintenance.ctx, broker.Patience)
@@ -41,7 +42,8 @@ func (s *source) HeldRetries() (held []*core.Delivery) {
 		held = append(held, &core.Delivery{Body: []byte(entry.Body()), Native: entry})
 	}
 	s.heldOffset = keyqueue.NextOffset(s.heldOffset, held)
-	return held
+	// The key of a limited tenant rests too.
+	return slices.DeleteFunc(held, func(d *core.Delivery) bool { return !d.Native.(keyspace.Entry).IsOrdered() })
 }
 
 // Expedite implements core.RetryHolder. After an error the engine finds the same jobs again.
@@ -63,7 +65,7 @@ func hasFiledJobs(ctx context.Context, q *broker.Queue) bool {
 
 // addFiled adds the jobs that wait under keys. The first job of a resting ordering key counts as delayed.
 func (c *counts) addFiled(ctx context.Context, q *broker.Queue) error {
-	reply, err := script.CountKeys.Run(ctx, q.Client(), q.Keys.Groups.After(), keyqueue.Listed).Slice()
+	reply, err := script.CountKeys.Run(ctx, q.Client(), q.Keys.Groups.After(), keyqueue.Examined).Slice()
 	if err != nil {
 		return err
 	}
@@ -77,9 +79,14 @@ func (c *counts) addFiled(ctx context.Context, q *broker.Queue) error {
 	}
 	c.keys = keyqueue.Summarize(backlogs)
 	c.keys.BlockedKeys = reply[2].(int64)
-	for row := reply[4].([]any); len(row) > 0; row = row[4:] {
-		c.keys.Blocked = append(c.keys.Blocked, core.BlockedKey{Key: row[0].(string), JobID: row[1].(string), Behind: row[2].(int64), Seconds: secondsOf(row[3])})
+	var blocked []core.BlockedKey
+	for row := reply[4].([]any); len(row) > 0; row = row[5:] {
+		rest := time.Duration(row[4].(int64)) * time.Millisecond
+		blocked = append(blocked, core.BlockedKey{
+			Key: row[0].(string), JobID: row[1].(string), Behind: row[2].(int64), Seconds: secondsOf(row[3]), Held: core.IsHold(rest),
+		})
 	}
+	c.keys.Blocked = keyqueue.ListBlocked(blocked)
 	if filed > resting && len(c.keys.Oldest) > 0 {
 		c.noteDueTime(c.keys.Oldest[0].OldestSeconds)
 	}

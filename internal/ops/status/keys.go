@@ -13,7 +13,7 @@ import (
 // minKeyBlock lets the first retries of a job pass without a problem.
 const minKeyBlock = 10 * time.Second
 
-// blockedKeys has one problem for each process, which describes the key that is blocked longest.
+// blockedKeys has one problem for each process, which describes the key that matters most.
 func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
 	for _, q := range f.queues() {
 		key, found := q.blockedKey()
@@ -22,10 +22,14 @@ func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
 		}
 		problem := Problem{
 			Severity: Warning, Subject: q.Process, Processes: []string{q.Process},
-			Message: fmt.Sprintf("key %s of process %s has been blocked for %s by the failing job %s, with %s behind it",
+			Message: fmt.Sprintf("key %s of process %s has been blocked for %s by job %s, with %s behind it",
 				strconv.Quote(key.Key), q.Process, span(seconds(key.Seconds)), strconv.Quote(key.JobID), count(key.Behind, "job", "jobs")),
 			Remedy: "remove the cause and run " + idCommand("jobs", "retry", key.JobID) + ", or skip the job with " + idCommand("jobs", "cancel", key.JobID),
 			Page:   page("job", "id", key.JobID, "process", q.Process), Command: showCommand("jobs", key.JobID),
+		}
+		if key.Held {
+			problem.Severity = Critical
+			problem.Message += "; the job has failed for good, and waits for an operator"
 		}
 		if f.config.Tracking == nil {
 			problem.Remedy = "remove the cause; the key goes on when the job has succeeded or died; with tracking, you can also retry or cancel the job at once"
@@ -40,10 +44,10 @@ func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
 	return problems, nil
 }
 
-// blockedKey returns the key that has been blocked longest, of those that hold up a job.
+// blockedKey returns the first key that needs an operator, or has held up a job for a while.
 func (q queue) blockedKey() (key core.BlockedKey, found bool) {
 	blocked := orZero(q.Keys).Blocked
-	i := slices.IndexFunc(blocked, func(k core.BlockedKey) bool { return k.Behind > 0 && seconds(k.Seconds) >= minKeyBlock })
+	i := slices.IndexFunc(blocked, func(k core.BlockedKey) bool { return k.Held || (k.Behind > 0 && seconds(k.Seconds) >= minKeyBlock) })
 	if i < 0 {
 		return key, false
 	}
@@ -54,5 +58,11 @@ func (q queue) blockedKey() (key core.BlockedKey, found bool) {
 func (q queue) isOldestKeyBlocked() bool {
 	keys := orZero(q.Keys)
 	_, isReported := q.blockedKey()
-	return isReported && len(keys.Oldest) > 0 && slices.ContainsFunc(keys.Blocked, func(k core.BlockedKey) bool { return k.Key == keys.Oldest[0].Key })
+	if !isReported || len(keys.Oldest) == 0 {
+		return false
+	}
+	// Kafka lists only the blocked keys, so another key may have an older job.
+	oldest := keys.Oldest[0]
+	isOldestJob := seconds(orZero(q.OldestSeconds)-oldest.OldestSeconds) < minKeyBlock
+	return isOldestJob && slices.ContainsFunc(keys.Blocked, func(k core.BlockedKey) bool { return k.Key == oldest.Key })
 }

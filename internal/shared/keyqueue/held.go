@@ -1,6 +1,10 @@
 package keyqueue
 
-import "github.com/goconsumer/consumer/core"
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
 
 // HeldPage is the most jobs that one call of core.RetryHolder.HeldRetries returns. The next call continues
 // after them.
@@ -26,4 +30,13 @@ func JobID(envelope []byte) string {
 		return ""
 	}
 	return job.ID
+}
+
+// DelayOutsideKey returns the delay of a retry that does not stay first in its key. A job that was filed before its
+// queue had an ordering cannot be held there, so it is filed again at once.
+func DelayOutsideKey(item *core.Settlement) time.Duration {
+	if item.BlocksKey && core.IsHold(item.Delay) {
+		return 0
+	}
+	return item.Delay
 }

@@ -82,9 +82,14 @@ func ruleFaults() []mutant {
 			new: "t.sequence.waiting = slices.Insert(t.sequence.waiting, 0, t)",
 		},
 		{
-			says: "strict order", bug: "a strict retry leaves its key", file: "core/task.go",
-			old: "return !isNotDue && t.settings",
-			new: "return isNotDue && t.settings",
+			says: "strict order", bug: "a strict retry leaves its key", file: "core/blocking.go",
+			old: "return !isNotDue && t.retriesInPlace()",
+			new: "return isNotDue && t.retriesInPlace()",
+		},
+		{
+			says: "priority", bug: "the least urgent job gets the next permit", file: "core/waitlist.go",
+			old: "cmp.Compare(a.level(), b.level())",
+			new: "cmp.Compare(b.level(), a.level())",
 		},
 		{
 			says: "key overlap", bug: "the next job of a key does not wait", file: "core/sequencer.go",

@@ -179,6 +179,15 @@ func (s *Reader) Heads(ctx context.Context) (map[int32]*kgo.Record, error) {
 	return heads, nil
 }
 
+// SkipTo passes over the records of a partition before an offset, unless they are fetched already.
+func (s *Reader) SkipTo(number int32, offset int64) {
+	next, isOpen := s.Next[number]
+	if isOpen && offset > max(next, s.fetched[number].next) {
+		delete(s.fetched, number)
+		s.advance(number, offset)
+	}
+}
+
 // Drop ends the reading of a partition.
 func (s *Reader) Drop(number int32) {
 	delete(s.Next, number)

@@ -146,15 +146,15 @@ func (p *partition) fitsMetadata(offset int64) bool {
 // every record in flight, and one more, is retried in place.
 func (p *partition) metadataRoom() int {
 	const room = offsets.MaxPacked - offsets.HeaderBytes
-	if p.kind == dueTopic {
-		return room - offsets.CrashRecordBytes*offsets.MaxCrashRecords
-	}
 	retries := len(p.retries)
-	if p.strict {
+	if p.keys != nil {
 		retries += p.inFlight + 1
 	}
 	offsetBytes := int(varintSize(p.next - p.progress.Base))
 	crashBytes := offsets.CrashRangeBytes*min(len(p.crashes.Ranges), offsets.MaxCrashRanges) + (offsetBytes+1)*len(p.crashes.Records)
+	if p.kind == dueTopic {
+		crashBytes = offsets.CrashRecordBytes * offsets.MaxCrashRecords
+	}
 	return room - crashBytes - (offsetBytes+offsets.RetryBytes)*retries
 }
 

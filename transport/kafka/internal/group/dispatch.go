@@ -129,7 +129,22 @@ func (p *partition) head() *entry {
 			return p.ready[i]
 		}
 	}
+	if p.kind == dueTopic && len(p.retries) > 0 && !p.fitsMetadata(p.ready[0].record.Offset) {
+		p.moveLowestToFront()
+	}
 	return p.ready[0]
+}
+
+// moveLowestToFront is for the due topic, whose ready entries are not in the order of their offsets.
+func (p *partition) moveLowestToFront() {
+	i := slices.IndexFunc(p.ready, func(e *entry) bool { return e.record.Offset == p.progress.Base })
+	if i <= 0 {
+		return
+	}
+	lowest := p.ready[i]
+	lowest.dueRank = p.ready[0].dueRank
+	p.ready = slices.Delete(p.ready, i, i+1)
+	p.insertReady(lowest)
 }
 
 // dispatch moves e from ready to in flight.

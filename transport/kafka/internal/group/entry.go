@@ -83,6 +83,9 @@ func (e *entry) due() time.Time {
 	return message.Due(e.record)
 }
 
+// isHeld reports whether the job waits for an operator; see core.ReasonHeld.
+func (e *entry) isHeld() bool { return e.retry != nil && core.IsHold(time.Until(e.due())) }
+
 // JobID implements core.Identifier. A copy in the due topic has the id of its original.
 func (e *entry) JobID() string { return message.ID(e.record) }
 

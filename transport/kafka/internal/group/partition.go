@@ -72,8 +72,8 @@ type partition struct {
 	reserved           []*entry // the next commit lists them as in flight
 
 	// See strict.go and isolate.go.
-	keys    map[string]*keyQueue
-	blocked int // entries that wait in key queues
+	keys    map[string]*keyQueue // nil unless some of its records are in strict order
+	blocked int                  // entries that wait in key queues
 	// counted has the entries in flight whose state in retries counts one crash in advance.
 	counted []*entry
 
@@ -113,6 +113,9 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 		p.kind = dueTopic
 	case s.cfg.StrictOrder:
 		p.strict = true
+	}
+	// A process that only reads its job topics gets its published jobs through the due topic.
+	if s.cfg.StrictOrder && (p.kind == jobTopic || tp.topic == s.cfg.Inbox()) {
 		p.keys = map[string]*keyQueue{}
 	}
 	return p
@@ -140,7 +143,7 @@ func (p *partition) loadFetched(n int) {
 		if e == nil {
 			continue
 		}
-		if p.kind == jobTopic {
+		if p.kind == jobTopic || p.isStrictFor(e.record) {
 			p.enqueue(e)
 		} else {
 			p.delay(e)
@@ -212,6 +215,10 @@ func (p *partition) finish(from, to int64) {
 
 // insertReady inserts e by offset in a job topic, and in the order of becoming due in the due topic.
 func (p *partition) insertReady(e *entry) {
+	if p.kind == dueTopic && e.dueRank == 0 {
+		p.lastDueRank++
+		e.dueRank = p.lastDueRank
+	}
 	at, _ := slices.BinarySearchFunc(p.ready, e, func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(a.dueRank, b.dueRank), cmp.Compare(a.record.Offset, b.record.Offset))
 	})

@@ -22,7 +22,12 @@ type keyQueue struct {
 	blocked []*entry
 }
 
-// enqueue schedules a record of the job topic, or blocks it behind its key.
+// isStrictFor reports whether a strict order applies to r. A delayed or replayed job has no place in it.
+func (p *partition) isStrictFor(r *kgo.Record) bool {
+	return p.strict || (p.keys != nil && message.Due(r).IsZero())
+}
+
+// enqueue schedules a record that has no delay, or blocks it behind its key.
 func (p *partition) enqueue(e *entry) {
 	if key, ordered := p.strictKey(e.record); ordered {
 		if e.key = p.keys[key]; e.key != nil {
@@ -40,7 +45,7 @@ func (p *partition) enqueue(e *entry) {
 // another program's message, so that has none but its record key.
 func (p *partition) strictKey(r *kgo.Record) (key string, ordered bool) {
 	switch {
-	case !p.strict:
+	case !p.isStrictFor(r):
 		return "", false
 	case p.source.cfg.Binding.Ordering == core.OrderingPartition:
 		return "", true

@@ -58,6 +58,16 @@ func (p *Progress) IsFinished(offset int64) bool {
 	return found
 }
 
+// NextUnfinished returns the first offset from a position on that is not finished.
+func (p *Progress) NextUnfinished(offset int64) int64 {
+	for _, r := range p.Finished {
+		if r.From <= offset && offset < r.To {
+			return r.To
+		}
+	}
+	return max(offset, p.Base)
+}
+
 // Top returns the offset after the highest finished one.
 func (p *Progress) Top() int64 {
 	if len(p.Finished) == 0 {

@@ -10,7 +10,7 @@
 --   turns    sorted set: the groups that have entries or an ordered job in flight
 --   large    sorted set: the groups with 16 entries or more, by their size in steps of 16
 --   held     hash: group → id of the job that has returned to its front
---   blocked  sorted set: the groups whose first job has failed, by the time of that
+--   blocked  sorted set: the groups whose first job has failed or is deferred, by the time of that
 --   signal   stream: gets an element when a group gets a turn or a rest
 --   fence    never exists, so a Cluster refuses the whole script while the slot migrates
 keyed = {}
@@ -64,9 +64,13 @@ local function call_all(command, key, arguments)
 	return redis.call(command, key, unpack(arguments))
 end
 
+local function is_flight_score(score)
+	return string.find(string.lower(score), 'inf', 1, true) ~= nil
+end
+
 local function is_in_flight(name)
 	local score = redis.call('ZSCORE', keyed.turns, name)
-	return score and string.find(string.lower(score), 'inf', 1, true) ~= nil
+	return score and is_flight_score(score)
 end
 
 local function send_signal()
@@ -207,10 +211,10 @@ function keyed.put_back(consumer, entry, rest)
 	save_groups({group})
 end
 
--- hold notes which job has returned to the front of its group, and whether it has failed.
-function keyed.hold(entry, job_id, has_failed)
+-- hold notes which job has returned to the front of its group, and whether it blocks the key.
+function keyed.hold(entry, job_id, blocks_key)
 	try('HSET', keyed.held, group_of(entry), job_id)
-	if has_failed then
+	if blocks_key then
 		try('ZADD', keyed.blocked, 'NX', whole(now_us / 1000), group_of(entry))
 	end
 end

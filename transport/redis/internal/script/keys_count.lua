@@ -1,7 +1,7 @@
 -- Counts the filed jobs, and describes the groups that may be the largest or the oldest.
--- KEYS keys…   ARGV listed
--- Returns {jobs, resting ordering keys, blocked keys, {(key size age_ms)…}, {(key job_id behind age_ms)…}}.
-local listed, sample = tonumber(ARGV[1]), 100
+-- KEYS keys…   ARGV examined
+-- Returns {jobs, resting ordering keys, blocked keys, {(key size age_ms)…}, {(key job_id behind age_ms rest_ms)…}}.
+local examined, sample = tonumber(ARGV[1]), 100
 local names, seen = {}, {}
 local function add(found)
 	for _, name in ipairs(found) do
@@ -15,10 +15,11 @@ local function add_range(low, high)
 	add(redis.call('ZRANGEBYSCORE', keyed.turns, low, high, 'LIMIT', 0, sample))
 end
 
-local blocked = redis.call('ZRANGE', keyed.blocked, 0, listed - 1, 'WITHSCORES')
-for at = 1, #blocked, 2 do
-	add({blocked[at]})
+local blocked, blocked_names = redis.call('ZRANGE', keyed.blocked, 0, examined - 1, 'WITHSCORES'), {}
+for i = 1, #blocked / 2 do
+	blocked_names[i] = blocked[2 * i - 1]
 end
+add({unpack(blocked_names, 1, math.min(#blocked_names, sample))})
 add(redis.call('ZRANGE', keyed.large, -sample, -1))
 for level = 1, 5 do
 	add_range(whole(level * level_span), '(' .. whole((level + 1) * level_span))
@@ -39,13 +40,19 @@ for i, group in ipairs(groups) do
 		backlogs[#backlogs + 1] = entries[i] and math.max(now_ms - tonumber(string.sub(entries[i], 2, 14)), 0) or 0
 	end
 end
-for i = 1, #blocked / 2 do
-	local name = groups[i].name
-	local is_running = is_in_flight(name)
-	failed[#failed + 1] = string.sub(name, 2)
-	failed[#failed + 1] = redis.call('HMGET', keyed.held, name)[1] or ''
-	failed[#failed + 1] = math.max(groups[i].stored_size - (is_running and 0 or 1), 0)
+local blocking_jobs = call_all('HMGET', keyed.held, blocked_names)
+for i, group in ipairs(load_groups(blocked_names)) do
+	local score = redis.call('ZSCORE', keyed.turns, group.name)
+	local behind, rest = group.stored_size, 0
+	if score and not is_flight_score(score) then
+		behind = math.max(behind - 1, 0)
+		rest = math.max(tonumber(score) - resting - now_ms, 0)
+	end
+	failed[#failed + 1] = string.sub(group.name, 2)
+	failed[#failed + 1] = blocking_jobs[i] or ''
+	failed[#failed + 1] = behind
 	failed[#failed + 1] = math.max(now_ms - tonumber(blocked[2 * i]), 0)
+	failed[#failed + 1] = rest
 end
 local rests = 0
 if redis.call('EXISTS', keyed.held) == 1 then

@@ -10,7 +10,7 @@
 --   The suffix + clears the body's crash count, and > moves it to next.
 -- In a keyed queue, KEYS end with those of keys.lua and each body is an entry. A last argument q means that
 -- the caller claims next, so that other workers need no signal. These ops replace b, and rest the key for arg µs:
---   f at the front of its group   h the same, as a hold   H as a hold after a failure
+--   f at the front of its group   h the same, as a hold   H as a hold that blocks the key
 --   The job's id follows the suffix of h and H.
 -- Returns 'LOST' without a lease, or {codes, error, dropped dead letter…} with a code per job:
 --   1 settled, 0 not in processing, F dead-letter list full, E a command failed

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
@@ -159,7 +160,7 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 			body = []byte(storedBody(k, it.d))
 		}
 		body = k.WithPHPFields(k.WithListPriority(body, it.d.List), 1)
-		if it.Delay <= 0 {
+		if keyqueue.DelayOutsideKey(&it.Settlement) <= 0 {
 			return "r" + clearCount, body, int64(k.ListForJob(body)), nil
 		}
 		return "w" + clearCount, body, script.Micros(it.Delay), nil

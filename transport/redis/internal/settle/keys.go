@@ -40,7 +40,7 @@ func (it *item) encodeReturn(k *keyspace.Keys, moveCount string) (op string, nex
 		next = withBody(k, it.d, it.Next)
 	}
 	switch {
-	case it.Verdict == core.VerdictRetry:
+	case it.BlocksKey, it.Verdict == core.VerdictRetry:
 		return "H+" + keyqueue.JobID(it.Next), next
 	case it.Verdict == core.VerdictDefer:
 		return "h+" + keyqueue.JobID(it.Next), next

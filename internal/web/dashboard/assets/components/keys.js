@@ -32,7 +32,7 @@ function rowsOf({ process, keys }) {
 /** @param {KeyRow} row */
 function state({ process, blocked }) {
   if (!blocked) return "";
-  return html`<${Badge} state="Blocked" tone="amber" /> <a href=${link("job", { id: blocked.job_id, process })}>Open the failing job</a>`;
+  return html`<${Badge} state="Blocked" tone="amber" /> <a href=${link("job", { id: blocked.job_id, process })}>Open the blocking job</a>`;
 }
 
 /** @param {{processes: ProcessStats[]}} props */

@@ -43,11 +43,11 @@ function obstacle(process, fleet) {
 /** @param {{job: Job, fleet: Resource<Fleet>}} props */
 export function WaitReason({ job, fleet }) {
   const blocked = obstacle(useProcesses()?.find((p) => p.process === job.process), allHosts(fleet));
-  const reason = job.state === "failed" ? "" : job.reason;
+  const { reason } = job;
   const due = html`<${Time} at=${job.run_at} />`;
   return html`<${Note} title="Why it waits:">
     ${reason && `${capitalize(reason)}. `}
-    ${job.state === "failed" && html`Attempt ${job.attempt} failed. The next one is due ${due}.`}
+    ${job.state === "failed" && job.run_at && html`Attempt ${job.attempt} failed. The next one is due ${due}.`}
     ${job.state === "delayed" && html`It is due ${due}.`}
     ${job.state === "inactive" && !reason && (blocked ?? "No worker has started it yet.")}
     ${reason?.includes("concurrency limit") && html`<${LimitUsage} job=${job} />`}
