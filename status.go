@@ -33,6 +33,8 @@ type (
 	//	Page      string // The dashboard's page for it, such as #/hosts.
 	//	Command   string // A shell command that fixes it or shows its details.
 	Problem = status.Problem
+	// Incident stands for the problems that have one cause.
+	Incident = status.Incident
 	// Unchecked names kinds of problems that may exist without being listed.
 	//
 	// Its fields are:
@@ -54,8 +56,8 @@ func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 	return summary, ctx.Err()
 }
 
-// WithNotify makes a Worker post JSON to a webhook, such as that of Slack or Mattermost, when a
-// problem of [Client.Status] opens and when it ends. An empty url turns that off.
+// WithNotify makes a Worker post JSON to a webhook, such as that of Slack or Mattermost, when an
+// incident of [Client.Status] opens, gets worse or ends. An empty url turns that off.
 func WithNotify(url string) Option {
 	return func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {

@@ -24,8 +24,15 @@ type Decision struct {
 	Spared    bool  // the run has failed with Error, but a stage lets the job keep its attempt; see Stage.Ended
 }
 
-// Failed reports whether the run has used an attempt: the job is retried, or has no attempt left.
-func (d *Decision) Failed() bool { return d.Verdict == VerdictRetry || d.Reason == ReasonExhausted }
+// ReasonReleased is the Decision.Reason of a retry whose error has just this text. It uses an attempt, but is no
+// failure: the job has stepped back, for example from a lock.
+const ReasonReleased = "released"
+
+// Failed reports whether the run has failed: the job is retried, or has no attempt left.
+func (d *Decision) Failed() bool {
+	isRetried := d.Verdict == VerdictRetry && d.Reason != ReasonReleased
+	return isRetried || d.Reason == ReasonExhausted
+}
 
 // Policy converts handler results to decisions. It does no I/O, reads no clock and starts no
 // goroutines.
@@ -118,10 +125,14 @@ func (p *Policy) retried(job *Job, r Result, text string) Decision {
 	next := *job
 	next.Attempt++
 	next.Meta.SetLastError(text)
-	return Decision{
+	d := Decision{
 		Verdict: VerdictRetry, Outcome: OutcomeRequeued, Error: text, Next: &next,
 		Delay: delayOf(r, retry, job.Attempt, job),
 	}
+	if text == ReasonReleased {
+		d.Reason = ReasonReleased
+	}
+	return d
 }
 
 func (p *Policy) deferred(job *Job, r Result, text string) Decision {

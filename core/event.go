@@ -63,7 +63,7 @@ const ReasonSpared = "spared"
 // Failed reports whether the event is the end of a failure: a retry, a failed run that a stage has
 // spared, or a dead letter. ErrText has the error.
 func (e *Event) Failed() bool {
-	return e.Kind == EventFinished && (e.Outcome == OutcomeRequeued || e.Outcome == OutcomeDead)
+	return e.Kind == EventFinished && e.Reason != ReasonReleased && (e.Outcome == OutcomeRequeued || e.Outcome == OutcomeDead)
 }
 
 // Waiter is a job that is due and cannot start yet.

@@ -26,7 +26,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -51,7 +50,7 @@ func features(deadLetters host.Feature) []host.Feature {
 	return []host.Feature{
 		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
 		waiting.Feature, checkpoint.Feature,
-		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature, outcome.Feature, webhook.Feature(acceptingWebhook{}),
+		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature, outcome.Feature,
 	}
 }
 
@@ -88,6 +87,10 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 	if h.holdsFailed {
 		go c.retryHeldJobs(ctx)
 	}
+	finishWatching := func() {}
+	if h.variant == stalls {
+		finishWatching = c.watchStatus(t.Context())
+	}
 	for i, s := range steps {
 		hostID := c.awaitTimeOf(ctx, s)
 		e := &event{step: s, index: i, hostID: hostID, period: period{begin: time.Now()}}
@@ -117,6 +120,7 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 	if h.variant == outside {
 		c.readLastKeys(t.Context())
 	}
+	finishWatching()
 	h.addReports(t, env.reports())
 	h.addCommits(env.commits())
 	checkModel(t, h, counts)
@@ -266,7 +270,7 @@ func (c *client) readFinalState(ctx context.Context) {
 
 // pauseFleet pauses a process on all hosts, as a second operator.
 func pauseFleet(ctx context.Context, env environment, e *event, process string) (resume func()) {
-	operator := env.openClient(func(d core.Driver) core.Driver { return d })
+	operator := env.openClient(unwrapped)
 	_, _ = fleet.Pause(ctx, operator, process) // the store may be down
 	e.end = time.Now().Add(e.duration)
 	return func() {
@@ -278,3 +282,5 @@ func pauseFleet(ctx context.Context, env environment, e *event, process string) 
 		e.resumeTime = time.Since(e.end)
 	}
 }
+
+func unwrapped(d core.Driver) core.Driver { return d }

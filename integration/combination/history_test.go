@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
+	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -31,6 +32,9 @@ type history struct {
 
 	workflows     []*workflowRun
 	stepPublishes []*publish // one for each step of a workflow, whether or not it was published
+
+	statuses []status.Summary // in order
+	chat     *chat
 
 	// The final state.
 	records  map[address]tracking.Job

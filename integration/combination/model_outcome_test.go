@@ -2,20 +2,12 @@ package combination
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/tracking"
 )
-
-// acceptingWebhook lets hosts check the status and notify beside the other features.
-type acceptingWebhook struct{}
-
-func (acceptingWebhook) RoundTrip(request *http.Request) (*http.Response, error) {
-	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, request.Body.Close()
-}
 
 // reportedDeathsAreReal compares the dead jobs that the status check sees with the runs.
 func (m model) reportedDeathsAreReal() {

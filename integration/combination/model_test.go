@@ -50,6 +50,7 @@ var rules = map[string]func(model){
 
 	"record":  model.recordsMatchRuns,
 	"outcome": model.reportedDeathsAreReal,
+	"status":  model.stallsAreReported,
 
 	"workflow end":    model.workflowsEnd,
 	"workflow cancel": model.cancelledWorkflowsStartNothing,

@@ -70,6 +70,7 @@ const (
 	longJobs variant = "long jobs"
 	crashes  variant = "crashes" // see addCrashes
 	resends  variant = "resends" // the state store runs every third call twice, as after a lost reply on a Cluster
+	stalls   variant = "stalls"  // see addStall
 	outside  variant = "outside" // see outside_test.go
 )
 
@@ -94,6 +95,7 @@ const (
 	actLoseReply action = "lose reply"
 	actOutage    action = "outage" // calls fail
 	actStall     action = "stall"  // calls hang
+	actFreeze    action = "freeze" // the broker answers, but delivers nothing
 	actReboot    action = "reboot" // a real server stops and starts again
 	actCopy      action = "copy"   // the broker delivers the steps in flight a second time
 	actAwait     action = "await"  // the client waits for the end of the planned fault
@@ -233,6 +235,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.tracked() && (s.variant == crashes || s.variant == outside) {
 		s.addHastyActions()
 	}
+	if s.variant == stalls {
+		s.addStall(r)
+	}
 	if s.holdsFailed {
 		s.holdFailures()
 	}
@@ -275,6 +280,9 @@ func (s settings) config(extra ...string) string {
 		lines = append(lines, "retry_order: hold")
 	} else if s.isStrict {
 		lines = append(lines, "retry_order: strict")
+	}
+	if s.variant == stalls {
+		lines = append(lines, fmt.Sprint("backlog_warning: ", backlogWarning))
 	}
 	if s.hasPriorities {
 		lines = append(lines, "priority: levels")

@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -48,7 +49,7 @@ func TestVirtualClock(t *testing.T) {
 		names := filter(slices.Sorted(maps.Keys(rules)), func(name string) bool { return name != "commit" && n >= fixedSeeds })
 		counts.judge(t, scenarios, names)
 	})
-	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3} {
+	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3, stalls: n / 25} {
 		scenarios += count
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
@@ -68,6 +69,10 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 	s := generate(seed, func(r *rand.Rand, s *settings) {
 		s.variant = v
 		s.hasWorkflows = s.hasWorkflows || v == outside || v != ordinary && seed%2 == 0
+		if v == stalls { // Hosts then share their store.
+			s.hasWorkflows = true
+			s.fleet = true
+		}
 		if s.tracked() && v != outside && seed%5 == 0 {
 			s.notices = &notices{}
 		}
@@ -97,7 +102,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		scheme = "keyed"
 	}
 	w.Config = s.config() + fmt.Sprintf("transports: {redis: {url: '%s://broker'}}\nstate: {store: memory, fleet: %t}\n", scheme, s.fleet)
-	if seed%3 == 0 {
+	if seed%3 == 0 || v == stalls {
 		w.Config += "notify: {url: 'https://chat.test'}\n"
 	}
 	if s.tracked() {
@@ -117,7 +122,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		known.rebalanceTime = shape.Recovery + shape.Drain
 		known.appendsSuspects = true
 	}
-	play(t, s.steps, env, &history{settings: s.settings, traits: known}, counts)
+	play(t, s.steps, env, &history{settings: s.settings, traits: known, chat: &env.chat}, counts)
 }
 
 // pickBroker picks a kind of broker, and the order, fairness and priorities that it supports.
@@ -147,6 +152,7 @@ func pickBroker(r *rand.Rand, s *settings) drivertest.Shape {
 type simulation struct {
 	*sim.World
 	settings
+	chat    chat
 	network *network
 	broker  *drivertest.Memory
 	dead    map[string]*sim.DeadLetters
@@ -210,7 +216,7 @@ func (s *simulation) start() *node {
 	}
 	program := s.program(&n.link, n.driver)
 	program.Registry = registry
-	program.Features = append(program.Features, observer(n.id, s.reporter(n)))
+	program.Features = append(program.Features, webhook.Feature(&s.chat), observer(n.id, s.reporter(n)))
 	n.host = s.Start(program)
 	return n
 }
@@ -301,6 +307,13 @@ func (s *simulation) inject(e *event) (deleted [][]byte) {
 			if bytes.Contains(body, []byte(`"Step":`)) && !bytes.Contains(body, []byte(noticeType)) {
 				s.broker.Push(e.process, body)
 			}
+		}
+	case e.is(actFreeze):
+		over := make(chan struct{})
+		remove := s.broker.Inject(drivertest.Fault{Op: drivertest.OpReceive, Hold: over})
+		undo = func() {
+			remove()
+			close(over)
 		}
 	case e.is(actPurge):
 		deleted = s.purge(e.process, 0)

@@ -63,6 +63,8 @@ func TestStatusNamesADeferredJobThatHoldsUpOthersAmongManyBlockedKeys(t *testing
 		l.publishType("unknown", "deferred", `{}`, consumer.Key("k"))
 		later := l.publishMany("later", 2, consumer.Key("k"))
 		l.awaitOutput(`by job "deferred", with 2 jobs behind it (10 others are blocked too)`, "status")
+		l.awaitOutput(`is blocked by job "deferred"`, "jobs", "show", later[0])
+		l.awaitOutput(`is blocked by job \"deferred\"`, "peek", "--process=play", "--limit=20", "-o", "json")
 		wantRuns(t, l.ReadLedger()[10:])
 		l.cancel("deferred")
 		wantRuns(t, l.awaitRuns(12)[10:], later...)

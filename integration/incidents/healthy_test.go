@@ -106,7 +106,7 @@ func TestHangOfANewTypeIsAProblemOnlyIfOthersWait(t *testing.T) {
 		s.expectHealthyFor(40 * time.Second)
 		s.publish("jobs", "crm.sync", 20)
 		s.publish("jobs", "quick", 20)
-		s.awaitProblem(incident{id: "slots_busy:jobs", says: []string{`type "crm.sync" hold all slots`}})
+		s.awaitProblem(incident{id: "slots_busy:jobs", says: []string{`type "crm.sync" hold all slots`}, threshold: 80 * time.Second})
 		// The first jobs time out, and others of their type take the slots.
 		for range 30 {
 			sim.Advance(10 * time.Second)

@@ -37,7 +37,7 @@ func TestNoIncidentHidesAnother(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				// A lost host is listed for only 15 minutes, so a slow incident starts first.
+				// A slow incident starts first, which saves time.
 				if second.threshold > first.threshold && !second.shared {
 					play(t, onTables, second, first)
 				} else {
@@ -118,7 +118,7 @@ func (s *site) awaitProblem(i incident) {
 			return strings.HasPrefix(p.ID, i.id) && !slices.ContainsFunc(i.says, lacks)
 		})
 	})
-	s.await(time.Until(deadline), i.id+" is announced", func() bool { return s.chat.count("open", i.id) > 0 })
+	s.await(time.Until(deadline), i.id+" is announced", func() bool { return s.chat.count("opened", i.id) > 0 })
 }
 
 // expectOnly checks that there is one problem for each incident, and no other.
@@ -144,15 +144,16 @@ func (s *site) expectMessages(played []incident) {
 	s.t.Helper()
 	expected := 0
 	for _, i := range played {
-		opened := s.chat.count("open", i.id)
+		opened := s.chat.count("opened", i.id)
 		ended := s.chat.count("ended", i.id)
-		expected += opened + ended
+		worse := s.chat.count("worse", i.id)
+		expected += opened + worse + ended
 		senders := 1
 		if i.shared {
 			senders = len(s.connections)
 		}
-		if opened > senders || ended != 1 {
-			s.t.Errorf("%s has opened %d times and ended %d times", i.id, opened, ended)
+		if opened > senders || worse > 2 || ended != 1 {
+			s.t.Errorf("%s has opened %d times, got worse %d times and ended %d times", i.id, opened, worse, ended)
 		}
 	}
 	if all := s.chat.all(); len(all) != expected {

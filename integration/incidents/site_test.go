@@ -285,28 +285,42 @@ type chat struct {
 	// answer is the status code for every post, unless it is 0.
 	answer atomic.Int64
 
-	mu       sync.Mutex
-	messages []message
+	mu          sync.Mutex
+	messages    []message
+	requestedAt []time.Time
 }
 
 type message struct {
-	ID, State, Kind, Text string
-	body                  string
+	ID, State, Event, Kind, Severity, Text string
+	body                                   string
+	at                                     time.Time
 }
+
+// GoString is for failures that show whole posts.
+func (m message) GoString() string { return m.at.Format("\n15:04:05 ") + m.Text }
+
+// retryAfter comes with the status 429.
+const retryAfter = 90 * time.Second
 
 func (m message) String() string { return m.State + " " + m.ID }
 
 func (c *chat) RoundTrip(request *http.Request) (*http.Response, error) {
 	body, err := io.ReadAll(request.Body)
-	m := message{body: string(body)}
+	m := message{body: string(body), at: time.Now()}
 	if err := errors.Join(err, request.Body.Close(), json.Unmarshal(body, &m)); err != nil {
 		return nil, err
 	}
-	if code := c.answer.Load(); code != 0 {
-		return &http.Response{StatusCode: int(code), Body: http.NoBody}, nil
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.requestedAt = append(c.requestedAt, m.at)
+	code := int(c.answer.Load())
+	if code != 0 {
+		refusal := &http.Response{StatusCode: code, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("channel_is_archived at " + hookURL))}
+		if code == http.StatusTooManyRequests {
+			refusal.Header.Set("Retry-After", fmt.Sprint(retryAfter.Seconds()))
+		}
+		return refusal, nil
+	}
 	c.messages = append(c.messages, m)
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 }
@@ -317,10 +331,10 @@ func (c *chat) all() []message {
 	return slices.Clone(c.messages)
 }
 
-// count returns the number of messages in a state whose id starts with a prefix.
-func (c *chat) count(state, id string) (n int) {
+// count returns the number of messages of an event whose id starts with a prefix.
+func (c *chat) count(event, id string) (n int) {
 	for _, m := range c.all() {
-		if m.State == state && strings.HasPrefix(m.ID, id) {
+		if m.Event == event && strings.HasPrefix(m.ID, id) {
 			n++
 		}
 	}

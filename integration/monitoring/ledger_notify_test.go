@@ -3,12 +3,14 @@ package monitoring
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -69,5 +71,23 @@ func TestDeadJobsAndALostHostAreAnnouncedOnce(t *testing.T) {
 		cli.Command("hosts", "forget", machine)
 		cli.Command("dlq", "purge", "--process=play", "--yes")
 		expectChat("ended host_lost", "ended jobs_dead", "open host_lost", "open jobs_dead")
+	})
+}
+
+func TestServePostsWhileNoHostRuns(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	var latest atomic.Value
+	chat := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		latest.Store(string(body))
+	}))
+	t.Cleanup(chat.Close)
+	l := e2e.NewRedisPlay(t, "1")
+	l.Edit("transports:\n", fmt.Sprintf("state: {transport: redis}\nnotify: {url: %q}\ntransports:\n", chat.URL))
+	l.Push("play", "play.job", 0, 3, func(int) string { return `{}` })
+	l.Start(e2e.Worker, nil, "serve", "--listen="+e2e.FreeAddress(t))
+	e2e.Eventually(t, time.Minute, "the chat has a post", func() bool {
+		return strings.Contains(fmt.Sprint(latest.Load()), "3 jobs and no live worker")
 	})
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func notifyKey() schema.Key {
-	return schema.Key{Name: "notify", Doc: "Post a message when a problem of `consumer status` opens and when it ends.", Keys: []schema.Key{
+	return schema.Key{Name: "notify", Doc: "Post a message when an incident of `consumer status` opens, gets worse or ends.", Keys: []schema.Key{
 		{Name: "url", Type: schema.Checked(CheckNotifyURL), Secret: true, Doc: "Webhook that takes JSON, such as that of Slack or Mattermost. An empty one turns it off."},
 	}}
 }

@@ -24,7 +24,7 @@ type PeekAction string
 // The actions of a PeekedMessage.
 const (
 	PeekRun     PeekAction = "run"
-	PeekDelay   PeekAction = "delay"   // it is not due, or its handler may come with a deploy
+	PeekDelay   PeekAction = "delay"   // it is not due, its key is blocked, or its handler may come with a deploy
 	PeekSkip    PeekAction = "skip"    // it has no handler
 	PeekDiscard PeekAction = "discard" // it has expired
 	PeekDead    PeekAction = "dead"
@@ -83,9 +83,10 @@ func Peek(ctx context.Context, s *host.Service, name string, query PeekQuery) ([
 	if err != nil { // another program has the process's handlers
 		handlers, _ = core.NewRegistry().View(nil)
 	}
+	blocked := readBlockedKeys(ctx, s, process)
 	messages := make([]PeekedMessage, len(stored))
 	for i, message := range stored {
-		messages[i] = peek(ctx, process, handlers, message.Delivery())
+		messages[i] = peek(ctx, process, handlers, blocked, message.Delivery())
 	}
 	return messages, ctx.Err()
 }
@@ -113,7 +114,7 @@ func Blocked(ctx context.Context, s *host.Service, name string) string {
 	return stats.Blocked
 }
 
-func peek(ctx context.Context, process *config.Process, handlers *core.RegistryView, d *core.Delivery) PeekedMessage {
+func peek(ctx context.Context, process *config.Process, handlers *core.RegistryView, blocked blockedKeys, d *core.Delivery) PeekedMessage {
 	var warnings []string
 	ctx = format.OnMissing(ctx, func(field, source string) {
 		warnings = append(warnings, fmt.Sprintf("the message has no %s, which mapping.%s names", source, field))
@@ -149,6 +150,11 @@ func peek(ctx context.Context, process *config.Process, handlers *core.RegistryV
 	default:
 		m.Job = &PeekedJob{ID: job.ID, Type: job.Type, Payload: job.Payload, Meta: job.Meta.JSON(), Checkpoint: job.Checkpoint().Value}
 		m.Action, m.Detail = predict(process, handlers, job)
+		reason := blocked.whyWaiting(job)
+		if reason != "" {
+			m.Action = PeekDelay
+			m.Detail = reason
+		}
 	}
 	return m
 }

@@ -11,12 +11,13 @@ type Activity struct {
 	FailureRate *float64 `json:"failure_rate" doc:"Failed attempts per second."`
 	WaitSeconds *float64 `json:"wait_seconds" doc:"Mean time from due to start."`
 	RunSeconds  *float64 `json:"run_seconds" doc:"Mean run time of the handler."`
+	DeadRate    *float64 `json:"dead_rate" doc:"The part of rate that is dead jobs."`
 }
 
 // activityTotals are the counters behind an Activity, since the host started.
 type activityTotals struct {
-	failures  float64
-	wait, run histogramTotal
+	failures, deaths float64
+	wait, run        histogramTotal
 }
 
 func (t *activityTotals) add(name string, outcome core.Outcome, metric *dto.Metric) {
@@ -24,6 +25,9 @@ func (t *activityTotals) add(name string, outcome core.Outcome, metric *dto.Metr
 	case "consumer_jobs_total":
 		if outcome == core.OutcomeRequeued || outcome == core.OutcomeDead {
 			t.failures += metric.GetCounter().GetValue()
+		}
+		if outcome == core.OutcomeDead {
+			t.deaths += metric.GetCounter().GetValue()
 		}
 	case "consumer_job_wait_seconds":
 		t.wait.add(metric.GetHistogram())
@@ -39,6 +43,7 @@ func (g reading) activitySince(earlier reading) Activity {
 	}
 	return Activity{
 		FailureRate: new((now.failures - then.failures) / seconds),
+		DeadRate:    new((now.deaths - then.deaths) / seconds),
 		WaitSeconds: now.wait.meanSince(then.wait),
 		RunSeconds:  now.run.meanSince(then.run),
 	}

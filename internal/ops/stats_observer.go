@@ -116,7 +116,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 		if f, ok := reports().fleet[s.Process]; ok {
 			s.Scope = history.ScopeFleet
 			s.Rate = &f.Rate
-			s.Activity = Activity{&f.FailureRate, f.WaitSeconds, f.RunSeconds}
+			s.Activity = Activity{FailureRate: &f.FailureRate, DeadRate: &f.DeadRate, WaitSeconds: f.WaitSeconds, RunSeconds: f.RunSeconds}
 		} else if o.last != nil {
 			s.Rate = readings[i].since(o.last[i])
 			s.Activity = readings[i].activitySince(o.last[i])

@@ -24,7 +24,7 @@ func (p *program) jobsShowCommand() *cobra.Command {
 	process := addJobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
-			job, err := jobs.In(*process).Get(cmd.Context(), args[0])
+			job, err := jobs.In(*process).Show(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

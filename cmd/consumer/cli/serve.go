@@ -3,11 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
+	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
 )
 
 func (p *program) serveCommand() *cobra.Command {
@@ -36,6 +38,9 @@ func (p *program) serveAdmin(ctx context.Context, flags config.Admin) error {
 		return err
 	}
 	defer server.close()
+	var notifier sync.WaitGroup
+	defer notifier.Wait()
+	notifier.Go(func() { webhook.Run(ctx, service, nil) })
 	for {
 		select {
 		case <-ctx.Done():

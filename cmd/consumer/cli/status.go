@@ -54,7 +54,7 @@ could not be checked.`,
 		if err := checkProcessNames(service, names); err != nil {
 			return err
 		}
-		summary := status.Without(p.checkStatus(cmd.Context(), service, names), *ignored)
+		summary := p.checkStatus(cmd.Context(), service, names)
 		if err := cmd.Context().Err(); err != nil {
 			return err
 		}
@@ -62,6 +62,7 @@ could not be checked.`,
 			summary.Problems[i].Command = p.invocation() + strings.TrimPrefix(problem.Command, "consumer")
 			summary.Problems[i].Remedy = strings.Replace(problem.Remedy, "run: consumer ", "run: "+p.invocation()+" ", 1)
 		}
+		summary = status.Without(summary, *ignored)
 		if err := render(cmd, *output, summary, printStatus); err != nil {
 			return err
 		}
@@ -115,7 +116,7 @@ func printStatus(w io.Writer, summary status.Summary) {
 		fmt.Fprintln(w, "No problem was found, but not everything could be checked.")
 	default:
 		t := newTable(w, "severity", "kind", "problem")
-		for _, problem := range summary.Problems {
+		for _, problem := range summary.Incidents {
 			lines := []string{oneLine(problem.Message, math.MaxInt), "  fix: " + oneLine(problem.Remedy, math.MaxInt), "  run: " + oneLine(problem.Command, math.MaxInt)}
 			t.AppendRow(table.Row{problem.Severity, problem.Kind, strings.Join(lines, "\n")})
 		}

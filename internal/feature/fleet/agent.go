@@ -33,6 +33,7 @@ type agent struct {
 	failing  atomic.Bool   // the latest poll failed
 	stopping atomic.Bool
 	blocks   blockWatches
+	suspect  atomic.Pointer[suspect]
 
 	mu       sync.Mutex // held during calls to the store
 	store    store
@@ -48,6 +49,7 @@ type agent struct {
 	startingSince         map[string]time.Time
 	partsSince            time.Time
 	predecessorsForgotten bool
+	tidiedAt              time.Time // see forgetReplaced
 }
 
 func newAgent(s *host.Service) *agent {
@@ -206,6 +208,7 @@ func (a *agent) report(ctx context.Context, force bool) {
 		return
 	}
 	a.forgetPredecessors(ctx, beat.HostStatus)
+	a.forgetReplaced(ctx)
 }
 
 // observe returns the statuses of the processes, and samples their slots. The caller holds mu.

@@ -26,7 +26,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			offerRollCall(s)
 			notify.Wake(a.reloaded)
 		}
-		attachment.Extend = func(p *config.Process) core.Extension { return core.Extension{Listener: a.blocks.of(p.Name).listen} }
+		attachment.Extend = func(p *config.Process) core.Extension { return core.Extension{Listener: a.listenerOf(p.Name)} }
 		attachment.Relayed = func(e *core.Event) { a.blocks.of(e.Process).listen(e) }
 	}
 	return attachment, nil

@@ -64,6 +64,10 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 		if previous.silence < goneAfter {
 			return
 		}
+		err = recordCrash(ctx, a.service, previous.HostStatus)
+		if err != nil {
+			return
+		}
 		removed, err := a.store.removeHeartbeat(ctx, previous.ID)
 		if err != nil {
 			return
@@ -74,6 +78,39 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 		}
 		startedAt = previous.StartedAt.Add(time.Second) // StartedAt is rounded.
 	}
+}
+
+// isReplaced returns a function that selects the hosts that were lost long ago, and whose processes others run.
+func (r roster) isReplaced() func(heartbeat) bool {
+	served := map[string]bool{}
+	for _, h := range r.hosts {
+		for _, p := range h.Processes {
+			served[p.Process] = served[p.Process] || h.Health != HealthLost
+		}
+	}
+	return func(h heartbeat) bool {
+		isMissed := slices.ContainsFunc(h.Processes, func(p HostProcess) bool { return p.works() && !served[p.Process] })
+		return h.silence > lostRetention && !isMissed
+	}
+}
+
+// forgetReplaced deletes such hosts now and then. Readers already leave them out. The caller holds mu.
+func (a *agent) forgetReplaced(ctx context.Context) {
+	if time.Since(a.tidiedAt) < lostRetention || !a.inBackground() {
+		return
+	}
+	r, err := a.store.readRoster(ctx)
+	if err != nil {
+		return
+	}
+	isReplaced := r.isReplaced()
+	i := slices.IndexFunc(r.hosts, isReplaced)
+	if i < 0 {
+		a.tidiedAt = time.Now()
+		return
+	}
+	// One deletion for each heartbeat keeps the heartbeats on time. The next one repeats it after an error.
+	_, _ = a.store.removeHeartbeat(ctx, r.hosts[i].ID)
 }
 
 // findPredecessor returns the index of the host on the same machine that fell silent last before a

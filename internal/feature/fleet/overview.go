@@ -29,6 +29,7 @@ func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
 	refreshLocal(ctx, s)
 	current := snapshot{shared: shared}
 	current.roster, err = store.readRoster(ctx)
+	current.hosts = slices.DeleteFunc(current.hosts, current.isReplaced())
 	if err == nil {
 		current.instructions, _, err = store.readInstructions(ctx, nil)
 	}

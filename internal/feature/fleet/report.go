@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/procfs"
 	"github.com/goconsumer/consumer/processes"
@@ -61,10 +62,33 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	}
 	slices.SortStableFunc(h.Longest, func(a, b HostJob) int { return cmp.Compare(b.RunningSeconds, a.RunningSeconds) })
 	h.Longest = h.Longest[:min(len(h.Longest), maxLongest)]
+	isolated := a.suspect.Load()
+	if isolated != nil {
+		h.Suspect = new(isolated.HostJob)
+		h.Suspect.RunningSeconds = secondsSince(isolated.at)
+	}
 	if a.stopping.Load() {
 		h.Health = HealthStopping
 	}
 	return heartbeat{HostStatus: h, ConfigParts: a.parts}
+}
+
+// suspect is a job for which the host has stopped its other work.
+type suspect struct {
+	HostJob
+	at time.Time
+}
+
+// listenerOf returns the listener that collects what a heartbeat says about the jobs of a process.
+func (a *agent) listenerOf(process string) core.Listener {
+	block := a.blocks.of(process)
+	return func(e *core.Event) {
+		block.listen(e)
+		if e.Kind == core.EventSuspect {
+			job := HostJob{ID: errtext.Cut(e.Job.ID, maxTextBytes), Type: errtext.Cut(e.Job.Type, maxTextBytes), Process: process}
+			a.suspect.Store(&suspect{HostJob: job, at: time.Now()})
+		}
+	}
 }
 
 // longestJobs does not ask for an idle process, which the manager would look up among all.

@@ -120,7 +120,7 @@ func TestSilentHostIsLostAndLaterForgotten(t *testing.T) {
 		began := time.Now()
 		h.Stop()
 		s.equal("the shutdown waits for the store", time.Since(began) >= leaveTimeout, false)
-		sim.Advance(hostRetention)
+		sim.Advance(lostRetention)
 		s.wantHealth(HealthOK)
 	})
 }

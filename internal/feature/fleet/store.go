@@ -15,8 +15,11 @@ import (
 const (
 	heartbeatInterval = 3 * time.Second
 	lostAfter         = 10 * time.Second
-	hostRetention     = 15 * time.Minute
 	maxHosts          = 1000
+
+	// A lost host is listed for lostRetention. While one of its processes has no other host, it stays for up to hostRetention.
+	lostRetention = 15 * time.Minute
+	hostRetention = 30 * 24 * time.Hour
 
 	// reconnectTime is how long a host may need to report again after an outage.
 	reconnectTime = 3 * time.Second
@@ -107,7 +110,7 @@ func (r roster) reconnecting() bool {
 		return false
 	}
 	if len(r.hosts) == 0 { // the store may have lost or expired them
-		return r.gapTo.Sub(r.gapFrom) > hostRetention-lostAfter
+		return r.gapTo.Sub(r.gapFrom) > lostRetention-lostAfter
 	}
 	return slices.ContainsFunc(r.hosts, func(h heartbeat) bool {
 		return h.Health == HealthLost && r.gapFrom.Sub(h.SeenAt) <= lostAfter

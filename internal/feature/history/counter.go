@@ -47,7 +47,9 @@ func (c *counter) count(jobType string, e *core.Event) {
 	case core.OutcomeDead:
 		outcome = dead
 	case core.OutcomeRequeued:
-		outcome = retried
+		if e.Failed() {
+			outcome = retried
+		}
 	default:
 		// Among the other outcomes, only a handler's own deferral has times that count.
 		if e.Outcome != core.OutcomeDeferred || e.Reason == core.ReasonPostponed {

@@ -2,31 +2,50 @@ package history
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// Recent returns the figures of a process by job type. They cover the current minute and the period before it.
-func Recent(ctx context.Context, s *host.Service, process string, period time.Duration) (map[string]Figures, error) {
+// Recent returns the counts of a process by job type and minute. They cover a period, and end with the current minute.
+func Recent(ctx context.Context, s *host.Service, process string, period time.Duration) (map[string][]Figures, error) {
 	minutes := resolutions[1]
 	minutes.span = int64(period.Seconds())
-	w, types, err := readTypes(ctx, s, process, minutes, Query{ByType: true})
+	store, w, err := openWindow(ctx, s, minutes)
 	if err != nil {
 		return nil, err
 	}
-	figures := map[string]Figures{}
-	for jobType, t := range types {
-		figures[jobType] = t.figures(w.seconds())
-	}
-	return figures, nil
+	figures := map[string][]Figures{}
+	err = store.scan(ctx, process, w.step, w.first, w.last, "", func(index int64, field, value string) {
+		jobType, isType := strings.CutPrefix(field, typePrefix)
+		if !isType {
+			return
+		}
+		if figures[jobType] == nil {
+			figures[jobType] = make([]Figures, w.last-w.first+1)
+		}
+		var t tally
+		t.addEncoded(value)
+		// A store may have several values for one minute.
+		part, sum := t.figures(float64(w.step)), &figures[jobType][index-w.first]
+		sum.Completed += part.Completed
+		sum.Discarded += part.Discarded
+		sum.Dead += part.Dead
+		sum.Failed += part.Failed
+	})
+	return figures, err
 }
 
 // UsualRunTime returns the time within which 99 % of a type's jobs have completed during the last week.
 // known is false if none has completed.
 func UsualRunTime(ctx context.Context, s *host.Service, process, jobType string) (usual time.Duration, known bool, _ error) {
 	week := resolutions[len(resolutions)-1]
-	_, types, err := readTypes(ctx, s, process, week, Query{Type: jobType, ByType: true})
+	store, w, err := openWindow(ctx, s, week)
+	if err != nil {
+		return 0, false, err
+	}
+	_, types, err := w.readProcess(ctx, store, process, Query{Type: jobType, ByType: true})
 	t := types[jobType]
 	if err != nil || t == nil || t[completed] == 0 {
 		return 0, false, err
@@ -41,16 +60,11 @@ func UsualRunTime(ctx context.Context, s *host.Service, process, jobType string)
 	return time.Duration(*seconds * float64(time.Second)), true, nil
 }
 
-func readTypes(ctx context.Context, s *host.Service, process string, r resolution, q Query) (window, map[string]*tally, error) {
+func openWindow(ctx context.Context, s *host.Service, r resolution) (store, window, error) {
 	store, _, err := openStore(s)
 	if err != nil {
-		return window{}, nil, err
+		return nil, window{}, err
 	}
 	now, err := store.Now(ctx)
-	if err != nil {
-		return window{}, nil, err
-	}
-	w := newWindow(r, now)
-	_, types, err := w.readProcess(ctx, store, process, q)
-	return w, types, err
+	return store, newWindow(r, now), err
 }

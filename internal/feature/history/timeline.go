@@ -40,6 +40,7 @@ type Figures struct {
 	Dead           int64    `json:"dead" doc:"Jobs that became dead letters."`
 	Failed         int64    `json:"failed" doc:"Failed attempts: retries plus dead."`
 	Rate           float64  `json:"rate" doc:"Completed, discarded and dead jobs per second."`
+	DeadRate       float64  `json:"dead_rate" doc:"The part of rate that is dead jobs."`
 	FailureRate    float64  `json:"failure_rate" doc:"Failed attempts per second."`
 	WaitSeconds    *float64 `json:"wait_seconds" doc:"Mean time from due to start. Times are null if no job had one."`
 	WaitP50Seconds *float64 `json:"wait_p50_seconds"`
@@ -75,7 +76,7 @@ func (t *tally) figures(seconds float64) Figures {
 	perSecond := func(n float64) float64 { return math.Round(1e6*n/seconds) / 1e6 }
 	return Figures{
 		Completed: int64(t[completed]), Discarded: int64(t[discarded]), Dead: int64(t[dead]), Failed: int64(t.failed()),
-		Rate: perSecond(t.finished()), FailureRate: perSecond(t.failed()),
+		Rate: perSecond(t.finished()), DeadRate: perSecond(t[dead]), FailureRate: perSecond(t.failed()),
 		WaitSeconds: t.mean(waitSum, waitBins), WaitP50Seconds: t.quantile(waitBins, 0.5), WaitP95Seconds: t.quantile(waitBins, 0.95),
 		RunSeconds: t.mean(runSum, runBins), RunP50Seconds: t.quantile(runBins, 0.5), RunP95Seconds: t.quantile(runBins, 0.95),
 	}

@@ -15,6 +15,8 @@ const (
 
 	// maxExamples bounds each list of jobs. A reader asks whether they are still in trouble.
 	maxExamples = 3
+	// maxCauses bounds the causes of death that one minute has.
+	maxCauses = 3
 )
 
 // Failures are the recent failures of one job type in one process.
@@ -32,10 +34,12 @@ type Failures struct {
 	Repeated []Failure `json:"repeated,omitempty"`
 }
 
-// Deaths counts the jobs that died within one minute.
+// Deaths counts the jobs that died of one cause within one minute.
 type Deaths struct {
 	Latest time.Time `json:"latest"`
 	Jobs   int64     `json:"jobs"`
+	// Cause is empty beyond maxCauses, and in the report of an older host.
+	Cause string `json:"cause,omitempty"`
 }
 
 // Failure is one failed attempt.
@@ -47,7 +51,7 @@ type Failure struct {
 	RetryAt  time.Time `json:"retry_at,omitzero"`
 	Cause    string    `json:"cause"`
 
-	// errText becomes Cause when the report is written, because most failures are replaced before that.
+	// errText becomes Cause when the report is written, because most retries are replaced before that.
 	errText string
 	// payload is the start of the job's payload, whose values are removed from the cause.
 	payload []byte
@@ -63,15 +67,43 @@ func (f *Failures) DeadJobs() (jobs int64) {
 	return jobs
 }
 
-func (f *Failures) addDeath(failure Failure) {
-	last := len(f.Deaths) - 1
-	if last < 0 || f.Deaths[last].Latest.Unix()/60 != failure.At.Unix()/60 {
-		f.Deaths = append(f.Deaths, Deaths{})
-		last++
+// DeathsByCause adds up the minutes. The cause that has begun last comes last.
+func (f *Failures) DeathsByCause() (causes []Deaths) {
+	for _, minute := range slices.SortedFunc(slices.Values(f.Deaths), func(a, b Deaths) int { return a.Latest.Compare(b.Latest) }) {
+		i := slices.IndexFunc(causes, func(d Deaths) bool { return d.Cause == minute.Cause })
+		if i < 0 {
+			causes = append(causes, minute)
+		} else {
+			causes[i].Jobs += minute.Jobs
+		}
 	}
-	f.Deaths[last].Latest = failure.At
-	f.Deaths[last].Jobs++
+	return causes
+}
+
+func (f *Failures) addDeath(failure Failure) {
+	deaths := f.deathsOf(failure.Cause, failure.At)
+	deaths.Latest = failure.At
+	deaths.Jobs++
 	f.Dead = keepExamples(slices.Insert(f.Dead, 0, failure), latestFirst)
+}
+
+// deathsOf returns the count of a cause in the minute of a time, which is the latest minute.
+func (f *Failures) deathsOf(cause string, at time.Time) *Deaths {
+	causes := 0
+	for i, deaths := range slices.Backward(f.Deaths) {
+		if deaths.Latest.Unix()/60 != at.Unix()/60 {
+			break
+		}
+		if deaths.Cause == cause {
+			return &f.Deaths[i]
+		}
+		causes++
+	}
+	if causes >= maxCauses && cause != "" {
+		return f.deathsOf("", at)
+	}
+	f.Deaths = append(f.Deaths, Deaths{Cause: cause})
+	return &f.Deaths[len(f.Deaths)-1]
 }
 
 func (f *Failures) addRetry(failure Failure) {

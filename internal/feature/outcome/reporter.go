@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
@@ -44,6 +45,8 @@ type reporter struct {
 	types   map[string]*Failures
 	changed bool // A failure has arrived since the last snapshot.
 	running bool
+	// lastDeath saves searching the payload of each job when thousands die with one error.
+	lastDeath struct{ pattern, cause string }
 }
 
 func newReporter(s *host.Service, loops *wait.Loops, process string) *reporter {
@@ -71,6 +74,7 @@ func (r *reporter) add(jobType string, e *core.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e.Outcome == core.OutcomeDead {
+		failure.Cause = r.causeOfDeath(failure)
 		r.recordOf(jobType).addDeath(failure)
 	} else {
 		failure.RetryAt = failure.At.Add(e.Delay)
@@ -81,6 +85,16 @@ func (r *reporter) add(jobType string, e *core.Event) {
 		r.running = true
 		r.loops.Start(r.run)
 	}
+}
+
+// causeOfDeath is causeOf. The caller holds mu.
+func (r *reporter) causeOfDeath(failure Failure) string {
+	pattern := errtext.Cause(failure.errText)
+	if pattern != r.lastDeath.pattern {
+		r.lastDeath.pattern = pattern
+		r.lastDeath.cause = causeOf(failure.errText, failure.payload)
+	}
+	return r.lastDeath.cause
 }
 
 func failureOf(e *core.Event) Failure {

@@ -15,6 +15,9 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
+// Reason is the core.Wait.Reason of a job without a token.
+const Reason = "rate limit"
+
 // maxJitter spreads the hosts that wait for one token, so that the nearest does not get every token.
 const maxJitter = 10 * time.Millisecond
 
@@ -88,7 +91,7 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 		return err
 	}
 	for _, r := range requests {
-		wait := core.Wait{Reason: "rate limit", By: l.by, Retry: r.wait + rand.N(maxJitter)}
+		wait := core.Wait{Reason: Reason, By: l.by, Retry: r.wait + rand.N(maxJitter)}
 		if l.by != "" {
 			wait.Key = r.key
 		}

@@ -25,11 +25,10 @@ func readBreakers(ctx context.Context, f *facts) ([]breaker.Status, error) {
 	return slices.DeleteFunc(all, func(s breaker.Status) bool { return s.State != breaker.Open }), err
 }
 
-// explainsBacklog reports whether an open breaker is the main reason why the jobs of a queue wait.
-func (f *facts) explainsBacklog(q queue) bool {
+// hasOpenBreaker reports whether a breaker holds back any jobs of a process.
+func (f *facts) hasOpenBreaker(process string) bool {
 	open, _ := f.breakers()
-	isOpen := slices.ContainsFunc(open, func(s breaker.Status) bool { return s.Process == q.Process })
-	return isOpen && q.isHeldBack() && q.Waiting.Reasons[0].Reason == breaker.Reason
+	return slices.ContainsFunc(open, func(s breaker.Status) bool { return s.Process == process })
 }
 
 // openBreakers has one problem for each process, which describes its oldest open breaker.
@@ -51,9 +50,10 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			if q.Process != problem.Subject {
 				continue
 			}
+			waiting := q.waitingFor(breaker.Reason)
 			switch {
-			case f.explainsBacklog(q):
-				problem.Message += fmt.Sprintf("; %s, the oldest for %s", count(q.Waiting.Reasons[0].Jobs, "job waits", "jobs wait"), span(seconds(q.Waiting.OldestSeconds)))
+			case waiting.Jobs > 0:
+				problem.Message += fmt.Sprintf("; %s, the oldest for %s", count(waiting.Jobs, "job waits", "jobs wait"), span(seconds(waiting.OldestSeconds)))
 			case q.isEmpty():
 				// The queue is empty, so no work has stopped.
 				problem.Severity = Warning
@@ -73,6 +73,7 @@ func (f *facts) breakerProblem(open []breaker.Status) Problem {
 		Remedy: "restore the service that these jobs call; they continue by themselves",
 		Page:   page("processes"), Command: command("breakers", "ls", "--process="+s.Process),
 	}
+	problem.sizes = map[string]int64{"open breakers": int64(len(open))}
 	name := "the circuit breaker of process " + s.Process
 	if s.By != "" {
 		name += " for " + strconv.Quote(s.Key)
@@ -80,6 +81,7 @@ func (f *facts) breakerProblem(open []breaker.Status) Problem {
 	problem.Message = fmt.Sprintf("%s has been open for %s", name, span(max(time.Since(s.Since), 0)))
 	if s.Cause == breaker.ByFailures {
 		problem.Remedy = "remove the cause, in the handler or in the service that it calls; the jobs continue by themselves"
+		problem.Incident = incidentOf(s.Key, f.breakerCause(s, s.Detail))
 	}
 	if s.Cause == breaker.ByOperator {
 		problem.Message += ", by an operator"

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
@@ -36,7 +38,7 @@ func (b broker) isDown() bool {
 	return !slices.ContainsFunc(b.queues, func(q queue) bool { return q.Err == nil || q.Ready != nil })
 }
 
-func brokersDown(_ context.Context, f *facts) (problems []Problem, unknown error) {
+func brokersDown(ctx context.Context, f *facts) (problems []Problem, unknown error) {
 	for _, b := range f.brokers() {
 		failed := slices.DeleteFunc(slices.Clone(b.queues), func(q queue) bool { return q.Err == nil })
 		if len(failed) == 0 {
@@ -51,6 +53,7 @@ func brokersDown(_ context.Context, f *facts) (problems []Problem, unknown error
 		}
 		if b.isDown() {
 			problem.outage = f.outageOf(b.name, rootCause(first.Err))
+			f.nameFullPool(ctx, &problem, b.name, first.Err)
 		} else {
 			// Only a part has failed, for example one node of a cluster or the store of the dead letters.
 			problem.Severity = Warning
@@ -136,4 +139,30 @@ func (f *facts) brokerProblems(name string) []string {
 		return nil
 	}
 	return []string{idOf("broker_down", process.Transport), idOf("broker_full", process.Transport)}
+}
+
+// poolProbeTimeout fits between the time limits of a sample and of the whole check.
+const poolProbeTimeout = time.Second
+
+// nameFullPool corrects the problem of a server that has not answered, if a pooler in front of it is the cause.
+func (f *facts) nameFullPool(ctx context.Context, problem *Problem, transport string, cause error) {
+	if rootCause(cause) != causeUnreachable {
+		return
+	}
+	driver, _ := f.service.CurrentDriver(transport) // Without a driver there is no pool.
+	database, isSQL := driver.(host.SQLDriver)
+	if !isSQL {
+		return
+	}
+	pooled, ok := database.StoreDB().(interface{ FullPool(context.Context) string })
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)
+	defer cancel()
+	pool := pooled.FullPool(ctx)
+	if pool != "" {
+		problem.Message = strings.TrimSuffix(problem.Message, describe(cause)) + "its pooler answers, but " + pool + " has no free connection"
+		problem.Remedy = "end the long transactions that fill the pool, or raise its size; if it is empty, the pooler cannot reach PostgreSQL"
+	}
 }

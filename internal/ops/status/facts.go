@@ -27,16 +27,19 @@ type facts struct {
 	// onlyProcesses names the processes whose queues are read. If it is empty, readQueues chooses.
 	onlyProcesses []string
 
-	stateStore    func() storeHealth
-	trackingStore func() storeHealth
-	stores        func() []storeHealth
-	hosts         func() (fleet.Overview, error)
-	queues        func() []queue
-	breakers      func() ([]breaker.Status, error) // the open ones, by process
-	schedules     func() (unhealthySchedules, error)
-	failures      func() ([]*outcome.Failures, error)
-	deadJobs      func() ([]Problem, error)
-	blocks        func() ([]block, error)
+	stateStore     func() storeHealth
+	trackingStore  func() storeHealth
+	stores         func() []storeHealth
+	hosts          func() (fleet.Overview, error)
+	queues         func() []queue
+	breakers       func() ([]breaker.Status, error) // the open ones, by process
+	schedules      func() (unhealthySchedules, error)
+	failures       func() ([]*outcome.Failures, error)
+	deadJobs       func() ([]Problem, error)
+	blocks         func() ([]block, error)
+	rates          func() (map[string]failureRate, error)
+	unserved       func() (map[string]bool, error)
+	resumeCommands func() (map[string]string, error)
 }
 
 // queue is a process with its statistics.
@@ -67,7 +70,15 @@ func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 	f.failures = onceOrError(func() ([]*outcome.Failures, error) { return readFailures(ctx, f) })
 	f.deadJobs = onceOrError(func() ([]Problem, error) { return deadJobs(ctx, f) })
 	f.blocks = onceOrError(func() ([]block, error) { return readBlocks(ctx, f) })
+	f.rates = onceOrError(func() (map[string]failureRate, error) { return readFailureRates(ctx, f) })
+	f.unserved = onceOrError(f.withoutWorker)
+	f.resumeCommands = onceOrError(f.pauses)
 	return f
+}
+
+// isOwn is false for the process of another application that shares the store.
+func (f *facts) isOwn(process string) bool {
+	return len(f.config.Processes) == 0 || f.config.Process(process) != nil
 }
 
 // covers reports whether the check reads the broker of a process, whether or not a host runs it.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/breaker"
-	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
@@ -20,10 +19,6 @@ import (
 )
 
 const (
-	// A failure rate is high if at least this many attempts, and this share of all, have led to a retry.
-	minFailures    = 10
-	minFailedShare = 0.2
-
 	// countLag is how long a broker's count of dead letters may lack the latest one.
 	countLag = 30 * time.Second
 	// retryLag is how long an untracked job may take to fail again, besides its time limit.
@@ -36,9 +31,7 @@ func readFailures(ctx context.Context, f *facts) ([]*outcome.Failures, error) {
 		return nil, errStateDown
 	}
 	all, err := outcome.Read(ctx, f.service)
-	isForeign := func(record *outcome.Failures) bool {
-		return len(f.config.Processes) > 0 && f.config.Process(record.Process) == nil
-	}
+	isForeign := func(record *outcome.Failures) bool { return !f.isOwn(record.Process) }
 	return slices.DeleteFunc(all, isForeign), err
 }
 
@@ -49,28 +42,42 @@ func deadJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	all, err := f.failures()
 	for _, record := range all {
 		i := slices.IndexFunc(record.Dead, func(job outcome.Failure) bool { return f.isStillDead(ctx, record.Process, job) })
-		if i < 0 {
-			continue
+		if i >= 0 {
+			problems = append(problems, f.deathProblem(record, record.Dead[i]))
 		}
-		latest := record.Dead[i]
-		problem := Problem{
-			Severity: Warning, Subject: record.Process, Processes: []string{record.Process},
-			Message: fmt.Sprintf("%s of type %s died in process %s within %s, the latest with: %s",
-				count(record.DeadJobs(), "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow), latest.Cause),
-			Remedy:  "remove the cause, then replay or purge them",
-			Page:    page("failures", "process", record.Process),
-			Command: command("failures", "--process="+record.Process),
-			key:     typeKey(record.Process, record.Type),
-			cause:   latest.Cause,
-		}
-		if !f.keepsDeadLetters(record.Process) {
-			problem.Remedy = "remove the cause; these jobs are only in the log"
-		} else if latest.JobID != "" {
-			problem.Command = showCommand("dlq", latest.JobID, "--process="+record.Process)
-		}
-		problems = append(problems, problem)
 	}
 	return problems, err
+}
+
+func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) Problem {
+	key := typeKey(record.Process, record.Type)
+	rates, _ := f.rates() // The check of failing jobs reports the error.
+	problem := Problem{
+		Severity: criticalIf(rates[key].isTotal()), Subject: record.Process, Processes: []string{record.Process}, Type: record.Type,
+		Remedy:  "remove the cause, then replay or purge them",
+		Page:    page("failures", "process", record.Process),
+		Command: command("failures", "--process="+record.Process),
+		key:     key, cause: latest.Cause, sizes: map[string]int64{},
+	}
+	// The message names the cause that has begun last among those of many jobs, so that routine deaths cannot hide it.
+	share := "the latest"
+	causes := record.DeathsByCause()
+	for _, deaths := range causes {
+		problem.sizes["deaths of "+incidentOf(record.Type, deaths.Cause)] += deaths.Jobs
+		if len(causes) > 1 && deaths.Jobs >= minFailures && deaths.Cause != "" {
+			share = fmt.Sprint(deaths.Jobs, " of them")
+			problem.cause = deaths.Cause
+		}
+	}
+	problem.Incident = incidentOf(record.Type, problem.cause)
+	problem.Message = fmt.Sprintf("%s of type %s died in process %s within %s, %s with: %s",
+		count(record.DeadJobs(), "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow), share, problem.cause)
+	if !f.keepsDeadLetters(record.Process) {
+		problem.Remedy = "remove the cause; these jobs are only in the log"
+	} else if latest.JobID != "" && latest.Cause == problem.cause {
+		problem.Command = showCommand("dlq", latest.JobID, "--process="+record.Process)
+	}
+	return problem
 }
 
 func (f *facts) keepsDeadLetters(name string) bool {
@@ -125,25 +132,23 @@ func idCommand(group, action, id string, flags ...string) string {
 
 func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	all, err := f.failures()
-	rates := map[string]failureRates{}
+	rates, ratesErr := f.rates()
 	for _, record := range all {
-		if len(record.Retried) > 0 && rates[record.Process] == nil {
-			found, readErr := readFailureRates(ctx, f.service, record.Process)
-			err = cmp.Or(err, readErr)
-			rates[record.Process] = found
-		}
-		message, example := f.describeFailing(ctx, record, rates[record.Process][record.Type])
+		rate := rates[typeKey(record.Process, record.Type)]
+		message, example := f.describeFailing(ctx, record, rate)
 		if message == "" {
 			continue
 		}
 		problem := Problem{
-			Severity: Warning, Subject: record.Process, Processes: []string{record.Process},
+			Severity: criticalIf(rate.isTotal() && rate.isHigh()), Subject: record.Process, Processes: []string{record.Process},
+			Type: record.Type, Incident: incidentOf(record.Type, example.Cause),
 			Message: message + ": " + example.Cause,
 			Remedy:  "remove the cause before these jobs run out of attempts",
 			Page:    page("processes"),
 			Command: command("history", "--process="+record.Process, "--type="+record.Type),
 			key:     typeKey(record.Process, record.Type),
 			hidden:  f.explainsFailures(record, example.Cause),
+			sizes:   map[string]int64{"failed attempts": rate.retried},
 		}
 		state, _ := f.trackedState(ctx, record.Process, example.JobID)
 		if state != "" {
@@ -152,14 +157,14 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		}
 		problems = append(problems, problem)
 	}
-	return problems, err
+	return problems, cmp.Or(err, ratesErr)
 }
 
 // describeFailing returns no message if the retries of a type are harmless.
-func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, rate string) (message string, example outcome.Failure) {
+func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, rate failureRate) (message string, example outcome.Failure) {
 	subject := fmt.Sprintf("type %s in process %s", strconv.Quote(record.Type), record.Process)
-	if rate != "" && len(record.Retried) > 0 && !f.hasRecovered(ctx, record) {
-		return fmt.Sprintf("jobs of %s are failing, in %s", subject, rate), record.Retried[0]
+	if rate.isHigh() && len(record.Retried) > 0 && !f.hasRecovered(ctx, record) {
+		return fmt.Sprintf("jobs of %s are failing, in %d of the last %d attempts", subject, rate.failed, rate.attempts), record.Retried[0]
 	}
 	for _, job := range record.Repeated {
 		if f.isStillFailing(ctx, record.Process, job) {
@@ -199,6 +204,19 @@ func (f *facts) recordedCause(process, jobType, jobID string) (cause string) {
 	return cause
 }
 
+// incidentOfJob returns the incident of a job's failure, or "" if that is not among the recent ones.
+func (f *facts) incidentOfJob(process, jobID string) string {
+	all, _ := f.failures() // The checks of failures report the error.
+	for _, record := range all {
+		for _, job := range slices.Concat(record.Retried, record.Repeated) {
+			if record.Process == process && job.JobID == jobID {
+				return incidentOf(record.Type, job.Cause)
+			}
+		}
+	}
+	return ""
+}
+
 // isStillFailing asks tracking. Without it, a job counts until its retry would have failed again.
 func (f *facts) isStillFailing(ctx context.Context, name string, job outcome.Failure) bool {
 	state, gone := f.trackedState(ctx, name, job.JobID)
@@ -234,28 +252,4 @@ func (f *facts) explainsFailures(record *outcome.Failures, cause string) bool {
 		}
 	}
 	return false
-}
-
-// failureRates describes the high failure rates of one process, by job type.
-type failureRates map[string]string
-
-// readFailureRates looks at a short period to notice a failure soon, and at a long one for a quiet queue.
-// Dead jobs are left out, because they are a problem of their own.
-func readFailureRates(ctx context.Context, s *host.Service, process string) (failureRates, error) {
-	rates := failureRates{}
-	for _, period := range []time.Duration{time.Minute, outcome.RetryWindow} {
-		types, err := history.Recent(ctx, s, process, period)
-		if err != nil {
-			return rates, err
-		}
-		for jobType, figures := range types {
-			retried := figures.Failed - figures.Dead
-			attempts := figures.Completed + figures.Discarded + figures.Failed
-			isHigh := retried >= minFailures && float64(retried) >= minFailedShare*float64(attempts)
-			if isHigh && rates[jobType] == "" {
-				rates[jobType] = fmt.Sprintf("%d of the last %d attempts", figures.Failed, attempts)
-			}
-		}
-	}
-	return rates, nil
 }

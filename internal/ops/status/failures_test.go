@@ -187,7 +187,7 @@ func TestFailureRateEndsAMinuteAfterTheRecovery(t *testing.T) {
 		down := errors.New("HTTP 503")
 		s.startFailing(map[string]error{"a": down, "b": down, "c": down, "d": down})
 		s.publishIDs("a", "b", "c", "d")
-		s.contains(s.expect("warning jobs_failing report").Problems[0].Message, "12 of the last 12 attempts")
+		s.contains(s.expect("critical jobs_failing report").Problems[0].Message, "12 of the last 12 attempts")
 		s.dying.Store(false)
 		sim.Advance(30 * time.Second)
 		s.expect("warning jobs_failing report")

@@ -41,16 +41,30 @@ func hostedBy(hosts ...fleet.HostStatus) (names []string) {
 			names = append(names, p.Process)
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return distinct(names)
 }
 
-func lostHosts(_ context.Context, f *facts) (problems []Problem, _ error) {
+// incidentOfHosts is that of all lost and crashing hosts.
+const incidentOfHosts = "host_lost"
+
+// longSilence is more than a restart takes.
+const longSilence = 30 * time.Second
+
+func lostHosts(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	overview, err := f.allHosts()
+	if err == nil {
+		problems, err = repeatedCrashes(ctx, f)
+	}
+	// A host that has just started may be about to replace a lost one, but not several.
+	silent := 0
 	for _, h := range overview.Hosts {
+		if overview.At.Sub(h.SeenAt) >= longSilence {
+			silent++
+		}
 		if h.Health == fleet.HealthLost {
 			problems = append(problems, Problem{
-				Severity: Warning, Subject: h.Name, Processes: hostedBy(h), key: h.ID,
+				Severity: Warning, Subject: h.Name, Processes: hostedBy(h), Incident: incidentOfHosts,
+				key: h.ID, hasLasted: silent >= minCrashes,
 				Message: fmt.Sprintf("host %s (pid %d) has been silent for %s", h.Name, h.PID, span(overview.At.Sub(h.SeenAt))),
 				Remedy:  "restart it, or restore its connection to the state store; if it is gone for good, run: " + command("hosts", "forget", h.ID),
 				Page:    page("hosts", "q", fleet.HealthLost), Command: command("hosts"),
@@ -115,7 +129,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 			continue
 		}
 		problem := Problem{
-			Severity: criticalIf(t.fetching == 0), Subject: name, Processes: []string{name},
+			Severity: criticalIf(t.fetching == 0), Subject: name, Processes: []string{name}, Incident: incidentOf(name, t.example),
 			Message: fmt.Sprintf("process %s is failing on %d of %s: %s", name, t.failing, count(int64(t.hosts), "host", "hosts"), t.example),
 			Remedy:  "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
 		}

@@ -27,6 +27,8 @@ func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
 			Remedy: "remove the cause and run " + idCommand("jobs", "retry", key.JobID) + ", or skip the job with " + idCommand("jobs", "cancel", key.JobID),
 			Page:   page("job", "id", key.JobID, "process", q.Process), Command: showCommand("jobs", key.JobID),
 		}
+		problem.Incident = f.incidentOfJob(q.Process, key.JobID)
+		problem.sizes = map[string]int64{"blocked keys": q.Keys.BlockedKeys}
 		if key.Held {
 			problem.Severity = Critical
 			problem.Message += "; the job has failed for good, and waits for an operator"
@@ -44,25 +46,17 @@ func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
 	return problems, nil
 }
 
-// blockedKey returns the first key that needs an operator, or has held up a job for a while.
+// blockedKey returns the first key that is a problem.
 func (q queue) blockedKey() (key core.BlockedKey, found bool) {
 	blocked := orZero(q.Keys).Blocked
-	i := slices.IndexFunc(blocked, func(k core.BlockedKey) bool { return k.Held || (k.Behind > 0 && seconds(k.Seconds) >= minKeyBlock) })
+	i := slices.IndexFunc(blocked, isProblem)
 	if i < 0 {
 		return key, false
 	}
 	return blocked[i], true
 }
 
-// isOldestKeyBlocked reports whether a blocked key is why the backlog is old.
-func (q queue) isOldestKeyBlocked() bool {
-	keys := orZero(q.Keys)
-	_, isReported := q.blockedKey()
-	if !isReported || len(keys.Oldest) == 0 {
-		return false
-	}
-	// Kafka lists only the blocked keys, so another key may have an older job.
-	oldest := keys.Oldest[0]
-	isOldestJob := seconds(orZero(q.OldestSeconds)-oldest.OldestSeconds) < minKeyBlock
-	return isOldestJob && slices.ContainsFunc(keys.Blocked, func(k core.BlockedKey) bool { return k.Key == oldest.Key })
+// isProblem reports whether a key needs an operator, or has held up a job for a while.
+func isProblem(k core.BlockedKey) bool {
+	return k.Held || (k.Behind > 0 && seconds(k.Seconds) >= minKeyBlock)
 }

@@ -5,13 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
-	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/breaker"
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -34,6 +31,9 @@ func (q queue) backlog() string {
 	if orZero(q.Ready) == 0 && q.isHeldBack() {
 		return ops.DescribeWaiting(q.Waiting.Reasons[0], strconv.Quote)
 	}
+	if orZero(q.Ready) == 0 && orZero(q.InFlight) > 0 {
+		return count(*q.InFlight, "job", "jobs") + " in its workers"
+	}
 	text := count(orZero(q.Ready), "ready job", "ready jobs")
 	if orZero(q.Ready) > 0 && q.OldestSeconds != nil {
 		text += ", the oldest due for " + span(seconds(*q.OldestSeconds))
@@ -52,17 +52,14 @@ func (q queue) backlog() string {
 
 func (q queue) isHeldBack() bool { return q.Waiting != nil && q.Waiting.Jobs > 0 }
 
-// backlogRemedy fits the cause: more hosts do not help jobs that a limit holds back.
-func backlogRemedy(q queue) string {
-	switch {
-	case q.Blocked != "":
-		return "make that producer commit or abort its transaction"
-	case !q.isHeldBack():
-		return "add hosts or raise its concurrency"
-	case q.Waiting.Reasons[0].Reason == breaker.Reason:
-		return "wait: the breaker has closed, and its jobs return within two minutes"
+// waitingFor describes the jobs that wait for one reason.
+func (q queue) waitingFor(reason string) core.WaitingReason {
+	for _, r := range orZero(q.Waiting).Reasons {
+		if r.Reason == reason {
+			return r
+		}
 	}
-	return "raise the limit, or publish fewer jobs for those keys"
+	return core.WaitingReason{}
 }
 
 func notCounted(queues []queue) error {
@@ -106,7 +103,7 @@ func (f *facts) withoutWorker() (map[string]bool, error) {
 }
 
 func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ error) {
-	unserved, hostsErr := f.withoutWorker()
+	unserved, hostsErr := f.unserved()
 	queues, queuesErr := f.countedQueues()
 	overview, _ := f.hosts()
 	for _, q := range queues {
@@ -115,7 +112,7 @@ func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ err
 			continue
 		}
 		problem := Problem{
-			Severity: criticalIf(q.due() > 0), Subject: q.Process, Processes: []string{q.Process},
+			Severity: criticalIf(q.due() > 0), Incident: "no_worker", Subject: q.Process, Processes: []string{q.Process},
 			Message: fmt.Sprintf("process %s has %s and no live worker", q.Process, count(jobs, "job", "jobs")),
 			Remedy:  "start a host with this process", Page: page("hosts"), Command: command("run", "--process="+q.Process),
 		}
@@ -155,7 +152,7 @@ func (f *facts) pauses() (resume map[string]string, _ error) {
 }
 
 func pausedProcesses(_ context.Context, f *facts) (problems []Problem, _ error) {
-	resume, err := f.pauses()
+	resume, err := f.resumeCommands()
 	overview, _ := f.hosts()
 	for _, q := range f.queues() {
 		if resume[q.Process] == "" {
@@ -166,95 +163,10 @@ func pausedProcesses(_ context.Context, f *facts) (problems []Problem, _ error) 
 			scope = "this host"
 		}
 		problems = append(problems, Problem{
-			Severity: Warning, Subject: q.Process, Processes: []string{q.Process},
+			Severity: Warning, Incident: "paused", Subject: q.Process, Processes: []string{q.Process},
 			Message: fmt.Sprintf("process %s is paused on %s, with %s", q.Process, scope, q.backlog()),
 			Remedy:  "resume it when its jobs may run; if the application has paused it, as in maintenance mode, resume it there", Page: page("processes"), Command: resume[q.Process],
 		})
 	}
 	return problems, err
-}
-
-func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
-	queues, queuesErr := f.countedQueues()
-	// If the hosts are unknown, every old backlog is listed here.
-	unserved, _ := f.withoutWorker()
-	resume, _ := f.pauses()
-	var ageless []queue
-	for _, q := range queues {
-		limit := q.config.BacklogWarning
-		if orZero(q.Ready) == 0 && !q.isHeldBack() || limit == 0 {
-			continue
-		}
-		cannotWork := f.hasOnlyFailingHosts(q.Process)
-		waitsForStore := q.config.NeedsState() && f.stateStore().down != nil
-		if unserved[q.Process] || resume[q.Process] != "" || waitsForStore || cannotWork || f.explainsBacklog(q) || q.isOldestKeyBlocked() {
-			problems = append(problems, Problem{Subject: q.Process, hidden: true})
-			continue
-		}
-		message := fmt.Sprintf("process %s has %s", q.Process, q.backlog())
-		age, known := seconds(orZero(q.OldestSeconds)), q.OldestSeconds != nil
-		if !known {
-			age, known = estimateAge(ctx, f, q)
-			message += ", and jobs wait for about " + span(age)
-		}
-		switch {
-		case !known:
-			ageless = append(ageless, q)
-		case age > limit:
-			problems = append(problems, Problem{
-				Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Message: message,
-				Remedy: backlogRemedy(q) + "; if such waits are normal, raise backlog_warning",
-				Page:   page("processes"), Command: command("stats", "--watch", "--process="+q.Process),
-				explainedBy: []string{idOf("slots_busy", q.Process)},
-			})
-		}
-	}
-	if queuesErr == nil && len(ageless) > 0 {
-		return problems, fmt.Errorf("neither the broker nor the history tells how long the jobs of %s have waited", processNames(ageless))
-	}
-	return problems, queuesErr
-}
-
-// estimateAge stands in for the age of the oldest job where a broker does not report it. It is the
-// wait of the jobs that have finished last, or the time for which jobs have been ready since, if that is longer.
-func estimateAge(ctx context.Context, f *facts, q queue) (age time.Duration, known bool) {
-	if q.WaitSeconds != nil {
-		return seconds(*q.WaitSeconds), true
-	}
-	if f.stateStore().down != nil {
-		return 0, false
-	}
-	for _, period := range []string{"5m", "1h", "1d"} {
-		timeline, err := history.Read(ctx, f.service, history.Query{Range: period, Process: q.Process})
-		if err != nil {
-			break
-		}
-		atLeast, told, found := ageFrom(timeline)
-		age, known = max(age, atLeast), known || told // a longer period has coarser steps
-		if found {
-			break
-		}
-	}
-	return age, known
-}
-
-// ageFrom reads a timeline backwards. found is false if the backlog may be older than the timeline.
-func ageFrom(timeline history.Timeline) (age time.Duration, known, found bool) {
-	step := time.Duration(timeline.StepSeconds) * time.Second
-	for _, point := range slices.Backward(timeline.Points) {
-		since := max(timeline.To.Sub(point.At)-step, 0)
-		switch {
-		case point.WaitSeconds != nil:
-			return max(seconds(*point.WaitSeconds), age), true, true
-		case point.Rate > 0: // jobs without a time of creation have finished
-			return 0, false, true
-		case point.Ready == nil:
-			continue
-		case *point.Ready == 0:
-			return age, true, true
-		default:
-			age, known = since, true
-		}
-	}
-	return age, known, false
 }

@@ -82,14 +82,13 @@ func (f *facts) longestNormalBlock(ctx context.Context, p fleet.HostProcess) (ti
 	if known {
 		return max(2*usual, minBlock), nil
 	}
-	// The type has never completed, so its time limit is the only hint. A wrong guess would be a
-	// false alarm, which is worth it only if other jobs wait.
+	// The type has never completed, so only its time limit shows that it hangs. That matters if other jobs wait.
 	timeout := f.config.Process(p.Process).HandlerTimeout
 	othersWait := orZero(f.queueOf(p.Process).Ready) > 0 || orZero(p.Held) > p.Busy
 	if timeout < 0 || !othersWait {
 		return never, nil
 	}
-	return max(timeout/4, minBlock), nil
+	return max(timeout, minBlock), nil
 }
 
 func busySlots(_ context.Context, f *facts) (problems []Problem, _ error) {

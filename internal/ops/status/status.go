@@ -31,6 +31,7 @@ type Summary struct {
 	Status    string      `json:"status" enum:"ok,unknown,warning,critical" doc:"The highest severity. unknown: no problem was found, but something could not be checked."`
 	At        time.Time   `json:"at"`
 	Problems  []Problem   `json:"problems" nullable:"false" doc:"Critical ones first, and causes before their effects."`
+	Incidents []Incident  `json:"incidents" nullable:"false" doc:"The same problems, with one entry for each cause."`
 	Unchecked []Unchecked `json:"unchecked" nullable:"false"`
 
 	// hidden has the ids of the problems that others explain.
@@ -49,6 +50,8 @@ type Problem struct {
 	Remedy    string   `json:"remedy"`
 	Page      string   `json:"page" doc:"The dashboard's page for it, such as #/hosts."`
 	Command   string   `json:"command" doc:"A shell command that fixes it or shows its details."`
+	Type      string   `json:"job_type,omitempty" doc:"The job type, if it concerns only one."`
+	Incident  string   `json:"incident" doc:"The same for the problems that have one cause."`
 
 	// key tells apart the problems of one kind. The default is Subject.
 	key string
@@ -57,6 +60,9 @@ type Problem struct {
 	explainedBy []string
 	outage      outage
 	cause       string
+	// See Sizes and HasLasted.
+	sizes     map[string]int64
+	hasLasted bool
 }
 
 // Unchecked names kinds of problems that may exist without being listed.
@@ -161,9 +167,10 @@ func checkAll(ctx context.Context, s *host.Service, sample Sampler, onlyProcesse
 		}
 	}
 	summary.Problems, summary.hidden = separate(summary.Problems)
+	joinEffects(summary.Problems)
 	slices.SortStableFunc(summary.Problems, func(a, b Problem) int { return cmp.Compare(a.Severity, b.Severity) }) // critical < warning
 	summary.At = time.Now()
-	summary.Status = summary.highestSeverity()
+	summary.conclude()
 	return summary
 }
 
@@ -174,6 +181,15 @@ func (s *Summary) addUnchecked(kind, reason string) {
 		s.Unchecked = append(s.Unchecked, Unchecked{Reason: reason})
 	}
 	s.Unchecked[i].Kinds = append(s.Unchecked[i].Kinds, kind)
+}
+
+// conclude sets the members that follow from the problems.
+func (s *Summary) conclude() {
+	s.Status = s.highestSeverity()
+	s.Incidents = []Incident{}
+	for _, problems := range Group(s.Problems) {
+		s.Incidents = append(s.Incidents, NewIncident(problems))
+	}
 }
 
 func (s *Summary) highestSeverity() string {
@@ -202,6 +218,7 @@ func Narrow(s Summary, covers func(process string) bool) Summary {
 			problem.Processes = known
 			problem.Command = command("status")
 			problem.ID = problem.Kind
+			problem.Incident = problem.Kind
 			if problem.Kind == "workflows_failed" {
 				problem.Subject = ""
 			}
@@ -214,7 +231,7 @@ func Narrow(s Summary, covers func(process string) bool) Summary {
 			own.addUnchecked(kind, "the reason needs a token for all processes")
 		}
 	}
-	own.Status = own.highestSeverity()
+	own.conclude()
 	return own
 }
 
@@ -229,7 +246,7 @@ func OfProcesses(s Summary, names []string) Summary {
 	own.Problems = slices.DeleteFunc(own.Problems, func(p Problem) bool {
 		return len(p.Processes) > 0 && !slices.ContainsFunc(p.Processes, isNamed)
 	})
-	own.Status = own.highestSeverity()
+	own.conclude()
 	return own
 }
 
@@ -248,6 +265,6 @@ func Without(s Summary, kinds []string) Summary {
 			}
 		}
 	}
-	rest.Status = rest.highestSeverity()
+	rest.conclude()
 	return rest
 }

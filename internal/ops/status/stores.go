@@ -28,6 +28,8 @@ type storeHealth struct {
 	// effect says what an outage of the store does to jobs.
 	effect string
 	server string
+	// transport is "" for an entry of databases.
+	transport string
 
 	down    error
 	full    bool
@@ -59,7 +61,8 @@ func probeState(ctx context.Context, s *host.Service) storeHealth {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "state", title: "the state store", effect: "schedules, workflows and jobs with a limit or key wait"}
-	health.server = serverOf(s.StateConfig(), s.StateConfig().State.Transport)
+	health.transport = s.StateConfig().State.Transport
+	health.server = serverOf(s.StateConfig(), health.transport)
 	store, err := s.HostsState("checks")
 	if err != nil {
 		return health.judge(err)
@@ -78,7 +81,8 @@ func probeTracking(ctx context.Context, s *host.Service) storeHealth {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "tracking", title: "the tracking store", effect: "job records are missing or out of date"}
-	health.server = serverOf(s.StartupConfig(), s.StartupConfig().Tracking.Transport)
+	health.transport = s.StartupConfig().Tracking.Transport
+	health.server = serverOf(s.StartupConfig(), health.transport)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	tracker, ok := host.Lookup[*tracking.Tracker](s)
@@ -124,7 +128,7 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 	return all
 }
 
-func storesDown(_ context.Context, f *facts) (problems []Problem, unknown error) {
+func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown error) {
 	for _, store := range f.stores() {
 		unknown = cmp.Or(unknown, store.unknown)
 		if store.down != nil {
@@ -135,6 +139,7 @@ func storesDown(_ context.Context, f *facts) (problems []Problem, unknown error)
 				Page:    page("processes"), Command: command("doctor"),
 				outage: outage{user: store.title, server: store.server, cause: rootCause(store.down)},
 			})
+			f.nameFullPool(ctx, &problems[len(problems)-1], store.transport, store.down)
 		}
 	}
 	return problems, unknown

@@ -1,6 +1,6 @@
-// Package webhook posts a message when a problem of the status check opens and when it ends.
+// Package webhook posts a message when an incident of the status check opens, gets worse, stays critical and ends.
 //
-// The host that holds a lease in the state store runs the check. It stores each open problem before
+// The host that holds a lease in the state store runs the check. It stores each open incident before
 // it posts, and marks it afterwards, so a crash or a new lease owner repeats a message but loses none.
 // A host that cannot reach the store acts as if it held the lease, and stores its changes later.
 package webhook
@@ -18,8 +18,10 @@ func Feature(transport http.RoundTripper) host.Feature {
 		if s.Role() != host.RoleHost {
 			return host.Attachment{}, nil
 		}
-		client := newClient(transport)
-		return host.Attachment{Name: "notify", Run: func(ctx context.Context) error { return run(ctx, s, client) }}, nil
+		return host.Attachment{Name: "notify", Run: func(ctx context.Context) error {
+			Run(ctx, s, transport)
+			return nil
+		}}, nil
 	}
 }
 

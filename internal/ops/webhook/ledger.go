@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -18,14 +17,6 @@ const (
 	// entryLifetime frees the entries of a webhook that is not used any more.
 	entryLifetime = 30 * 24 * time.Hour
 )
-
-// entry is an open problem, or one whose end is not announced yet.
-type entry struct {
-	status.Problem
-	OpenedAt  time.Time `json:"opened_at"`
-	EndedAt   time.Time `json:"ended_at,omitzero"`
-	Announced bool      `json:"announced"`
-}
 
 // ledger is the copy that one host has of a webhook's entries in the state store.
 type ledger struct {

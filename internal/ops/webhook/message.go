@@ -1,21 +1,12 @@
 package webhook
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
 	"unicode"
 )
-
-const postTimeout = 5 * time.Second
 
 // Values of message.State.
 const (
@@ -23,14 +14,21 @@ const (
 	stateEnded = "ended"
 )
 
-// errRefused is the answer of a server that works, but does not take one message.
-var errRefused = errors.New("the webhook refused the message")
+// Values of message.Event. All but the last have the state open.
+const (
+	eventOpened   = "opened"
+	eventWorse    = "worse"
+	eventReminder = "reminder"
+	eventEnded    = "ended"
+)
 
 // message is the body of a post. Slack and Mattermost show Text and ignore the rest, so no other
 // member may have a name that they use, such as type, channel or priority.
 type message struct {
 	ID        string    `json:"id"`
 	State     string    `json:"state"`
+	Event     string    `json:"event"`
+	Problems  []string  `json:"problems,omitempty"`
 	Kind      string    `json:"kind"`
 	Severity  string    `json:"severity"`
 	Subject   string    `json:"subject,omitempty"`
@@ -44,21 +42,32 @@ type message struct {
 	Text      string    `json:"text"`
 }
 
-func newMessage(e entry, state string) message {
+func newMessage(e entry, event string) message {
 	m := message{
-		ID: e.ID, State: state, Kind: e.Kind, Severity: e.Severity, Subject: e.Subject, Processes: e.Processes,
-		Message: e.Message, Remedy: e.Remedy, Command: e.Command, OpenedAt: e.OpenedAt,
+		ID: e.ID, State: stateOpen, Event: event, Problems: e.Problems, Kind: e.Kind, Severity: e.Severity, Subject: e.Subject,
+		Processes: e.Processes, Message: e.Message, Remedy: e.Remedy, Command: e.Command, OpenedAt: e.OpenedAt,
 	}
 	m.Host, _ = os.Hostname() // The message is useful without it.
-	title := fmt.Sprintf("Problem (%s): `%s`", e.Severity, e.Kind)
+	heading := map[string]string{eventOpened: "Problem", eventWorse: "Worse", eventReminder: "Still open"}[event]
+	title := fmt.Sprintf("%s (%s): `%s`", heading, e.Severity, e.Kind)
 	lines := []string{e.Message, "fix: " + e.Remedy, "run: " + e.Command}
-	if state == stateEnded {
+	if event == eventEnded {
+		m.State = stateEnded
 		m.EndedAt = e.EndedAt
 		title = fmt.Sprintf("Ended after %s: `%s`", e.EndedAt.Sub(e.OpenedAt).Round(time.Second), e.Kind)
 		lines = []string{"was: " + e.Message}
 	}
-	m.Text = title + "\n" + codeBlock(append(lines, "sent by: "+m.Host))
+	m.Text = title + "\n" + codeBlock(append(lines, "when: "+periodOf(e), "sent by: "+m.Host))
 	return m
+}
+
+// periodOf says when an incident was open, because a post can arrive late.
+func periodOf(e entry) string {
+	const layout = time.DateTime + " MST"
+	if e.EndedAt.IsZero() {
+		return "since " + e.OpenedAt.UTC().Format(layout)
+	}
+	return fmt.Sprintf("from %s until %s", e.OpenedAt.UTC().Format(layout), e.EndedAt.UTC().Format(layout))
 }
 
 // codeBlock keeps a chat from reading users' text as markup, a link or a mention.
@@ -89,43 +98,4 @@ func defuse(r rune) rune {
 		return unicode.ReplacementChar
 	}
 	return r
-}
-
-// poster sends messages to one URL. Its errors leave out the URL, whose path is a secret.
-type poster struct {
-	client *http.Client
-	url    string
-}
-
-func (p poster) post(ctx context.Context, m message) error {
-	body, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, p.url, bytes.NewReader(body))
-	if err != nil {
-		return withoutURL(err)
-	}
-	request.Header.Set("Content-Type", "application/json")
-	response, err := p.client.Do(request)
-	if err != nil {
-		return withoutURL(err)
-	}
-	defer func() { _ = response.Body.Close() }()
-	_, _ = io.CopyN(io.Discard, response.Body, 64<<10) // A drained connection can be used again.
-	code := response.StatusCode
-	if code >= 200 && code < 300 {
-		return nil
-	}
-	if code >= 500 || code == http.StatusTooManyRequests {
-		return fmt.Errorf("the webhook answered HTTP %d", code)
-	}
-	return fmt.Errorf("%w with HTTP %d", errRefused, code)
-}
-
-func withoutURL(err error) error {
-	if wrapper, ok := errors.AsType[*url.Error](err); ok {
-		return wrapper.Err
-	}
-	return err
 }

@@ -2,56 +2,58 @@ package webhook
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 )
 
 const (
 	checkInterval = 10 * time.Second
+	// firstCheckAfter is short, because the only host may be in a crash loop.
+	firstCheckAfter = time.Second
 	// openAfter keeps a restart or a reconnect from being announced. It spans three checks.
 	openAfter = 2*checkInterval - time.Second
 	// endAfter keeps a problem that comes and goes from being announced again and again.
 	endAfter = time.Minute
 
-	// maxOpen bounds the stored problems. Further ones are announced when others have ended.
+	// maxOpen bounds the stored incidents. Further ones are announced when others have ended.
 	maxOpen = 200
 )
 
-// notifier serves one webhook. Only the goroutine of run uses it.
+// notifier serves one webhook. Only the goroutine of Run uses it.
 type notifier struct {
 	service *host.Service
-	poster  poster
 	ledger  *ledger
+	sender  sender
 
-	// These have a time for each problem id, and start empty when a host takes the lease.
+	// These start empty when a host takes the lease. listedSince has a time for each problem, and absentSince for each entry.
 	listedSince map[string]time.Time
 	absentSince map[string]time.Time
 	hidden      hiddenProblems
-
-	failing bool
 }
 
-// run follows reloads that change the URL.
-func run(ctx context.Context, s *host.Service, client *http.Client) error {
+func newNotifier(s *host.Service, p poster) *notifier {
+	n := &notifier{service: s, ledger: newLedger(s, p.url)}
+	n.sender = sender{poster: p, ledger: n.ledger, setAside: map[string]time.Time{}}
+	n.forget()
+	return n
+}
+
+// Run serves the config's notify.url until ctx ends, and follows reloads that change it. Feature calls it for a host.
+func Run(ctx context.Context, s *host.Service, transport http.RoundTripper) {
+	client := newClient(transport)
 	var n *notifier
 	defer func() { n.close(ctx) }()
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	next := time.Now().Add(firstCheckAfter)
+	for wait.Sleep(ctx, time.Until(next)) {
+		next = time.Now().Add(checkInterval)
 		url := s.Config().NotifyURL
-		if n != nil && n.poster.url != url {
+		if n != nil && n.sender.poster.url != url {
 			n.close(ctx)
 			n = nil
 		}
@@ -59,8 +61,7 @@ func run(ctx context.Context, s *host.Service, client *http.Client) error {
 			continue
 		}
 		if n == nil {
-			n = &notifier{service: s, poster: poster{client: client, url: url}, ledger: newLedger(s, url)}
-			n.forget()
+			n = newNotifier(s, poster{client: client, url: url})
 		}
 		n.round(ctx)
 	}
@@ -89,15 +90,15 @@ func (n *notifier) round(ctx context.Context) {
 		return
 	}
 	n.hidden.update(ctx, n.ledger, status.Hidden(summary), now)
-	n.open(summary, now)
+	n.noteListed(summary, now)
+	others := n.follow(status.Without(summary, []string{status.KindNotifyFailing}).Problems, now)
+	n.open(others, now)
 	n.end(summary, now)
 	n.ledger.save(ctx)
-	n.send(ctx)
-	n.ledger.save(ctx)
+	n.sender.send(ctx)
 }
 
-// open adds the problems that have lasted long enough to the ledger.
-func (n *notifier) open(summary status.Summary, now time.Time) {
+func (n *notifier) noteListed(summary status.Summary, now time.Time) {
 	before := n.listedSince
 	n.listedSince = map[string]time.Time{}
 	for _, problem := range summary.Problems {
@@ -106,22 +107,76 @@ func (n *notifier) open(summary status.Summary, now time.Time) {
 			since = now
 		}
 		n.listedSince[problem.ID] = since
-		_, wasHidden := n.hidden.lastAt[problem.ID]
-		_, isOpen := n.ledger.entries[problem.ID]
-		isNew := !isOpen && !wasHidden && now.Sub(since) >= openAfter
-		if isNew && problem.Kind != status.KindNotifyFailing && len(n.ledger.entries) < maxOpen {
-			n.ledger.put(entry{Problem: problem, OpenedAt: since.UTC()})
+	}
+}
+
+// isWorthAPost is false for a problem that may be a blip, or the aftermath of another one.
+func (n *notifier) isWorthAPost(p status.Problem, now time.Time) bool {
+	_, wasHidden := n.hidden.lastAt[p.ID]
+	hasLasted := status.HasLasted(p) || now.Sub(n.listedSince[p.ID]) >= openAfter
+	return hasLasted && !wasHidden
+}
+
+// follow gives each open incident its current problems, and returns the others. A problem stays with the incident
+// that it has joined, even if its cause changes.
+func (n *notifier) follow(problems []status.Problem, now time.Time) (others []status.Problem) {
+	// These have the id of an entry.
+	byProblem, byIncident := map[string]string{}, map[string]string{}
+	for id, e := range n.ledger.entries {
+		if !e.EndedAt.IsZero() {
+			continue
+		}
+		byIncident[e.Incident] = id
+		for _, p := range problems {
+			if e.has(p.ID) {
+				byProblem[p.ID] = id
+				byIncident[p.Incident] = id
+			}
+		}
+	}
+	current := map[string][]status.Problem{}
+	for _, p := range problems {
+		id, isMember := byProblem[p.ID]
+		if !isMember {
+			id = byIncident[p.Incident]
+		}
+		if id == "" {
+			others = append(others, p)
+		} else if isMember || n.isWorthAPost(p, now) {
+			current[id] = append(current[id], p)
+		}
+	}
+	for id, own := range current {
+		e := n.ledger.entries[id]
+		if e.follow(own, now) {
+			n.ledger.put(e)
+		}
+	}
+	return others
+}
+
+// open adds each incident of which a problem has lasted long enough.
+func (n *notifier) open(problems []status.Problem, now time.Time) {
+	for _, group := range status.Group(problems) {
+		i := slices.IndexFunc(group, func(p status.Problem) bool { return n.isWorthAPost(p, now) })
+		_, isEnding := n.ledger.entries[group[0].ID]
+		if i >= 0 && !isEnding && len(n.ledger.entries) < maxOpen {
+			n.ledger.put(newEntry(group, n.listedSince[group[i].ID], now))
 		}
 	}
 }
 
-// end marks the problems that are gone. One that is hidden or could not be checked is not gone.
+// end marks the incidents whose problems are all gone. One that is hidden or could not be checked is not gone.
 func (n *notifier) end(summary status.Summary, now time.Time) {
+	mayExist := func(id string) bool {
+		kind, _, _ := strings.Cut(id, ":")
+		_, listed := n.listedSince[id]
+		return listed || n.hidden.lastAt[id].Equal(now) || status.MayHaveMissed(summary, kind)
+	}
 	before := n.absentSince
 	n.absentSince = map[string]time.Time{}
 	for id, e := range n.ledger.entries {
-		_, listed := n.listedSince[id]
-		if listed || n.hidden.lastAt[id].Equal(now) || status.MayHaveMissed(summary, e.Kind) || !e.EndedAt.IsZero() {
+		if mayExist(id) || slices.ContainsFunc(e.Members, mayExist) || !e.EndedAt.IsZero() {
 			continue
 		}
 		since, absent := before[id]
@@ -134,70 +189,4 @@ func (n *notifier) end(summary status.Summary, now time.Time) {
 			n.ledger.put(e)
 		}
 	}
-}
-
-// send posts the pending messages, the oldest first. It starts none after postTimeout, so that the round
-// ends within the lease.
-func (n *notifier) send(ctx context.Context) {
-	entries := slices.SortedFunc(maps.Values(n.ledger.entries), func(a, b entry) int {
-		if !a.OpenedAt.Equal(b.OpenedAt) {
-			return a.OpenedAt.Compare(b.OpenedAt)
-		}
-		return strings.Compare(a.ID, b.ID)
-	})
-	began := time.Now()
-	var failure error
-	for _, e := range entries {
-		if time.Since(began) >= postTimeout {
-			break
-		}
-		err := n.sendNext(ctx, e)
-		if err == nil {
-			continue
-		}
-		failure = err
-		if !errors.Is(err, errRefused) { // Otherwise the next message may still be taken.
-			break
-		}
-	}
-	if ctx.Err() == nil {
-		n.report(ctx, failure)
-	}
-}
-
-// sendNext posts the next message about a problem, if there is one.
-func (n *notifier) sendNext(ctx context.Context, e entry) error {
-	if !e.Announced {
-		if err := n.poster.post(ctx, newMessage(e, stateOpen)); err != nil {
-			return err
-		}
-		e.Announced = true
-		n.ledger.put(e)
-		return nil
-	}
-	if e.EndedAt.IsZero() {
-		return nil
-	}
-	if err := n.poster.post(ctx, newMessage(e, stateEnded)); err != nil {
-		return err
-	}
-	n.ledger.remove(e.ID)
-	return nil
-}
-
-// report logs the start and the end of a webhook's failure, and makes it a problem meanwhile.
-func (n *notifier) report(ctx context.Context, failure error) {
-	log := n.service.Logger()
-	if failure == nil {
-		if n.failing {
-			log.Info("notify.recovered")
-		}
-		n.failing = false
-		return
-	}
-	if !n.failing {
-		log.Error("notify.failed", "error", host.Masked(failure))
-	}
-	n.failing = true
-	_ = status.ReportNotifyError(ctx, n.ledger.store(), n.ledger.topic.Name, failure, leaseTime) // The store logs its outages.
 }

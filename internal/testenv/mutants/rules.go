@@ -157,6 +157,11 @@ func ruleFaults() []mutant {
 			new: "\t\tif i == len(runs)-1 {\n\t\t\tupdates[i] = r.finish(false)\n\t\t}\n",
 		},
 		{
+			says: "status", bug: "only known symptoms are problems", file: "internal/ops/status/progress.go",
+			old: "if age > q.config.BacklogWarning {",
+			new: "if age > time.Hour {",
+		},
+		{
 			says: "outcome", bug: "a retry is reported as a death", file: "internal/feature/outcome/reporter.go",
 			old: "\tif e.Outcome == core.OutcomeDead {",
 			new: "\tif e.Failed() {",

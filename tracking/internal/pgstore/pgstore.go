@@ -9,6 +9,7 @@ package pgstore
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 
@@ -40,8 +41,20 @@ func (s *Store) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return pgsql.Run(ctx, s.db, pgsql.Exec("DELETE FROM {schema}.consumer_tracking_records WHERE false")) // A standby refuses it.
+	var grant string
+	refusedByStandby := pgsql.Exec("DELETE FROM {schema}.consumer_tracking_records WHERE false")
+	table := pgsql.Qualify(s.db.Schema(), "consumer_tracking_records")
+	err = pgsql.Run(ctx, s.db, refusedByStandby, pgsql.Exec(selectMissingGrant, table).Into(&grant))
+	if err == nil && grant != "" {
+		return fmt.Errorf("no record can be written without %s", grant)
+	}
+	return err
 }
+
+// selectMissingGrant finds a function that an index of the table $1 calls at each write, and that this user may not execute.
+const selectMissingGrant = `SELECT format('GRANT EXECUTE ON FUNCTION %s TO %I', refobjid::regprocedure, current_user)
+	FROM pg_index JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = indexrelid AND refclassid = 'pg_proc'::regclass
+	WHERE indrelid = $1::text::regclass AND NOT has_function_privilege(refobjid, 'EXECUTE') LIMIT 1`
 
 // FieldIndexes is nil, because the server keeps its own.
 func (*Store) FieldIndexes() storage.FieldIndexes { return nil }

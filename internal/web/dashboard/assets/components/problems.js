@@ -52,13 +52,14 @@ export function Problems({ kinds }) {
   /** @type {Resource<StatusSummary>} */
   const status = useResource("status", every(reloadMs));
   const [expanded, setExpanded] = useState(false);
-  const problems = status.data?.problems.filter((p) => !kinds || kinds.includes(p.kind)) ?? [];
+  const problems = (kinds ? status.data?.problems.filter((p) => kinds.includes(p.kind)) : status.data?.incidents) ?? [];
   if (kinds && !problems.length) return null;
   const shown = expanded ? problems : problems.slice(0, shownAtFirst);
-  return html`<section class="problems" aria-label="Problems">
+  const more = problems.length > 1 ? `Show all ${problems.length} problems` : "Show the remedy";
+  return html`<section class="problems ${expanded ? "" : "folded"}" aria-label="Problems">
     ${shown.map((problem, i) => html`<${Item} key="${i} ${problem.kind}" problem=${problem} />`)}
-    ${problems.length > shownAtFirst && html`
-      <button aria-expanded=${expanded} onClick=${() => setExpanded(!expanded)}>${expanded ? "Show fewer" : `Show all ${problems.length} problems`}</button>`}
+    ${problems.length > 0 && html`
+      <button class=${problems.length > shownAtFirst ? "" : "phone-only"} aria-expanded=${expanded} onClick=${() => setExpanded(!expanded)}>${expanded ? "Show less" : more}</button>`}
     ${!kinds && html`<${Coverage} status=${status} />`}
   </section>`;
 }

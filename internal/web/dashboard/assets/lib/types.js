@@ -24,7 +24,7 @@
  *   ready: Figure, delayed: Figure, retrying: Figure, running: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
  *   waiting?: {jobs: number, oldest_seconds: number, reasons: WaitingReason[]},
  *   keys?: {largest: KeyBacklog[], oldest: KeyBacklog[], blocked: BlockedKey[], blocked_keys: number},
- *   rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
+ *   rate: Figure, dead_rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
  * }} ProcessStats
  * @typedef {{key: string, jobs: number, oldest_seconds: number}} KeyBacklog
  * @typedef {{key: string, job_id: string, behind: number, seconds: number}} BlockedKey
@@ -67,7 +67,7 @@
 
 /**
  * @typedef {{kind: string, severity: string, subject?: string, message: string, remedy: string, page: string, command: string}} Problem
- * @typedef {{status: string, problems: Problem[], unchecked: {kinds: string[], reason: string}[]}} StatusSummary
+ * @typedef {{status: string, problems: Problem[], incidents: Problem[], unchecked: {kinds: string[], reason: string}[]}} StatusSummary
  */
 
 /**

@@ -16,13 +16,16 @@ import { html } from "../lib/view.js";
 
 const sparklinePoints = 60;
 
-/** @type {(field: "rate" | "failure_rate") => (sample: Stats) => number | null} */
-const total = (field) => (sample) => sum(sample.processes.map((p) => p[field]));
+/** @type {(p: ProcessStats | undefined) => number | null} Dead jobs are no throughput. */
+const finished = (p) => (p?.rate == null ? null : Math.max(p.rate - (p.dead_rate ?? 0), 0));
+
+/** @type {(figure: (p: ProcessStats) => number | null) => (sample: Stats) => number | null} */
+const total = (figure) => (sample) => sum(sample.processes.map(figure));
 
 const backlog = backlogSeries((/** @type {Stats} */ sample) => sample.processes);
 const throughput = [
-  { label: "Finished or dead", color: "green", value: total("rate") },
-  { label: "Failed attempts", color: "red", value: total("failure_rate") },
+  { label: "Finished", color: "green", value: total(finished) },
+  { label: "Failed attempts", color: "red", value: total((p) => p.failure_rate ?? null) },
 ];
 
 /** @typedef {{field: keyof ReturnType<typeof jobCounts>, state: string, label: string, hint: string}} Count */
@@ -60,8 +63,8 @@ function ProcessTable({ info, fleet, samples, counts }) {
     { name: "Mean wait", kind: "number", cell: (p) => duration(latest(p, "wait_seconds")) },
     { name: "Mean run", kind: "number", cell: (p) => duration(latest(p, "run_seconds")) },
     { name: "Jobs/s", kind: "number", cell: (p) => html`<div class="rate">
-      <${Sparkline} points=${samples.slice(-sparklinePoints)} series=${{ label: "Rate", color: "green", value: (/** @type {Stats} */ s) => own(s, p)?.rate }} />
-      <span>${number(p.rate)}</span>
+      <${Sparkline} points=${samples.slice(-sparklinePoints)} series=${{ label: "Rate", color: "green", value: (/** @type {Stats} */ s) => finished(own(s, p)) }} />
+      <span>${number(finished(p))}</span>
     </div>` },
   ]);
 }

@@ -1,0 +1,42 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// CrashWindow is how long a crash counts after the host has been restarted.
+const CrashWindow = 15 * time.Minute
+
+var crashTopic = state.Topic{Kind: "crashes", Name: "hosts"}
+
+// Crash is the end of a host that did not shut down, and that another one has replaced.
+type Crash struct {
+	Name      string   `json:"name"`
+	Processes []string `json:"processes"`
+}
+
+// recordCrash is safe to repeat, because the id of the crashed host names the report.
+func recordCrash(ctx context.Context, s *host.Service, crashed HostStatus) error {
+	store, _, err := s.FleetStore()
+	if err != nil {
+		return err
+	}
+	crash := Crash{Name: crashed.Name}
+	for _, p := range crashed.Processes {
+		crash.Processes = append(crash.Processes, p.Process)
+	}
+	return store.WriteReport(ctx, crashTopic, crashed.ID, CrashWindow, crash)
+}
+
+// ReadCrashes returns those within CrashWindow, in any order.
+func ReadCrashes(ctx context.Context, s *host.Service) ([]state.Report[Crash], error) {
+	store, _, err := s.FleetStore()
+	if err != nil {
+		return nil, err
+	}
+	return state.ReadReports[Crash](ctx, store, crashTopic)
+}

@@ -1,0 +1,121 @@
+package status
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/goconsumer/consumer/internal/base/errtext"
+)
+
+// maxListed limits the other problems that the message of an incident names.
+const maxListed = 30
+
+// Incident stands for the problems that have one cause. It is the first of them, with a message that names the others.
+type Incident struct {
+	Problem
+	Problems []string `json:"problems" nullable:"false" doc:"The ids of all its problems."`
+}
+
+// incidentOf returns the Problem.Incident of the jobs of a type that fail with a cause. An error often names its type.
+func incidentOf(jobType, cause string) string {
+	if len(jobType) >= 4 { // A shorter name is likely to be part of other words.
+		cause = strings.ReplaceAll(cause, jobType, errtext.Placeholder)
+	}
+	sum := sha256.Sum256([]byte(cause))
+	return "error:" + hex.EncodeToString(sum[:6])
+}
+
+// joinEffects gives the problems that follow from a lack of hosts the incident of that lack. Causes come first in all.
+func joinEffects(all []Problem) {
+	causes := map[string]string{} // by process
+	for i := range all {
+		p := &all[i]
+		isEffect := slices.Contains([]string{"no_worker", "old_backlog", "schedule_overdue", "ticks_dropped"}, p.Kind)
+		if isEffect && len(p.Processes) == 1 {
+			p.Incident = cmp.Or(causes[p.Processes[0]], p.Incident)
+		}
+		p.Incident = cmp.Or(p.Incident, p.ID)
+		if p.Kind != "host_lost" && p.Kind != "no_worker" {
+			continue
+		}
+		for _, process := range p.Processes {
+			causes[process] = p.Incident
+		}
+	}
+}
+
+// Group returns the problems of each incident, in the order of their first ones.
+func Group(problems []Problem) (groups [][]Problem) {
+	positions := map[string]int{}
+	for _, p := range problems {
+		name := cmp.Or(p.Incident, p.ID) // An older host names no incident.
+		i, known := positions[name]
+		if !known {
+			i = len(groups)
+			positions[name] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], p)
+	}
+	return groups
+}
+
+// NewIncident describes some problems, of which the first is the most severe.
+func NewIncident(problems []Problem) Incident {
+	incident := Incident{Problem: problems[0]}
+	var names, processes []string
+	concernsAll := false
+	for _, p := range problems {
+		incident.Problems = append(incident.Problems, p.ID)
+		processes = append(processes, p.Processes...)
+		concernsAll = concernsAll || p.Processes == nil
+		names = append(names, p.nameBeside(incident.Problem))
+	}
+	others := names[1:]
+	if len(others) == 0 {
+		return incident
+	}
+	incident.Processes = nil
+	if !concernsAll {
+		incident.Processes = distinct(processes)
+	}
+	incident.Message += "; also " + strings.Join(others[:min(len(others), maxListed)], ", ")
+	if len(others) > maxListed {
+		incident.Message += fmt.Sprintf(" and %d more", len(others)-maxListed)
+	}
+	return incident
+}
+
+// nameBeside names p by what sets it apart from the first problem of its incident.
+func (p Problem) nameBeside(first Problem) string {
+	name := p.Subject
+	switch {
+	case p.Type != "" && p.Subject == first.Subject:
+		name = strconv.Quote(p.Type)
+	case p.Type != "":
+		name = strconv.Quote(p.Type) + " in " + p.Subject
+	}
+	if p.Kind != first.Kind {
+		name += " (" + p.Kind + ")"
+	}
+	return name
+}
+
+// Sizes returns figures that grow when the problems get worse, such as the dead jobs of each cause.
+func Sizes(problems []Problem) map[string]int64 {
+	sizes := map[string]int64{}
+	for _, p := range problems {
+		for name, size := range p.sizes {
+			sizes[name] += size
+		}
+	}
+	return sizes
+}
+
+// HasLasted reports whether a problem has outlasted a restart or a reconnect, whoever has watched it so far.
+func HasLasted(p Problem) bool { return p.hasLasted }

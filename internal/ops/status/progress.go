@@ -1,0 +1,212 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
+	"github.com/goconsumer/consumer/internal/feature/concurrency"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/ratelimit"
+)
+
+// This check needs no known symptom: work that is due and does not get done is a problem, whatever the cause. It sets
+// aside only the jobs that a limit, an open breaker or a blocked key holds, and then asks the hosts for a reason.
+
+// heldWork describes the due jobs of a queue that wait on purpose, or that another problem stands for.
+type heldWork struct {
+	// ready and inWorker count them by where they are.
+	ready, inWorker int64
+	keys            []string
+	isAll           bool
+	// isReported is set if some of them are part of another problem.
+	isReported bool
+}
+
+func (f *facts) heldWorkOf(q queue) (held heldWork) {
+	for _, reason := range orZero(q.Waiting).Reasons {
+		by, holds := f.holderOf(q, reason.Reason)
+		if !holds {
+			continue
+		}
+		held.isAll = held.isAll || by == ""
+		held.isReported = held.isReported || reason.Reason == breaker.Reason
+		held.ready += reason.Postponed
+		held.inWorker += reason.Jobs - reason.Postponed
+		for _, k := range reason.Keys {
+			held.keys = append(held.keys, k.Key)
+		}
+	}
+	for _, k := range orZero(q.Keys).Blocked {
+		if isProblem(k) {
+			held.isReported = true
+			held.ready += k.Behind
+			held.keys = append(held.keys, k.Key)
+		}
+	}
+	return held
+}
+
+// holderOf reports whether jobs wait on purpose for this reason. by is the setting that selects them, or "" for all.
+func (f *facts) holderOf(q queue, reason string) (by string, holds bool) {
+	switch reason {
+	case ratelimit.Reason:
+		return q.config.RateLimit.By, true
+	case concurrency.Reason:
+		return q.config.ConcurrencyLimit.By, true
+	case breaker.Reason:
+		return q.config.CircuitBreaker.By, f.hasOpenBreaker(q.Process)
+	}
+	return "", false
+}
+
+// freeJobs counts the due jobs that nothing holds on purpose, and that no handler runs.
+func (q queue) freeJobs(held heldWork) int64 {
+	if held.isAll {
+		return 0
+	}
+	free := orZero(q.Ready) - held.ready
+	if q.InFlight == nil && q.config.Traits.ReadyIncludesInFlight {
+		free -= held.inWorker + orZero(q.Running)
+	}
+	// Beside a running handler, the jobs in a worker may be part of its bulk call.
+	if q.runsNoHandler() {
+		free += max(orZero(q.InFlight)-held.inWorker, 0)
+	}
+	// The postponed jobs are counted from the hosts' reports, which lag a little.
+	const lagShare = 10
+	if free <= held.ready/lagShare {
+		return 0
+	}
+	return free
+}
+
+func (q queue) runsNoHandler() bool { return q.Running != nil && *q.Running == 0 }
+
+// ageOfFreeJobs returns for how long the oldest of them has been due. isExact is false for an estimate.
+func (f *facts) ageOfFreeJobs(ctx context.Context, q queue, held heldWork) (age time.Duration, known, isExact bool) {
+	holdsNone := held.ready+held.inWorker == 0
+	if holdsNone && q.OldestSeconds != nil && orZero(q.Ready) > 0 {
+		return seconds(*q.OldestSeconds), true, true
+	}
+	oldest := orZero(q.Keys).Oldest
+	i := slices.IndexFunc(oldest, func(k core.KeyBacklog) bool { return !slices.Contains(held.keys, k.Key) })
+	// A limit's keys are those of the queue only with fair_by.
+	hasSameKeys := q.config.FairBy != "" || !q.isHeldBack()
+	if i >= 0 && hasSameKeys {
+		return seconds(oldest[i].OldestSeconds), true, true
+	}
+	// The jobs that a limit lets through have waited long too, so their wait says nothing while slots are free.
+	if q.isHeldBack() && f.hasIdleSlots(q.Process) && !holdsNone {
+		return 0, true, false
+	}
+	age, known = estimateAge(ctx, f, q)
+	return age, known, false
+}
+
+// hasIdleSlots reports whether a live host fetches the jobs of a process and has room for more.
+func (f *facts) hasIdleSlots(process string) bool {
+	overview, _ := f.hosts()
+	return slices.ContainsFunc(overview.Hosts, func(h fleet.HostStatus) bool {
+		p, runs := liveProcess(h, process)
+		return runs && p.Ready && p.Busy < p.Slots
+	})
+}
+
+func liveProcess(h fleet.HostStatus, name string) (_ fleet.HostProcess, found bool) {
+	i := slices.IndexFunc(h.Processes, func(p fleet.HostProcess) bool { return p.Process == name })
+	if i < 0 || h.Health == fleet.HealthLost {
+		return fleet.HostProcess{}, false
+	}
+	return h.Processes[i], true
+}
+
+// hasKnownStop reports whether another problem already says that no job of a queue can start.
+func (f *facts) hasKnownStop(q queue) bool {
+	// If the hosts are unknown, every old backlog is listed.
+	unserved, _ := f.unserved()
+	resume, _ := f.resumeCommands()
+	waitsForStore := q.config.NeedsState() && f.stateStore().down != nil
+	return unserved[q.Process] || resume[q.Process] != "" || waitsForStore || f.hasOnlyFailingHosts(q.Process)
+}
+
+func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
+	queues, queuesErr := f.countedQueues()
+	var ageless []queue
+	for _, q := range queues {
+		if q.due() == 0 || q.config.BacklogWarning == 0 {
+			continue
+		}
+		held := f.heldWorkOf(q)
+		free := q.freeJobs(held)
+		if f.hasKnownStop(q) || (free == 0 && held.isReported) {
+			problems = append(problems, Problem{Subject: q.Process, hidden: true})
+			continue
+		}
+		if free == 0 {
+			continue
+		}
+		age, known, isExact := f.ageOfFreeJobs(ctx, q, held)
+		if !known && orZero(q.Ready) > 0 {
+			ageless = append(ageless, q)
+		}
+		if age > q.config.BacklogWarning {
+			problems = append(problems, f.backlogProblem(ctx, q, age, isExact))
+		}
+	}
+	if queuesErr == nil && len(ageless) > 0 {
+		return problems, fmt.Errorf("neither the broker nor the history tells how long the jobs of %s have waited", processNames(ageless))
+	}
+	return problems, queuesErr
+}
+
+func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, isExact bool) Problem {
+	problem := Problem{
+		Severity: Warning, Subject: q.Process, Processes: []string{q.Process},
+		Message: fmt.Sprintf("process %s has %s", q.Process, q.backlog()),
+		Remedy:  "add hosts or raise its concurrency; if such waits are normal, raise backlog_warning",
+		Page:    page("processes"), Command: command("stats", "--watch", "--process="+q.Process),
+		explainedBy: []string{idOf("slots_busy", q.Process)},
+	}
+	if !isExact {
+		problem.Message += ", and jobs wait for about " + span(age)
+	}
+	if q.runsNoHandler() && f.stalledFor(ctx, q) > q.config.BacklogWarning {
+		problem.Severity = Critical
+		problem.Message += "; no job is running or has finished in that time"
+		problem.Remedy = "look at the hosts of this process and at their logs"
+		problem.Command = command("hosts")
+	}
+	reason := f.reasonOfHosts(q.Process, age)
+	if reason != "" {
+		problem.Message += "; " + reason
+	}
+	switch {
+	case q.Blocked != "":
+		problem.Remedy = "make that producer commit or abort its transaction"
+	case q.waitingFor(breaker.Reason).Jobs > 0 && !f.hasOpenBreaker(q.Process):
+		problem.Severity = Warning
+		problem.Remedy = "wait: the breaker has closed, and its jobs return within two minutes"
+	}
+	return problem
+}
+
+// reasonOfHosts returns what has kept a host from starting the jobs of a process within a period, or "".
+func (f *facts) reasonOfHosts(process string, period time.Duration) string {
+	overview, _ := f.hosts()
+	for _, h := range overview.Hosts {
+		p, runs := liveProcess(h, process)
+		switch {
+		case !runs:
+		case p.Reason != "":
+			return fmt.Sprintf("host %s says: %s", h.Name, shorten(p.Reason))
+		case h.Suspect != nil && seconds(h.Suspect.RunningSeconds) < period+time.Minute:
+			return fmt.Sprintf("host %s has stopped its other work to run a suspected poison job of type %s alone", h.Name, strconv.Quote(h.Suspect.Type))
+		}
+	}
+	return ""
+}

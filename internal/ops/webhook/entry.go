@@ -1,0 +1,131 @@
+package webhook
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/ops/status"
+)
+
+const (
+	// An incident is clearly worse if one of its sizes has grown tenfold, or if it has three times the problems.
+	sizeGrowth    = 10
+	problemGrowth = 3
+
+	// After a post, news of another kind waits for newsInterval, and mere growth for growthInterval.
+	newsInterval   = time.Minute
+	growthInterval = 5 * time.Minute
+	// reminderInterval applies while an incident is critical.
+	reminderInterval = time.Hour
+)
+
+// entry is an open incident, or one whose end is not announced yet. Its Problem is what the latest post has said, or
+// what the next will say. It keeps the id, kind and subject with which it has opened.
+//
+// Release 0.5.0 stores only the members up to Announced, and reads an entry as a single problem.
+type entry struct {
+	status.Problem
+	OpenedAt  time.Time `json:"opened_at"`
+	EndedAt   time.Time `json:"ended_at,omitzero"`
+	Announced bool      `json:"announced"`
+
+	// Members has the ids of the problems that have been part of it. It ends when all of them are gone.
+	Members []string `json:"members,omitempty"`
+	// Pending is the event of a further post that is due, or "".
+	Pending string `json:"pending,omitempty"`
+
+	// These belong to Problem.
+	DescribedAt time.Time        `json:"described_at,omitzero"`
+	Problems    []string         `json:"problems,omitempty"`
+	Sizes       map[string]int64 `json:"sizes,omitempty"`
+}
+
+func newEntry(problems []status.Problem, since, now time.Time) entry {
+	e := entry{Problem: problems[0], OpenedAt: since.UTC()}
+	e.describe(problems, now)
+	e.Members = e.Problems
+	return e
+}
+
+func (e *entry) has(problemID string) bool {
+	return e.ID == problemID || slices.Contains(e.Members, problemID)
+}
+
+func (e *entry) describe(problems []status.Problem, now time.Time) {
+	incident := status.NewIncident(problems)
+	incident.ID = e.ID
+	incident.Kind = e.Kind
+	incident.Subject = e.Subject
+	e.Problem = incident.Problem
+	e.Problems = incident.Problems
+	e.Sizes = status.Sizes(problems)
+	e.DescribedAt = now.UTC()
+}
+
+// follow takes the current problems of the incident, and reports whether the entry has changed.
+func (e *entry) follow(problems []status.Problem, now time.Time) (changed bool) {
+	for _, p := range problems {
+		if !e.has(p.ID) {
+			// The oldest members make room, because each start of a crashing host has another id.
+			kept := e.Members[max(len(e.Members)-len(problems)-maxOpen, 0):]
+			e.Members = append(slices.Clone(kept), p.ID)
+			changed = true
+		}
+	}
+	if e.DescribedAt.IsZero() { // An older release has stored it, so there is nothing to compare with yet.
+		e.DescribedAt = now.UTC()
+		e.Sizes = status.Sizes(problems)
+		return true
+	}
+	event := e.nextEvent(problems, now)
+	if event == "" {
+		return e.lowerSizes(status.Sizes(problems), now) || changed
+	}
+	e.describe(problems, now)
+	if e.Announced {
+		e.Pending = event
+	}
+	return true
+}
+
+// nextEvent returns why the incident should be posted again, or "".
+func (e *entry) nextEvent(problems []status.Problem, now time.Time) string {
+	current := status.NewIncident(problems)
+	isCritical := current.Severity == status.Critical
+	hasSpread := e.Processes != nil && slices.ContainsFunc(current.Processes, func(name string) bool { return !slices.Contains(e.Processes, name) })
+	isNews := hasSpread || (isCritical && e.Severity != status.Critical)
+	hasGrown := len(problems) >= problemGrowth*max(len(e.Problems), 1)
+	for name, size := range status.Sizes(problems) {
+		before, known := e.Sizes[name]
+		if size >= sizeGrowth*max(before, 1) {
+			hasGrown = true
+			isNews = isNews || !known
+		}
+	}
+	quiet := now.Sub(e.DescribedAt)
+	switch {
+	case isNews && quiet >= newsInterval, hasGrown && quiet >= growthInterval:
+		return eventWorse
+	case isCritical && quiet >= reminderInterval:
+		return eventReminder
+	}
+	return ""
+}
+
+// lowerSizes follows an incident that has shrunk, so that one which stays open for routine reasons cannot hide its
+// next peak. It reports whether it has changed anything.
+func (e *entry) lowerSizes(current map[string]int64, now time.Time) (changed bool) {
+	const peakLifetime = 3 * growthInterval
+	if now.Sub(e.DescribedAt) < peakLifetime {
+		return false
+	}
+	e.Sizes = maps.Clone(e.Sizes)
+	for name, before := range e.Sizes {
+		if current[name] < before/sizeGrowth {
+			e.Sizes[name] = current[name]
+			changed = true
+		}
+	}
+	return changed
+}
