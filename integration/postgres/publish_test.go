@@ -1,12 +1,14 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
 	sqlpostgres "github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
@@ -153,5 +155,19 @@ func TestAnOutboxInAnotherDatabaseTakesTheJob(t *testing.T) {
 		if application.IsEmpty(table) {
 			t.Errorf("%s of %s has no row", table, url)
 		}
+	}
+}
+
+func TestAClosedClientDoesNotFallBackToTheOutbox(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
+	client := l.client()
+	client.Close()
+	tx, err := l.DB.Pool.Begin()
+	must(t, err)
+	defer tx.Rollback()
+	_, err = client.WithTx(sqlpostgres.Tx(tx)).Publish(t.Context(), "play", "play.job", nil)
+	if !errors.Is(err, core.ErrClosed) {
+		t.Errorf("the publish returned %v", err)
 	}
 }

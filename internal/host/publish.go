@@ -81,12 +81,20 @@ func (s *Service) PublisherThrough(process *config.Process, port core.PublishPor
 
 // InserterOf returns the driver of a process whose queue is a table, or nil. It opens no other driver.
 func (s *Service) InserterOf(process *config.Process) transport.Inserter {
-	if !process.Traits.HostsTables && s.opts.Drivers[process.Transport] == nil {
-		return nil
-	}
-	driver, _ := s.CurrentDriver(process.Transport) // its users report the error
-	inserter, _ := driver.(transport.Inserter)
+	inserter, _ := s.OpenInserter(process) // the driver's users report the error
 	return inserter
+}
+
+// OpenInserter is InserterOf for a caller that must not take an error for a queue of another kind.
+func (s *Service) OpenInserter(process *config.Process) (transport.Inserter, error) {
+	given := s.opts.Drivers[process.Transport]
+	_, isTable := given.(transport.Inserter)
+	if !process.Traits.HostsTables && !isTable {
+		return nil, nil
+	}
+	driver, err := s.CurrentDriver(process.Transport)
+	inserter, _ := driver.(transport.Inserter)
+	return inserter, err
 }
 
 // RetryPolicy returns the retry rules of a process, including those for single types.

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // Publish writes jobs inside the caller's transaction: to their queue if that is a table of the same
@@ -39,8 +40,14 @@ func publisherIn(s *host.Service, tx database.Tx, name string) (*core.Publisher,
 	if err != nil {
 		return nil, err
 	}
-	inserter := s.InserterOf(process)
-	if inserter == nil || tx.Dialect != database.Postgres || isElsewhere(s.Config(), process) {
+	var inserter transport.Inserter
+	if tx.Dialect == database.Postgres && !isElsewhere(s.Config(), process) {
+		inserter, err = s.OpenInserter(process)
+	}
+	if err != nil { // No relay might ever read a row in the outbox.
+		return nil, err
+	}
+	if inserter == nil {
 		return core.NewPublisher(host.LimitSize(Port{Tx: tx, Process: name}, process)), nil
 	}
 	port, err := inserter.InsertPort(s.Binding(process), tx.Exec)
