@@ -80,6 +80,34 @@ func (n *entry) recordFor(process string) *edit {
 	if i >= 0 {
 		return n.records[i]
 	}
+	return n.addRecord()
+}
+
+// maxEventRecords bounds the records of a producer that gives all its events one id.
+const maxEventRecords = 16
+
+// recordForEvent is recordFor for a CloudEvent, whose id is unique only within its source. A new event therefore
+// leaves the records alone that may still need an operator. A retry or replay joins the record that it comes from.
+func (n *entry) recordForEvent(u *update, now time.Time) *edit {
+	isNew := u.foreign && u.job.Meta.Replayed() == 0
+	i := slices.IndexFunc(n.records, func(e *edit) bool {
+		if isNew {
+			hasEnded := !e.visible() || e.State == StateComplete || e.State == StateDiscarded
+			return hasEnded && (e.Process == "" || e.belongsTo(u.process))
+		}
+		isReplayed := e.State == StateDead && e.revision == u.revision-1
+		return e.belongsTo(u.process) && (isReplayed || e.lockedUntil.After(now))
+	})
+	switch {
+	case i >= 0:
+		return n.records[i]
+	case isNew && len(n.records) < maxEventRecords:
+		return n.addRecord()
+	}
+	return n.recordFor(u.process)
+}
+
+func (n *entry) addRecord() *edit {
 	e := &edit{}
 	e.ID = n.id
 	e.slot = n.records[len(n.records)-1].slot + 1
@@ -111,7 +139,7 @@ func newest(records []*edit) *edit {
 	return slices.MaxFunc(records, func(a, b *edit) int { return cmp.Compare(a.revision, b.revision) })
 }
 
-// only returns the record that a request means. One process has several only after a move.
+// only returns the record that a request means. One process has several only after a move, or for CloudEvents.
 func (n *entry) only(records []*edit) (*edit, error) {
 	var processes []string
 	for _, e := range records {

@@ -42,6 +42,7 @@ type hooks struct {
 func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 	s := subject{job: job, process: process, step: job.Attempt + job.Meta.Deferred()}
 	s.identity, s.repeatable = identityOf(job)
+	s.isEvent = job.Origin() != nil && job.Meta.Get("cloudevents") != nil
 	s.publisher = job.Meta.String(jobmeta.PublishedBy)
 	metaFits := len(job.Meta.JSON()) <= t.options.MaxValueSize
 	s.hasPayload = metaFits && !t.options.OmitPayloads && max(len(job.Payload), originSize(job)) <= t.options.MaxValueSize

@@ -21,6 +21,7 @@ type subject struct {
 	publisher   string // see record.publisher
 	step        int    // attempts plus deferrals
 	identity
+	isEvent    bool // it is a CloudEvent
 	repeatable bool // it can be delivered again long after it has finished
 
 	// runID identifies the run. It is 0 for a publish.
@@ -93,6 +94,9 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 			return
 		}
 		e = n.replayedFrom(u)
+		if e == nil && u.isEvent {
+			e = n.recordForEvent(u, now)
+		}
 		if e == nil {
 			e = n.recordFor(u.process)
 		}

@@ -1,16 +1,14 @@
 // Package cloudevents reads CloudEvents in binary mode and in structured mode with the JSON format.
 //
-// A job has the event's type, and its data as the payload. Its id is the event's, followed by a dot and a
-// hash of the source. All attributes are in meta.cloudevents. Both modes give the same job.
+// A job has the event's type and id, and its data as the payload. All attributes are in
+// meta.cloudevents. Both modes give the same job.
 package cloudevents
 
 import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,8 +45,7 @@ func decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
 			return nil, fmt.Errorf("not a CloudEvent: it has no attribute %s", name)
 		}
 	}
-	source, id := e.attributes.Text("source"), e.attributes.Text("id")
-	job := &core.Job{Type: e.attributes.Text("type"), ID: jobID(source, id), Payload: e.payload}
+	job := &core.Job{Type: e.attributes.Text("type"), ID: e.attributes.Text("id"), Payload: e.payload}
 	if m.Timestamp.IsZero() {
 		if at, ok := rawjson.ISOTime(e.attributes.Text("time")); ok {
 			job.CreatedAt = at.Unix()
@@ -57,7 +54,7 @@ func decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
 	errs := []error{
 		job.Meta.Set("cloudevents", e.attributes.AppendJSON(make([]byte, 0, 256))),
 		// An id is only unique within its source, which cannot contain a space.
-		job.Meta.Set("idempotencyKey", rawjson.AppendString(make([]byte, 0, 128), source+" "+id)),
+		job.Meta.Set("idempotencyKey", rawjson.AppendString(make([]byte, 0, 128), e.attributes.Text("source")+" "+job.ID)),
 	}
 	for _, extension := range [...]struct{ attribute, member string }{
 		{"partitionkey", "partitionKey"}, {"traceparent", "traceparent"}, {"tracestate", "tracestate"},
@@ -67,13 +64,6 @@ func decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
 		}
 	}
 	return job, errors.Join(errs...)
-}
-
-// jobID keeps the events of two sources apart, because records, cancellations and checkpoints go by a job's
-// id. The source is hashed, because it is a URI of any length, and an id appears in paths and commands.
-func jobID(source, id string) string {
-	sum := sha256.Sum256([]byte(source))
-	return id + "." + hex.EncodeToString(sum[:6])
 }
 
 // read tells the modes apart. Not every producer gives a structured event its content type.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/format/cloudevents"
 	"github.com/goconsumer/consumer/internal/testenv/testformat"
 )
@@ -22,7 +21,7 @@ func structured(members string) core.Delivery {
 }
 
 func job(payload, attributes, meta string) string {
-	return "order.paid 7.26315ce1e935 " + payload + ` {"cloudevents":{` + required + attributes + `},"idempotencyKey":"/shop 7"` + meta + "}"
+	return "order.paid 7 " + payload + ` {"cloudevents":{` + required + attributes + `},"idempotencyKey":"/shop 7"` + meta + "}"
 }
 
 func TestBothModesGiveTheSameJob(t *testing.T) {
@@ -70,16 +69,6 @@ func TestTheEventsTimeStandsInForAMissingTimestamp(t *testing.T) {
 			t.Errorf("created at %d, want %d: %v", job.CreatedAt, want, err)
 		}
 	}
-}
-
-func TestAMappingGivesAJobTheEventsOwnID(t *testing.T) {
-	t.Parallel()
-	mapping := format.Mapping{ID: "meta.cloudevents.id", Meta: map[string]string{"idempotencyKey": "meta.idempotencyKey"}}
-	decoder, err := mapping.Decoder(cloudevents.Decoder(), "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	testformat.Want(t, decoder, structured(""), `order.paid 7 {} {"cloudevents":{`+required+`},"idempotencyKey":"/shop 7"}`)
 }
 
 func TestOtherMessagesAreErrors(t *testing.T) {

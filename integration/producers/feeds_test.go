@@ -74,7 +74,6 @@ func structuredEvents(t *testing.T, b e2e.Broker) feed {
 
 func cloudEventsFeed(in inbox, mode string) feed {
 	const common = `"specversion": "1.0", "source": "/shop"`
-	const sourceHash = ".26315ce1e935"
 	events := []struct{ id, kind, attributes, data, payload, meta string }{
 		{
 			"e-1", "com.example.order.paid", `"datacontenttype": "application/json", "subject": "orders/7 é", "partitionkey": "k7"`,
@@ -89,7 +88,7 @@ func cloudEventsFeed(in inbox, mode string) feed {
 		requests = append(requests,
 			fmt.Sprintf(`{"mode": %q, "attributes": {%s, "time": {"$time": "2026-01-02T03:04:05.678901Z"}}, "data": %s}`, mode, attributes, e.data))
 		meta := fmt.Sprintf(`{"cloudevents": {%s, "time": "2026-01-02T03:04:05.678901Z"}, "idempotencyKey": "/shop %s"%s}`, attributes, e.id, e.meta)
-		jobs = append(jobs, job{id: e.id + sourceHash, kind: e.kind, payload: e.payload, meta: meta})
+		jobs = append(jobs, job{id: e.id, kind: e.kind, payload: e.payload, meta: meta})
 	}
 	switch b := in.b.(type) {
 	case *e2e.RabbitMQ:

@@ -80,6 +80,8 @@ func TestEventsOfTwoSourcesWithOneIDHaveARecordEach(t *testing.T) {
 	send("/market")
 	s.await("job.done", 1)
 	e2e.Eventually(t, patience, "both jobs are listed", func() bool { return len(s.Tracked("complete")) == 1 && len(s.Tracked("dead")) == 1 })
+	s.replay()
+	e2e.Eventually(t, patience, "both jobs are complete", func() bool { return len(s.Tracked("complete")) == 2 })
 }
 
 func TestMovedJobsKeepTheirOriginOnAnotherBroker(t *testing.T) {
