@@ -35,7 +35,8 @@ func configure(p transport.Process) core.Decoder {
 }
 
 func refuseStrictOrder(p transport.Process) {
-	if transport.Get[string](p, "retry_order") == string(core.RetryStrict) {
+	order := core.RetryOrder(transport.Get[string](p, "retry_order"))
+	if order == core.RetryStrict || order == core.RetryHold {
 		p.Unsupportedf("retry_order", "cannot be strict with Celery's worker, whose retry() sends a new message behind the later tasks of its key: "+
 			"leave retry_order out, and repeat a call that must keep its place inside the task")
 	}
