@@ -102,6 +102,7 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 //	FailureRate   *float64       // Failed attempts per second.
 //	WaitSeconds   *float64       // Mean time from due to start.
 //	RunSeconds    *float64       // Mean run time of the handler.
+//	DeadRate      *float64       // The part of rate that is dead jobs.
 //	Rate          *float64       // Completed, discarded and dead jobs per second.
 //	Paused        *bool
 //	Err           error // why the broker query failed

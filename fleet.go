@@ -38,6 +38,7 @@ type (
 	//	Busy          int      // Sum over the processes.
 	//	Processes     []HostProcess
 	//	Longest       []HostJob // Up to five jobs, the oldest first.
+	//	Suspect       *HostJob  // The suspected poison job that it has isolated last. Its time is that since then.
 	HostStatus = fleet.HostStatus
 	// HostProcess is one queue or process on one host.
 	//

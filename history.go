@@ -40,6 +40,7 @@ type (
 	//	Dead           int64    // Jobs that became dead letters.
 	//	Failed         int64    // Failed attempts: retries plus dead.
 	//	Rate           float64  // Completed, discarded and dead jobs per second.
+	//	DeadRate       float64  // The part of rate that is dead jobs.
 	//	FailureRate    float64  // Failed attempts per second.
 	//	WaitSeconds    *float64 // Mean time from due to start. Times are null if no job had one.
 	//	WaitP50Seconds *float64

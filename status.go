@@ -16,7 +16,8 @@ type (
 	//
 	//	Status    string // One of ok, unknown, warning, critical. The highest severity. unknown: no problem was found, but something could not be checked.
 	//	At        time.Time
-	//	Problems  []Problem // Critical ones first, and causes before their effects.
+	//	Problems  []Problem  // Critical ones first, and causes before their effects.
+	//	Incidents []Incident // The same problems, with one entry for each cause.
 	//	Unchecked []Unchecked
 	StatusSummary = status.Summary
 	// Problem is one thing that is wrong, with its remedy.
@@ -32,8 +33,15 @@ type (
 	//	Remedy    string
 	//	Page      string // The dashboard's page for it, such as #/hosts.
 	//	Command   string // A shell command that fixes it or shows its details.
+	//	Type      string // The job type, if it concerns only one.
+	//	Incident  string // The same for the problems that have one cause.
 	Problem = status.Problem
 	// Incident stands for the problems that have one cause.
+	//
+	// Its fields are:
+	//
+	//	Problem  Problem  // embedded
+	//	Problems []string // The ids of all its problems.
 	Incident = status.Incident
 	// Unchecked names kinds of problems that may exist without being listed.
 	//

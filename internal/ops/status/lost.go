@@ -69,7 +69,7 @@ func (q queue) hasLost(job tracking.Job) bool {
 	}
 	isEmpty := q.Ready != nil && *q.Ready == 0
 	knowsAge := isEmpty || orZero(q.OldestSeconds) > 0
-	if !knowsAge || q.mayHoldBackJobs() {
+	if !knowsAge || q.mayHoldBackJobs() || job.BlocksKey() {
 		return false
 	}
 	readyFor := min(time.Since(job.UpdatedAt), time.Since(job.RunAt))
