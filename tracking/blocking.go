@@ -71,15 +71,14 @@ func (e *edit) followBlocker(u *update) {
 	}
 }
 
-// leaveKey is for a job that is moved. It blocks no key in its new queue, and is due there if it was held.
+// leaveKey is for a job that is moved. It blocks no key in its new queue, and is due there.
 func (e *edit) leaveKey() {
 	if !e.BlocksKey() {
 		return
 	}
 	e.Reason = ""
-	if e.RunAt.IsZero() {
-		e.promote(time.Now())
-	}
+	e.RunAt = time.Now()
+	e.promote(e.RunAt)
 }
 
 // resumed implements core.Stage.Resumed. After an error it selects no job, and the engine asks again.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -122,9 +121,6 @@ func (e *entry) stored() transport.StoredJob {
 	stored := transport.StoredJob{
 		Body: d.Body, ID: e.JobID(), Key: d.Key, Due: e.due(), Ref: d.Ref, Headers: d.Headers,
 		Route: d.Route, Timestamp: d.Timestamp, Properties: d.Properties, Foreign: d.Foreign, Attempt: d.Attempt,
-	}
-	if e.isHeld() { // Nothing would end its delay in another queue.
-		stored.Due = time.Time{}
 	}
 	if e.retry != nil && !e.foreign {
 		if job, err := core.DecodeAny(stored.Body); err == nil {
