@@ -87,7 +87,7 @@ func (f featureSet) contender(name, about string) contender {
 	if f.steps {
 		c.feeder = f.feeder
 	}
-	if f.queue.FairBy != "" {
+	if f.queue.FairBy != "" || f.queue.OrderBy != "" {
 		c.feeder = f.feeder
 		c.held = heldOrFiled
 	}

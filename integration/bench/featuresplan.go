@@ -12,14 +12,15 @@ func featuresFamily() family {
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
 		stateless, debounced, steps, mapped = "no state store", "debounce", "workflow", "mapping"
 		guarded, keyed, concurrent          = "breaker", "concurrency limit", "enqueue 1, 32 callers"
-		notifying, fair                     = "notify", "fair_by"
+		notifying, fair, holding            = "notify", "fair_by", "order and hold"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		saving, waiting                     = "checkpoint each item", "checkpoint each item and wait"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{stateless, plainWorker, notifying, guarded, mapped, fair, trackedWorker, debounced, steps, idempotent, limited, keyed, all}
+	ledger := consumer.QueueConfig{Ordering: consumer.OrderingKey, OrderBy: "payload.orderId", RetryOrder: consumer.RetryHold}
+	drained := []string{stateless, plainWorker, notifying, guarded, mapped, fair, trackedWorker, holding, debounced, steps, idempotent, limited, keyed, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
@@ -38,6 +39,7 @@ func featuresFamily() family {
 			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
 			featureSet{steps: true}.contender(steps, "with each job a step of a workflow"),
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),
+			featureSet{tracked: true, queue: ledger}.contender(holding, "with tracking, a key from each payload and retry_order: hold"),
 			featureSet{queue: consumer.QueueConfig{IdempotencyTTL: time.Hour}}.contender(idempotent, "with idempotency"),
 			featureSet{queue: consumer.QueueConfig{RateLimit: unreached}}.contender(limited, "with a rate limit by tenant that is never reached"),
 			limitedTo(2, "meta.idempotencyKey").contender(keyed, "with a concurrency limit for which every job has its own key"),
