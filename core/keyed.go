@@ -61,7 +61,7 @@ type BlockedKey struct {
 	Key     string  `json:"key"`
 	JobID   string  `json:"job_id" doc:"The job that blocks the key."`
 	Behind  int64   `json:"behind" doc:"The jobs that wait for it."`
-	Seconds float64 `json:"seconds" doc:"Time since its first failure or deferral. On Kafka, since its publish."`
+	Seconds float64 `json:"seconds" doc:"Time since its first failure or deferral. On a broker with partitions, since its publish."`
 	Held    bool    `json:"held,omitempty" doc:"The job has failed for good, and waits for an operator under retry_order: hold."`
 }
 

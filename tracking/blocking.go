@@ -99,16 +99,18 @@ func (h *hooks) resumed(ctx context.Context, tickets []*core.Ticket) []bool {
 		if err != nil {
 			continue
 		}
-		resumed[i] = slices.ContainsFunc(n.visibleIn(h.process), func(e *edit) bool { return e.Reason == reasonResumed })
-		if n.empty() {
+		records := n.visibleIn(h.process)
+		resumed[i] = slices.ContainsFunc(records, func(e *edit) bool { return e.Reason == reasonResumed })
+		looksReady := len(records) == 1 && records[0].State == StateInactive && records[0].Reason == ""
+		if n.empty() || looksReady {
 			h.recordBlocker(tickets[i])
 		}
 	}
 	return resumed
 }
 
-// recordBlocker replaces a record that has expired or that the store has lost. Without one, nobody could retry or
-// cancel the job.
+// recordBlocker repairs a record that has expired, or of which the store has lost all or the latest writes. Nobody
+// could retry the job otherwise.
 func (h *hooks) recordBlocker(ticket *core.Ticket) {
 	job, now := ticket.Job(), h.uniqueNow()
 	u := &update{subject: h.deliveryOf(ticket), at: now, blocksKey: true}

@@ -12,11 +12,13 @@ func (t *Tracker) Moved(ctx context.Context, from, to string, ids []string) erro
 	}
 	return storeError(t.store.modify(ctx, distinct(ids), func(n *entry) {
 		for _, e := range n.records {
+			if e.Process != to && e.belongsTo(from) { // A worker of the target may have been faster.
+				e.leaveKey()
+			}
 			if e.belongsTo(from) {
 				e.Process = to
 				e.origin = ""
 				e.changed = true
-				e.leaveKey()
 				for i := range e.publishes {
 					e.publishes[i].queue = ""
 				}

@@ -24,7 +24,7 @@ func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) e
 		return err
 	}
 	return host.Errorf(tracking.ErrWrongState,
-		"process %s has a strict order, which a move beside its workers would break: pause or stop them, and wait until no job is in flight", m.from.Name)
+		"process %s has a strict order, which a move beside its workers would break: pause or stop them, and wait until no job is in flight, or for the lease of a crashed one", m.from.Name)
 }
 
 func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bool, error) {

@@ -143,7 +143,7 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			Severity: criticalIf(rate.isTotal() && rate.isHigh()), Subject: record.Process, Processes: []string{record.Process},
 			Type: record.Type, Incident: incidentOf(record.Type, example.Cause),
 			Message: message + ": " + example.Cause,
-			Remedy:  "remove the cause before these jobs run out of attempts",
+			Remedy:  "remove the cause; these jobs then succeed at their next attempt",
 			Page:    page("processes"),
 			Command: command("history", "--process="+record.Process, "--type="+record.Type),
 			key:     typeKey(record.Process, record.Type),

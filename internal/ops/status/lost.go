@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -55,11 +56,22 @@ func (q queue) lostJob(ctx context.Context, tracker *tracking.Tracker) (*trackin
 			return nil, err
 		}
 		i := slices.IndexFunc(found.Jobs, q.hasLost)
-		if i >= 0 {
+		if i >= 0 && staysUnchanged(ctx, tracker, found.Jobs[i]) {
 			return &found.Jobs[i], nil
 		}
 	}
 	return nil, nil
+}
+
+// staysUnchanged rules out a job that has just left its queue for a worker, which has yet to record the start.
+func staysUnchanged(ctx context.Context, tracker *tracking.Tracker, job tracking.Job) bool {
+	const recordingTime = 500 * time.Millisecond
+	if job.State.Finished() {
+		return true
+	}
+	wait.Sleep(ctx, recordingTime)
+	current, err := tracker.In(job.Process).Get(ctx, job.ID)
+	return err == nil && current.State == job.State
 }
 
 // hasLost also judges ready records, because hosts discard none while their queue is never idle.

@@ -200,8 +200,10 @@ func (f *facts) reasonOfHosts(process string, period time.Duration) string {
 	overview, _ := f.hosts()
 	for _, h := range overview.Hosts {
 		p, runs := liveProcess(h, process)
+		if !runs {
+			continue
+		}
 		switch {
-		case !runs:
 		case p.Reason != "":
 			return fmt.Sprintf("host %s says: %s", h.Name, shorten(p.Reason))
 		case h.Suspect != nil && seconds(h.Suspect.RunningSeconds) < period+time.Minute:

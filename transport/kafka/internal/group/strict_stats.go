@@ -98,8 +98,10 @@ func (s *keyScan) add(ctx context.Context, p *partition, r *kgo.Record, byKey ma
 		return
 	}
 	key, isOrdered := p.strictKey(e.record)
+	if !isOrdered {
+		return
+	}
 	switch {
-	case !isOrdered:
 	case byKey[key] != nil:
 		byKey[key].Behind++
 	case e.retry != nil:
