@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -157,4 +158,21 @@ func testSharedRegistry(t *testing.T, server *testsql.Server) {
 		}
 		return false
 	})
+}
+
+func testOutboxProblems(t *testing.T, server *testsql.Server) {
+	db := server.Migrated(t)
+	l := e2e.NewRedisPlay(t, "1")
+	l.Edit("processes:\n", "databases: {main: {url: '"+db.URL+"'}}\noutbox: {database: main}\nprocesses:\n")
+	const longAgo = "'2020-01-01 00:00:00'"
+	db.Exec("INSERT INTO consumer_outbox (process, job) VALUES ('fresh', '{}')")
+	db.Exec("INSERT INTO consumer_outbox (process, job, created_at) VALUES ('paly', '{}', " + longAgo + ")")
+	db.Exec("INSERT INTO consumer_outbox_rejected (process, job, delay_ms, error, created_at) VALUES ('play', '', 0, '', " + longAgo + ")")
+	db.Exec("INSERT INTO consumer_outbox_rejected (process, job, delay_ms, error, created_at, rejected_at) VALUES ('play', '', 0, '', " + longAgo + ", " + longAgo + ")")
+	code, stdout, stderr := l.Run(e2e.Worker, "status", "--output=json")
+	for text, want := range map[string]bool{"outbox_stalled:paly": true, "no such process": true, "1 outbox row was rejected": true, "fresh": false} {
+		if code != 1 || strings.Contains(stdout, text) != want {
+			t.Fatalf("want exit code 1 and %q: %t, got %d\n%s%s", text, want, code, stdout, stderr)
+		}
+	}
 }

@@ -27,6 +27,7 @@ func TestDatabase(t *testing.T) {
 			"notification":          testNotification,
 			"Go API":                testGoAPI,
 			"shared registry":       testSharedRegistry,
+			"outbox problems":       testOutboxProblems,
 			"dead letter filters":   testDeadLetterFilters,
 			"replay lock":           testReplayLock,
 			"dlq commands":          testDLQCommands,

@@ -20,12 +20,14 @@ type queries struct {
 	batch     string // id, job, delay_ms, creation time, current time; %s is a further condition
 	ids       string // the lowest ids of a process
 	backlog   string // process, rows, age of the oldest in seconds
+	age       string // the seconds since the time in column %s
 }
 
 func queriesFor(dialect sqldb.Dialect) queries {
 	if dialect == sqldb.MySQL {
 		return queries{
-			processes: `SELECT DISTINCT process FROM consumer_outbox LIMIT ?`,
+			processes: `SELECT DISTINCT process AS name FROM consumer_outbox LIMIT ?`,
+			age:       `timestampdiff(MICROSECOND, %s, utc_timestamp(6)) / 1e6`,
 			batch: `SELECT id, job, delay_ms, coalesce(timestampdiff(MICROSECOND, '1970-01-01', created_at), 0),
 				timestampdiff(MICROSECOND, '1970-01-01', utc_timestamp(6))
 				FROM consumer_outbox FORCE INDEX (consumer_outbox_process) WHERE process = ? %s ORDER BY id LIMIT ?`,
@@ -46,9 +48,22 @@ func queriesFor(dialect sqldb.Dialect) queries {
 		batch: `SELECT id, job, delay_ms, (date_part('epoch', created_at) * 1e6)::bigint,
 			(date_part('epoch', statement_timestamp()) * 1e6)::bigint
 			FROM consumer_outbox WHERE process = ? %s ORDER BY id LIMIT ?`,
+		age:     `date_part('epoch', now() - %s)`,
 		ids:     `SELECT id FROM consumer_outbox WHERE process = ? ORDER BY id LIMIT ?`,
 		backlog: `SELECT process, count(*), date_part('epoch', now() - min(created_at)) FROM consumer_outbox GROUP BY process`,
 	}
+}
+
+// ages selects each process with the age of its next row.
+func (q queries) ages() string {
+	return `SELECT name, (SELECT ` + fmt.Sprintf(q.age, "created_at") + ` FROM consumer_outbox WHERE process = name ORDER BY id LIMIT 1)
+		FROM (` + q.processes + `) pending`
+}
+
+// rejections counts the rejected rows of each process up to an age.
+func (q queries) rejections() string {
+	return `SELECT process, count(*) FROM (SELECT process, rejected_at FROM consumer_outbox_rejected ORDER BY id DESC LIMIT 1000) latest
+		WHERE ` + fmt.Sprintf(q.age, "rejected_at") + ` < ? GROUP BY process`
 }
 
 // pendingProcesses lists the processes that may have committed rows.

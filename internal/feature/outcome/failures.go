@@ -32,6 +32,8 @@ type Failures struct {
 	Retried []Failure `json:"retried,omitempty"`
 	// Repeated has jobs that keep failing. The one whose retry is furthest away comes first.
 	Repeated []Failure `json:"repeated,omitempty"`
+	// Streaks has up to two for each OS process.
+	Streaks []Streak `json:"streaks,omitempty"`
 }
 
 // Deaths counts the jobs that died of one cause within one minute.
@@ -122,6 +124,7 @@ func (f Failure) isRepeated() bool {
 // merge adds the failures that another OS process has seen.
 func (f *Failures) merge(other *Failures) {
 	f.Deaths = append(f.Deaths, other.Deaths...)
+	f.Streaks = append(f.Streaks, other.Streaks...)
 	f.Dead = keepExamples(append(f.Dead, other.Dead...), latestFirst)
 	f.Repeated = keepExamples(append(f.Repeated, other.Repeated...), furthestRetryFirst)
 	f.Retried = keepExamples(append(f.Retried, other.Retried...), latestFirst)
@@ -160,6 +163,7 @@ func (f *Failures) expire(now time.Time) (until time.Time) {
 	f.Dead = slices.DeleteFunc(f.Dead, func(job Failure) bool { return hasEnded(job.At.Add(DeathWindow)) })
 	f.Retried = slices.DeleteFunc(f.Retried, func(job Failure) bool { return hasEnded(job.At.Add(RetryWindow)) })
 	f.Repeated = slices.DeleteFunc(f.Repeated, func(job Failure) bool { return hasEnded(job.RetryAt.Add(lateRetry)) })
+	f.Streaks = slices.DeleteFunc(f.Streaks, func(s Streak) bool { return hasEnded(s.Latest.RetryAt.Add(lateRetry)) })
 	return until
 }
 
@@ -170,12 +174,18 @@ func (f *Failures) eachFailure(visit func(*Failure)) {
 			visit(&list[i])
 		}
 	}
+	for i := range f.Streaks {
+		visit(&f.Streaks[i].Latest)
+	}
 }
 
 // shift moves all times from one clock to another.
 func (f *Failures) shift(by time.Duration) {
 	for i := range f.Deaths {
 		f.Deaths[i].Latest = f.Deaths[i].Latest.Add(by)
+	}
+	for i := range f.Streaks {
+		f.Streaks[i].Since = f.Streaks[i].Since.Add(by)
 	}
 	f.eachFailure(func(failure *Failure) {
 		failure.At = failure.At.Add(by)
@@ -191,5 +201,19 @@ func (f *Failures) clone() *Failures {
 	copied.Dead = slices.Clone(f.Dead)
 	copied.Retried = slices.Clone(f.Retried)
 	copied.Repeated = slices.Clone(f.Repeated)
+	copied.Streaks = slices.Clone(f.Streaks)
 	return &copied
+}
+
+// isMinor reports whether only single jobs have been retried or deferred.
+func (f *Failures) isMinor() bool {
+	hasLongStreak := slices.ContainsFunc(f.Streaks, func(s Streak) bool { return len(s.Jobs) == StreakJobs })
+	return len(f.Deaths) == 0 && len(f.Repeated) == 0 && !hasLongStreak
+}
+
+func (f *Failures) retriedAt() time.Time {
+	if len(f.Retried) == 0 {
+		return time.Time{}
+	}
+	return f.Retried[0].At
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -40,6 +42,8 @@ type reporter struct {
 	loops   *wait.Loops
 	process string
 	owner   string
+	// hasStreaks saves a success the lock.
+	hasStreaks atomic.Bool
 
 	mu      sync.Mutex
 	types   map[string]*Failures
@@ -55,6 +59,9 @@ func newReporter(s *host.Service, loops *wait.Loops, process string) *reporter {
 
 // listen is a core.Listener.
 func (r *reporter) listen(e *core.Event) {
+	if e.Kind == core.EventFinished && e.Job != nil {
+		r.followStreaks(e)
+	}
 	if !e.Failed() {
 		return
 	}
@@ -77,9 +84,13 @@ func (r *reporter) add(jobType string, e *core.Event) {
 		failure.Cause = r.causeOfDeath(failure)
 		r.recordOf(jobType).addDeath(failure)
 	} else {
-		failure.RetryAt = failure.At.Add(e.Delay)
 		r.recordOf(jobType).addRetry(failure)
 	}
+	r.noteChange()
+}
+
+// noteChange has the report written. The caller holds mu.
+func (r *reporter) noteChange() {
 	r.changed = true
 	if !r.running {
 		r.running = true
@@ -99,6 +110,9 @@ func (r *reporter) causeOfDeath(failure Failure) string {
 
 func failureOf(e *core.Event) Failure {
 	failure := Failure{At: time.Now(), errText: e.ErrText, ranFor: e.Cost}
+	if e.Outcome != core.OutcomeDead {
+		failure.RetryAt = failure.At.Add(e.Delay)
+	}
 	if len(e.IDs) > 0 {
 		failure.JobID = keptText(e.IDs[0])
 	}
@@ -144,10 +158,10 @@ func (r *reporter) makeRoom() bool {
 	}
 	var oldest *Failures
 	for _, record := range r.types {
-		if len(record.Deaths) > 0 || len(record.Repeated) > 0 {
+		if !record.isMinor() {
 			continue
 		}
-		if oldest == nil || record.Retried[0].At.Before(oldest.Retried[0].At) {
+		if oldest == nil || record.retriedAt().Before(oldest.retriedAt()) {
 			oldest = record
 		}
 	}
@@ -210,5 +224,6 @@ func (r *reporter) snapshot() (next report, lifetime time.Duration) {
 		next.Types = append(next.Types, record.clone())
 		lifetime = max(lifetime, until.Sub(next.At))
 	}
+	r.hasStreaks.Store(slices.ContainsFunc(next.Types, func(f *Failures) bool { return len(f.Streaks) > 0 }))
 	return next, lifetime
 }

@@ -171,7 +171,7 @@ func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, r
 			return fmt.Sprintf("a job of %s keeps failing, %d times so far", subject, job.Attempt), job
 		}
 	}
-	return "", outcome.Failure{}
+	return f.describeStreaks(ctx, record, rate, subject)
 }
 
 // hasRecovered reports whether a type has not failed for a minute, and the job that failed last has succeeded.

@@ -35,7 +35,7 @@ func joinEffects(all []Problem) {
 	causes := map[string]string{} // by process
 	for i := range all {
 		p := &all[i]
-		isEffect := slices.Contains([]string{"no_worker", "old_backlog", "schedule_overdue", "ticks_dropped"}, p.Kind)
+		isEffect := slices.Contains([]string{"no_worker", "old_backlog", "outbox_stalled", "schedule_overdue", "ticks_dropped"}, p.Kind)
 		if isEffect && len(p.Processes) == 1 {
 			p.Incident = cmp.Or(causes[p.Processes[0]], p.Incident)
 		}
@@ -74,15 +74,18 @@ func NewIncident(problems []Problem) Incident {
 		incident.Problems = append(incident.Problems, p.ID)
 		processes = append(processes, p.Processes...)
 		concernsAll = concernsAll || p.Processes == nil
-		names = append(names, p.nameBeside(incident.Problem))
-	}
-	others := names[1:]
-	if len(others) == 0 {
-		return incident
+		name := p.nameBeside(incident.Problem)
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 	incident.Processes = nil
 	if !concernsAll {
 		incident.Processes = distinct(processes)
+	}
+	others := names[1:]
+	if len(others) == 0 {
+		return incident
 	}
 	incident.Message += "; also " + strings.Join(others[:min(len(others), maxListed)], ", ")
 	if len(others) > maxListed {

@@ -147,6 +147,14 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			problems = append(problems, Problem{Subject: q.Process, hidden: true})
 			continue
 		}
+		// No limit is meant to hold jobs behind one that hangs.
+		if q.waitingFor(concurrency.Reason).Jobs > 0 {
+			job, hangs := f.hungJob(ctx, q)
+			if hangs {
+				problems = append(problems, f.backlogProblem(ctx, q, seconds(job.RunningSeconds), true))
+				continue
+			}
+		}
 		if free == 0 {
 			continue
 		}
@@ -185,7 +193,12 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 	if reason != "" {
 		problem.Message += "; " + reason
 	}
+	job, hangs := f.hungJob(ctx, q)
 	switch {
+	case hangs:
+		problem.Message += fmt.Sprintf("; job %s of type %s has been running for %s", strconv.Quote(job.ID), strconv.Quote(job.Type), span(seconds(job.RunningSeconds)))
+		problem.Remedy = "if that job hangs, cancel it or restart its host, and set a shorter handler_timeout; otherwise " + problem.Remedy
+		problem.Command = command("hosts")
 	case q.Blocked != "":
 		problem.Remedy = "make that producer commit or abort its transaction"
 	case q.waitingFor(breaker.Reason).Jobs > 0 && !f.hasOpenBreaker(q.Process):

@@ -120,6 +120,9 @@ func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ err
 			problem.Severity = Warning
 			problem.Message = problem.Message + " on this host"
 		}
+		if q.due() == 0 {
+			problem.Message += "; nothing is due yet"
+		}
 		problems = append(problems, problem)
 	}
 	return problems, cmp.Or(hostsErr, queuesErr)

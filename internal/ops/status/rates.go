@@ -24,6 +24,8 @@ type failureRate struct {
 	attempts int64
 	// failed includes the attempts after which the job has died, and retried does not.
 	failed, retried int64
+	// hasCompleted is about outcome.RetryWindow, and hasJustCompleted about latestMinutes.
+	hasCompleted, hasJustCompleted bool
 }
 
 func rateOf(minutes []history.Figures) (rate failureRate) {
@@ -46,11 +48,15 @@ func (r failureRate) isTotal() bool {
 
 // currentRate looks at a short period to notice a failure soon, and at a long one for a quiet queue.
 func currentRate(minutes []history.Figures) failureRate {
-	latest := rateOf(minutes[max(len(minutes)-latestMinutes, 0):])
-	if latest.isHigh() || latest.isTotal() {
-		return latest
+	latest := minutes[max(len(minutes)-latestMinutes, 0):]
+	rate := rateOf(latest)
+	if !rate.isHigh() && !rate.isTotal() {
+		rate = rateOf(sinceRecovery(minutes))
 	}
-	return rateOf(sinceRecovery(minutes))
+	hasSuccess := func(m history.Figures) bool { return m.Completed > 0 }
+	rate.hasCompleted = slices.ContainsFunc(minutes, hasSuccess)
+	rate.hasJustCompleted = slices.ContainsFunc(latest, hasSuccess)
+	return rate
 }
 
 // sinceRecovery drops the minutes of an incident that has ended, so that one new failure does not bring it back.
@@ -76,7 +82,7 @@ func readFailureRates(ctx context.Context, f *facts) (map[string]failureRate, er
 	rates := map[string]failureRate{}
 	isRead := map[string]bool{}
 	for _, record := range all {
-		if isRead[record.Process] || len(record.Retried)+len(record.Dead) == 0 {
+		if isRead[record.Process] || len(record.Retried)+len(record.Dead)+len(record.Streaks) == 0 {
 			continue
 		}
 		isRead[record.Process] = true

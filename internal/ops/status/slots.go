@@ -105,3 +105,33 @@ func busySlots(_ context.Context, f *facts) (problems []Problem, _ error) {
 	}
 	return problems, err
 }
+
+// longJobs returns the jobs of a process that the live hosts list as their longest.
+func (f *facts) longJobs(process string) (jobs []fleet.HostJob) {
+	overview, _ := f.hosts()
+	for _, h := range overview.Hosts {
+		for _, job := range h.Longest {
+			if job.Process == process && h.Health != fleet.HealthLost {
+				jobs = append(jobs, job)
+			}
+		}
+	}
+	return jobs
+}
+
+// hungJob returns a job that has run for longer than backlog_warning, and much longer than its type usually does.
+func (f *facts) hungJob(ctx context.Context, q queue) (_ fleet.HostJob, found bool) {
+	for _, job := range f.longJobs(q.Process) {
+		length := seconds(job.RunningSeconds)
+		if length <= q.config.BacklogWarning {
+			continue
+		}
+		usual, known, err := history.UsualRunTime(ctx, f.service, q.Process, job.Type)
+		// The time limit will end the first job of a type.
+		endsByItself := !known && length < q.config.HandlerTimeout
+		if err == nil && length > 2*usual && !endsByItself {
+			return job, true
+		}
+	}
+	return fleet.HostJob{}, false
+}

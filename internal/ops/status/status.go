@@ -96,6 +96,7 @@ var checks = []check{
 	{"jobs_failing", failingJobs},
 	{"jobs_lost", lostJobs},
 	{"old_backlog", oldBacklogs},
+	{"outbox_stalled", stalledOutbox},
 	{"workflows_stalled", stalledWorkflows},
 	{"workflows_failed", failedWorkflows},
 	{"schedule_overdue", overdueSchedules},

@@ -9,7 +9,7 @@ import (
 )
 
 // FullPool is for a database that does not answer. It names the pool of a pooler that accepts a login, but runs no
-// query before ctx ends. A server does both or neither, and the result is then "".
+// query before ctx ends. Otherwise the result is "".
 func (db *DB) FullPool(ctx context.Context) string {
 	config := db.pool.Config().ConnConfig
 	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
@@ -17,6 +17,11 @@ func (db *DB) FullPool(ctx context.Context) string {
 		return ""
 	}
 	defer func() { _ = conn.Close(ctx) }()
+	// A pooler makes up the process id. One that Linux could have assigned belongs to a server that is only slow.
+	const maxPID = 1 << 22
+	if conn.PID() <= maxPID {
+		return ""
+	}
 	err = conn.Ping(ctx)
 	if err == nil || ctx.Err() == nil {
 		return ""

@@ -1,0 +1,60 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
+)
+
+// describeStreaks returns a message if many jobs of a type wait for a distant retry, or are only ever deferred.
+func (f *facts) describeStreaks(ctx context.Context, record *outcome.Failures, rate failureRate, subject string) (message string, example outcome.Failure) {
+	// Among many hosts, some have always seen a failure last. So short streaks add up only while nothing succeeds.
+	example, found := f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool {
+		return !s.IsDeferred && (len(s.Jobs) == outcome.StreakJobs || !rate.hasJustCompleted)
+	})
+	if found {
+		return fmt.Sprintf("at least %d jobs of %s have failed in a row, and wait for their retries", outcome.StreakJobs, subject), example
+	}
+	process := f.config.Process(record.Process)
+	if process == nil || process.BacklogWarning == 0 || rate.hasCompleted || f.explainsDeferrals(record) {
+		return "", outcome.Failure{}
+	}
+	example, found = f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool {
+		return s.IsDeferred && s.Latest.At.Sub(s.Since) > process.BacklogWarning
+	})
+	if !found {
+		return "", outcome.Failure{}
+	}
+	if example.Cause == "" {
+		example.Cause = "the handler gives no reason"
+	}
+	return fmt.Sprintf("at least %d jobs of %s keep being deferred, and none has succeeded for %s", outcome.StreakJobs, subject, span(process.BacklogWarning)), example
+}
+
+// exampleOfStreaks returns an unfinished job if the selected streaks have enough jobs together.
+func (f *facts) exampleOfStreaks(ctx context.Context, record *outcome.Failures, selects func(outcome.Streak) bool) (_ outcome.Failure, found bool) {
+	jobs := map[uint32]bool{}
+	for _, streak := range record.Streaks {
+		if !selects(streak) || !f.isStillFailing(ctx, record.Process, streak.Latest) {
+			continue
+		}
+		for _, job := range streak.Jobs {
+			jobs[job] = true
+		}
+		if len(jobs) >= outcome.StreakJobs {
+			return streak.Latest, true
+		}
+	}
+	return outcome.Failure{}, false
+}
+
+// explainsDeferrals reports whether a breaker is open, or a job of the type runs, for whose lock the others may wait.
+func (f *facts) explainsDeferrals(record *outcome.Failures) bool {
+	const minRun = 10 * time.Second
+	isAtWork := func(job fleet.HostJob) bool { return job.Type == record.Type && seconds(job.RunningSeconds) >= minRun }
+	return f.hasOpenBreaker(record.Process) || slices.ContainsFunc(f.longJobs(record.Process), isAtWork)
+}
