@@ -78,6 +78,8 @@ func TestAJobThatIsRescheduledAsItStartsCommitsOnce(t *testing.T) {
 		id := l.Publish(`--payload={"commit":true}`, "--delay=1h")
 		l.work()
 		must(t, tracker.Republish(t.Context(), id, func(ctx context.Context, _ tracking.Job, next *core.Job) error {
+			// The worker admits the job as it would have just before the lock.
+			l.DB.Exec("UPDATE consumer_tracking_records SET marker = NULL")
 			l.DB.Exec("UPDATE consumer_jobs SET due_at = '2001-01-01'")
 			e2e.Eventually(t, limit, "the old job has had its turn", func() bool { return l.DB.IsEmpty("consumer_jobs WHERE due_at = '2001-01-01'") })
 			l.insert(string(next.Append(nil)), 0)

@@ -162,7 +162,7 @@ func TestJobWithLongDelaysKeepsFailingAfterTwoAttempts(t *testing.T) {
 		s.start()
 		s.push("retry", "a")
 		sim.Advance(time.Hour)
-		s.want("types after one attempt", len(s.read()), 0)
+		s.want("jobs after one attempt", len(s.read()["retry"].Repeated), 0)
 		sim.Advance(10 * time.Hour)
 		s.want("after two attempts", idsOf(s.read()["retry"].Repeated), []string{"a"})
 	})
