@@ -14,6 +14,7 @@ StepState = Literal[
     "skipped",
     "cancelled",
 ]
+When = Literal["succeeded", "always", "failed", "fallback", "any", "first"]
 EndedBy = Literal["signal", "rejection", "timeout", "cancellation", "skip"]
 
 
@@ -49,7 +50,7 @@ class Step:
     payload: object = None
     _: KW_ONLY
     needs: Sequence[str] = ()
-    when: Literal["succeeded", "always", "failed", "fallback", "any", "first"] | None = None
+    when: When | None = None
     process: str | None = None
     meta: Mapping[str, object] | None = None
     priority: str | int | None = None
