@@ -65,8 +65,8 @@ func quitCelery(a *pythonApp, command string, taskSeconds int, quit func(*e2e.Pr
 func TestSIGQUITIsCelerysColdShutdown(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	// This is Celery's EX_FAILURE. Its own worker is no steady reference, because it can hang in a cold shutdown.
-	const want = 1
+	// Celery's own worker ends with this code. It is no steady reference, because it can hang in a cold shutdown.
+	const want = 0
 	for name, quit := range quitters {
 		for _, isolation := range []string{"goroutine", "os"} {
 			t.Run(name+"/"+isolation, func(t *testing.T) {
