@@ -1,6 +1,7 @@
 package features
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,14 +100,19 @@ func TestAJobThatFailsForGoodHoldsItsKeyUntilItIsRetriedOrCancelled(t *testing.T
 	})
 }
 
+func (l *lab) openTracker() *tracking.Tracker {
+	tracker := tracking.New(tracking.NewRedisStore(l.store.Client(), ""), tracking.Options{})
+	l.T.Cleanup(func() { tracker.Close(context.Background()) })
+	return tracker
+}
+
 func TestAHeldJobCanBeRetriedWhateverHasBecomeOfItsRecord(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	for name, spoil := range map[string]func(*lab){
 		"lost": func(l *lab) { must(l.T, l.store.Client().FlushAll(l.T.Context()).Err()) },
 		"moved here late": func(l *lab) {
-			tracker := tracking.New(tracking.NewRedisStore(l.store.Client(), ""), tracking.Options{})
-			defer tracker.Close(l.T.Context())
+			tracker := l.openTracker()
 			must(l.T, tracker.Moved(l.T.Context(), "play", "other", []string{"bad"}))
 			must(l.T, tracker.Moved(l.T.Context(), "other", "play", []string{"bad"}))
 		},
@@ -121,7 +127,11 @@ func TestAHeldJobCanBeRetriedWhateverHasBecomeOfItsRecord(t *testing.T) {
 			l.work()
 			l.awaitBlocking("bad", 1, tracking.ReasonHeld)
 			spoil(l)
-			l.awaitOutput(tracking.ReasonBlocking, "jobs", "show", "bad")
+			tracker := l.openTracker()
+			e2e.Eventually(t, limit, "the record says that the job blocks its key", func() bool {
+				job, err := tracker.Get(t.Context(), "bad")
+				return err == nil && job.BlocksKey()
+			})
 			l.command("jobs", "retry", "bad")
 			l.awaitRuns(2)
 			l.awaitOutput(tracking.ReasonHeld, "jobs", "show", "bad")
