@@ -11,9 +11,10 @@ import (
 type Worker struct {
 	Process, Transport, Queue string
 
-	Fetching bool
-	Held     int  // jobs that it has received and not settled
-	Outdated bool // its host is of release 32e2c20, which counts only running jobs as held
+	Fetching   bool
+	Connecting bool // it may have begun to fetch since its heartbeat
+	Held       int  // jobs that it has received and not settled
+	Outdated   bool // its host is of release 32e2c20, which counts only running jobs as held
 }
 
 // ReadWorkers returns the workers of this host as they are, and those of other hosts as of their
@@ -55,6 +56,7 @@ func appendWorker(workers []Worker, p HostProcess) []Worker {
 		return workers
 	}
 	w := Worker{Process: p.Process, Transport: p.Transport, Queue: p.Queue, Fetching: p.State == string(processes.StateRunning)}
+	w.Connecting = p.State == string(processes.StateStarting) || p.State == string(processes.StateRetrying)
 	if p.Held == nil {
 		w.Held = p.Busy
 		w.Outdated = true

@@ -29,7 +29,7 @@ func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) e
 
 func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bool, error) {
 	workers, _ := fleet.ReadWorkers(ctx, m.service)
-	if slices.ContainsFunc(workers, func(w fleet.Worker) bool { return w.Process == m.from.Name && w.Fetching }) {
+	if slices.ContainsFunc(workers, func(w fleet.Worker) bool { return w.Process == m.from.Name && (w.Fetching || w.Connecting) }) {
 		return true, nil
 	}
 	isHeld, err := m.hasJobInFlight(ctx)
