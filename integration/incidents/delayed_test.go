@@ -67,3 +67,21 @@ func TestConcurrencyLimitDoesNotHideAJobThatHangs(t *testing.T) {
 		s.expectPosts("opened warning", `of type "export" has been running for`)
 	})
 }
+
+func TestSecondFailureAmongRoutineRetriesIsNoProblem(t *testing.T) {
+	t.Parallel()
+	var jobs, retries atomic.Int64
+	prepare := func(s *site) {
+		s.handlers["flaky"] = func(_ context.Context, job *core.Job) error {
+			fails := job.Attempt == 1 && jobs.Add(1)%10 == 0 || job.Attempt == 2 && retries.Add(1)%10 == 1
+			if fails {
+				return errors.New("HTTP 500")
+			}
+			return nil
+		}
+	}
+	onSite(t, onTables, []process{{name: "shop", keys: "retry: {type: fixed, base_delay: 3m}"}}, prepare, func(s *site) {
+		s.every(time.Second, func() { s.publish("shop", "flaky", 1) })
+		s.expectHealthyFor(5 * time.Minute)
+	})
+}

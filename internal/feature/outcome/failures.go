@@ -10,6 +10,8 @@ const (
 	DeathWindow = 15 * time.Minute
 	// RetryWindow is the period over which a failure rate is measured.
 	RetryWindow = 5 * time.Minute
+	// ManyAttempts is the number of failures that no job has by chance.
+	ManyAttempts = 5
 	// lateRetry is how long a job that keeps failing stays on record after its retry was due.
 	lateRetry = time.Hour
 
@@ -118,7 +120,7 @@ func (f *Failures) addRetry(failure Failure) {
 // isRepeated reports whether a job has failed too often for chance. With long runs or delays, the fifth
 // attempt would come too late.
 func (f Failure) isRepeated() bool {
-	return f.Attempt >= 5 || f.Attempt >= 2 && f.ranFor+f.RetryAt.Sub(f.At) >= 2*time.Minute
+	return f.Attempt >= ManyAttempts || f.Attempt >= 2 && f.ranFor+f.RetryAt.Sub(f.At) >= 2*time.Minute
 }
 
 // merge adds the failures that another OS process has seen.

@@ -150,6 +150,10 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			hidden:  f.explainsFailures(record, example.Cause),
 			sizes:   map[string]int64{"failed attempts": rate.retried},
 		}
+		key, _ := f.queueOf(record.Process).blockedKey()
+		if key.Held {
+			problem.Remedy = "remove the cause, then retry the jobs that hold their keys"
+		}
 		state, _ := f.trackedState(ctx, record.Process, example.JobID)
 		if state != "" {
 			problem.Page = page("failures", "process", record.Process)
@@ -167,7 +171,9 @@ func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, r
 		return fmt.Sprintf("jobs of %s are failing, in %d of the last %d attempts", subject, rate.failed, rate.attempts), record.Retried[0]
 	}
 	for _, job := range record.Repeated {
-		if f.isStillFailing(ctx, record.Process, job) {
+		// Where retries are routine, some jobs fail a few times by chance.
+		mayBeChance := job.Attempt < outcome.ManyAttempts && rate.retried >= minFailures && rate.hasCompleted
+		if !mayBeChance && f.isStillFailing(ctx, record.Process, job) {
 			return fmt.Sprintf("a job of %s keeps failing, %d times so far", subject, job.Attempt), job
 		}
 	}

@@ -32,7 +32,7 @@ func (f *facts) describeStreaks(ctx context.Context, record *outcome.Failures, r
 	if example.Cause == "" {
 		example.Cause = "the handler gives no reason"
 	}
-	return fmt.Sprintf("at least %d jobs of %s keep being deferred, and none has succeeded for %s", outcome.StreakJobs, subject, span(process.BacklogWarning)), example
+	return fmt.Sprintf("at least %d jobs of %s keep being deferred, and none has succeeded for over %s", outcome.StreakJobs, subject, span(process.BacklogWarning)), example
 }
 
 // exampleOfStreaks returns an unfinished job if the selected streaks have enough jobs together.
