@@ -23,6 +23,9 @@ type hold struct {
 	from, until time.Time
 	// started is zero if no handler was called.
 	started time.Time
+	// calledAt and cost are the engine's own measure of the run.
+	calledAt time.Time
+	cost     time.Duration
 	// outcome is what the broker has confirmed, or "".
 	outcome core.Outcome
 	reason  string
@@ -41,6 +44,8 @@ type sighting struct {
 	Kind     core.EventKind
 	Outcome  core.Outcome
 	Reason   string
+	EventAt  time.Time
+	Cost     time.Duration
 }
 
 // fetched is the kind of a delivery's first sighting, for which the engine has no event.
@@ -59,7 +64,7 @@ func observer(hostID int, send func(report)) host.Feature {
 			}
 			send(report{Sighting: &sighting{
 				Identity: identityOf(e.Job), Process: p.Name, Delivery: fmt.Sprintf("%p", e.Job),
-				Host: hostID, At: time.Now(), Kind: e.Kind, Outcome: e.Outcome, Reason: e.Reason,
+				Host: hostID, At: time.Now(), Kind: e.Kind, Outcome: e.Outcome, Reason: e.Reason, EventAt: e.Time, Cost: e.Cost,
 			}})
 		}
 		return core.Extension{Listener: listen, Check: func(_ context.Context, jobs []*core.Job) []error {
@@ -82,8 +87,10 @@ func (p *publish) addSighting(s *sighting) {
 		h.isSuspect = true
 	case core.EventStarted:
 		h.started = s.At
+		h.calledAt = s.EventAt
 	case core.EventFinished, core.EventStale:
 		h.until = s.At
+		h.cost = s.Cost
 		h.outcome = s.Outcome
 		h.reason = s.Reason
 		h.isStale = s.Kind == core.EventStale
@@ -111,8 +118,12 @@ func (h *history) endHolds(p *publish) {
 		}
 	}
 	for _, r := range p.runs {
-		if r.End.IsZero() {
-			r.End = r.hold.until
+		if !r.End.IsZero() {
+			continue
+		}
+		r.End = r.hold.until
+		if r.IsResident && r.hold.cost > 0 { // A terminated worker frees its slot before its job is settled.
+			r.End = r.hold.calledAt.Add(r.hold.cost)
 		}
 	}
 }
