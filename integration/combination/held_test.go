@@ -22,7 +22,7 @@ var errHeld = errors.New("scripted to be held")
 // holdFailures rewrites the scripts of the jobs that would die.
 func (s *scenario) holdFailures() {
 	for _, next := range s.steps {
-		if next.job == nil {
+		if next.job == nil || next.job.partitionKey == "" { // A job without a key still dies.
 			continue
 		}
 		last := next.job.Results[len(next.job.Results)-1]
