@@ -39,6 +39,8 @@ type waitQueue struct {
 	due   time.Time
 	batch int // tasks in the next try; doubles while they pass
 	keep  int // the latest Wait.Keep
+	// refusedAt is when a stage last refused its first task.
+	refusedAt time.Time
 }
 
 func newWaitList() waitList {
@@ -107,6 +109,9 @@ func (l *waitList) add(t *task, now time.Time) {
 		notify.Wake(q.pool.wanted)
 		return
 	}
+	if position == 0 {
+		q.refusedAt = now
+	}
 	// Later arrivals must not keep moving the first task's next try.
 	due := now.Add(max(t.wait.Retry, time.Millisecond))
 	if position == 0 || due.Before(q.due) {
@@ -170,10 +175,25 @@ func (l *waitList) advanceUrgent(now time.Time) {
 			leastUrgent[first.wait.Label] = first.level()
 		}
 	}
+	// A refusal frees what the other limits had granted, which wakes their queues. Another try at once would be a
+	// busy loop, so those queues wait for the urgent job's next one.
+	nextTry := map[string]time.Time{}
 	for _, q := range l.queues {
-		level, known := leastUrgent[q.tasks[0].wait.Label]
-		if known && q.tasks[0].level() < level {
+		label := q.tasks[0].wait.Label
+		level, known := leastUrgent[label]
+		if !known || q.tasks[0].level() >= level || !now.Before(q.due) {
+			continue
+		}
+		if now.Sub(q.refusedAt) >= time.Millisecond {
 			q.due = now
+		} else if label != "" { // Waits without a label may be unrelated.
+			nextTry[label] = now.Add(min(q.due.Sub(now), waitRecheckInterval))
+		}
+	}
+	for _, q := range l.queues {
+		at := nextTry[q.tasks[0].wait.Label]
+		if q.due.Before(at) {
+			q.due = at
 		}
 	}
 }
