@@ -157,7 +157,7 @@ func ruleFaults() []mutant {
 			new: "\t\tif i == len(runs)-1 {\n\t\t\tupdates[i] = r.finish(false)\n\t\t}\n",
 		},
 		{
-			says: "status", bug: "only known symptoms are problems", file: "internal/ops/status/progress.go",
+			says: "status", bug: "only known symptoms are problems", file: "internal/ops/status/progress.go", test: "TestVirtualClock/stalls",
 			old: "if age > q.config.BacklogWarning {",
 			new: "if age > time.Hour {",
 		},
