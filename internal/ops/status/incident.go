@@ -32,19 +32,19 @@ func incidentOf(jobType, cause string) string {
 
 // joinEffects gives the problems that follow from a lack of hosts the incident of that lack. Causes come first in all.
 func joinEffects(all []Problem) {
-	causes := map[string]string{} // by process
+	causeByProcess := map[string]string{}
 	for i := range all {
 		p := &all[i]
 		isEffect := slices.Contains([]string{"no_worker", "old_backlog", "outbox_stalled", "schedule_overdue", "ticks_dropped"}, p.Kind)
 		if isEffect && len(p.Processes) == 1 {
-			p.Incident = cmp.Or(causes[p.Processes[0]], p.Incident)
+			p.Incident = cmp.Or(causeByProcess[p.Processes[0]], p.Incident)
 		}
 		p.Incident = cmp.Or(p.Incident, p.ID)
 		if p.Kind != "host_lost" && p.Kind != "no_worker" {
 			continue
 		}
 		for _, process := range p.Processes {
-			causes[process] = p.Incident
+			causeByProcess[process] = p.Incident
 		}
 	}
 }
