@@ -25,6 +25,18 @@ func asynqQueue() contender {
 	}
 }
 
+// asynqWithRetention keeps its finished tasks, as tracking does.
+func asynqWithRetention() contender {
+	peer := asynqQueue()
+	peer.name = asynqRetained
+	peer.lacks = nil
+	peer.feeder = func(ctx context.Context, addr string) (publish, error) {
+		return asynqPublisherWith(ctx, addr, asynq.Retention(24*time.Hour))
+	}
+	peer.publisher = peer.feeder
+	return peer
+}
+
 // asynqMaxRetry is how often this project, too, tries again.
 const asynqMaxRetry = 4
 

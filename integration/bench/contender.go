@@ -27,7 +27,7 @@ type contender struct {
 	lacks map[string]string
 }
 
-// publish stores one batch. Only that of a featureSet may be called concurrently.
+// publish stores one batch. Only those of a featureSet and of the README's families may be called concurrently.
 type publish = func(batch []orderPaid) error
 
 type connectPublisher = func(ctx context.Context, addr string) (publish, error)

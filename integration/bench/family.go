@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -81,7 +82,7 @@ func families() []family {
 		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(), workflowsFamily(),
 		idleRedisFamily(), idleRabbitFamily(), idleKafkaFamily(), keysOnRedis(), keysOnPostgres(),
 	}
-	return append(all, readmeFamilies()...)
+	return slices.Concat(all, readmeFamilies(), steadyFamilies())
 }
 
 func familyOf(name string) (family, error) {

@@ -15,7 +15,7 @@ import (
 )
 
 // Rows of the families that measure the README's sample.
-const sampleDrain, sampleWide, samplePublish = "drain", "drain c2000", "enqueue 1"
+const sampleDrain, sampleWide, samplePublish, sampleCallers = "drain", "drain c2000", "enqueue 1", "enqueue 32 callers"
 
 // sampleSlots is the default concurrency, which the sample keeps.
 const sampleSlots = 16
@@ -36,8 +36,13 @@ func readmeFamilies() []family {
 	onPostgres := readmeFamily(postgresFamily(), riverQueue(), postgresDriver, heldInTable, trial{Kind: "table", Jobs: 30_000}, 2000)
 	onPostgres.awaitRecords(heldOrNotRecordedInTable)
 	wide := trial{Row: sampleWide, Kind: "table", Jobs: 50_000, Concurrency: 2000}
-	onPostgres.rows = append(onPostgres.rows, row{wide, onPostgres.rows[0].contenders})
-	onPostgres.summary = append(onPostgres.summary, headline{label: "no-op jobs, 2,000 slots, jobs/s", row: sampleWide, value: "jobs_per_s"})
+	callers := trial{Row: sampleCallers, Kind: "enqueue", Jobs: 6400, Batch: 1, Callers: 32}
+	everyone := onPostgres.rows[0].contenders
+	onPostgres.rows = append(onPostgres.rows, row{callers, everyone}, row{wide, everyone})
+	onPostgres.summary = append(onPostgres.summary,
+		headline{label: "the same by 32 callers, jobs/s", row: sampleCallers, value: "jobs_per_s"},
+		headline{label: "no-op jobs, 2,000 slots, jobs/s", row: sampleWide, value: "jobs_per_s"},
+		headline{label: "peak memory with 2,000 slots, MiB", row: sampleWide, value: "peak_rss_mib"})
 
 	onRabbit := readmeFamily(rabbitFamily(), watermillRabbit(), openRabbit, heldInQueue, trial{Kind: "drain", Queue: quorum, Jobs: 30_000}, 1000)
 	onRabbit.addRedisStore()

@@ -19,14 +19,25 @@ type riverOrder orderPaid
 // Kind implements river.JobArgs.
 func (riverOrder) Kind() string { return jobType }
 
+// riverIntervals are the times between river's fetches. Zero stands for its default.
+type riverIntervals struct{ cooldown, poll time.Duration }
+
+// riverQueue is river at its fastest.
 func riverQueue() contender {
+	return riverIntervals{cooldown: river.FetchCooldownMin, poll: 20 * time.Millisecond}.contender("FetchCooldown at its minimum of 1 ms instead of 100 ms")
+}
+
+// riverWithDefaults is river at its cheapest.
+func riverWithDefaults() contender { return riverIntervals{}.contender("its default intervals") }
+
+func (r riverIntervals) contender(about string) contender {
 	return contender{
 		name:      riverName,
-		about:     "riverqueue/river on a pool of 8, with FetchCooldown at its minimum of 1 ms instead of 100 ms; it keeps finished jobs",
-		consume:   consumeRiver,
-		publisher: riverPublisher,
+		about:     "riverqueue/river on a pool of 8, with " + about + "; it keeps finished jobs",
+		consume:   r.consume,
+		publisher: r.publisher,
 		feeder: func(ctx context.Context, addr string) (publish, error) {
-			return riverPublisher(ctx, withApplication(addr, feederApplication))
+			return r.publisher(ctx, withApplication(addr, feederApplication))
 		},
 		held: func(ctx context.Context, p probe) (int64, error) {
 			probe := p.(*postgresProbe)
@@ -35,9 +46,9 @@ func riverQueue() contender {
 	}
 }
 
-func riverConfig() *river.Config {
+func (r riverIntervals) config() *river.Config {
 	return &river.Config{
-		FetchCooldown: river.FetchCooldownMin, FetchPollInterval: 20 * time.Millisecond,
+		FetchCooldown: r.cooldown, FetchPollInterval: r.poll,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
 	}
 }
@@ -52,7 +63,7 @@ func migrateRiver(ctx context.Context, addr string) error {
 		return err
 	}
 	defer pool.Close()
-	migrator, err := rivermigrate.New(riverpgxv5.New(pool), &rivermigrate.Config{Logger: riverConfig().Logger})
+	migrator, err := rivermigrate.New(riverpgxv5.New(pool), &rivermigrate.Config{Logger: riverIntervals{}.config().Logger})
 	if err != nil {
 		return err
 	}
@@ -60,12 +71,12 @@ func migrateRiver(ctx context.Context, addr string) error {
 	return err
 }
 
-func consumeRiver(ctx context.Context, addr string, w worker) (func() error, error) {
+func (r riverIntervals) consume(ctx context.Context, addr string, w worker) (func() error, error) {
 	pool, err := riverPool(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	config := riverConfig()
+	config := r.config()
 	config.Queues = map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: w.concurrency}}
 	config.Workers = river.NewWorkers()
 	river.AddWorker(config.Workers, river.WorkFunc(func(ctx context.Context, job *river.Job[riverOrder]) error {
@@ -81,12 +92,12 @@ func consumeRiver(ctx context.Context, addr string, w worker) (func() error, err
 	}, err
 }
 
-func riverPublisher(ctx context.Context, addr string) (publish, error) {
+func (r riverIntervals) publisher(ctx context.Context, addr string) (publish, error) {
 	pool, err := riverPool(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	client, err := river.NewClient(riverpgxv5.New(pool), riverConfig())
+	client, err := river.NewClient(riverpgxv5.New(pool), r.config())
 	return func(batch []orderPaid) error {
 		if len(batch) == 1 {
 			_, err := client.Insert(ctx, riverOrder(batch[0]), nil)
@@ -102,7 +113,7 @@ func riverPublisher(ctx context.Context, addr string) (publish, error) {
 }
 
 func riverInserter() (insertInTx, error) {
-	client, err := river.NewClient(riverpgxv5.New(nil), riverConfig())
+	client, err := river.NewClient(riverpgxv5.New(nil), riverIntervals{cooldown: river.FetchCooldownMin}.config())
 	return func(ctx context.Context, tx pgx.Tx, p orderPaid) error {
 		_, err := client.InsertTx(ctx, tx, riverOrder(p), nil)
 		return err

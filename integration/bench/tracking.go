@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hibiken/asynq"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
@@ -32,15 +31,9 @@ func trackingContenders() []contender {
 	traced := workerWith(tracedWorker, "the same with a traceparent in every job and 1% exported over OTLP/HTTP", withTracing)
 	untraced := workerWith(untracedWorker, "the jobs of a traced publisher on a worker without tracing", noFeature)
 	untraced.feeder = traced.feeder
-	managed, peer := oursFull(), asynqQueue()
+	managed := oursFull()
 	managed.feeder = plain.feeder
-	peer.name = asynqRetained
-	peer.lacks = nil
-	peer.feeder = func(ctx context.Context, addr string) (publish, error) {
-		return asynqPublisherWith(ctx, addr, asynq.Retention(24*time.Hour))
-	}
-	peer.publisher = peer.feeder
-	return []contender{plain, managed, tracked, untraced, traced, peer}
+	return []contender{plain, managed, tracked, untraced, traced, asynqWithRetention()}
 }
 
 func noFeature(string) (consumer.Option, func() error) {

@@ -31,6 +31,8 @@ type trial struct {
 	Padding int           `json:"padding,omitempty"` // drain: bytes added to each payload
 	// Batch is the number of jobs in one call of an enqueue trial.
 	Batch int `json:"batch,omitempty"`
+	// Rate is the number of jobs that a steady trial publishes each second.
+	Rate int `json:"rate,omitempty"`
 	// Callers is the number of goroutines that share the publisher in an enqueue trial.
 	Callers int `json:"callers,omitempty"`
 	// Over is the period over which the times of the jobs are spread, or the idle time.
@@ -64,6 +66,7 @@ func measurements() map[string]measurement {
 		"weigh":      {load: loadReady, run: drainAndWeigh},
 		"behind":     {load: loadReady, run: behindBacklog},
 		"page":       {load: loadReady, run: page},
+		"steady":     {run: steady},
 		"latency":    {run: latency},
 		"retry":      {load: loadReady, run: retry},
 		"idle":       {run: idle},
