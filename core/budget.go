@@ -74,6 +74,8 @@ type waitLoad struct {
 	keeping, keepingBytes int
 }
 
+func (l waitLoad) hasJobs() bool { return l.keyed+l.unkeyed > 0 }
+
 // batchLoad counts the jobs of the batches that have a slot, except for the first job of each.
 type batchLoad struct {
 	// closed counts those jobs in the batches that take no more.

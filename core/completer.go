@@ -37,8 +37,9 @@ type completer struct {
 }
 
 type completerLinks struct {
-	engine completerEngine
-	report func(operation, error)
+	engine    completerEngine
+	report    func(operation, error)
+	awaitPace func(previous time.Time)
 }
 
 // completerEngine lists the methods of Engine that the completer calls.
@@ -68,9 +69,12 @@ func (c *completer) add(tasks []*task) bool {
 // run completes tasks until ctx ends.
 func (c *completer) run(ctx context.Context) {
 	var retry <-chan time.Time
+	var takenAt time.Time
 	for {
 		select {
 		case <-c.woken:
+			c.awaitPace(takenAt)
+			takenAt = time.Now()
 			c.completePending()
 		case <-retry:
 			retry = nil

@@ -36,6 +36,7 @@ type Engine struct {
 	lanes    *laneControl
 	losses   *lossGroups
 	prefetch *prefetchControl
+	pacer    *pacer
 	health   *health
 
 	subscription atomic.Pointer[subscription] // empty until the source is open

@@ -46,6 +46,7 @@ func (e *Engine) endReceive(tasks []*task) {
 		e.lanes.add(tasks)
 	}
 	e.prefetch.onFetch()
+	e.pacer.setPace(planPace(e.subscription.Load().limits, e.load(), len(tasks)))
 }
 
 // assignBulk marks a decoded task that is to run in a batch.
@@ -62,7 +63,17 @@ func (e *Engine) order(tasks []*task) {
 }
 
 // offer takes tasks that their ordering lets start.
-func (e *Engine) offer(tasks []*task) { e.enqueue(e.sendToAdmitter(tasks)) }
+func (e *Engine) offer(tasks []*task) {
+	e.hurryFor(tasks)
+	e.enqueue(e.sendToAdmitter(tasks))
+}
+
+// hurryFor suspends pacing if another job may be waiting for one of the tasks: the next of its key, or of its workflow.
+func (e *Engine) hurryFor(tasks []*task) {
+	if slices.ContainsFunc(tasks, func(t *task) bool { return t.ordered || e.stages.commits(t) }) {
+		e.pacer.hurry()
+	}
+}
 
 // sendToAdmitter returns the tasks to which no stage applies.
 func (e *Engine) sendToAdmitter(tasks []*task) (others []*task) {
@@ -211,6 +222,7 @@ func (e *Engine) advanceSequence(q *sequence) {
 
 // complete passes decided tasks on towards the broker.
 func (e *Engine) complete(tasks []*task) {
+	e.hurryFor(tasks)
 	for _, t := range tasks {
 		t.moveTo(phaseCompleting)
 		e.admitter.vacate(t)
@@ -224,6 +236,13 @@ func (e *Engine) complete(tasks []*task) {
 func (e *Engine) settle(tasks []*task) {
 	e.settler.add(tasks)
 	e.ledger.addUndecided(-len(tasks))
+}
+
+// paceSettlements does nothing once the completer paces the outcomes, so that none waits twice.
+func (e *Engine) paceSettlements(previous time.Time) {
+	if !e.completer.used.Load() {
+		e.pacer.awaitPace(previous)
+	}
 }
 
 // redecide takes a task back from the settler after the broker has refused its decision for good.
@@ -260,9 +279,12 @@ func (e *Engine) finish(tasks []*task) {
 	e.fetcher.wake()
 }
 
-// budget collects the load of the parts. It takes no lock, so a part may call it under its own.
-func (e *Engine) budget() fetchBudget {
-	return planFetch(e.subscription.Load().limits, engineLoad{
+// budget takes no lock, so a part may call it under its own.
+func (e *Engine) budget() fetchBudget { return planFetch(e.subscription.Load().limits, e.load()) }
+
+// load collects the load of the parts.
+func (e *Engine) load() engineLoad {
+	return engineLoad{
 		slots:       e.runner.slots(),
 		cost:        time.Duration(e.runner.cost.Load()),
 		bodySize:    int(e.fetcher.bodySize.Load()),
@@ -277,7 +299,7 @@ func (e *Engine) budget() fetchBudget {
 		completing:  int(e.completer.backlog.Load()),
 		waits:       *e.admitter.load.Load(),
 		batches:     *e.batcher.load.Load(),
-	})
+	}
 }
 
 // isHaltedOrGateClosed reports whether the admitter must let no job start for now.
@@ -306,6 +328,9 @@ func (e *Engine) limitKeys(remaining map[string]int) {
 
 // onLoadChange lets fetching follow the jobs that wait for admission or for a commit.
 func (e *Engine) onLoadChange() {
+	if e.admitter.load.Load().hasJobs() {
+		e.pacer.hurry()
+	}
 	e.prefetch.onBudgetChange()
 	if e.budget().room > 0 {
 		e.fetcher.wake()

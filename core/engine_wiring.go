@@ -53,6 +53,7 @@ func (e *Engine) createParts() {
 	e.lanes = newLaneControl(e.budget)
 	e.losses = newLossGroups(handlerCtx, e.reportLosses)
 	e.prefetch = &prefetchControl{fetched: newWakeChannel()}
+	e.pacer = &pacer{draining: draining}
 	e.health = &health{queue: s.Binding.Queue, events: e.events, interrupt: e.fetcher.interrupt, failed: make(chan struct{})}
 }
 
@@ -62,6 +63,7 @@ func (e *Engine) linkStartingParts() {
 		engine:    e,
 		health:    e.health,
 		pauseLane: e.lanes.pauseLane,
+		awaitPace: e.pacer.awaitPace,
 	}
 	e.prefetch.prefetchLinks = prefetchLinks{
 		budget:      e.budget,
@@ -98,8 +100,9 @@ func (e *Engine) linkFinishingParts() {
 		isPaused: e.health.isPaused,
 	}
 	e.completer.completerLinks = completerLinks{
-		engine: e,
-		report: e.health.report,
+		awaitPace: e.pacer.awaitPace,
+		engine:    e,
+		report:    e.health.report,
 	}
 	e.settler.settlerLinks = settlerLinks{
 		engine: e,

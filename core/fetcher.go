@@ -51,6 +51,7 @@ type fetcherLinks struct {
 	engine    fetcherEngine
 	health    fetcherHealth
 	pauseLane func(Lane, time.Duration) bool
+	awaitPace func(previous time.Time)
 }
 
 // fetcherEngine lists the methods of Engine that the fetcher calls.
@@ -95,6 +96,7 @@ func (f *fetcher) run(ctx context.Context, source Source) {
 		f.health.report(operationReceive, cmp.Or(err, f.held.err()))
 		if err == nil {
 			failures = 0
+			f.awaitPace(time.Now())
 			continue
 		}
 		failures++

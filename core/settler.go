@@ -17,7 +17,7 @@ const maxSettleBatch = 512
 
 // settler sends decisions to the source in batches. It flushes whenever fewer than
 // Capabilities.SettleBatches are in flight, and decisions that arrive meanwhile form the next
-// batch. No timer is needed: a single job settles immediately, and batches grow under load.
+// batch. A single job settles immediately, and batches grow under load. The pacer spaces out those of a busy queue.
 type settler struct {
 	settlerLinks
 	settings *settings
@@ -51,6 +51,7 @@ type settlerLinks struct {
 type settlerEngine interface {
 	finish([]*task)
 	redecide(*task, Decision)
+	paceSettlements(previous time.Time)
 	exemptFromGate(*task)
 }
 
@@ -85,6 +86,7 @@ func (s *settler) run(ctx context.Context, source Source, caps Capabilities) {
 	s.source = source
 	s.caps = caps
 	limit := max(caps.SettleBatches, 1)
+	var takenAt time.Time
 	for {
 		added := s.pendingAdded
 		if s.open == limit { // the next results wake it
@@ -97,14 +99,19 @@ func (s *settler) run(ctx context.Context, source Source, caps Capabilities) {
 		case <-ctx.Done():
 			return
 		}
-		for s.open < limit {
+		for s.open < limit && s.hasPending() {
+			s.engine.paceSettlements(takenAt)
+			takenAt = time.Now()
 			batch := s.take(&s.pending)
-			if len(batch) == 0 {
-				break
-			}
 			s.flush(s.dropDisowned(batch), limit > 1)
 		}
 	}
+}
+
+func (s *settler) hasPending() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.pending) > 0
 }
 
 // take removes the next batch from pending or dead.

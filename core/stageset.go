@@ -100,6 +100,16 @@ func (s *stageSet) ended(t *task) (first *Wait) {
 
 func (t *task) hasStage(stage int) bool { return t.staged && t.tickets[stage].applies }
 
+// commits reports whether a stage with a Commit applies to the task.
+func (s *stageSet) commits(t *task) bool {
+	for i, stage := range s.list {
+		if stage.Commit != nil && t.hasStage(i) {
+			return true
+		}
+	}
+	return false
+}
+
 // attach lets each stage wake its waiting jobs.
 func (s *stageSet) attach(wake func(stage int, key string)) {
 	for i, stage := range s.list {
