@@ -20,6 +20,10 @@ const insertJobs = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, d
 	SELECT $1, body, priority, clock_timestamp() + delay * interval '1 microsecond', false, true
 	FROM unnest($2::bytea[], $3::smallint[], $4::bigint[]) AS job (body, priority, delay)`
 
+// insertJob has no arrays, which for one row cost more than the insert.
+const insertJob = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct, reviewed)
+	VALUES ($1, $2, $3, clock_timestamp() + $4::bigint * interval '1 microsecond', false, true)`
+
 // publisher inserts the jobs of one queue.
 type publisher struct {
 	driver  *Driver
@@ -148,6 +152,9 @@ func checkSize(body []byte) error {
 
 func insertStatement(queue string, msgs []core.Message) pgsql.Statement {
 	bodies, priorities, delays := columnsOf(msgs)
+	if len(msgs) == 1 {
+		return pgsql.Exec(insertJob, queue, bodies[0], priorities[0], delays[0])
+	}
 	return pgsql.Exec(insertJobs, queue, bodies, priorities, delays)
 }
 

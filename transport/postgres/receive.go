@@ -68,7 +68,7 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		case err != nil:
 			return nil, s.driver.wrap("claim from "+s.binding.Queue, err)
 		case len(deliveries) > 0:
-			s.active = true
+			s.active.Store(true)
 			return deliveries, nil
 		case failedBefore: // the engine is not ready until a Receive succeeds
 			return nil, nil
@@ -100,10 +100,10 @@ func (s *source) awaitJobs(ctx context.Context, isRescan bool) {
 
 func (s *source) noteIdle() {
 	s.idle.Store(true)
-	if s.active {
+	wasActive := s.active.Swap(false)
+	if wasActive {
 		s.driver.watcher.hurry()
 	}
-	s.active = false
 }
 
 // claim takes up to limit jobs, without waiting for any.

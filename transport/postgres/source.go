@@ -27,10 +27,11 @@ type source struct {
 	stopFetching context.CancelFunc
 	woken        chan struct{} // capacity 1
 	idle         atomic.Bool   // Receive waits for the watcher
+	// active reports that there have been jobs since the source was last idle.
+	active atomic.Bool
 
 	receiving sync.Mutex // held during Receive, and guards the next two
 	failing   bool       // the latest claim has failed
-	active    bool       // there have been jobs since the source was last idle
 
 	open  context.Context // ends when Close gives up on the settlements
 	abort context.CancelFunc
@@ -71,9 +72,10 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 		return nil, err
 	}
 	s := &source{
-		driver: d, binding: b, options: options, active: true, woken: make(chan struct{}, 1),
+		driver: d, binding: b, options: options, woken: make(chan struct{}, 1),
 		health: health{notices: n, queue: b.Queue}, cursor: cursor{after: fromFront()},
 	}
+	s.active.Store(true)
 	var paused bool
 	err = s.takeLease(ctx, pgsql.Exec(selectPaused, b.Queue).Into(&paused))
 	if err != nil {

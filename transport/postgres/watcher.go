@@ -83,15 +83,23 @@ func (w *watcher) hurry() { notify.Wake(w.hurried) }
 // announce wakes the sources of a queue that this driver has changed.
 func (w *watcher) announce(queue string) {
 	w.wakeSources(queue)
-	w.hurry()
+	needsPoll := slices.ContainsFunc(w.driver.sources.all(), func(s *source) bool { return s.binding.Queue == queue && s.reliesOnPolls() })
+	if needsPoll {
+		w.hurry()
+	}
 }
 
 // notice is announce for a notification. All hosts get that, so it causes only one further poll. The
 // host that takes the job hurries afterwards.
 func (w *watcher) notice(queue string) {
 	w.wakeSources(queue)
-	notify.Wake(w.noticed)
+	if slices.ContainsFunc(w.driver.sources.all(), (*source).reliesOnPolls) {
+		notify.Wake(w.noticed)
+	}
 }
+
+// reliesOnPolls is false for a source that goes on claiming by itself. It hurries the watcher once its queue is empty.
+func (s *source) reliesOnPolls() bool { return s.keys != nil || !s.active.Load() }
 
 func (w *watcher) wakeSources(queue string) {
 	for _, s := range w.driver.sources.all() {
@@ -143,7 +151,8 @@ func (w *watcher) longestPause(sources []*source, quietPolls int) time.Duration 
 	for _, s := range sources {
 		longest = min(longest, s.options.Poll)
 	}
-	if quietPolls >= quietPollsToRelax && w.isListening.Load() {
+	isBusy := slices.ContainsFunc(sources, func(s *source) bool { return s.active.Load() })
+	if quietPolls >= quietPollsToRelax && !isBusy && w.isListening.Load() {
 		return max(longest, min(relaxFactor*longest, time.Second))
 	}
 	return longest
