@@ -134,11 +134,18 @@ func (t *Tracker) writeLoop() {
 		t.mu.Lock()
 		t.buffer.ageing = t.buffer.open
 		t.buffer.open = nil
+		writtenBefore := t.buffer.written
 		t.mu.Unlock()
 		wait.Sleep(t.running, writeDelay)
 		t.mu.Lock()
 		t.queueAgedLocked()
+		othersWrite := t.buffer.written > writtenBefore
 		t.mu.Unlock()
+		if othersWrite {
+			// The next write of outcomes carries the queued starts too. If there is none, the next round writes them.
+			notify.Wake(t.wake)
+			continue
+		}
 		for t.flushQueued(t.running) != nil {
 			if !wait.Sleep(t.running, writeRetryDelay) {
 				return
@@ -270,12 +277,15 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 	defer cancel()
 	now := time.Now()
 	t.wrote.Store(true)
-	onlyPublishes := !slices.ContainsFunc(batch, func(u *update) bool { return !u.isPublish() })
-	err := t.store.modifyGuessing(limited, ids, onlyPublishes, func(n *entry) {
-		for _, u := range byID[n.id] {
-			t.options.apply(n, u, now)
-		}
-	})
+	ids, err := t.writeFirstRuns(limited, ids, byID, now)
+	if err == nil {
+		onlyPublishes := !slices.ContainsFunc(batch, func(u *update) bool { return !u.isPublish() })
+		err = t.store.modifyGuessing(limited, ids, onlyPublishes, func(n *entry) {
+			for _, u := range byID[n.id] {
+				t.options.apply(n, u, now)
+			}
+		})
+	}
 	locked, isLocked := errors.AsType[*storage.LockedError](err)
 	if isLocked {
 		for _, id := range locked.IDs {

@@ -94,7 +94,7 @@ func (b *editBatch) edit(ids, entries []string, fn func(*entry)) []storage.Chang
 		n.hadDue = !n.due().IsZero()
 		fn(n)
 		if n.changed() {
-			b.changes = append(b.changes, storage.Change{ID: id, Position: i})
+			b.changes = append(b.changes, storage.Change{ID: id, Position: i, IsFirstPublish: entries[i] == "" && n.isOnlyPublished()})
 			slot.describe(&b.changes[len(b.changes)-1])
 		}
 	}

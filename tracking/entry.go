@@ -53,6 +53,14 @@ func (n *entry) changed() bool {
 	return slices.ContainsFunc(n.records, func(e *edit) bool { return e.changed })
 }
 
+// isOnlyPublished reports whether the edit of a new entry was a single publish. Whatever else happens to a job adds an event,
+// a step or a second publish.
+func (n *entry) isOnlyPublished() bool {
+	e := n.records[0]
+	hasOneEvent := len(e.events) == 1 && e.events[0].Name == string(EventEnqueue)
+	return len(n.records) == 1 && hasOneEvent && len(e.publishes) == 1 && e.step == 0 && len(e.Attempts) == 0
+}
+
 func (e *edit) stored() bool { return e.State != "" && !e.deleted }
 
 func (n *entry) empty() bool { return !slices.ContainsFunc(n.records, (*edit).stored) }

@@ -66,6 +66,9 @@ func useEveryStatement(x indexed, id string) {
 	job.Type = "rare"
 	x.enqueue("p", job)
 	x.enqueue("q", x.order(id, "-1"))
+	ordinary := x.order(id+" run", "-2")
+	x.enqueue("p", ordinary)
+	x.ran("p", ordinary, core.OutcomeSuccess)
 	p := x.in("p")
 	p.ran("p", job, core.OutcomeRequeued)
 	must(x.t, p.AddLog(x.ctx, id, "line"))

@@ -93,6 +93,8 @@ func TestPostgresStore(t *testing.T) {
 			testStore(t, func(t *testing.T) Store { return NewPostgresStore(db.emptied(t)) })
 			for name, test := range map[string]func(*testing.T, database){
 				"AnswersAsTheMemoryStoreDoes":      testAnswersAsTheMemoryStoreDoes,
+				"ShortPathsFollowTheRules":         testShortPathsFollowTheRules,
+				"FirstRunsReadNoRecord":            testFirstRunsReadNoRecord,
 				"ReadersMissNothingOfManyWriters":  testReadersMissNothingOfManyWriters,
 				"JobsCanBeReadWithSQL":             testJobsCanBeReadWithSQL,
 				"AnyTextIsStored":                  testAnyTextIsStored,

@@ -96,7 +96,7 @@ func (n *entry) find(u *update) (record *edit, found *publish) {
 // nil. The run was probably an earlier delivery of that job, and nothing would finish it as a new
 // publish. If it was another job, its final outcome still records it.
 func (n *entry) outlived(u *update) *edit {
-	if state, _ := transition(u.attempt.Outcome); u.isPublish() || state.Finished() {
+	if u.isPublish() || u.state().Finished() {
 		return nil
 	}
 	isSeenLater := func(p publish) bool {

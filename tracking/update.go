@@ -71,6 +71,12 @@ type update struct {
 
 func (u *update) isPublish() bool { return !u.ran && u.attempt.Outcome == "" }
 
+// state returns the state to which a worker's update leads.
+func (u *update) state() State {
+	state, _ := transition(u.attempt.Outcome)
+	return state
+}
+
 // awaitsOutcome reports whether the update is of a short run that has ended.
 func (u *update) awaitsOutcome(now time.Time) bool {
 	return u.handler != nil && now.Sub(u.at) < mergeDelay && u.handler.Err() != nil
@@ -81,53 +87,86 @@ func (u *update) awaitsOutcome(now time.Time) bool {
 // record shows can change the state. Any other adds at most an attempt and its log lines.
 func (o *Options) apply(n *entry, u *update, now time.Time) {
 	e, p := n.find(u)
-	// A drop can take two updates, of which the first adds the forgotten publish again.
-	if outcome, _ := transition(u.attempt.Outcome); outcome.Finished() && (p == nil || !p.cancelled) {
+	// The record may have forgotten a cancelled publish. Its drop can take two updates, of which the first adds it again.
+	isListedAsCancelled := p != nil && p.cancelled
+	if u.state().Finished() && !isListedAsCancelled {
 		n.noteForgottenGone(&u.subject)
 	}
 	if p == nil {
-		e = n.outlived(u)
-		if e != nil {
-			if u.ran && !e.removed && e.recordAttempt(u.attempt) {
-				o.touch(e, now)
-			}
+		outlived := n.outlived(u)
+		if outlived != nil {
+			o.addLateAttempt(outlived, u, now)
 			return
 		}
-		e = n.replayedFrom(u)
-		if e == nil && u.isEvent {
-			e = n.recordForEvent(u, now)
-		}
-		if e == nil {
-			e = n.recordFor(u.process)
-		}
-		p = e.addPublish(u.identity)
-		if e.supersededBy(u, now) {
-			e.show(p, u)
-		}
-		p.runAt = u.runAt
-		if !u.isPublish() {
-			e.adoptUniqueKey(p, u)
-		}
-		o.touch(e, now)
+		e = n.recordForNewPublish(u, now)
+		p = o.addPublishOf(e, u, now)
 	}
 	u.foundCancelled = p.cancelled || u.below(e.floor)
-	if !p.cancelled && (u.isPublish() || p.tag == unknownTag) {
+	// A record without a list of publishes has no unique key, so the worker supplies it.
+	namesUniqueKey := u.isPublish() || p.tag == unknownTag
+	if namesUniqueKey && !p.cancelled {
 		e.takeUniqueKey(p, u)
 	}
 	if u.isPublish() {
-		if p.current && e.visible() && !e.belongsTo(u.process) { // the worker was faster
-			e.origin = u.process
-			e.changed = true
-		}
+		e.notePublisher(p, u)
+	} else {
+		o.applyRun(e, p, u, now)
+	}
+}
+
+// addLateAttempt adds a run to the history of a record that has moved on since.
+func (o *Options) addLateAttempt(e *edit, u *update, now time.Time) {
+	if !u.ran || e.removed {
 		return
 	}
+	isNew := e.recordAttempt(u.attempt)
+	if isNew {
+		o.touch(e, now)
+	}
+}
+
+// recordForNewPublish returns the record that a publish joins when no record lists it.
+func (n *entry) recordForNewPublish(u *update, now time.Time) *edit {
+	dead := n.replayedFrom(u)
+	switch {
+	case dead != nil:
+		return dead
+	case u.isEvent:
+		return n.recordForEvent(u, now)
+	}
+	return n.recordFor(u.process)
+}
+
+// addPublishOf lists the publish that an update is about. The record shows it if it is the latest.
+func (o *Options) addPublishOf(e *edit, u *update, now time.Time) *publish {
+	p := e.addPublish(u.identity)
+	if e.supersededBy(u, now) {
+		e.show(p, u)
+	}
+	p.runAt = u.runAt
+	if !u.isPublish() {
+		e.adoptUniqueKey(p, u)
+	}
+	o.touch(e, now)
+	return p
+}
+
+// notePublisher adds the publisher's name for the queue to a record that the worker has written first, under another name.
+func (e *edit) notePublisher(p *publish, u *update) {
+	if p.current && e.visible() && !e.belongsTo(u.process) {
+		e.origin = u.process
+		e.changed = true
+	}
+}
+
+// applyRun merges a worker's update into its publish, and then into the record.
+func (o *Options) applyRun(e *edit, p *publish, u *update, now time.Time) {
 	if p.tag == unknownTag {
 		p.identity = u.identity
 	}
-	state, _ := transition(u.attempt.Outcome)
 	dropped := p.cancelled && !p.finished
-	o.follow(p, u, state, now)
-	if state.Finished() {
+	o.follow(p, u, u.state(), now)
+	if u.state().Finished() {
 		e.settleOutstanding(p.revision)
 	}
 	if !e.removed {
@@ -140,7 +179,7 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 // mergeRun records the attempt in a worker's update of p, and then its state or only its log lines.
 // dropped reports that p was cancelled and unfinished before the update.
 func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
-	state, _ := transition(u.attempt.Outcome)
+	state := u.state()
 	if p.current {
 		e.reopenIfLost()
 	}
@@ -186,7 +225,9 @@ func (e *edit) supersededBy(u *update, now time.Time) bool {
 	case !e.visible() || u.revision >= e.revision:
 		return true
 	}
-	return u.isPublish() && now.Sub(u.at) < storeTimeout || e.State.Finished() && !u.at.Before(e.FinishedAt)
+	isFreshPublish := u.isPublish() && now.Sub(u.at) < storeTimeout
+	followsTheEnd := e.State.Finished() && !u.at.Before(e.FinishedAt)
+	return isFreshPublish || followsTheEnd
 }
 
 // show resets a record for a new publish. History and cancellations stay.
@@ -222,7 +263,7 @@ func (e *edit) show(p *publish, u *update) {
 	e.envelope = u.storedEnvelope()
 	e.hasPayload = u.hasPayload
 	e.metaOmitted = u.metaOmitted
-	e.removeOnComplete = strings.Trim(string(u.job.Meta.Get("removeOnComplete")), `"`) == "true" // publish --meta writes a string
+	e.removeOnComplete = removesOnComplete(u.job)
 	if u.attempt.Outcome == "" && u.runAt.After(u.at) {
 		e.State = StateDelayed
 		e.RunAt = u.runAt
@@ -231,6 +272,11 @@ func (e *edit) show(p *publish, u *update) {
 		e.Reason = earlier.Reason
 	}
 	e.emit(EventEnqueue, u.at)
+}
+
+// removesOnComplete also accepts a string, which publish --meta writes.
+func removesOnComplete(job *core.Job) bool {
+	return strings.Trim(string(job.Meta.Get("removeOnComplete")), `"`) == "true"
 }
 
 // createdAt is the publish time in the revision, if that is plausible.
@@ -272,7 +318,8 @@ func (e *edit) accepts(u *update, state State) bool {
 		return false
 	}
 	order := cmp.Or(cmp.Compare(u.step, e.step), u.at.Compare(e.stepAt))
-	return order > 0 || order == 0 && u.ran
+	continuesRun := order == 0 && u.ran
+	return order > 0 || continuesRun
 }
 
 // advance applies the start, reports and outcome in an accepted update.

@@ -39,6 +39,12 @@ func readable(value []byte) (text string, exact []byte) {
 	return string(repaired), value
 }
 
+// IsReadable reports whether a JSON column can hold a value as it is.
+func IsReadable(value []byte) bool {
+	_, exact := readable(value)
+	return exact == nil
+}
+
 func replaceEscapes(value []byte) []byte {
 	repaired := bytes.Clone(value)
 	for _, match := range escapePattern.FindAllSubmatchIndex(value, -1) {

@@ -7,6 +7,8 @@ package pgrecord
 
 import (
 	"time"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 // Record is the job with an id in one process. Its fields are those of the rules' own record.
@@ -43,6 +45,15 @@ type Attempt struct {
 	Outcome    string    `json:"outcome,omitempty"`
 	Error      string    `json:"error,omitempty"`
 	Version    int       `json:"version"`
+}
+
+// Column returns the column attempts of a record that has only this attempt.
+func (a Attempt) Column() string {
+	a.Worker = pgsql.Text(a.Worker)
+	a.Error = pgsql.Text(a.Error)
+	a.StartedAt = a.StartedAt.Truncate(time.Microsecond).UTC()
+	a.FinishedAt = a.FinishedAt.Truncate(time.Microsecond).UTC()
+	return encode([]Attempt{a})
 }
 
 // Control is the column control. It is zero for a job that was published once and never cancelled.

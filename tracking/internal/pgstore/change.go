@@ -43,7 +43,7 @@ func (c *changeRow) add(change *storage.Change) {
 			c.move(entry, row.To, 1)
 		}
 	}
-	c.events = append(c.events, encodeEvents(change))
+	c.events = append(c.events, encodeEvents(change.Rows))
 	c.eventCounts = append(c.eventCounts, count)
 	c.workedMicros = append(c.workedMicros, worked)
 }
@@ -71,12 +71,12 @@ func (c *changeRow) statement() pgsql.Statement {
 }
 
 // encodeEvents returns bytes that can be joined with those of other entries. They are never nil.
-func encodeEvents(change *storage.Change) []byte {
+func encodeEvents(rows []storage.Row) []byte {
 	const usualBytes = 160
-	data := codec.Encode(make([]byte, 0, usualBytes), change, func(c *codec.Codec, change *storage.Change) {
-		for i := range change.Rows {
-			for j := range change.Rows[i].Events {
-				storage.EventLayout(c, &change.Rows[i].Events[j])
+	data := codec.Encode(make([]byte, 0, usualBytes), &rows, func(c *codec.Codec, rows *[]storage.Row) {
+		for _, row := range *rows {
+			for i := range row.Events {
+				storage.EventLayout(c, &row.Events[i])
 			}
 		}
 	})

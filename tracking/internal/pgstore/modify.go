@@ -15,6 +15,8 @@ import (
 const (
 	// commitBatch bounds the time for which a writer keeps rows locked.
 	commitBatch = 256
+	// partsAtOnce lets client and server work at the same time.
+	partsAtOnce = 2
 	// lockWait is how long a write waits for a row of another transaction. It is below deadlock_timeout.
 	lockWait = 250 * time.Millisecond
 	// shortLockWait is for the search for that row.
@@ -29,9 +31,9 @@ func (s *Store) Modify(ctx context.Context, ids []string, likelyNew bool, edit s
 		defer editing.Unlock()
 		return edit(ids, entries)
 	}
-	// Two parts at a time let client and server work at once. New records are numbered in their order.
+	// New records are numbered in their order.
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(2)
+	group.SetLimit(partsAtOnce)
 	if likelyNew {
 		group.SetLimit(1)
 	}
@@ -84,16 +86,16 @@ func (m *modification) commit(ctx context.Context, changes []storage.Change, ver
 	if len(changes) == 0 {
 		return nil
 	}
-	w, err := newWrite(changes, versions)
+	statements, conflicts, err := statementsFor(changes, versions, wait)
 	if err != nil {
 		return err
 	}
-	err = pgsql.Run(ctx, m.store.db, w.statements(wait)...)
+	err = pgsql.Run(ctx, m.store.db, statements...)
 	if err == nil {
-		m.conflicts = append(m.conflicts, w.conflictingIDs()...)
+		m.conflicts = append(m.conflicts, conflicts()...)
 		return nil
 	}
-	if pgsql.Code(err) != pgsql.CodeLockTimeout && pgsql.Code(err) != pgsql.CodeDeadlock {
+	if !isLockFailure(err) {
 		return err
 	}
 	if len(changes) == 1 {
@@ -106,4 +108,8 @@ func (m *modification) commit(ctx context.Context, changes []storage.Change, ver
 		return err
 	}
 	return m.commit(ctx, changes[half:], versions, shortLockWait)
+}
+
+func isLockFailure(err error) bool {
+	return pgsql.Code(err) == pgsql.CodeLockTimeout || pgsql.Code(err) == pgsql.CodeDeadlock
 }

@@ -1,6 +1,7 @@
 package pgstore
 
 import (
+	_ "embed"
 	"encoding/json"
 	"time"
 
@@ -15,11 +16,29 @@ func (s *Store) Uses(db pgsql.DB) bool { return s.db == db }
 // Insert returns the statements that store new entries in a publisher's transaction. After its commit,
 // conflicts returns the ids that were not new.
 func Insert(changes []storage.Change) (statements []pgsql.Statement, conflicts func() []string, err error) {
-	w, err := newWrite(changes, make([]version, len(changes)))
+	return statementsFor(changes, make([]version, len(changes)), lockWait)
+}
+
+//go:embed sql/insert_one.sql
+var insertOneSQL string
+
+// insertOne is statementsFor for the first publish of one id.
+func insertOne(change *storage.Change, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string, err error) {
+	rows, err := appendRows(nil, change)
 	if err != nil {
 		return nil, nil, err
 	}
-	return w.statements(lockWait), w.conflictingIDs, nil
+	r := newRecordOf(&rows[0])
+	insert := pgsql.Exec(insertOneSQL, r.ID, r.LongID, r.Process, r.Type, r.State, r.Priority, r.Attempt, r.MaxAttempts, r.Job, r.ExactJob,
+		r.HasPayload, r.HasMeta, r.CreatedAt, r.UpdatedAt, r.RunAt, r.DueAt, r.RecheckAt, r.Revision, r.Control, encodeEvents(change.Rows))
+	insert.Affected = new(int64)
+	conflicts = func() []string {
+		if *insert.Affected > 0 {
+			return nil
+		}
+		return []string{change.ID}
+	}
+	return []pgsql.Statement{pgsql.LimitLockWait(lockWait), insert}, conflicts, nil
 }
 
 // newRecord is an element of the argument of consumer_add_records. It has what a publish can set.
@@ -56,7 +75,7 @@ func InsertJSON(changes []storage.Change) ([]byte, error) {
 			return nil, err
 		}
 		records[i] = newRecordOf(&rows[0])
-		records[i].Events = encodeEvents(&changes[i])
+		records[i].Events = encodeEvents(changes[i].Rows)
 	}
 	return json.Marshal(records)
 }

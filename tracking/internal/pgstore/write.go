@@ -73,6 +73,18 @@ func (g *rowGroup) add(entry int32, row *pgrecord.Row) {
 	g.rows = append(g.rows, *row)
 }
 
+// statementsFor returns one transaction for some changes. After its commit, conflicts returns the ids that it has left out.
+func statementsFor(changes []storage.Change, versions []version, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string, err error) {
+	if len(changes) == 1 && changes[0].IsFirstPublish {
+		return insertOne(&changes[0], lockWait)
+	}
+	w, err := newWrite(changes, versions)
+	if err != nil {
+		return nil, nil, err
+	}
+	return w.statements(lockWait), w.conflictingIDs, nil
+}
+
 // newWrite takes the versions by Change.Position.
 func newWrite(changes []storage.Change, versions []version) (*write, error) {
 	w := &write{changes: changes}

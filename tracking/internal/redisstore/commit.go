@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -53,8 +55,7 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 		}
 	}
 	c.ids = span{4, len(c.args)}
-	stamp := make([]byte, len(noStamp))
-	_, _ = rand.Read(stamp) // never fails
+	stamp := newStamp()
 	entries := c.addEntries(changes, stamp)
 	c.addStale(changes)
 	c.addIndexes(rows)
@@ -66,8 +67,15 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 	return c.keys, append(c.args, c.commands...)
 }
 
-// commitCall is one run of commitScript.
+func newStamp() []byte {
+	stamp := make([]byte, len(noStamp))
+	_, _ = rand.Read(stamp) // It never fails.
+	return stamp
+}
+
+// commitCall is one run of commitScript or insertScript.
 type commitCall struct {
+	script  *redis.Script
 	changes []storage.Change
 	keys    []string
 	args    []any
@@ -75,9 +83,12 @@ type commitCall struct {
 
 // appendCommits adds the calls for a batch, which it splits until each fits in a request.
 func appendCommits(calls []commitCall, prefix string, changes []storage.Change, stamps []string) []commitCall {
+	if len(changes) == 1 && fitsInsertScript(&changes[0], stamps) {
+		return append(calls, newInsert(prefix, changes))
+	}
 	keys, args := newCommit(prefix, changes, stamps)
 	if len(keys)+len(args) <= state.MaxArguments || len(changes) == 1 {
-		return append(calls, commitCall{changes: changes, keys: keys, args: args})
+		return append(calls, commitCall{script: commitScript, changes: changes, keys: keys, args: args})
 	}
 	half := len(changes) / 2
 	calls = appendCommits(calls, prefix, changes[:half], stamps)
@@ -199,6 +210,8 @@ func (c *commit) addContents(rows []row) {
 	c.add("HSET", keyEnvelopes, envelopes...)
 }
 
+const usualEventBytes = 96
+
 func (c *commit) addEvents(rows []row) {
 	count, worked := 0, time.Duration(0)
 	for _, r := range rows {
@@ -206,7 +219,7 @@ func (c *commit) addEvents(rows []row) {
 	}
 	if count > 0 {
 		// This writes the same bytes as storage.EventsLayout.
-		data := codec.Encode(make([]byte, 0, 96*count), &rows, func(c *codec.Codec, rows *[]row) {
+		data := codec.Encode(make([]byte, 0, usualEventBytes*count), &rows, func(c *codec.Codec, rows *[]row) {
 			c.Length(count)
 			for _, r := range *rows {
 				for i := range r.Events {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -34,7 +35,7 @@ func (s *Store) Insert(ctx context.Context, pipe redis.Pipeliner, changes []stor
 	}
 	replies := make([]*redis.Cmd, len(calls))
 	for i, call := range calls {
-		replies[i] = commitScript.EvalSha(ctx, pipe, call.keys, call.args...)
+		replies[i] = call.script.EvalSha(ctx, pipe, call.keys, call.args...)
 	}
 	return func() (ids []string) {
 		for i, call := range calls {
@@ -48,4 +49,27 @@ func (s *Store) Insert(ctx context.Context, pipe redis.Pipeliner, changes []stor
 		}
 		return ids
 	}
+}
+
+// fitsInsertScript reports whether a change is the first publish of an id, without a delay or indexed fields.
+func fitsInsertScript(change *storage.Change, stamps []string) bool {
+	return stamps[change.Position] == noStamp && change.IsFirstPublish && change.Due.IsZero() && len(change.Fields) == 0
+}
+
+// newInsert takes one change.
+func newInsert(prefix string, changes []storage.Change) commitCall {
+	change := &changes[0]
+	record := &change.Rows[0]
+	indexes := index(record.To).stored()
+	byState := indexes[0].name()
+	byType := indexes[1].name()
+	keys := []string{keyJobs, keyEnvelopes, keyCounters, keyEvents, keyIndex + byState, keyIndex + byType, indexes[0].directory(), indexes[1].directory(), keyProbe}
+	for i := range keys {
+		keys[i] = prefix + keys[i]
+	}
+	head := change.Entry[:record.SeqAt]
+	tail := slices.Concat(change.Entry[record.SeqAt+1:], newStamp())
+	event := codec.Encode(make([]byte, 0, usualEventBytes), &record.Events, storage.EventsLayout)
+	args := []any{&change.ID, head, tail, record.Envelope, event, streamEntries, streamField, byState, byType}
+	return commitCall{script: insertScript, changes: changes, keys: keys, args: args}
 }

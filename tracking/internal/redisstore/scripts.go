@@ -12,6 +12,7 @@ var scriptFiles embed.FS
 
 var (
 	commitScript = loadScript("commit")
+	insertScript = loadScript("insert")
 	fieldScript  = loadScript("field")
 	claimDue     = loadScript("claim_due")
 	trimStale    = loadScript("trim_stale")
@@ -19,8 +20,11 @@ var (
 )
 
 func loadScript(name string) *redis.Script {
-	const include = "-- @include field_marks\n"
-	return redis.NewScript(strings.Replace(readScript(name), include, readScript("field_marks"), 1))
+	source := readScript(name)
+	for _, library := range []string{"field_marks", "varint"} {
+		source = strings.Replace(source, "-- @include "+library+"\n", readScript(library), 1)
+	}
+	return redis.NewScript(source)
 }
 
 func readScript(name string) string {

@@ -96,7 +96,7 @@ func (s *store) tryModify(ctx context.Context, known snapshot, size int, edit st
 func (s *store) commit(ctx context.Context, calls []commitCall, conflicts *snapshot) error {
 	pipe, replies := s.client.Pipeline(), make([]*redis.Cmd, len(calls))
 	for i, call := range calls {
-		replies[i] = commitScript.EvalSha(ctx, pipe, call.keys, call.args...)
+		replies[i] = call.script.EvalSha(ctx, pipe, call.keys, call.args...)
 	}
 	_, err := pipe.Exec(ctx)
 	if err != nil && !redis.HasErrorPrefix(err, "NOSCRIPT") {
@@ -105,7 +105,7 @@ func (s *store) commit(ctx context.Context, calls []commitCall, conflicts *snaps
 	for i, call := range calls {
 		reply := replies[i]
 		if redis.HasErrorPrefix(reply.Err(), "NOSCRIPT") {
-			reply = commitScript.Eval(ctx, s.client, call.keys, call.args...)
+			reply = call.script.Eval(ctx, s.client, call.keys, call.args...)
 		}
 		current, err := reply.Slice()
 		if err != nil {

@@ -24,6 +24,8 @@ type Change struct {
 	// Position is the index of ID in the arguments of the Editor.
 	Position int
 	Entry    []byte // nil deletes the entry; the store may append to it
+	// IsFirstPublish reports that the id was unknown, and that the entry has one publish and nothing else.
+	IsFirstPublish bool
 
 	// A marker is the part of an entry that workers look up. Few entries have one.
 	Marker    []byte

@@ -13,6 +13,9 @@ import (
 type Database interface {
 	// Search is Scan for the records that may meet m. The caller compares them. It ignores r.Offset.
 	Search(ctx context.Context, r Range, m Match) (Candidates, error)
+	// WriteFirstRuns stores each run of distinct ids atomically, without a read. It returns the ids whose records are
+	// not as storage.FirstRun expects them, and leaves those alone. After an error any of the runs may have been stored.
+	WriteFirstRuns(ctx context.Context, runs []FirstRun, now time.Time) (refused []string, err error)
 	// Expire deletes the expired ones among the next records of a process and state.
 	Expire(ctx context.Context, e Expiry) (Expired, error)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Intercept returns a backend that passes Modify, Read, Markers, Due and Check through around.
+// Intercept returns a backend that passes Modify, WriteFirstRuns, Read, Markers, Due and Check through around.
 func Intercept(backend Backend, around func(ctx context.Context, call func() error) error) Backend {
 	return intercepted{backend, around}
 }
@@ -45,4 +45,21 @@ func (s intercepted) Due(ctx context.Context, now time.Time, limit int) ([]strin
 
 func (s intercepted) Check(ctx context.Context) error {
 	return s.around(ctx, func() error { return s.Backend.Check(ctx) })
+}
+
+func (s intercepted) Database() Database {
+	database := s.Backend.Database()
+	if database == nil {
+		return nil
+	}
+	return interceptedDatabase{Database: database, backend: s}
+}
+
+type interceptedDatabase struct {
+	Database
+	backend intercepted
+}
+
+func (d interceptedDatabase) WriteFirstRuns(ctx context.Context, runs []FirstRun, now time.Time) ([]string, error) {
+	return callThrough(ctx, d.backend, func() ([]string, error) { return d.Database.WriteFirstRuns(ctx, runs, now) })
 }

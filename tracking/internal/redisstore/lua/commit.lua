@@ -8,6 +8,7 @@
 -- Returns an empty list, or after a conflict the stored entries.
 -- luacheck: globals ARGV (the numbers of new records are put into it)
 -- @include field_marks
+-- @include varint
 local jobs, events = KEYS[1], KEYS[2]
 local n, expected, commandsAt, ownStamp = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3]), ARGV[4]
 
@@ -24,11 +25,6 @@ end
 -- to finish there, because only finished records can be evicted. No job has an empty id.
 redis.call('HDEL', jobs, '')
 
-local function varintBytes(number)
-  if number < 128 then return number end
-  return number % 128 + 128, varintBytes(math.floor(number / 128))
-end
-
 local base -- the new records get the sequence numbers after it
 local deletes -- whether entries may have gone
 local fields = {} -- the indexes of fields that this write updates
@@ -40,7 +36,7 @@ for at = commandsAt, #ARGV, 4 do
     for i = count, 1, -1 do -- backwards, because a number moves the later ones of its entry
       local position, offset = tonumber(ARGV[first + 2 * i - 2]), tonumber(ARGV[first + 2 * i - 1])
       local entry = ARGV[position]
-      ARGV[position] = sub(entry, 1, offset) .. string.char(varintBytes(2 * (base + i))) .. sub(entry, offset + 2)
+      ARGV[position] = sub(entry, 1, offset) .. signedVarint(base + i) .. sub(entry, offset + 2)
     end
   elseif name == 'SCORES' then -- the positions of ordinals
     for i = first, last do

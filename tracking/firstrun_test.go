@@ -1,0 +1,182 @@
+package tracking
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// pathComparison gives a store the short paths, and the memory store the general rules.
+type pathComparison struct {
+	*fixture
+	mirror            mirror
+	random            *rand.Rand
+	accepted, refused int
+}
+
+func comparePaths(t *testing.T, store Store) *pathComparison {
+	m := mirror{Backend: NewMemoryStore().backend(), second: store.backend(), t: t}
+	c := &pathComparison{fixture: withoutLoops(t, entryStore{m}, Options{}), mirror: m, random: rand.New(rand.NewPCG(1, 2))}
+	_, wantFrom, _ := m.Events(c.ctx, "")
+	_, gotFrom, _ := m.second.Events(c.ctx, "")
+	jobs := 150
+	if testenv.IsFull() {
+		jobs = 400
+	}
+	for i := range jobs {
+		c.runJob(strconv.Itoa(i))
+	}
+	equal(t, "events", eventsAfter(t, m.second, gotFrom), eventsAfter(t, m.Backend, wantFrom))
+	for _, q := range []Query{{}, {Process: "q"}, {Type: "t"}} {
+		agree(m, "counts", func(b storage.Backend) (map[State]int64, error) {
+			return entryStore{b}.counts(c.ctx, q.Process, q.Type)
+		})
+		agree(m, "list", func(b storage.Backend) ([]storage.Listed, error) {
+			return b.Scan(c.ctx, storage.Range{Filter: q.filter(), Ascending: true, Limit: 1000})
+		})
+	}
+	agree(m, "work time", func(b storage.Backend) (time.Duration, error) {
+		worked, err := b.WorkTime(c.ctx)
+		return worked.Round(10 * time.Millisecond), err // Only the memory store keeps nanoseconds.
+	})
+	must(t, errorOf(m.Due(c.ctx, time.Now().Add(2*activeLease), 1000)))
+	return c
+}
+
+// runJob publishes a job and reports its run, which may arrive in parts, twice or out of order.
+func (c *pathComparison) runJob(id string) {
+	r := c.random
+	job := c.order(id, "1", pick(r, nil, nil, nil, []any{"priority", "high"}, []any{"uniqueKey", id}, []any{"removeOnComplete", true})...)
+	job.Type = pick(r, "t", "t", "nul\x00")
+	c.Published(c.ctx, pick(r, "p", "p", "p", "p", "q"), core.Outgoing{Job: job, Delay: pick(r, 0, 0, 0, 0, time.Hour)})
+	must(c.t, c.Flush(c.ctx))
+	start := c.runUpdate("p", job, "")
+	start.attempt.Worker = pick(r, "host:1", `"<é\x00`)
+	start.maxAttempts = r.IntN(3)
+	whole := *start
+	whole.attempt.Outcome = pick(r, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeDead)
+	whole.attempt.FinishedAt = start.at.Add(time.Duration(r.IntN(1e9)))
+	whole.result = pick(r, nil, nil, json.RawMessage(`{"a":  1}`), json.RawMessage(`"\u0000"`))
+	end := whole
+	end.attempt.version++
+	for _, u := range pick(r, [][]*update{{&whole}, {start}, {start, &end}, {start, &end}, {&whole, &whole}, {start, start, &end}, {&end, start}}...) {
+		if r.IntN(3) == 0 {
+			c.disturb(job)
+		}
+		c.report(u)
+		agree(c.mirror, "record "+id, func(b storage.Backend) ([]storage.Loaded, error) { return b.Load(c.ctx, []string{id}) })
+	}
+}
+
+// disturb does one of the things after which a record may need the general rules.
+func (c *pathComparison) disturb(job *core.Job) {
+	refs, _ := c.selected(Selection{IDs: []string{job.ID}, Process: "p"})
+	other := c.runUpdate("p", job, pick(c.random, "", core.OutcomeReleased, core.OutcomeRequeued, core.OutcomeSuccess))
+	switch c.random.IntN(8) {
+	case 0:
+		must(c.t, errorOf(c.CancelAll(c.ctx, refs)))
+	case 1:
+		must(c.t, errorOf(c.RemoveAll(c.ctx, refs)))
+	case 2:
+		c.enqueue(pick(c.random, "p", "q"), c.order(job.ID, "2"))
+	case 3:
+		c.send(other)
+	case 4: // The job waits in admission, before this run or after it.
+		other.ran = false
+		other.waiting = true
+		other.reason = "rate limit"
+		other.attempt.Outcome = core.OutcomeReleased
+		other.at = other.at.Add(pick(c.random, 0, -time.Minute))
+		c.send(other)
+	default:
+		must(c.t, c.store.modify(c.ctx, []string{job.ID}, func(n *entry) {
+			e := n.records[0]
+			e.changed = true
+			pick(c.random,
+				func() { e.Progress = *newProgress(1, 4, nil) },
+				func() { e.Result = json.RawMessage("7") },
+				func() { e.Error = "postponed" },
+				func() { e.reports++ },
+			)()
+		}))
+	}
+}
+
+func (c *pathComparison) report(u *update) {
+	now := time.Now()
+	byRules := c.store
+	database := c.mirror.second.Database()
+	if database != nil && u.isFirstRun() {
+		refused, err := database.WriteFirstRuns(c.ctx, []storage.FirstRun{c.options.firstRun(u, now)}, now)
+		must(c.t, err)
+		c.refused += len(refused)
+		if len(refused) == 0 {
+			c.accepted++
+			byRules = entryStore{c.mirror.Backend}
+		}
+	}
+	must(c.t, byRules.modify(c.ctx, []string{u.job.ID}, func(n *entry) { c.options.apply(n, u, now) }))
+}
+
+func testShortPathsFollowTheRules(t *testing.T, db database) {
+	c := comparePaths(t, NewPostgresStore(db))
+	if min(c.accepted, c.refused) < 30 {
+		t.Errorf("the short path has taken %d updates and refused %d", c.accepted, c.refused)
+	}
+}
+
+func TestSinglePublishOnRedisFollowsTheRules(t *testing.T) {
+	t.Parallel()
+	comparePaths(t, NewRedisStore(connect(t, testredis.Start(t).URL()), ""))
+}
+
+// readCounter counts the entries that the general rules read.
+type readCounter struct {
+	storage.Backend
+	reads int
+}
+
+func (b *readCounter) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
+	if !likelyNew {
+		b.reads += len(ids)
+	}
+	return b.Backend.Modify(ctx, ids, likelyNew, edit)
+}
+
+func testFirstRunsReadNoRecord(t *testing.T, db database) {
+	const jobs = 300 // They take two transactions.
+	counter := &readCounter{Backend: NewPostgresStore(db).backend()}
+	f := withoutLoops(t, entryStore{counter}, Options{})
+	var starts, ends []*update
+	for _, id := range numbers(jobs) {
+		job := f.order(id, id)
+		f.Published(f.ctx, "p", core.Outgoing{Job: job})
+		start := f.runUpdate("p", job, "")
+		end := *start
+		end.attempt.Outcome = core.OutcomeSuccess
+		end.attempt.FinishedAt = start.at
+		end.attempt.version++
+		starts = append(starts, start)
+		ends = append(ends, &end)
+	}
+	must(t, f.Flush(f.ctx))
+	f.send(starts...)
+	equal(t, "reads for the starts", counter.reads, 0)
+	must(t, f.Cancel(f.ctx, "280"))
+	counter.reads = 0
+	ends[7].attempt.Outcome = core.OutcomeDead
+	f.send(ends...)
+	equal(t, "reads for the outcomes", counter.reads, 2)
+	equal(t, "cancellation found", ends[280].foundCancelled, true)
+	counts, err := f.Counts(f.ctx, "", "")
+	must(t, err)
+	equal(t, "counts", []int64{counts[StateInactive], counts[StateActive], counts[StateComplete], counts[StateDead]}, []int64{0, 0, jobs - 1, 1})
+}

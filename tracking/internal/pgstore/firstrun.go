@@ -1,0 +1,113 @@
+package pgstore
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+//go:embed sql/first_runs.sql
+var firstRunsSQL string
+
+// WriteFirstRuns implements storage.Database.
+func (s *Store) WriteFirstRuns(ctx context.Context, runs []storage.FirstRun, now time.Time) (refused []string, err error) {
+	isStored := make([]bool, len(runs))
+	var parts errgroup.Group
+	parts.SetLimit(partsAtOnce)
+	for from := 0; from < len(runs); from += commitBatch {
+		part := runs[from:min(from+commitBatch, len(runs))]
+		parts.Go(func() error { return s.commitFirstRuns(ctx, part, now, isStored[from:]) })
+	}
+	err = parts.Wait()
+	for i := range runs {
+		if !isStored[i] {
+			refused = append(refused, runs[i].ID)
+		}
+	}
+	return refused, err
+}
+
+// commitFirstRuns sets the element of isStored for each run that it stores.
+func (s *Store) commitFirstRuns(ctx context.Context, runs []storage.FirstRun, now time.Time, isStored []bool) error {
+	var stored []int32
+	err := pgsql.Run(ctx, s.db, pgsql.LimitLockWait(shortLockWait), firstRunsStatement(runs, now).Into(&stored))
+	if isLockFailure(err) { // Modify finds the locked row, and stores the others.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, position := range stored {
+		isStored[position] = true
+	}
+	return nil
+}
+
+func firstRunsStatement(runs []storage.FirstRun, now time.Time) pgsql.Statement {
+	type run = storage.FirstRun
+	order := make([]int32, 0, len(runs))
+	for i := range runs {
+		if pgrecord.IsReadable(runs[i].Result) {
+			order = append(order, int32(i))
+		}
+	}
+	// All writers lock rows in one order.
+	slices.SortFunc(order, func(a, b int32) int { return cmp.Compare(runs[a].ID, runs[b].ID) })
+	return pgsql.Exec(firstRunsSQL, now, order,
+		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.ID) }),
+		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Process) }),
+		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Type) }),
+		arrayOf(runs, order, func(r *run) int64 { return r.Revision }),
+		arrayOf(runs, order, func(r *run) int64 { return int64(r.MaxAttempts) }),
+		arrayOf(runs, order, func(r *run) time.Time { return r.StartedAt }),
+		arrayOf(runs, order, func(r *run) time.Time { return cmp.Or(r.FinishedAt, time.Unix(0, 0)) }),
+		arrayOf(runs, order, func(r *run) time.Time { return r.Due }),
+		arrayOf(runs, order, attemptsBefore),
+		arrayOf(runs, order, attemptsAfter),
+		arrayOf(runs, order, func(r *run) string { return string(r.Result) }),
+		arrayOf(runs, order, func(r *run) []byte { return encodeEvents([]storage.Row{{Events: r.Events}}) }),
+		arrayOf(runs, order, func(r *run) int32 { return int32(len(r.Events)) }),
+		arrayOf(runs, order, func(r *run) int64 { return max(r.FinishedAt.Sub(r.StartedAt), 0).Microseconds() }),
+	)
+}
+
+func arrayOf[T any](runs []storage.FirstRun, order []int32, value func(*storage.FirstRun) T) []T {
+	values := make([]T, len(order))
+	for i, position := range order {
+		values[i] = value(&runs[position])
+	}
+	return values
+}
+
+func startOf(run *storage.FirstRun) pgrecord.Attempt {
+	return pgrecord.Attempt{Number: 1, Version: 1, Worker: run.Worker, StartedAt: run.StartedAt}
+}
+
+// attemptsBefore returns what the column attempts must hold for the run to apply.
+func attemptsBefore(run *storage.FirstRun) string {
+	if !run.FollowsStart {
+		return ""
+	}
+	return startOf(run).Column()
+}
+
+func attemptsAfter(run *storage.FirstRun) string {
+	attempt := startOf(run)
+	if run.FollowsStart {
+		attempt.Version++
+	}
+	if !run.FinishedAt.IsZero() {
+		attempt.FinishedAt = run.FinishedAt
+		attempt.Outcome = string(core.OutcomeSuccess)
+	}
+	return attempt.Column()
+}
