@@ -9,7 +9,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -167,6 +169,62 @@ func TestAFirstDeliveryMakesNoCall(t *testing.T) {
 		sim.Advance(runTime)
 		if w.store.Calls.Load() > 0 || s.broker.Held("p").Waiting() > 0 {
 			t.Errorf("%d calls for %d starts", w.store.Calls.Load(), s.starts.Load())
+		}
+	})
+}
+
+func TestOnlyAStoreThatHostsShareGivesAWitness(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		for name, edit := range map[string]func(*config.Config){
+			"no store":       func(cfg *config.Config) { cfg.State = nil },
+			"its own memory": func(cfg *config.Config) { cfg.State.Transport = "" },
+		} {
+			attachment, err := Feature(s.OpenForTest(sim.Program{Edit: edit}))
+			if err != nil || attachment.Extend(new(config.Process)).Witness != nil {
+				t.Errorf("a host with %s has a witness, or an error: %v", name, err)
+			}
+		}
+	})
+}
+
+// timeTakes returns a function that passes a message with one crash to a witness, requeues it, and says how long that took.
+func (s *site) timeTakes(backend *sim.Store) func(message string, tolerated int) time.Duration {
+	store, err := s.OpenForTest(sim.Program{State: backend}).State()
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	w := newWitness(store, "p")
+	return func(message string, tolerated int) time.Duration {
+		began := time.Now()
+		custody := &core.Custody{Message: message, Crashes: 1, Tolerated: tolerated}
+		w.Take(s.T.Context(), []*core.Custody{custody})
+		w.GiveUp(custody, false)
+		return time.Since(began)
+	}
+}
+
+func TestOnlyANewCountWithConsequencesWaitsForReports(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		take := s.timeTakes(s.State.Connect())
+		got := [4]time.Duration{take("a", 1), take("a", 0), take("b", 0), take("a", 0)}
+		if got != [4]time.Duration{0, reportTime, reportTime, 0} {
+			t.Errorf("a tolerated, two new and a confirmed count have waited for %v", got)
+		}
+	})
+}
+
+func TestASilentStoreDelaysOnlyTheFirstMessage(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		silent := s.State.Connect()
+		silent.Intercept(func(ctx context.Context, _ []state.Call, _ func() error) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		take := s.timeTakes(silent)
+		first := take("a", 0)
+		second := take("b", 0)
+		if first == 0 || second > 0 {
+			t.Errorf("the messages have waited for %s and %s", first, second)
 		}
 	})
 }
