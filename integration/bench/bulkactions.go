@@ -22,7 +22,7 @@ const (
 func bulkActionsFamily() family {
 	const small, large, rate, memory = "retry 10k", "retry 100k", "jobs_per_s", "peak_rss_mib"
 	both := []string{retryFailed, retryDead}
-	f := family{
+	return family{
 		name: "bulkactions", start: startRedis, probe: probeRedis, limit: retryFailed,
 		contenders: []contender{
 			{name: retryFailed, about: "Client.RetryJobs of jobs that wait for a retry"},
@@ -34,12 +34,6 @@ func bulkActionsFamily() family {
 		},
 		summary: []headline{{label: "retry 100,000 jobs, jobs/s", row: large, value: rate}, {label: "peak memory, MiB", row: large, value: memory}},
 	}
-	for _, who := range both {
-		f.targets = append(f.targets,
-			target{what: "peak RSS, 100k " + who + ", MiB", row: large, who: who, value: memory, atMost: true, least: 100, goal: 100},
-			target{what: "rate at 100k / at 10k, " + who, row: large, who: who, value: rate, over: &divisor{small, who}, least: 0.7, goal: 1})
-	}
-	return f
 }
 
 func failedState(c contender) tracking.State {

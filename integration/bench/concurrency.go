@@ -27,9 +27,6 @@ func concurrencyFamily() family {
 		few, many, rate, memory   = "10k keys", "100k keys", "jobs_per_s", "peak_rss_mib"
 	)
 	drained := []string{plainWorker, oneKey, manyKeys}
-	atMost := func(what, value string, bound float64) target {
-		return target{what: what, row: busy, who: reached, value: value, atMost: true, least: bound, goal: bound}
-	}
 	return family{
 		name: "concurrency", start: startRedis, probe: probeRedis, limit: plainWorker,
 		contenders: []contender{
@@ -53,13 +50,6 @@ func concurrencyFamily() family {
 			{label: "wait of another key's jobs, p95, ms", row: busy, value: "p95_ms"},
 			{label: "peak memory with 10,000 keys, MiB", row: few, value: memory},
 			{label: "peak memory with 100,000 keys, MiB", row: many, value: memory},
-		},
-		targets: []target{
-			{what: "limit not reached / plain", row: noop, who: oneKey, value: rate, over: &divisor{noop, plainWorker}, least: 0.5, goal: 0.5},
-			atMost("full key, time / ideal", "time_over_ideal", 1.25),
-			atMost("full key, broker writes per job", "writes_per_job", 3),
-			atMost("another key's wait, p95, ms", "p95_ms", 100),
-			{what: "memory, 100k keys / 10k keys", row: many, who: manyKeys, value: memory, over: &divisor{few, manyKeys}, atMost: true, least: 1.25, goal: 1.25},
 		},
 	}
 }

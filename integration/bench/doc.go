@@ -16,14 +16,14 @@
 // a drain ends when the consumer has closed its channel, which requeues every job that is not
 // acknowledged, and the queue must be empty then.
 //
-// A family is one kind of broker with its contenders, rows and targets. To add one,
+// A family is one kind of broker with its contenders, rows and published figures. To add one,
 // write its broker (how it starts), its probe (what it spent) and its contenders, and
 // name it in families. A contender is a value, too: how it consumes, publishes, and
 // what the broker still holds of its jobs. All move the same envelope and decode it;
 // each peer is set up as its documentation says.
 //
-// File map: family.go and contender.go have what a new one fills in; plan.go rows and
-// targets; trial.go, drain.go, enqueue.go, times.go, delayed.go what is measured;
+// File map: family.go and contender.go have what a new one fills in; plan.go rows; guard.go the
+// comparison with the published figures; steady.go, trial.go, drain.go, enqueue.go, times.go, delayed.go what is measured;
 // redis*.go the Redis family; raw.go, watermill.go, asynq.go its contenders; rabbit*.go
 // the RabbitMQ family with its own; kafka*.go the Kafka family with its own; ours.go this project in all families;
 // postgres*.go and river.go the PostgreSQL family;

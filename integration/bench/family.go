@@ -22,7 +22,6 @@ type family struct {
 	limit       string // the contender that others are divided by
 	contenders  []contender
 	rows        []row
-	targets     []target
 	// summary has the figures that docs/benchmarks.md shows.
 	summary []headline
 }

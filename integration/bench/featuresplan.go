@@ -21,12 +21,6 @@ func featuresFamily() family {
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
 	ledger := consumer.QueueConfig{Ordering: consumer.OrderingKey, OrderBy: "payload.orderId", RetryOrder: consumer.RetryHold}
 	drained := []string{stateless, plainWorker, notifying, guarded, mapped, fair, trackedWorker, holding, debounced, steps, idempotent, limited, keyed, all}
-	cost := func(who string, least float64) target {
-		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
-	}
-	publishCost := func(row string, least float64) target {
-		return target{what: row + ", tracked / plain", row: row, who: trackedWorker, value: rate, over: &divisor{row, plainWorker}, least: least, goal: least}
-	}
 	return family{
 		name: "features", start: startRedis, probe: probeRedis, limit: plainWorker,
 		contenders: []contender{
@@ -69,15 +63,6 @@ func featuresFamily() family {
 			{label: "a checkpoint after each of 100,000 items, store calls/s", row: saving, value: "store_calls_per_s"},
 			{label: "time of each save, µs", row: saving, value: "us_per_save"},
 			{label: "the same if it waits for the store, µs", row: waiting, value: "us_per_save"},
-		},
-		targets: []target{
-			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.35), cost(guarded, 0.9),
-			cost(debounced, 0.3), cost(keyed, 0.45), publishCost(single, 0.4), publishCost(concurrent, 0.6),
-			{what: "unused state store / none", row: noop, who: plainWorker, value: rate, over: &divisor{noop, stateless}, least: 0.95, goal: 0.95},
-			{what: "store calls/s with checkpoints", row: saving, who: plainWorker, value: "store_calls_per_s", atMost: true, least: 5, goal: 5},
-			{what: "bytes per record", row: noop, who: trackedWorker, value: "store_bytes_per_job", atMost: true, least: 900, goal: 900},
-			{what: "peak RSS with all three, MiB", row: noop, who: all, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
-			{what: "behind throttled jobs / plain", row: behind, who: throttled, value: "wait_ms", over: &divisor{behind, plainWorker}, atMost: true, least: 2.5, goal: 2.5},
 		},
 	}
 }

@@ -25,9 +25,6 @@ func fleetFamily() family {
 			{trial{Row: many, Kind: "hosts", Concurrency: 200}, []string{simulatedHost}},
 		},
 		summary: []headline{{label: "overview of 20 hosts, ms", row: few, value: took}, {label: "overview of 200 hosts, ms", row: many, value: took}},
-		targets: []target{
-			{what: "overview of 200 hosts / of 20", row: many, who: simulatedHost, value: took, over: &divisor{few, simulatedHost}, atMost: true, least: 10, goal: 10},
-		},
 	}
 }
 

@@ -26,9 +26,6 @@ func formatsFamily() family {
 		envelopes, mapped, events, avro = "envelopes", "header mapping", "CloudEvents", "Avro"
 		fromBody, noop, rate            = "body mapping", "drain noop c64", "jobs_per_s"
 	)
-	cost := func(who string, least float64) target {
-		return target{what: who + " / envelopes", row: noop, who: who, value: rate, over: &divisor{noop, envelopes}, least: least, goal: least}
-	}
 	return family{
 		name: "kafka-formats", start: startKafka, probe: probeKafka, limit: envelopes,
 		contenders: []contender{
@@ -44,7 +41,6 @@ func formatsFamily() family {
 			{label: "own CPU per job, µs", row: noop, value: "own_cpu_us_per_job"},
 			{label: "peak memory, MiB", row: noop, value: "peak_rss_mib"},
 		},
-		targets: []target{cost(mapped, 0.8), cost(avro, 0.4)},
 	}
 }
 

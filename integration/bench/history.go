@@ -16,8 +16,5 @@ func historyFamily() family {
 		},
 		rows:    []row{{trial{Row: noop, Kind: "drain", Jobs: 500_000, Concurrency: 64}, []string{silent, plainWorker}}},
 		summary: []headline{{label: "no-op jobs, relative rate", row: noop, value: rate, relative: true}},
-		targets: []target{
-			{what: "reporting / without fleet", row: noop, who: plainWorker, value: rate, over: &divisor{noop, silent}, least: 0.98, goal: 0.98},
-		},
 	}
 }

@@ -11,13 +11,8 @@ const stockHost = "stock binary"
 // idleWindow is how long an idle host is watched.
 const idleWindow = 15 * time.Second
 
-// The rows of the idle families.
-const (
-	fewIdle     = "10 processes"
-	manyIdle    = "100 processes"
-	mostIdle    = "500 processes"
-	idleWithAll = "state and tracking"
-)
+// idleWithAll is the row of a host with both stores.
+const idleWithAll = "state and tracking"
 
 // idleRedisFamily also counts the commands of a host with one process, state and tracking.
 func idleRedisFamily() family {
@@ -26,28 +21,12 @@ func idleRedisFamily() family {
 	stores := trial{Row: idleWithAll, Kind: "stores", Concurrency: 1, Over: idleWindow}
 	f.rows = append(f.rows, row{stores, []string{stockHost}})
 	f.summary = append(f.summary, headline{label: "1 process with state and tracking: commands/s", row: idleWithAll, value: "commands_per_s"})
-	f.targets = append(f.targets,
-		idleBound(manyIdle, "connections", 120),
-		idleBound(manyIdle, "idle_kib_per_s", 9.3),
-		idleBound(idleWithAll, "commands_per_s", 8)) // about half of them are inside scripts
 	return f
 }
 
-func idleRabbitFamily() family {
-	f := idleFamily("idle-amqp", startRabbit)
-	f.targets = append(f.targets, idleBound(manyIdle, "connections", 110))
-	return f
-}
+func idleRabbitFamily() family { return idleFamily("idle-amqp", startRabbit) }
 
-func idleKafkaFamily() family {
-	f := idleFamily("idle-kafka", startKafka)
-	f.targets = append(f.targets,
-		idleBound(manyIdle, "connections", 312),
-		idleBound(manyIdle, "peak_rss_mib", 127),
-		idleBound(manyIdle, "idle_kib_per_s", 135),
-		idleBound(mostIdle, "peak_rss_mib", 1024))
-	return f
-}
+func idleKafkaFamily() family { return idleFamily("idle-kafka", startKafka) }
 
 // idleFamily measures one host whose processes have no jobs. Concurrency is their number.
 func idleFamily(name string, start startBroker) family {
@@ -68,12 +47,6 @@ func idleFamily(name string, start startBroker) family {
 			f.summary = append(f.summary, headline{label: t.Row + ": " + line.label, row: t.Row, value: line.value})
 		}
 	}
-	for _, value := range linearValues {
-		f.targets = append(f.targets, target{
-			what: value + " per process, 500 / 10 processes", row: mostIdle, who: stockHost, value: perProcess(value),
-			over: &divisor{fewIdle, stockHost}, atMost: true, least: 1, goal: 1,
-		})
-	}
 	return f
 }
 
@@ -81,8 +54,3 @@ func idleFamily(name string, start startBroker) family {
 var linearValues = []string{"ready_s", "peak_rss_mib", "idle_cpu_ms_per_s"}
 
 func perProcess(value string) string { return value + "_per_process" }
-
-// idleBound is an upper bound on one value of one row.
-func idleBound(row, value string, most float64) target {
-	return target{what: row + ": " + value, row: row, who: stockHost, value: value, atMost: true, least: most, goal: most}
-}

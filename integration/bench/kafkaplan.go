@@ -22,26 +22,6 @@ func kafkaRows() []row {
 	}
 }
 
-// kafkaTargets are this project's, beside the limit at the same fetch limits.
-func kafkaTargets() []target {
-	const (
-		c10, c64, io5 = "drain noop c10", "drain noop c64", "drain io5ms c64"
-		one, million  = "one partition io5ms c64", "drain 1M noop c64"
-	)
-	toLimit := func(row string) *divisor { return &divisor{row, rawKafka} }
-	return []target{
-		{what: "drain noop c10 / limit", row: c10, value: "jobs_per_s", over: toLimit(c10), least: 0.70, goal: 0.90},
-		{what: "drain noop c64 / limit", row: c64, value: "jobs_per_s", over: toLimit(c64), least: 0.70, goal: 0.90},
-		{what: "one partition io5ms c64 / sleep alone", row: one, value: "jobs_per_s", over: &divisor{one, sleeping}, least: 0.90, goal: 0.97},
-		{what: "latency p50 / limit", row: "latency", value: "p50_ms", over: toLimit("latency"), atMost: true, least: 1.5, goal: 1.1},
-		{what: "own CPU a job c10 / limit", row: c10, value: "own_cpu_us_per_job", over: toLimit(c10), atMost: true, least: 1.6, goal: 1.2},
-		{what: "own CPU a job c64 / limit", row: c64, value: "own_cpu_us_per_job", over: toLimit(c64), atMost: true, least: 1.6, goal: 1.2},
-		{what: "own CPU a job io5ms / limit", row: io5, value: "own_cpu_us_per_job", over: toLimit(io5), atMost: true, least: 1.6, goal: 1.2},
-		{what: "peak RSS, 1M backlog, MiB above limit", row: million, value: "peak_rss_mib", above: toLimit(million), atMost: true, least: 30, goal: 30},
-		{what: "rate at 1M / at 100k", row: million, value: "jobs_per_s", over: &divisor{c64, bare}, least: 0.9, goal: 1.0},
-	}
-}
-
 func kafkaSummary() []headline {
 	const busy = "drain noop c64"
 	return []headline{
@@ -54,7 +34,7 @@ func kafkaSummary() []headline {
 		{label: "peak memory, MiB", row: busy, value: "peak_rss_mib"},
 		{label: "published to started, p50, ms", row: "latency", value: "p50_ms"},
 		{label: "a retry due in 100 ms is late by, p50, ms", row: "retry 100ms", value: "p50_ms"},
-		{label: "enqueued one by one, jobs/s", row: "enqueue 1", value: "jobs_per_s"},
+		{label: "enqueued one by one, jobs/s", row: "enqueue 1", value: "jobs_per_s", only: []string{rawKafka, bare}},
 		{label: "enqueued in batches of 64, jobs/s", row: "enqueue 64", value: "jobs_per_s"},
 	}
 }

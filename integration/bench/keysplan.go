@@ -36,9 +36,6 @@ func keysOnPostgres() family {
 	f = withKeyRows(f, postgresDriver, heldInTable, 100_000, "keyed table")
 	f.contenders = append(f.contenders, riverQueue())
 	f.rows[0].contenders = append(f.rows[0].contenders, riverName)
-	for _, who := range []string{fairQueue, orderedQueue} {
-		f.targets = append(f.targets, target{what: who + " / river", row: overKeys, who: who, value: "jobs_per_s", over: &divisor{overKeys, riverName}, least: 1, goal: 1})
-	}
 	return f
 }
 
@@ -72,16 +69,6 @@ func withKeyRows(f family, open openDriver, held func(context.Context, probe) (i
 		{label: "the same behind 1,000,000", row: largeFlood, value: "p50_ms"},
 		{label: "one key, jobs/s", row: singleKey, value: rate},
 		{label: "one key, round trips per job", row: singleKey, value: "round_trips_per_job"},
-	}
-	// The bounds of 1.25 allow for noise, and 2.05 for the start, leases and polls.
-	f.targets = []target{
-		{what: "wait behind 1M / 1k", row: largeFlood, who: fairQueue, value: "p50_ms", over: &divisor{smallFlood, fairQueue}, atMost: true, least: 1.25, goal: 1},
-		{what: "round trips per job of one key", row: singleKey, who: orderedQueue, value: "round_trips_per_job", atMost: true, least: 2.05, goal: 2},
-	}
-	for _, who := range both {
-		f.targets = append(f.targets,
-			target{what: who + " / plain", row: overKeys, who: who, value: rate, over: &divisor{overKeys, bare}, least: 0.5, goal: 0.5},
-			target{what: who + ", CPU with 1M / 100k keys", row: moreKeys, who: who, value: cpu, over: &divisor{fewerKeys, who}, atMost: true, least: 1.25, goal: 1})
 	}
 	return f
 }

@@ -44,7 +44,7 @@ func main() {
 	flag.StringVar(&o.who, "who", "", "only contenders whose name matches this regular expression; ratios need the limit")
 	flag.BoolVar(&o.summary, "summary", false, "only the rows that docs/benchmarks.md shows")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on all sizes")
-	flag.StringVar(&o.out, "out", "", "write the machine, every sample and the targets to this JSON file")
+	flag.StringVar(&o.out, "out", "", "write the machine and every sample to this JSON file; a broken guard is then no error")
 	flag.StringVar(&o.from, "from", "", "measure nothing, print the tables of this JSON file")
 	flag.BoolVar(&o.docs, "docs", false, "measure nothing, write the tables of results/ into the documents")
 	flag.BoolVar(&o.markdown, "markdown", false, "print the tables as Markdown")
@@ -120,8 +120,13 @@ func measure(ctx context.Context, o options) (err error) {
 	// A run that was interrupted keeps what it measured.
 	r.Machine.LoadAtEnd = loadAverage()
 	r.print(os.Stdout, f, o.markdown)
+	worse, unreadable := r.printGuards(os.Stdout, f, o.markdown)
+	err = errors.Join(err, unreadable)
 	if o.out != "" {
-		err = errors.Join(err, r.write(o.out))
+		return errors.Join(err, r.write(o.out))
+	}
+	if err == nil && worse > 0 {
+		return fmt.Errorf("%d figures are worse than the published ones and their noise", worse)
 	}
 	return err
 }

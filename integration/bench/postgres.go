@@ -89,19 +89,8 @@ func postgresTrackedWith(name, about string, settings consumer.QueueConfig) cont
 			consumer.Handle(host, jobType, w.handle)
 			return background(ctx, host.Run, func() error { return driver.Close(ctx) }), nil
 		},
-		publisher: func(ctx context.Context, addr string) (publish, error) {
-			driver, err := postgres.Open(addr, postgres.Options{})
-			if err != nil {
-				return nil, err
-			}
-			client := consumer.NewClient(driver, withPostgresTracking(driver)) // Both end with the trial's OS process.
-			return func(batch []orderPaid) error { return publishOrders(ctx, client, batch) }, nil
-		},
 		feeder: postgresFeeder(withPostgresTracking),
 		held:   heldOrNotRecordedInTable,
-		published: func(ctx context.Context, p probe) (int64, error) {
-			return p.(*postgresProbe).count(ctx, "SELECT least((SELECT count(*) FROM consumer_jobs), (SELECT count(*) FROM consumer_tracking_records))")
-		},
 	}
 }
 

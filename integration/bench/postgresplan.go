@@ -12,26 +12,19 @@ func postgresFamily() family {
 		snapshot, delayed = "held snapshot", "1M delayed"
 		commit, enqueued  = "commit to start", "enqueue 64"
 		four, six         = "four hosts c64", "six hosts c64"
-		single, quiet     = "enqueue 1", "idle with stores"
+		quiet             = "idle with stores"
 		rate              = "jobs_per_s"
 	)
 	both := []string{riverName, bare}
 	tracked := []string{trackedWorker, trackedWithKeys}
-	overRiver := func(row, who string, least float64) target {
-		return target{what: row + ", " + who + " / river", row: row, who: who, value: rate, over: &divisor{row, riverName}, least: least, goal: least}
-	}
-	atMost := func(what, row, who, value string, most float64) target {
-		return target{what: what, row: row, who: who, value: value, atMost: true, least: most, goal: most}
-	}
 	return family{
 		name: "postgres", start: startPostgres, probe: probePostgres, limit: riverName,
 		contenders: append([]contender{riverQueue(), postgresEngine(), postgresTracked(), postgresTrackedWithKeys()}, postgresFeatures()...),
 		rows: []row{
 			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWorker, trackedWithKeys, withIdempotency, withConcurrencyKey, withFinish}},
-			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, []string{riverName, bare, trackedWorker, trackedWithKeys}},
+			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, []string{riverName, trackedWithKeys}},
 			{trial{Row: four, Kind: "table", Jobs: 100_000, Concurrency: 64, Hosts: 4}, []string{riverName, trackedWorker, trackedWithKeys}},
 			{trial{Row: six, Kind: "lock waits", Jobs: 50_000, Concurrency: 64, Hosts: 6}, tracked},
-			{trial{Row: single, Kind: "enqueue", Jobs: 3000, Batch: 1}, []string{riverName, trackedWorker}},
 			{trial{Row: quiet, Kind: "idle tables", Jobs: 1000, Concurrency: 64, Over: 20 * time.Second, Most: 1}, []string{trackedWithKeys}},
 			{trial{Row: io5, Kind: "table", Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, both},
 			{trial{Row: snapshot, Kind: "snapshot", Jobs: 100_000, Concurrency: 64}, both},
@@ -55,25 +48,7 @@ func postgresFamily() family {
 			{label: "the same when idle", row: quiet, value: "connections"},
 			{label: "six hosts: working sessions that wait for a lock, %", row: six, value: "lock_waits_percent"},
 			{label: "commit to start, p50, ms", row: commit, value: "p50_ms"},
-			{label: "enqueued one at a time, jobs/s", row: single, value: rate},
 			{label: "enqueued in batches of 64, jobs/s", row: enqueued, value: rate},
-		},
-		targets: []target{
-			{what: "drain noop / river", row: noop, value: rate, over: &divisor{noop, riverName}, least: 2.5, goal: 3.3},
-			overRiver(noop, trackedWorker, 2), overRiver(wide, trackedWorker, 1.2), overRiver(four, trackedWorker, 2),
-			overRiver(noop, trackedWithKeys, 1.5), overRiver(wide, trackedWithKeys, 1), overRiver(four, trackedWithKeys, 1.5),
-			overRiver(single, trackedWorker, 0.9),
-			{what: "2,000 slots / river", row: wide, value: rate, over: &divisor{wide, riverName}, least: 2.5, goal: 3.3},
-			{what: "commit to start p50 / river", row: commit, value: "p50_ms", over: &divisor{commit, riverName}, atMost: true, least: 1, goal: 1},
-			{what: "held snapshot / none", row: snapshot, value: rate, over: &divisor{noop, bare}, least: 0.8, goal: 1},
-			{what: "1M delayed / none", row: delayed, value: rate, over: &divisor{noop, bare}, least: 0.8, goal: 1},
-			{what: "peak RSS, MiB", row: noop, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
-			atMost("peak RSS, tracked, 2,000 slots, MiB", wide, trackedWorker, "peak_rss_mib", 80),
-			atMost("connections, busy", wide, trackedWithKeys, "connections", 8),
-			atMost("connections, idle", quiet, trackedWithKeys, "connections", 4),
-			atMost("idle transactions a second", quiet, trackedWithKeys, "transactions_per_s", 8),
-			atMost("lock waits, tracked, %", six, trackedWorker, "lock_waits_percent", 5),
-			atMost("lock waits, with keys, %", six, trackedWithKeys, "lock_waits_percent", 5),
 		},
 	}
 }

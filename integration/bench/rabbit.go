@@ -24,7 +24,6 @@ func rabbitFamily() family {
 			rabbitOurs(bare, 0), rabbitOurs(wide, rawPrefetch), watermillRabbit(),
 		},
 		rows:    rabbitRows(),
-		targets: rabbitTargets(),
 		summary: rabbitSummary(),
 	}
 }

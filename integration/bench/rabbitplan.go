@@ -32,31 +32,6 @@ func rabbitRows() []row {
 	}
 }
 
-// rabbitTargets are this project's, beside the limit on the same type of queue.
-func rabbitTargets() []target {
-	const backlog = "backlog 1M"
-	var out []target
-	for _, row := range []string{"quorum noop c10", "quorum noop c64", "classic noop c10", "classic noop c64"} {
-		limit := &divisor{row, rawAMQP}
-		out = append(out,
-			target{what: row + ", prefetch 256 / limit", row: row, who: wide, value: "jobs_per_s", over: limit, least: 0.85, goal: 1.0},
-			target{what: row + ", default prefetch / limit", row: row, value: "jobs_per_s", over: limit, least: 0.90, goal: 1.0},
-			target{what: row + ", own CPU a job / limit", row: row, who: wide, value: "own_cpu_us_per_job", over: limit, atMost: true, least: 1.6, goal: 1.2},
-		)
-	}
-	enqueued := func(row string) target {
-		return target{what: row + " / limit", row: row, value: "jobs_per_s", over: &divisor{row, rawAMQP}, least: 0.90, goal: 1.0}
-	}
-	return append(out,
-		target{what: "latency p50 / limit", row: "latency", value: "p50_ms", over: &divisor{"latency", rawAMQP}, atMost: true, least: 1.5, goal: 1.1},
-		target{what: manySlots + " / channel per slot", row: manySlots, value: "jobs_per_s", over: &divisor{manySlots, rawChannels}, least: 1.0, goal: 1.0},
-		enqueued("enqueue 64"),
-		enqueued("enqueue 64, classic"),
-		target{what: "peak RSS with a backlog, MiB", row: backlog, value: "peak_rss_mib", atMost: true, least: 60, goal: 60},
-		target{what: "rate at 1M / at 100k", row: backlog, value: "jobs_per_s", over: &divisor{"backlog 100k", bare}, least: 0.9, goal: 1.0},
-	)
-}
-
 func rabbitSummary() []headline {
 	const busy = "quorum noop c64"
 	return []headline{
@@ -70,7 +45,7 @@ func rabbitSummary() []headline {
 		{label: "peak memory, MiB", row: busy, value: "peak_rss_mib"},
 		{label: "published to started, p50, ms", row: "latency", value: "p50_ms"},
 		{label: "a retry due in 100 ms is late by, p50, ms", row: "retry 100ms", value: "p50_ms"},
-		{label: "enqueued one by one, jobs/s", row: "enqueue 1", value: "jobs_per_s"},
+		{label: "enqueued one by one, jobs/s", row: "enqueue 1", value: "jobs_per_s", only: []string{rawAMQP, bare}},
 		{label: "enqueued in batches of 64, jobs/s", row: "enqueue 64", value: "jobs_per_s"},
 	}
 }

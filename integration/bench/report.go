@@ -136,18 +136,9 @@ func (r *report) series(row, contender, value string) []float64 {
 
 // ratios divides two series repetition by repetition.
 func ratios(series, by []float64) []float64 {
-	return pairs(series, by, func(a, b float64) float64 { return a / b })
-}
-
-// differences subtracts them.
-func differences(series, by []float64) []float64 {
-	return pairs(series, by, func(a, b float64) float64 { return a - b })
-}
-
-func pairs(series, by []float64, join func(a, b float64) float64) []float64 {
 	out := make([]float64, min(len(series), len(by)))
 	for i := range out {
-		out[i] = join(series[i], by[i])
+		out[i] = series[i] / by[i]
 	}
 	return out
 }

@@ -2,7 +2,7 @@ package main
 
 import (
 	"math"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 )
@@ -17,23 +17,6 @@ func TestRatiosAreTakenWithinARepetition(t *testing.T) {
 	// The machine slows down from one repetition to the next; the ratios are 0.9, 0.8 and 0.7.
 	if got, want := r.cell(redisFamily(), "drain noop c10", bare, "jobs_per_s"), "40 (0.8)"; got != want {
 		t.Errorf("cell is %q, want %q", got, want)
-	}
-	if text := r.verdicts(redisFamily()).Render(); !strings.Contains(text, "0.8") || !strings.Contains(text, "yes") {
-		t.Errorf("no verdict yes for 0.8:\n%s", text)
-	}
-}
-
-func TestWhatIsAboveTheLimitIsTakenWithinARepetition(t *testing.T) {
-	t.Parallel()
-	const row = "drain 1M noop c64"
-	r := &report{Samples: []sample{
-		{1, row, rawKafka, values{"peak_rss_mib": 80}}, {1, row, bare, values{"peak_rss_mib": 90}},
-		{2, row, bare, values{"peak_rss_mib": 72}}, {2, row, rawKafka, values{"peak_rss_mib": 40}},
-		{3, row, rawKafka, values{"peak_rss_mib": 70}}, {3, row, bare, values{"peak_rss_mib": 81}},
-	}}
-	// 10, 32 and 11 MiB above it.
-	if text := r.verdicts(kafkaFamily()).Render(); !strings.Contains(text, " 11 ") || !strings.Contains(text, "goal") {
-		t.Errorf("no verdict for 11 MiB above the limit:\n%s", text)
 	}
 }
 
@@ -52,16 +35,25 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-func TestATargetIsMetOnTheRightSide(t *testing.T) {
+func TestAGuardAllowsTheNoiseAndNoMore(t *testing.T) {
 	t.Parallel()
+	run := func(value string, peer float64, ours ...float64) *report {
+		r := &report{}
+		for i, figure := range ours {
+			r.Samples = append(r.Samples, sample{i + 1, "row", riverName, values{value: peer}}, sample{i + 1, "row", bare, values{value: figure}})
+		}
+		return r
+	}
+	// The published ratio is 2, with a noise of 0.5. The later runs are on a machine that is half as fast.
 	for _, c := range []struct {
-		atMost bool
-		value  float64
-		want   string
-	}{{false, 2.5, "goal"}, {false, 1.5, "yes"}, {false, 0.5, "NO"}, {true, 0.5, "goal"}} {
-		target := target{atMost: c.atMost, least: 1, goal: 2}
-		if got := target.verdict(c.value); got != c.want {
-			t.Errorf("verdict of %v (at most: %v) is %q, want %q", c.value, c.atMost, got, c.want)
+		value string
+		ours  float64
+		holds bool
+	}{{"jobs_per_s", 76, true}, {"jobs_per_s", 74, false}, {"jobs_per_s", 500, true}, {"p99_ms", 124, true}, {"p99_ms", 126, false}} {
+		f := family{limit: riverName, contenders: []contender{{name: riverName}, {name: bare}}, summary: []headline{{row: "row", value: c.value}}}
+		guards := run(c.value, 50, c.ours).guards(f, run(c.value, 100, 190, 200, 250))
+		if len(guards) != 1 || guards[0].holds != c.holds {
+			t.Errorf("%s of %v: got %+v, want one guard with holds = %v", c.value, c.ours, guards, c.holds)
 		}
 	}
 }
@@ -82,23 +74,19 @@ func TestScaleKeepsSizesThatMeanSomething(t *testing.T) {
 	}
 }
 
-func TestEveryTargetIsMeasured(t *testing.T) {
+func TestEveryPublishedLineHasAGuard(t *testing.T) {
 	t.Parallel()
 	for _, f := range families() {
-		does := map[[2]string]bool{}
-		for _, r := range f.rows {
-			for _, c := range r.contenders {
-				does[[2]string{r.Row, c}] = true
-			}
+		published, err := readReport(resultsOf(f))
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, target := range f.targets {
-			if !does[[2]string{target.row, target.contender()}] {
-				t.Errorf("%s: target %q needs row %q of %q, which is not in the plan", f.name, target.what, target.row, target.contender())
-			}
-			for _, by := range []*divisor{target.over, target.above} {
-				if by != nil && !does[[2]string{by.row, by.who}] {
-					t.Errorf("%s: target %q is compared with row %q of %q, which is not in the plan", f.name, target.what, by.row, by.who)
-				}
+		guards := published.guards(f, published)
+		for _, h := range f.summary {
+			isPlanned := slices.ContainsFunc(f.rows, func(r row) bool { return r.Row == h.row })
+			isGuarded := slices.ContainsFunc(guards, func(g guard) bool { return g.label == h.label && g.holds })
+			if !isPlanned || !isGuarded {
+				t.Errorf("%s, %s: planned %v, guarded %v", f.name, h.label, isPlanned, isGuarded)
 			}
 		}
 	}

@@ -27,9 +27,6 @@ func schedulesFamily() family {
 			{label: "Redis commands of an idle worker in 30 s", row: quiet, value: "commands"},
 			{label: "10,000 more that are due together: last job starts after, ms", row: burst, value: "max_ms"},
 		},
-		targets: []target{
-			{what: "idle commands, 10,000 / 100 schedules", row: quiet, who: many, value: "commands", over: &divisor{quiet, few}, atMost: true, least: 1.1, goal: 1},
-		},
 	}
 }
 

@@ -12,8 +12,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 )
 
-// print writes the machine, who took part, what every contender did, and the
-// targets.
+// print writes the machine, who took part, and what every contender did.
 func (r *report) print(w io.Writer, f family, markdown bool) {
 	m := r.Machine
 	versions := make([]string, 0, len(m.Versions))
@@ -31,14 +30,16 @@ func (r *report) print(w io.Writer, f family, markdown bool) {
 		fmt.Fprintln(w)
 	}
 	fmt.Fprintln(w)
-	for _, t := range []table.Writer{r.results(f), r.verdicts(f)} {
-		if markdown {
-			fmt.Fprintln(w, t.RenderMarkdown())
-		} else {
-			fmt.Fprintln(w, t.Render())
-		}
-		fmt.Fprintln(w)
+	printTable(w, r.results(f), markdown)
+}
+
+func printTable(w io.Writer, t table.Writer, markdown bool) {
+	if markdown {
+		fmt.Fprintln(w, t.RenderMarkdown())
+	} else {
+		fmt.Fprintln(w, t.Render())
 	}
+	fmt.Fprintln(w)
 }
 
 // results has a line for each value and a column for each contender: the median,
@@ -73,38 +74,26 @@ func (r *report) cell(f family, row, contender, value string) string {
 	return text
 }
 
-// verdicts has a line for each target that was measured.
-func (r *report) verdicts(f family) table.Writer {
-	t := newTable(table.Row{"target", "measured", "at least", "goal", "met"})
-	for _, target := range f.targets {
-		series := r.series(target.row, target.contender(), target.value)
-		if target.over != nil {
-			series = ratios(series, r.series(target.over.row, target.over.who, target.value))
-		}
-		if target.above != nil {
-			series = differences(series, r.series(target.above.row, target.above.who, target.value))
-		}
-		if len(series) == 0 {
-			continue
-		}
-		sign := "≥ "
-		if target.atMost {
-			sign = "≤ "
-		}
-		value := median(series)
-		t.AppendRow(table.Row{target.what, number(value), sign + number(target.least), sign + number(target.goal), target.verdict(value)})
+// printGuards compares a run with the family's published results, and counts the figures that have become worse.
+func (r *report) printGuards(w io.Writer, f family, markdown bool) (worse int, err error) {
+	if !hasResults(f) {
+		return 0, nil
 	}
-	return t
-}
-
-func (t target) verdict(value float64) string {
-	switch {
-	case t.met(value, t.goal):
-		return "goal"
-	case t.met(value, t.least):
-		return "yes"
+	published, err := readReport(resultsOf(f))
+	if err != nil {
+		return 0, err
 	}
-	return "NO"
+	t := newTable(table.Row{"figure", "contender", "published", "bound", "measured", "holds"})
+	for _, g := range r.guards(f, published) {
+		verdict := "yes"
+		if !g.holds {
+			verdict = "NO"
+			worse++
+		}
+		t.AppendRow(table.Row{g.label, g.contender, number(g.published), number(g.bound), number(g.measured), verdict})
+	}
+	printTable(w, t, markdown)
+	return worse, nil
 }
 
 func newTable(header table.Row) table.Writer {

@@ -26,8 +26,6 @@ func trackingContenders() []contender {
 	plain := workerWith(plainWorker, "consumer.Worker with metrics and logs, fed by consumer.Client", noFeature)
 	tracked := workerWith(trackedWorker, "the same with tracking on the broker's Redis; timed until every record is complete", withTracking)
 	tracked.held = heldOrNotRecorded
-	tracked.publisher = featureSet{tracked: true}.contender("", "").publisher
-	tracked.published = heldInLists
 	traced := workerWith(tracedWorker, "the same with a traceparent in every job and 1% exported over OTLP/HTTP", withTracing)
 	untraced := workerWith(untracedWorker, "the jobs of a traced publisher on a worker without tracing", noFeature)
 	untraced.feeder = traced.feeder

@@ -32,13 +32,6 @@ func workflowsFamily() family {
 			{label: "a chain of 200, ms per step", row: chained, value: "ms_per_step"},
 			{label: "100,000 children and one parent, steps/s", row: large, value: "steps_per_s"},
 		},
-		targets: []target{
-			{what: "rate with 10,000 children / BullMQ", row: small, value: "steps_per_s", over: &divisor{small, bullMQ}, least: 3, goal: 3},
-			{what: "time per step of a chain / BullMQ", row: chained, value: "ms_per_step", over: &divisor{chained, bullMQ}, atMost: true, least: 1, goal: 1},
-			{what: "time of 100,000 children / 10,000", row: large, value: "ms", over: &divisor{small, bare}, atMost: true, least: 12, goal: 12},
-			// A poll or a round of reconciliation may fall on either side of a period's end.
-			{what: "idle commands with 100,000 waiting workflows / without", row: waiting, value: "commands_ratio", atMost: true, least: 1.1, goal: 1.1},
-		},
 	}
 	for _, phase := range []struct{ label, value string }{
 		{"it runs", "longest_run_ms"},
@@ -48,7 +41,6 @@ func workflowsFamily() family {
 	} {
 		what := "longest Redis command while " + phase.label + ", ms"
 		f.summary = append(f.summary, headline{label: what, row: large, value: phase.value})
-		f.targets = append(f.targets, target{what: what, row: large, value: phase.value, atMost: true, least: 50, goal: 50})
 	}
 	f.summary = append(f.summary,
 		headline{label: "an idle worker, Redis commands/s", row: waiting, value: "commands_per_s_before"},
