@@ -80,6 +80,8 @@ func (c *pathComparison) runJob(id string) {
 func (c *pathComparison) disturb(job *core.Job) {
 	refs, _ := c.selected(Selection{IDs: []string{job.ID}, Process: "p"})
 	other := c.runUpdate("p", job, pick(c.random, "", core.OutcomeReleased, core.OutcomeRequeued, core.OutcomeSuccess))
+	other.at = other.at.Add(pick(c.random, 0, -time.Minute))
+	other.attempt.StartedAt = other.at
 	switch c.random.IntN(8) {
 	case 0:
 		must(c.t, errorOf(c.CancelAll(c.ctx, refs)))
@@ -87,14 +89,13 @@ func (c *pathComparison) disturb(job *core.Job) {
 		must(c.t, errorOf(c.RemoveAll(c.ctx, refs)))
 	case 2:
 		c.enqueue(pick(c.random, "p", "q"), c.order(job.ID, "2"))
-	case 3:
+	case 3, 5:
 		c.send(other)
 	case 4: // The job waits in admission, before this run or after it.
 		other.ran = false
 		other.waiting = true
 		other.reason = "rate limit"
 		other.attempt.Outcome = core.OutcomeReleased
-		other.at = other.at.Add(pick(c.random, 0, -time.Minute))
 		c.send(other)
 	default:
 		must(c.t, c.store.modify(c.ctx, []string{job.ID}, func(n *entry) {

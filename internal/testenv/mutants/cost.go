@@ -1,0 +1,35 @@
+package main
+
+// costMutants break pacing and the short paths of tracking.
+func costMutants() []mutant {
+	all := []mutant{
+		{
+			bug: "pacing: a backlog is paced", file: "core/pacer.go", pkg: "./core", test: "TestBacklogIsNotPaced",
+			old: "arrivals == 0 || load.inFlight+arrivals >= load.slots", new: "arrivals == 0",
+		},
+		{
+			bug: "pacing: an idle queue is paced", file: "core/pacer.go", pkg: "./core", test: "TestBusyQueueSharesItsRoundTrips",
+			old: "arrivals == 0 || load.inFlight+arrivals >= load.slots", new: "load.inFlight+arrivals >= load.slots",
+		},
+		{
+			bug: "pacing: a step is paced", file: "core/engine_routes.go", pkg: "./core", test: "TestJobsThatOthersWaitForAreNotPaced",
+			old: "t.ordered || e.stages.commits(t)", new: "t.ordered",
+		},
+		{
+			bug: "pacing: an ordered job is paced", file: "core/engine_routes.go", pkg: "./core", test: "TestJobsThatOthersWaitForAreNotPaced",
+			old: "t.ordered || e.stages.commits(t)", new: "e.stages.commits(t)",
+		},
+	}
+	for _, guard := range []struct{ ignored, condition string }{
+		{"another publish", "stored.control IS NULL"},
+		{"another run", "coalesce(stored.attempts::text, '') = run.earlier_attempts"},
+		{"another process", "stored.process = run.process"},
+		{"a later wait", "stored.step_at <= run.started_at"},
+	} {
+		all = append(all, mutant{
+			bug: "short path: it ignores " + guard.ignored, file: "tracking/internal/pgstore/sql/first_runs.sql",
+			pkg: "./tracking", test: "TestPostgresStore/^postgres$/ShortPathsFollowTheRules", old: guard.condition, new: "true",
+		})
+	}
+	return all
+}
