@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -30,11 +31,9 @@ func (c *Client) RemoveJobs(ctx context.Context, jobs tracking.Selection, option
 // EmptyQueue deletes the ready and delayed jobs of a queue, with or without tracking. Running jobs
 // and dead letters stay. On Kafka it returns [tracking.ErrWrongState] while the queue has workers.
 func (c *Client) EmptyQueue(ctx context.Context, queue string, options tracking.ActionOptions) (tracking.ActionReport, error) {
-	service, err := c.service()
-	if err != nil {
-		return tracking.ActionReport{}, err
-	}
-	return ops.Empty(ctx, service, queue, options)
+	return onService(c, func(service *host.Service) (tracking.ActionReport, error) {
+		return ops.Empty(ctx, service, queue, options)
+	})
 }
 
 func (c *Client) apply(ctx context.Context, action ops.Action, s tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {

@@ -19,6 +19,8 @@ type Client struct {
 	owned bool         // false if a worker owns the service
 	tx    *database.Tx // set by WithTx
 	queue string       // set by In
+	// commandHooks is set if the command line runs the worker, whose service does not exist during setup.
+	commandHooks *host.Hooks
 }
 
 type serviceHandle = host.Handle
@@ -63,7 +65,7 @@ func borrow(service *host.Service, err error) *Client {
 
 // Context returns a context in which [ClientFrom] finds c, for calling a handler directly.
 func (c *Client) Context(ctx context.Context) context.Context {
-	service, err := c.service()
+	service, err := host.ServiceOf(c)
 	if err != nil {
 		return ctx
 	}
@@ -73,11 +75,9 @@ func (c *Client) Context(ctx context.Context) context.Context {
 // Stats returns the size of a queue. Numbers that the broker does not report are nil.
 // [Client.Overview] adds rates and times.
 func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
-	service, err := c.service()
-	if err != nil {
-		return core.QueueStats{}, err
-	}
-	return ops.Stats(ctx, service, queue)
+	return onService(c, func(service *host.Service) (core.QueueStats, error) {
+		return ops.Stats(ctx, service, queue)
+	})
 }
 
 // QueueOverview holds the numbers of one queue that consumer stats prints. A nil number is unknown.
@@ -113,18 +113,46 @@ type QueueOverview = ops.ProcessStats
 // file's processes that are enabled or that a host runs. Rates cover all workers that share the state store.
 // If a broker fails, the error comes with the result, whose Err fields say which queues it affects.
 func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOverview, error) {
-	service, err := c.service()
-	if err != nil {
-		return nil, err
-	}
-	return ops.Overview(ctx, service, queues)
+	return onService(c, func(service *host.Service) ([]QueueOverview, error) {
+		return ops.Overview(ctx, service, queues)
+	})
 }
 
 // Close frees the client's connections. It does nothing for the client of a worker.
 func (c *Client) Close() {
-	if service, err := c.service(); err == nil && c.owned {
+	service, err := host.ServiceOf(c)
+	if err == nil && c.owned {
 		service.Close()
 	}
 }
 
-func (c *Client) service() (*host.Service, error) { return host.ServiceOf(c) }
+// useService runs call with a service that stays open meanwhile, also if the client's worker stops.
+func (c *Client) useService(call func(*host.Service) error) error {
+	service, err := host.ServiceOf(c)
+	if err != nil {
+		return err
+	}
+	return service.Use(call)
+}
+
+// onService is useService for a call with a result.
+func onService[T any](c *Client, call func(*host.Service) (T, error)) (result T, err error) {
+	err = c.useService(func(service *host.Service) (err error) {
+		result, err = call(service)
+		return err
+	})
+	return result, err
+}
+
+// waitOnService is onService for a call that may block for long, and is safe to repeat.
+func waitOnService[T any](ctx context.Context, c *Client, call func(context.Context, *host.Service) (T, error)) (result T, err error) {
+	service, err := host.ServiceOf(c)
+	if err != nil {
+		return result, err
+	}
+	err = service.UseToWait(ctx, func(ctx context.Context, service *host.Service) (err error) {
+		result, err = call(ctx, service)
+		return err
+	})
+	return result, err
+}

@@ -52,16 +52,15 @@ type EditOptions struct {
 func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadletter.Filter) iter.Seq2[*deadletter.Entry, error] {
 	return func(yield func(*deadletter.Entry, error) bool) {
 		wanted := true
-		letters, err := c.openDeadLetters(ctx, queue, filter, 0)
-		if err == nil {
-			err = letters.Select(ctx, filter, func(e *deadletter.Entry) error {
+		err := c.useDeadLetters(ctx, queue, filter, 0, func(letters *ops.DeadLetters) error {
+			return letters.Select(ctx, filter, func(e *deadletter.Entry) error {
 				wanted = yield(e, nil)
 				if !wanted {
 					return deadletter.ErrEnough
 				}
 				return nil
 			})
-		}
+		})
 		if err != nil && wanted {
 			yield(nil, err)
 		}
@@ -72,13 +71,14 @@ func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadlette
 // attempts. Each is removed once the broker has confirmed its job. Cancel ctx to stop; the report
 // is also valid after an error. After [deadletter.ErrUnconfirmed] its count is a lower bound.
 func (c *Client) ReplayDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, options ReplayOptions) (deadletter.Report, error) {
-	letters, err := c.openDeadLetters(ctx, queue, filter, options.Rate)
-	if err != nil {
-		return deadletter.Report{}, err
-	}
-	return letters.Replay(ctx, options.To, filter, deadletter.ReplayOptions{
-		DryRun: options.DryRun, Rate: options.Rate, DropCheckpoint: options.DropCheckpoint, Progress: options.Progress,
+	var report deadletter.Report
+	err := c.useDeadLetters(ctx, queue, filter, options.Rate, func(letters *ops.DeadLetters) (err error) {
+		report, err = letters.Replay(ctx, options.To, filter, deadletter.ReplayOptions{
+			DryRun: options.DryRun, Rate: options.Rate, DropCheckpoint: options.DropCheckpoint, Progress: options.Progress,
+		})
+		return err
 	})
+	return report, err
 }
 
 // PurgeDeadLetters deletes the dead letters that match filter, and their tracking records. It
@@ -87,20 +87,23 @@ func (c *Client) PurgeDeadLetters(ctx context.Context, queue string, filter dead
 	if filter.IsEmpty() && !options.All && !options.DryRun {
 		return 0, host.Errorf(ErrInvalid, "the filter is empty: set PurgeOptions.All to delete every dead letter of %s", queue)
 	}
-	letters, err := c.openDeadLetters(ctx, queue, filter, options.Rate)
-	if err != nil {
-		return 0, err
-	}
 	purge := deadletter.PurgeOptions{DryRun: options.DryRun, Rate: options.Rate}
 	if options.Progress != nil {
 		purge.Progress = func(_, purged int) { options.Progress(purged) }
 	}
-	return letters.Purge(ctx, filter, purge)
+	purged := 0
+	err := c.useDeadLetters(ctx, queue, filter, options.Rate, func(letters *ops.DeadLetters) (err error) {
+		purged, err = letters.Purge(ctx, filter, purge)
+		return err
+	})
+	return purged, err
 }
 
 // EditDeadLetter replays one dead letter with another payload. A json.RawMessage or []byte is used
 // byte for byte, and any other value is marshalled. After [ErrInvalid], [ErrTooLarge],
 // [deadletter.ErrNotFound] or [deadletter.ErrUnreadable], nothing has changed.
+//
+// Like any replay, it skips the middleware of [Client.Use], so pass the payload as it is to be stored.
 func (c *Client) EditDeadLetter(ctx context.Context, queue, id string, payload any, options EditOptions) error {
 	edit := ops.DeadEdit{ID: id, At: options.At, To: options.To, DropCheckpoint: options.DropCheckpoint}
 	switch payload := payload.(type) {
@@ -117,28 +120,24 @@ func (c *Client) EditDeadLetter(ctx context.Context, queue, id string, payload a
 		}
 		edit.Payload = job.Payload
 	}
-	letters, err := c.openDeadLetters(ctx, queue, deadletter.Filter{}, 0)
-	if err != nil {
-		return err
-	}
-	return letters.ReplayEdited(ctx, edit)
+	return c.useDeadLetters(ctx, queue, deadletter.Filter{}, 0, func(letters *ops.DeadLetters) error { return letters.ReplayEdited(ctx, edit) })
 }
 
-// openDeadLetters checks a request and opens the dead letters that it is about.
-func (c *Client) openDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, rate float64) (*ops.DeadLetters, error) {
-	service, err := c.service()
-	if err != nil {
-		return nil, err
-	}
-	if !(rate >= 0) { // NaN too
-		return nil, host.Errorf(ErrInvalid, "rate %g must be positive, or 0 for no limit", rate)
-	}
-	if err := ops.CheckDeadFilter(filter); err != nil {
-		return nil, err
-	}
-	letters, err := ops.OpenDeadLetters(ctx, service, queue)
-	if err == nil {
+// useDeadLetters checks a request, and calls use with the dead letters that it is about.
+func (c *Client) useDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, rate float64, use func(*ops.DeadLetters) error) error {
+	return c.useService(func(service *host.Service) error {
+		if !(rate >= 0) { // NaN too
+			return host.Errorf(ErrInvalid, "rate %g must be positive, or 0 for no limit", rate)
+		}
+		err := ops.CheckDeadFilter(filter)
+		if err != nil {
+			return err
+		}
+		letters, err := ops.OpenDeadLetters(ctx, service, queue)
+		if err != nil {
+			return err
+		}
 		letters.Log = true
-	}
-	return letters, err
+		return use(letters)
+	})
 }

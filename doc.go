@@ -36,6 +36,7 @@
 // Its context leads to the rest:
 //
 //   - [JobFrom] has the job's id, attempt and meta.
+//   - [LoggerFrom] logs with the job's id, type and attempt.
 //   - [ClientFrom] publishes further jobs.
 //   - [SetResult] stores a result, and package tracking has Progress and Log.
 //   - [Stopping] tells a long handler that the worker is shutting down.
@@ -48,7 +49,9 @@
 //   - Avoid duplicates: [Unique], [UniqueUntilFinished] and [Debounce].
 //   - Set concurrency, retries and limits: [WithQueue].
 //   - Wait for a job, or cancel it: [Client.Wait] and [Client.Cancel].
-//   - Publish periodically: [WithSchedule].
+//   - Publish periodically: [Definition.Schedule] and [WithSchedule].
+//   - Change or refuse every new job: [Client.Use].
+//   - Report jobs that fail for good: [Worker.OnFinalFailure].
 //   - Run jobs that depend on each other: [Client.SubmitWorkflow].
 //   - Take many jobs in one call: [Definition.HandleBulk].
 //   - Find and replay failed jobs: [Client.Failures] and [Client.ReplayDeadLetters].

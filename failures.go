@@ -3,6 +3,7 @@ package consumer
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 )
 
@@ -64,9 +65,7 @@ type (
 // type and cause. It reads them on every call. A broker that is down makes the report partial
 // and is not an error. Without a config file, name the queues in query.Processes.
 func (c *Client) Failures(ctx context.Context, query FailureQuery) (FailureReport, error) {
-	service, err := c.service()
-	if err != nil {
-		return FailureReport{}, err
-	}
-	return ops.Failures(ctx, service, query, nil)
+	return onService(c, func(service *host.Service) (FailureReport, error) {
+		return ops.Failures(ctx, service, query, nil)
+	})
 }

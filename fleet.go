@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 // Types that describe the workers and hosts that share a state store.
@@ -104,11 +105,9 @@ type (
 // warnings. Without a shared store, the client of a worker lists that worker, and other clients
 // return errors.ErrUnsupported.
 func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
-	service, err := c.service()
-	if err != nil {
-		return Fleet{}, err
-	}
-	return fleet.Describe(ctx, service)
+	return onService(c, func(service *host.Service) (Fleet, error) {
+		return fleet.Describe(ctx, service)
+	})
 }
 
 // PauseAllHosts stops every host from fetching the jobs of a queue, including hosts that start
@@ -135,9 +134,7 @@ func (c *Client) ResetConcurrency(ctx context.Context, queue string) (FleetOverr
 }
 
 func (c *Client) changeOverride(ctx context.Context, queue string, change fleet.ChangeFunc) (FleetOverride, error) {
-	service, err := c.service()
-	if err != nil {
-		return FleetOverride{}, err
-	}
-	return change(ctx, service, queue)
+	return onService(c, func(service *host.Service) (FleetOverride, error) {
+		return change(ctx, service, queue)
+	})
 }

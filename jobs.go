@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -67,12 +68,26 @@ func (c *Client) Logs(ctx context.Context, id string) ([]tracking.LogLine, error
 	return readJobs(c, func(j *ops.Jobs) ([]tracking.LogLine, error) { return j.Logs(ctx, id) })
 }
 
-// Subscribe delivers the events of a job, a queue or all jobs until ctx ends.
+// Subscribe delivers the events of a job, a queue or all jobs until ctx ends. On the client of a
+// worker, the channel is also closed when Run returns.
 func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-chan tracking.Event, error) {
-	return readJobs(c, func(j *ops.Jobs) (<-chan tracking.Event, error) { return j.Subscribe(ctx, filter) })
+	service, err := host.ServiceOf(c)
+	if err != nil {
+		return nil, err
+	}
+	var events <-chan tracking.Event
+	err = service.UseToSubscribe(ctx, func(service *host.Service) error {
+		jobs, err := ops.JobsOf(service)
+		if err == nil {
+			events, err = jobs.In(c.queue).Subscribe(ctx, filter)
+		}
+		return err
+	})
+	return events, err
 }
 
-// Tracker returns the client's tracker, which has further reads. Do not close it.
+// Tracker returns the client's tracker, which has further reads. Do not close it. That of a worker is
+// valid until Run returns.
 func (c *Client) Tracker() (*tracking.Tracker, error) {
 	return readJobs(c, func(j *ops.Jobs) (*tracking.Tracker, error) { return j.Tracker, nil })
 }
@@ -80,7 +95,13 @@ func (c *Client) Tracker() (*tracking.Tracker, error) {
 // Wait blocks until a job has finished, and decodes its result into result unless that is
 // nil. It returns [tracking.ErrFailed] for a dead or discarded job.
 func (c *Client) Wait(ctx context.Context, id string, result any) error {
-	job, err := readJobs(c, func(j *ops.Jobs) (tracking.Job, error) { return j.Wait(ctx, id) })
+	job, err := waitOnService(ctx, c, func(ctx context.Context, service *host.Service) (tracking.Job, error) {
+		jobs, err := ops.JobsOf(service)
+		if err != nil {
+			return tracking.Job{}, err
+		}
+		return jobs.In(c.queue).Wait(ctx, id)
+	})
 	if err != nil || result == nil {
 		return err
 	}
@@ -126,15 +147,13 @@ func (c *Client) Remove(ctx context.Context, id string) error {
 }
 
 func (c *Client) useJobs(use func(*ops.Jobs) error) error {
-	service, err := c.service()
-	if err != nil {
-		return err
-	}
-	jobs, err := ops.JobsOf(service)
-	if err != nil {
-		return err
-	}
-	return use(jobs.In(c.queue))
+	return c.useService(func(service *host.Service) error {
+		jobs, err := ops.JobsOf(service)
+		if err != nil {
+			return err
+		}
+		return use(jobs.In(c.queue))
+	})
 }
 
 func readJobs[T any](c *Client, read func(*ops.Jobs) (T, error)) (value T, err error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 // KeyUsage is the load on one key of a [ConcurrencyLimit], across all workers: the jobs that are
@@ -22,16 +23,14 @@ type KeyUsage = concurrency.KeyUsage
 // A key can take a second to appear. The client needs the limit in its own configuration;
 // otherwise the error matches errors.ErrUnsupported.
 func (c *Client) BusiestKeys(ctx context.Context, queue string) ([]KeyUsage, error) {
-	service, err := c.service()
-	if err != nil {
-		return nil, err
-	}
-	if queue == "" {
-		return nil, errors.New("the queue name is empty")
-	}
-	all, err := concurrency.List(ctx, service, queue)
-	if err != nil {
-		return nil, err
-	}
-	return all[0].Keys, nil
+	return onService(c, func(service *host.Service) ([]KeyUsage, error) {
+		if queue == "" {
+			return nil, errors.New("the queue name is empty")
+		}
+		all, err := concurrency.List(ctx, service, queue)
+		if err != nil {
+			return nil, err
+		}
+		return all[0].Keys, nil
+	})
 }

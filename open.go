@@ -91,5 +91,16 @@ func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service
 	options.Logger = s.logger
 	options.Registry = s.registry
 	options.Features = slices.Concat(s.features, all.Features(s.databases), []host.Feature{webhook.Feature(nil)})
-	return host.Open(cfg, options)
+	service, err := host.Open(cfg, options)
+	if err != nil {
+		return nil, err
+	}
+	for i, entry := range cfg.Schedules {
+		cfg.Schedules[i], err = applyOptions(service, entry)
+		if err != nil {
+			service.Close()
+			return nil, &core.SetupError{Sentence: err.Error(), Err: err}
+		}
+	}
+	return service, nil
 }

@@ -30,14 +30,19 @@ type Request struct {
 //
 // For a job type that Go code handles, prefer [Definition.Publish], which checks the payload's type.
 func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {
-	ids, err := c.PublishBatch(ctx, queue, []Request{{jobType, payload, options}})
-	if batch, ok := errors.AsType[*BatchError](err); ok {
-		err = batch.Errors[0]
-	}
+	id, err = onService(c, func(service *host.Service) (string, error) {
+		var ids [1]string
+		err := c.publish(ctx, service, queue, []Request{{jobType, payload, options}}, ids[:])
+		batch, isBatch := errors.AsType[*BatchError](err)
+		if isBatch {
+			err = batch.Errors[0]
+		}
+		return ids[0], err
+	})
 	if err != nil {
 		err = fmt.Errorf("publish %s to %s: %w", jobType, queue, err)
 	}
-	return ids[0], err
+	return id, err
 }
 
 // PublishBatch is [Client.Publish] for many jobs in one round trip. It returns one id per
@@ -45,20 +50,19 @@ func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any
 // [*BatchError] says which jobs were confirmed.
 func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Request) (ids []string, err error) {
 	ids = make([]string, len(requests))
-	service, err := c.service()
-	if err != nil {
-		return ids, err
-	}
+	err = c.useService(func(service *host.Service) error { return c.publish(ctx, service, queue, requests, ids) })
+	return ids, err
+}
+
+// publish writes the id of each request into ids.
+func (c *Client) publish(ctx context.Context, service *host.Service, queue string, requests []Request, ids []string) error {
 	jobs, err := prepare(service, queue, requests)
 	if err != nil {
-		return ids, err
+		return err
 	}
 	var errs []error
 	if c.tx != nil {
-		errs = outbox.Publish(ctx, service, *c.tx, queue, jobs)
-		if recorder, ok := host.Lookup[testdriver.TxRecorder](service); ok && errs == nil {
-			errs = recorder.RecordTx(ctx, queue, jobs)
-		}
+		errs = c.publishInTx(ctx, service, queue, jobs)
 	} else {
 		errs = service.Publish(ctx, queue, jobs)
 	}
@@ -71,9 +75,20 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Requ
 		}
 	}
 	if errors.Join(errs...) != nil {
-		return ids, &BatchError{errs}
+		return &BatchError{errs}
 	}
-	return ids, nil
+	return nil
+}
+
+func (c *Client) publishInTx(ctx context.Context, service *host.Service, queue string, jobs []core.Outgoing) []error {
+	return service.CreateBatch(ctx, queue, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
+		errs := outbox.Publish(ctx, service, *c.tx, queue, jobs)
+		recorder, isRecorded := host.Lookup[testdriver.TxRecorder](service)
+		if isRecorded && errs == nil {
+			return recorder.RecordTx(ctx, queue, jobs)
+		}
+		return errs
+	})
 }
 
 // prepare builds the jobs of a batch and checks that the queue can honour their options.

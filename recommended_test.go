@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/ops/scaffold"
 	"github.com/goconsumer/consumer/tracking"
@@ -31,7 +32,7 @@ func configOf(t *testing.T, driver core.Driver, options ...Option) *config.Confi
 	t.Helper()
 	client := NewClient(driver, append(options, Consume("q"))...)
 	t.Cleanup(client.Close)
-	service, err := client.service()
+	service, err := host.ServiceOf(client)
 	if err != nil {
 		t.Fatal(err)
 	}

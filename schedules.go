@@ -68,58 +68,57 @@ type SchedulePage = schedule.Page
 // CreateSchedule adds a schedule to the state store, outside any transaction of [Client.WithTx].
 // The running workers of its queue publish it, starting with its next tick.
 func (c *Client) CreateSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	entry.Process = cmp.Or(entry.Process, c.queue)
-	return onSchedules(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.Create(ctx, s, entry) })
+	return c.storeSchedule(ctx, entry, scheduling.Create)
 }
 
 // SaveSchedule is [Client.CreateSchedule] that replaces a schedule of the same name. A paused
 // schedule stays paused, and saving the same timing again neither skips nor repeats a tick.
 func (c *Client) SaveSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	entry.Process = cmp.Or(entry.Process, c.queue)
-	return onSchedules(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.Save(ctx, s, entry) })
+	return c.storeSchedule(ctx, entry, scheduling.Save)
 }
 
 // Schedule returns one schedule of the client's config or of the state store.
 func (c *Client) Schedule(ctx context.Context, name string) (ScheduleStatus, error) {
-	return onSchedules(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.Get(ctx, s, name) })
+	return onService(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.Get(ctx, s, name) })
 }
 
 // Schedules returns a page of the schedules of the client's config and of the state store.
 func (c *Client) Schedules(ctx context.Context, query ScheduleQuery) (SchedulePage, error) {
 	query.Process = cmp.Or(query.Process, c.queue)
-	return onSchedules(c, func(s *host.Service) (SchedulePage, error) { return scheduling.List(ctx, s, query) })
+	return onService(c, func(s *host.Service) (SchedulePage, error) { return scheduling.List(ctx, s, query) })
 }
 
 // PauseSchedule stops a schedule on all hosts. For one from [WithSchedule], the client needs that option too.
 func (c *Client) PauseSchedule(ctx context.Context, name string) error {
-	_, err := onSchedules(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.SetPaused(ctx, s, name, true) })
+	_, err := onService(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.SetPaused(ctx, s, name, true) })
 	return err
 }
 
 // ResumeSchedule continues a paused schedule with its next tick.
 func (c *Client) ResumeSchedule(ctx context.Context, name string) error {
-	_, err := onSchedules(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.SetPaused(ctx, s, name, false) })
+	_, err := onService(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.SetPaused(ctx, s, name, false) })
 	return err
 }
 
 // RunSchedule publishes a schedule's job now, with a new id. The ticks are not affected.
 func (c *Client) RunSchedule(ctx context.Context, name string) (jobID string, err error) {
-	return onSchedules(c, func(s *host.Service) (string, error) { return scheduling.Run(ctx, s, name) })
+	return onService(c, func(s *host.Service) (string, error) { return scheduling.Run(ctx, s, name) })
 }
 
 // DeleteSchedule removes a schedule from the state store. Jobs that it has published stay.
 func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
-	service, err := c.service()
-	if err != nil {
-		return err
-	}
-	return scheduling.Delete(ctx, service, name)
+	return c.useService(func(service *host.Service) error {
+		return scheduling.Delete(ctx, service, name)
+	})
 }
 
-func onSchedules[T any](c *Client, operation func(*host.Service) (T, error)) (result T, err error) {
-	service, err := c.service()
-	if err != nil {
-		return result, err
-	}
-	return operation(service)
+func (c *Client) storeSchedule(ctx context.Context, entry Schedule, store func(context.Context, *host.Service, Schedule) (ScheduleStatus, error)) (ScheduleStatus, error) {
+	entry.Process = cmp.Or(entry.Process, c.queue)
+	return onService(c, func(service *host.Service) (ScheduleStatus, error) {
+		applied, err := applyOptions(service, entry)
+		if err != nil {
+			return ScheduleStatus{}, err
+		}
+		return store(ctx, service, applied)
+	})
 }

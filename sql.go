@@ -27,7 +27,7 @@ func (c *Client) WithTx(tx database.Tx) *Client {
 //
 // Call it last before the commit, with the handler's context. After an error, roll back and return it.
 //
-//	if err := consumer.FinishInTx(ctx, postgres.PgxTx(tx)); err != nil {
+//	if err := consumer.FinishInTx(ctx, database.PgxTx(tx)); err != nil {
 //		return err
 //	}
 //	return tx.Commit(ctx)

@@ -44,15 +44,16 @@ type ConcurrencyLimit struct {
 //
 // Its fields are:
 //
-//	Name     string        // Name identifies the schedule across hosts and is part of each job id.
-//	Cron     string        // Cron has five fields, or six with leading seconds, or is a shortcut such as @daily.
-//	Timezone string        // Timezone is the IANA name of the zone that Cron refers to. The default is UTC.
-//	Every    time.Duration // Every is a whole number of seconds. Ticks are its multiples since the Unix epoch.
-//	Missed   Missed        // Missed defaults to MissedLatest.
-//	Process  string        // Process is the process, or without a config file the queue, that receives the jobs.
-//	Type     string
-//	Payload  any // Payload must encode to a JSON object or array. The default is {}.
-//	Meta     map[string]any
+//	Name        string        // Name identifies the schedule across hosts and is part of each job id.
+//	Cron        string        // Cron has five fields, or six with leading seconds, or is a shortcut such as @daily.
+//	Timezone    string        // Timezone is the IANA name of the zone that Cron refers to. The default is UTC.
+//	Every       time.Duration // Every is a whole number of seconds. Ticks are its multiples since the Unix epoch.
+//	Missed      Missed        // Missed defaults to MissedLatest.
+//	Process     string        // Process is the process, or without a config file the queue, that receives the jobs.
+//	Type        string
+//	Payload     any // Payload must encode to a JSON object or array. The default is {}.
+//	Meta        map[string]any
+//	MaxAttempts int // MaxAttempts lowers the limit of the retry policy, unless it is 0.
 type Schedule = schedule.Schedule
 
 // stateTransport names the driver of WithState. No config file can use this name.

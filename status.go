@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 )
 
@@ -56,12 +57,10 @@ type (
 // consumer status does. It returns within eight seconds. A server that is down is a problem in the
 // result, not an error.
 func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
-	service, err := c.service()
-	if err != nil {
-		return StatusSummary{}, err
-	}
-	summary := status.Check(ctx, service, nil)
-	return summary, ctx.Err()
+	return onService(c, func(service *host.Service) (StatusSummary, error) {
+		summary := status.Check(ctx, service, nil)
+		return summary, ctx.Err()
+	})
 }
 
 // WithNotify makes a Worker post JSON to a webhook, such as that of Slack or Mattermost, when an

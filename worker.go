@@ -58,10 +58,12 @@ func (w *Worker) Use(middleware ...Middleware) {
 	})
 }
 
-// Client returns a client that shares the worker's connections until Run returns.
+// Client returns a client that shares the worker's connections, and needs no closing. After [NewWorker] it
+// works for as long as the driver is open. After [LoadWorker], Run closes the drivers when it returns, so
+// code that may publish later needs [LoadClient].
 func (w *Worker) Client() *Client {
 	if w.client == nil {
-		return &Client{serviceHandle: host.NewHandle(handlers.Of(w).Service)}
+		return &Client{serviceHandle: host.NewHandle(handlers.Of(w).Service), commandHooks: &handlers.Of(w).Hooks}
 	}
 	return w.client
 }
@@ -69,11 +71,13 @@ func (w *Worker) Client() *Client {
 // Run handles jobs until ctx ends. It then lets running jobs finish within the shutdown
 // timeout, requeues the rest and returns nil. It keeps reconnecting to a broker that is
 // down, and returns early only if no queue can run. A Worker runs once.
+//
+// Handlers see the values of ctx, but not its deadline or cancellation.
 func (w *Worker) Run(ctx context.Context) error {
 	if w.settings == nil {
 		return errors.New("only a worker from NewWorker or LoadWorker can be run; cli.Main runs its own")
 	}
-	service, err := w.client.service()
+	service, err := host.ServiceOf(w.client)
 	if err != nil {
 		return err
 	}
@@ -81,7 +85,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	if !set.Seal() {
 		return errors.New("the worker has already been run: create a new one")
 	}
-	defer service.Close()
+	defer service.Retire()
 	if err := set.Err(); err != nil {
 		return err
 	}
@@ -93,7 +97,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		return core.Setupf("no process is enabled in %s", service.Config().Path)
 	}
 	set.WarnUnreachable(service.Logger(), picked, consumeHint)
-	host, err := service.NewHost(picked, host.RunOptions{Hooks: w.settings.hooks, Listeners: set.Listeners})
+	host, err := service.NewHost(picked, host.RunOptions{Hooks: w.settings.hooks, Values: ctx, Listeners: set.Listeners})
 	if err != nil {
 		return err
 	}
@@ -110,7 +114,7 @@ func (w *Worker) Run(ctx context.Context) error {
 // Ready returns nil while every queue is subscribed, and otherwise the reason. It does not
 // block, so it suits a readiness probe.
 func (w *Worker) Ready() error {
-	service, err := w.Client().service()
+	service, err := host.ServiceOf(w.Client())
 	if err != nil {
 		return err
 	}

@@ -142,10 +142,10 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 	}
 	request := step.Request
 	if len(request.Options) > 0 {
-		request.Options = slices.Concat([]PublishOption{ID(noStepID)}, request.Options)
+		request.Options = slices.Concat([]PublishOption{ID(unsetID)}, request.Options)
 	}
 	out, err := request.build(b.service, process)
-	if err == nil && len(request.Options) > 0 && out.Job.ID != noStepID {
+	if err == nil && len(request.Options) > 0 && out.Job.ID != unsetID {
 		err = errors.New("the workflow chooses the job id: to prevent duplicates, set Workflow.ID")
 	}
 	if err != nil {
@@ -155,8 +155,8 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 	return nil
 }
 
-// noStepID is replaced only by the option ID.
-const noStepID = "\x00"
+// unsetID is replaced only by the option ID.
+const unsetID = "\x00"
 
 // SubmitWorkflow stores a workflow, publishes its first steps and returns its id. An invalid
 // workflow is [ErrInvalid], [ErrUnknownProcess] or [ErrTooLarge], and nothing is published.
@@ -167,8 +167,11 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 	if c.tx != nil {
 		return "", host.Errorf(ErrInvalid, "a workflow cannot be part of a transaction: publish a job whose handler submits it with a fixed id")
 	}
-	return onWorkflows(c, func(workflows *workflow.Workflows) (string, error) {
-		service, _ := c.service() // onWorkflows has opened it
+	return onService(c, func(service *host.Service) (string, error) {
+		workflows, err := workflow.Of(service)
+		if err != nil {
+			return "", err
+		}
 		steps, err := buildSteps(service, w.Steps)
 		if err != nil {
 			return "", err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 // WorkflowStatus describes a workflow.
@@ -145,7 +146,13 @@ func (c *Client) Workflow(ctx context.Context, id string) (WorkflowStatus, error
 // WaitWorkflow returns when a workflow has ended or ctx has. A failed workflow is not an error:
 // check the status.
 func (c *Client) WaitWorkflow(ctx context.Context, id string) (WorkflowStatus, error) {
-	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowStatus, error) { return w.Wait(ctx, id) })
+	return waitOnService(ctx, c, func(ctx context.Context, service *host.Service) (WorkflowStatus, error) {
+		workflows, err := workflow.Of(service)
+		if err != nil {
+			return WorkflowStatus{}, err
+		}
+		return workflows.Wait(ctx, id)
+	})
 }
 
 // Workflows returns a page of the stored workflows, newest first.
@@ -201,13 +208,11 @@ func (c *Client) changeWorkflow(operation func(*workflow.Workflows) error) error
 }
 
 func onWorkflows[T any](c *Client, operation func(*workflow.Workflows) (T, error)) (result T, err error) {
-	service, err := c.service()
-	if err != nil {
-		return result, err
-	}
-	workflows, err := workflow.Of(service)
-	if err != nil {
-		return result, err
-	}
-	return operation(workflows)
+	return onService(c, func(service *host.Service) (T, error) {
+		workflows, err := workflow.Of(service)
+		if err != nil {
+			return result, err
+		}
+		return operation(workflows)
+	})
 }

@@ -36,6 +36,8 @@ type Recorder struct {
 	mu   sync.Mutex
 	jobs []Published
 	err  error
+	// originals maps the storedForm of a job that middleware has changed to its first payload.
+	originals sync.Map
 }
 
 // Published is a recorded job, decoded from the bytes that a broker would have received.
@@ -53,6 +55,7 @@ type Published struct {
 func NewClient(t testing.TB, options ...consumer.Option) (*consumer.Client, *Recorder) {
 	r := &Recorder{t: t}
 	client := consumer.NewClient(&driver{recorder: r}, withDefaults(t, options)...)
+	client.Use(r.keepOriginals)
 	t.Cleanup(client.Close)
 	return client, r
 }
@@ -72,8 +75,8 @@ func (r *Recorder) FailWith(err error) {
 	r.err = err
 }
 
-// Payloads returns the payloads of the recorded jobs of one definition. A payload that does
-// not decode fails the test.
+// Payloads returns the payloads of the recorded jobs of one definition, as they were before the
+// middleware of Client.Use. A payload that does not decode fails the test.
 func Payloads[P any](r *Recorder, definition consumer.Definition[P]) []P {
 	r.t.Helper()
 	var payloads []P
@@ -92,7 +95,7 @@ func Payloads[P any](r *Recorder, definition consumer.Definition[P]) []P {
 		if job.Queue != definition.Queue() || job.Type != definition.Type() {
 			continue
 		}
-		if err := collect(r.t.Context(), job.Job); err != nil {
+		if err := collect(r.t.Context(), r.original(*job.Job)); err != nil {
 			r.t.Errorf("decode payload of job %s: %v", job.ID, err)
 		}
 	}

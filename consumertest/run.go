@@ -104,6 +104,7 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 		t.Fatalf("consumertest: %v", err)
 	}
 	t.Cleanup(service.Close)
+	worker.Client().Use(d.recorder.keepOriginals)
 	handlers.Of(worker).AllowUnreachable = true
 	d.config = service.Config()
 	for _, process := range d.config.Processes { // no engine has started yet

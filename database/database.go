@@ -60,6 +60,18 @@ func NewTx(dialect Dialect, tx *sql.Tx) Tx {
 	}}
 }
 
+// PgxTx adapts a pgx.Tx. Its parameter only lists methods, so that this package does not link pgx.
+// Commit keeps a pool or a connection from being passed by mistake.
+func PgxTx[Result any](tx interface {
+	Exec(ctx context.Context, query string, args ...any) (Result, error)
+	Commit(ctx context.Context) error
+}) Tx {
+	return Tx{Dialect: Postgres, Exec: func(ctx context.Context, query string, args ...any) error {
+		_, err := tx.Exec(ctx, query, args...)
+		return err
+	}}
+}
+
 // Driver opens the databases of one dialect that a config file names.
 type Driver struct {
 	Dialect Dialect

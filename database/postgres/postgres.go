@@ -51,13 +51,8 @@ func New(pool *sql.DB) *database.DB {
 // Tx adapts a database/sql transaction for publishing through the outbox.
 func Tx(tx *sql.Tx) database.Tx { return database.NewTx(database.Postgres, tx) }
 
-// PgxTx adapts a pgx transaction for publishing through the outbox.
-func PgxTx(tx pgx.Tx) database.Tx {
-	return database.Tx{Dialect: database.Postgres, Exec: func(ctx context.Context, query string, args ...any) error {
-		_, err := tx.Exec(ctx, query, args...)
-		return err
-	}}
-}
+// PgxTx is [database.PgxTx].
+func PgxTx(tx pgx.Tx) database.Tx { return database.PgxTx(tx) }
 
 func listen(ctx context.Context, pool *sql.DB, channel string, notify func()) error {
 	pooled, err := pool.Conn(ctx)

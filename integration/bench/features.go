@@ -21,7 +21,7 @@ import (
 // featureSet is a consumer.Worker with some features on. Its stores are on the broker's Redis.
 type featureSet struct {
 	tracked              bool
-	notifying            bool
+	notifying, hooked    bool
 	stateless, debounced bool
 	steps                bool // each batch of jobs is a workflow
 	queue                consumer.QueueConfig
@@ -65,6 +65,9 @@ func (f featureSet) contender(name, about string) contender {
 		}
 		host := consumer.NewWorker(driver, queue, options...)
 		consumer.Handle(host, jobType, w.handle)
+		if f.hooked {
+			host.OnFinalFailure(func(context.Context, consumer.FinalFailure) {})
+		}
 		return background(ctx, host.Run, free), nil
 	}
 	c.publisher = func(ctx context.Context, addr string) (publish, error) {
@@ -73,6 +76,9 @@ func (f featureSet) contender(name, about string) contender {
 			return nil, err
 		}
 		client := consumer.NewClient(driver, options...)
+		if f.hooked {
+			client.Use(func(next consumer.PublishFunc) consumer.PublishFunc { return next })
+		}
 		return func(batch []orderPaid) error { return f.publish(ctx, client, batch) }, nil
 	}
 	enable := noFeature

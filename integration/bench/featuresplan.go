@@ -13,6 +13,7 @@ func featuresFamily() family {
 		stateless, debounced, steps, mapped = "no state store", "debounce", "workflow", "mapping"
 		guarded, keyed, concurrent          = "breaker", "concurrency limit", "enqueue 1, 32 callers"
 		notifying, fair, holding            = "notify", "fair_by", "order and hold"
+		hooked                              = "hooks"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		saving, waiting                     = "checkpoint each item", "checkpoint each item and wait"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
@@ -20,7 +21,7 @@ func featuresFamily() family {
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
 	ledger := consumer.QueueConfig{Ordering: consumer.OrderingKey, OrderBy: "payload.orderId", RetryOrder: consumer.RetryHold}
-	drained := []string{stateless, plainWorker, notifying, guarded, mapped, fair, trackedWorker, holding, debounced, steps, idempotent, limited, keyed, all}
+	drained := []string{stateless, plainWorker, hooked, notifying, guarded, mapped, fair, trackedWorker, holding, debounced, steps, idempotent, limited, keyed, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
@@ -32,6 +33,7 @@ func featuresFamily() family {
 		contenders: []contender{
 			featureSet{stateless: true}.contender(stateless, "the plain worker without a state store"),
 			featureSet{}.contender(plainWorker, "consumer.Worker with metrics, logs and a state store that no job uses"),
+			featureSet{hooked: true}.contender(hooked, "with publish middleware and a callback for final failures"),
 			featureSet{notifying: true}.contender(notifying, "with a webhook, for which it checks the status"),
 			featureSet{queue: consumer.QueueConfig{Mapping: eventMapping()}}.contender(mapped, "on another program's messages"),
 			featureSet{queue: consumer.QueueConfig{CircuitBreaker: &consumer.CircuitBreaker{By: "meta.tenantId"}}}.contender(guarded, "with a closed breaker for each tenant"),
@@ -50,9 +52,9 @@ func featuresFamily() family {
 			{trial{Row: noop, Kind: "weigh", Jobs: 50_000, Concurrency: 64}, drained},
 			{trial{Row: distant, Kind: "drain", Jobs: 50_000, Concurrency: 64, StoreLatency: time.Millisecond}, drained},
 			{trial{Row: behind, Kind: "behind", Jobs: 100_000, Concurrency: 64}, []string{plainWorker, fair, throttled}},
-			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker, debounced, steps}},
+			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, hooked, trackedWorker, debounced, steps}},
 			{trial{Row: concurrent, Kind: "enqueue", Jobs: 30_000, Batch: 1, Callers: 32}, []string{plainWorker, trackedWorker}},
-			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker, debounced, steps}},
+			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, hooked, trackedWorker, debounced, steps}},
 			{trial{Row: saving, Kind: "save", Jobs: 100_000}, []string{plainWorker}},
 			{trial{Row: waiting, Kind: "save and wait", Jobs: 10_000}, []string{plainWorker}},
 		},

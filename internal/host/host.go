@@ -19,6 +19,8 @@ import (
 // RunOptions configure a Host.
 type RunOptions struct {
 	Hooks processes.Hooks
+	// Values is a context whose values the handlers see. It may be nil.
+	Values context.Context
 	// Listeners receive the events in addition to logs and metrics.
 	Listeners   []core.Listener
 	GiveUpAfter time.Duration // see processes.Options
@@ -144,7 +146,7 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 		GiveUpAfter: h.opts.GiveUpAfter,
 		Flush:       h.flush,
 		Logger:      s.Logger(),
-		Extensions:  []processes.ExtensionFunc{func(processes.Spec) core.Extension { return core.Extension{Context: s.Context} }},
+		Extensions:  []processes.ExtensionFunc{h.extension},
 	}
 	for _, a := range s.attachments {
 		if a.Extend != nil {

@@ -10,28 +10,40 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// Publish stores jobs in a process's queue and waits for the broker to confirm them. It
+// Publish stores new jobs in a process's queue and waits for the broker to confirm them. It
 // returns nil if all are confirmed, and otherwise one error (or nil) per job. A job with no
 // attempt limit gets the process's. If one job exceeds max_size or fails CheckJob, none is sent.
 func (s *Service) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
+	return s.CreateBatch(ctx, process, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
+		return s.Forward(ctx, process, jobs)
+	})
+}
+
+// Forward is Publish for jobs that come from a store. It skips the publish middleware, which saw them
+// before they were stored.
+func (s *Service) Forward(ctx context.Context, process string, jobs []core.Outgoing) []error {
 	if len(jobs) == 0 {
 		return nil
 	}
-	publisher, err := s.Publisher(ctx, process)
+	entry, err := s.openPublisher(ctx, process)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(jobs))
 	}
-	return publisher.PublishBatch(ctx, jobs)
+	return entry.publisher.PublishBatch(ctx, jobs)
 }
 
-// Publisher returns the shared publisher of a process. It is valid until the next reload.
+// Publisher returns a publisher for the new jobs of a process. It is valid until the next reload.
 // Do not close it.
 func (s *Service) Publisher(ctx context.Context, process string) (*core.Publisher, error) {
 	entry, err := s.openPublisher(ctx, process)
 	if err != nil {
 		return nil, err
 	}
-	return entry.publisher, nil
+	if !s.Intercepts() {
+		return entry.publisher, nil
+	}
+	intercepted := func(core.PublishFunc) core.PublishFunc { return s.interceptor(process)(entry.publisher.PublishBatch) }
+	return core.NewPublisher(entry.port, core.WithExtensions(core.Extension{Publish: intercepted})), nil
 }
 
 // Port returns the driver's side of Publisher, which applies no feature.

@@ -57,6 +57,10 @@ type Options struct {
 	startupConfig, stateConfig *config.Config
 	// In a child process, parentBrokers has the URLs of the parent's embedded brokers, by transport name.
 	parentBrokers map[string]string
+
+	// Open sets these, and the stand-ins of a retired Service share them.
+	hooks  *Hooks
+	memory *memoryState
 }
 
 // Service holds the drivers, publishers and features of one config. It connects to a broker on
@@ -71,6 +75,7 @@ type Service struct {
 	drivers     driverPool
 	publishers  publisherPool
 	undeclared  sync.Map // results of Options.Undeclared by name
+	lifetime    *lifetime
 	closed      atomic.Bool
 }
 
@@ -80,7 +85,10 @@ func Open(cfg *config.Config, opts Options) (*Service, error) {
 		opts.Logger = slog.Default()
 	}
 	opts.startupConfig = cmp.Or(opts.startupConfig, cfg)
+	opts.hooks = cmp.Or(opts.hooks, new(Hooks))
+	opts.memory = cmp.Or(opts.memory, newMemoryState())
 	s := &Service{opts: opts}
+	s.lifetime = newLifetime(s)
 	s.stateConfig.Store(opts.stateConfig)
 	s.config.Store(cfg)
 	for _, attach := range append([]Feature{attachState}, opts.Features...) {
@@ -142,6 +150,7 @@ func (s *Service) Close() {
 	if s.closed.Swap(true) {
 		return
 	}
+	s.awaitReports()
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 	for _, a := range slices.Backward(s.attachments) {

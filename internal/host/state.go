@@ -17,9 +17,19 @@ import (
 
 // sharedState opens the state store on first use and keeps it until the Service closes.
 type sharedState struct {
-	mu           sync.Mutex
-	store        *state.Store
-	fleet, local *state.Store // see FleetStore
+	mu    sync.Mutex
+	store *state.Store
+	fleet *state.Store // see FleetStore
+}
+
+// memoryState creates, on first use, the stores that live in the program's memory.
+type memoryState struct {
+	backend func() state.Backend
+	fleet   func() *state.Store
+}
+
+func newMemoryState() *memoryState {
+	return &memoryState{backend: sync.OnceValue(state.NewMemoryBackend), fleet: sync.OnceValue(state.NewMemory)}
 }
 
 // attachState is the first attachment of every Service, so it is closed after the features.
@@ -110,8 +120,7 @@ func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 	s.state.mu.Lock()
 	defer s.state.mu.Unlock()
 	if store == nil {
-		s.state.local = cmp.Or(s.state.local, state.NewMemory())
-		return s.state.local, false, nil
+		return s.opts.memory.fleet(), false, nil
 	}
 	s.state.fleet = cmp.Or(s.state.fleet, store.Separate("fleet"))
 	return s.state.fleet, shared, nil
@@ -131,7 +140,7 @@ func (s *Service) openStateBackend() (state.Backend, error) {
 	case s.opts.StateBackend != nil:
 		return s.opts.StateBackend, nil
 	case cfg.State.Transport == "":
-		return state.NewMemoryBackend(), nil
+		return s.opts.memory.backend(), nil
 	}
 	server, err := s.StoreDriver(cfg, cfg.State.Transport)
 	if err != nil {

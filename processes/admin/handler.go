@@ -65,8 +65,10 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 	}
 	gate := newGate(opts.Token, opts.Tokens, opts.ReadOnly)
 	gate.external = opts.ExternalAuth
-	api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: gate.readOnly.Load, Logger: service.Logger()})
-	routes := http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true)))
+	routes := outliveWorker(service, func(service *host.Service) http.Handler {
+		api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: gate.readOnly.Load, Logger: service.Logger()})
+		return http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true)))
+	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == prefix { // the page's relative URLs need the trailing slash
 			http.Redirect(w, r, prefix+"/", http.StatusTemporaryRedirect)

@@ -34,6 +34,8 @@ type Schedule struct {
 	// Payload must encode to a JSON object or array. The default is {}.
 	Payload any
 	Meta    map[string]any
+	// MaxAttempts lowers the limit of the retry policy, unless it is 0.
+	MaxAttempts int
 }
 
 // Missed is the policy for ticks that no host published within a minute.
@@ -53,6 +55,8 @@ func (s Schedule) Validate() error {
 	switch {
 	case !validName.MatchString(s.Name):
 		return errors.New("the name must have 1 to 120 letters, digits, dots, dashes or underscores")
+	case s.MaxAttempts < 0:
+		return errors.New("the attempt limit must not be negative")
 	case s.Process == "":
 		return errors.New("no process is set")
 	case !slices.Contains([]Missed{"", MissedLatest, MissedAll, MissedSkip}, s.Missed):
@@ -78,6 +82,7 @@ func (s Schedule) Job(tick time.Time) (*core.Job, error) {
 		return nil, err
 	}
 	job.ID = s.JobID(tick)
+	job.MaxAttempts = s.MaxAttempts
 	for _, key := range slices.Sorted(maps.Keys(s.Meta)) {
 		if err := job.Meta.Set(key, s.Meta[key]); err != nil {
 			return nil, err

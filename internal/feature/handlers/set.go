@@ -23,6 +23,8 @@ type Set struct {
 	Listeners []core.Listener
 	// AllowUnreachable turns WarnUnreachable off, for a test that runs only one queue.
 	AllowUnreachable bool
+	// Hooks are those of a worker that the command line runs.
+	Hooks host.Hooks
 
 	service atomic.Pointer[host.Service]
 
@@ -91,6 +93,7 @@ func (d definition) runsOn(p *config.Process) bool {
 // Feature connects the set to a service that the command line opens. It checks definitions
 // against the whole file, because one binary often runs different processes on each host.
 func (s *Set) Feature(service *host.Service) (host.Attachment, error) {
+	service.SetHooks(&s.Hooks)
 	s.service.Store(service)
 	warn := func(cfg *config.Config) {
 		s.WarnUnreachable(service.Logger(), cfg.Processes, func(name string) string {

@@ -43,6 +43,11 @@ func Feature(s *host.Service) (host.Attachment, error) {
 // outboxTarget lets a relay publish to every process of the config.
 type outboxTarget struct{ *host.Service }
 
+// Publish skips the publish middleware, which saw the jobs before they reached the outbox.
+func (t outboxTarget) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
+	return t.Forward(ctx, process, jobs)
+}
+
 func (t outboxTarget) Processes() (names []string) {
 	for _, process := range t.Config().Processes {
 		names = append(names, process.Name)

@@ -16,17 +16,26 @@ import (
 
 // Create adds a run-time schedule, which starts with its next tick.
 func Create(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
-	return define(ctx, s, entry.Name, func(old *record) (schedule.Schedule, error) {
-		if old != nil {
-			return entry, host.Errorf(schedule.ErrExists, "schedule %q exists already", entry.Name)
-		}
-		return entry, nil
-	})
+	return put(ctx, s, entry, host.Errorf(schedule.ErrExists, "schedule %q exists already", entry.Name))
 }
 
 // Save creates or replaces a run-time schedule. One that is paused stays paused.
 func Save(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
-	return define(ctx, s, entry.Name, func(*record) (schedule.Schedule, error) { return entry, nil })
+	return put(ctx, s, entry, nil)
+}
+
+// put replaces a schedule of the same name only if errExists is nil.
+func put(ctx context.Context, s *host.Service, entry schedule.Schedule, errExists error) (status schedule.Status, err error) {
+	err = intercept(ctx, s, entry, func(ctx context.Context, entry schedule.Schedule) (err error) {
+		status, err = define(ctx, s, entry.Name, func(old *record) (schedule.Schedule, error) {
+			if old != nil {
+				return entry, errExists
+			}
+			return entry, nil
+		})
+		return err
+	})
+	return status, err
 }
 
 // Update changes fields of a run-time schedule, but not its name. It may call edit several times.
@@ -38,7 +47,7 @@ func Update(ctx context.Context, s *host.Service, name string, edit func(*schedu
 		entry := old.schedule()
 		edit(&entry)
 		entry.Name = name
-		return entry, nil
+		return interceptEdit(ctx, s, old, entry)
 	})
 }
 
@@ -176,7 +185,9 @@ func Delete(ctx context.Context, s *host.Service, name string) error {
 // Run publishes a schedule's job now, with a new id, even if it is paused. The ticks are not affected.
 func Run(ctx context.Context, s *host.Service, name string) (jobID string, err error) {
 	entry, ok := configured(s, name)
+	publish := s.Publish
 	if !ok {
+		publish = s.Forward
 		err = withStored(ctx, s, name, func(_ catalog, r *record, _ time.Time) error {
 			entry = r.schedule()
 			entry.Process, ok = r.Shard.reachable(s)
@@ -194,7 +205,7 @@ func Run(ctx context.Context, s *host.Service, name string) (jobID string, err e
 		return "", err
 	}
 	job.ID = core.NewID()
-	return job.ID, errors.Join(s.Publish(ctx, entry.Process, []core.Outgoing{{Job: job}})...)
+	return job.ID, errors.Join(publish(ctx, entry.Process, []core.Outgoing{{Job: job}})...)
 }
 
 // withStored is catalog.modify for a schedule that must exist.

@@ -128,7 +128,7 @@ func (p *poller) start(ctx context.Context, shard, process string) {
 	}
 	d.outage = p.outage
 	d.log = p.service.Logger().With("process", process)
-	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return p.service.Publish(ctx, process, jobs) }
+	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return p.service.Forward(ctx, process, jobs) }
 	p.dispatchers[shard] = nil
 	p.running.Go(func() {
 		d.drain(ctx)

@@ -36,8 +36,9 @@ type timing struct {
 }
 
 type content struct {
-	Payload json.RawMessage            `json:"payload"`
-	Meta    map[string]json.RawMessage `json:"meta,omitempty"`
+	Payload     json.RawMessage            `json:"payload"`
+	Meta        map[string]json.RawMessage `json:"meta,omitempty"`
+	MaxAttempts int                        `json:"max_attempts,omitempty"`
 }
 
 // progress is the part that publishing changes. Times are Unix milliseconds on the store's clock.
@@ -56,7 +57,7 @@ func newRecord(entry schedule.Schedule) (record, error) {
 	r := record{
 		name:    entry.Name,
 		summary: summary{timing: timing{entry.Cron, entry.Timezone, entry.Every}, Missed: entry.Missed, Process: entry.Process, Type: entry.Type},
-		content: content{Payload: job.Payload, Meta: map[string]json.RawMessage{}},
+		content: content{Payload: job.Payload, Meta: map[string]json.RawMessage{}, MaxAttempts: entry.MaxAttempts},
 	}
 	for key := range entry.Meta {
 		r.Meta[key] = job.Meta.Get(key)
@@ -67,7 +68,7 @@ func newRecord(entry schedule.Schedule) (record, error) {
 func (r *record) schedule() schedule.Schedule {
 	entry := schedule.Schedule{
 		Name: r.name, Cron: r.Cron, Timezone: r.Timezone, Every: r.Every, Missed: r.Missed,
-		Process: r.Process, Type: r.Type, Payload: r.Payload, Meta: map[string]any{},
+		Process: r.Process, Type: r.Type, Payload: r.Payload, Meta: map[string]any{}, MaxAttempts: r.MaxAttempts,
 	}
 	for key, value := range r.Meta {
 		entry.Meta[key] = value

@@ -27,5 +27,5 @@ func (n notifier) Notify(ctx context.Context, process string, cancelled *core.Jo
 	if err != nil {
 		return err
 	}
-	return errors.Join(n.service.Publish(ctx, process, []core.Outgoing{{Job: notice}})...)
+	return errors.Join(n.service.Forward(ctx, process, []core.Outgoing{{Job: notice}})...)
 }

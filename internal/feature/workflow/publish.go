@@ -35,7 +35,7 @@ func (w *Workflows) publish(process string, steps []released) {
 		}
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, publishTimeout)
-	errs := w.service.Publish(ctx, process, jobs)
+	errs := w.service.Forward(ctx, process, jobs)
 	cancel()
 	var cause error
 	for i, job := range sent {

@@ -27,6 +27,15 @@ const runLength = 20
 // Submit stores a workflow and publishes its first steps. It changes nothing if the id is stored.
 // Once the workflow is stored there is no error, because hosts publish what is left.
 func (w *Workflows) Submit(ctx context.Context, d Definition) (id string, created bool, err error) {
+	err = w.intercept(ctx, d.Steps, func(ctx context.Context, steps []Step) (err error) {
+		d.Steps = steps
+		id, created, err = w.submitDefinition(ctx, d)
+		return err
+	})
+	return id, created, err
+}
+
+func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id string, created bool, err error) {
 	defaults := w.service.Config().Workflows
 	id = cmp.Or(d.ID, "workflow"+strings.TrimPrefix(core.NewID(), "job"))
 	h := &header{Status: Status{ID: id}, run: newRun(), timeout: cmp.Or(d.Timeout, defaults.Timeout, config.DefaultWorkflowTimeout)}
@@ -99,6 +108,10 @@ func (w *Workflows) Add(ctx context.Context, id, parent string, steps []Step) er
 }
 
 func (w *Workflows) add(ctx context.Context, h *header, parent int, steps []Step) error {
+	return w.intercept(ctx, steps, func(ctx context.Context, steps []Step) error { return w.storeAdded(ctx, h, parent, steps) })
+}
+
+func (w *Workflows) storeAdded(ctx context.Context, h *header, parent int, steps []Step) error {
 	ordered, outside, err := w.prepare(h, steps)
 	if err != nil {
 		return err

@@ -145,6 +145,8 @@ func (d *declarations) fields(of typeName) string {
 		case len(field.Names) > 0:
 		case d.publicNames[typeName{of.directory, kind}] != "":
 			fmt.Fprintf(&out, "%s %s // embedded\n", kind, publicName(kind))
+		case d.structs[typeName{of.directory, kind}] == nil:
+			fmt.Fprintf(&out, "%s // embedded\n", kind)
 		default: // an embedded struct without a public name
 			out.WriteString(d.fields(typeName{of.directory, kind}))
 		}

@@ -1,0 +1,61 @@
+package consumer
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// Schedule returns timing with the queue, the type and the options of this definition, and with payload.
+// Pass the result to [WithSchedule] or [Client.SaveSchedule]. They refuse the options [Delay], [At],
+// [Deadline] and [ID], because a tick decides the time and the id of its job.
+func (d Definition[P]) Schedule(timing Schedule, payload P) Schedule {
+	timing.Process = d.queue
+	timing.Type = d.jobType
+	timing.Payload = payload
+	if len(d.defaults) > 0 {
+		timing.Payload = payloadWithOptions{payload: payload, options: d.defaults}
+	}
+	return timing
+}
+
+// payloadWithOptions carries a definition's options inside a Schedule. They can be applied only once
+// the queue's settings are known.
+type payloadWithOptions struct {
+	payload any
+	options []PublishOption
+}
+
+// MarshalJSON encodes only the payload.
+func (p payloadWithOptions) MarshalJSON() ([]byte, error) { return rawjson.Marshal(p.payload) }
+
+// applyOptions turns the options of [Definition.Schedule] into fields. Those that are already set win.
+func applyOptions(service *host.Service, entry Schedule) (Schedule, error) {
+	carried, hasOptions := entry.Payload.(payloadWithOptions)
+	if !hasOptions {
+		return entry, nil
+	}
+	process, err := service.Process(entry.Process)
+	if err != nil {
+		return entry, err
+	}
+	options := append([]PublishOption{ID(unsetID)}, carried.options...)
+	out, err := Request{Type: entry.Type, Payload: carried.payload, Options: options}.build(service, process)
+	if err == nil {
+		_, hasDeadline := out.Job.Meta.Deadline()
+		if hasDeadline || out.Delay > 0 || out.Job.ID != unsetID {
+			err = errors.New("a tick decides the time and the id of its job: use a definition without Delay, At, Deadline and ID")
+		}
+	}
+	if err != nil {
+		return entry, host.Errorf(ErrInvalid, "schedule %q: %w", entry.Name, err)
+	}
+	applied := scheduling.WithJob(entry, out.Job)
+	applied.MaxAttempts = cmp.Or(entry.MaxAttempts, applied.MaxAttempts)
+	maps.Copy(applied.Meta, entry.Meta)
+	return applied, nil
+}

@@ -1,0 +1,78 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/handlers"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// LoggerFrom returns the worker's logger with the process, id, type and attempt of the calling
+// handler's job. In a bulk handler, pass the context of one job. Outside a worker it is slog.Default().
+func LoggerFrom(ctx context.Context) *slog.Logger { return host.LoggerFrom(ctx) }
+
+// FinalFailure describes a job that will not run again unless an operator steps in.
+type FinalFailure struct {
+	// Job is the job as it is stored. For a message that cannot be read, it has only an ID.
+	Job *Job
+	// Queue is the name of the queue, or with a config file that of the process.
+	Queue string
+	// Reason is failed, exhausted, unregistered, malformed, crashed, too_large or held.
+	Reason string
+	// Error is the text that the dead letter has.
+	Error string
+}
+
+// OnFinalFailure calls report for each job that this worker makes a dead letter, or holds under
+// [RetryHold], also if no handler has run. It panics after Run.
+//
+// The call follows the broker's confirmation, so it cannot affect the job, and a crash can skip it. Up
+// to 64 calls run at once, each for up to 10 s, and Run waits for them. A panic is logged.
+// [ClientFrom] and [LoggerFrom] work with the call's context.
+func (w *Worker) OnFinalFailure(report func(context.Context, FinalFailure)) {
+	handlers.Of(w).Register(func(*core.Registry) error {
+		if report == nil {
+			return errors.New("OnFinalFailure: the function is nil")
+		}
+		w.Client().hooks().OnFinalFailure(func(ctx context.Context, failure host.FinalFailure) { report(ctx, FinalFailure(failure)) })
+		return nil
+	})
+}
+
+// NewJob embeds a *[Job] that nothing has stored yet. A workflow step and a run-time schedule have no ID.
+//
+// Its fields are:
+//
+//	*core.Job        // embedded
+//	Queue     string // With a config file, it is the name of the process.
+type NewJob = host.NewJob
+
+// PublishFunc is a func(ctx context.Context, jobs []NewJob) error that stores new jobs.
+type PublishFunc = host.PublishFunc
+
+// PublishMiddleware is a func(next PublishFunc) PublishFunc. It may change the payload and the meta of
+// the jobs. It then calls next once with the same jobs, or returns an error to refuse them all. Once it has
+// called next, the publisher gets the result of that call.
+type PublishMiddleware = host.PublishMiddleware
+
+// Use wraps the creation of every job in middleware. The first is outermost. On the client of a worker,
+// it also covers the jobs of that worker's handlers and schedules. Call it during setup: it is not safe
+// for concurrent use, and panics once a job has been published.
+//
+// The middleware sees a job once, before anything stores it. So it sees a workflow's steps when they
+// are submitted or added, and a run-time schedule when it is saved. It sees no retry and no replay.
+func (c *Client) Use(middleware ...PublishMiddleware) { c.hooks().UseForPublishing(middleware...) }
+
+func (c *Client) hooks() *host.Hooks {
+	if c.commandHooks != nil {
+		return c.commandHooks
+	}
+	service, err := host.ServiceOf(c)
+	if err != nil { // Every call reports this error, so no hook can run.
+		return new(host.Hooks)
+	}
+	return service.Hooks()
+}

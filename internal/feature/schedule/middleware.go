@@ -1,0 +1,56 @@
+package schedule
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// intercept calls store with a run-time schedule as the program's publish middleware leaves it. The
+// middleware runs now and not at the ticks, because the catalog holds the payload.
+func intercept(ctx context.Context, s *host.Service, entry schedule.Schedule, store func(context.Context, schedule.Schedule) error) error {
+	if !s.Intercepts() {
+		return store(ctx, entry)
+	}
+	job, err := entry.Job(time.Now())
+	if err != nil {
+		return host.Errorf(host.ErrInvalid, "schedule %q is invalid: %w", entry.Name, err)
+	}
+	job.ID = "" // Each tick has its own.
+	job.Meta.Delete("scheduledAt")
+	return s.Create(ctx, []host.NewJob{{Job: job, Queue: entry.Process}}, func(ctx context.Context) error {
+		changed := WithJob(entry, job)
+		delete(changed.Meta, "schedule")
+		return store(ctx, changed)
+	})
+}
+
+// interceptEdit applies the middleware to an edited schedule, unless that still has the stored payload.
+func interceptEdit(ctx context.Context, s *host.Service, old *record, edited schedule.Schedule) (schedule.Schedule, error) {
+	payload, _ := edited.Payload.(json.RawMessage)
+	if bytes.Equal(payload, old.Payload) {
+		return edited, nil
+	}
+	err := intercept(ctx, s, edited, func(_ context.Context, changed schedule.Schedule) error {
+		edited = changed
+		return nil
+	})
+	return edited, err
+}
+
+// WithJob returns entry with the payload, the meta and the attempt limit of job.
+func WithJob(entry schedule.Schedule, job *core.Job) schedule.Schedule {
+	entry.Payload = job.Payload
+	entry.MaxAttempts = job.MaxAttempts
+	entry.Meta = map[string]any{}
+	for name, value := range rawjson.Members(job.Meta.JSON()) {
+		entry.Meta[name] = json.RawMessage(value)
+	}
+	return entry
+}
