@@ -29,8 +29,8 @@ type FinalFailure struct {
 // OnFinalFailure calls report for each job that this worker makes a dead letter, or holds under
 // [RetryHold], also if no handler has run. It panics after Run.
 //
-// The call follows the broker's confirmation, so it cannot affect the job, and a crash can skip it. Up
-// to 64 calls run at once, each for up to 10 s, and Run waits for them. A panic is logged.
+// The call follows the broker's confirmation, so it cannot affect the job, and a crash can skip it.
+// Calls run concurrently, each for up to 10 s, and Run waits for them. A panic is logged.
 // [ClientFrom] and [LoggerFrom] work with the call's context.
 func (w *Worker) OnFinalFailure(report func(context.Context, FinalFailure)) {
 	handlers.Of(w).Register(func(*core.Registry) error {

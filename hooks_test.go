@@ -157,7 +157,10 @@ func TestCallbacksThatPanicHangOrAreSlowLoseNothing(t *testing.T) {
 		for range jobs {
 			w.publish(t)
 		}
-		w.runFor(t, time.Second)
+		shutdown := w.runFor(t, time.Second)
+		if shutdown > 11*time.Second {
+			t.Errorf("the shutdown took %s, which is more than the limit of one call", shutdown)
+		}
 		held := w.broker.Held("orders")
 		if len(held.Dead) == 0 || len(held.Dead) != int(reported.Load()) || len(held.Dead)+held.Waiting() != jobs {
 			t.Errorf("%d jobs are dead, %d are reported and %d wait", len(held.Dead), reported.Load(), held.Waiting())

@@ -92,6 +92,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	windDown := e.serve(ctx)
 	e.health.setStopping(windDown)
 	endFetching()
+	e.settings.announceStopping()
 	e.stopFetching(sub.source)
 	e.signals.ending.raise()
 	if windDown {

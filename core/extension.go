@@ -15,6 +15,8 @@ type Extension struct {
 	Publish    PublishInterceptor // wraps every publish to the process's queue
 	// Context adds values for all handlers, including bulk handlers. It is called once.
 	Context func(context.Context) context.Context
+	// Stopping is called once, when the engine stops fetching for good. It must not block.
+	Stopping func()
 	// Checkpoints keeps checkpoints through a crash. The first extension that has a store counts.
 	Checkpoints CheckpointStore
 	// Witness keeps lost connections from counting as crashes. The first extension that has one counts.
@@ -44,6 +46,14 @@ func WithExtensions(extensions ...Extension) PublisherOption {
 			if x.Publish != nil {
 				p.publish = x.Publish(p.publish)
 			}
+		}
+	}
+}
+
+func (cfg *EngineConfig) announceStopping() {
+	for _, x := range cfg.Extensions {
+		if x.Stopping != nil {
+			x.Stopping()
 		}
 	}
 }

@@ -55,9 +55,11 @@ func (h *Host) extension(spec processes.Spec) core.Extension {
 		values = context.WithoutCancel(h.opts.Values)
 	}
 	values = context.WithValue(s.Context(values), processKey{}, spec.Name)
+	stopping := make(chan struct{})
 	return core.Extension{
 		Context:  func(context.Context) context.Context { return values },
 		Publish:  s.interceptor(spec.Name),
-		Listener: s.opts.hooks.failureListener(values),
+		Listener: s.opts.hooks.failureListener(values, stopping),
+		Stopping: func() { close(stopping) },
 	}
 }

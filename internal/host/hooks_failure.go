@@ -30,7 +30,7 @@ func (h *Hooks) OnFinalFailure(report FailureFunc) {
 }
 
 // failureListener returns nil if there is no callback. The callbacks get the values of ctx.
-func (h *Hooks) failureListener(ctx context.Context) core.Listener {
+func (h *Hooks) failureListener(ctx context.Context, stopping <-chan struct{}) core.Listener {
 	if len(h.onFailure) == 0 {
 		return nil
 	}
@@ -41,12 +41,23 @@ func (h *Hooks) failureListener(ctx context.Context) core.Listener {
 		}
 		for _, report := range h.onFailure {
 			failure := failureOf(e)
-			h.reportSlots <- struct{}{}
+			release := h.takeSlot(stopping)
 			h.reports.Go(func() {
 				report.callWithinLimit(ctx, failure)
-				<-h.reportSlots
+				release()
 			})
 		}
+	}
+}
+
+// takeSlot does not make a stopping engine wait, which would give up on its last settlements and never
+// report them. The jobs that it still holds bound its reports.
+func (h *Hooks) takeSlot(stopping <-chan struct{}) (release func()) {
+	select {
+	case h.reportSlots <- struct{}{}:
+		return func() { <-h.reportSlots }
+	case <-stopping:
+		return func() {}
 	}
 }
 
