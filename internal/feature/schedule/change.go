@@ -16,20 +16,32 @@ import (
 
 // Create adds a run-time schedule, which starts with its next tick.
 func Create(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
-	return put(ctx, s, entry, host.Errorf(schedule.ErrExists, "schedule %q exists already", entry.Name))
+	return put(ctx, s, entry, func(entry schedule.Schedule, _ *record) (schedule.Schedule, error) {
+		return entry, host.Errorf(schedule.ErrExists, "schedule %q exists already", entry.Name)
+	})
 }
 
 // Save creates or replaces a run-time schedule. One that is paused stays paused.
 func Save(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
-	return put(ctx, s, entry, nil)
+	return put(ctx, s, entry, func(entry schedule.Schedule, _ *record) (schedule.Schedule, error) { return entry, nil })
 }
 
-// put replaces a schedule of the same name only if errExists is nil.
-func put(ctx context.Context, s *host.Service, entry schedule.Schedule, errExists error) (status schedule.Status, err error) {
+// SaveKeepingAttempts is Save for a caller that can neither see nor set a schedule's attempt limit.
+func SaveKeepingAttempts(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
+	return put(ctx, s, entry, func(entry schedule.Schedule, old *record) (schedule.Schedule, error) {
+		entry.MaxAttempts = old.MaxAttempts
+		return entry, nil
+	})
+}
+
+// replaceFunc returns what takes the place of a stored schedule with the same name.
+type replaceFunc func(entry schedule.Schedule, old *record) (schedule.Schedule, error)
+
+func put(ctx context.Context, s *host.Service, entry schedule.Schedule, replace replaceFunc) (status schedule.Status, err error) {
 	err = intercept(ctx, s, entry, func(ctx context.Context, entry schedule.Schedule) (err error) {
 		status, err = define(ctx, s, entry.Name, func(old *record) (schedule.Schedule, error) {
 			if old != nil {
-				return entry, errExists
+				return replace(entry, old)
 			}
 			return entry, nil
 		})

@@ -197,3 +197,18 @@ func TestDamagedScheduleFailsAlone(t *testing.T) {
 		t.Errorf("planned %+v and %+v", batch[0], batch[1])
 	}
 }
+
+func TestACallerWhoCannotSeeTheAttemptLimitKeepsIt(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		service := s.open()
+		limited := everyMinute
+		limited.MaxAttempts = 2
+		s.save(limited)
+		must(t, errorOf(SaveKeepingAttempts(t.Context(), service, everyMinute)))
+		var stored int
+		must(t, errorOf(Update(t.Context(), service, "s", func(entry *schedule.Schedule) { stored = entry.MaxAttempts })))
+		if stored != 2 {
+			t.Errorf("the limit is %d, want 2", stored)
+		}
+	})
+}

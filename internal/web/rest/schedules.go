@@ -72,7 +72,7 @@ func (a *API) addSchedules() {
 		})
 	handle(a, operation("PUT /schedules/{name}", "save-schedule", "Create or replace a runtime schedule; a pause stays"),
 		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
-			return a.defineSchedule(ctx, in.Name, in.Body, scheduling.Save)
+			return a.defineSchedule(ctx, in.Name, in.Body, scheduling.SaveKeepingAttempts)
 		})
 	register(a, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
 		func(ctx context.Context, in *NamePath) (*none, error) {
