@@ -153,3 +153,29 @@ func TestLargeCountsAreEstimated(t *testing.T) {
 		}
 	})
 }
+
+func TestASearchForHeldJobsReadsFewPagesBesideUnreviewedOnes(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		w := f.measured()
+		check := func(statistics string) {
+			for name, statement := range map[string]pgsql.Statement{
+				"search":        pgsql.Exec(selectUnreviewed, []string{f.binding.Queue}, true),
+				"another queue": pgsql.Exec(selectUnreviewed, []string{"empty"}, false),
+				"read":          pgsql.Exec(readUnreviewed, f.binding.Queue, true, maxReviewed, maxBatchBytes),
+				"read by id":    pgsql.Exec(readNamed, f.binding.Queue, true, maxReviewed, maxBatchBytes, []byte("id")),
+			} {
+				pages := f.pagesRead(w.driver, statement)
+				if pages > 10 {
+					t.Errorf("%s reads %d pages with %s statistics, want at most 10", name, pages, statistics)
+				}
+			}
+		}
+		f.exec(`ANALYZE {schema}.consumer_jobs`)
+		check("empty")
+		// Without tracking, nothing reviews these.
+		f.exec(`INSERT INTO {schema}.consumer_jobs (queue, body) SELECT $1, '{}' FROM generate_series(1, 20000)`, f.binding.Queue)
+		check("stale")
+		f.exec(`ANALYZE {schema}.consumer_jobs`)
+		check("fresh")
+	})
+}

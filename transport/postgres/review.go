@@ -17,16 +17,23 @@ const maxReviewed = 250
 // reviewLease is how long a host that has failed during a review delays the next review.
 const reviewLease = 3 * time.Second
 
-// unreviewedRows selects by the columns name and is_held of a table named selection. It leaves the jobs
-// that are about to run to their workers, because a claim skips the rows that a review has locked.
-const unreviewedRows = `FROM {schema}.consumer_jobs WHERE queue = selection.name AND held = selection.is_held AND NOT reviewed
+// selectedRows selects by the columns name and is_held of a table named selection. Only the index consumer_jobs_review
+// has reviewOrder. After a plain equality the planner would drop the queue from that order, and might then search the
+// whole primary key, because it expects an early match if most rows are unreviewed.
+const (
+	selectedRows = `FROM {schema}.consumer_jobs WHERE queue = ANY (ARRAY[selection.name]) AND held = selection.is_held AND NOT reviewed`
+	reviewOrder  = `ORDER BY queue, held, id`
+)
+
+// unreviewedRows leaves the jobs that are about to run to their workers, because a claim skips the rows that a review has locked.
+const unreviewedRows = selectedRows + `
 	AND (held OR owner IS NULL AND due_at NOT BETWEEN now() - interval '1s' AND now() + interval '1s'
-		AND due_at NOT BETWEEN now() - ` + shift + ` - interval '1s' AND now() - ` + shift + `) ORDER BY id`
+		AND due_at NOT BETWEEN now() - ` + shift + ` - interval '1s' AND now() - ` + shift + `) ` + reviewOrder
 
 const (
 	// $5 is a text that the body of the wanted job has, unless its id is derived.
-	namedRows = `FROM {schema}.consumer_jobs WHERE queue = selection.name AND held = selection.is_held AND NOT reviewed
-		AND coalesce(owner, 0) = 0 AND (position($5::bytea IN body) > 0 OR position('"jobId"'::bytea IN body) = 0) ORDER BY id`
+	namedRows = selectedRows + `
+		AND coalesce(owner, 0) = 0 AND (position($5::bytea IN body) > 0 OR position('"jobId"'::bytea IN body) = 0) ` + reviewOrder
 
 	// The cast keeps the planner from the index of all unreviewed rows.
 	isUnreviewed = `id = ANY ($1) AND reviewed::int = 0 AND coalesce(owner, 0) = 0`

@@ -127,6 +127,7 @@ func TestTablesOnPostgres(t *testing.T) {
 		t.Run("hosts release each step once and keep the totals", func(t *testing.T) { testConcurrentHosts(t, server.Tables(t)) })
 		t.Run("submissions get distinct creation times", func(t *testing.T) { testCreationTimes(t, server.Tables(t)) })
 		t.Run("calls make few round trips", func(t *testing.T) { testRoundTrips(t, server.Tables(t)) })
+		t.Run("status reads few pages", func(t *testing.T) { testPagesOfStatus(t, server.Tables(t)) })
 		t.Run("a full disk loses nothing", func(t *testing.T) { testFullDisk(t, server.Tables(t)) })
 		t.Run("every call works", func(t *testing.T) {
 			c := &caller{Rand: rand.New(rand.NewPCG(1, 2)), ctx: t.Context(), store: storeOnPostgres(server.Tables(t)), extended: true, sizes: map[string]int{}}

@@ -94,6 +94,12 @@ func (i *index) selectRange(columns string, r Range) (sql string, args []any) {
 	for n, value := range r.Equal {
 		compare(i.columns[n], " = ", value)
 	}
+	if len(r.Equal) > 0 {
+		// After a plain equality the planner drops the column from the order. It might then choose an index of the other
+		// columns, and read all of that for a value that no row has.
+		first := i.columns[0]
+		conditions[1] = fmt.Sprintf("%s = ANY (ARRAY[$1::%s])", pgsql.Quote(first.name), first.kind)
+	}
 	operators := [...]string{" >= ", " > ", " <= ", " < "}
 	for n, bound := range [...]any{r.From, r.After, r.To, r.Before} {
 		if bound != nil {
