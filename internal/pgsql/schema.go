@@ -28,6 +28,8 @@ const (
 	Keys     Part = "keys"
 	State    Part = "state"
 	Tracking Part = "tracking"
+	// Views are for people and libraries, so a host starts without them.
+	Views Part = "views"
 )
 
 // VersionTable lists the applied migrations. The outbox has its own, so that it needs none of these tables.

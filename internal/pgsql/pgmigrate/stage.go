@@ -23,7 +23,7 @@ const (
 
 func stageOf(m pgsql.Migration) stage {
 	switch m.Part() {
-	case pgsql.Queues, pgsql.Keys:
+	case pgsql.Queues, pgsql.Keys, pgsql.Views:
 		return queuesStage
 	case "":
 		return commentsStage

@@ -95,9 +95,20 @@ final class PostgresQueue extends SqlQueue implements ClearableQueue, HostedQueu
     /** @return list<string> */
     private function bodies(string $queue, string $state, string $limit): array
     {
-        $sql = "SELECT encode(body, 'base64') FROM {$this->table('consumer_jobs')} WHERE queue = ? AND "
+        $sql = "SELECT encode(body, 'base64') FROM {$this->jobsWithTrueDueTimes()} WHERE queue = ? AND "
             . self::CONDITIONS[$state] . " ORDER BY due_at, id LIMIT $limit";
         return array_map(base64_decode(...), $this->column($sql, [$queue]));
+    }
+
+    /**
+     * A keyed queue shifts the due times in the table, which changes their order but no count. The table stands in
+     * for a view that is not migrated or granted yet. A failed query would end the application's transaction.
+     */
+    private function jobsWithTrueDueTimes(): string
+    {
+        $view = $this->table('consumer_queued_jobs');
+        $readable = $this->column("SELECT 1 WHERE has_table_privilege(to_regclass(?), 'SELECT')", [$view]);
+        return $readable ? $view : $this->table('consumer_jobs');
     }
 
     /**
