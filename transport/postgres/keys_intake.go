@@ -96,11 +96,15 @@ func (s *source) fileNext(ctx context.Context) (batch intakeBatch, err error) {
 // fileStatement files rows, which are in their order, up to the first whose key cannot be found now.
 func fileStatement(ctx context.Context, b *core.Binding, rows []jobRow) (pgsql.Statement, error) {
 	f := filing{binding: b}
-	var filed []filedRow
+	type keyedRow struct {
+		jobRow
+		keyPosition int32
+	}
+	var filed []keyedRow
 	for _, r := range rows {
 		var d core.Delivery
 		r.fill(&d, b)
-		id, level, err := f.add(ctx, &d, r.level)
+		keyPosition, level, err := f.add(ctx, &d, r.level)
 		if err != nil && len(filed) == 0 {
 			return pgsql.Statement{}, fmt.Errorf("find the key of %s: %w", d.Ref, err)
 		}
@@ -108,18 +112,18 @@ func fileStatement(ctx context.Context, b *core.Binding, rows []jobRow) (pgsql.S
 			break
 		}
 		r.level = level
-		filed = append(filed, filedRow{jobRow: r, key: id.Bytes})
+		filed = append(filed, keyedRow{jobRow: r, keyPosition: keyPosition})
 	}
-	slices.SortFunc(filed, func(a, b filedRow) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(filed, func(a, b keyedRow) int { return cmp.Compare(a.id, b.id) })
 	ids := make([]int64, len(filed))
 	dues := make([]pgtype.Timestamptz, len(filed))
-	keyIDs := make([]keyID, len(filed))
+	keyPositions := make([]int32, len(filed))
 	priorities := make([]int16, len(filed))
 	for i, r := range filed {
 		ids[i] = r.id
 		dues[i] = r.due
-		keyIDs[i] = r.key
+		keyPositions[i] = r.keyPosition
 		priorities[i] = r.level
 	}
-	return f.statement(fileRows, ids, dues, keyIDs, priorities), nil
+	return f.statement(fileRows, arguments{"row_ids": ids, "due_times": dues, "key_positions": keyPositions, "priorities": priorities}), nil
 }

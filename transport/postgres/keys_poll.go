@@ -23,13 +23,18 @@ func keyPollsOf(sources []*source) (polls []*keyPoll) {
 	return polls
 }
 
-func (p *keyPoll) statement(horizon time.Duration, isFullScan bool, scannedTo time.Time) pgsql.Statement {
+func (p *keyPoll) statements(horizon time.Duration, isFullScan bool, scannedTo time.Time) []pgsql.Statement {
 	k := p.source.keys
 	from := front.due
 	if !isFullScan {
 		from = pgtype.Timestamptz{Time: scannedTo, Valid: true}
 	}
-	return pgsql.Exec(pollKeys, p.source.binding.Queue, horizon.Microseconds(), from, k.isOrdered, k.passedOver()).Into(&p.unfiledIn, &p.turnIn)
+	queue := p.source.binding.Queue
+	poll := pollKeys.with(arguments{
+		"queue": queue, "horizon_micros": horizon.Microseconds(), "start": from, "floor": k.floor.get(),
+		"is_ordered": k.isOrdered, "passed_over": k.passedOver(),
+	})
+	return append(k.floor.search(queue), poll.Into(&p.unfiledIn, &p.turnIn))
 }
 
 // apply wakes the intake and the receiver, and returns the time until either has more to do.

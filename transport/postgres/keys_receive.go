@@ -21,8 +21,9 @@ const turnsPerAdvance = 16
 // keyedSource is the state that a source has for a keyed queue.
 type keyedSource struct {
 	isOrdered bool
-	// keyless is the id of the key "", whose jobs keep no order.
+	// keyless is the lowest id of the key "", whose jobs keep no order.
 	keyless    keyID
+	floor      turnFloor
 	limits     keyqueue.Limits
 	hasUnfiled chan struct{} // capacity 1; wakes the intake
 	intake     sync.WaitGroup
@@ -44,7 +45,7 @@ type unsettledRows struct{ atomic.Int64 }
 
 func (s *source) startKeys() {
 	s.keys = &keyedSource{
-		isOrdered: s.binding.Ordering == core.OrderingKey, keyless: idOfKey(s.binding.Queue, 0, ""), hasUnfiled: make(chan struct{}, 1),
+		isOrdered: s.binding.Ordering == core.OrderingKey, keyless: lowestID(idOfKey(s.binding.Queue, 0, "")), hasUnfiled: make(chan struct{}, 1),
 	}
 	s.keys.intake.Go(s.runIntake)
 }
@@ -113,9 +114,13 @@ func (s *source) claimTurns(ctx context.Context, l *lease, token int64, after st
 	var removed int64
 	tx := s.beginClaim()
 	defer tx.Close()
-	tx.Queue(
-		pgsql.Exec(chooseKeys, b.Queue, turns, usedUp(limited, remaining), wanted, l.id).Into(&chosen.count, &chosen.level, &chosen.firstTurn, nil),
-		readFiledRows(&rows, claimFromKeys, b.Queue, l.id, token, limit, maxBatchBytes, k.isOrdered, limited, remaining, turnSize))
+	args := arguments{
+		"queue": b.Queue, "lease": l.id, "claim": token, "is_ordered": k.isOrdered, "starts": turns, "floor": k.floor.get(),
+		"max_keys": wanted, "max_jobs": limit, "max_bytes": maxBatchBytes, "turn_size": turnSize,
+		"limited_keys": limited, "limits": remaining, "passed_over": usedUp(limited, remaining),
+	}
+	tx.Queue(chooseKeys.with(args).Into(&chosen.count, &chosen.level, &chosen.firstTurn, nil))
+	tx.Queue(readFiledRows(&rows, claimFromKeys.with(args)))
 	tx.Queue(tidy(nil, 1.0/turnsPerAdvance, &removed)...)
 	err = tx.Commit(ctx, clock.read())
 	if err != nil {
@@ -135,7 +140,7 @@ func (k *keyedSource) mayHaveMore(rows []filedRow, removed int64, chosen, wanted
 	}
 	served := map[keyID]bool{}
 	for _, r := range rows {
-		served[r.key] = true
+		served[lowestID(r.key)] = true
 	}
 	return !k.isOrdered || served[k.keyless] || chosen == wanted || len(served) != chosen
 }
@@ -156,10 +161,10 @@ func (s *source) useLimits(limited []string, rows []filedRow) {
 	}
 	keys := map[keyID]string{}
 	for _, key := range limited {
-		keys[idOfKey(s.binding.Queue, rows[0].level, key)] = key
+		keys[lowestID(idOfKey(s.binding.Queue, rows[0].level, key))] = key
 	}
 	for _, r := range rows {
-		key, isLimited := keys[r.key]
+		key, isLimited := keys[lowestID(r.key)]
 		if isLimited {
 			s.keys.limits.Use(key)
 		}
@@ -182,7 +187,7 @@ func inTurns(rows []filedRow) []filedRow {
 }
 
 // readFiledRows is readRows for a result that also has key_id.
-func readFiledRows(rows *[]filedRow, sql string, args ...any) pgsql.Statement {
+func readFiledRows(rows *[]filedRow, statement pgsql.Statement) pgsql.Statement {
 	var r filedRow
 	columns := append(r.columns(), &r.key)
 	return query(func(result pgsql.Row) error {
@@ -190,7 +195,7 @@ func readFiledRows(rows *[]filedRow, sql string, args ...any) pgsql.Statement {
 		err := result.Scan(columns...)
 		*rows = append(*rows, r)
 		return err
-	}, sql, args...)
+	}, statement.SQL, statement.Args...)
 }
 
 // deliverFiled is deliver for the rows of claimTurns.
@@ -206,7 +211,7 @@ func (s *source) deliverFiled(l *lease, token int64, filed []filedRow) []*core.D
 		r.key = filed[i].key
 		r.ofClaim = ofClaim
 		r.ofClaim.Add(1)
-		if s.keys.isOrdered && r.key != s.keys.keyless {
+		if s.keys.isOrdered && lowestID(r.key) != s.keys.keyless {
 			r.ofKey = cmp.Or(ofKey[r.key], &unsettledRows{})
 			r.ofKey.Add(1)
 			ofKey[r.key] = r.ofKey

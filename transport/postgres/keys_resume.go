@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// resumeKey returns the first job of the key. A worker without an ordering may have taken the held one.
-	resumeKey = `UPDATE {schema}.consumer_job_keys known SET turn_at = least(turn_at, clock_timestamp()) WHERE id = $1 AND held_job = $2
+	// resumeKey returns the first job of the key with an id from $1 to $2. A worker without an ordering may have taken the held one.
+	resumeKey = `UPDATE {schema}.consumer_job_keys known SET turn_at = least(turn_at, clock_timestamp()) WHERE id BETWEEN $1 AND $2 AND held_job = $3
 		RETURNING (SELECT body FROM {schema}.consumer_jobs
 			WHERE key_id = known.id AND due_at >= known.from_at AND due_at < ` + filedUntil + ` ORDER BY due_at, id LIMIT 1)`
 
@@ -32,7 +32,8 @@ func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID strin
 		return false, err
 	}
 	var first []byte
-	err = run(ctx, d.shared, pgsql.Exec(resumeKey, idOfKey(b.Queue, 0, key), pgsql.Text(jobID)).Into(&first), d.notification(b.Queue))
+	id := idOfKey(b.Queue, 0, key)
+	err = run(ctx, d.shared, pgsql.Exec(resumeKey, lowestID(id), highestID(id), pgsql.Text(jobID)).Into(&first), d.notification(b.Queue))
 	d.watcher.announce(b.Queue)
 	return first != nil && keyqueue.JobID(first) == jobID, d.wrapSetup("resume a key of "+b.Queue, err)
 }
@@ -60,7 +61,7 @@ func (s *source) HeldRetries() (held []*core.Delivery) {
 func (s *source) Expedite(deliveries []*core.Delivery) {
 	var statements []pgsql.Statement
 	for _, d := range deliveries {
-		statements = append(statements, pgsql.Exec(resumeKey, d.Native, pgsql.Text(keyqueue.JobID(d.Body))))
+		statements = append(statements, pgsql.Exec(resumeKey, d.Native, d.Native, pgsql.Text(keyqueue.JobID(d.Body))))
 	}
 	if len(statements) > 0 && run(s.fetching, s.driver.work, statements...) == nil {
 		s.driver.watcher.announce(s.binding.Queue)

@@ -32,6 +32,7 @@ const (
 		SELECT owner <> 0 FROM {schema}.consumer_jobs
 		WHERE key_id = $1 AND due_at >= known.from_at AND due_at < ` + filedUntil + ` ORDER BY due_at, id LIMIT 1) IS NOT TRUE`
 
+	// OFFSET 0 makes one index lookup for each claim. A join might read all claims of the queue.
 	deleteClaims = `DELETE FROM {schema}.consumer_job_claims WHERE ctid = ANY (ARRAY(
 		SELECT claim.ctid FROM unnest($2::bigint[]) AS ended, LATERAL (SELECT ctid FROM {schema}.consumer_job_claims WHERE queue = $1 AND id = ended OFFSET 0) claim))`
 )

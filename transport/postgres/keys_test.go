@@ -248,10 +248,12 @@ func (f *fixture) pagesOfAClaim(w *worker) int64 {
 	var rows []filedRow
 	tx := pgsql.Begin(w.driver.work)
 	defer tx.Close()
-	tx.Queue(
-		pgsql.Exec(fetched, table).Into(&before),
-		pgsql.Exec(chooseKeys, f.binding.Queue, turns, []string{}, 4, w.currentLease().id),
-		readFiledRows(&rows, claimFromKeys, f.binding.Queue, w.currentLease().id, 1, 4, maxBatchBytes, true, []string{}, []int{}, 1))
+	args := arguments{
+		"queue": f.binding.Queue, "lease": w.currentLease().id, "claim": 1, "is_ordered": true, "starts": turns, "floor": lowestFloor,
+		"max_keys": 4, "max_jobs": 4, "max_bytes": maxBatchBytes, "turn_size": 1,
+		"limited_keys": []string{}, "limits": []int{}, "passed_over": []string{},
+	}
+	tx.Queue(pgsql.Exec(fetched, table).Into(&before), chooseKeys.with(args), readFiledRows(&rows, claimFromKeys.with(args)))
 	tx.Queue(tidy(nil, 1, new(int64))...)
 	must(f.t, tx.Send(f.t.Context(), pgsql.Exec(fetched, table).Into(&after)))
 	if len(rows) != 4 {

@@ -170,7 +170,7 @@ func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Dura
 		statements = append(statements, query(readDue, selectRecentlyDue, queuesOf(idle), horizon.Microseconds(), w.scannedTo))
 	}
 	for _, p := range keyed {
-		statements = append(statements, p.statement(horizon, isFullScan, w.scannedTo))
+		statements = append(statements, p.statements(horizon, isFullScan, w.scannedTo)...)
 	}
 	var clock serverTime
 	statements = append(statements, clock.read())

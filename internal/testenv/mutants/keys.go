@@ -57,7 +57,7 @@ func postgresKeyMutants() []mutant {
 		},
 		{
 			bug: "keys: a publish to PostgreSQL overtakes unfiled jobs", file: dir + "sql/keys_publish.sql", pkg: pkg, test: "TestAPublishDoesNotOvertakeAnUnfiledJob",
-			old: "SELECT $9::boolean AND", new: "SELECT NOT $9::boolean AND",
+			old: "SELECT @is_ordered AND", new: "SELECT NOT @is_ordered AND",
 		},
 		{
 			bug: "keys: a strict retry on PostgreSQL leaves its key", file: dir + "keys_settle.go", pkg: pkg, test: kit + "a_failed_job_blocks_only_its_key_under_a_strict_order",

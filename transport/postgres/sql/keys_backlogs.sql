@@ -16,7 +16,7 @@ candidate AS (
     (SELECT key_id FROM front ORDER BY jobs DESC LIMIT $2) UNION (SELECT key_id FROM front ORDER BY oldest LIMIT $2) UNION SELECT key_id FROM sample)
 SELECT known.key, CASE WHEN counted.jobs < $3 THEN counted.jobs ELSE greatest(counted.jobs, (SELECT jobs FROM sample WHERE key_id = known.id)) END,
     greatest(extract(epoch FROM now() - (counted.oldest + {shift})), 0)::float8
-FROM candidate, LATERAL (SELECT id, key, from_at FROM {schema}.consumer_job_keys WHERE id = candidate.key_id OFFSET 0) known, LATERAL (
+FROM candidate AS given (id), {given_key} known, LATERAL (
     SELECT count(*) AS jobs, min(due_at) AS oldest FROM (
         SELECT due_at FROM {schema}.consumer_jobs
         WHERE key_id = known.id AND due_at >= known.from_at AND due_at < {filed_until} AND coalesce(owner, 0) = 0 ORDER BY due_at, id LIMIT $3) job) counted

@@ -1,5 +1,6 @@
 -- Requeues the jobs of the claims on the queues $1 whose lease is gone or closed, or whose reply was lost. Their keys
 -- get the next turns. A claim stays for a later round while another transaction has locked one of its jobs.
+-- OFFSET 0 keeps a subquery from becoming a join, for which the planner might read its whole table.
 WITH ended AS MATERIALIZED (
     SELECT claim.*, lease.id IS NULL AS crashed FROM unnest($1::text[]) AS name,
     LATERAL (SELECT ctid, * FROM {schema}.consumer_job_claims WHERE queue = name OFFSET 0) claim

@@ -1,0 +1,91 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+)
+
+// pagesSoFar returns the pages of the queues' tables that all sessions have read. One that is busy reports within a second.
+func (f *fixture) pagesSoFar(d *Driver) int64 {
+	for _, db := range []*pgxdb.DB{d.work, d.shared} {
+		for _, conn := range db.Pool().AcquireAllIdle(f.t.Context()) {
+			_, err := conn.Exec(f.t.Context(), `SELECT pg_stat_force_next_flush()`)
+			conn.Release()
+			must(f.t, err)
+		}
+	}
+	return f.number(`SELECT sum(pg_stat_get_blocks_fetched(oid))::bigint FROM pg_class
+		WHERE relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = $1::text::regclass) AND relname LIKE 'consumer_job%'`,
+		pgsql.Qualify(d.options.Schema, jobsTable))
+}
+
+// pagesUnderASnapshot returns the pages for each job at 50 jobs a second, once a snapshot has kept some earlier jobs.
+// They include those of the polls, the intake and the recovery.
+func (f *fixture) pagesUnderASnapshot(keys, earlier int) int64 {
+	const measured, batch = 250, 10
+	snapshot := f.begin()
+	defer snapshot.rollback()
+	snapshot.exec(`SELECT pg_current_xact_id()`)
+	id := func(n int) string { return fmt.Sprintf("key%d-%d", n%keys, n) }
+	d := f.open(Options{})
+	w := f.worker(d)
+	for first := 0; first < earlier; first += batch {
+		var ids []string
+		for n := range batch {
+			ids = append(ids, id(first+n))
+		}
+		f.publishKeyed(d, ids...)
+		w.apply(done(w.receive(batch)...)...)
+	}
+	pace := time.Tick(time.Second / 50)
+	runSteadily := func() {
+		for n := range measured {
+			<-pace
+			f.publishKeyed(d, id(n))
+			ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+			received, err := w.Receive(ctx, batch)
+			cancel()
+			must(f.t, err)
+			checkNames(f.t, received, id(n))
+			w.apply(done(received...)...)
+		}
+	}
+	// Scans pass the jobs of the last seconds, so those must have had the same rate.
+	runSteadily()
+	before := f.pagesSoFar(d)
+	runSteadily()
+	return (f.pagesSoFar(d) - before) / measured
+}
+
+func TestAnOpenSnapshotCostsAKeyedQueueLittle(t *testing.T) {
+	testenv.Full(t)
+	onOwnServers(t, directKinds, []string{"-c", "autovacuum=off", "-c", "fsync=off"}, func(t *testing.T, server *testsql.Server) {
+		// A plain queue reads 150 to 260 pages. Its scans are paced by their duration, so a ratio would depend on the machine.
+		const earlier, mostPages = 15_000, 5 * 180
+		for _, c := range []struct {
+			name, fairBy string
+			ordering     core.Ordering
+			keys         int
+		}{
+			{name: "fair", fairBy: "meta.partitionKey", keys: 10},
+			{name: "ordered", ordering: core.OrderingKey, keys: 1000},
+		} {
+			f := newFixture(t, server)
+			f.binding.FairBy = c.fairBy
+			f.binding.Ordering = c.ordering
+			pages := f.pagesUnderASnapshot(c.keys, earlier)
+			t.Logf("%s with %d keys: %d pages for each job", c.name, c.keys, pages)
+			if pages > mostPages {
+				t.Errorf("the %s queue reads more than %d pages", c.name, mostPages)
+			}
+		}
+	})
+}
