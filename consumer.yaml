@@ -39,7 +39,7 @@ handlers:
 
 # state holds hosts, history, workflows, schedules and limits. tracking keeps a record of each job.
 state: {transport: redis, prefix: "consumer-demo:state"}
-tracking: {transport: redis, prefix: "consumer-demo:tracking", retention: 24h}
+tracking: {transport: redis, prefix: "consumer-demo:tracking", retention: 24h, max_complete: 100000}
 
 # Dashboard, REST API, health checks and Prometheus metrics.
 admin:

@@ -50,7 +50,7 @@ func (t *Tracker) DiscardLost(ctx context.Context, process string, before time.T
 		}
 		now := time.Now()
 		lost := map[string]bool{}
-		err = t.modifyListed(ctx, found, func(s State) bool { return s == StateInactive }, func(e *edit) {
+		err = t.modifyListed(ctx, found, StateInactive, func(e *edit) {
 			if e.Process == process && later(e.UpdatedAt, e.RunAt).Before(before) {
 				e.conclude(core.OutcomeDiscarded, ReasonLost, lostText, now)
 				t.options.touch(e, now)

@@ -53,6 +53,9 @@ func (t *Tracker) maintain(s *maintenanceTimes) {
 		s.listedAt = now
 		t.expireRecords(now)
 	}
+	if err == nil {
+		t.expireSurplus(now, s.activeAt)
+	}
 }
 
 // handleDue handles the records whose delay, lease or time as a marker has ended.

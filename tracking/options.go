@@ -14,6 +14,9 @@ type Options struct {
 	// for StateInactive is how long a due job may wait for a worker before its record
 	// and cancel marker expire; the default is 30 days.
 	StateRetention map[State]time.Duration
+	// MaxComplete limits the complete jobs that are kept of each process. Its workers delete those that were
+	// recorded first, but none within 10 s of its end. The default is no limit.
+	MaxComplete int
 	// OmitPayloads keeps payloads out of the store. Such jobs cannot be republished.
 	OmitPayloads bool
 	// MaxValueSize limits each stored payload, meta object, result and progress data,

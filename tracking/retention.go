@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -22,6 +23,7 @@ const (
 )
 
 var (
+	// finishedStates are in the order in which a full store evicts them.
 	finishedStates = [...]State{StateComplete, StateDiscarded, StateDead}
 	expiringStates = append(finishedStates[:], StateInactive)
 )
@@ -50,7 +52,10 @@ func (t *Tracker) expireRecords(now time.Time) {
 		hosted := t.hosted[process]
 		t.mu.Unlock()
 		for _, state := range expiringStates {
-			scan := retentionScan{process, state, hosted}
+			scan := retentionScan{process: process, state: state}
+			if hosted {
+				scan.retention = t.options.retention(state)
+			}
 			progress := t.scans[scan]
 			for !progress.resumeAt.After(now) && t.scanStep(ctx, scan, &progress, now) == nil {
 			}
@@ -65,14 +70,16 @@ func (t *Tracker) expireRecords(now time.Time) {
 type retentionScan struct {
 	process string
 	state   State
-	// hosted says that this tracker's workers run the process, so its retention applies. Any
+	// retention is 0 unless this tracker's workers run the process. Any
 	// other tracker may have other options, and uses the time in each record.
-	hosted bool
+	retention time.Duration
 }
 
 type scanState struct {
 	after int64 // sequence number reached in the current pass
 	kept  int
+	// through is the sequence number at which a pass in a database ends, or 0.
+	through int64
 	// earliest is the first expiry among the records that this pass has kept.
 	earliest time.Time
 	resumeAt time.Time
@@ -80,8 +87,8 @@ type scanState struct {
 
 // scanStep handles one batch. At the end of a pass it sets the time of the next.
 func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState, now time.Time) error {
-	if s.after == 0 && scan.state == StateInactive && scan.hosted {
-		_ = t.store.ForgetStale(ctx, scan.process, now.Add(-t.options.retention(StateInactive))) // repeated in the next pass
+	if s.after == 0 && scan.state == StateInactive && scan.retention > 0 {
+		_ = t.store.ForgetStale(ctx, scan.process, now.Add(-scan.retention)) // repeated in the next pass
 	}
 	if s.after == 0 {
 		s.earliest = now.Add(min(t.options.retention(scan.state), maxScanPause))
@@ -114,11 +121,8 @@ func (t *Tracker) expireListed(ctx context.Context, scan retentionScan, s *scanS
 
 // expireEach reports whether a record was so young that no later one can have expired.
 func (t *Tracker) expireEach(ctx context.Context, scan retentionScan, s *scanState, now time.Time, found []storage.Listed) (metYoung bool, err error) {
-	err = t.modifyListed(ctx, found, State.expires, func(e *edit) {
-		retention := e.due.Sub(e.retainedSince())
-		if scan.hosted {
-			retention = t.options.retention(e.State)
-		}
+	err = t.modifyListed(ctx, found, scan.state, func(e *edit) {
+		retention := cmp.Or(scan.retention, e.due.Sub(e.retainedSince()))
 		expiry := e.retainedSince().Add(retention)
 		switch {
 		case !expiry.After(now):
@@ -139,12 +143,12 @@ func (t *Tracker) expireEach(ctx context.Context, scan retentionScan, s *scanSta
 
 // expireInDatabase is expireListed for a store that deletes most records by itself.
 func (t *Tracker) expireInDatabase(ctx context.Context, scan retentionScan, s *scanState, now time.Time) (last bool, err error) {
-	expiry := storage.Expiry{Process: scan.process, State: string(scan.state), After: s.after, Limit: expireBatch, Now: now}
+	expiry := storage.Expiry{
+		Process: scan.process, State: string(scan.state), After: s.after, Through: s.through, Limit: expireBatch,
+		Now: now, Retention: scan.retention,
+	}
 	if s.after == 0 { // Most passes find nothing.
 		expiry.Limit = firstExpireBatch
-	}
-	if scan.hosted {
-		expiry.Retention = t.options.retention(scan.state)
 	}
 	result, err := t.store.Database().Expire(ctx, expiry)
 	if err != nil {
@@ -168,12 +172,12 @@ func (t *Tracker) expireInDatabase(ctx context.Context, scan retentionScan, s *s
 	return result.IsLast, nil
 }
 
-// modifyListed edits those of the listed records whose state still matches.
-func (t *Tracker) modifyListed(ctx context.Context, found []storage.Listed, matches func(State) bool, fn func(*edit)) error {
+// modifyListed edits those of the listed records that are still in a state.
+func (t *Tracker) modifyListed(ctx context.Context, found []storage.Listed, state State, fn func(*edit)) error {
 	keys := keysOf(found)
 	return t.store.modify(ctx, distinct(idsOf(keys)), func(n *entry) {
 		for _, e := range n.records {
-			if e.visible() && matches(e.State) && (len(n.records) == 1 || slices.Contains(keys, e.key())) {
+			if e.visible() && e.State == state && (len(n.records) == 1 || slices.Contains(keys, e.key())) {
 				fn(e)
 			}
 		}

@@ -114,12 +114,20 @@ func (r *run) finish(cancel bool) *update {
 }
 
 // addCheckpointLocked has the record's envelope follow the job's checkpoint, so that a retry by an operator
-// keeps it.
+// keeps it. A complete job would start again from the beginning, so its record drops the checkpoint.
 func (r *run) addCheckpointLocked(u *update, end core.Completion) {
-	if end.Checkpointed == nil || end.Lost || end.Outcome == core.OutcomeSuccess || !r.hasPayload {
+	if end.Lost || !r.hasPayload {
 		return
 	}
-	if r.tracker.reserveLocked(u, len(end.Checkpointed.Checkpoint().Value)) {
+	if end.Outcome == core.OutcomeSuccess {
+		// After a crash, the record can have a checkpoint that the delivered body lacks.
+		mayBeRecorded := r.redelivered && end.Checkpointed != nil
+		if mayBeRecorded || r.job.Checkpoint().Value != nil {
+			u.checkpointed = r.job.WithCheckpoint(core.Checkpoint{})
+		}
+		return
+	}
+	if end.Checkpointed != nil && r.tracker.reserveLocked(u, len(end.Checkpointed.Checkpoint().Value)) {
 		u.checkpointed = end.Checkpointed
 	}
 }

@@ -1,9 +1,7 @@
 package tracking
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +22,8 @@ type space struct {
 	allowance atomic.Int64 // bytes that may be written before the next check
 	full      atomic.Bool  // the store is full and has nothing to evict
 
-	mu       sync.Mutex
-	warnedAt time.Time
+	mu                sync.Mutex
+	warnedAt, notedAt time.Time
 }
 
 // makeSpace evicts the oldest finished records until the store has headroom. Errors are left
@@ -44,26 +42,48 @@ func (t *Tracker) makeSpace(ctx context.Context) {
 			t.space.full.Store(full)
 			return
 		}
-		t.space.mu.Lock()
-		if time.Since(t.space.warnedAt) >= time.Minute {
-			t.space.warnedAt = time.Now()
-			t.options.Logger.Warn("tracking.evicting", "detail", "the store is nearly full, so the oldest finished records are deleted early",
-				"fix", "raise maxmemory, lower tracking.retention or set tracking.payloads: false")
-		}
-		t.space.mu.Unlock()
+		t.reportEviction(ctx)
 	}
 }
 
-// evict deletes one batch and reports whether there was any.
-func (t *Tracker) evict(ctx context.Context) (evicted bool) {
-	var oldest []storage.Listed
-	for _, state := range finishedStates {
-		found, _ := t.store.scan(ctx, Query{State: state, Ascending: true, Limit: evictBatch}, 0)
-		oldest = append(oldest, found...)
-	}
-	slices.SortFunc(oldest, func(a, b storage.Listed) int { return cmp.Compare(a.Seq, b.Seq) })
+// reportEviction tells the log and the store, each once a minute.
+func (t *Tracker) reportEviction(ctx context.Context) {
+	t.space.mu.Lock()
+	defer t.space.mu.Unlock()
 	now := time.Now()
-	err := t.modifyListed(ctx, oldest[:min(len(oldest), evictBatch)], State.Finished, func(e *edit) {
+	if now.Sub(t.space.warnedAt) >= time.Minute {
+		t.space.warnedAt = now
+		t.options.Logger.Warn("tracking.evicting", "detail", "the store is nearly full, so the oldest finished records are deleted early, successes first",
+			"fix", "raise maxmemory, set tracking.max_complete, lower tracking.retention or set tracking.payloads: false")
+	}
+	memory := t.store.ServerMemory()
+	if memory == nil || now.Sub(t.space.notedAt) < time.Minute {
+		return
+	}
+	// A store that is still full refuses the note, so the next batch tries again.
+	err := memory.NoteEviction(ctx, now)
+	if err == nil {
+		t.space.notedAt = now
+	}
+}
+
+// evict deletes one batch of the first of finishedStates that has records, and reports whether there was any.
+func (t *Tracker) evict(ctx context.Context) bool {
+	for _, state := range finishedStates {
+		oldest, err := t.store.scan(ctx, Query{State: state, Ascending: true, Limit: evictBatch}, 0)
+		if err != nil {
+			return false
+		}
+		if len(oldest) > 0 {
+			return t.evictListed(ctx, oldest, state)
+		}
+	}
+	return false
+}
+
+func (t *Tracker) evictListed(ctx context.Context, oldest []storage.Listed, state State) (evicted bool) {
+	now := time.Now()
+	err := t.modifyListed(ctx, oldest, state, func(e *edit) {
 		e.removed = true
 		e.Attempts = nil
 		e.due = e.FinishedAt.Add(evictedResultTime)

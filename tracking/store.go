@@ -39,7 +39,7 @@ type PostgresDriver interface {
 func NewPostgresStore(driver PostgresDriver) Store { return entryStore{pgstore.New(driver.StoreDB())} }
 
 // NewMemoryStore returns a store for one OS process. It loses its contents, including cancel
-// markers, when the program exits. Above 64 MiB it forgets the oldest jobs, finished ones first.
+// markers, when the program exits. Above 64 MiB it forgets the oldest jobs, successes first and unfinished ones last.
 func NewMemoryStore() Store { return entryStore{memstore.New(64<<20, deleteRecord)} }
 
 // Intercept returns a store that passes its writes, cancellation lookups, checks and reads by id

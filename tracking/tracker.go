@@ -60,8 +60,9 @@ type shared struct {
 	// contact follows the rounds of maintenance.
 	contact leasetime.Contact
 
-	maintenanceMu sync.Mutex // guards scans
+	maintenanceMu sync.Mutex // guards scans and surplus
 	scans         map[retentionScan]scanState
+	surplus       map[string]surplusPass
 
 	mu     sync.Mutex // guards the fields below and those of each run
 	buffer buffer

@@ -70,6 +70,7 @@ func TestOldestFinishedRecordsGiveWay(t *testing.T) {
 			if len(host.Entries("tracking.evicting")) == 0 {
 				t.Error("the host did not warn")
 			}
+			l.wantRetentionWarning("deleted before the end of their retention")
 			l.Command("jobs", "rm", kept[0])
 			l.AwaitState("delayed", delayed)
 			deliver()
@@ -77,6 +78,33 @@ func TestOldestFinishedRecordsGiveWay(t *testing.T) {
 			e2e.SameIDs(t, "runs", l.RunIDs(), ids)
 		})
 	}
+}
+
+func (l *lab) wantRetentionWarning(text string) {
+	l.T.Helper()
+	for _, command := range []string{"status", "doctor"} {
+		_, output, _ := l.Run(l.Binary, command)
+		if !strings.Contains(strings.Join(strings.Fields(output), " "), text) {
+			l.T.Errorf("%s does not say %q:\n%s", command, text, output)
+		}
+	}
+}
+
+func TestARetentionThatWillNotFitIsReportedAndCanBeBounded(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l, store := newLab(t), testredis.Start(t, "--maxmemory", "16mb")
+	l.store("tracking", store.URL(), "retention: 24h")
+	l.Publish("--count=600", "--payload="+padded(8000))
+	host := l.Work()
+	l.AwaitEmpty("play", limit)
+	host.Stop(limit)
+	l.wantRetentionWarning("will need about")
+
+	l.Edit("retention: 24h", "retention: 24h, max_complete: 50")
+	l.Work()
+	l.Publish()
+	e2e.Eventually(t, limit, "the surplus is deleted", func() bool { return len(l.Tracked("complete")) == 50 })
 }
 
 func TestFullTrackingStoreStillListsCancelsAndRunsJobs(t *testing.T) {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,9 @@ import (
 
 // DefaultTrackingPrefix is the default of Tracking.Prefix.
 const DefaultTrackingPrefix = "tracking"
+
+// RetentionAdvice is the remedy for records that do not fit into their store.
+const RetentionAdvice = "set or lower tracking.max_complete, shorten tracking.retention, or give Redis more memory"
 
 // Tracking configures job tracking.
 type Tracking struct {
@@ -33,6 +37,7 @@ func trackingKey() schema.Key {
 			{Name: "discarded", Type: retention, Doc: "Replaces `retention` for discarded and cancelled jobs."},
 			{Name: "inactive", Type: retention, Default: 30 * 24 * time.Hour, Doc: "How long a due job may wait before its record and cancel marker expire."},
 		}},
+		{Name: "max_complete", Type: schema.Int(1, math.MaxInt32), Doc: "How many complete jobs are kept of each process. The default is no limit."},
 		{Name: "on_outage", Type: schema.Enum("run", "wait"), Doc: "While cancellation cannot be checked, jobs run after 10 s or wait without limit. The default is wait if the store is the process's broker, and otherwise run."},
 		{Name: "payloads", Type: schema.Bool(), Default: true, Doc: "Store job payloads."},
 		{Name: "index", List: schema.NonEmpty(), Doc: "Up to 8 fields, such as `payload.orderId` or `meta.tenantId`, by which `--where` finds jobs without a scan."},
@@ -49,6 +54,7 @@ func (l *loader) loadTracking() {
 		Retention: get[time.Duration](s, "retention"), StateRetention: map[tracking.State]time.Duration{},
 		OmitPayloads: !get[bool](s, "payloads"), MaxValueSize: get[int](s, "max_value_size"),
 		OnOutage: tracking.OutagePolicy(get[string](s, "on_outage")), Index: getStrings(s, "index"),
+		MaxComplete: get[int](s, "max_complete"),
 	}}
 	for _, state := range []tracking.State{tracking.StateComplete, tracking.StateDead, tracking.StateDiscarded, tracking.StateInactive} {
 		t.StateRetention[state] = get[time.Duration](s, "state_retention."+string(state))

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -16,6 +17,8 @@ import (
 // unlimitedFor is how long a store trusts that its server has no memory limit.
 const unlimitedFor = 10 * time.Second
 
+const mib = 1 << 20
+
 // MemoryGauge tells how full the Redis servers of one client are. Its zero value is ready for use.
 type MemoryGauge struct {
 	infoRefusedAt atomic.Int64 // Unix seconds
@@ -25,7 +28,6 @@ type MemoryGauge struct {
 // tenth of maxmemory free, or more on a very small server. If it cannot read the memory use, or Redis
 // evicts keys itself, it can only tell whether writes are refused. Without a limit it is MaxInt64.
 func (g *MemoryGauge) Headroom(ctx context.Context, client redis.UniversalClient, key string) (bytes int64, full bool, err error) {
-	const mib = 1 << 20
 	info := g.memoryInfo(ctx, client, key)
 	limit := parseInt(info["maxmemory"])
 	switch {
@@ -33,12 +35,22 @@ func (g *MemoryGauge) Headroom(ctx context.Context, client redis.UniversalClient
 		return math.MaxInt64, false, nil
 	case limit > 0 && info["maxmemory_policy"] == "noeviction":
 		free := limit - parseInt(info["used_memory"]) + parseInt(info["mem_not_counted_for_evict"])
-		return free - min(max(limit/10, min(limit/3, 2*mib)), 64*mib), free <= 0, nil
+		return free - reserveOf(limit), free <= 0, nil
 	}
 	if err := client.ZAddXX(ctx, key, redis.Z{Member: ""}).Err(); !redis.HasErrorPrefix(err, "OOM") {
 		return mib, false, err
 	}
 	return -1, true, nil
+}
+
+func reserveOf(limit int64) int64 { return min(max(limit/10, min(limit/3, 2*mib)), 64*mib) }
+
+// Usage returns the bytes that the server of a key uses, and those that it may use beside the reserve of Headroom.
+// Without maxmemory, its machine is the limit. The limit is 0 if the server does not tell it.
+func (g *MemoryGauge) Usage(ctx context.Context, client redis.UniversalClient, key string) (used, limit int64) {
+	info := g.memoryInfo(ctx, client, key)
+	limit = cmp.Or(parseInt(info["maxmemory"]), parseInt(info["total_system_memory"]))
+	return parseInt(info["used_memory"]) - parseInt(info["mem_not_counted_for_evict"]), limit - reserveOf(limit)
 }
 
 // memoryInfo returns nil if INFO is not available.

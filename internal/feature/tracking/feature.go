@@ -37,6 +37,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			Outage: "jobs are not recorded, and wait as tracking.on_outage says", Loss: "records are missing and cancelled jobs run",
 		})
 		diagnoseIndexes(ctx, s, c)
+		diagnoseRetention(ctx, tracker, c)
 	}
 	store, closeStore, err := openStore(s, cfg)
 	if errors.Is(err, host.ErrEmbedded) { // ops.JobsOf explains this

@@ -82,6 +82,7 @@ type check struct {
 var checks = []check{
 	{"store_down", storesDown},
 	{"store_full", storesFull},
+	{"store_filling", fillingStore},
 	{"broker_down", brokersDown},
 	{"broker_full", brokersFull},
 	{"host_lost", lostHosts},

@@ -173,6 +173,8 @@ func (s *Store) drop(r *row) {
 func (s *Store) compact() {
 	if s.bytes > s.maxBytes {
 		unmarked := func(r *row) bool { return s.entries[storage.IDOf(r.Key)].marker == "" }
+		// A removed record has no state.
+		s.evict(func(r *row) bool { return (r.index.State == "complete" || r.index.State == "") && unmarked(r) })
 		s.evict(func(r *row) bool { return r.finished && unmarked(r) })
 		s.evict(unmarked)
 		s.evict(func(*row) bool { return true })
@@ -202,6 +204,9 @@ func (s *Store) publish(events []storage.Event) {
 
 // Headroom is constant, because Modify enforces the limit.
 func (s *Store) Headroom(context.Context) (int64, bool, error) { return int64(s.maxBytes), false, nil }
+
+// ServerMemory is nil, because there is no server.
+func (*Store) ServerMemory() storage.ServerMemory { return nil }
 
 // Addresses returns none.
 func (*Store) Addresses() []string { return nil }

@@ -1,6 +1,7 @@
 package pgstore
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"time"
@@ -25,7 +26,7 @@ func (s *Store) Expire(ctx context.Context, e storage.Expiry) (result storage.Ex
 	var ids []string
 	var slots []int32
 	expire := pgsql.Exec(expireRecords, pgrecord.Name(e.Process), e.State, e.After, int64(e.Limit), int64(expireBytes),
-		e.Now, e.Retention, pgsql.Qualify(s.db.Schema(), pgrecord.Table))
+		e.Now, e.Retention, pgsql.Qualify(s.db.Schema(), pgrecord.Table), cmp.Or(e.Through, storage.MaxSeq))
 	err = tx.Commit(ctx, expire.Into(&result.GotLock, &result.Last, &result.IsLast, &result.Kept, &earliest, &ids, &slots))
 	if earliest != nil {
 		result.Earliest = *earliest

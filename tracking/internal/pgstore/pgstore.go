@@ -35,6 +35,9 @@ func (*Store) Headroom(context.Context) (bytes int64, full bool, err error) {
 	return 64 << 20, false, nil
 }
 
+// ServerMemory is nil, because the records are on disk.
+func (*Store) ServerMemory() storage.ServerMemory { return nil }
+
 // Check returns a *core.SetupError for a missing migration or permission.
 func (s *Store) Check(ctx context.Context) error {
 	err := pgsql.Verify(ctx, s.db, pgsql.Tracking)

@@ -39,7 +39,7 @@ const (
 	keyMarkers   = "markers"   // hash: id → marker
 	keyDue       = "due"       // sorted set: id by due time in Unix milliseconds
 	keyEvents    = "events"    // stream: one entry of events per write
-	keyCounters  = "counters"  // hash: seq, work (microseconds)
+	keyCounters  = "counters"  // hash: seq, work (microseconds), evicted
 	keyLog       = "log:"      // + record key; list of log lines
 	keyIndex     = "index:"    // + index name; sorted set: record key by seq
 	keyField     = "field:1:"  // + field; sorted set: see field_marks.lua

@@ -56,6 +56,8 @@ type Backend interface {
 
 	// Headroom is how many bytes may be added. If it is negative, records should be evicted.
 	Headroom(ctx context.Context) (bytes int64, full bool, err error)
+	// ServerMemory is nil unless the records are in the memory of a server.
+	ServerMemory() ServerMemory
 	// Check tests the connection and the permissions. It changes no data.
 	Check(ctx context.Context) error
 	// Addresses returns the servers of the store, as far as they are known.

@@ -45,6 +45,8 @@ type Expiry struct {
 	After          int64
 	Limit          int
 	Now            time.Time
+	// Through is the highest sequence number, or 0 for any.
+	Through int64
 	// Retention is 0 if that of each record applies.
 	Retention time.Duration
 }

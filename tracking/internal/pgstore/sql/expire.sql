@@ -1,5 +1,6 @@
 -- Deletes the expired ones among the next records of the process $1 in the state $2. It reads up to $4 records after
--- the number $3, and stops after $5 bytes. The time is $6, and the retention $7. Without one, each record has its own.
+-- the number $3, and stops after the number $9 or $5 bytes.
+-- The time is $6, and the retention $7. Without one, each record has its own.
 WITH advisory_lock AS MATERIALIZED (
     SELECT pg_try_advisory_xact_lock($8::text::regclass::oid::int, 0) AS taken
 ), oldest AS (
@@ -9,7 +10,7 @@ WITH advisory_lock AS MATERIALIZED (
         shared OR marker IS NOT NULL AS is_special,
         coalesce(pg_column_size(job), 0) + coalesce(pg_column_size(result), 0) + CASE WHEN has_logs THEN 8192 ELSE 0 END AS size
     FROM {schema}.consumer_tracking_records
-    WHERE process = $1 AND state = $2 AND NOT removed AND seq > $3 AND (SELECT taken FROM advisory_lock)
+    WHERE process = $1 AND state = $2 AND NOT removed AND seq > $3 AND seq <= $9 AND (SELECT taken FROM advisory_lock)
     ORDER BY seq LIMIT $4
 ), sized AS MATERIALIZED (
     SELECT *, retained_since + retention <= $6 AS has_expired, sum(size) OVER (ROWS UNBOUNDED PRECEDING) - size < $5::bigint AS fits

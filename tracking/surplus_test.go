@@ -1,0 +1,130 @@
+package tracking
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// onRealStores passes a function that returns the bytes of the store's records.
+func onRealStores(t *testing.T, test func(t *testing.T, store Store, bytes func() int64)) {
+	t.Parallel()
+	t.Run("redis", func(t *testing.T) {
+		client := connect(t, testredis.Start(t).URL())
+		test(t, NewRedisStore(client, ""), func() int64 { return bytesInRedis(t, client) })
+	})
+	t.Run("postgres", func(t *testing.T) {
+		db := newDatabase(t, testsql.Start(t, testsql.Postgres, "-c", "fsync=off"))
+		test(t, NewPostgresStore(db), func() int64 {
+			bytes, err := strconv.ParseInt(db.column(t, "SELECT sum(octet_length(r::text))::text FROM {schema}.consumer_tracking_records r")[0], 10, 64)
+			must(t, err)
+			return bytes
+		})
+	})
+}
+
+// finishMany records jobs of the process p, and returns their ids.
+func (f *fixture) finishMany(n int, outcome core.Outcome, payloadBytes int) (ids []string) {
+	var updates []*update
+	for range n {
+		job := f.newPublish(rand.Text())
+		job.Payload = []byte(strconv.Quote(strings.Repeat("x", payloadBytes)))
+		updates = append(updates, f.runUpdate("p", job, outcome))
+		ids = append(ids, job.ID)
+	}
+	for batch := range slices.Chunk(updates, 50) {
+		must(f.t, f.write(f.ctx, batch))
+	}
+	return ids
+}
+
+func (f *fixture) countOf(state State) int64 {
+	counts, err := f.store.counts(f.ctx, "p", "")
+	must(f.t, err)
+	return counts[state]
+}
+
+// expireSurplusAfter makes a whole pass.
+func (f *fixture) expireSurplusAfter(d time.Duration) {
+	now := time.Now().Add(d)
+	for range 30 {
+		f.expireSurplus(now, now)
+	}
+}
+
+func TestMaxCompleteBoundsTheBytesOfAStore(t *testing.T) {
+	onRealStores(t, func(t *testing.T, store Store, bytes func() int64) {
+		f := withoutLoops(t, store, Options{MaxComplete: 200})
+		dead := f.finishMany(1, core.OutcomeDead, 100)
+		f.ran("other", f.newPublish("neighbour"), core.OutcomeSuccess)
+		f.finishMany(200, core.OutcomeSuccess, 100)
+		atTheLimit := bytes()
+		ids := f.finishMany(1000, core.OutcomeSuccess, 100)
+		f.expireSurplusAfter(time.Hour)
+		equal(t, "records beside a publisher", f.countOf(StateComplete), 1200)
+		unbounded := bytes()
+
+		f.hostProcess()
+		f.expireSurplusAfter(time.Hour)
+		equal(t, "records beside a worker", f.countOf(StateComplete), 200)
+		f.wantGone(ids[799])
+		f.wantState(ids[800], StateComplete)
+		f.wantState(dead[0], StateDead)
+		f.wantState("neighbour", StateComplete)
+		t.Logf("%d bytes at the limit, %d above it, and %d afterwards", atTheLimit, unbounded, bytes())
+		if bytes() > 2*atTheLimit {
+			t.Error("the bytes were not freed")
+		}
+	})
+}
+
+// overtakenBackend calls overtake before it returns the counts of one call.
+type overtakenBackend struct {
+	storage.Backend
+	callsLeft int
+	overtake  func()
+}
+
+func (b *overtakenBackend) Counts(ctx context.Context, f storage.Filter) (map[string]int64, error) {
+	counts, err := b.Backend.Counts(ctx, f)
+	b.callsLeft--
+	if b.callsLeft == 0 {
+		b.overtake()
+	}
+	return counts, err
+}
+
+func TestTwoHostsDeleteASurplusOnce(t *testing.T) {
+	onRealStores(t, func(t *testing.T, store Store, _ func() int64) {
+		for call := 1; call <= 2; call++ {
+			fast := withoutLoops(t, store, Options{MaxComplete: 20})
+			overtaken := &overtakenBackend{Backend: store.backend(), callsLeft: call, overtake: func() { fast.expireSurplusAfter(time.Hour) }}
+			slow := withoutLoops(t, entryStore{overtaken}, fast.options)
+			fast.hostProcess()
+			slow.hostProcess()
+			fast.finishMany(30, core.OutcomeSuccess, 0)
+			slow.expireSurplusAfter(time.Hour)
+			equal(t, fmt.Sprint("records when overtaken at count ", call), slow.countOf(StateComplete), 20)
+		}
+	})
+}
+
+func TestASurplusRecordStaysUntilItsResultCanBeRead(t *testing.T) {
+	withSystem(t, Options{MaxComplete: 1}, answer, func(t *testing.T, s *system) {
+		s.publish("delayed", time.Minute, nil)
+		s.publish("latest", 0, nil)
+		s.after(time.Minute+surplusRetention-time.Second, "delayed", StateComplete)
+		s.after(2*surplusInterval, "latest", StateComplete)
+		s.wantGone("delayed")
+	})
+}
