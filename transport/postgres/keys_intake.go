@@ -26,11 +26,21 @@ const (
 
 // runIntake files the due jobs of a keyed queue under their keys, until the source stops. It does not depend on free
 // slots, so a job does not wait behind a backlog that has arrived earlier.
+//
+// In an ordered queue each batch starts at the front, so a job cannot overtake one that had committed before it. A fair
+// queue skips the rows that it has filed, which an open snapshot keeps, and the watcher finds a job that appears among them.
 func (s *source) runIntake() {
 	ctx := s.fetching
 	var scans scanBudget
+	start := front
 	for ctx.Err() == nil {
-		batch, err := s.fileNext(ctx)
+		if s.keys.isOrdered || s.keys.rewindsIntake.Swap(false) {
+			start = front
+		}
+		batch, err := s.fileNext(ctx, start)
+		if err == nil {
+			start = batch.nextStart()
+		}
 		scans.record(batch.clock.took())
 		if pgsql.Code(err) != codeLockTimeout && ctx.Err() == nil {
 			s.health.setIntakeError(s.explainIntake(err))
@@ -39,7 +49,7 @@ func (s *source) runIntake() {
 		case err != nil:
 			wait.Sleep(ctx, intakeRetry)
 		case batch.read == 0:
-			// Every publish to the queue wakes the intake, and each scan passes the rows that were filed before.
+			// Every publish to the queue wakes the intake, and a scan from the front passes the rows that were filed before.
 			wait.Sleep(ctx, min(scans.pause()/2, intakeRetry))
 			notify.Wait(ctx, s.keys.hasUnfiled)
 		case batch.filed == 0:
@@ -64,21 +74,32 @@ func (s *source) explainIntake(err error) error {
 // intakeBatch is the result of fileNext.
 type intakeBatch struct {
 	read, filed int
-	clock       serverTime
+	// first is the oldest row that was read.
+	first position
+	clock serverTime
 }
 
-// fileNext files the oldest jobs that are not filed. Each batch starts at the front, so a job cannot overtake one
-// that had committed before it.
-func (s *source) fileNext(ctx context.Context) (batch intakeBatch, err error) {
+// nextStart includes the rows of this batch, because it may not have filed them all.
+func (b intakeBatch) nextStart() position {
+	recent := position{due: pgtype.Timestamptz{Time: b.clock.began.Add(-commitLag), Valid: true}}
+	if b.read > 0 && b.first.compare(recent) < 0 {
+		return b.first
+	}
+	return recent
+}
+
+// fileNext files the oldest jobs that are not filed, from the due time of start on.
+func (s *source) fileNext(ctx context.Context, start position) (batch intakeBatch, err error) {
 	ctx, cancel := wait.WithGrace(ctx, claimGrace, commandTimeout)
 	defer cancel()
 	b := &s.binding
 	var rows []jobRow
-	err = run(ctx, s.driver.work, readRows(&rows, selectUnfiled, b.Queue, s.keys.isOrdered, maxBatch, maxBatchBytes), batch.clock.read())
+	err = run(ctx, s.driver.work, readRows(&rows, selectUnfiled, b.Queue, s.keys.isOrdered, maxBatch, maxBatchBytes, start.due), batch.clock.read())
 	batch.read = len(rows)
 	if err != nil || len(rows) == 0 {
 		return batch, err
 	}
+	batch.first = rows[0].position
 	file, err := fileStatement(ctx, b, rows)
 	if err != nil {
 		return batch, err

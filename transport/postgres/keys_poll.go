@@ -12,6 +12,7 @@ import (
 type keyPoll struct {
 	source            *source
 	unfiledIn, turnIn *float64
+	isFullScan        bool
 }
 
 func keyPollsOf(sources []*source) (polls []*keyPoll) {
@@ -25,6 +26,7 @@ func keyPollsOf(sources []*source) (polls []*keyPoll) {
 
 func (p *keyPoll) statements(horizon time.Duration, isFullScan bool, scannedTo time.Time) []pgsql.Statement {
 	k := p.source.keys
+	p.isFullScan = isFullScan
 	from := front.due
 	if !isFullScan {
 		from = pgtype.Timestamptz{Time: scannedTo, Valid: true}
@@ -47,6 +49,9 @@ func (p *keyPoll) apply(isPaused bool) time.Duration {
 		return seconds != nil && *seconds <= 0
 	}
 	if isDue(p.unfiledIn) {
+		if p.isFullScan {
+			s.keys.rewindsIntake.Store(true)
+		}
 		s.wakeIntake()
 	}
 	if !isPaused && s.idle.Load() && isDue(p.turnIn) {

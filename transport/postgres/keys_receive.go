@@ -27,6 +27,8 @@ type keyedSource struct {
 	limits     keyqueue.Limits
 	hasUnfiled chan struct{} // capacity 1; wakes the intake
 	intake     sync.WaitGroup
+	// rewindsIntake makes the next batch of the intake start at the front.
+	rewindsIntake atomic.Bool
 
 	// isExhausted means that the latest claim has left no job that this source may take. Receive owns it.
 	isExhausted bool

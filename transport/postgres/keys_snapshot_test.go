@@ -29,7 +29,7 @@ func (f *fixture) pagesSoFar(d *Driver) int64 {
 
 // pagesUnderASnapshot returns the pages for each job at 50 jobs a second, once a snapshot has kept some earlier jobs.
 // They include those of the polls, the intake and the recovery.
-func (f *fixture) pagesUnderASnapshot(keys, earlier int) int64 {
+func (f *fixture) pagesUnderASnapshot(keys, earlier int, add func(*fixture, *Driver, ...string)) int64 {
 	const measured, batch = 250, 10
 	snapshot := f.begin()
 	defer snapshot.rollback()
@@ -42,14 +42,14 @@ func (f *fixture) pagesUnderASnapshot(keys, earlier int) int64 {
 		for n := range batch {
 			ids = append(ids, id(first+n))
 		}
-		f.publishKeyed(d, ids...)
+		add(f, d, ids...)
 		w.apply(done(w.receive(batch)...)...)
 	}
 	pace := time.Tick(time.Second / 50)
 	runSteadily := func() {
 		for n := range measured {
 			<-pace
-			f.publishKeyed(d, id(n))
+			add(f, d, id(n))
 			ctx, cancel := context.WithTimeout(f.t.Context(), patience)
 			received, err := w.Receive(ctx, batch)
 			cancel()
@@ -65,6 +65,15 @@ func (f *fixture) pagesUnderASnapshot(keys, earlier int) int64 {
 	return (f.pagesSoFar(d) - before) / measured
 }
 
+// insertKeyed is publishKeyed as a library does it, which leaves the filing to the intake.
+func (f *fixture) insertKeyed(_ *Driver, ids ...string) {
+	var bodies []string
+	for _, id := range ids {
+		bodies = append(bodies, keyed(id))
+	}
+	f.insert("now()", bodies...)
+}
+
 func TestAnOpenSnapshotCostsAKeyedQueueLittle(t *testing.T) {
 	testenv.Full(t)
 	onOwnServers(t, directKinds, []string{"-c", "autovacuum=off", "-c", "fsync=off"}, func(t *testing.T, server *testsql.Server) {
@@ -74,14 +83,16 @@ func TestAnOpenSnapshotCostsAKeyedQueueLittle(t *testing.T) {
 			name, fairBy string
 			ordering     core.Ordering
 			keys         int
+			add          func(*fixture, *Driver, ...string)
 		}{
-			{name: "fair", fairBy: "meta.partitionKey", keys: 10},
-			{name: "ordered", ordering: core.OrderingKey, keys: 1000},
+			{name: "fair", fairBy: "meta.partitionKey", keys: 10, add: (*fixture).publishKeyed},
+			{name: "inserted fair", fairBy: "meta.partitionKey", keys: 10, add: (*fixture).insertKeyed},
+			{name: "ordered", ordering: core.OrderingKey, keys: 1000, add: (*fixture).publishKeyed},
 		} {
 			f := newFixture(t, server)
 			f.binding.FairBy = c.fairBy
 			f.binding.Ordering = c.ordering
-			pages := f.pagesUnderASnapshot(c.keys, earlier)
+			pages := f.pagesUnderASnapshot(c.keys, earlier, c.add)
 			t.Logf("%s with %d keys: %d pages for each job", c.name, c.keys, pages)
 			if pages > mostPages {
 				t.Errorf("the %s queue reads more than %d pages", c.name, mostPages)

@@ -287,3 +287,14 @@ func TestAClaimReadsFewPagesBesideADeepKeyAndManyKeys(t *testing.T) {
 		}
 	})
 }
+
+func TestAFairQueueFilesAJobThatAppearsBehindItsIntake(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.binding.FairBy = "meta.partitionKey"
+		w := f.worker(f.open(steady))
+		for _, due := range []string{"now()", "now() - interval '1 hour'", "'-infinity'"} {
+			f.insert(due, keyed("a-0"))
+			checkNames(t, w.receive(1), "a-0")
+		}
+	})
+}
