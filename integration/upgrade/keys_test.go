@@ -158,3 +158,19 @@ func TestOldTenantsKeepTheirJobsAndTurns(t *testing.T) {
 		}
 	})
 }
+
+// On PostgreSQL, the two releases give a fair key different ids.
+func TestAnOldHostRunsTheFairJobsOfBothReleases(t *testing.T) {
+	t.Parallel()
+	fromKeysRelease(t, []string{"fair_by: meta.tenantId"}, func(t *testing.T, old, current e2e.CLI) {
+		old.Work()
+		migrate(current)
+		var ids []string
+		for _, publisher := range []e2e.CLI{current, old, current} {
+			ids = append(ids, strings.Fields(publisher.Publish("--count=20", "--meta=tenantId=a", `--payload={"ms":20}`))...)
+		}
+		old.AwaitSuccess(limit, ids...)
+		old.AwaitEmpty("play", limit)
+		e2e.SameIDs(t, "runs", old.RunIDs(), ids)
+	})
+}
