@@ -12,6 +12,7 @@ import (
 type keyPoll struct {
 	source            *source
 	unfiledIn, turnIn *float64
+	isFullScan        bool
 }
 
 func keyPollsOf(sources []*source) (polls []*keyPoll) {
@@ -23,13 +24,19 @@ func keyPollsOf(sources []*source) (polls []*keyPoll) {
 	return polls
 }
 
-func (p *keyPoll) statement(horizon time.Duration, isFullScan bool, scannedTo time.Time) pgsql.Statement {
+func (p *keyPoll) statements(horizon time.Duration, isFullScan bool, scannedTo time.Time) []pgsql.Statement {
 	k := p.source.keys
+	p.isFullScan = isFullScan
 	from := front.due
 	if !isFullScan {
 		from = pgtype.Timestamptz{Time: scannedTo, Valid: true}
 	}
-	return pgsql.Exec(pollKeys, p.source.binding.Queue, horizon.Microseconds(), from, k.isOrdered, k.passedOver()).Into(&p.unfiledIn, &p.turnIn)
+	queue := p.source.binding.Queue
+	poll := pollKeys.with(arguments{
+		"queue": queue, "horizon_micros": horizon.Microseconds(), "start": from, "floor": k.floor.get(),
+		"is_ordered": k.isOrdered, "passed_over": k.passedOver(),
+	})
+	return append(k.floor.search(queue), poll.Into(&p.unfiledIn, &p.turnIn))
 }
 
 // apply wakes the intake and the receiver, and returns the time until either has more to do.
@@ -42,6 +49,9 @@ func (p *keyPoll) apply(isPaused bool) time.Duration {
 		return seconds != nil && *seconds <= 0
 	}
 	if isDue(p.unfiledIn) {
+		if p.isFullScan {
+			s.keys.rewindsIntake.Store(true)
+		}
 		s.wakeIntake()
 	}
 	if !isPaused && s.idle.Load() && isDue(p.turnIn) {
