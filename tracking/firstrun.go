@@ -45,7 +45,7 @@ func (u *update) isFirstRun() bool {
 	isFirstAttempt := u.ran && u.step == 1 && a.Number == 1
 	isStart := a.Outcome == "" && a.version == 1 && u.result == nil
 	isSuccess := a.Outcome == core.OutcomeSuccess && a.version <= 2
-	hasReports := u.progress != nil || len(u.logs) > 0 || u.reason != "" || a.Error != ""
+	hasReports := u.progress != nil || u.checkpointed != nil || len(u.logs) > 0 || u.reason != "" || a.Error != ""
 	if !isFirstAttempt || hasReports || u.tag != revisionTag {
 		return false
 	}

@@ -65,6 +65,7 @@ func (c *pathComparison) runJob(id string) {
 	whole.attempt.Outcome = pick(r, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeDead)
 	whole.attempt.FinishedAt = start.at.Add(time.Duration(r.IntN(1e9)))
 	whole.result = pick(r, nil, nil, json.RawMessage(`{"a":  1}`), json.RawMessage(`"\u0000"`))
+	whole.checkpointed = pick(r, nil, nil, nil, nil, job.WithCheckpoint(core.Checkpoint{Value: json.RawMessage("1")}))
 	end := whole
 	end.attempt.version++
 	for _, u := range pick(r, [][]*update{{&whole}, {start}, {start, &end}, {start, &end}, {&whole, &whole}, {start, start, &end}, {&end, start}}...) {
