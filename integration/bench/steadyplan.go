@@ -39,7 +39,7 @@ func steadyFamilies() []family {
 
 // addSteadyRow gives the worker twice the slots that its jobs of 50 to 150 ms fill on average.
 func (f *family) addSteadyRow(t trial, rate int) {
-	t.Row = fmt.Sprintf("%d jobs/s", rate)
+	t.Row = fmt.Sprintf("%d jobs a second", rate)
 	t.Kind = "steady"
 	t.Rate = rate
 	t.Concurrency = rate / 5
