@@ -133,6 +133,9 @@ func (d *drain) claim(ctx context.Context, limit int) ([]*core.Delivery, error) 
 		if err != nil || len(claimed) > 0 || !d.queue.Keys.Keyed {
 			return claimed, err
 		}
+		if d.HasMetGap() {
+			continue
+		}
 		filed, err := claim.FileNext(ctx, d.queue)
 		if !claim.IsOvertaken(err) && (err != nil || filed == 0) {
 			return nil, err

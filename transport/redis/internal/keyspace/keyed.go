@@ -102,6 +102,9 @@ func (e Entry) Body() string { return string(e[len(e.Header()):]) }
 // Key returns the key under which the job is filed.
 func (e Entry) Key() string { return e.Header()[groupOffset+1:] }
 
+// Group returns the name of its group.
+func (e Entry) Group() string { return e.Header()[groupOffset:] }
+
 // IsOrdered reports whether the later jobs of its key wait for it.
 func (e Entry) IsOrdered() bool { return e[groupOffset] == orderedMark }
 

@@ -48,6 +48,9 @@ type Keys struct {
 	Processing, Sequence                                string // a consumer's id completes these key prefixes
 	AnyProcessing                                       string // prefix of the processing lists of all queues
 
+	// Erasures tells concurrent erasures that jobs have changed their positions. No worker uses it.
+	Erasures string
+
 	// Keyed means that workers take their jobs from Groups. Any queue may have jobs there from an earlier config.
 	Keyed  bool
 	Groups Groups
@@ -76,6 +79,7 @@ func New(n Naming) *Keys {
 		Recovered:  name("gone"),
 		Crashes:    name("found"),
 		Wakeup:     name("bell"),
+		Erasures:   name("erasures"),
 		Paused:     name("paused"),
 		Processing: name("processing") + ":",
 		Sequence:   name("seq") + ":",

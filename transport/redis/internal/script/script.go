@@ -43,6 +43,11 @@ var (
 	PeekKeys      = goredis.NewScript(source("keys", "keys_peek"))
 	CountKeys     = goredis.NewScript(source("keys", "keys_count"))
 
+	// These scripts erase single messages.
+	EraseListed = goredis.NewScript(source("erase_listed"))
+	EraseFiled  = goredis.NewScript(source("keys", "keys_erase"))
+	CloseGaps   = goredis.NewScript(source("keys", "keys_close_gaps"))
+
 	RenewLock   = goredis.NewScript(source("renew_lock"))
 	ReleaseLock = goredis.NewScript(source("release_lock"))
 
