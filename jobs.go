@@ -120,7 +120,8 @@ func (c *Client) Reschedule(ctx context.Context, id string, at time.Time) error 
 	return c.useJobs(func(j *ops.Jobs) error { return j.Reschedule(ctx, id, at) })
 }
 
-// Remove cancels a job if it is unfinished, and deletes its record, log and dead letter.
+// Remove cancels a job if it is unfinished, and erases its record, log, checkpoint and dead letter. On Redis
+// and PostgreSQL it reads the queue to erase a waiting message too, so [Client.Cancel] is much cheaper.
 func (c *Client) Remove(ctx context.Context, id string) error {
 	return c.useJobs(func(j *ops.Jobs) error { return j.Remove(ctx, id) })
 }

@@ -77,3 +77,13 @@ func WithNotify(url string) Option {
 		})
 	}
 }
+
+// WithoutNotifyDetails keeps job ids, keys and errors out of the posts of [WithNotify].
+func WithoutNotifyDetails() Option {
+	return func(s *settings) {
+		s.configure = append(s.configure, func(cfg *config.Config) error {
+			cfg.NotifyOmitsDetails = true
+			return nil
+		})
+	}
+}

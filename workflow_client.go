@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // WorkflowStatus describes a workflow.
@@ -190,9 +191,14 @@ func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts Workflow
 	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, opts) })
 }
 
-// RemoveWorkflow deletes a workflow with its results. One that is running is tracking.ErrWrongState.
+// RemoveWorkflow deletes a workflow with its results, and removes the jobs of its steps.
+// One that is running is tracking.ErrWrongState.
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Remove(ctx, id) })
+	service, err := c.service()
+	if err != nil {
+		return err
+	}
+	return ops.RemoveWorkflow(ctx, service, id)
 }
 
 func (c *Client) changeWorkflow(operation func(*workflow.Workflows) error) error {

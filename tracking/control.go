@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // recordingGrace is how long a change waits for an unknown job. A foreign job that has just
@@ -89,6 +90,12 @@ func (t *Tracker) cancel(e *edit, now time.Time) error {
 		return err
 	}
 	e.reopenIfLost()
+	t.cancelPublishes(e, now)
+	e.markCancelled(now)
+	return nil
+}
+
+func (t *Tracker) cancelPublishes(e *edit, now time.Time) {
 	e.floor = max(e.floor, e.forgottenBelow)
 	for i := range e.publishes {
 		if p := &e.publishes[i]; p.live() {
@@ -96,8 +103,6 @@ func (t *Tracker) cancel(e *edit, now time.Time) error {
 		}
 	}
 	e.withdrawn = !e.State.Finished() && e.State != StateActive
-	e.markCancelled(now)
-	return nil
 }
 
 // markCancelled discards a waiting job. A running one is left to its worker.
@@ -147,28 +152,16 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 }
 
 // Remove cancels a job if it is unfinished, and deletes its record and log. It does not
-// delete a dead letter.
+// delete a dead letter or a message.
 func (t *Tracker) Remove(ctx context.Context, id string) error {
-	// The record stays until its unique keys are free, so that a failed call can be repeated.
-	for freed := false; ; freed = true {
-		e, err := t.change(ctx, id, anyRecord, func(e *edit, now time.Time) error {
-			err := t.cancel(e, now)
-			if err == nil && (freed || !t.needsRelease(e)) {
-				e.remove(now)
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		t.announceCancelled(ctx, e)
-		if e.removed {
-			return nil
-		}
-		if err := t.release(ctx, e); err != nil {
-			return err
-		}
+	ref, err := t.RefOf(ctx, id)
+	if err != nil {
+		return err
 	}
+	// The caller looks after a dead letter, so the job may die meanwhile.
+	ref.State = StateDead
+	errs, _ := t.RemoveAll(ctx, []Ref{ref}) // The job has the error of the store too.
+	return errs[0]
 }
 
 // FreeUniqueKeysWith sets the function that frees the unique key of a cancelled job. Workers,
@@ -247,14 +240,20 @@ func (t *Tracker) Purged(ctx context.Context, jobs []*core.Job) error {
 		return err
 	}
 	byID := make(map[string][]*core.Job, len(jobs))
+	ids := storage.IDSet{}
 	for _, job := range jobs {
 		byID[job.ID] = append(byID[job.ID], job)
+		ids[job.ID] = true
+	}
+	err := t.eraseErrors(ctx, ids)
+	if err != nil {
+		return err
 	}
 	now := time.Now()
 	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
 		for _, e := range n.visibleIn(t.scope) {
 			if e.State != StateComplete && slices.ContainsFunc(byID[n.id], e.job().Describes) {
-				e.remove(now)
+				e.erase(now)
 				t.options.touch(e, now)
 			}
 		}

@@ -17,6 +17,17 @@ const keyWorkers = 32
 // changeAll is change for selected jobs. For each it returns a copy of the changed record, or an
 // error. After a store error, every job has that error and may or may not have changed.
 func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, time.Time) error) ([]*edit, []error, error) {
+	return t.editAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+		err := fn(e, ref, now)
+		if err == nil {
+			t.options.touch(e, now)
+		}
+		return err
+	})
+}
+
+// editAll is changeAll that stores only the records which fn marks as changed.
+func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, time.Time) error) ([]*edit, []error, error) {
 	edits, errs, byID := make([]*edit, len(refs)), make([]error, len(refs)), map[string][]int{}
 	for i, ref := range refs {
 		errs[i], byID[ref.ID] = notFound(ref.ID), append(byID[ref.ID], i)
@@ -30,7 +41,6 @@ func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*edit, Ref,
 				errs[i] = fn(e, refs[i], now)
 			}
 			if errs[i] == nil {
-				t.options.touch(e, now)
 				edits[i] = &edit{record: e.record, withdrawn: e.withdrawn}
 			}
 		}
@@ -48,12 +58,16 @@ func (r Ref) check(e *edit) error {
 	switch {
 	case e == nil || !e.visible():
 		return notFound(r.ID)
-	case e.current() != nil && !e.current().matches(&r.identity):
+	case !r.anyPublish && r.isSupersededIn(e):
 		return publishedAgain(r.ID)
 	case r.byState && e.State != r.State:
 		return wrongState(&e.record)
 	}
 	return nil
+}
+
+func (r Ref) isSupersededIn(e *edit) bool {
+	return e.current() != nil && !e.current().matches(&r.identity)
 }
 
 // CancelAll is Cancel for a batch of selected jobs. It returns one error per job, and the error of
@@ -75,37 +89,11 @@ func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
 // RemoveAll is Remove for a batch of selected jobs, with the results of CancelAll. It refuses a job
 // that has become a dead letter since, because the caller has not deleted that.
 func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
-	edits, errs, err := t.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
-		if e.State == StateDead && ref.State != StateDead {
-			return wrongState(&e.record)
-		}
-		err := t.cancel(e, now)
-		if err == nil && !t.needsRelease(e) {
-			e.remove(now)
-		}
-		return err
-	})
+	removal, err := t.BeginRemoval(ctx, refs)
 	if err != nil {
-		return errs, err
+		return slices.Repeat([]error{err}, len(refs)), err
 	}
-	t.announceCancelled(ctx, edits...)
-	// The other records stay until their unique keys are free, so that a failed call can be repeated.
-	keysErr := t.freeAllKeys(ctx, edits, errs)
-	var freed []Ref
-	var positions []int
-	for i, e := range edits {
-		if errs[i] == nil && !e.removed {
-			freed, positions = append(freed, refOf(&e.record, false)), append(positions, i)
-		}
-	}
-	_, later, err := t.changeAll(ctx, freed, func(e *edit, _ Ref, now time.Time) error {
-		e.remove(now)
-		return nil
-	})
-	for i, err := range later {
-		errs[positions[i]] = err
-	}
-	return errs, cmp.Or(keysErr, err)
+	return removal.Finish(ctx)
 }
 
 // freeAllKeys frees the unique keys of cancelled jobs. It stores each error in errs and returns one.

@@ -28,6 +28,9 @@ func (t *Tracker) sendNotice(ctx context.Context, e *edit) error {
 		return nil
 	}
 	job, err := t.storedJob(ctx, &e.record)
+	if err == nil && e.removeOnComplete {
+		err = job.Meta.Set("removeOnComplete", true)
+	}
 	if err == nil {
 		err = t.notifier.Notify(ctx, e.Process, job)
 	}

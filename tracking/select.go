@@ -76,7 +76,7 @@ func (w *selector) byIndex(ctx context.Context, skip func(error)) error {
 			switch {
 			case reason == nil:
 				err = w.add(r)
-			case errors.Is(reason, errUnchecked):
+			case errors.Is(reason, ErrUnchecked):
 				skip(reason)
 			}
 			if err != nil {
@@ -149,7 +149,8 @@ func (t *Tracker) loadKeys(ctx context.Context, keys []string) (map[string]*reco
 	return byKey, storeError(err)
 }
 
-var errUnchecked = errors.New("cannot be compared with the filter, because its payload or meta is not stored")
+// ErrUnchecked is the reason for which Select skips a job that may or may not meet Selection.Where.
+var ErrUnchecked = errors.New("cannot be compared with the filter, because its payload or meta is not stored")
 
 // check returns why a record is not selected, or nil.
 func (w *selector) check(r *record) error {
@@ -169,7 +170,7 @@ func (w *selector) check(r *record) error {
 	case !slices.Contains(w.states, r.State):
 		return wrongState(r)
 	case compared == unchecked:
-		return fmt.Errorf("job %q %w", r.ID, errUnchecked)
+		return fmt.Errorf("job %q %w", r.ID, ErrUnchecked)
 	}
 	return nil
 }

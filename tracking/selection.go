@@ -49,12 +49,14 @@ type ActionOptions struct {
 type ActionReport struct {
 	Done    int `json:"done" doc:"Jobs changed so far. In a dry run, the jobs that would be."`
 	Skipped int `json:"skipped" doc:"Jobs that are unknown, whose state does not allow the action, or that cannot be compared with where."`
-	Failed  int `json:"failed" doc:"Jobs on which the action failed."`
+	Failed  int `json:"failed" doc:"Jobs on which the action failed. A removal also counts those here that cannot be compared with where."`
 
 	Detail     string        `json:"detail,omitempty" doc:"Why the first job failed or, if none did, why the first was skipped."`
 	States     map[State]int `json:"states,omitempty" doc:"Dry run of a selection: done by state."`
 	Incomplete bool          `json:"incomplete,omitempty" doc:"done is a lower bound: the last batch got no answer, or in a dry run of empty, the broker does not report all waiting jobs."`
 	Left       int           `json:"left,omitempty" doc:"After empty: the waiting jobs that the broker still reports."`
+
+	Kept []string `json:"kept,omitempty" doc:"After a removal: the copies that could not be erased, and until when they stay."`
 }
 
 // Query validates s and returns its filters.
@@ -91,6 +93,8 @@ type Ref struct {
 	key      string
 	identity identity
 	byState  bool // it was selected for its state
+	// anyPublish lets a change through although the id has been published again.
+	anyPublish bool
 }
 
 // Describes is Job.Describes.

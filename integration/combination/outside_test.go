@@ -93,7 +93,12 @@ func (c *client) performOnQueue(ctx context.Context, e *event) (err error) {
 // readLastKeys removes the workflows, and gives hosts a minute to free the keys of jobs that are gone.
 func (c *client) readLastKeys(ctx context.Context) {
 	for _, ended := range []workflow.State{workflow.Succeeded, workflow.Failed, workflow.Cancelled} {
-		_, err := c.flows.RemoveAll(ctx, ended, 0, false)
+		err := c.flows.EachEnded(ctx, ended, 0, func(ids []string) error {
+			for _, id := range ids {
+				must(c.t, c.flows.Remove(ctx, id))
+			}
+			return nil
+		})
 		must(c.t, err)
 	}
 	time.Sleep(time.Minute)

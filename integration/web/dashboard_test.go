@@ -25,6 +25,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("PollsWhenStreamsCannotFlush", b.testPollsWhenStreamsCannotFlush)
 	t.Run("LoginThroughMiddleware", b.testLoginThroughMiddleware)
 	t.Run("NamedTokens", b.testNamedTokens)
+	t.Run("Support", b.testSupport)
 	t.Run("AuditTrail", b.testAuditTrail)
 	t.Run("BehindNginx", b.testBehindNginx)
 	t.Run("Outages", b.testOutages)

@@ -35,7 +35,7 @@ func TestSignalTokenCanOnlySignalAndIsNamedAsTheSender(t *testing.T) {
 	s.awaitNewest("traffic", `{"action":"signal-workflow-step","caller":{"token":"signal"},"target":{"id":"w","step":"a/b","sender":"ann"},"count":1}`)
 	hook.expect(signalRoute, approval, `{"state":"succeeded","repeated":true}`)
 	s.as("one").expect(signalRoute, `{"step":"veto","reject":"too dear"}`, `{"state":"failed"}`)
-	s.awaitNewest("change", `{"caller":{"token":"one"},"target":{"reject":"too dear"}}`)
+	s.awaitNewest("change", `{"caller":{"token":"one"},"target":{"reject":"…"}}`)
 	s.await("/api/v1/workflows/w/steps", `{"steps":[{"sender":"ann via token signal"},{"sender":"token one","reason":"signal_rejected"},{"state":"succeeded"}]}`)
 	s.await("/api/v1/status", `{"problems":[{"kind":"workflows_failed"}]}`)
 	for step, endedBy := range map[string]string{"a/b": "signal", "veto": "rejection"} {

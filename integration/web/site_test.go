@@ -15,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/processes/admin"
 	"github.com/goconsumer/consumer/tracking"
@@ -67,7 +68,8 @@ func startSite(t *testing.T, lab *e2e.Lab, opts admin.HandlerOptions) *site {
 	s := &site{lab: lab, steps: make(chan struct{}, 10)}
 	registry := core.NewRegistry()
 	must(t, registry.Handle("*", s.handle))
-	worker, err := consumer.LoadWorker(lab.ConfigFile, all.Transports(), consumer.WithHandlers(registry), consumer.WithLogger(slog.New(slog.DiscardHandler)))
+	worker, err := consumer.LoadWorker(lab.ConfigFile, all.Transports(), consumer.WithHandlers(registry),
+		consumer.WithDatabaseDrivers(postgres.Driver()), consumer.WithLogger(slog.New(slog.DiscardHandler)))
 	must(t, err)
 	opts.Prefix = prefix
 	handler, err := admin.NewHandler(worker.Client(), opts)
@@ -97,12 +99,20 @@ type script struct {
 	Say   string `json:"say,omitempty"` // becomes a log line, progress data and the result
 	Fail  string `json:"fail,omitempty"`
 	Retry string `json:"retry,omitempty"`
+	// Save becomes the checkpoint.
+	Save string `json:"save,omitempty"`
 }
 
 func (s *site) handle(ctx context.Context, job *core.Job) error {
 	var do script
 	if err := json.Unmarshal(job.Payload, &do); err != nil {
 		return core.Fail(err)
+	}
+	if do.Save != "" {
+		err := consumer.SaveCheckpointAndWait(ctx, do.Save)
+		if err != nil {
+			return err
+		}
 	}
 	for step := range do.Steps {
 		select {

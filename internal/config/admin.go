@@ -33,7 +33,8 @@ func adminKey() schema.Key {
 		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token with full access. Unless the address is loopback, it or tokens is required."},
 		{Name: "tokens", Doc: "Named tokens with limited rights.", Each: &schema.Key{Name: "name", Keys: []schema.Key{
 			{Name: "token", Type: schema.String(), Secret: true, Doc: "The bearer token."},
-			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate), string(access.Signal)), Doc: "What it may do. operate includes read and signal."},
+			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate), string(access.Signal), string(access.Support)), Doc: "What it may do. operate includes read and signal. support is read without the contents of jobs, and stands alone."},
+			{Name: "show", List: schema.NonEmpty(), Doc: "The fields that the scope support may see and filter by, such as payload.orderId or meta.tenantId."},
 			{Name: "processes", List: schema.Name(), Doc: "The processes that it may see and change. The default is all."},
 			{Name: "types", List: schema.NonEmpty(), Doc: "The job types or patterns that it may publish, follow and change. The default is all."},
 		}}},
@@ -67,6 +68,9 @@ func loadTokens(s section, main string) (tokens []access.Token) {
 		}
 		if child.has("types") {
 			token.Types = append([]string{}, getStrings(child, "types")...)
+		}
+		if child.has("show") {
+			token.Show = getStrings(child, "show")
 		}
 		warnOfShortToken(child)
 		tokens = append(tokens, token)

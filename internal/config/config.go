@@ -24,14 +24,17 @@ type Config struct {
 	Transports []processes.Endpoint // may hold passwords
 	Processes  []*Process
 	Handlers   []Handler
-	Admin      *Admin    // nil: no admin server
-	NotifyURL  string    // It is a secret. Empty means off.
-	Tracking   *Tracking // nil: off
-	State      *State    // nil: no state store
-	Workflows  Workflows
-	Schedules  []schedule.Schedule
-	Databases  []Database
-	Outbox     Outbox
+	Admin      *Admin // nil: no admin server
+	NotifyURL  string // It is a secret. Empty means off.
+
+	// NotifyOmitsDetails is set by notify.details: false.
+	NotifyOmitsDetails bool
+	Tracking           *Tracking // nil: off
+	State              *State    // nil: no state store
+	Workflows          Workflows
+	Schedules          []schedule.Schedule
+	Databases          []Database
+	Outbox             Outbox
 
 	// positions has the index of each process as it was loaded. A caller may have changed Processes since.
 	positions map[string]int

@@ -10,11 +10,13 @@ import (
 func notifyKey() schema.Key {
 	return schema.Key{Name: "notify", Doc: "Post a message when an incident of `consumer status` opens, gets worse or ends.", Keys: []schema.Key{
 		{Name: "url", Type: schema.Checked(CheckNotifyURL), Secret: true, Doc: "Webhook that takes JSON, such as that of Slack or Mattermost. An empty one turns it off."},
+		{Name: "details", Type: schema.Bool(), Default: true, Doc: "With false, a post names the kind of problem, its processes and its job type, but no job id, key or error."},
 	}}
 }
 
 func (l *loader) loadNotify() {
 	l.config.NotifyURL = get[string](l.root, "notify.url")
+	l.config.NotifyOmitsDetails = !get[bool](l.root, "notify.details")
 }
 
 // CheckNotifyURL accepts an HTTP URL and the empty text. Its error does not quote the URL, whose path is a secret.

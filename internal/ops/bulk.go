@@ -57,6 +57,9 @@ type bulk struct {
 	report   tracking.ActionReport
 	selected int
 	dead     []tracking.Ref // collected for one pass over the dead letters
+	// pending has the other jobs that are selected and not changed yet.
+	pending []tracking.Ref
+	erasure *erasure
 }
 
 // Apply retries, cancels or removes the selected jobs, oldest first. If ctx ends, it finishes its
@@ -75,12 +78,13 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 	if s.IDs == nil && selectsWaiting && action != ActionRetry {
 		inserts.ReviewAll(ctx, j.service, j.Tracker, s.Process)
 	}
-	b := &bulk{Jobs: j.DroppingCheckpoint(opts.DropCheckpoint), action: action, opts: opts}
+	b := &bulk{Jobs: j.DroppingCheckpoint(opts.DropCheckpoint), action: action, opts: opts, erasure: newErasure(j.service)}
 	if opts.DryRun {
 		err = b.count(ctx, s, q)
 	} else {
 		finished := logAction(ctx, j.service, string(action), opts.Limit, selectionAttr(s))
 		err = b.run(ctx, s)
+		b.report.Kept = b.erasure.kept(ctx)
 		finished(b.report, err)
 	}
 	if err == nil && b.report.Done+b.report.Failed == 0 && s.Process != "" {
@@ -141,7 +145,7 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 
 func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
 	err := b.each(ctx, s, func(refs []tracking.Ref) error {
-		var blocking, others []tracking.Ref
+		var blocking []tracking.Ref
 		for _, ref := range refs {
 			switch {
 			case ref.State == tracking.StateDead:
@@ -149,22 +153,35 @@ func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
 			case ref.BlocksKey && b.action == ActionRetry:
 				blocking = append(blocking, ref)
 			default:
-				others = append(others, ref)
+				b.pending = append(b.pending, ref)
 			}
 		}
 		err := b.resumeAll(ctx, blocking)
 		if err != nil {
 			return err
 		}
-		if err := b.change(ctx, others); err != nil || len(b.dead) < deadRound {
+		// Each round of a removal reads whole queues, so the rounds grow.
+		if b.action != ActionRemove || len(b.pending) >= min(b.report.Done, deadRound) {
+			err = b.changePending(ctx)
+		}
+		if err != nil || len(b.dead) < deadRound {
 			return err
 		}
 		return b.changeDead(ctx)
 	})
+	if err == nil {
+		err = b.changePending(ctx)
+	}
 	if err != nil {
 		return err
 	}
 	return b.changeDead(ctx)
+}
+
+func (b *bulk) changePending(ctx context.Context) error {
+	refs := b.pending
+	b.pending = nil
+	return b.change(ctx, refs)
 }
 
 // change acts on the records of one batch, even if ctx ends meanwhile.
@@ -189,7 +206,7 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 	case ActionCancel:
 		errs, err = b.CancelAll(ctx, refs)
 	case ActionRemove:
-		errs, err = b.RemoveAll(ctx, refs)
+		errs, err = b.erasure.remove(ctx, b.Tracker, refs)
 	}
 	return b.tally(refs, errs, err)
 }
@@ -223,6 +240,11 @@ func isBrokerError(err error) bool {
 const maxDetailBytes = 512
 
 func (b *bulk) skip(reason error) {
+	// A removal must not pass for complete while it may have left some of the jobs that it was meant for.
+	if b.action == ActionRemove && errors.Is(reason, tracking.ErrUnchecked) {
+		b.fail(1, fmt.Errorf("%w: select it by its id or another field, or narrow the filter by process or type", reason))
+		return
+	}
 	b.report.Skipped++
 	if b.report.Detail == "" {
 		b.report.Detail = errtext.Cut(reason.Error(), maxDetailBytes)
@@ -283,7 +305,7 @@ func selectionAttr(s tracking.Selection) slog.Attr {
 		{"where", s.Where}, {"typePattern", s.TypePattern},
 	} {
 		if field[1] != "" {
-			attrs = append(attrs, field[0], errtext.Cut(field[1], textBytes))
+			attrs = append(attrs, field[0], errtext.Cut(audit.Recorded(field[0], field[1]), textBytes))
 		}
 	}
 	if !s.Since.IsZero() {

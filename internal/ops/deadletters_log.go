@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -35,7 +36,7 @@ func deadFilterAttrs(f deadletter.Filter) []slog.Attr {
 	var attrs []slog.Attr
 	add := func(applies bool, name string, value any) {
 		if text, ok := value.(string); ok {
-			value = errtext.Cut(text, maxLoggedFilterBytes)
+			value = errtext.Cut(audit.Recorded(name, text), maxLoggedFilterBytes)
 		}
 		if applies {
 			attrs = append(attrs, slog.Any(name, value))

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -175,24 +176,46 @@ func (j *Jobs) SetState(ctx context.Context, id string, state tracking.State) er
 	return host.Errorf(tracking.ErrInvalid, "a job cannot be set to %q: use inactive to run it now, or discarded to cancel it", state)
 }
 
-// Remove cancels a job if it is unfinished, and deletes its record, log and dead letter.
+// Remove cancels a job if it is unfinished, and erases its record, log, checkpoint, dead letter and waiting message.
 func (j *Jobs) Remove(ctx context.Context, id string) error {
-	job, err := j.Resolve(ctx, id)
-	if err != nil && !errors.Is(err, tracking.ErrNotFound) { // Tracker.Remove waits for a new job
+	return j.remove(ctx, id, newErasure(j.service))
+}
+
+// RemoveAndExplain is Remove that also describes the copies that stay.
+func (j *Jobs) RemoveAndExplain(ctx context.Context, id string) (kept []string, _ error) {
+	e := newErasure(j.service)
+	err := j.remove(ctx, id, e)
+	return e.kept(ctx), err
+}
+
+func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
+	err := j.removeOnce(ctx, id, e)
+	if errors.Is(err, tracking.ErrWrongState) { // The job may have died or been published again since it was read.
+		return j.removeOnce(ctx, id, e)
+	}
+	return err
+}
+
+func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
+	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	ref, err := j.RefOf(ctx, id)
+	if err != nil {
 		return err
 	}
+	job, err := j.Tracker.Resolve(ctx, id)
 	if job.State == tracking.StateDead || job.Reason == tracking.ReasonLost {
-		_, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
+		_, err = j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			if err := letters.awaitNamed(ctx, filter); err != nil {
 				return 0, err
 			}
 			return deadletter.Purge(ctx, letters.Store, letters.Own(filter), deadletter.PurgeOptions{})
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return j.Tracker.Remove(ctx, id)
+	if err != nil {
+		return err
+	}
+	errs, _ := e.remove(ctx, j.Tracker, []tracking.Ref{ref}) // The job has the error of a store too.
+	return errs[0]
 }
 
 // withDeadLetter calls use, which returns the number of matches, with a filter for the job's dead

@@ -24,18 +24,27 @@ func envelopeWithMeta(job tracking.Job) (*core.Job, error) {
 	return core.Decode(fmt.Appendf(nil, `{"jobType":"-","meta":%s}`, job.Meta))
 }
 
+// envelopeOf returns the parts of a job by which the state store knows its checkpoint.
+func envelopeOf(job tracking.Job) (*core.Job, error) {
+	envelope, err := envelopeWithMeta(job)
+	if err != nil {
+		return nil, err
+	}
+	envelope.ID = job.ID
+	envelope.Type = job.Type
+	envelope.Payload = job.Payload
+	return envelope, nil
+}
+
 // withStoredCheckpoint shows how far an unfinished job has come.
 func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) tracking.Job {
 	if job.State.Finished() || job.Payload == nil || !mayLackCheckpoint(job) {
 		return job
 	}
-	envelope, err := envelopeWithMeta(job)
+	envelope, err := envelopeOf(job)
 	if err != nil {
 		return job
 	}
-	envelope.ID = job.ID
-	envelope.Type = job.Type
-	envelope.Payload = job.Payload
 	value, found := checkpoint.Stored(ctx, j.service, job.Process, envelope)
 	if found {
 		job.Checkpoint = value

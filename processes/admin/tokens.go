@@ -24,6 +24,9 @@ const (
 	ScopeOperate Scope = "operate"
 	// ScopeSignal approves or rejects the workflow steps that wait for a signal, and reads nothing.
 	ScopeSignal Scope = "signal"
+	// ScopeSupport is ScopeRead without payloads, meta, results, checkpoints, logs, keys and error texts,
+	// apart from Token.Show. It cannot be combined with another scope.
+	ScopeSupport Scope = "support"
 )
 
 // Token is a bearer token with limited rights.
@@ -33,6 +36,8 @@ type Token struct {
 	Scopes    []Scope
 	Processes []string // nil = all
 	Types     []string // job types or patterns; nil = all
+	// Show has the fields that ScopeSupport may see and filter by, such as "payload.orderId".
+	Show []string
 }
 
 // Tokens is a fixed set of named tokens. A nil set is empty.
@@ -42,7 +47,7 @@ type Tokens struct{ all []access.Token }
 func NewTokens(tokens ...Token) *Tokens {
 	set := &Tokens{}
 	for _, token := range tokens {
-		grant := access.Grant{Name: token.Name, Processes: slices.Clone(token.Processes), Types: slices.Clone(token.Types)}
+		grant := access.Grant{Name: token.Name, Processes: slices.Clone(token.Processes), Types: slices.Clone(token.Types), Show: slices.Clone(token.Show)}
 		for _, scope := range token.Scopes {
 			grant.Scopes = append(grant.Scopes, access.Scope(scope))
 		}
@@ -68,7 +73,7 @@ func (t *Tokens) check(main string, service *host.Service) error {
 	}
 	var errs []error
 	for _, fault := range access.Check(t.list(), main, processes) {
-		field := map[string]string{"token": "Secret", "scopes": "Scopes", "processes": "Processes", "types": "Types"}[fault.Key]
+		field := map[string]string{"token": "Secret", "scopes": "Scopes", "processes": "Processes", "types": "Types", "show": "Show"}[fault.Key]
 		errs = append(errs, &core.SetupError{Sentence: fmt.Sprintf("admin token %q: %s", fault.Token, strings.TrimSpace(field+" "+fault.Text))})
 	}
 	return errors.Join(errs...)

@@ -106,6 +106,8 @@ type Query struct {
 	Limit int
 	// Cursor is Next of the previous page.
 	Cursor string
+	// Where has conditions on the payload and meta, as in tracking.Query.
+	Where string
 }
 
 // Page lists the schedules of the config in its order, then the run-time schedules, oldest first.

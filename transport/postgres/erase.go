@@ -56,6 +56,10 @@ func (d *Driver) Erase(ctx context.Context, b core.Binding, e transport.Erasure)
 	for after := int64(0); after < last && err == nil; {
 		after, err = pass.page(ctx, after, last)
 	}
+	// The key of a job that its worker has just dropped would stay until its next turn.
+	if err == nil && b.IsKeyed() {
+		err = d.deleteEmptyKeys(ctx, b.Queue)
+	}
 	return pass.held, err
 }
 

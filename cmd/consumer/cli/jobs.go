@@ -19,7 +19,7 @@ func (p *program) jobsCommand() *cobra.Command {
 		p.jobsLogsCommand(),
 		p.jobsChangeCommand(jobsChange{"retry", "Run finished jobs again, or delayed jobs now", "Retry", "queued", ops.ActionRetry, (*ops.Jobs).Retry}),
 		p.jobsChangeCommand(jobsChange{"cancel", "Cancel waiting, delayed or running jobs", "Cancel", "cancelled", ops.ActionCancel, (*ops.Jobs).Cancel}),
-		p.jobsChangeCommand(jobsChange{"rm", "Cancel jobs and delete their records, logs and dead letters", "Remove", "removed", ops.ActionRemove, (*ops.Jobs).Remove}),
+		p.jobsChangeCommand(jobsChange{"rm", "Cancel jobs and erase their records, logs, dead letters and messages", "Remove", "removed", ops.ActionRemove, p.removeJob}),
 		p.jobsRescheduleCommand(),
 	)
 }

@@ -51,7 +51,7 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 	isUnseen := action.countsAtBroker && flags.yes
 	isLimit := !expected.Incomplete && !isUnseen
 	if expected.Done == 0 && isLimit {
-		p.change().Report(0, expected.Skipped, 0, nil)
+		p.change().Report(0, expected.Skipped, expected.Failed, nil)
 		return action.report(cmd, flags, expected, nil)
 	}
 	if expected.Skipped > 0 {
@@ -72,6 +72,11 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 		report.Skipped = expected.Skipped
 		report.Detail = cmp.Or(report.Detail, expected.Detail)
 	}
+	if report.Failed < expected.Failed && report.Done == expected.Done {
+		report.Failed = expected.Failed
+		report.Detail = expected.Detail
+	}
+	defer p.explainKept(report.Kept)
 	return action.report(cmd, flags, report, err)
 }
 

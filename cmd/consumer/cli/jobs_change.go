@@ -163,3 +163,16 @@ func (p *program) jobsRescheduleCommand() *cobra.Command {
 	}
 	return cmd
 }
+
+func (p *program) removeJob(jobs *ops.Jobs, ctx context.Context, id string) error { //nolint:revive // It has the form of a method of Jobs.
+	kept, err := jobs.RemoveAndExplain(ctx, id)
+	p.explainKept(kept)
+	return err
+}
+
+// explainKept names the copies that a removal has left.
+func (p *program) explainKept(kept []string) {
+	for _, note := range kept {
+		p.notice("%s", note)
+	}
+}

@@ -84,16 +84,3 @@ func (p *program) schedulesRunCommand() *cobra.Command {
 		return render(cmd, *output, job, func(w io.Writer, job publishedJob) { fmt.Fprintln(w, job.ID) })
 	})
 }
-
-func (p *program) schedulesRemoveCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "rm NAME", Aliases: []string{"delete"}, Short: "Delete a run-time schedule", Example: "  consumer schedules rm report-42",
-	}
-	output := addOutputFlag(cmd)
-	return p.onSchedule(cmd, func(ctx context.Context, service *host.Service, name string) error {
-		if err := scheduling.Delete(ctx, service, name); err != nil {
-			return err
-		}
-		return render(cmd, *output, removal{Removed: 1}, func(io.Writer, removal) {})
-	})
-}

@@ -36,10 +36,16 @@ func (p *program) schedulesListCommand() *cobra.Command {
 	addTypeFilterFlag(cmd, &q.Type, patternNote)
 	addSearchFlag(cmd, &q.Text, "in the name")
 	cmd.Flags().StringVar((*string)(&q.Source), "source", "", "config or runtime")
+	var filter contentFilter
+	filter.registerWhere(cmd, "schedules")
 	addStateFlag(cmd, &state, states)
 	addLimitFlag(cmd, &limit, 0, zeroMeansAll)
 	output := addOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		q.Where, err = filter.where()
+		if err != nil {
+			return err
+		}
 		if err := cmp.Or(checkLimit(limit), checkState(state, states)); err != nil {
 			return err
 		}

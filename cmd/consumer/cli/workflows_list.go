@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"math"
@@ -25,9 +26,15 @@ func (p *program) workflowsListCommand() *cobra.Command {
 	states := append(workflow.States(), stalledState, awaitingState)
 	addStateFlag(cmd, &state, states)
 	addSearchFlag(cmd, &q.Text, "in the id or name")
+	var filter contentFilter
+	filter.registerWhere(cmd, "workflows that have a step")
 	addLimitFlag(cmd, &limit, 50, zeroMeansAll)
 	output := addOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		q.Where, err = filter.where()
+		if err != nil {
+			return err
+		}
 		if err := cmp.Or(checkState(state, states), checkLimit(limit)); err != nil {
 			return err
 		}
@@ -41,16 +48,14 @@ func (p *program) workflowsListCommand() *cobra.Command {
 			q.Awaiting = true
 		}
 		return p.withWorkflows(func(workflows *workflow.Workflows) error {
-			all, more, err := collectPages(limit, func(cursor string, size int) ([]workflow.Status, string, error) {
-				q.Cursor = cursor
-				q.Limit = size
-				page, err := workflows.List(cmd.Context(), q)
-				return page.Workflows, page.Next, err
-			})
+			all, more, unchecked, err := collectWorkflows(cmd.Context(), workflows, q, limit)
 			if err != nil {
 				return err
 			}
 			err = render(cmd, *output, all, printWorkflows)
+			if unchecked > 0 {
+				p.notice("%s", uncheckedWorkflows(unchecked))
+			}
 			if more {
 				cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(limit, "workflow", "workflows"))
 			}
@@ -58,6 +63,23 @@ func (p *program) workflowsListCommand() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// collectWorkflows also counts the workflows that cannot be compared with q.Where.
+func collectWorkflows(ctx context.Context, workflows *workflow.Workflows, q workflow.Query, limit int) (all []workflow.Status, more bool, unchecked int, err error) {
+	all, more, err = collectPages(limit, func(cursor string, size int) ([]workflow.Status, string, error) {
+		q.Cursor = cursor
+		q.Limit = size
+		page, err := workflows.List(ctx, q)
+		unchecked += page.Unchecked
+		return page.Workflows, page.Next, err
+	})
+	return all, more, unchecked, err
+}
+
+func uncheckedWorkflows(n int) error {
+	return fmt.Errorf("%s cannot be compared with --where, because only tracking keeps the payloads of steps that have succeeded: "+
+		"select those by id, or by --state", counted(n, "workflow", "workflows"))
 }
 
 // collectPages follows cursors until it has limit items or the listing ends. 0 is no limit.

@@ -9,29 +9,36 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // removal is the report of workflows rm and schedules rm.
 type removal struct {
-	Removed int  `json:"removed"`
-	DryRun  bool `json:"dry_run,omitempty"`
+	Removed int      `json:"removed"`
+	DryRun  bool     `json:"dry_run,omitempty"`
+	Kept    []string `json:"kept,omitempty"`
 }
 
 type workflowRemovalFlags struct {
 	state       string
 	olderThan   time.Duration
 	dryRun, yes bool
+	filter      contentFilter
 }
 
 func (p *program) workflowsRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "rm {ID... | --state=STATE}", Aliases: []string{"remove"}, Short: "Delete workflows that have ended, with their results",
-		Long:    "Delete workflows that have ended, with their results.\n\nListed ids are deleted at once. With --state, the command shows the count and asks first.",
+		Use: "rm {ID... | --state=STATE | --where=FIELD=VALUE}", Aliases: []string{"remove"}, Short: "Delete workflows, with their results and the jobs of their steps",
+		Long: "Delete workflows, with their results and the jobs of their steps.\n\nListed ids are deleted at once. With a filter, the command shows the count and asks first.\n" +
+			"Only --where takes running workflows too. It cancels them without their cleanup steps.",
 		Example: "  consumer workflows rm video-7\n  consumer workflows rm --state=succeeded --older-than=1h --yes",
 	}
 	var flags workflowRemovalFlags
 	addStateFlag(cmd, &flags.state, endedWorkflowStates())
 	durationVar(cmd.Flags(), &flags.olderThan, "older-than", 0, "with --state: only those that ended at least this long ago")
+	flags.filter.registerWhere(cmd, "workflows that have a step")
 	addDryRunFlag(cmd, &flags.dryRun)
 	addYesFlag(cmd, &flags.yes)
 	output := addOutputFlag(cmd)
@@ -39,13 +46,23 @@ func (p *program) workflowsRemoveCommand() *cobra.Command {
 		if err := flags.check(ids); err != nil {
 			return err
 		}
-		return p.withWorkflows(func(workflows *workflow.Workflows) (err error) {
-			report := removal{DryRun: flags.dryRun}
-			if len(ids) > 0 {
-				report.Removed, err = removeWorkflows(cmd, workflows, ids)
-			} else {
-				report.Removed, err = p.removeAllWorkflows(cmd, workflows, flags)
+		return p.withServiceAndWorkflows(func(service *host.Service, workflows *workflow.Workflows) (err error) {
+			erased := ops.NewWorkflowRemoval(service, workflows)
+			matching := 0
+			switch {
+			case len(ids) > 0:
+				err = erased.Remove(cmd.Context(), ids)
+				err = errors.Join(append(erased.Refusals, err)...)
+			case len(flags.filter.conditions) > 0:
+				matching, err = p.removeMatchingWorkflows(cmd, workflows, erased, flags)
+			default:
+				matching, err = p.removeEndedWorkflows(cmd, workflows, erased, flags)
 			}
+			report := removal{Removed: erased.Removed, DryRun: flags.dryRun, Kept: erased.Kept(cmd.Context())}
+			if flags.dryRun {
+				report.Removed = matching
+			}
+			defer p.explainKept(report.Kept)
 			p.change().Count(report.Removed)
 			if err != nil && report.Removed == 0 {
 				return err
@@ -57,9 +74,14 @@ func (p *program) workflowsRemoveCommand() *cobra.Command {
 }
 
 func (f workflowRemovalFlags) check(ids []string) error {
+	where, err := f.filter.where()
 	switch {
-	case len(ids) == 0 && f.state == "":
-		return usageErrorf("workflows rm needs workflow ids or --state")
+	case err != nil:
+		return err
+	case where != "" && len(ids) > 0, where != "" && f.olderThan != 0:
+		return usageErrorf("--where cannot be combined with workflow ids or --older-than")
+	case len(ids) == 0 && f.state == "" && where == "":
+		return usageErrorf("workflows rm needs workflow ids or --state or --where")
 	case len(ids) > 0 && (f.state != "" || f.olderThan != 0 || f.dryRun):
 		return usageErrorf("workflow ids cannot be combined with --state, --older-than or --dry-run")
 	case f.olderThan < 0:
@@ -72,31 +94,55 @@ func endedWorkflowStates() []workflow.State {
 	return []workflow.State{workflow.Succeeded, workflow.Failed, workflow.Cancelled}
 }
 
-// removeWorkflows goes on after an error.
-func removeWorkflows(cmd *cobra.Command, workflows *workflow.Workflows, ids []string) (removed int, err error) {
-	var failures []error
-	for _, id := range ids {
-		if err := workflows.Remove(cmd.Context(), id); err != nil {
-			failures = append(failures, err)
-		}
+// removeEndedWorkflows passes over a workflow that has just been retried.
+func (p *program) removeEndedWorkflows(cmd *cobra.Command, workflows *workflow.Workflows, erased *ops.WorkflowRemoval, flags workflowRemovalFlags) (matching int, err error) {
+	ctx, state := cmd.Context(), workflow.State(flags.state)
+	err = workflows.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
+		matching += len(ids)
+		return nil
+	})
+	if err != nil || flags.dryRun || matching == 0 {
+		return matching, err
 	}
-	return len(ids) - len(failures), errors.Join(failures...)
-}
-
-func (p *program) removeAllWorkflows(cmd *cobra.Command, workflows *workflow.Workflows, flags workflowRemovalFlags) (removed int, err error) {
-	matching, err := workflows.RemoveAll(cmd.Context(), workflow.State(flags.state), flags.olderThan, true)
+	err = p.confirm(cmd, flags.yes, "Delete "+counted(matching, flags.state+" workflow", flags.state+" workflows"))
 	if err != nil {
 		return 0, err
 	}
-	if flags.dryRun || matching == 0 {
-		return matching, nil
+	p.change().Start()
+	return matching, workflows.EachEnded(ctx, state, flags.olderThan, func(ids []string) error { return erased.Remove(ctx, ids) })
+}
+
+// removeMatchingWorkflows returns an error if it may have left a workflow that meets --where.
+func (p *program) removeMatchingWorkflows(cmd *cobra.Command, workflows *workflow.Workflows, erased *ops.WorkflowRemoval, flags workflowRemovalFlags) (matching int, _ error) {
+	ctx := cmd.Context()
+	where, _ := flags.filter.where() // The flags have been checked.
+	found, _, unchecked, err := collectWorkflows(ctx, workflows, workflow.Query{State: workflow.State(flags.state), Where: where}, 0)
+	if err != nil {
+		return 0, err
 	}
-	question := "Delete " + counted(matching, flags.state+" workflow", flags.state+" workflows")
-	if err := p.confirm(cmd, flags.yes, question); err != nil {
+	var incomplete error
+	if unchecked > 0 {
+		incomplete = uncheckedWorkflows(unchecked)
+	}
+	if flags.dryRun || len(found) == 0 {
+		return len(found), incomplete
+	}
+	err = p.confirm(cmd, flags.yes, "Cancel and delete "+counted(len(found), "workflow", "workflows"))
+	if err != nil {
 		return 0, err
 	}
 	p.change().Start()
-	return workflows.RemoveAll(cmd.Context(), workflow.State(flags.state), flags.olderThan, false)
+	var ids []string
+	for _, status := range found {
+		err := workflows.Cancel(ctx, status.ID, true)
+		hasEnded := errors.Is(err, tracking.ErrWrongState) || errors.Is(err, tracking.ErrNotFound)
+		if err != nil && !hasEnded {
+			return 0, err
+		}
+		ids = append(ids, status.ID)
+	}
+	err = erased.Remove(ctx, ids)
+	return len(found), errors.Join(append(erased.Refusals, err, incomplete)...)
 }
 
 func printWorkflowRemoval(w io.Writer, r removal) {

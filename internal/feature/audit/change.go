@@ -73,7 +73,11 @@ func (c *Change) Caller() (caller Caller) {
 
 // Describe adds a member to the target, unless it has no value. Do not pass a payload.
 func (c *Change) Describe(name string, values ...string) {
-	text := strings.Join(values[:min(len(values), shownIDs)], ", ")
+	var shown []string
+	for _, value := range values[:min(len(values), shownIDs)] {
+		shown = append(shown, Recorded(name, value))
+	}
+	text := strings.Join(shown, ", ")
 	if len(values) > shownIDs {
 		text += fmt.Sprintf(" and %d more", len(values)-shownIDs)
 	}

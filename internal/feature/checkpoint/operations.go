@@ -74,3 +74,23 @@ func Keep(ctx context.Context, s *host.Service, process string, jobs []*core.Job
 	}
 	return nil
 }
+
+// Erase deletes the stored checkpoints of jobs that will not run again.
+func Erase(ctx context.Context, s *host.Service, process string, jobs []*core.Job) error {
+	shared, attached := host.Lookup[*sharedStore](s)
+	if !attached || s.StateConfig().State == nil {
+		return nil
+	}
+	st, err := shared.open()
+	if errors.Is(err, host.ErrEmbedded) { // Only the host that runs a job has its checkpoint then.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	keys := make([]string, len(jobs))
+	for i, job := range jobs {
+		keys[i] = keyOf(process, job)
+	}
+	return st.remove(ctx, keys)
+}

@@ -39,14 +39,14 @@ func Get(ctx context.Context, s *host.Service, name string) (status schedule.Sta
 // List returns a page of schedules. If the state store fails, it returns the error together with
 // the schedules of the config, whose state is then unknown.
 func List(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page, error) {
-	page, err := list(ctx, s, q)
+	page, err := listWhere(ctx, s, q)
 	if err != nil {
 		return page, err
 	}
 	return page, addFailures(ctx, s, page.Schedules)
 }
 
-// list is List without addFailures.
+// list is List without addFailures and q.Where.
 func list(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page, error) {
 	page, entries := schedule.Page{Schedules: []schedule.Status{}}, s.Config().Schedules
 	index, number, err := checkQuery(q)

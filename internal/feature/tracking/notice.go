@@ -27,5 +27,9 @@ func (n notifier) Notify(ctx context.Context, process string, cancelled *core.Jo
 	if err != nil {
 		return err
 	}
+	// The notice has the job's payload, so its record must not outlast that of the job.
+	if string(cancelled.Meta.Get("removeOnComplete")) == "true" {
+		_ = notice.Meta.Set("removeOnComplete", true) // A boolean always encodes.
+	}
 	return errors.Join(n.service.Publish(ctx, process, []core.Outgoing{{Job: notice}})...)
 }

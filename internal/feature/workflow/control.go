@@ -172,33 +172,30 @@ func (w *Workflows) Remove(ctx context.Context, id string) error {
 	return w.remove(ctx, h)
 }
 
-// RemoveAll deletes the workflows in a final state that ended at least minAge ago, and returns their number.
-func (w *Workflows) RemoveAll(ctx context.Context, state State, minAge time.Duration, dryRun bool) (removed int, err error) {
+// EachEnded visits the ids of the workflows in a final state that ended at least minAge ago, a page at a time.
+func (w *Workflows) EachEnded(ctx context.Context, state State, minAge time.Duration, visit func(ids []string) error) error {
 	if state == Running || !slices.Contains(States(), state) {
-		return 0, invalid("state must be succeeded, failed or cancelled, not %s", quote(string(state)))
+		return invalid("state must be succeeded, failed or cancelled, not %s", quote(string(state)))
 	}
 	st, err := w.open()
 	if err != nil {
-		return 0, err
+		return err
 	}
 	for q := (listing{state: state, limit: maxPage}); ; {
 		headers, _, err := st.headers(ctx, q)
 		if len(headers) == 0 {
-			return removed, err
+			return err
 		}
+		var ids []string
 		for _, h := range headers {
 			q.before = h.CreatedAt
-			if h.State != state || h.now.Sub(h.FinishedAt) < minAge {
-				continue
+			if h.State == state && h.now.Sub(h.FinishedAt) >= minAge {
+				ids = append(ids, h.ID)
 			}
-			if !dryRun {
-				err = w.remove(ctx, h)
-			}
-			if err == nil {
-				removed++
-			} else if !errors.Is(err, tracking.ErrWrongState) { // otherwise it has just been retried
-				return removed, err
-			}
+		}
+		err = visit(ids)
+		if err != nil {
+			return err
 		}
 	}
 }
@@ -209,7 +206,7 @@ func (w *Workflows) remove(ctx context.Context, h *header) error {
 		var e effects
 		e, err = st.remove(ctx, runs)
 		if e.refused() != "" {
-			return host.Errorf(tracking.ErrWrongState, "workflow %s is running: cancel it first", quote(h.ID))
+			return stillRunning(h.ID)
 		}
 		runs = e.deleting
 	}

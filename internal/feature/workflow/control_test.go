@@ -63,10 +63,10 @@ func TestRemoveAllTakesOnlyOldWorkflowsInAFinalState(t *testing.T) {
 		r.submit("old")
 		time.Sleep(time.Minute)
 		r.submit("young")
-		wantError(t, errorOf(r.w.RemoveAll(r.ctx, Running, 0, false)), host.ErrInvalid, "state must be")
+		wantError(t, errorOf(r.removeAll(Running, 0, false)), host.ErrInvalid, "state must be")
 		wantError(t, r.w.Remove(r.ctx, "running"), tracking.ErrWrongState, "cancel it first")
 		for _, dryRun := range []bool{true, false} {
-			removed, err := r.w.RemoveAll(r.ctx, Succeeded, time.Second, dryRun)
+			removed, err := r.removeAll(Succeeded, time.Second, dryRun)
 			must(t, err)
 			equal(t, "removed", removed, 1)
 		}
@@ -79,7 +79,7 @@ func TestRemoveAllStopsAtAFailedRemoval(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w")
 		r.w.store = unchangeableStore{r.w.store}
-		wantError(t, errorOf(r.w.RemoveAll(r.ctx, Succeeded, 0, false)), core.ErrUnavailable, "")
+		wantError(t, errorOf(r.removeAll(Succeeded, 0, false)), core.ErrUnavailable, "")
 	})
 }
 
@@ -154,4 +154,15 @@ func TestCountsLeaveOutTheJobsOfCancelledStepsUntilTheQueueIsIdle(t *testing.T) 
 		r.w.recount(r.ctx, "p", &unknown)
 		equal(t, "unknown counts", unknown, core.QueueStats{})
 	})
+}
+
+func (r *rig) removeAll(state State, minAge time.Duration, dryRun bool) (found int, err error) {
+	err = r.w.EachEnded(r.ctx, state, minAge, func(ids []string) (err error) {
+		found += len(ids)
+		for i := 0; i < len(ids) && err == nil && !dryRun; i++ {
+			err = r.w.Remove(r.ctx, ids[i])
+		}
+		return err
+	})
+	return found, err
 }

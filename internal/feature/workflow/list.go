@@ -115,6 +115,9 @@ func (w *Workflows) List(ctx context.Context, q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
+	if q.Where != "" {
+		return w.listWhere(ctx, q)
+	}
 	if q.Text != "" {
 		return w.search(ctx, st, selected, jobmatch.NewSearch(q.Text))
 	}

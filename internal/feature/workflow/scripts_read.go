@@ -100,7 +100,7 @@ func (s *scripts) indexes(ctx context.Context, run string, names []string) ([]in
 }
 
 func (s *scripts) steps(ctx context.Context, run string, indexes []int, wanted stepParts, visit func(storedStep) bool) error {
-	letters := "sp" + flag(wanted.attempt, "o") + flag(wanted.result, "r") + flag(wanted.needs, "e") + flag(wanted.added, "c") + flag(wanted.fallback, "f")
+	letters := "sp" + flag(wanted.attempt, "o") + flag(wanted.result, "r") + flag(wanted.needs, "e") + flag(wanted.added, "c") + flag(wanted.fallback, "f") + flag(wanted.job, "j")
 	// A reply can end within a step. values keeps that step's fields for the next reply.
 	var values []string
 	for len(indexes) > 0 {
@@ -147,6 +147,7 @@ func parseStep(r ref, letters string, values []string) storedStep {
 		StepStatus: p.status(r, stateOf(field('s'))),
 	}
 	s.revision = revisionOf(field('s'))
+	_, s.envelope, _ = strings.Cut(field('j'), " ")
 	s.hasFallback = field('f') != ""
 	s.Handled = strings.IndexByte(field('s'), 'h') == 1
 	s.setAttempt(parseLast(p, field('o')))

@@ -127,6 +127,7 @@ type Query struct {
 	Stalled  bool   // selects only the running workflows that no host can continue
 	Text     string // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
 	Awaiting bool   // selects only the running workflows with a step that waits for its signal
+	Where    string // conditions as in tracking.Query, which one step must meet; a call reads 1,000 workflows
 }
 
 // Page is one page of workflows.
@@ -136,6 +137,8 @@ type Page struct {
 	Next      string        `json:"next,omitempty" doc:"The cursor of the next page."`
 	Stalled   int           `json:"stalled" doc:"How many of the running workflows no host can continue."`
 	Awaiting  int           `json:"awaiting" doc:"How many of the running workflows have a step that waits for its signal."`
+
+	Unchecked int `json:"unchecked,omitempty" doc:"Workflows that are left out because the job of no step is stored, so where cannot be compared."`
 }
 
 // StepQuery selects the steps of a workflow. A step comes after those that it needs.

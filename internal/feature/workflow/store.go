@@ -372,7 +372,7 @@ type plan struct {
 func (p plan) isSignal() bool { return p.process == "" }
 
 // stepParts selects the optional parts of a storedStep.
-type stepParts struct{ attempt, result, needs, added, fallback bool }
+type stepParts struct{ attempt, result, needs, added, fallback, job bool }
 
 // storedStep is a step without the names of its needs and of its parent.
 type storedStep struct {
@@ -382,6 +382,8 @@ type storedStep struct {
 	needs, added  indexRanges
 	revision      int64
 	hasFallback   bool // a fallback needs it, or a step that has added it
+	// envelope is empty once the step has succeeded, unless it is a cleanup step.
+	envelope string
 }
 
 // nextCall returns how many of the items fit in one call.

@@ -212,6 +212,10 @@ func (s *stepRow) announceParts(tx *table.Tx, wanted stepParts) (bytes int) {
 		resultRows.Load(tx, s.resultKey())
 		bytes += s.ResultBytes
 	}
+	if wanted.job {
+		jobRows.Load(tx, jobRow{Run: s.Run, Step: s.Step})
+		bytes += s.JobBytes
+	}
 	if wanted.needs {
 		bytes += needBytes * s.NeedCount
 	}
@@ -230,6 +234,10 @@ func (s *stepRow) describe(tx *table.Tx, wanted stepParts) (step storedStep, fou
 	step.Handled = s.Phase == phaseHandled
 	if wanted.attempt {
 		step.setAttempt(s.lastAttempt())
+	}
+	if wanted.job {
+		row, _ := jobRows.Get(tx, jobRow{Run: s.Run, Step: s.Step})
+		step.envelope = row.Envelope
 	}
 	found = true
 	if s.showsResult(wanted) {

@@ -89,6 +89,12 @@ func (n *notifier) round(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
+	if n.service.Config().NotifyOmitsDetails {
+		// This keeps the details out of the stored entries too.
+		for i, problem := range summary.Problems {
+			summary.Problems[i] = status.WithoutDetails(problem)
+		}
+	}
 	n.hidden.update(ctx, n.ledger, status.Hidden(summary), now)
 	n.noteListed(summary, now)
 	others := n.follow(status.Without(summary, []string{status.KindNotifyFailing}).Problems, now)

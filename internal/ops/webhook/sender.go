@@ -60,6 +60,10 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 		if s.pausedUntil.After(deadline) || !wait.Sleep(ctx, time.Until(s.pausedUntil)) {
 			return
 		}
+		if s.ledger.service.Config().NotifyOmitsDetails {
+			// The entry may be from before the setting.
+			e.Problem = status.WithoutDetails(e.Problem)
+		}
 		err := s.poster.post(ctx, newMessage(e, event))
 		s.pausedUntil = time.Now().Add(postInterval)
 		if err == nil {

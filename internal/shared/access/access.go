@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
 // Scope is a group of routes that a token may use.
@@ -18,9 +19,11 @@ const (
 	Read    Scope = "read"
 	Operate Scope = "operate"
 	Signal  Scope = "signal"
+	// Support is Read without the contents of jobs. It is a restriction, so a token has no other scope beside it.
+	Support Scope = "support"
 )
 
-// Scopes returns all scopes.
+// Scopes returns the scopes that a token can combine.
 func Scopes() []Scope { return []Scope{Publish, Read, Operate, Signal} }
 
 // MainName is the name of the token that has full access.
@@ -33,6 +36,8 @@ type Grant struct {
 	Scopes    []Scope
 	Processes []string // nil = all
 	Types     []string // job types or patterns; nil = all
+	// Show has the fields of payloads and meta that the scope Support may see.
+	Show []string
 }
 
 // Full returns a grant with every right.
@@ -76,7 +81,7 @@ type Token struct {
 type Fault struct {
 	// Token is the name of the token.
 	Token string
-	Key   string // token, scopes, processes, types, or empty for the whole token
+	Key   string // token, scopes, processes, types, show, or empty for the whole token
 	Text  string // continues a sentence that starts with the key
 }
 
@@ -104,14 +109,26 @@ func Check(tokens []Token, main string, processes []string) (faults []Fault) {
 		}
 
 		if len(token.Scopes) == 0 {
-			add("scopes", "is empty; list some of publish, read, operate and signal")
+			add("scopes", "is empty; list some of publish, read, operate and signal, or support")
 		}
 		for _, scope := range token.Scopes {
-			if !slices.Contains(Scopes(), scope) {
-				add("scopes", "has the unknown scope %q; the scopes are publish, read, operate and signal", scope)
+			if scope != Support && !slices.Contains(Scopes(), scope) {
+				add("scopes", "has the unknown scope %q; the scopes are publish, read, operate, signal and support", scope)
 			}
 		}
 
+		if token.Has(Support) && token.Has(Scopes()...) {
+			add("scopes", "has support and another scope, which would show what support hides; use two tokens")
+		}
+		if len(token.Show) > 0 && !token.Has(Support) {
+			add("show", "applies only to the scope support")
+		}
+		for _, name := range token.Show {
+			_, err := jobmatch.ParseField(name)
+			if err != nil {
+				add("show", "is invalid: %s", err)
+			}
+		}
 		if token.Limited() && len(token.Processes) == 0 {
 			add("processes", "is empty; list some, or leave it out for all processes")
 		}

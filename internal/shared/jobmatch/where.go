@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -137,3 +138,8 @@ func (c Condition) Holds(payload, meta []byte) bool {
 
 // Key is the Field.KeyIn of every job that meets the condition.
 func (c Condition) Key() string { return keyOf(c.value) }
+
+// AllHold reports whether a job with this payload and meta meets every condition.
+func AllHold(conditions []Condition, payload, meta []byte) bool {
+	return !slices.ContainsFunc(conditions, func(c Condition) bool { return !c.Holds(payload, meta) })
+}

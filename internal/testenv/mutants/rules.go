@@ -73,8 +73,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "operation", bug: "a removal reports an error after it has succeeded", file: "internal/ops/jobs.go",
-			old: "return j.Tracker.Remove(ctx, id)",
-			new: "return cmp.Or(j.Tracker.Remove(ctx, id), core.ErrUnavailable)",
+			old: "return j.remove(ctx, id, newErasure(j.service))",
+			new: "return cmp.Or(j.remove(ctx, id, newErasure(j.service)), core.ErrUnavailable)",
 		},
 		{
 			says: "order", bug: "the last job of a key goes first", file: "core/sequencer.go",

@@ -111,7 +111,7 @@ func humaConfig(prefix string) huma.Config {
 	cfg.CreateHooks = nil
 	format := huma.Format{Marshal: marshalBody, Unmarshal: unmarshalBody}
 	cfg.Formats = map[string]huma.Format{"application/json": format, "json": format}
-	cfg.Transformers = []huma.Transformer{explainProblem}
+	cfg.Transformers = []huma.Transformer{explainProblem, applySupportView}
 	cfg.Servers = []*huma.Server{{URL: cmp.Or(prefix, "/")}}
 	cfg.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", qualifiedSchemaName)
 	cfg.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer"}}

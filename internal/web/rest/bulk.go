@@ -49,7 +49,7 @@ func (a *API) addBulk() {
 	for action, summary := range map[ops.Action]string{
 		ops.ActionRetry:  "Run the selected finished jobs again, and delayed or retrying ones now",
 		ops.ActionCancel: "Cancel the selected unfinished jobs",
-		ops.ActionRemove: "Cancel the selected jobs and delete their records and dead letters",
+		ops.ActionRemove: "Cancel the selected jobs and erase their records, dead letters and messages",
 	} {
 		op := operation(fmt.Sprint("POST /job-actions/", action), fmt.Sprint(action, "-jobs"), summary)
 		op.MaxBodyBytes = maxSelectionBytes

@@ -27,9 +27,10 @@ type info struct {
 
 type rights struct {
 	Token     string         `json:"token,omitempty" doc:"Its name. Absent if the server requires none."`
-	Scopes    []access.Scope `json:"scopes" nullable:"false" enum:"publish,read,operate,signal"`
+	Scopes    []access.Scope `json:"scopes" nullable:"false" enum:"publish,read,operate,signal,support"`
 	Processes []string       `json:"processes,omitempty" doc:"Absent if it is for all processes."`
 	Types     []string       `json:"types,omitempty" doc:"Job types or patterns. Absent if it is for all types."`
+	Show      []string       `json:"show,omitempty" doc:"The fields of payloads and meta that the scope support may see."`
 }
 
 type handler struct {
@@ -52,7 +53,10 @@ func (a *API) info(ctx context.Context, _ *none) (info, error) {
 	jobs, err := ops.JobsOf(a.service)
 	body := info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}
 	grant := grantOf(ctx)
-	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes, Types: grant.Types}
+	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes, Types: grant.Types, Show: grant.Show}
+	if supportViewOf(ctx) != nil {
+		body.Access.Scopes = []access.Scope{access.Support}
+	}
 	if store, shared, err := a.service.FleetStore(); err != nil {
 		body.Fleet = "off"
 		body.FleetReason = host.Masked(err)

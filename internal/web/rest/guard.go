@@ -50,9 +50,16 @@ func callerOf(r *http.Request) audit.Caller {
 func (a *API) guard(route string, rule rule, next http.HandlerFunc) http.HandlerFunc {
 	changes := !strings.HasPrefix(route, http.MethodGet+" ")
 	checked := func(w http.ResponseWriter, r *http.Request) {
-		if err := a.authorize(r, rule); err != nil {
+		r, err := admitSupport(r, route)
+		if err == nil {
+			err = a.authorize(r, rule)
+		}
+		if err != nil {
 			WriteProblem(w, statusOf(err), problemOf(err).Detail)
 			return
+		}
+		if supportViewOf(r.Context()) != nil {
+			w = &plainErrors{ResponseWriter: w}
 		}
 		next(w, r)
 	}

@@ -111,7 +111,7 @@ func (a *API) addJobs() {
 		func(ctx context.Context, jobs *ops.Jobs, in *retryInput) error {
 			return jobs.DroppingCheckpoint(in.DropCheckpoint).Retry(ctx, in.ID)
 		})
-	changeJob(a, operation("DELETE /jobs/{id}", "delete-job", "Cancel a job and delete its record"),
+	changeJob(a, untimed(operation("DELETE /jobs/{id}", "delete-job", "Cancel a job and erase it")),
 		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) error { return jobs.Remove(ctx, in.ID) })
 	changeJob(a, operation("PUT /jobs/{id}/state", "set-job-state", "Set a job's state"),
 		func(ctx context.Context, jobs *ops.Jobs, in *jobInput[stateChange]) error {

@@ -26,6 +26,7 @@ type listWriter struct {
 	unchecked  int    // set by the handler of a page of jobs
 
 	w       http.ResponseWriter
+	view    *supportView
 	buffer  bytes.Buffer
 	items   int
 	started bool // the status has been sent
@@ -50,7 +51,7 @@ func writeList(w http.ResponseWriter, r *http.Request, paged bool, fill func(con
 	ctx, cancel := context.WithTimeout(r.Context(), listTimeout)
 	defer cancel()
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(listTimeout + streamWriteTimeout)) // a user's middleware may not support it
-	out := &listWriter{w: w}
+	out := &listWriter{w: w, view: supportViewOf(ctx)}
 	if paged {
 		out.buffer.WriteString(`{"items":`)
 	}
@@ -71,7 +72,7 @@ func (l *listWriter) add(item any) error {
 	if l.items > 1 {
 		l.buffer.WriteByte(',')
 	}
-	if err := l.encode(item); err != nil || l.buffer.Len() < listBufferBytes {
+	if err := l.encode(l.view.visible(item)); err != nil || l.buffer.Len() < listBufferBytes {
 		return err
 	}
 	return l.flush()

@@ -171,6 +171,9 @@ func (a *API) documentRule(_ *huma.OpenAPI, op *huma.Operation) {
 	accepted := slices.DeleteFunc(access.Scopes(), func(scope access.Scope) bool {
 		return !access.Grant{Scopes: []access.Scope{scope}}.Has(r.scopes...)
 	})
+	if supportRoutes[route].reply != nil {
+		accepted = append(accepted, access.Support)
+	}
 	for _, scope := range accepted {
 		op.Security = append(op.Security, map[string][]string{"token": {string(scope)}})
 	}

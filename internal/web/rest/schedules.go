@@ -25,11 +25,12 @@ type scheduleList struct {
 
 type listSchedulesInput struct {
 	JobScope
-	Text   string `query:"q" doc:"Text in the name, in any case."`
-	Source string `query:"source" enum:"config,runtime"`
-	State  string `query:"state" enum:"active,paused"`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" doc:"The default is 100 more than the config has."`
-	Cursor string `query:"cursor" doc:"next_cursor of the previous page."`
+	Text   string   `query:"q" doc:"Text in the name, in any case."`
+	Where  []string `query:"where,explode" doc:"Exact conditions such as payload.orderId=4711 or meta.tenantId=acme. All must hold."`
+	Source string   `query:"source" enum:"config,runtime"`
+	State  string   `query:"state" enum:"active,paused"`
+	Limit  int      `query:"limit" minimum:"1" maximum:"1000" doc:"The default is 100 more than the config has."`
+	Cursor string   `query:"cursor" doc:"next_cursor of the previous page."`
 }
 
 // ScheduleDefinition has the keys of a schedule in the config. huma reads only exported embedded types.
@@ -91,7 +92,11 @@ func (a *API) addSchedules() {
 }
 
 func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (scheduleList, error) {
-	query := schedule.Query{Process: in.Process, Type: in.Type, Text: in.Text, Source: schedule.Source(in.Source), Limit: in.Limit, Cursor: in.Cursor}
+	where, err := joinWhere(in.Where)
+	if err != nil {
+		return scheduleList{}, err
+	}
+	query := schedule.Query{Process: in.Process, Type: in.Type, Text: in.Text, Where: where, Source: schedule.Source(in.Source), Limit: in.Limit, Cursor: in.Cursor}
 	if in.State != "" {
 		query.Paused = new(in.State == "paused")
 	}

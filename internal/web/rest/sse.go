@@ -141,7 +141,7 @@ func (e *eventWriter) send(id, name string, data any) bool {
 	if id != "" {
 		id = "id: " + id + "\n"
 	}
-	line, err := json.Marshal(data)
+	line, err := json.Marshal(supportViewOf(e.ctx).visible(data))
 	return err == nil && e.printf("%sevent: %s\ndata: %s\n\n", id, name, rawjson.ForTerminal(line))
 }
 

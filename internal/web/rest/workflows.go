@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // WorkflowPath is a workflow id in a route.
@@ -21,6 +22,7 @@ type listWorkflowsInput struct {
 	Stalled  bool           `query:"stalled" doc:"Only the running workflows that no host can continue."`
 	Awaiting bool           `query:"awaiting" doc:"Only the running workflows with a step that waits for its signal."`
 	Text     string         `query:"q" doc:"Text in the id or name, in any case. A page can be empty and still have a next."`
+	Where    []string       `query:"where,explode" doc:"Exact conditions such as payload.orderId=4711. One step must meet them all."`
 	Limit    int            `query:"limit" default:"50" minimum:"1" maximum:"1000"`
 	Cursor   string         `query:"cursor" doc:"next of the previous page."`
 }
@@ -88,7 +90,7 @@ func (a *API) addWorkflows() {
 			return w.Get(ctx, in.ID)
 		})
 	onWorkflows(a, untimed(operation("POST /workflows/{id}/retry", "retry-workflow", "Run a workflow's failed, cancelled and stalled steps again")), retryWorkflow)
-	onWorkflows(a, untimed(operation("DELETE /workflows/{id}", "delete-workflow", "Delete a workflow that has ended, and get its last status")), deleteWorkflow)
+	onWorkflows(a, untimed(operation("DELETE /workflows/{id}", "delete-workflow", "Delete a workflow that has ended, and get its last status")), a.deleteWorkflow)
 }
 
 // onWorkflows registers an operation that needs a state store and answers with JSON.
@@ -103,7 +105,11 @@ func onWorkflows[In, Out any](a *API, op huma.Operation, fn func(context.Context
 }
 
 func listWorkflows(ctx context.Context, w *workflow.Workflows, in *listWorkflowsInput) (workflow.Page, error) {
-	found, err := w.List(ctx, workflow.Query{State: in.State, Stalled: in.Stalled, Awaiting: in.Awaiting, Text: in.Text, Limit: in.Limit, Cursor: in.Cursor})
+	where, err := joinWhere(in.Where)
+	if err != nil {
+		return workflow.Page{}, err
+	}
+	found, err := w.List(ctx, workflow.Query{State: in.State, Stalled: in.Stalled, Awaiting: in.Awaiting, Text: in.Text, Where: where, Limit: in.Limit, Cursor: in.Cursor})
 	found.Workflows = list(found.Workflows)
 	return found, err
 }
@@ -119,12 +125,12 @@ func retryWorkflow(ctx context.Context, w *workflow.Workflows, in *retryWorkflow
 	return w.Get(ctx, in.ID)
 }
 
-func deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Status, error) {
+func (a *API) deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Status, error) {
 	status, err := w.Get(ctx, in.ID)
 	if err != nil {
 		return status, err
 	}
-	return status, w.Remove(ctx, in.ID)
+	return status, ops.RemoveWorkflow(ctx, a.service, in.ID)
 }
 
 func listSteps(ctx context.Context, w *workflow.Workflows, in *listStepsInput) (workflow.StepPage, error) {

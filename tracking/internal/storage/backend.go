@@ -37,6 +37,8 @@ type Backend interface {
 	// Events returns some events after a position, and the next position. The empty position is the
 	// end of the stream.
 	Events(ctx context.Context, after string) (events []Event, next string, err error)
+	// EraseErrors deletes the error texts from the events of some job ids. All events keep their positions.
+	EraseErrors(ctx context.Context, ids IDSet) error
 
 	// Scan lists the records in a range.
 	Scan(ctx context.Context, r Range) ([]Listed, error)

@@ -1,10 +1,10 @@
 // The entry point: navigation and the frame around every page.
 import { Confirmation, Toast } from "./components/actions.js";
 import { BulkProgress } from "./components/bulk.js";
-import { Alert, loaded, PageHeader } from "./components/display.js";
+import { Alert, loaded, Note, PageHeader } from "./components/display.js";
 import { FormDialog } from "./components/form.js";
 import { Icon } from "./components/icon.js";
-import { canRead, hasToken, rights, signedOut, signOut } from "./lib/api.js";
+import { canRead, hasToken, hidesContents, rights, signedOut, signOut } from "./lib/api.js";
 import { compact, sum } from "./lib/format.js";
 import { connection, every, useProcesses, useResource, useStatsStream } from "./lib/live.js";
 import { link, route } from "./lib/router.js";
@@ -117,6 +117,9 @@ function Frame() {
       ${!listsProblems && data?.tracking_down && html`<${Alert} title="The tracking store is not answering.">Jobs still run, but their records may be out of date.<//>`}
       ${!listsProblems && !offline && Boolean(fleet.error?.status) && html`<${Alert} title="The state store is not answering.">
         Hosts keep their last instructions. Their states, rates and history are unknown. <small>${fleet.error?.message}</small>
+      <//>`}
+      ${hidesContents(data?.access) && html`<${Note} tone="muted" title="The contents of jobs are hidden.">
+        ${data?.access.show && `Your token shows only ${data.access.show.join(", ")}.`}
       <//>`}
       ${loaded(data ? { data } : { error }, (info) => !lacksProcess && html`<${view} info=${forToken(info)} query=${query} fleet=${fleet} />`)}
       <${FormDialog} />

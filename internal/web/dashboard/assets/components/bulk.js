@@ -1,6 +1,6 @@
 // Actions on many jobs: they count, ask, show progress and can be stopped.
 import { path, request, requestLines } from "../lib/api.js";
-import { number, plural } from "../lib/format.js";
+import { capitalize, number, plural } from "../lib/format.js";
 import { stateLabel } from "../lib/job.js";
 import { Store } from "../lib/store.js";
 import { html } from "../lib/view.js";
@@ -44,7 +44,7 @@ export async function runBulk(bulk) {
   if (!steps.length) return `Nothing to ${verb.toLowerCase()}.${detailOf(counts)}`;
   const count = total(counts, doneOf);
   const title = `${verb} ${counts.some((c) => c.incomplete) ? "at least " : ""}${plural(count, noun)}${bulk.process ? ` of ${bulk.process}` : ""}`;
-  const skipped = total(counts, (c) => c.skipped);
+  const skipped = total(counts, (c) => c.skipped) + total(counts, (c) => c.failed);
   const leftOut = skipped ? ` ${number(skipped)} will be skipped.${detailOf(counts)}` : "";
   if (await confirmed(`${title}?`, byState(counts) + bulk.effect + leftOut, verb)) return execute({ ...bulk, steps }, title, count);
 }
@@ -90,7 +90,8 @@ async function execute({ steps, past, noun = "job" }, title, count) {
   }
   const [skipped, failed, left] = [total(reports, (r) => r.skipped), total(reports, (r) => r.failed), total(reports, (r) => r.left)];
   const notes = [skipped && `Skipped ${number(skipped)}.`, failed && `Failed on ${number(failed)}.`, left && `The broker still reports ${number(left)}.`];
-  const text = [`${past} ${done()}.`, ...notes].filter(Boolean).join(" ") + detailOf(reports);
+  const kept = reports.flatMap((r) => r.kept ?? []).map((note) => `${capitalize(note)}.`);
+  const text = [`${past} ${done()}.`, ...notes, ...kept].filter(Boolean).join(" ") + detailOf(reports);
   if (failed) throw new Error(text);
   return text;
 }

@@ -1,5 +1,5 @@
 // Filter controls. Their state is the URL, so a filtered view can be shared.
-import { rights } from "../lib/api.js";
+import { hidesContents, rights } from "../lib/api.js";
 import { compact } from "../lib/format.js";
 import { refresh } from "../lib/live.js";
 import { link, navigate, route } from "../lib/router.js";
@@ -30,9 +30,20 @@ export function Search({ name, label }) {
   return html`<input type="search" aria-label=${label} placeholder=${label} ...${useField(name)} />`;
 }
 
+/**
+ * A search in texts that the scope support cannot see.
+ * @param {{name: string, label: string}} props
+ */
+export function ContentSearch(props) {
+  return !hidesContents(rights.use()) && html`<${Search} ...${props} />`;
+}
+
 export function Where() {
-  return html`<input type="search" aria-label="Exact fields" placeholder="Exact: payload.orderId=4711" autocapitalize="off" spellcheck=${false}
-    title="Conditions on payload or meta, separated by spaces. All must hold." ...${useField("where")} />`;
+  const access = rights.use();
+  const field = useField("where");
+  if (hidesContents(access) && !access?.show) return null;
+  return html`<input type="search" aria-label="Exact fields" placeholder=${`Exact: ${access?.show?.[0] ?? "payload.orderId"}=4711`} autocapitalize="off" spellcheck=${false}
+    title="Conditions on payload or meta, separated by spaces. All must hold." ...${field} />`;
 }
 
 /**

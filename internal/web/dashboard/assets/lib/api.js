@@ -17,7 +17,10 @@ export const rights = new Store(/** @type {Access | undefined} */ (undefined));
 export const hasToken = () => sessionStorage.getItem(tokenKey) != null;
 
 /** @param {Access} access */
-export const canRead = ({ scopes }) => scopes.includes("read") || scopes.includes("operate");
+export const canRead = ({ scopes }) => scopes.includes("read") || scopes.includes("operate") || scopes.includes("support");
+
+/** @param {Access} [access] */
+export const hidesContents = (access) => Boolean(access?.scopes.includes("support"));
 
 /** @param {string} token */
 export async function signIn(token) {

@@ -4,7 +4,7 @@
 
 /**
  * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean, can_signal?: boolean}} Info
- * @typedef {{token?: string, scopes: string[], processes?: string[]}} Access
+ * @typedef {{token?: string, scopes: string[], processes?: string[], show?: string[]}} Access
  * @typedef {{info: Info, query: import("./router.js").Query, fleet: import("./live.js").Resource<Fleet>}} PageProps
  * @typedef {{at: string, scope?: string, processes: ProcessStats[]}} Stats
  * @typedef {{type: string, kind: string, processes: string[]}} Handler
@@ -118,7 +118,7 @@
  * @typedef {{process: string, limit: number, by?: string, keys: {key: string, running: number, waiting: number, postponed: number}[]}} Limit
  * @typedef {{
  *   done?: number, count?: number, skipped?: number, failed?: number, left?: number,
- *   detail?: string, states?: Record<string, number>, incomplete?: boolean,
+ *   detail?: string, states?: Record<string, number>, incomplete?: boolean, kept?: string[],
  * }} ActionReport
  */
 

@@ -1,6 +1,7 @@
 import { Alert, Badge, Empty, loaded, Note, PageHeader, Time } from "../components/display.js";
 import { Filters, Search, Tabs } from "../components/filters.js";
 import { Pager, rowsInUse, table } from "../components/table.js";
+import { hidesContents } from "../lib/api.js";
 import { number } from "../lib/format.js";
 import { every, useResource } from "../lib/live.js";
 import { withQuery } from "../lib/router.js";
@@ -68,7 +69,7 @@ const columns = [
 ];
 
 /** @param {PageProps} props */
-export function AuditPage({ query: { kind = "change", q, cursor } }) {
+export function AuditPage({ info, query: { kind = "change", q, cursor } }) {
   /** @type {Resource<Page<Entry> & {shared: boolean, error?: string}>} */
   const page = useResource(withQuery("audit", { kind, q, cursor, limit: "25" }), (ageMs) => reloadDue(ageMs) && !rowsInUse());
   const { data } = page;
@@ -79,7 +80,7 @@ export function AuditPage({ query: { kind = "change", q, cursor } }) {
       Without a shared state store, the list ends with a restart and lacks other hosts and commands. Their logs have every entry.
     <//>`}
     <${Tabs} name="kind" current=${kind} tabs=${tabs} />
-    <${Filters}><${Search} name="q" label="Search caller, action or target" /><//>
+    ${!hidesContents(info.access) && html`<${Filters}><${Search} name="q" label="Search caller, action or target" /><//>`}
     <section class="card">
       ${loaded(page, ({ items }) => (items.length ? table(items, (e) => e.id, columns) : html`
         <${Empty} icon="audit" title=${q ? "No entry matches" : "No entries"}>This list updates by itself.<//>`))}

@@ -1,7 +1,7 @@
 import { Action, Dialog } from "../components/actions.js";
 import { runBulk } from "../components/bulk.js";
 import { Alert, Badge, Empty, Facts, Json, loaded, Loading, PageHeader, Time } from "../components/display.js";
-import { asBody, CauseFilter, Choice, Filters, Search, Tabs, Where } from "../components/filters.js";
+import { asBody, CauseFilter, Choice, ContentSearch, Filters, Search, Tabs, Where } from "../components/filters.js";
 import { JsonField, openForm, parseField } from "../components/form.js";
 import { checkboxes, Pager, table } from "../components/table.js";
 import { path, request } from "../lib/api.js";
@@ -133,7 +133,7 @@ export function DeadLettersPage({ info, query }) {
     <${PageHeader} title="Dead letters" subtitle="Jobs that run again only when you replay them."><button onClick=${refresh}>Refresh</button><//>
     <${Tabs} name="process" current=${process} tabs=${processes.map((p) => ({ value: p.process, label: p.process, count: p.dead }))} />
     <${Filters}>
-      <${Search} name="error" label="Search errors" />
+      <${ContentSearch} name="error" label="Search errors" />
       <${Search} name="type" label="Type, such as order.*" />
       <${Where} />
       <${Choice} name="reason" label="Reason" options=${reasons} />

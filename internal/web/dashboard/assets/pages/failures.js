@@ -3,7 +3,7 @@ import { runBulk } from "../components/bulk.js";
 import { Alert, Empty, loaded, Note, PageHeader, Time } from "../components/display.js";
 import { Choice, Filters, Search } from "../components/filters.js";
 import { table } from "../components/table.js";
-import { path } from "../lib/api.js";
+import { hidesContents, path, rights } from "../lib/api.js";
 import { capitalize, number, plural, unknown } from "../lib/format.js";
 import { refresh, useProcesses, useResource } from "../lib/live.js";
 import { link, withQuery } from "../lib/router.js";
@@ -30,8 +30,10 @@ function replay({ id: cause, process, type, cause: text }, tracking) {
 }
 
 /** @type {(page: string, group: FailureGroup, count: number, state?: string) => import("../lib/view.js").Children} */
-const countLink = (page, { id, process }, count, state) =>
-  count ? html`<a href=${link(page, { process, cause: id, state })}>${number(count)}</a>` : number(count);
+const countLink = (page, { id, process, type }, count, state) => {
+  const group = hidesContents(rights.value) ? { type } : { cause: id };
+  return count ? html`<a href=${link(page, { process, ...group, state })}>${number(count)}</a>` : number(count);
+};
 
 /** @param {Pick<PageProps, "info" | "query"> & {report: FailureReport}} props */
 function Groups({ info, query, report }) {

@@ -1,14 +1,15 @@
 import { Action, perform } from "../components/actions.js";
 import { emptyQueue, runBulk } from "../components/bulk.js";
 import { Empty, JobState, loaded, Note, PageHeader, Time } from "../components/display.js";
-import { asBody, CauseFilter, Choice, Filters, Search, Tabs, Where } from "../components/filters.js";
+import { asBody, CauseFilter, Choice, ContentSearch, Filters, Tabs, Where } from "../components/filters.js";
 import { openForm, SelectField } from "../components/form.js";
 import { NewJob } from "../components/new-job.js";
 import { checkboxes, Pager, rowsInUse, table } from "../components/table.js";
+import { hidesContents } from "../lib/api.js";
 import { errorSummary, jsonText, plural, sum } from "../lib/format.js";
 import { attemptCount, isScheduled, isWaiting, priorities, stateLabel, states } from "../lib/job.js";
 import { useProcesses, useResource } from "../lib/live.js";
-import { link, withQuery } from "../lib/router.js";
+import { link, navigate, withQuery } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
@@ -114,7 +115,7 @@ function TrackedJobs({ query, processes, readOnly, allProcesses }) {
   return html`
     <${Tabs} name="state" current=${query.state ?? ""} tabs=${tabs} />
     <${Filters}>
-      <${Search} name="q" label="Search id, payload, meta or error" />
+      <${ContentSearch} name="q" label="Search id, payload, meta or error" />
       <${Where} />
       <${Choice} name="process" label="Process" options=${processes} />
       <${Choice} name="type" label="Type" options=${types.data} />
@@ -124,6 +125,14 @@ function TrackedJobs({ query, processes, readOnly, allProcesses }) {
     <${JobList} query=${query} readOnly=${readOnly} />`;
 }
 
+/** This stands in for the search, which the scope support cannot use. */
+const openByID = () => openForm({
+  title: "Open a job",
+  label: "Open",
+  fields: html`<label>Job id<input name="id" required autofocus /></label>`,
+  submit: async ({ id }) => void navigate("job", { id }),
+});
+
 /** @param {PageProps} props */
 export function JobsPage({ info, query }) {
   const processes = useProcesses()?.map((p) => p.process);
@@ -131,6 +140,7 @@ export function JobsPage({ info, query }) {
   return html`
     <${PageHeader} title="Jobs" subtitle=${meaning ?? "Jobs of all hosts."}>
       ${!info.read_only && processes && html`<button onClick=${() => chooseQueue(processes, query.process)}>Empty a queue</button>`}
+      ${hidesContents(info.access) && info.tracking && html`<button onClick=${openByID}>Open by id</button>`}
       ${info.can_publish && processes && html`<${NewJob} processes=${processes} tracking=${info.tracking} />`}
     <//>
     ${info.tracking ? html`<${TrackedJobs} query=${query} processes=${processes} readOnly=${info.read_only} allProcesses=${!info.access.processes} />` : html`

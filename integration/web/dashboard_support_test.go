@@ -1,0 +1,44 @@
+//go:build browser
+
+package web
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+)
+
+func (b browser) testSupport(t *testing.T) {
+	s := customerSite(t, e2e.Open(t, "Redis"), orderedQueues+", concurrency_limit: {limit: 5, by: payload.email}", "")
+	s.addCustomer()
+	p := b.open(s, "jobs")
+	p.signIn("support")
+	p.see(".note", "Your token shows only payload.orderId")
+	for _, page := range [][2]string{
+		{"", "problem of the kind"}, {"jobs?where=payload.orderId%3D4711", "rescheduled"}, {"job?id=dead", "4711"}, {"workflows", "ended"},
+		{"workflow?id=flow", "approve"}, {"dead-letters?process=play", "oldest first"}, {"history", "History"}, {"hosts", "busy"},
+		{"processes", "(hidden "}, {"schedules", "yearly"}, {"audit", "cancel-jobs"}, {"failures", "largest first"},
+	} {
+		p.visit(page[0])
+		p.see("main", page[1])
+		p.seeCount(".loading", 0)
+		text := p.eval("document.body.innerHTML")
+		wrong := regexp.MustCompile(marker + "|Could not|undefined|NaN").FindString(text)
+		if wrong != "" {
+			t.Errorf("page %q shows %q", page[0], wrong)
+		}
+		name, _, _ := strings.Cut(page[0], "?")
+		p.checkAccessibility(cmp.Or(name, "overview"))
+	}
+	p.press(`td a[href*="dead-letters"]`, "")
+	p.press("td button", "mail")
+	p.see("dialog", "4711")
+	p.visit("jobs")
+	p.press("button", "Open by id")
+	p.keys("[name=id]", "", "retrying\r")
+	p.see("main", "Why it waits")
+	s.expect("GET /api/v1/audit?kind=refused", "", `{"items":[]}`)
+}

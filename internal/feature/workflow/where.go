@@ -1,0 +1,81 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// listWhere is List for a query with conditions. It filters one page of the largest size.
+func (w *Workflows) listWhere(ctx context.Context, q Query) (Page, error) {
+	where, limit := q.Where, cmp.Or(q.Limit, 50)
+	conditions, err := jobmatch.ParseWhere(where)
+	if err != nil {
+		return Page{}, invalid("where: %s", err)
+	}
+	q.Where = ""
+	q.Limit = maxPage
+	page, err := w.List(ctx, q)
+	found := []Status{}
+	for _, status := range page.Workflows {
+		if len(found) == limit {
+			page.Next = strconv.FormatInt(found[limit-1].CreatedAt.UnixMicro(), 10)
+			break
+		}
+		meets, err := w.meets(ctx, status.ID, where, conditions)
+		switch {
+		case meets:
+			found = append(found, status)
+		case errors.Is(err, tracking.ErrUnchecked):
+			page.Unchecked++
+		case err != nil && !errors.Is(err, tracking.ErrNotFound):
+			return Page{}, err
+		}
+	}
+	page.Workflows = found
+	return page, err
+}
+
+// meets reports whether the job of a step meets the conditions, whose text is where. A workflow drops the
+// job of a step that has succeeded, so the tracking record stands in for that. The error is
+// tracking.ErrUnchecked if no job is stored in either place.
+func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jobmatch.Condition) (meets bool, _ error) {
+	h, err := w.header(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	var dropped []string
+	hasCompared := false
+	err = w.scan(ctx, h.run, allIndexes(h), stepParts{job: true}, func(s storedStep) bool {
+		job, missing := core.Decode([]byte(s.envelope))
+		if missing == nil {
+			hasCompared = true
+			meets = jobmatch.AllHold(conditions, job.Payload, job.Meta.JSON())
+		} else if !s.Signal {
+			dropped = append(dropped, s.JobID)
+		}
+		return !meets
+	})
+	for ids := range slices.Chunk(dropped, tracking.MaxSelectedIDs) {
+		if meets || err != nil || w.tracker == nil {
+			break
+		}
+		err = w.tracker.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]tracking.Ref) error {
+			meets = true
+			return nil
+		}, func(reason error) {
+			isUnknown := errors.Is(reason, tracking.ErrNotFound) || errors.Is(reason, tracking.ErrUnchecked)
+			hasCompared = hasCompared || !isUnknown
+		})
+	}
+	if err == nil && !meets && !hasCompared && len(dropped) > 0 {
+		return false, tracking.ErrUnchecked
+	}
+	return meets, err
+}

@@ -1,0 +1,34 @@
+package redisstore
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+var replaceEvents = loadScript("replace_events")
+
+// EraseErrors starts again if another erasure has changed one of its entries meanwhile.
+func (s *store) EraseErrors(ctx context.Context, ids storage.IDSet) error {
+	stream := s.prefix + keyEvents
+	for {
+		entries, err := s.client.XRange(ctx, stream, "-", "+").Result()
+		var args []any
+		for _, entry := range entries {
+			var events []storage.Event
+			data, _ := entry.Values[streamField].(string)
+			unreadable := codec.Decode(data, &events, storage.EventsLayout)
+			if unreadable == nil && ids.EraseErrors(events) {
+				args = append(args, entry.ID, data, codec.Encode(nil, &events, storage.EventsLayout))
+			}
+		}
+		if len(args) == 0 {
+			return err
+		}
+		isComplete, err := replaceEvents.Run(ctx, s.client, []string{stream}, args...).Bool()
+		if isComplete || err != nil {
+			return err
+		}
+	}
+}

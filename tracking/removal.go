@@ -1,0 +1,240 @@
+package tracking
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// Removal is the removal of some jobs that can no longer start. Until Finish, their records keep their
+// states and contents, so the filter that has selected them finds them again after an interruption.
+// Meanwhile the caller deletes their copies outside the tracking store. It is not safe for concurrent use.
+type Removal struct {
+	tracker *Tracker
+	// refs and errs have an element for each job. A job with an error takes no further part.
+	refs []Ref
+	errs []error
+	// markers has the cancellations of each job id, and met the ids for which Covers has seen a message.
+	markers map[string]*marker
+	met     map[string]bool
+	// queued is the result of Queued.
+	queued map[string]time.Time
+	// interrupted has the record keys of EachInterrupted.
+	interrupted []string
+	failed      storage.IDSet
+}
+
+// RefOf selects one job for BeginRemoval. It waits a moment for a job that a worker has yet to record.
+func (t *Tracker) RefOf(ctx context.Context, id string) (Ref, error) {
+	e, err := t.change(ctx, id, anyRecord, func(*edit, time.Time) error { return nil })
+	if err != nil {
+		return Ref{}, err
+	}
+	return refOf(&e.record, false), nil
+}
+
+// BeginRemoval cancels the unfinished publishes of selected jobs, and frees their unique keys. It refuses a
+// job that has become a dead letter since, because the caller has not deleted that.
+func (t *Tracker) BeginRemoval(ctx context.Context, refs []Ref) (*Removal, error) {
+	r := &Removal{tracker: t, markers: map[string]*marker{}, met: map[string]bool{}, queued: map[string]time.Time{}, failed: storage.IDSet{}}
+	for part := range slices.Chunk(refs, selectBatch) {
+		edits, errs, err := t.editAll(ctx, part, t.retract)
+		if err != nil {
+			return nil, err
+		}
+		for i, e := range edits {
+			r.add(part[i], e, errs[i])
+		}
+		t.announceCancelled(ctx, edits...)
+		err = t.freeAllKeys(ctx, edits, errs)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// retract is cancel that changes nothing which a filter compares.
+func (t *Tracker) retract(e *edit, ref Ref, now time.Time) error {
+	if e.State == StateDead && ref.State != StateDead {
+		return wrongState(&e.record)
+	}
+	err := e.checkUnlocked(now)
+	if err != nil || !e.unfinished() {
+		return err
+	}
+	t.cancelPublishes(e, now)
+	e.Cancelled = e.Cancelled || !e.State.Finished()
+	e.changed = true
+	return nil
+}
+
+// add takes a copy of a retracted record, and makes it look cancelled for those who are told of it.
+func (r *Removal) add(ref Ref, e *edit, refusal error) {
+	// A worker that drops the job changes its state, which must not stop the removal.
+	ref.byState = false
+	r.refs = append(r.refs, ref)
+	r.errs = append(r.errs, refusal)
+	if refusal != nil {
+		return
+	}
+	if e.Error != "" || len(e.Attempts) > 1 || slices.ContainsFunc(e.Attempts, Attempt.mayFail) {
+		r.failed[ref.ID] = true
+	}
+	if e.State != StateComplete && !e.StartedAt.IsZero() {
+		r.interrupted = append(r.interrupted, ref.key)
+	}
+	for _, p := range e.publishes {
+		if !p.stale() {
+			continue
+		}
+		// These strings would keep the whole stored record in memory.
+		p.queue = strings.Clone(p.queue)
+		p.uniqueKey = ""
+		p.uniqueIn = ""
+		m := cmp.Or(r.markers[ref.ID], &marker{floor: e.floor})
+		m.cancelled = append(m.cancelled, p)
+		r.markers[ref.ID] = m
+		r.queued[ref.Process] = later(r.queued[ref.Process], p.runAt)
+	}
+	e.markCancelled(time.Now())
+	// A notice of the cancellation has the payload, so its record must not stay.
+	e.removeOnComplete = true
+}
+
+func (a Attempt) mayFail() bool { return a.Outcome != core.OutcomeSuccess }
+
+// Queued returns the processes whose queues may have messages of the jobs, each with the latest due time.
+func (r *Removal) Queued() map[string]time.Time { return r.queued }
+
+// Covers reports whether a message in the queue of a process is one of the jobs. A later publish of its id is not.
+func (r *Removal) Covers(process string, job *core.Job) bool {
+	m := r.markers[job.ID]
+	if m == nil {
+		return false
+	}
+	s := r.tracker.undelivered(process, job)
+	// This also recognises a foreign job that a worker holds.
+	s.redelivered = true
+	covers, _ := m.cancels(&s)
+	if covers {
+		r.met[strings.Clone(job.ID)] = true
+	}
+	return covers
+}
+
+// EachInterrupted visits the jobs that have started and not succeeded, in bounded batches. Other stores
+// may have their checkpoints or errors.
+func (r *Removal) EachInterrupted(ctx context.Context, visit func([]Job) error) error {
+	for keys := range slices.Chunk(r.interrupted, r.tracker.options.loadBatch()) {
+		records, err := r.tracker.loadKeys(ctx, keys)
+		if err != nil {
+			return err
+		}
+		var jobs []Job
+		for _, loaded := range records {
+			jobs = append(jobs, loaded.job())
+		}
+		err = visit(jobs)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Finish erases the records, their logs, and the errors in their events. cleared names the processes whose
+// queues no longer have a message that Covers accepts. It returns one error per job, and the error of a store.
+func (r *Removal) Finish(ctx context.Context, cleared ...string) ([]error, error) {
+	err := r.tracker.eraseErrors(ctx, r.failed)
+	var positions []int
+	for i, refusal := range r.errs {
+		if refusal == nil {
+			positions = append(positions, i)
+		}
+	}
+	for part := range slices.Chunk(positions, selectBatch) {
+		errs := slices.Repeat([]error{err}, len(part))
+		if err == nil {
+			errs, err = r.eraseRecords(ctx, part, cleared)
+		}
+		for i, position := range part {
+			// A job can have removed itself on completion meanwhile.
+			if !errors.Is(errs[i], ErrNotFound) {
+				r.errs[position] = errs[i]
+			}
+		}
+	}
+	return r.errs, err
+}
+
+func (r *Removal) eraseRecords(ctx context.Context, positions []int, cleared []string) ([]error, error) {
+	refs := make([]Ref, len(positions))
+	for i, position := range positions {
+		refs[i] = r.refs[position]
+		// The record may show a later publish by now, and must still learn which messages are gone.
+		refs[i].anyPublish = true
+	}
+	_, errs, err := r.tracker.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+		if slices.Contains(cleared, ref.Process) {
+			r.noteGone(e)
+		}
+		if ref.isSupersededIn(e) {
+			return publishedAgain(ref.ID)
+		}
+		e.markCancelled(now)
+		e.erase(now)
+		return nil
+	})
+	return errs, err
+}
+
+// noteGone keeps the erased messages from being subtracted from the size of their queue. Their
+// cancellations stay, because an outbox or a failover can bring a message back.
+func (r *Removal) noteGone(e *edit) {
+	m := r.markers[e.ID]
+	if m == nil {
+		return
+	}
+	for i := range e.publishes {
+		p := &e.publishes[i]
+		isCovered := slices.ContainsFunc(m.cancelled, func(own publish) bool { return own.matches(&p.identity) })
+		// This ends the cancellation of a foreign job, so its message must have been seen.
+		isGone := !p.foreign || r.met[e.ID]
+		if p.stale() && isCovered && isGone {
+			p.finished = true
+			e.changed = true
+			e.settleOutstanding(p.revision)
+		}
+	}
+}
+
+// erase is remove that also drops what callers of Wait could still read.
+func (e *edit) erase(now time.Time) {
+	if e.Reason != core.ReasonCancelled {
+		e.Error = ""
+	}
+	if e.State == StateComplete && e.Result != nil {
+		e.Reason = ReasonResultNotStored
+		e.Error = "the job has been removed"
+	}
+	e.Result = nil
+	e.earlierResult = nil
+	for i := range e.publishes {
+		e.publishes[i].uniqueKey = ""
+	}
+	e.remove(now)
+}
+
+func (t *Tracker) eraseErrors(ctx context.Context, ids storage.IDSet) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	return storeError(t.store.EraseErrors(ctx, ids))
+}
