@@ -55,6 +55,7 @@ type ScheduleStatus = schedule.Status
 //	Paused  *bool
 //	Limit   int    // Limit defaults to 100 more than the config has.
 //	Cursor  string // Cursor is Next of the previous page.
+//	Where   string // Where has conditions on the payload and meta, as in tracking.Query.
 type ScheduleQuery = schedule.Query
 
 // SchedulePage is one page of [Client.Schedules].

@@ -47,6 +47,7 @@ const (
 //	Stalled  bool          // selects only the running workflows that no host can continue
 //	Text     string        // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
 //	Awaiting bool          // selects only the running workflows with a step that waits for its signal
+//	Where    string        // conditions as in tracking.Query, which one step must meet; a call reads 1,000 workflows
 type WorkflowQuery = workflow.Query
 
 // WorkflowPage is one page of [Client.Workflows].
@@ -58,6 +59,7 @@ type WorkflowQuery = workflow.Query
 //	Next      string                // The cursor of the next page.
 //	Stalled   int                   // How many of the running workflows no host can continue.
 //	Awaiting  int                   // How many of the running workflows have a step that waits for its signal.
+//	Unchecked int                   // Workflows that are left out because the job of no step is stored, so where cannot be compared.
 type WorkflowPage = workflow.Page
 
 // StepStatus describes a step of a workflow.

@@ -152,16 +152,28 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 }
 
 // Remove cancels a job if it is unfinished, and deletes its record and log. It does not
-// delete a dead letter or a message.
+// delete a dead letter or any other copy; see BeginRemoval.
 func (t *Tracker) Remove(ctx context.Context, id string) error {
-	ref, err := t.RefOf(ctx, id)
-	if err != nil {
-		return err
+	// The record stays until its unique keys are free, so that a failed call can be repeated.
+	for freed := false; ; freed = true {
+		e, err := t.change(ctx, id, anyRecord, func(e *edit, now time.Time) error {
+			err := t.cancel(e, now)
+			if err == nil && (freed || !t.needsRelease(e)) {
+				e.remove(now)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		t.announceCancelled(ctx, e)
+		if e.removed {
+			return nil
+		}
+		if err := t.release(ctx, e); err != nil {
+			return err
+		}
 	}
-	// The caller looks after a dead letter, so the job may die meanwhile.
-	ref.State = StateDead
-	errs, _ := t.RemoveAll(ctx, []Ref{ref}) // The job has the error of the store too.
-	return errs[0]
 }
 
 // FreeUniqueKeysWith sets the function that frees the unique key of a cancelled job. Workers,

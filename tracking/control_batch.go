@@ -89,11 +89,37 @@ func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
 // RemoveAll is Remove for a batch of selected jobs, with the results of CancelAll. It refuses a job
 // that has become a dead letter since, because the caller has not deleted that.
 func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
-	removal, err := t.BeginRemoval(ctx, refs)
+	edits, errs, err := t.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+		if e.State == StateDead && ref.State != StateDead {
+			return wrongState(&e.record)
+		}
+		err := t.cancel(e, now)
+		if err == nil && !t.needsRelease(e) {
+			e.remove(now)
+		}
+		return err
+	})
 	if err != nil {
-		return slices.Repeat([]error{err}, len(refs)), err
+		return errs, err
 	}
-	return removal.Finish(ctx)
+	t.announceCancelled(ctx, edits...)
+	// The other records stay until their unique keys are free, so that a failed call can be repeated.
+	keysErr := t.freeAllKeys(ctx, edits, errs)
+	var freed []Ref
+	var positions []int
+	for i, e := range edits {
+		if errs[i] == nil && !e.removed {
+			freed, positions = append(freed, refOf(&e.record, false)), append(positions, i)
+		}
+	}
+	_, later, err := t.changeAll(ctx, freed, func(e *edit, _ Ref, now time.Time) error {
+		e.remove(now)
+		return nil
+	})
+	for i, err := range later {
+		errs[positions[i]] = err
+	}
+	return errs, cmp.Or(keysErr, err)
 }
 
 // freeAllKeys frees the unique keys of cancelled jobs. It stores each error in errs and returns one.

@@ -87,6 +87,8 @@ func (e *erasure) eraseMessages(ctx context.Context, name string, due time.Time,
 			e.undeletable[name] = due
 		}
 		if !errors.Is(err, errors.ErrUnsupported) {
+			// The removal of one job in Go or over REST has no report for the note.
+			e.service.Logger().Warn("tracking.message_not_erased", "process", name, "error", host.Masked(err))
 			e.note("the messages of %s cannot be erased: %s", name, host.Masked(err))
 		}
 		return false, nil

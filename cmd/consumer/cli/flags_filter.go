@@ -22,14 +22,14 @@ type contentFilter struct {
 func (f *contentFilter) register(cmd *cobra.Command) {
 	addTypeFilterFlag(cmd, &f.jobType, patternNote)
 	addSearchFlag(cmd, &f.search, "in the id, type or error, or in a value of the payload or meta")
-	f.registerWhere(cmd, "jobs")
+	f.registerWhere(cmd, "")
 	addSinceFlag(cmd, &f.since, "")
 	cmd.Flags().Var(&f.until, "until", "only those before this time, written as for --since")
 }
 
 // registerWhere adds only --where.
-func (f *contentFilter) registerWhere(cmd *cobra.Command, what string) {
-	cmd.Flags().StringArrayVar(&f.conditions, "where", nil, "only "+what+" with exactly this `FIELD=VALUE`, such as payload.orderId=4711 or meta.tenantId=acme; repeatable")
+func (f *contentFilter) registerWhere(cmd *cobra.Command, note string) {
+	cmd.Flags().StringArrayVar(&f.conditions, "where", nil, withNote("only those with exactly this `FIELD=VALUE`, such as payload.orderId=4711 or meta.tenantId=acme; repeatable", note))
 }
 
 // where checks the conditions of --where and joins them.

@@ -37,7 +37,7 @@ func (p *program) schedulesListCommand() *cobra.Command {
 	addSearchFlag(cmd, &q.Text, "in the name")
 	cmd.Flags().StringVar((*string)(&q.Source), "source", "", "config or runtime")
 	var filter contentFilter
-	filter.registerWhere(cmd, "schedules")
+	filter.registerWhere(cmd, "")
 	addStateFlag(cmd, &state, states)
 	addLimitFlag(cmd, &limit, 0, zeroMeansAll)
 	output := addOutputFlag(cmd)

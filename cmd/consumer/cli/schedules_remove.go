@@ -22,7 +22,7 @@ func (p *program) schedulesRemoveCommand() *cobra.Command {
 	}
 	var filter contentFilter
 	var yes bool
-	filter.registerWhere(cmd, "schedules")
+	filter.registerWhere(cmd, "")
 	addYesFlag(cmd, &yes)
 	output := addOutputFlag(cmd)
 	removeNamed := p.onSchedule(cmd, func(ctx context.Context, service *host.Service, name string) error {

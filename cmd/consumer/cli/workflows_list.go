@@ -27,7 +27,7 @@ func (p *program) workflowsListCommand() *cobra.Command {
 	addStateFlag(cmd, &state, states)
 	addSearchFlag(cmd, &q.Text, "in the id or name")
 	var filter contentFilter
-	filter.registerWhere(cmd, "workflows that have a step")
+	filter.registerWhere(cmd, "in the job of one step")
 	addLimitFlag(cmd, &limit, 50, zeroMeansAll)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {

@@ -38,7 +38,7 @@ func (p *program) workflowsRemoveCommand() *cobra.Command {
 	var flags workflowRemovalFlags
 	addStateFlag(cmd, &flags.state, endedWorkflowStates())
 	durationVar(cmd.Flags(), &flags.olderThan, "older-than", 0, "with --state: only those that ended at least this long ago")
-	flags.filter.registerWhere(cmd, "workflows that have a step")
+	flags.filter.registerWhere(cmd, "in the job of one step")
 	addDryRunFlag(cmd, &flags.dryRun)
 	addYesFlag(cmd, &flags.yes)
 	output := addOutputFlag(cmd)
