@@ -163,7 +163,7 @@ func TestCommandsCountAndAsk(t *testing.T) {
 	l.command("jobs cancel --state=dead --yes", 2, "does not apply")
 	l.command("jobs cancel --all", 2, "cancel 5 jobs (5 delayed): add --yes")
 	l.command("jobs retry --all --dry-run", 0, "5 jobs (5 delayed) would be queued")
-	l.command("jobs rm --search=J0 --yes", 0, "1 job removed", `"msg":"audit.change"`, `"search":"J0"`)
+	l.command("jobs rm --search=J0 --yes", 0, "1 job removed", `"msg":"audit.change"`, `"search":"…"`)
 
 	declined := l.StartTerminal(24, 120, nil, "empty", "--process=play")
 	declined.Shows(limit, "Delete 4 jobs of play? [y/N]")

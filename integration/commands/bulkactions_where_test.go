@@ -38,7 +38,7 @@ func TestWhereSelectsJobsExactly(t *testing.T) {
 	l.command("jobs cancel --where= --process=play --yes", 2, "not a condition")
 	l.command("jobs cancel --where payload.orderId= --yes", 2, "is empty")
 	l.command("jobs cancel other0 --where payload.orderId=4711 --yes", 0, "0 jobs cancelled, 1 skipped")
-	l.command("jobs cancel --where payload.orderId=4711 --where meta.tenant=acme --yes", 0, "1 job cancelled", `"where":`, "meta.tenant=acme")
+	l.command("jobs cancel --where payload.orderId=4711 --where meta.tenant=acme --yes", 0, "1 job cancelled", `"where":"payload.orderId=…, meta.tenant=…"`)
 	l.awaitCount(tracking.StateDiscarded, 1)
 
 	if body := a.call("GET /jobs?where=payload.orderId=4711&where=meta.tenant=acme-eu", "", 200, "python0"); strings.Count(body, `"id"`) != 1 {
@@ -52,7 +52,10 @@ func TestWhereSelectsJobsExactly(t *testing.T) {
 	a.call("POST /job-actions/cancel", `{"where":[],"all":true}`, 422, "where")
 	a.call("POST /job-actions/cancel", `{"where":[""],"all":true}`, 400, "not a condition")
 	a.call("POST /job-actions/cancel", `{"where":["meta.tenant=acme"]}`, 200, `"done":1,"skipped":0`)
-	l.want(2, 1)(l.client.RemoveJobs(t.Context(), tracking.Selection{Where: "payload.orderId=4711"}, everything))
+	report, err := l.client.RemoveJobs(t.Context(), tracking.Selection{Where: "payload.orderId=4711"}, everything)
+	if err != nil || report.Done != 2 || report.Skipped != 0 || report.Failed != 1 {
+		t.Errorf("got %+v, %v; want 2 done and 1 failed", report, err)
+	}
 
 	l.Edit("[payload.orderId]", "[orderId]")
 	l.command("jobs ls", 78, "tracking.index", "not a field")

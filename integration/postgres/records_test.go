@@ -181,7 +181,8 @@ func TestACancelledJobCountsAgainOnceItsRecordIsDeleted(t *testing.T) {
 		kept := l.Publish("--delay=1h")
 		l.Command("jobs", "cancel", kept)
 		l.DB.Exec("DELETE FROM consumer_tracking_records WHERE id <> ?", kept)
-		if stats := l.Stats(); *stats.Delayed != 2 {
+		// The removed job has no message that could count again.
+		if stats := l.Stats(); *stats.Delayed != 1 {
 			t.Errorf("the statistics are %s", stats)
 		}
 	})

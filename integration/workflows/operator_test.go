@@ -222,7 +222,11 @@ processes: {p: {transport: redis, queue: p}}
 		s.awaitState(id, consumer.WorkflowFailed)
 	}
 	host.Stop(patience)
+	// With this config, the removal leaves the record and the dead letter of the step, as an expiry would.
+	whole := s.ReadConfig()
+	s.Edit("tracking: {transport: redis}", "", "queue: p}", "queue: other}")
 	s.Command("workflows", "rm", "removed")
+	s.Configure(whole)
 	const reason = `step "a" of workflow "removed" would not run, because the workflow is no longer stored`
 	code, stdout, stderr := s.Run(s.Binary, "dlq", "replay", "--process=p", "--yes")
 	if code != 1 || !strings.Contains(stdout+stderr, "1 job replayed") || !strings.Contains(stderr, reason) {

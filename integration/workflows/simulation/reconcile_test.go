@@ -233,7 +233,15 @@ func TestFinishedWorkflowsCanBeRemoved(t *testing.T) {
 			dryRun bool
 			want   int
 		}{{workflow.Failed, 0, false, 0}, {workflow.Succeeded, 2 * time.Minute, false, 0}, {workflow.Succeeded, 0, true, 1}, {workflow.Succeeded, time.Second, false, 1}} {
-			if removed, err := s.workflows.RemoveAll(t.Context(), c.state, c.minAge, c.dryRun); err != nil || removed != c.want {
+			removed := 0
+			err := s.workflows.EachEnded(t.Context(), c.state, c.minAge, func(ids []string) error {
+				removed += len(ids)
+				if c.dryRun || len(ids) == 0 {
+					return nil
+				}
+				return s.workflows.Remove(t.Context(), ids[0])
+			})
+			if err != nil || removed != c.want {
 				t.Errorf("%+v: removed %d: %v", c, removed, err)
 			}
 		}
