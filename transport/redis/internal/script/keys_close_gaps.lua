@@ -1,6 +1,6 @@
 -- Closes the gaps that keys_erase.lua has left in a group, and deletes the group if it is empty.
 -- KEYS erasures keys…   ARGV group   Returns 1 if the call must be repeated, or else 0.
-local erasures, name = KEYS[1], ARGV[1]
+local name = ARGV[1]
 local group = load_groups({name})[1]
 -- Renumbering copies a group, and makes concurrent erasures read the queue again. So both must be small.
 local step, max_queue = 500, 10000
@@ -36,8 +36,8 @@ local function renumber()
 	if is_too_large or count == #fields then
 		return
 	end
-	redis.call('HSET', erasures, 'renumbered', whole(now_us))
-	redis.call('PEXPIRE', erasures, 60000)
+	redis.call('HSET', KEYS[1], 'renumbered', whole(now_us))
+	redis.call('PEXPIRE', KEYS[1], 60000)
 	call_all('HSET', keyed.jobs, moved)
 	call_all('HDEL', keyed.jobs, {unpack(fields, count + 1)})
 	group.last = group.first + count - 1
