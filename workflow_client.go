@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // WorkflowStatus describes a workflow.
@@ -47,6 +48,7 @@ const (
 //	Stalled  bool          // selects only the running workflows that no host can continue
 //	Text     string        // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
 //	Awaiting bool          // selects only the running workflows with a step that waits for its signal
+//	Where    string        // conditions as in tracking.Query, which one step must meet; a call reads 1,000 workflows
 type WorkflowQuery = workflow.Query
 
 // WorkflowPage is one page of [Client.Workflows].
@@ -58,6 +60,7 @@ type WorkflowQuery = workflow.Query
 //	Next      string                // The cursor of the next page.
 //	Stalled   int                   // How many of the running workflows no host can continue.
 //	Awaiting  int                   // How many of the running workflows have a step that waits for its signal.
+//	Unchecked int                   // Workflows that are left out because the job of no step is stored, so where cannot be compared.
 type WorkflowPage = workflow.Page
 
 // StepStatus describes a step of a workflow.
@@ -197,9 +200,10 @@ func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts Workflow
 	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, opts) })
 }
 
-// RemoveWorkflow deletes a workflow with its results. One that is running is tracking.ErrWrongState.
+// RemoveWorkflow deletes a workflow with its results, and removes the jobs of its steps.
+// One that is running is tracking.ErrWrongState.
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Remove(ctx, id) })
+	return c.useService(func(service *host.Service) error { return ops.RemoveWorkflow(ctx, service, id) })
 }
 
 func (c *Client) changeWorkflow(operation func(*workflow.Workflows) error) error {
