@@ -78,7 +78,7 @@ func collectWorkflows(ctx context.Context, workflows *workflow.Workflows, q work
 }
 
 func uncheckedWorkflows(n int) error {
-	return fmt.Errorf("%s cannot be compared with --where, because only tracking keeps the payloads of steps that have succeeded: "+
+	return fmt.Errorf("%s cannot be compared with --where, because results are stored, but no payload of a step: "+
 		"select those by id, or by --state", counted(n, "workflow", "workflows"))
 }
 

@@ -382,7 +382,7 @@ type storedStep struct {
 	needs, added  indexRanges
 	revision      int64
 	hasFallback   bool // a fallback needs it, or a step that has added it
-	// envelope is empty once the step has succeeded, unless it is a cleanup step.
+	// envelope is empty once the step has succeeded, unless it is a cleanup step or has returned a result.
 	envelope string
 }
 

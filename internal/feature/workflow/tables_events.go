@@ -70,7 +70,9 @@ func (w *openWorkflow) succeed(s *node, e event) {
 	if e.value != "" {
 		s.setResult(w.tx, e.value)
 	}
-	if !s.isCleanup() { // a retry may repeat a cleanup step
+	// A retry may repeat a cleanup step. A result stays with its job, by which an erasure finds it.
+	identifiesResult := e.value != "" && !s.Condition.cleansUp()
+	if !s.isCleanup() && !identifiesResult {
 		s.JobBytes = 0
 		w.spentJobs = append(w.spentJobs, s.jobKey())
 	}

@@ -43,16 +43,17 @@ func (w *Workflows) listWhere(ctx context.Context, q Query) (Page, error) {
 }
 
 // meets reports whether the job of a step meets the conditions, whose text is where. A workflow drops the
-// job of a step that has succeeded, so the tracking record stands in for that. The error is
-// tracking.ErrUnchecked if no job is stored in either place.
+// job of a step that has succeeded without a result, so the tracking record stands in for that. The error is
+// tracking.ErrUnchecked if the workflow has results, such as those of signals, but no job is stored in either place.
 func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jobmatch.Condition) (meets bool, _ error) {
 	h, err := w.header(ctx, id)
 	if err != nil {
 		return false, err
 	}
 	var dropped []string
-	hasCompared := false
-	err = w.scan(ctx, h.run, allIndexes(h), stepParts{job: true}, func(s storedStep) bool {
+	var hasCompared, hasResults bool
+	err = w.scan(ctx, h.run, allIndexes(h), stepParts{job: true, result: true}, func(s storedStep) bool {
+		hasResults = hasResults || len(s.Result) > 0
 		job, missing := core.Decode([]byte(s.envelope))
 		if missing == nil {
 			hasCompared = true
@@ -74,7 +75,7 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 			hasCompared = hasCompared || !isUnknown
 		})
 	}
-	if err == nil && !meets && !hasCompared && len(dropped) > 0 {
+	if err == nil && !meets && !hasCompared && hasResults && len(dropped) > 0 {
 		return false, tracking.ErrUnchecked
 	}
 	return meets, err

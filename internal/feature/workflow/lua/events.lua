@@ -10,7 +10,7 @@ local events, WIDTH = {select(3, ...)}, 8
 
 local ENDINGS = {dead = State.DEAD, crashed = State.DEAD, failed = State.FAILED, cancelled = State.CANCELLED}
 
-local function succeed(w, s, skipped)
+local function succeed(w, s, skipped, result)
   if skipped ~= '' then
     w.version = math.max(w.version, Version.BRANCHES)
     for index in skipped:gmatch('%d+') do
@@ -18,7 +18,9 @@ local function succeed(w, s, skipped)
       budget = budget - 1
     end
   end
-  if not isCleanup(s) then remove(w, Field.JOB .. s.id) end -- a retry may repeat a cleanup step
+  -- A retry may repeat a cleanup step. A result stays with its job, by which an erasure finds it.
+  local identifiesResult = result ~= '' and not cleansUp(s)
+  if not isCleanup(s) and not identifiesResult then remove(w, Field.JOB .. s.id) end
   remove(w, Field.LEASE .. s.id)
   finish(w, s, State.SUCCEEDED)
 end
@@ -41,7 +43,7 @@ local function applyEvent(w, s, rev, owner, kind, detail, ended, value)
   if kind == 'succeeded' and isActive(s) then -- the success of any copy counts
     if ended ~= '' then put(w, Field.ATTEMPT .. s.id, ended) end
     if value ~= '' then put(w, Field.RESULT .. s.id, value) end
-    return succeed(w, s, detail)
+    return succeed(w, s, detail, value)
   end
   if kind == 'started' or kind == 'unstarted' then return applyEarlyReport(w, s, owner, kind) end
 

@@ -57,7 +57,7 @@ local function hasFinalParent(w, s)
   return parent > 0 and isFinal(peek(w, parent))
 end
 
--- mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
+-- mayRepeat is for a step that has succeeded. Among those that clean up, only a cleanup step still has its job. Nothing would
 -- release it again under a parent that is final, and its fallback has been skipped.
 local function mayRepeat(w, s)
   if not cleansUp(s) or isSignal(s) or fieldOf(w, s, Field.JOB) == '' then return false end

@@ -1,0 +1,20 @@
+package workflow
+
+import "testing"
+
+func TestAFilterFindsAResultWithoutTheRecordsOfTheSteps(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		for id, result := range map[string]string{"with-result": `"Ann"`, "without": ""} {
+			step := newStep("a")
+			step.Job.Payload = []byte(`{"customer":7}`)
+			r.submit(id, step)
+			r.end(eventSucceeded, result)
+		}
+		r.w.tracker = nil
+		page, err := r.w.List(r.ctx, Query{State: Succeeded, Where: "payload.customer=7"})
+		must(t, err)
+		equal(t, "workflows that cannot be compared", page.Unchecked, 0)
+		equal(t, "matches", len(page.Workflows), 1)
+		equal(t, "id", page.Workflows[0].ID, "with-result")
+	})
+}
