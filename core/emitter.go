@@ -70,6 +70,9 @@ func (m *emitter) emitFinished(t *task) {
 		ev.Cost = t.cost
 		ev.Wait = t.waited
 		ev.Delay = d.Delay
+		if d.Error != "" && !t.abandoned { // An abandoned handler may still change its job.
+			ev.HandlerPayload = t.handlerJob.Payload
+		}
 		if d.Reason == ReasonHeld { // It has no next run.
 			ev.Delay = 0
 		}

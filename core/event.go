@@ -54,6 +54,10 @@ type Event struct {
 	Status    Status
 	Risks     []Risk
 	Waiters   []Waiter // EventFinished has one if the job was postponed for a Wait
+
+	// HandlerPayload is the payload as middleware has left it, for example decrypted. EventFinished has it if the
+	// handler has returned an error, whose text may quote it.
+	HandlerPayload []byte
 }
 
 // ReasonSpared is the Event.Reason of a failed run whose job keeps its attempt, as behind an open

@@ -24,6 +24,9 @@ type sealed struct {
 // Encrypt is middleware for Client.Use.
 func (k Keyring) Encrypt(next consumer.PublishFunc) consumer.PublishFunc {
 	return func(ctx context.Context, jobs []consumer.NewJob) error {
+		if k.Keys[k.Current] == nil {
+			return fmt.Errorf("the keyring lacks key %q", k.Current)
+		}
 		for _, job := range jobs {
 			plain, err := k.open(job.Payload) // A copy of a stored payload is already sealed.
 			if err != nil {

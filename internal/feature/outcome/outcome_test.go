@@ -41,6 +41,9 @@ func (s *site) start() (*sim.Host, *sim.Store) {
 		switch {
 		case job.Type == "ok":
 			return nil
+		case job.Type == "encrypted":
+			job.Payload = []byte(`{"name":"Confidential"}`)
+			return core.Fail(errors.New("no mailbox for Confidential"))
 		case strings.HasPrefix(job.Type, "die"):
 			return core.Fail(fmt.Errorf("order 4711 of %q is unknown", "someone"))
 		}
@@ -209,4 +212,14 @@ func TestClockOfAHostDoesNotMatter(t *testing.T) {
 	if len(merged) != 1 || now.Sub(merged[0].Dead[0].At) != 61*time.Second {
 		t.Errorf("got %+v, want a death 61 s ago", merged)
 	}
+}
+
+func TestACauseLacksTheValuesOfADecryptedPayload(t *testing.T) {
+	onSite(t, "{}", func(s *site) {
+		s.start()
+		s.push("encrypted", "a")
+		failures := s.read()["encrypted"]
+		s.want("the cause of the job", failures.Dead[0].Cause, "no mailbox for <*>")
+		s.want("the cause of the count", failures.Deaths[0].Cause, "no mailbox for <*>")
+	})
 }

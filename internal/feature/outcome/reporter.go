@@ -121,7 +121,11 @@ func failureOf(e *core.Event) Failure {
 	}
 	failure.JobID = keptText(e.Job.ID)
 	failure.Attempt = e.Job.Attempt
-	failure.payload = bytes.Clone(e.Job.Payload[:min(len(e.Job.Payload), maxPayloadBytes)])
+	payload := e.HandlerPayload
+	if payload == nil {
+		payload = e.Job.Payload
+	}
+	failure.payload = bytes.Clone(payload[:min(len(payload), maxPayloadBytes)])
 	if workflow.IsStepID(e.Job.ID) {
 		failure.Workflow = keptText(e.Job.Meta.String("workflowId"))
 	}

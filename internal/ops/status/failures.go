@@ -42,7 +42,7 @@ func deadJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	all, err := f.failures()
 	for _, record := range all {
 		i := slices.IndexFunc(record.Dead, func(job outcome.Failure) bool { return f.isStillDead(ctx, record.Process, job) })
-		if i >= 0 {
+		if i >= 0 && !f.areDeadLettersOfOtherTypes(ctx, record) {
 			problems = append(problems, f.deathProblem(record, record.Dead[i]))
 		}
 	}
@@ -102,6 +102,24 @@ func (f *facts) isStillDead(ctx context.Context, process string, job outcome.Fai
 	}
 	q := f.queueOf(process)
 	return q.Dead == nil || *q.Dead > 0
+}
+
+// areDeadLettersOfOtherTypes reports whether the dead jobs of a type have been removed, while their process still has
+// others. A missing record alone proves nothing, so the records must account for every dead letter.
+func (f *facts) areDeadLettersOfOtherTypes(ctx context.Context, record *outcome.Failures) bool {
+	latest := record.Dead[0]
+	_, gone := f.trackedState(ctx, record.Process, latest.JobID)
+	letters := f.queueOf(record.Process).Dead
+	if !gone || letters == nil || time.Since(latest.At) < countLag || !f.keepsDeadLetters(record.Process) {
+		return false
+	}
+	tracker, _ := host.Lookup[*tracking.Tracker](f.service)
+	own, err := tracker.Counts(ctx, record.Process, record.Type)
+	if err != nil || own[tracking.StateDead] > 0 {
+		return false
+	}
+	all, err := tracker.Counts(ctx, record.Process, "")
+	return err == nil && all[tracking.StateDead] >= *letters
 }
 
 // trackedState returns "" if tracking does not tell the state of a job. gone is true if it has no such job.

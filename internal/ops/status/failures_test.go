@@ -64,6 +64,24 @@ func TestDeadJobsEndWithTheirDeadLetters(t *testing.T) {
 	})
 }
 
+func TestRemovedDeadJobsEndBesideThoseOfAnotherType(t *testing.T) {
+	onSite(t, twoProcesses+withState+withTracking, func(t *testing.T, s *site) {
+		s.startFailing(map[string]error{"a": core.Fail(errors.New("no such table")), "b": core.Fail(errors.New("no such column"))})
+		s.publishIDs("a")
+		other := &core.Job{V: 1, ID: "b", Type: "other", Payload: []byte("{}"), Attempt: 1}
+		s.must(errors.Join(s.operator.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
+		sim.Advance(2 * countLag)
+		tracker, _ := host.Lookup[*tracking.Tracker](s.operator)
+		s.must(tracker.Remove(t.Context(), "a"))
+		s.expect("warning jobs_dead report", "warning jobs_dead report") // Its dead letter is still there.
+		s.broker.inspect = func(_ context.Context, _ core.Binding, stats *core.QueueStats) error {
+			stats.Dead = new(int64(1))
+			return nil
+		}
+		s.contains(s.expect("warning jobs_dead report").Problems[0].Message, `"other"`)
+	})
+}
+
 func TestDeadJobEndsWhenItHasSucceeded(t *testing.T) {
 	onSite(t, twoProcesses+withState+withTracking, func(_ *testing.T, s *site) {
 		s.startFailing(map[string]error{"a": core.Fail(errors.New("no such table"))})
