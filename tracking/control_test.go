@@ -238,3 +238,22 @@ func TestJobWithoutAMarkerIsNotCancelled(t *testing.T) {
 		r.wantDropped([]*core.Job{r.enqueue("p", r.newPublish("j"))}, false)
 	})
 }
+
+func TestAJobThatSucceedsDespiteAnEarlyCancelKeepsItsReports(t *testing.T) {
+	t.Parallel()
+	f := withoutLoops(t, NewMemoryStore(), Options{})
+	job := f.newPublish("a")
+	f.enqueue("p", job)
+	start := f.runUpdate("p", job, "")
+	end := *start
+	must(t, f.Cancel(f.ctx, "a"))
+	start.result = []byte("7")
+	start.progress = newProgress(1, 2, nil)
+	f.send(start)
+	end.attempt.Outcome = core.OutcomeSuccess
+	end.attempt.FinishedAt = start.at
+	end.attempt.version++
+	f.send(&end)
+	got := f.get("a")
+	equal(t, "record", []any{got.State, string(got.Result), got.Progress.Total}, []any{StateComplete, "7", int64(2)})
+}

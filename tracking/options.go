@@ -15,7 +15,7 @@ type Options struct {
 	// and cancel marker expire; the default is 30 days.
 	StateRetention map[State]time.Duration
 	// MaxComplete limits the complete jobs that are kept of each process. Its workers delete those that were
-	// recorded first, but none within 10 s of its end. The default is no limit.
+	// recorded first, but none within 10 s of its end. Up to a tenth more stay if they ended late. The default is no limit.
 	MaxComplete int
 	// OmitPayloads keeps payloads out of the store. Such jobs cannot be republished.
 	OmitPayloads bool

@@ -11,6 +11,9 @@ import (
 
 const (
 	evictBatch = 32
+	// failureReserve is how many bytes of a store's reserve are used before dead and discarded records go. Finished
+	// workflows are evicted as soon as there is no headroom, so they go first.
+	failureReserve = 1 << 20
 	// evictedResultTime is how long Wait still sees the outcome of an evicted job.
 	evictedResultTime = 2 * time.Second
 )
@@ -38,7 +41,11 @@ func (t *Tracker) makeSpace(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		if headroom >= 0 || !t.evict(ctx) {
+		states := finishedStates[:]
+		if !full && headroom > -failureReserve {
+			states = []State{StateComplete}
+		}
+		if headroom >= 0 || !t.evict(ctx, states) {
 			t.space.full.Store(full)
 			return
 		}
@@ -67,9 +74,9 @@ func (t *Tracker) reportEviction(ctx context.Context) {
 	}
 }
 
-// evict deletes one batch of the first of finishedStates that has records, and reports whether there was any.
-func (t *Tracker) evict(ctx context.Context) bool {
-	for _, state := range finishedStates {
+// evict deletes one batch of the first of the states that has records, and reports whether there was any.
+func (t *Tracker) evict(ctx context.Context, states []State) bool {
+	for _, state := range states {
 		oldest, err := t.store.scan(ctx, Query{State: state, Ascending: true, Limit: evictBatch}, 0)
 		if err != nil {
 			return false

@@ -16,12 +16,22 @@ const (
 	surplusInterval = surplusRetention / 2
 	// surplusTime is how long a round of maintenance starts further batches.
 	surplusTime = time.Second
+	// Records are listed in the order of their publishes, so a long or delayed job is among the oldest as soon as it ends.
+	// One such record for each lateShare of the limit may stay beyond it, until the records that have ended before it are gone.
+	lateShare = 10
+	// maxSurplusOffset is the most records that a query passes over.
+	maxSurplusOffset = 100_000
 )
 
 // surplusPass goes through the oldest complete records of a process, as far as they exceed Options.MaxComplete.
 type surplusPass struct {
 	// left is the number of records that it has yet to visit, after the sequence number in after.
 	left, after int64
+
+	// lateFrom is the end from which a job counts as late. The pass keeps those jobs.
+	lateFrom time.Time
+	// allowed is the surplus that the pass leaves.
+	allowed int64
 
 	beganAt    time.Time
 	hadSurplus bool
@@ -54,11 +64,16 @@ func (t *Tracker) expireSurplus(now, activeAt time.Time) {
 		var err error
 		if pass.left == 0 && pass.isDue(now, activeAt) {
 			pass = surplusPass{beganAt: now}
-			pass.left, err = t.countSurplus(process)
-			pass.hadSurplus = pass.left > 0 || err != nil
+			err = t.beginSurplusPass(process, &pass)
+			// Late records stay for as long as nothing else ends, which must not keep an idle tracker counting.
+			mayBeYoung := pass.left > 0 && now.Sub(activeAt) <= surplusRetention
+			pass.hadSurplus = pass.left > t.options.maxLate() || mayBeYoung || err != nil
 		}
 		for err == nil && pass.left > 0 && time.Now().Before(deadline) {
 			err = t.surplusStep(process, &pass, now)
+			if pass.left == 0 && pass.allowed < t.options.maxLate() {
+				err = t.beginLatePass(process, &pass, now)
+			}
 		}
 		t.surplus[process] = pass
 	}
@@ -88,12 +103,12 @@ func (t *Tracker) surplusStep(process string, pass *surplusPass, now time.Time) 
 	if err != nil {
 		return err
 	}
-	oldest = oldest[:min(int64(len(oldest)), surplus)]
+	oldest = oldest[:min(int64(len(oldest)), max(surplus-pass.allowed, 0))]
 	if len(oldest) == 0 {
 		pass.left = 0
 		return nil
 	}
-	err = t.expireEarly(ctx, process, oldest, now)
+	err = t.expireEarly(ctx, retentionScan{process: process, state: StateComplete, retention: max(surplusRetention, now.Sub(pass.lateFrom))}, oldest, now)
 	if err == nil {
 		pass.after = oldest[len(oldest)-1].Seq
 		pass.left -= int64(len(oldest))
@@ -101,9 +116,54 @@ func (t *Tracker) surplusStep(process string, pass *surplusPass, now time.Time) 
 	return err
 }
 
-// expireEarly applies surplusRetention to consecutive complete records.
-func (t *Tracker) expireEarly(ctx context.Context, process string, records []storage.Listed, now time.Time) (err error) {
-	scan := retentionScan{process: process, state: StateComplete, retention: surplusRetention}
+func (o *Options) maxLate() int64 { return int64(o.MaxComplete / lateShare) }
+
+// beginSurplusPass counts the surplus, and finds out when the oldest records within the limit have ended. It looks at
+// several, because one may be late itself.
+func (t *Tracker) beginSurplusPass(process string, pass *surplusPass) error {
+	surplus, err := t.countSurplus(process)
+	if err != nil || surplus == 0 {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(t.running, storeTimeout)
+	defer cancel()
+	// After a limit has been lowered, the offset could be too large for one call. The second pass then deletes the rest.
+	offset := min(int(surplus), maxSurplusOffset)
+	listed, err := t.store.scan(ctx, Query{Process: process, State: StateComplete, Ascending: true, Offset: offset, Limit: sampleSize}, 0)
+	if err != nil {
+		return err
+	}
+	records, err := t.store.load(ctx, keysOf(listed))
+	if err != nil {
+		return err
+	}
+	firstEnd := pass.beganAt
+	for _, r := range records {
+		if r.State == StateComplete && r.FinishedAt.Before(firstEnd) {
+			firstEnd = r.FinishedAt
+		}
+	}
+	// Jobs that run side by side end in any order, and none of them is late.
+	pass.lateFrom = firstEnd.Add(surplusRetention)
+	if t.options.maxLate() == 0 {
+		pass.lateFrom = pass.beganAt
+	}
+	pass.left = int64(offset)
+	return nil
+}
+
+// beginLatePass starts again from the oldest record, to delete the late ones that exceed their share.
+func (t *Tracker) beginLatePass(process string, pass *surplusPass, now time.Time) error {
+	surplus, err := t.countSurplus(process)
+	pass.allowed = t.options.maxLate()
+	pass.left = max(surplus-pass.allowed, 0)
+	pass.after = 0
+	pass.lateFrom = now
+	return err
+}
+
+// expireEarly applies a short retention to consecutive complete records.
+func (t *Tracker) expireEarly(ctx context.Context, scan retentionScan, records []storage.Listed, now time.Time) (err error) {
 	progress := scanState{after: records[0].Seq - 1, through: records[len(records)-1].Seq}
 	if t.store.Database() != nil {
 		for last := false; !last && err == nil; {

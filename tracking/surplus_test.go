@@ -128,3 +128,30 @@ func TestASurplusRecordStaysUntilItsResultCanBeRead(t *testing.T) {
 		s.wantGone("delayed")
 	})
 }
+
+func TestLateJobsOutliveThoseThatEndedBeforeThem(t *testing.T) {
+	onRealStores(t, func(t *testing.T, store Store, _ func() int64) {
+		f := withoutLoops(t, store, Options{MaxComplete: 50})
+		f.hostProcess()
+		finish := func(prefix string, n int, after time.Duration) {
+			var updates []*update
+			for _, number := range numbers(n) {
+				u := f.runUpdate("p", f.newPublish(prefix+number), core.OutcomeSuccess)
+				u.attempt.FinishedAt = u.at.Add(after)
+				updates = append(updates, u)
+			}
+			f.send(updates...)
+		}
+		finish("late", 3, time.Minute)
+		finish("quick", 80, 0)
+		f.expireSurplusAfter(time.Hour)
+		f.wantState("late0", StateComplete)
+		equal(t, "records with three late ones", f.countOf(StateComplete), 53)
+
+		finish("very late", 40, 10*time.Minute)
+		finish("next", 50, 2*time.Minute)
+		f.expireSurplusAfter(2 * time.Hour)
+		f.wantGone("late0")
+		equal(t, "records with too many late ones", f.countOf(StateComplete), 55)
+	})
+}

@@ -198,7 +198,12 @@ func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
 	case p.current && e.accepts(u, state):
 		e.advance(u, now)
 	case u.ran || dropped:
-		e.addReport(report{logs: u.logs}, now)
+		kept := report{logs: u.logs}
+		if p.current && e.Cancelled && e.State == StateDiscarded {
+			// The job was cancelled before its start was recorded. It can still succeed, and reports each value only once.
+			kept = u.report
+		}
+		e.addReport(kept, now)
 		// The drop deletes the checkpoint that a crash has left in the state store, and an operator may still retry the job.
 		if dropped && p.current {
 			e.keepCheckpoint(u)

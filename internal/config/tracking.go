@@ -14,7 +14,7 @@ import (
 const DefaultTrackingPrefix = "tracking"
 
 // RetentionAdvice is the remedy for records that do not fit into their store.
-const RetentionAdvice = "set or lower tracking.max_complete, shorten tracking.retention, or give Redis more memory"
+const RetentionAdvice = "give Redis more memory, or restart the hosts with a lower tracking.max_complete, tracking.retention or workflows.retention"
 
 // Tracking configures job tracking.
 type Tracking struct {
