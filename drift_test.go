@@ -86,6 +86,7 @@ var otherKeys = map[string]any{
 	"defaults":                       "queues can share a QueueConfig",
 	"admin":                          "the program mounts package processes/admin in its own server",
 	"notify.url":                     WithNotify,
+	"notify.details":                 WithoutNotifyDetails,
 	"processes.isolation":            "only the command line can start itself as a child",
 	"processes.memory_limit":         "needs isolation",
 	"processes.recycle.memory":       "needs isolation",

@@ -132,7 +132,7 @@ func (e *erasure) eraseDelayed(ctx context.Context) error {
 func (e *erasure) eraseMembers(ctx context.Context, set string, pairs [][]string) error {
 	keys := e.queue.Keys
 	isShared := set == keys.SharedDelay
-	latest := float64(time.Now().Add(maxDrainDelay).UnixMicro())
+	const latest = 1 << 53 // Another program may have written any score.
 	var jobs []transport.StoredJob
 	for _, pair := range pairs {
 		body := []byte(pair[0])
