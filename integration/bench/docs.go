@@ -85,11 +85,17 @@ func readmes() []readme {
 	return []readme{{
 		path:   "../../README.md",
 		header: table.Row{"Broker", "Jobs per second", "Without tracking", "With tracking", "Peer"},
-		labels: map[string]string{sampleDrain: "run", sampleWide: "run, 2,000 slots", samplePublish: "published", sampleCallers: "published by 32 callers"},
+		labels: map[string]string{
+			sampleDrain: "run", sampleMedium: "run, 64 slots", sampleHosts: "run, four hosts of 64 slots", sampleWide: "run, 2,000 slots",
+			samplePublish: "published", sampleCallers: "published by 32 callers",
+		},
 	}, {
 		path:   "../../README.zh-CN.md",
 		header: table.Row{"消息中间件", "每秒任务数", "不开启跟踪", "开启跟踪", "同类项目"},
-		labels: map[string]string{sampleDrain: "执行", sampleWide: "执行，并发 2,000", samplePublish: "发布", sampleCallers: "32 个调用方发布"},
+		labels: map[string]string{
+			sampleDrain: "执行", sampleMedium: "执行，并发 64", sampleHosts: "执行，四台主机各并发 64", sampleWide: "执行，并发 2,000",
+			samplePublish: "发布", sampleCallers: "32 个调用方发布",
+		},
 	}}
 }
 

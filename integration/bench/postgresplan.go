@@ -21,9 +21,9 @@ func postgresFamily() family {
 		name: "postgres", start: startPostgres, probe: probePostgres, limit: riverName,
 		contenders: append([]contender{riverQueue(), postgresEngine(), postgresTracked(), postgresTrackedWithKeys()}, postgresFeatures()...),
 		rows: []row{
-			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWorker, trackedWithKeys, withIdempotency, withConcurrencyKey, withFinish}},
+			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWithKeys, withIdempotency, withConcurrencyKey, withFinish}},
 			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, []string{riverName, trackedWithKeys}},
-			{trial{Row: four, Kind: "table", Jobs: 100_000, Concurrency: 64, Hosts: 4}, []string{riverName, trackedWorker, trackedWithKeys}},
+			{trial{Row: four, Kind: "table", Jobs: 100_000, Concurrency: 64, Hosts: 4}, []string{riverName, trackedWithKeys}},
 			{trial{Row: six, Kind: "lock waits", Jobs: 50_000, Concurrency: 64, Hosts: 6}, tracked},
 			{trial{Row: quiet, Kind: "idle tables", Jobs: 1000, Concurrency: 64, Over: 20 * time.Second, Most: 1}, []string{trackedWithKeys}},
 			{trial{Row: io5, Kind: "table", Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, both},
