@@ -318,6 +318,9 @@ type Capabilities struct {
 	// NoPrefetch limits Receive to the number of free slots. Set it if, after a crash, the
 	// source cannot distinguish prefetched jobs from running ones.
 	NoPrefetch bool
+	// FullReceives means that a Receive of a few small jobs leaves none behind, unless it reaches its limit or the queue
+	// is keyed. The engine may then pause between the Receives of a busy queue, so that jobs share round trips.
+	FullReceives bool
 	// Lanes means that deliveries carry a Lane and the source may call Revoking.
 	Lanes bool
 	// Keyed means that the broker keeps a queue for each key if Binding.IsKeyed; see keyed.go. Such a

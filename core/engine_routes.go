@@ -49,6 +49,15 @@ func (e *Engine) endReceive(tasks []*task) {
 	e.pacer.setPace(planPace(e.subscription.Load().limits, e.load(), len(tasks)))
 }
 
+// paceReceives follows a Receive. A source that takes turns among lanes or keys may have more jobs after a short one,
+// and a pause would then limit its rate.
+func (e *Engine) paceReceives() {
+	sub := e.subscription.Load()
+	if sub.caps.FullReceives && !sub.isKeyed {
+		e.pacer.awaitPace(time.Now())
+	}
+}
+
 // assignBulk marks a decoded task that is to run in a batch.
 func (e *Engine) assignBulk(t *task) {
 	holdsItsKey := t.keyed && e.settings.Binding.Ordering == OrderingKey && t.job.OrderingKeyBy(e.settings.Binding.OrderBy) != ""

@@ -63,7 +63,6 @@ func (e *Engine) linkStartingParts() {
 		engine:    e,
 		health:    e.health,
 		pauseLane: e.lanes.pauseLane,
-		awaitPace: e.pacer.awaitPace,
 	}
 	e.prefetch.prefetchLinks = prefetchLinks{
 		budget:      e.budget,

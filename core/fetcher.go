@@ -51,12 +51,12 @@ type fetcherLinks struct {
 	engine    fetcherEngine
 	health    fetcherHealth
 	pauseLane func(Lane, time.Duration) bool
-	awaitPace func(previous time.Time)
 }
 
 // fetcherEngine lists the methods of Engine that the fetcher calls.
 type fetcherEngine interface {
 	budget() fetchBudget
+	paceReceives()
 	beginReceive() bool
 	endReceive([]*task)
 	countCrashes(context.Context, []*task)
@@ -96,7 +96,7 @@ func (f *fetcher) run(ctx context.Context, source Source) {
 		f.health.report(operationReceive, cmp.Or(err, f.held.err()))
 		if err == nil {
 			failures = 0
-			f.awaitPace(time.Now())
+			f.engine.paceReceives()
 			continue
 		}
 		failures++

@@ -38,7 +38,7 @@ type pacer struct {
 // planPace returns the time to leave between batches after a claim. It is 0 unless the queue is busy and has
 // slots to spare: a job counts against the slots until it is settled, so pacing would slow down a backlog.
 func planPace(limits fetchLimits, load engineLoad, claimed int) time.Duration {
-	hasOwnBatches := limits.bulkSize > 0 || limits.fixedPrefetch
+	hasOwnBatches := limits.bulkSize > 0 || limits.fixedPrefetch || limits.noPrefetch
 	isLarge := claimed >= largeClaim || claimed*load.bodySize >= largeClaimBytes
 	pace := min(load.cost/paceShare, maxPace)
 	if hasOwnBatches || isLarge || pace < time.Millisecond {

@@ -120,6 +120,21 @@ func TestBusyQueueSharesItsRoundTrips(t *testing.T) {
 	}
 }
 
+// sparingSource returns one job at a time, as a source does that takes turns among many lanes.
+type sparingSource struct{ core.Source }
+
+func (s sparingSource) Receive(ctx context.Context, _ int) ([]*core.Delivery, error) {
+	return s.Source.Receive(ctx, 1)
+}
+
+func TestShortReceivesDoNotLimitTheRate(t *testing.T) {
+	onBroker(t, drivertest.Lanes(), func(f *fixture) {
+		s := startStream(f, 64, wrapSource(func(source core.Source) core.Source { return sparingSource{source} }))
+		s.send("job", 300, streamGap)
+		s.wantLongest(s.toStart, "job", 300, 0)
+	})
+}
+
 func TestBacklogIsNotPaced(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(f *fixture) {
 		s := startStream(f, 16)

@@ -107,6 +107,7 @@ func (m *Memory) Capabilities() core.Capabilities {
 		SettleBatches: m.shape.SettleBatches,
 		Lanes:         m.shape.Partitions > 0,
 		Keyed:         m.shape.Keyed,
+		FullReceives:  m.shape.Partitions == 0,
 	}
 	if c.Keyed {
 		c.OrderKey = core.SupportNative

@@ -108,6 +108,7 @@ func (d *Driver) Capabilities() core.Capabilities {
 		Priority:      core.SupportNative,
 		OrderKey:      core.SupportEmulated,
 		Keyed:         true,
+		FullReceives:  true,
 		CrashCount:    core.SupportNative,
 		AtomicSettle:  core.SupportNative,
 		DeadLetterCap: core.SupportNative,

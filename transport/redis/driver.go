@@ -81,6 +81,7 @@ func (d *Driver) Capabilities() core.Capabilities {
 		Priority:      core.SupportNative,
 		OrderKey:      core.SupportEmulated,
 		Keyed:         true,
+		FullReceives:  true,
 		CrashCount:    core.SupportWeaker,
 		AtomicSettle:  core.SupportNative,
 		DeadLetterCap: core.SupportNative,

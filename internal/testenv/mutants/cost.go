@@ -12,6 +12,10 @@ func costMutants() []mutant {
 			old: "arrivals == 0 || load.inFlight+arrivals >= load.slots", new: "load.inFlight+arrivals >= load.slots",
 		},
 		{
+			bug: "pacing: every source pauses", file: "core/engine_routes.go", pkg: "./core", test: "TestShortReceivesDoNotLimitTheRate",
+			old: "sub.caps.FullReceives && !sub.isKeyed", new: "!sub.isKeyed",
+		},
+		{
 			bug: "pacing: a step is paced", file: "core/engine_routes.go", pkg: "./core", test: "TestJobsThatOthersWaitForAreNotPaced",
 			old: "t.ordered || e.stages.commits(t)", new: "t.ordered",
 		},
