@@ -60,12 +60,14 @@ type admitter struct {
 	// inStages lists the tasks of the stage call in progress, so that withdraw can mark them.
 	inStages []*task
 	waits    waitList
+	standby  standby
 	closed   bool
 }
 
 type admitterLinks struct {
-	engine admitterEngine
-	report func(operation, error)
+	engine    admitterEngine
+	report    func(operation, error)
+	interrupt func()
 }
 
 // admitterEngine lists the methods of Engine that the admitter calls.
@@ -74,6 +76,8 @@ type admitterEngine interface {
 	isHaltedOrGateClosed() bool
 	storesPostponedEnvelope() bool
 	mustKeepOrder() bool
+	requeuesInPlace() bool
+	Running() int
 	limitKeys(map[string]int)
 	onLoadChange()
 	enqueue([]*task)
@@ -213,6 +217,8 @@ func (a *admitter) idleTime(capacity int) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
+	case a.waits.load.resting:
+		return min(time.Until(a.standby.restUntil), waitRecheckInterval)
 	case len(a.waits.queues) == 0:
 		return healthInterval
 	case capacity == 0:

@@ -43,7 +43,10 @@ func (a *admitter) reserveWorker(t *task) bool {
 	if t.reservation.Load() != nil {
 		return true
 	}
-	reservation := pool.TryReserve()
+	reservation := a.takeSpare()
+	if reservation == nil {
+		reservation = pool.TryReserve()
+	}
 	if reservation == nil {
 		t.wait = &pool.wait
 		t.waitsFor = pool.key()
@@ -64,7 +67,7 @@ func (t *task) releaseWorker() {
 func (a *admitter) reserveWorkers(ctx context.Context, pool *poolWaiter) {
 	for notify.Wait(ctx, pool.wanted) {
 		reservation := pool.Reserve(ctx)
-		if reservation != nil && !a.assignWorker(pool, reservation) {
+		if reservation != nil && !a.assignWorker(pool, reservation) && !a.keepSpare(pool, reservation) {
 			reservation.Release()
 		}
 	}
@@ -84,7 +87,7 @@ func (a *admitter) assignWorker(pool *poolWaiter, reservation Reservation) bool 
 	t.moveTo(phasePending)
 	a.pending = slices.Insert(a.pending, 0, t)
 	a.wake()
-	if len(q.tasks) > 0 {
+	if len(q.tasks) > 0 || a.waits.load.onDemand {
 		notify.Wake(pool.wanted)
 	}
 	return true

@@ -45,6 +45,7 @@ func (a *admitter) recheckWaits(ctx context.Context) {
 	}
 	a.engine.requeueSurplus(result.overdue)
 	a.postpone(ctx, a.applyKeyLimits(result.surplus))
+	a.updateStandby()
 	a.engine.onLoadChange()
 }
 
@@ -80,7 +81,7 @@ func (a *admitter) announceLocked(now time.Time) []Event {
 	if a.waitersEmittedAt.After(since) {
 		return events
 	}
-	waiters := a.waits.waiters(since)
+	waiters := append(a.waits.waiters(since), a.standby.requeued...)
 	if len(waiters) > 0 {
 		a.waitersEmittedAt = now
 		events = append(events, Event{Kind: EventWaiters, Waiters: waiters})

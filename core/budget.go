@@ -72,9 +72,22 @@ type waitLoad struct {
 	keyed, unkeyed int
 	// keeping counts the jobs that have a Wait.Keep and may be postponed. keepingBytes is their total size.
 	keeping, keepingBytes int
+	// While onDemand is set, the engine fetches only demand jobs, and while resting is set, none. See standby.
+	onDemand, resting bool
+	demand            int
 }
 
-func (l waitLoad) hasJobs() bool { return l.keyed+l.unkeyed > 0 }
+func (l waitLoad) hasJobs() bool { return l.keyed+l.unkeyed > 0 || l.onDemand }
+
+func (l waitLoad) limitRoom(room int) int {
+	switch {
+	case l.resting:
+		return 0
+	case l.onDemand:
+		return min(room, l.demand)
+	}
+	return room
+}
 
 // batchLoad counts the jobs of the batches that have a slot, except for the first job of each.
 type batchLoad struct {
@@ -152,7 +165,7 @@ func planFetch(limits fetchLimits, load engineLoad) fetchBudget {
 	b.waiting = mostWaiting
 	b.pushWaiting = roundUp(replaced, usualWaiting, mostWaiting+setAside)
 
-	b.room = limits.room(load, b.window, replaced)
+	b.room = load.waits.limitRoom(limits.room(load, b.window, replaced))
 	return b
 }
 

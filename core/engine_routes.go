@@ -45,6 +45,7 @@ func (e *Engine) endReceive(tasks []*task) {
 	if e.subscription.Load().caps.Lanes {
 		e.lanes.add(tasks)
 	}
+	e.admitter.meetDemand(len(tasks))
 	e.prefetch.onFetch()
 	e.pacer.setPace(planPace(e.subscription.Load().limits, e.load(), len(tasks)))
 }
@@ -325,6 +326,14 @@ func (e *Engine) storesPostponedEnvelope() bool {
 // mustKeepOrder reports whether later jobs could overtake one that returns to the broker.
 func (e *Engine) mustKeepOrder() bool {
 	return e.settings.Binding.Ordering != OrderingNone && !e.subscription.Load().isKeyed
+}
+
+// requeuesInPlace reports whether a requeued job keeps its place, and is free for any host. A broker that
+// pushes its jobs sends such a job to the tail.
+func (e *Engine) requeuesInPlace() bool {
+	sub := e.subscription.Load()
+	_, pushes := sub.source.(Prefetcher)
+	return sub.caps.FullReceives && sub.limits.tick > 0 && !pushes
 }
 
 // limitKeys calls KeyLimiter.LimitKeys.

@@ -72,8 +72,9 @@ func (e *Engine) linkStartingParts() {
 		markStalled: e.fetcher.markStalled,
 	}
 	e.admitter.admitterLinks = admitterLinks{
-		engine: e,
-		report: e.health.report,
+		interrupt: e.fetcher.interrupt,
+		engine:    e,
+		report:    e.health.report,
 	}
 	e.isolator.isolatorLinks = isolatorLinks{
 		queue:           e.runner.queue,

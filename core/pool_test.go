@@ -112,7 +112,7 @@ func TestAllJobsThatWaitForAPoolStartWhenItsWorkersAreFree(t *testing.T) {
 		pool := newWorkerPool(3, 0)
 		s.pushJobs(10, "j", "pooled")
 		e := s.start(nil, s.withPool(pool, nil))
-		s.pass(time.Second)
+		s.pass(200 * time.Millisecond)
 		s.want("jobs in memory", e.Held(), 3)
 		for range 3 {
 			pool.Release()
@@ -155,7 +155,7 @@ func TestUnavailablePoolHaltsTheEngine(t *testing.T) {
 		pool := newWorkerPool(1, 0)
 		s.pushJobs(1, "j", "pooled")
 		e := s.start(nil, s.withPool(pool, nil))
-		s.pass(time.Second)
+		s.pass(200 * time.Millisecond)
 		pool.report(errors.New("no worker starts"))
 		s.pass(time.Second)
 		s.wantOutcomes("j-0", core.OutcomeReleased)

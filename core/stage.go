@@ -82,6 +82,9 @@ type Wait struct {
 	// Stay keeps the jobs of the key from being postponed. Once the engine has no room for more of
 	// them, the backlog stays at the broker. Set it if nothing tells when the wait will end.
 	Stay bool
+	// Requeue returns the jobs to the broker for the time of Retry, if they keep their places there. Set it
+	// for a wait without a Key if no job can start sooner.
+	Requeue bool
 }
 
 // Run is the end of one handler run; see Stage.Ended.

@@ -258,13 +258,17 @@ func (l *waitList) waiters(since time.Time) (all []Waiter) {
 		if t.waitsFor.pool != nil || t.waitingSince.After(since) {
 			continue
 		}
-		due, known := t.job.DueAt()
-		if !known {
-			due = t.waitingSince
-		}
-		all = append(all, Waiter{Reason: t.wait.Reason, Label: t.wait.Label, Due: due})
+		all = append(all, t.waiter())
 	}
 	return all
+}
+
+func (t *task) waiter() Waiter {
+	due, known := t.job.DueAt()
+	if !known {
+		due = t.waitingSince
+	}
+	return Waiter{Reason: t.wait.Reason, Label: t.wait.Label, Due: due}
 }
 
 // unannounced returns an EventWaiting for each task that has waited since the given time,

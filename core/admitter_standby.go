@@ -1,0 +1,163 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/notify"
+)
+
+const (
+	// maxWorkerWait is how long a job waits for a pool's worker before other hosts may have it.
+	maxWorkerWait = 300 * time.Millisecond
+	// spareTime is how long a free worker is kept for a job that is being fetched.
+	spareTime = 250 * time.Millisecond
+	// maxRest limits a rest, because the queue or the limit may change meanwhile.
+	maxRest = 5 * time.Second
+)
+
+// standby keeps an engine from holding jobs that it cannot start soon, although it has free slots.
+// It applies where a requeued job keeps its place in the queue. The admitter's lock guards it.
+//
+// If other processes keep the pool busy, the engine requeues its jobs and fetches on demand: it reserves a
+// worker first, and then fetches one job for it. It thus keeps its turn in the pool. It fetches ahead again
+// when its queue is empty, its slots are full, or workers become free quickly.
+//
+// After a Wait with Requeue, the engine requeues its jobs and rests until the wait ends.
+type standby struct {
+	// The spares are workers that wait for their jobs, the oldest first.
+	spares []*spare
+	// grants counts the workers that were reserved on demand since grantsSince.
+	grants      int
+	grantsSince time.Time
+
+	restUntil time.Time
+	// requeued describes the jobs that began the rest, so that operators still see its reason.
+	requeued []Waiter
+}
+
+type spare struct{ Reservation }
+
+// updateStandby begins a standby or ends a rest.
+func (a *admitter) updateStandby() {
+	if !a.engine.requeuesInPlace() {
+		return
+	}
+	now := time.Now()
+	a.mu.Lock()
+	tasks := append(a.beginDemandLocked(now), a.updateRestLocked(now)...)
+	a.publishLoadLocked()
+	a.mu.Unlock()
+	if len(tasks) > 0 {
+		// A Receive in progress would take the jobs straight back.
+		a.interrupt()
+		a.engine.requeueSurplus(tasks)
+	}
+}
+
+// beginDemandLocked returns the tasks that have waited too long for the engine's only pool.
+func (a *admitter) beginDemandLocked(now time.Time) []*task {
+	for _, pool := range a.poolsByPattern {
+		q := a.waits.queues[waitKey{pool: pool}]
+		if q != nil && now.Sub(q.tasks[0].waitingSince) >= maxWorkerWait {
+			a.waits.load.onDemand = true
+			a.waits.load.demand = len(a.standby.spares)
+			return a.waits.takeFirst(q, len(q.tasks))
+		}
+	}
+	return nil
+}
+
+// updateRestLocked returns the tasks that begin a rest.
+func (a *admitter) updateRestLocked(now time.Time) []*task {
+	if !now.Before(a.standby.restUntil) {
+		a.waits.load.resting = false
+		a.standby.requeued = nil
+	}
+	for stage := range a.stages.list {
+		q := a.waits.queues[waitKey{stage: stage}]
+		if q == nil || !q.tasks[0].wait.Requeue || q.due.Sub(now) < waitRecheckInterval {
+			continue
+		}
+		a.waits.load.resting = true
+		a.standby.restUntil = now.Add(min(q.due.Sub(now), maxRest))
+		for _, t := range q.tasks {
+			a.standby.requeued = append(a.standby.requeued, t.waiter())
+		}
+		return a.waits.takeFirst(q, len(q.tasks))
+	}
+	return nil
+}
+
+// keepSpare takes a worker for which no task waits, and reports false unless the engine fetches on demand.
+func (a *admitter) keepSpare(pool *poolWaiter, reservation Reservation) bool {
+	defer a.engine.onLoadChange()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	load := &a.waits.load
+	if !load.onDemand {
+		return false
+	}
+	kept := &spare{reservation}
+	a.standby.spares = append(a.standby.spares, kept)
+	time.AfterFunc(spareTime, func() { a.expireSpare(kept) })
+
+	slots := a.engine.budget().slots
+	isQuick := a.standby.countGrant(time.Now()) > slots
+	fillsSlots := a.engine.Running()+len(a.standby.spares) >= slots
+	load.demand++
+	load.onDemand = !isQuick && !fillsSlots
+	if load.onDemand {
+		notify.Wake(pool.wanted)
+	}
+	a.publishLoadLocked()
+	return true
+}
+
+// countGrant returns the number of recent grants, this one included.
+func (s *standby) countGrant(now time.Time) int {
+	if now.Sub(s.grantsSince) > spareTime {
+		s.grants = 0
+		s.grantsSince = now
+	}
+	s.grants++
+	return s.grants
+}
+
+// expireSpare returns a worker to its pool if no job has come for it.
+func (a *admitter) expireSpare(expired *spare) {
+	a.mu.Lock()
+	i := slices.Index(a.standby.spares, expired)
+	if i >= 0 {
+		a.standby.spares = slices.Delete(a.standby.spares, i, i+1)
+		a.waits.load.onDemand = false
+	}
+	a.mu.Unlock()
+	if i >= 0 {
+		expired.Release()
+		a.wake()
+	}
+}
+
+// takeSpare returns nil if no worker waits for a job.
+func (a *admitter) takeSpare() Reservation {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.standby.spares) == 0 {
+		return nil
+	}
+	first := a.standby.spares[0]
+	a.standby.spares = a.standby.spares[1:]
+	return first.Reservation
+}
+
+// meetDemand counts fetched jobs against the demand, before the fetcher reads the budget again.
+func (a *admitter) meetDemand(jobs int) {
+	if !a.load.Load().onDemand {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.waits.load.demand = max(a.waits.load.demand-jobs, 0)
+	a.publishLoadLocked()
+}
