@@ -230,7 +230,7 @@ func (q QueueConfig) decoder() (Decoder, error) {
 }
 
 func (q QueueConfig) rateLimit() config.RateLimit {
-	limit := config.RateLimit(q.RateLimit)
+	limit := config.RateLimit{Limit: q.RateLimit.Limit, Per: q.RateLimit.Per, Burst: q.RateLimit.Burst, By: q.RateLimit.By}
 	if limit != (config.RateLimit{}) {
 		limit.Per = cmp.Or(limit.Per, time.Second)
 		limit.Burst = cmp.Or(limit.Burst, 1)

@@ -28,6 +28,8 @@ type RateLimit struct {
 	Per   time.Duration
 	Burst int
 	By    string
+	// FixedWindow lets all of Limit start at once, and no more until Per has passed since the first.
+	FixedWindow bool
 }
 
 // Validate checks a limit that is not the zero value.
@@ -39,6 +41,8 @@ func (r RateLimit) Validate() error {
 		return errors.New("allows more than 1,000,000 jobs a second; lower the limit or remove it")
 	case r.Burst < 0 || r.Burst > r.Limit:
 		return errors.New("needs a burst between 1 and the limit")
+	case r.FixedWindow && (r.Burst > 1 || r.By != ""):
+		return errors.New("has fixed_window, which goes with neither burst nor by")
 	}
 	return nil
 }
@@ -113,6 +117,7 @@ func rateLimitKey() schema.Key {
 		{Name: "limit", Type: positive(), Doc: "Jobs in each period. Required."},
 		{Name: "per", Type: schema.Duration(time.Millisecond), Default: time.Second, Doc: "Length of the period."},
 		{Name: "burst", Type: positive(), Default: 1, Doc: "Jobs that may start at once after an idle time."},
+		{Name: "fixed_window", Type: schema.Bool(), Default: false, Doc: "Let the whole limit start at once, in a period that begins with its first job. Not with burst or by."},
 		byKey(),
 	}}
 }
@@ -151,7 +156,10 @@ func (l *loader) loadStateFeatures(p *Process) {
 	}
 	if s := p.section.at("rate_limit"); s.exists() {
 		s.require("limit")
-		p.RateLimit = RateLimit{get[int](s, "limit"), get[time.Duration](s, "per"), get[int](s, "burst"), get[string](s, "by")}
+		p.RateLimit = RateLimit{
+			Limit: get[int](s, "limit"), Per: get[time.Duration](s, "per"), Burst: get[int](s, "burst"),
+			By: get[string](s, "by"), FixedWindow: get[bool](s, "fixed_window"),
+		}
 		if err := p.RateLimit.Validate(); err != nil && s.at("limit").exists() {
 			s.errorf("", "%s", err)
 		}

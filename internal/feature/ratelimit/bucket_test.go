@@ -47,3 +47,23 @@ func TestReturnTimesEndAtTheHorizon(t *testing.T) {
 		}
 	})
 }
+
+func TestFixedWindowGrantsItsLimitAtOnceAndNoMore(t *testing.T) {
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		l := newLimiter(storeOn(store), "p", config.RateLimit{Limit: 100, Per: time.Hour, FixedWindow: true})
+		step := func(op string, jobs int, receipt string, granted int, wait time.Duration) string {
+			t.Helper()
+			r := &request{op: op, key: "k", receipt: receipt, jobs: make([]int, jobs)}
+			err := l.run(t.Context(), []*request{r})
+			if err != nil || r.granted != granted || r.wait.Round(time.Minute) != wait {
+				t.Fatalf("%s: granted %d, wait %s, error %v", op, r.granted, r.wait, err)
+			}
+			return r.receipt
+		}
+		receipt := step(opTake, 10, "", 10, 0)
+		step(opTake, 95, "", 90, time.Hour)
+		step(opRefund, 1, "1.00", 0, time.Hour)
+		step(opRefund, 2, receipt, 0, 0)
+		step(opTake, 5, "", 2, time.Hour)
+	})
+}

@@ -1,4 +1,4 @@
-// Package ratelimit spaces the starts of jobs evenly across all hosts.
+// Package ratelimit limits the starts of jobs across all hosts, at an even pace or in fixed windows.
 package ratelimit
 
 import (
@@ -51,6 +51,10 @@ type (
 )
 
 func newLimiter(store store, process string, limit config.RateLimit) *limiter {
+	if limit.FixedWindow {
+		scope := fmt.Sprintf("%s:window:%d", process, limit.Per)
+		return &limiter{pace: pace{interval: limit.Per, perWindow: limit.Limit}, store: store, scope: scope}
+	}
 	interval := limit.Per / time.Duration(limit.Limit)
 	// The slack makes up for timers that fire late. With by, it also makes up for brokers that return postponed jobs late.
 	slack := 2 * maxJitter
@@ -60,7 +64,7 @@ func newLimiter(store store, process string, limit config.RateLimit) *limiter {
 	tolerance := time.Duration(max(limit.Burst-1, 0))*interval + slack
 	// With the interval in the key, a new limit does not wait for start times of the old one.
 	scope := fmt.Sprintf("%s:%d", process, interval)
-	return &limiter{pace: pace{interval, tolerance}, store: store, scope: scope, by: limit.By}
+	return &limiter{pace: pace{interval: interval, tolerance: tolerance}, store: store, scope: scope, by: limit.By}
 }
 
 func (l *limiter) run(ctx context.Context, requests []*request) error {
@@ -91,7 +95,7 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 		return err
 	}
 	for _, r := range requests {
-		wait := core.Wait{Reason: Reason, By: l.by, Retry: r.wait + rand.N(maxJitter)}
+		wait := core.Wait{Reason: Reason, By: l.by, Retry: r.wait + rand.N(maxJitter), Requeue: l.perWindow > 0}
 		if l.by != "" {
 			wait.Key = r.key
 		}

@@ -13,7 +13,10 @@ import (
 //go:embed lua/*.lua
 var sources embed.FS
 
-var bucketScript = state.LoadScript(sources, "bucket")
+var (
+	bucketScript = state.LoadScript(sources, "bucket")
+	windowScript = state.LoadScript(sources, "window")
+)
 
 // scripts is the store on Redis.
 type scripts struct{ *state.Store }
@@ -21,11 +24,16 @@ type scripts struct{ *state.Store }
 func (s scripts) apply(ctx context.Context, p pace, requests []*request) error {
 	calls := make([]state.Call, len(requests))
 	interval, tolerance, limit := micros(p.interval), micros(p.tolerance), micros(horizon)
+	script := bucketScript
+	if p.perWindow > 0 {
+		script = windowScript
+		limit = strconv.Itoa(p.perWindow)
+	}
 	for i, r := range requests {
 		args := []string{r.op, strconv.Itoa(len(r.jobs)), interval, tolerance, limit, r.receipt, state.NewOwner()}
 		calls[i] = state.Call{Key: r.key, Args: args}
 	}
-	replies, err := s.Run(ctx, bucketScript, calls...)
+	replies, err := s.Run(ctx, script, calls...)
 	for i, reply := range replies {
 		r, fields := requests[i], strings.Fields(reply)
 		r.granted = int(number(fields[0]))

@@ -23,7 +23,11 @@ func storeOn(shared *state.Store) store {
 }
 
 // pace is the interval between starts, and how far starts may run ahead of it.
-type pace struct{ interval, tolerance time.Duration }
+type pace struct {
+	interval, tolerance time.Duration
+	// perWindow, unless it is 0, is the number of starts in a fixed window whose length is interval.
+	perWindow int
+}
 
 // The operations on a bucket, for n jobs.
 const (

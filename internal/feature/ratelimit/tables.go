@@ -57,6 +57,9 @@ func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
 
 // apply returns the request with its reply.
 func (b *bucket) apply(r request, p pace, now float64) request {
+	if p.perWindow > 0 {
+		return b.applyWindow(r, p, now)
+	}
 	count, interval, tolerance := float64(len(r.jobs)), inMicros(p.interval), inMicros(p.tolerance)
 	if b.NextStart < now || r.op == opReset {
 		b.NextReturn = 0
@@ -81,6 +84,30 @@ func (b *bucket) apply(r request, p pace, now float64) request {
 	}
 	b.ExpiresAt = time.UnixMicro(int64(b.NextStart)).Add(time.Second)
 	return b.reply(r, int(granted), next-now)
+}
+
+// applyWindow is apply for a fixed window. Its row has the window's end in NextStart, and the number of
+// granted tokens in NextReturn.
+func (b *bucket) applyWindow(r request, p pace, now float64) request {
+	used := int(b.NextReturn)
+	if r.op == opRefund && r.receipt == b.receipt() {
+		used -= len(r.jobs)
+	}
+	if b.NextStart <= now || used <= 0 {
+		b.NextStart = now + inMicros(p.interval)
+		used = 0
+	}
+	granted := 0
+	if r.op == opTake {
+		granted = max(min(len(r.jobs), p.perWindow-used), 0)
+	}
+	used += granted
+	b.NextReturn = float64(used)
+	b.ExpiresAt = time.UnixMicro(int64(b.NextStart)).Add(time.Second)
+	if used < p.perWindow {
+		return b.reply(r, granted, 0)
+	}
+	return b.reply(r, granted, b.NextStart-now)
 }
 
 func (b *bucket) reply(r request, granted int, waitMicros float64) request {

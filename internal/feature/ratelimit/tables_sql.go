@@ -17,7 +17,7 @@ var takeAll string
 // takeAvailable serves the requests whose buckets have all the tokens that they ask for, and returns the others.
 // On PostgreSQL that is one round trip, so a key that all hosts share is never locked while one of them thinks.
 func (s tables) takeAvailable(ctx context.Context, p pace, requests []*request) (others []*request, err error) {
-	if !s.HasSQL() {
+	if !s.HasSQL() || p.perWindow > 0 {
 		return requests, nil
 	}
 	byKey := make(map[string]*request, len(requests))

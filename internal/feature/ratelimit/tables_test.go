@@ -13,11 +13,14 @@ import (
 func TestTablesAnswerLikeScripts(t *testing.T) {
 	t.Parallel()
 	pauses := []time.Duration{time.Millisecond, 300 * time.Millisecond, 2 * time.Second, 20 * time.Minute}
-	paces := map[string]pace{"slow": {interval: 2 * time.Minute}, "burst": {time.Second / 3, time.Second}, "fast": {interval: 1500}}
+	paces := map[string]pace{
+		"slow": {interval: 2 * time.Minute}, "burst": {interval: time.Second / 3, tolerance: time.Second},
+		"fast": {interval: 1500}, "window": {interval: time.Minute, perWindow: 7},
+	}
 	teststate.Compare(t, 300, pauses, func(t *testing.T, shared *state.Store) teststate.Step {
 		receipts := map[string]string{}
 		return func(r *rand.Rand) (string, any, error) {
-			key := teststate.Pick(r, "slow", "burst", "fast")
+			key := teststate.Pick(r, "slow", "burst", "fast", "window")
 			q := &request{
 				op: teststate.Pick(r, opTake, opTake, opRefund, opPropose, opPropose, opReset), key: key,
 				receipt: teststate.Pick(r, receipts[key], receipts[key], "1.00"), jobs: make([]int, 1+r.IntN(9)),
