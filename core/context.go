@@ -118,3 +118,13 @@ func SuspendTimeout(ctx context.Context) (resume func()) {
 	c.run.extend(365 * 24 * time.Hour)
 	return func() { c.run.extend(limit) }
 }
+
+// KeepSlot makes the engine wait for the running handler even if it ignores its cancellation. The handler
+// is reported as stuck, but its job keeps its slot, its leases and its ordering key until it returns or
+// [Engine.Abort] is called. It is for work that nobody can end, such as a call in another program.
+func KeepSlot(ctx context.Context) {
+	c, ok := runContextFrom(ctx)
+	if ok {
+		c.run.keepsSlot.Store(true)
+	}
+}

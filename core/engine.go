@@ -253,7 +253,7 @@ func (e *Engine) Running() int { return int(e.runner.running.Load()) }
 // Held returns the number of deliveries that are not settled: running, waiting or prefetched.
 func (e *Engine) Held() int { return int(e.ledger.size.Load()) }
 
-// Stuck returns the number of abandoned handlers that have not returned.
+// Stuck returns the number of handlers that have ignored their cancellation and not returned.
 func (e *Engine) Stuck() int { return int(e.runner.stuck.Load()) }
 
 // Finished returns the number of deliveries that have left the engine.

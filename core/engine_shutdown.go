@@ -114,14 +114,23 @@ func (e *Engine) drain() {
 
 // abandonHandlers requeues the jobs whose handlers ignore their cancellation. A job that uses checkpoints
 // would continue elsewhere beside its handler, so it stays until that returns, its time limit passes, or
-// Abort is called.
+// Abort is called. So does a job with KeepSlot, whatever its time limit.
 func (e *Engine) abandonHandlers() {
-	kept := e.runner.abandonExcept((*run).usesCheckpoints)
+	saving := 0
+	kept := e.runner.abandonExcept(func(r *run) bool {
+		if r.usesCheckpoints() {
+			saving++
+			return true
+		}
+		return r.keepsSlot.Load()
+	})
 	if kept == 0 {
 		return
 	}
-	e.settings.Logger.Warn("checkpoint.awaited", "process", e.settings.Binding.Process, "jobs", kept,
-		"detail", "the shutdown waits for the next save: make the handler save more often, or return when its context ends")
+	if saving > 0 {
+		e.settings.Logger.Warn("checkpoint.awaited", "process", e.settings.Binding.Process, "jobs", saving,
+			"detail", "the shutdown waits for the next save: make the handler save more often, or return when its context ends")
+	}
 	e.waitUntil(e.ledger.allDecided, math.MaxInt64, 0)
 	e.runner.abandonExcept(func(*run) bool { return false })
 }

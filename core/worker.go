@@ -39,11 +39,13 @@ type run struct {
 	started time.Time
 	bulk    *bulkCall // nil outside a batch
 
-	deadline atomic.Int64 // Unix nanoseconds; 0 = no time limit; written under the worker's lock
+	deadline  atomic.Int64 // Unix nanoseconds; 0 = no time limit; written under the worker's lock
+	keepsSlot atomic.Bool  // see KeepSlot
 
 	// Guarded by the worker's lock.
 	limit     time.Duration
 	timedOut  bool
+	stuck     bool // it counts in runner.stuck
 	abandoned bool
 
 	// single is the array behind tasks for a run outside a batch, which saves an allocation.
@@ -191,9 +193,11 @@ func (w *worker) end(r *run) (cost time.Duration, alive bool) {
 	w.mu.Lock()
 	w.current.Store(nil)
 	abandoned := r.abandoned
+	if r.stuck {
+		w.runner.stuck.Add(-1)
+	}
 	w.mu.Unlock()
 	if abandoned {
-		w.runner.stuck.Add(-1)
 		return 0, false
 	}
 	cost = time.Since(r.started)

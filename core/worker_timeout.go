@@ -25,6 +25,8 @@ func (w *worker) onDeadline() {
 		w.timer.set(deadline)
 	case !r.timedOut:
 		w.timeOutLocked(r)
+	case r.keepsSlot.Load():
+		w.reportStuckLocked(r)
 	default:
 		w.abandonLocked(func(job *Job) Decision { return w.runner.decisionFor(job, ErrTimedOut, r.stuckCause(), r.limit) })
 	}
@@ -72,11 +74,7 @@ func (w *worker) abandonLocked(decision func(*Job) Decision) {
 	r.abandoned = true
 	runner := w.runner
 	runner.running.Add(-1)
-	stuck := int(runner.stuck.Add(1))
-	runner.events.emitTask(EventStuck, r.tasks[0], func(ev *Event) {
-		ev.Stack = goroutine.Stack(w.goid.Load())
-		ev.N = stuck
-	})
+	stuck := w.reportStuckLocked(r)
 	for _, t := range r.tasks {
 		if !t.returned {
 			t.abandoned = true
@@ -87,12 +85,26 @@ func (w *worker) abandonLocked(decision func(*Job) Decision) {
 	if r.bulk != nil {
 		runner.batcher.forget(r.tasks[0].batch)
 	}
-	if stuck >= runner.settings.MaxStuck {
+	if stuck >= runner.settings.MaxStuck && !r.keepsSlot.Load() {
 		runner.fail(ErrTooManyStuck)
 	} else {
 		runner.startWorker()
 	}
 	runner.removeWorker(w)
+}
+
+// reportStuckLocked counts a run once, and returns the number of stuck runs.
+func (w *worker) reportStuckLocked(r *run) int {
+	if r.stuck {
+		return int(w.runner.stuck.Load())
+	}
+	r.stuck = true
+	stuck := int(w.runner.stuck.Add(1))
+	w.runner.events.emitTask(EventStuck, r.tasks[0], func(ev *Event) {
+		ev.Stack = goroutine.Stack(w.goid.Load())
+		ev.N = stuck
+	})
+	return stuck
 }
 
 // endAbandonedLocked decides the job of an abandoned handler. The end of its checkpoints may wait for the

@@ -87,6 +87,7 @@ func handlersKey() schema.Key {
 		{Name: "exec", Doc: "Run a command for each job.", Keys: []schema.Key{command}},
 		{Name: "worker", Doc: "Send jobs to a pool of long-lived child processes.", Optional: true, Keys: []schema.Key{
 			command,
+			{Name: "socket", Type: schema.NonEmpty(), Doc: "Unix socket of an application whose own processes are the workers. Only debug then runs the command."},
 			{Name: "count", Type: schema.Int(1, 1024), Default: 4, Doc: "Child processes."},
 			{Name: "concurrency", Type: schema.Int(1, 10_000), Default: 1, Doc: "Jobs or bulk calls at once in each worker. Needs the Node or Python library."},
 			{Name: "order", List: schema.Name(), Doc: "Processes that get a free worker before the others, the first one first. By default they take turns."},
@@ -206,8 +207,12 @@ func loadWorker(s section) *builtin.WorkerConfig {
 	if s.at("max_memory").exists() && runtime.GOOS != "linux" {
 		s.warnf("max_memory", "works only on Linux; use max_jobs")
 	}
+	var command []string
+	if !s.has("socket") || s.has("command") {
+		command = loadCommand(s)
+	}
 	return &builtin.WorkerConfig{
-		Command: loadCommand(s), Count: get[int](s, "count"), MaxJobs: get[int](s, "max_jobs"),
+		Command: command, Socket: get[string](s, "socket"), Count: get[int](s, "count"), MaxJobs: get[int](s, "max_jobs"),
 		MaxMemory: int64(get[int](s, "max_memory")), BootTimeout: get[time.Duration](s, "boot_timeout"),
 		Concurrency: get[int](s, "concurrency"), MaxFailures: get[int](s, "max_failures"), Bulk: s.at("bulk").exists(),
 	}

@@ -32,6 +32,9 @@ func (s *Service) ForegroundHandler(process *config.Process, jobType string, com
 	if len(command) > 0 && entry.Worker == nil && entry.Exec == nil {
 		return nil, Errorf(ErrInvalid, "the handler for %q is not a worker or exec handler, so it has no command to replace", pattern)
 	}
+	if len(command) == 0 && entry.Worker != nil && len(entry.Worker.Command) == 0 {
+		return nil, Errorf(ErrInvalid, "the handler for %q runs inside its application: name a worker's command after --", pattern)
+	}
 	policy, err := RetryPolicy(process)
 	if err != nil {
 		return nil, err

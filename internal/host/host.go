@@ -18,7 +18,9 @@ import (
 
 // RunOptions configure a Host.
 type RunOptions struct {
-	Hooks processes.Hooks
+	// ApplicationEnded is that of builtin.WorkerConfig.
+	ApplicationEnded <-chan struct{}
+	Hooks            processes.Hooks
 	// Values is a context whose values the handlers see. It may be nil.
 	Values context.Context
 	// Listeners receive the events in addition to logs and metrics.

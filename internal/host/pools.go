@@ -63,6 +63,7 @@ func (h *Host) newPool(entry config.Handler, cfg builtin.WorkerConfig) (*builtin
 		cfg.Logger = cfg.Logger.With("process", entry.Process)
 	}
 	cfg.Requests = workerRequests{host: h, entry: entry}
+	cfg.ApplicationEnded = h.opts.ApplicationEnded
 	return h.commands.WorkerPool(cfg)
 }
 

@@ -10,9 +10,10 @@ import (
 // inputPipe carries jobs to a worker. The host keeps the read end open too: bytes left in
 // the pipe show that a worker has not booted yet, or that it exited without reading its job.
 type inputPipe struct {
-	read, write *os.File
-	writeConn   syscall.RawConn
-	closeOnce   sync.Once
+	read      *os.File // nil for a socket
+	write     io.WriteCloser
+	writeConn syscall.RawConn // nil for a socket
+	closeOnce sync.Once
 
 	writing sync.Mutex // held during a write; taken before mu
 	written int64      // guarded by writing until close
@@ -20,16 +21,20 @@ type inputPipe struct {
 	mu       sync.Mutex
 	pending  []byte // added, and not yet taken by flush
 	added    int64
-	flushDue bool // a goroutine is about to call flush
+	lastLine int64 // offset of the latest line
+	flushDue bool  // a goroutine is about to call flush
 	// taken counts the bytes that the worker has read. close sets it.
 	taken int64
 }
 
-func (p *inputPipe) open() (err error) {
-	p.read, p.write, err = os.Pipe()
-	if err == nil {
-		p.writeConn, err = p.write.SyscallConn()
+func (p *inputPipe) open() error {
+	read, write, err := os.Pipe()
+	if err != nil {
+		return err
 	}
+	p.read = read
+	p.write = write
+	p.writeConn, err = write.SyscallConn()
 	return err
 }
 
@@ -38,6 +43,7 @@ func (p *inputPipe) add(line []byte) (offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	offset = p.added
+	p.lastLine = offset
 	p.added += int64(len(line))
 	if p.pending == nil {
 		p.pending = line
@@ -83,6 +89,9 @@ func (p *inputPipe) consumed() int64 {
 
 // close interrupts a write and discards the unread bytes. It is safe on an unopened pipe.
 func (p *inputPipe) close() {
+	if p.read == nil {
+		return
+	}
 	p.closeOnce.Do(func() {
 		_ = p.write.Close()
 		unread, _ := io.Copy(io.Discard, p.read)
@@ -93,4 +102,16 @@ func (p *inputPipe) close() {
 		defer p.mu.Unlock()
 		p.taken = p.written - unread
 	})
+}
+
+// endSocket is close for a socket, which does not tell how much is unread. If anything is, the last line is.
+func (p *inputPipe) endSocket(hasUnread bool) {
+	p.writing.Lock()
+	defer p.writing.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.taken = p.written
+	if hasUnread {
+		p.taken = min(p.written, p.lastLine)
+	}
 }

@@ -48,6 +48,9 @@ func (p *inputPipe) isDrained() (drained bool) {
 
 // writeSome writes as much as the pipe has room for.
 func (p *inputPipe) writeSome(data []byte) (n int) {
+	if p.writeConn == nil {
+		return 0
+	}
 	_ = p.writeConn.Control(func(fd uintptr) { // fails if the pipe is closed
 		n, _ = writePipe(fd, data)
 	})

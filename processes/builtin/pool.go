@@ -29,6 +29,12 @@ type WorkerConfig struct {
 	Bulk        bool          // the pool is for [core.Registry.HandleBulkPool], so its workers must support bulk calls
 	Logger      *slog.Logger  // default slog.Default()
 	Requests    Requests      `json:"-"` // If it is nil, the requests of workers are ignored.
+
+	// Socket is the path of a Unix socket on which an application listens. Each connection to it is a worker, and
+	// Command is not run. Such a worker is never killed: see [core.KeepSlot].
+	Socket string
+	// ApplicationEnded, which may be nil, is closed before the host stops because that application has ended.
+	ApplicationEnded <-chan struct{} `json:"-"`
 }
 
 // WorkerPool is a supervised pool of long-lived child processes, which run while at least one
@@ -74,7 +80,7 @@ func (c *Commands) Workers(cfg WorkerConfig) (core.Pool, error) {
 
 // WorkerPool returns a pool that has not started any process yet.
 func (c *Commands) WorkerPool(cfg WorkerConfig) (*WorkerPool, error) {
-	if len(cfg.Command) == 0 {
+	if len(cfg.Command) == 0 && cfg.Socket == "" {
 		return nil, errors.New("worker pool needs a command")
 	}
 	if min(cfg.Count, cfg.Concurrency, cfg.MaxJobs, cfg.MaxFailures) < 0 || cfg.MaxMemory < 0 || cfg.BootTimeout < 0 {

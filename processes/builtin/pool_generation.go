@@ -55,7 +55,8 @@ func (g *generation) supervise() {
 			failures = 0
 			continue
 		}
-		if g.pool.commands.isKilled() { // The host has ended during a reload, and no worker can start again.
+		// No worker can start again if the host has ended during a reload, or if the application has.
+		if g.pool.commands.isKilled() || isClosed(g.pool.cfg.ApplicationEnded) {
 			g.bootFailed(last, err)
 			return
 		}
@@ -70,15 +71,28 @@ func (g *generation) supervise() {
 	}
 }
 
+func (g *generation) start() (*worker, error) {
+	cfg := g.pool.cfg
+	if cfg.Socket != "" {
+		return attachWorker(g.ctx, cfg)
+	}
+	return startWorker(g.pool.commands, cfg, g.dir)
+}
+
 // boot returns a worker that is ready for a job.
 func (g *generation) boot() (*worker, error) {
 	p := g.pool
-	w, err := startWorker(p.commands, p.cfg, g.dir)
+	w, err := g.start()
 	if err != nil {
 		return nil, err
 	}
 	if err := w.awaitBoot(g.ctx, p.cfg.BootTimeout, p.cfg.Bulk || p.lateHello.Load()); err != nil {
 		return nil, err
+	}
+	if w.isAttached && !w.isMultiplexed() {
+		w.terminate()
+		<-w.exited
+		return nil, errors.New("a socket needs worker protocol 3")
 	}
 	if p.cfg.Bulk && !w.isMultiplexed() {
 		w.stop()

@@ -11,6 +11,7 @@ type protocolMembers struct {
 	tagged      bool // has the member consumerProtocol
 	protocol    int
 	concurrency int
+	pid         int
 	cancels     bool
 	stopSignal  bool
 
@@ -40,6 +41,8 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 		m.protocol = intOf(value)
 	case `"concurrency"`:
 		m.concurrency = intOf(value)
+	case `"pid"`:
+		m.pid = intOf(value)
 	case `"cancel"`:
 		m.cancels = string(value) == "true"
 	case `"stopsignal"`:

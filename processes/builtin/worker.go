@@ -19,7 +19,7 @@ import (
 // minWorkerLife is the time after its hello from which a worker may retire without having run a job.
 const minWorkerLife = time.Second
 
-// worker is one resident child process.
+// worker is one resident child process, or one connection to an application.
 //
 // Jobs go to stdin and replies come from stdout, until the worker writes a message to
 // replyPipe. From then on the protocol uses jobPipe and replyPipe only.
@@ -31,6 +31,9 @@ type worker struct {
 	switched                  chan struct{} // closed at the first message on replyPipe
 	started                   chan struct{} // closed once the process has started and pid is set
 	changed                   chan struct{} // capacity 1: the result of capacity or isUsable has changed
+
+	isAttached       bool
+	applicationEnded <-chan struct{}
 
 	logger       *slog.Logger
 	requests     Requests
@@ -68,14 +71,18 @@ type hello struct {
 	at          time.Time
 }
 
-// startWorker starts the command in the background; a failure to start closes exited.
-func startWorker(commands *Commands, cfg WorkerConfig, dir string) (*worker, error) {
-	ctx, terminate := context.WithCancel(context.Background())
-	w := &worker{
+func newWorker(cfg WorkerConfig, terminate context.CancelFunc) *worker {
+	return &worker{
 		logger: cfg.Logger, concurrency: cfg.Concurrency, terminate: terminate, calls: map[int64]*call{},
 		requests: cfg.Requests, startedAt: time.Now(),
 		started: make(chan struct{}), exited: make(chan struct{}), switched: make(chan struct{}), changed: make(chan struct{}, 1),
 	}
+}
+
+// startWorker starts the command in the background; a failure to start closes exited.
+func startWorker(commands *Commands, cfg WorkerConfig, dir string) (*worker, error) {
+	ctx, terminate := context.WithCancel(context.Background())
+	w := newWorker(cfg, terminate)
 	w.stdout.lines = scanner{emit: w.onStdout, bulk: cfg.Bulk}
 	w.replyPipe.lines = scanner{emit: w.onReplyPipe, bulk: cfg.Bulk}
 	w.stderr.lines = scanner{emit: w.onStderr}
@@ -85,7 +92,7 @@ func startWorker(commands *Commands, cfg WorkerConfig, dir string) (*worker, err
 	err := errors.Join(w.stdin.open(), w.connect(cmd))
 	if err == nil {
 		// The boot probe: JSON parsers skip a space before the first envelope.
-		_, err = w.stdin.write.WriteString(" ")
+		_, err = w.stdin.write.Write([]byte(" "))
 	}
 	if err != nil {
 		w.close()
@@ -187,7 +194,7 @@ func (w *worker) hasBooted(needHello bool) bool {
 		return false
 	case w.usesPipes():
 		return true
-	case !w.stdin.isDrained():
+	case w.isAttached, !w.stdin.isDrained():
 		return false
 	}
 	w.stdout.catchUp() // a hello precedes the first read

@@ -37,6 +37,9 @@ const (
 
 // run sends a task and waits for the reply or the worker's exit.
 func (w *worker) run(ctx context.Context, t task) callEnd {
+	if w.isAttached {
+		core.KeepSlot(ctx)
+	}
 	c := w.begin(ctx, t)
 	stop := context.AfterFunc(ctx, func() { w.cancel(c) })
 	defer stop()
@@ -94,13 +97,16 @@ func (w *worker) endLocked(c *call, end callEnd) {
 }
 
 // cancel ends a call whose context has ended. A worker that cannot cancel one call is terminated.
+// An attached worker is only told.
 func (w *worker) cancel(c *call) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.calls[c.run] != c {
 		return
 	}
-	if h := w.hello.Load(); h == nil || !h.cancels {
+	h := w.hello.Load()
+	canCancel := h != nil && h.cancels
+	if !canCancel && !w.isAttached {
 		w.killed = true
 		w.withdraw()
 		w.terminate()
@@ -108,7 +114,9 @@ func (w *worker) cancel(c *call) {
 	}
 	c.input.add(fmt.Appendf(nil, "{\"run\":%d,\"cancel\":%q}\n", c.run, cancelReason(c.ctx)))
 	c.input.flushSoon()
-	time.AfterFunc(KillAfter, func() { w.killIfRunning(c) })
+	if !w.isAttached {
+		time.AfterFunc(KillAfter, func() { w.killIfRunning(c) })
+	}
 }
 
 func cancelReason(ctx context.Context) string {
@@ -157,17 +165,24 @@ func (w *worker) endAfterExit(c *call) callEnd {
 	if killed {
 		return callEnd{kind: endInterrupted, result: core.Postpone(0, errors.New("the worker was killed to stop another job"))}
 	}
-	result := crashResult(c.ctx, w.state, time.Since(c.started), fmt.Errorf("worker exited: %w", w.err))
+	result := w.resultOfExit(c)
 	if errors.Is(result, core.ErrStopping) {
 		return callEnd{kind: endInterrupted, result: result}
 	}
 	switch {
 	case len(c.jobs) > 1:
 		result = core.Split(result)
-	case running > 1:
+	case running > 1 && !isClosed(w.applicationEnded): // The next host would not know that the job must run alone.
 		return callEnd{kind: endSharedCrash, result: result}
 	}
 	return callEnd{kind: endInterrupted, result: result}
+}
+
+func (w *worker) resultOfExit(c *call) error {
+	if w.isAttached {
+		return w.disconnectResult(c.ctx)
+	}
+	return crashResult(c.ctx, w.state, time.Since(c.started), fmt.Errorf("worker exited: %w", w.err))
 }
 
 // wasUnread is valid once the worker has exited.

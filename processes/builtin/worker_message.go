@@ -19,7 +19,7 @@ func (w *worker) onReplyPipe(l *line) {
 		}
 		return
 	}
-	if l.isReply() && w.hasOneCall() { // log the job's output while it is still the current job
+	if l.isReply() && !w.isAttached && w.hasOneCall() { // log the job's output while it is still the current job
 		w.stdout.flush()
 		w.stderr.flush()
 	}
@@ -76,8 +76,11 @@ func (w *worker) greetLocked(l *line) {
 	if l.protocol == 3 {
 		h.multiplexed = true
 		h.cancels = l.cancels
-		h.stopSignal = l.stopSignal
+		h.stopSignal = l.stopSignal && !w.isAttached
 		h.concurrency = min(max(l.concurrency, 1), w.concurrency)
+	}
+	if w.isAttached {
+		w.pid.Store(int64(l.pid))
 	}
 	w.hello.Store(h)
 }

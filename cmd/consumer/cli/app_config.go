@@ -25,6 +25,9 @@ func (p *program) readAppConfig(dir string) ([]byte, error) {
 	if p.appConfig == "" {
 		return nil, nil
 	}
+	if p.appConfig == fromParent {
+		return p.readParentConfig()
+	}
 	var command []string
 	err := json.Unmarshal([]byte(p.appConfig), &command)
 	if err != nil || len(command) == 0 {
@@ -64,7 +67,7 @@ func isJSONObject(line string) bool { return strings.HasPrefix(line, "{") }
 
 // invocation returns the start of a shell command that has the same application.
 func (p *program) invocation() string {
-	if p.appConfig == "" {
+	if p.appConfig == "" || p.appConfig == fromParent {
 		return p.opts.Name
 	}
 	return p.opts.Name + " --app-config='" + strings.ReplaceAll(p.appConfig, "'", `'\''`) + "'"

@@ -27,9 +27,10 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	h.workDir = workdir.Linked(h.service.Config().Path)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	applicationEnded := make(chan struct{})
 	running, err := h.service.NewHost(picked, host.RunOptions{
 		Hooks: p.opts.Hooks, GiveUpAfter: h.flags.giveUpAfter, Child: p.child, Version: p.opts.Version,
-		Reload: h.requestReload, Stop: stop,
+		Reload: h.requestReload, Stop: stop, ApplicationEnded: applicationEnded,
 	})
 	if err != nil {
 		return err
@@ -47,6 +48,9 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	wg.Go(func() { h.reloadOnSignal(reloading) })
 	if h.watcher != nil {
 		wg.Go(func() { h.reloadOnChange(reloading) })
+	}
+	if p.parent != nil {
+		go h.followParent(ctx, applicationEnded, stop, running.Manager().Abort)
 	}
 
 	err = running.Run(ctx)
