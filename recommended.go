@@ -42,7 +42,8 @@ func (s *settings) queueProcess(name string, driver core.Driver) *config.Process
 func (s *settings) configureRecommendedTracking(cfg *config.Config, options host.Options) error {
 	driver := options.Drivers[driverTransport]
 	_, underTest := driver.(testdriver.TxRecorder) // Package consumertest has no server.
-	if !s.recommended || underTest || cfg.Tracking != nil && cfg.State != nil {
+	hasBothStores := cfg.Tracking != nil && cfg.State != nil
+	if !s.recommended || underTest || hasBothStores {
 		return nil
 	}
 	server := driverTransport

@@ -125,7 +125,8 @@ func (a *admitter) removeSurplusLocked(now time.Time, limit int) []*task {
 		kept := position < max(min(q.keep, share), keptPerKey)
 		waitsLong := now.Sub(t.waitingSince) > shortWait
 		waitsTooLong := q.due.Sub(t.waitingSince) > maxWait
-		return t.isPostponable() && (waitsTooLong || !kept && (overLimit || waitsLong))
+		mustMakeRoom := !kept && (overLimit || waitsLong)
+		return t.isPostponable() && (waitsTooLong || mustMakeRoom)
 	})
 	if a.waits.postponable <= limit {
 		return surplus

@@ -233,7 +233,8 @@ func (g *batcher) fill(b *batch) {
 	for {
 		if time.Since(checkedAt) >= yieldAfter {
 			first := g.queue.first()
-			mustStart = mustStart || first != slotWork{} && first == blocked
+			isStillBlocked := first != slotWork{} && first == blocked
+			mustStart = mustStart || isStillBlocked
 			blocked = first
 			checkedAt = time.Now()
 		}

@@ -347,7 +347,7 @@ func TestBulkCallsKeepTheOrderOfAKey(t *testing.T) {
 					mu.Lock()
 					for _, job := range batch {
 						key := job.Job.Meta.PartitionKey()
-						if job.Payload.N != next[key] || busy[key] && !keys[key] {
+						if job.Payload.N != next[key] || (busy[key] && !keys[key]) {
 							s.Errorf("job %s started when %d was next; its key was busy: %t", job.Job.ID, next[key], busy[key])
 						}
 						next[key], busy[key], keys[key] = job.Payload.N+1, true, true

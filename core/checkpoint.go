@@ -71,7 +71,8 @@ func SaveCheckpointWithoutYield(ctx context.Context, value json.RawMessage) erro
 // written to it. During an outage it wraps [ErrUnavailable], and postpones the job if the handler returns it.
 func AwaitCheckpoint(ctx context.Context, saved error) error {
 	c, _ := checkpointerFrom(ctx)
-	if c == nil || saved != nil && !errors.Is(saved, ErrYield) {
+	saveFailed := saved != nil && !errors.Is(saved, ErrYield)
+	if c == nil || saveFailed {
 		return saved
 	}
 	// A yield takes precedence over an outage, because the envelope then keeps the value.

@@ -107,7 +107,7 @@ func (t *task) shouldYield() bool {
 // result for them.
 func (t *task) isAskedToYield() bool {
 	call := t.ctx.run.bulk
-	return t.mustYield.Load() || call != nil && call.mustYield.Load()
+	return t.mustYield.Load() || (call != nil && call.mustYield.Load())
 }
 
 // endCheckpoints ends the saves of a run that has not succeeded, and returns the job's decision in place
@@ -179,7 +179,7 @@ func (t *task) hasFixedBody() bool {
 // let later jobs overtake this one. A Charged copy has lost its position already.
 func (t *task) keepsPosition() bool {
 	_, republishes := t.delivery.Native.(Republisher)
-	return t.hasFixedBody() || republishes && t.ordered && !t.delivery.Charged && t.settings.sharesCheckpoints()
+	return t.hasFixedBody() || (republishes && t.ordered && !t.delivery.Charged && t.settings.sharesCheckpoints())
 }
 
 // withCheckpoint returns a version of the task's job with the latest checkpoint. changed is false if the

@@ -488,7 +488,7 @@ func TestEachJobOfABulkCallHasItsOwnCheckpoint(t *testing.T) {
 		s.pass(time.Minute)
 		saver := rig.calls[0][0]
 		for id, value := range loaded {
-			if (value == strconv.Quote(id)) != (id == saver) || id != saver && value != "" {
+			if (value == strconv.Quote(id)) != (id == saver) || (id != saver && value != "") {
 				s.Errorf("%s loaded %q, and %s had saved", id, value, saver)
 			}
 			s.wantOutcomes(id, core.OutcomeReleased, core.OutcomeSuccess)

@@ -158,7 +158,7 @@ func (c *checkpointer) markYield() {
 
 // isOpenLocked reports whether the handler may still change the checkpoint.
 func (c *checkpointer) isOpenLocked() bool {
-	return c.task == nil || !c.sealed && c.task.phase() == phaseRunning && !c.task.isLost()
+	return c.task == nil || (!c.sealed && c.task.phase() == phaseRunning && !c.task.isLost())
 }
 
 func (c *checkpointer) putLocked() {

@@ -143,7 +143,8 @@ func (e *Engine) attachFlowControl(source Source, caps Capabilities) fetchLimits
 	}
 	// Requeueing prefetched jobs would break their order, or be useless because no other consumer
 	// can read the lane.
-	if caps.Lanes || s.Binding.Ordering != OrderingNone && !caps.Keyed {
+	ordersInMemory := s.Binding.Ordering != OrderingNone && !caps.Keyed
+	if caps.Lanes || ordersInMemory {
 		return limits
 	}
 	if pusher, ok := source.(Prefetcher); ok {

@@ -34,7 +34,7 @@ func everyTask(*task) bool { return true }
 // isPrefetched selects the tasks that wait only because no slot is free.
 func isPrefetched(t *task) bool {
 	p := t.phase()
-	return p == phasePending || p == phaseQueued || p == phaseBatched && !t.batch.hasSlot
+	return p == phasePending || p == phaseQueued || (p == phaseBatched && !t.batch.hasSlot)
 }
 
 // requeue returns tasks to the broker unchanged, without using an attempt. They are settled in one
@@ -71,7 +71,7 @@ func (e *Engine) requeue(tasks []*task) {
 // another consumer's now, and the jobs behind it may be newer deliveries. A keyed queue holds back
 // all jobs that the engine does not have already.
 func (e *Engine) withdrawBehind(t *task) []*task {
-	if t.sequence == nil || t.isLost() || t.keyed && e.sequencer.isAlone(t) {
+	if t.sequence == nil || t.isLost() || (t.keyed && e.sequencer.isAlone(t)) {
 		return nil
 	}
 	return e.sequencer.withdrawBehind(t)

@@ -71,7 +71,7 @@ func checkSyntax(t *testing.T, body []byte, err error) {
 		at := int(syntax.Offset) - 1 // Offset includes the invalid byte
 		// encoding/json feeds its scanner a space at the end of truncated input.
 		if strings.HasPrefix(jsonErr.Error(), "unexpected end") ||
-			strings.HasPrefix(jsonErr.Error(), "invalid character ' '") && body[at] != ' ' {
+			(strings.HasPrefix(jsonErr.Error(), "invalid character ' '") && body[at] != ' ') {
 			at = len(body)
 		}
 		if want := notJSON(at).Error(); text != want {

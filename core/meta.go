@@ -57,7 +57,7 @@ func (m *Meta) JSON() []byte {
 // Get returns a member's raw JSON, or nil if it is absent. The result must not be modified.
 func (m *Meta) Get(key string) []byte {
 	// Features ask every job for members that few have, and a search is faster than a scan.
-	if len(m.raw) == 0 || bytes.IndexByte(m.raw, '\\') < 0 && !bytes.Contains(m.raw, []byte(key)) {
+	if len(m.raw) == 0 || (bytes.IndexByte(m.raw, '\\') < 0 && !bytes.Contains(m.raw, []byte(key))) {
 		return nil
 	}
 	var found rawjson.Span

@@ -266,7 +266,7 @@ func TestADecodersJobIsChecked(t *testing.T) {
 			return job, nil
 		})}
 		got, err := parser.Parse(t.Context(), &core.Delivery{Body: []byte("x")})
-		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || got.Type != core.TypeUndecoded) {
+		if (err == nil) != (want == "") || (err != nil && (!strings.Contains(err.Error(), want) || got.Type != core.TypeUndecoded)) {
 			t.Errorf("got a job of type %.20q and %v, want %q", got.Type, err, want)
 		}
 	}

@@ -135,7 +135,7 @@ func (p *prefetchControl) watch(ctx context.Context, tick time.Duration) {
 			return
 		}
 		prefetching := p.shrink()
-		mayWait := slots.queuedTicks > 0 || slots.busy && (prefetching || p.hasPending())
+		mayWait := slots.queuedTicks > 0 || (slots.busy && (prefetching || p.hasPending()))
 		if !mayWait {
 			return
 		}

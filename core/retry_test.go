@@ -94,7 +94,7 @@ func TestDelayOfABrokenPolicyIsHarmless(t *testing.T) {
 	} {
 		for _, n := range []int{1, 2, 100} {
 			for _, random := range []float64{0, 0.5, 7, math.NaN()} {
-				if got := p.Delay(n, nil, random); got < 0 || p.BaseDelay > 0 && p.MaxDelay > 0 && got < time.Second {
+				if got := p.Delay(n, nil, random); got < 0 || (p.BaseDelay > 0 && p.MaxDelay > 0 && got < time.Second) {
 					t.Errorf("%+v: %v after attempt %d", p, got, n)
 				}
 			}

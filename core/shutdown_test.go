@@ -256,7 +256,7 @@ func TestReadinessFollowsTheBroker(t *testing.T) {
 		s.pass(time.Millisecond)
 		ready := func(want bool) {
 			t.Helper()
-			if st := e.Status(); st.Ready != want || !want && st.Reason == "" {
+			if st := e.Status(); st.Ready != want || (!want && st.Reason == "") {
 				t.Errorf("status is %+v, want ready %v", st, want)
 			}
 		}

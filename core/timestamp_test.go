@@ -29,7 +29,7 @@ func TestTimestampsFromOtherLanguages(t *testing.T) {
 		body := fmt.Sprintf(`{"v":1,"jobType":"t","payload":{},"meta":{},"attempt":1,"createdAt":%s}`, text)
 		job := decode(t, body)
 		at, ok := job.DueAt()
-		if ok != (offset != unknown) || ok && at.UnixMilli() != base+offset {
+		if ok != (offset != unknown) || (ok && at.UnixMilli() != base+offset) {
 			t.Errorf("%s: read as %v, %v, CreatedAt %d", text, at, ok, job.CreatedAt)
 		}
 		if got := string(job.Append(nil)); got != body {

@@ -35,7 +35,7 @@ func TestReplayEditedTakesOneEntryOrNone(t *testing.T) {
 			all := []string{"garbage", first, second}
 			s, q := &memoryStore{failAfter: -1, entries: slices.Clone(all)}, &queue{refuses: func(core.Message) bool { return c.refuses }}
 			_, err := ReplayEdited(t.Context(), s, q, c.filter, []byte(" [9007199254740993, 1.0]\n"), c.options)
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 				t.Fatalf("got %v, want %q", err, c.want)
 			}
 			if c.left == nil {

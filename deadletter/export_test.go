@@ -16,7 +16,7 @@ func TestAnEntryIsExportedAsOneLineWithItsValuesAsTheyAre(t *testing.T) {
 		"nested deeply": {deep, ""},
 	} {
 		got := string(AppendLine(nil, Read([]byte(c.stored))))
-		if strings.ContainsAny(got, "\r\n") || c.want != "" && got != c.want {
+		if strings.ContainsAny(got, "\r\n") || (c.want != "" && got != c.want) {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, c.want)
 		}
 	}

@@ -59,7 +59,7 @@ func (e *Entry) undecoded() *core.Job {
 func (e *Entry) For(target core.Parser) *Entry {
 	job := e.undecoded()
 	readsOnlyEnvelopes := target.Decoder == nil && target.DefaultJobType == ""
-	if job == nil || target.Queue == "" || readsOnlyEnvelopes && e.Record.Job == nil {
+	if job == nil || target.Queue == "" || (readsOnlyEnvelopes && e.Record.Job == nil) {
 		return e
 	}
 	replayed := *e

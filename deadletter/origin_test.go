@@ -42,7 +42,7 @@ func TestAMessageWithoutAJobIsReplayedOnlyToAProcessThatCanReadIt(t *testing.T) 
 	} {
 		entry := stored(c.record)
 		got := entry.For(c.target)
-		if (got.Err != nil) != (c.want == "") || got.Err == nil && (got.Record.Job.Type != c.want || got.Record.Job.ID != entry.ID) {
+		if (got.Err != nil) != (c.want == "") || (got.Err == nil && (got.Record.Job.Type != c.want || got.Record.Job.ID != entry.ID)) {
 			t.Errorf("case %d: got %+v, %v", i, got.Record.Job, got.Err)
 		}
 	}

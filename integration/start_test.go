@@ -93,7 +93,7 @@ func TestPostgresHasTheTablesOfTheTransportAndTheStores(t *testing.T) {
 		t.Setenv("CONSUMER_IT_POSTGRES_URL", given)
 		url := Postgres(t)
 		missing, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, url))
-		if len(missing) > 0 || err != nil || given != "" && url != given {
+		if len(missing) > 0 || err != nil || (given != "" && url != given) {
 			t.Errorf("with the address %q, %s lacked the migrations %q: %v", given, url, missing, err)
 		}
 	}

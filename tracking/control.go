@@ -133,7 +133,7 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 		for _, e := range n.records {
 			for i := range e.publishes {
 				p := &e.publishes[i]
-				if !p.live() || !p.matches(&named) && p.revision >= before.UnixMicro() {
+				if !p.live() || (!p.matches(&named) && p.revision >= before.UnixMicro()) {
 					continue
 				}
 				t.options.cancelPublish(e, p, now)
@@ -202,7 +202,7 @@ func (t *Tracker) announceCancelled(ctx context.Context, edits ...*edit) {
 func (e *edit) mayOwnKey(p publish) bool {
 	if p.tag == unknownTag {
 		// The base layout stores neither the key nor the flag.
-		return p.cancelled || p.current && e.Reason == core.ReasonCancelled
+		return p.cancelled || (p.current && e.Reason == core.ReasonCancelled)
 	}
 	return p.cancelled && p.uniqueKey != ""
 }

@@ -139,7 +139,7 @@ func (n *entry) replayedFrom(u *update) *edit {
 // visibleIn returns the listed records of a process, or of all if it is empty.
 func (n *entry) visibleIn(process string) []*edit {
 	return slices.DeleteFunc(slices.Clone(n.records), func(e *edit) bool {
-		return !e.visible() || process != "" && !e.belongsTo(process)
+		return !e.visible() || (process != "" && !e.belongsTo(process))
 	})
 }
 

@@ -53,7 +53,9 @@ type EventFilter struct {
 }
 
 func (f EventFilter) matches(e *Event) bool {
-	return e.Name == EventGap || (f.JobID == "" || f.JobID == e.JobID) && (f.Process == "" || f.Process == e.Process)
+	matchesJob := f.JobID == "" || f.JobID == e.JobID
+	matchesProcess := f.Process == "" || f.Process == e.Process
+	return e.Name == EventGap || (matchesJob && matchesProcess)
 }
 
 const eventPollInterval = 100 * time.Millisecond

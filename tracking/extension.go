@@ -87,7 +87,8 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 		updates := make([]*update, 0, len(jobs)-len(records.stored))
 		for i, out := range jobs {
 			// The worker of an undecoded job gives it an id, and records it.
-			if errs != nil && errs[i] != nil || records.stored[out.Job.ID] || out.Job.Type == core.TypeUndecoded {
+			hasFailed := errs != nil && errs[i] != nil
+			if hasFailed || records.stored[out.Job.ID] || out.Job.Type == core.TypeUndecoded {
 				continue
 			}
 			if h.space.full.Load() && !h.required { // Its worker records it.

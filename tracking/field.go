@@ -51,7 +51,9 @@ func termsIn(fields []jobmatch.Field, envelope []byte, omitted storage.Omitted) 
 	terms := make([]storage.Term, len(fields))
 	job, err := core.Decode(envelope)
 	for i, field := range fields {
-		if err != nil || field.IsMeta && omitted.Meta || !field.IsMeta && omitted.Payload {
+		lacksMeta := field.IsMeta && omitted.Meta
+		lacksPayload := !field.IsMeta && omitted.Payload
+		if err != nil || lacksMeta || lacksPayload {
 			terms[i] = storage.TermUnknown
 		} else if key, ok := field.KeyIn(job.Payload, job.Meta.JSON()); ok {
 			terms[i] = termOf(key)

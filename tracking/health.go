@@ -23,7 +23,7 @@ const checkInterval = 1900 * time.Millisecond
 // isCheckDue lets the idle engines of an OS process share one check of a healthy store.
 func (t *Tracker) isCheckDue() bool {
 	now, last := time.Now().UnixMilli(), t.checkedAt.Load()
-	return t.lookups.Down() || now-last >= checkInterval.Milliseconds() && t.checkedAt.CompareAndSwap(last, now)
+	return t.lookups.Down() || (now-last >= checkInterval.Milliseconds() && t.checkedAt.CompareAndSwap(last, now))
 }
 
 // skipCheck lets another successful read stand in for the next check, but not for the first.

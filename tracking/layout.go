@@ -71,7 +71,8 @@ func entryLayout(c *codec.Codec, n *entry) {
 // publishersLayout is a second extension, which is left out unless a record has a publisher.
 func publishersLayout(c *codec.Codec, first *record, others []*edit) {
 	used := first.publisher != "" || slices.ContainsFunc(others, func(e *edit) bool { return e.publisher != "" })
-	if c.AtEnd() || !c.Reading() && !used {
+	hasNothingToWrite := !c.Reading() && !used
+	if c.AtEnd() || hasNothingToWrite {
 		return
 	}
 	codec.Texts(c, &first.publisher)

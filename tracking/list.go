@@ -199,12 +199,14 @@ type pageBuilder struct {
 }
 
 func (p *pageBuilder) full() bool {
-	return len(p.Jobs) == p.query.Limit || p.query.MaxBytes > 0 && p.size >= p.query.MaxBytes
+	reachedMaxBytes := p.query.MaxBytes > 0 && p.size >= p.query.MaxBytes
+	return len(p.Jobs) == p.query.Limit || reachedMaxBytes
 }
 
 func (p *pageBuilder) consider(r *record) {
 	job := r.job()
-	if !r.visible() || len(p.exact) > 0 && p.exact[0].Seq == job.Seq || !p.query.matches(&job) {
+	isExactMatch := len(p.exact) > 0 && p.exact[0].Seq == job.Seq
+	if !r.visible() || isExactMatch || !p.query.matches(&job) {
 		return
 	}
 	switch p.where.judge(r, &job) {
@@ -228,7 +230,8 @@ func (t *Tracker) exactMatch(ctx context.Context, q Query) ([]Job, error) {
 		return []Job{}, nil
 	}
 	job, err := t.In(q.Process).Get(ctx, q.Text)
-	if errors.Is(err, ErrNotFound) || err == nil && !q.matches(&job) {
+	isFilteredOut := err == nil && !q.matches(&job)
+	if errors.Is(err, ErrNotFound) || isFilteredOut {
 		return []Job{}, nil
 	}
 	return []Job{job}, err

@@ -82,7 +82,8 @@ func (r *run) finish(cancel bool) *update {
 	}
 	r.finished = false // complete calls finish again if the first write finds the job cancelled
 	if r.ctx == nil {
-		if end.Lost || end.Outcome == core.OutcomeReleased && r.version == 0 {
+		isReleasedUnreported := end.Outcome == core.OutcomeReleased && r.version == 0
+		if end.Lost || isReleasedUnreported {
 			return nil // it is still waiting
 		}
 		r.started = t.uniqueNow()

@@ -31,13 +31,13 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 			return Job{}, fmt.Errorf("wait for job %q: the tracker is closed", id)
 		case errors.Is(err, codec.ErrUnreadable), errors.Is(err, ErrAmbiguous):
 			return Job{}, err
-		case err != nil || r.State == "" && (buffering || t.writes.Down()):
+		case err != nil || (r.State == "" && (buffering || t.writes.Down())):
 			since = time.Now()
 		case r.State == StateComplete:
 			return r.job(), nil
 		case r.State.Finished():
 			return r.job(), fmt.Errorf("%w: %q is %s: %s", ErrFailed, id, r.State, cmp.Or(r.Error, r.Reason))
-		case r.removed || r.State == "" && asked.Sub(since) > unknownJobGrace:
+		case r.removed || (r.State == "" && asked.Sub(since) > unknownJobGrace):
 			return Job{}, notFound(id)
 		}
 		if !wait.Sleep(ctx, pauses.Step(polls)) {
@@ -57,7 +57,8 @@ func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*record,
 		if *key != "" {
 			return e.key() != *key
 		}
-		return e.Process == "" || t.scope != "" && !e.belongsTo(t.scope)
+		isOutOfScope := t.scope != "" && !e.belongsTo(t.scope)
+		return e.Process == "" || isOutOfScope
 	})
 	if len(records) == 0 {
 		return &record{}, nil

@@ -34,7 +34,7 @@ func (all conditions) judge(r *record, job *Job) verdict {
 	result := meets
 	for _, c := range all {
 		switch {
-		case c.IsMeta && r.metaOmitted || !c.IsMeta && !r.hasPayload:
+		case (c.IsMeta && r.metaOmitted) || (!c.IsMeta && !r.hasPayload):
 			result = unchecked
 		case !c.Holds(job.Payload, job.Meta):
 			return differs

@@ -95,7 +95,8 @@ const embeddedPrefix = "embedded://"
 func (s Set) Find(url string) (Transport, bool) {
 	scheme, _, _ := strings.Cut(url, "://")
 	for _, t := range slices.Backward(s) {
-		if slices.Contains(t.Schemes, scheme) || t.Embed != nil && url == embeddedPrefix+t.Name {
+		isEmbedded := t.Embed != nil && url == embeddedPrefix+t.Name
+		if slices.Contains(t.Schemes, scheme) || isEmbedded {
 			return t, true
 		}
 	}

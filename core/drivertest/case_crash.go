@@ -72,7 +72,8 @@ func crashIncrementsFound(k *kit) {
 func (k *kit) checkFound(ds []*core.Delivery, want int) {
 	k.Helper()
 	for _, d := range ds {
-		if d.Found.N < want || d.Found.Exact && d.Found.N != want {
+		missesExactCount := d.Found.Exact && d.Found.N != want
+		if d.Found.N < want || missesExactCount {
 			k.Errorf("%s has crash count %d (exact: %v), want %d", idOf(d.Body), d.Found.N, d.Found.Exact, want)
 		}
 	}

@@ -200,7 +200,8 @@ func (k *kit) checkDead(o outcome, dead []core.DeadRecord) {
 		k.Fatalf("%d dead letters, want 1", len(dead))
 	}
 	r := dead[0]
-	if r.Reason != o.reason || o.errText != "" && r.Error != o.errText || r.Error == "" {
+	hasOtherText := o.errText != "" && r.Error != o.errText
+	if r.Reason != o.reason || hasOtherText || r.Error == "" {
 		k.Errorf("dead letter says %q: %q, want %q: %q", r.Reason, r.Error, o.reason, o.errText)
 	}
 	if r.Queue != k.b.Queue || r.Process != k.b.Process || r.Transport != "kit" {

@@ -171,7 +171,7 @@ func inspectCounts(k *kit) {
 		if stats, err = d.(core.Inspector).Inspect(k.ctx, k.b); err != nil {
 			k.Fatalf("inspect: %v", err)
 		}
-		inRange := func(n *int64, ahead int) bool { return n == nil || *n >= 1 && *n <= int64(1+ahead) }
+		inRange := func(n *int64, ahead int) bool { return n == nil || (*n >= 1 && *n <= int64(1+ahead)) }
 		return inRange(stats.Ready, ahead) && inRange(stats.Delayed, 0) && inRange(stats.InFlight, ahead) && inRange(stats.Dead, 0)
 	})
 	if stats.Ready == nil && stats.Lag == nil {

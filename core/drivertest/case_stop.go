@@ -68,7 +68,7 @@ func closeRequeues(k *kit) {
 			k.Errorf("%s was not held before", idOf(got.Body))
 		case string(old.Body) != string(got.Body):
 			k.Errorf("%s came back as %s", old.Body, got.Body)
-		case got.Found.N != 0 && got.Found.Exact || got.Attempt != old.Attempt:
+		case (got.Found.N != 0 && got.Found.Exact) || got.Attempt != old.Attempt:
 			k.Errorf("%s was counted as a failure: found %d, attempt %d, was %d", idOf(got.Body), got.Found.N, got.Attempt, old.Attempt)
 		}
 	}
@@ -133,7 +133,8 @@ func stopReleases(k *kit) {
 	s := k.source(k.open(), nopNotices{})
 	for _, got := range k.receive(s, n) {
 		j := k.decode(got.Body)
-		if j.Attempt != 1 || j.Meta.Crashes() != 0 || got.Attempt > 1 || got.Found.Exact && got.Found.N > 0 {
+		countsAsCrash := got.Found.Exact && got.Found.N > 0
+		if j.Attempt != 1 || j.Meta.Crashes() != 0 || got.Attempt > 1 || countsAsCrash {
 			k.Errorf("%s was counted as a failure: attempt %d, crashes %d, broker's attempt %d, found %d", j.ID, j.Attempt, j.Meta.Crashes(), got.Attempt, got.Found.N)
 		}
 		k.done(s, got)

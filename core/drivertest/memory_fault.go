@@ -61,7 +61,7 @@ func (m *Memory) match(op Op, body []byte) *fault {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, f := range m.faults {
-		if f.Op != op || f.Match != nil && !f.Match(body) {
+		if f.Op != op || (f.Match != nil && !f.Match(body)) {
 			continue
 		}
 		f.seen++

@@ -56,7 +56,7 @@ type queue struct {
 
 func newQueue(m *Memory, name string) *queue {
 	q := &queue{m: m, name: name, claims: map[*claim]struct{}{}, keys: map[string]*filingKey{}, changed: make(chan struct{})}
-	q.delayed.less = func(a, b *message) bool { return a.due.Before(b.due) || a.due.Equal(b.due) && a.seq < b.seq }
+	q.delayed.less = func(a, b *message) bool { return a.due.Before(b.due) || (a.due.Equal(b.due) && a.seq < b.seq) }
 	for i := range max(m.shape.Partitions, 1) {
 		q.lanes = append(q.lanes, newLane(q, i))
 	}

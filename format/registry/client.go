@@ -120,7 +120,7 @@ func (c *client) getFrom(ctx context.Context, from server, path string) (documen
 }
 
 // meansNotFound recognizes the codes for an unknown subject, version and schema, and an invalid version.
-func meansNotFound(code int) bool { return 40401 <= code && code <= 40403 || code == 42202 }
+func meansNotFound(code int) bool { return (40401 <= code && code <= 40403) || code == 42202 }
 
 func (c *client) read(ctx context.Context, from server, path string) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

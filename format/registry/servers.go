@@ -40,7 +40,7 @@ func serversOf(options Options) (servers []server, problem *optionProblem) {
 func serverAt(text string, options Options) (server, *optionProblem) {
 	base, err := url.Parse(text)
 	switch {
-	case err != nil || base.Scheme != "http" && base.Scheme != "https" || base.Hostname() == "":
+	case err != nil || (base.Scheme != "http" && base.Scheme != "https") || base.Hostname() == "":
 		return server{}, &optionProblem{"url", "must be an http:// or https:// URL with a host"}
 	case strings.ContainsAny(text, "?#") || strings.Contains(base.Path, "@"): // It may be the rest of a password.
 		return server{}, &optionProblem{"url", "must have no query or fragment; percent-encode special characters in a password"}

@@ -164,7 +164,7 @@ func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.C
 		if step != nil {
 			step.SkipOnSuccess(s.Skips)
 		}
-		if s.Saves && r.workInParts(ctx, s, work, report) || !s.Saves && wait.Sleep(ctx, work) {
+		if (s.Saves && r.workInParts(ctx, s, work, report)) || (!s.Saves && wait.Sleep(ctx, work)) {
 			r.Result = s.Results[min(r.turn(), len(s.Results))-1]
 		}
 		r.End = time.Now()

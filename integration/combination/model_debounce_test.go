@@ -24,7 +24,7 @@ type keySpec struct{ debounceKey, untilFinishedKey string }
 func (s *scenario) addKeys(r *rand.Rand) {
 	for _, next := range s.steps {
 		job := next.job
-		if next.action != actPublish && next.action != actOutbox || job.uniqueKey != "" {
+		if (next.action != actPublish && next.action != actOutbox) || job.uniqueKey != "" {
 			continue
 		}
 		n := r.IntN(10)

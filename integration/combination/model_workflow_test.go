@@ -14,7 +14,7 @@ func (m model) publishOf(s *stepSpec) *publish { return m.find(stepIdentity(s.St
 // operated reports whether one of the actions may have changed a workflow by the given time.
 func (m model) operated(w *workflowRun, by time.Time, actions ...action) bool {
 	return m.has(func(e *event) bool {
-		return e.is(actions...) && (e.target != nil && e.target.workflow == w.workflowSpec || slices.Contains(w.replays, e)) &&
+		return e.is(actions...) && ((e.target != nil && e.target.workflow == w.workflowSpec) || slices.Contains(w.replays, e)) &&
 			!e.refused() && !e.begin.After(by)
 	})
 }

@@ -220,7 +220,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 		s.addWorkflows(workflows)
 		s.addApproval(rand.New(rand.NewPCG(uint64(seed), 9)))
 	}
-	if s.variant == longJobs || s.variant == outside && workflows.IntN(4) == 0 {
+	if s.variant == longJobs || (s.variant == outside && workflows.IntN(4) == 0) {
 		s.lengthenJobs(workflows)
 	}
 	if s.variant == outside {

@@ -68,7 +68,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 	var shape drivertest.Shape
 	s := generate(seed, func(r *rand.Rand, s *settings) {
 		s.variant = v
-		s.hasWorkflows = s.hasWorkflows || v == outside || v != ordinary && seed%2 == 0
+		s.hasWorkflows = s.hasWorkflows || v == outside || (v != ordinary && seed%2 == 0)
 		if v == stalls { // Hosts then share their store.
 			s.hasWorkflows = true
 			s.fleet = true

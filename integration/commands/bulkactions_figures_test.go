@@ -23,7 +23,7 @@ func TestDueJobIsReadyAndMeasurableWithoutAWorker(t *testing.T) {
 		l.publish("due", 1, `{}`, consumer.Delay(time.Second))
 		l.awaitStats(1, 2)
 		stats, err := l.client.Stats(t.Context(), "play")
-		if err != nil || stats.OldestSeconds == nil && !needsTracking {
+		if err != nil || (stats.OldestSeconds == nil && !needsTracking) {
 			t.Errorf("the stats are %+v, %v", stats, err)
 		}
 		addr := l.Start(e2e.Worker, nil, "serve").AdminAddr()

@@ -124,7 +124,7 @@ func TestDeploysCostALongJobNoAttemptKeyOrStep(t *testing.T) {
 		for _, id := range []string{"unique", step} {
 			l.WantEachRowOnce(id)
 			for _, attempt := range l.awaitState(id, tracking.StateComplete).Attempts {
-				if attempt.Number != 1 || attempt.Outcome != core.OutcomeReleased && attempt.Outcome != core.OutcomeSuccess {
+				if attempt.Number != 1 || (attempt.Outcome != core.OutcomeReleased && attempt.Outcome != core.OutcomeSuccess) {
 					t.Errorf("%s had the run %+v", id, attempt)
 				}
 			}
@@ -165,7 +165,7 @@ func TestKilledHostsJobResumesFromTheStore(t *testing.T) {
 		l.Mark("end")
 		l.awaitState("job", tracking.StateComplete)
 		repeats := l.Repeats("job")
-		if len(repeats) > 1 || len(repeats) == 1 && repeats[0].Work > 2*time.Second {
+		if len(repeats) > 1 || (len(repeats) == 1 && repeats[0].Work > 2*time.Second) {
 			t.Errorf("the job has repeated %+v", repeats)
 		}
 	})

@@ -265,7 +265,7 @@ func TestCancellingJobsOfABurstKeepsItsMaximumWait(t *testing.T) {
 			s.mu.Lock()
 			runs := len(s.started)
 			s.mu.Unlock()
-			if i == 38 && runs == 0 || i == 119 && runs < 5 {
+			if (i == 38 && runs == 0) || (i == 119 && runs < 5) {
 				t.Fatalf("%d runs after job %d", runs, i)
 			}
 		}

@@ -73,7 +73,7 @@ func TestSecondFailureAmongRoutineRetriesIsNoProblem(t *testing.T) {
 	var jobs, retries atomic.Int64
 	prepare := func(s *site) {
 		s.handlers["flaky"] = func(_ context.Context, job *core.Job) error {
-			fails := job.Attempt == 1 && jobs.Add(1)%10 == 0 || job.Attempt == 2 && retries.Add(1)%10 == 1
+			fails := (job.Attempt == 1 && jobs.Add(1)%10 == 0) || (job.Attempt == 2 && retries.Add(1)%10 == 1)
 			if fails {
 				return errors.New("HTTP 500")
 			}

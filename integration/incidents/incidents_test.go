@@ -32,7 +32,7 @@ func TestNoIncidentHidesAnother(t *testing.T) {
 		for _, second := range incidents[n+1:] {
 			name := first.name + "+" + second.name
 			sameServer := first.name == "untracked" && second.shared
-			if sameServer || first.shared || !testenv.IsFull() && crc32.ChecksumIEEE([]byte(name))%40 != 0 {
+			if sameServer || first.shared || (!testenv.IsFull() && crc32.ChecksumIEEE([]byte(name))%40 != 0) {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {

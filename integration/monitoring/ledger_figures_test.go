@@ -61,7 +61,7 @@ func (f figure) total(n numbers) (total float64, known bool) {
 
 func (f figure) accepts(got float64, truth *facts) bool {
 	surplus := got - f.want(truth)
-	return surplus == 0 || f.ofMessages && surplus > 0 && surplus <= truth.possibleCopies
+	return surplus == 0 || (f.ofMessages && surplus > 0 && surplus <= truth.possibleCopies)
 }
 
 // compare waits until each source has shown each figure with its true value. They need not do so at
@@ -72,14 +72,14 @@ func (s *site) compare(moment string) {
 	s.until("the figures "+moment, func() []string {
 		differences := map[string]string{}
 		for _, source := range sources {
-			if done[source.name] || source.kind == "metrics" && len(s.hosts) == 0 {
+			if done[source.name] || (source.kind == "metrics" && len(s.hosts) == 0) {
 				continue
 			}
 			told, before := source.read(s), len(differences)
 			for process, truth := range s.truth() {
 				for _, f := range figures {
 					key := fmt.Sprintf("%s of %s in %s", f.sum, process, source.name)
-					if f.kind != source.kind || matched[key] || f.applies != nil && !f.applies(s, process) {
+					if f.kind != source.kind || matched[key] || (f.applies != nil && !f.applies(s, process)) {
 						continue
 					}
 					got, known := f.total(told[process])

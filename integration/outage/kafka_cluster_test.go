@@ -269,7 +269,7 @@ func hasReplicasAsConfigured(t *testing.T, cluster *testkafka.Cluster) {
 		l := e2e.NewPlay(t, b, "1")
 		l.Edit("kafka: {group", fmt.Sprintf("kafka: {replication: %d, group", replicas))
 		code, _, stderr := l.Run(e2e.Stock, publish...)
-		if code != want || want != 0 && !strings.Contains(stderr, "kafka.replication") {
+		if code != want || (want != 0 && !strings.Contains(stderr, "kafka.replication")) {
 			t.Errorf("replication: %d: exit code %d: %s", replicas, code, stderr)
 		}
 		if want == 0 {

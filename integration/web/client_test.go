@@ -80,7 +80,7 @@ func (c client) call(route, body string, status int, headers ...string) string {
 	c.t.Helper()
 	response := c.send(route, body, headers...)
 	text, kind := c.read(response), response.Header.Get("Content-Type")
-	if response.StatusCode != status || status >= 400 && kind != "application/problem+json" {
+	if response.StatusCode != status || (status >= 400 && kind != "application/problem+json") {
 		c.t.Errorf("%s %.100s: got %d %s %.300s, want %d", route, body, response.StatusCode, kind, text, status)
 	}
 	return text

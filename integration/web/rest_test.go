@@ -110,7 +110,7 @@ func TestStatsReportRatesAndTimings(t *testing.T) {
 		sample := decode[struct{ Processes []object }](t, next()["data"]).Processes[0]
 		missing = slices.DeleteFunc(missing, func(name string) bool {
 			n, known := sample[name].(float64)
-			return n > 0 || known && name == "wait_seconds"
+			return n > 0 || (known && name == "wait_seconds")
 		})
 	}
 }

@@ -94,7 +94,7 @@ func TestATokenForSomeTypesReachesNoOther(t *testing.T) {
 		bodies[step.operation] = step.body
 	}
 	for id, op := range s.operations() {
-		if id == "get-info" || op.method == "POST" && !strings.Contains(op.path, "{") {
+		if id == "get-info" || (op.method == "POST" && !strings.Contains(op.path, "{")) {
 			continue
 		}
 		route := op.aimedAt("play", "other")

@@ -112,7 +112,7 @@ func TestEveryRouteAgainstEveryScope(t *testing.T) {
 				t.Errorf("%s has the scopes %v, and answers %s with %d", route, op.scopes(), scope, status)
 			}
 		}
-		if s.status(route, "") == 403 || op.NeedsAll && s.as("one").status(route, "") != 403 {
+		if s.status(route, "") == 403 || (op.NeedsAll && s.as("one").status(route, "") != 403) {
 			t.Errorf("%s refuses admin.token, or accepts a token for some processes against its documentation", route)
 		}
 		if slices.Contains(op.scopes(), "publish") {

@@ -113,7 +113,7 @@ func (a *app) rest(t *testing.T, method, path, body string, reply any) {
 	must(t, err)
 	defer response.Body.Close()
 	text, _ := io.ReadAll(response.Body)
-	if response.StatusCode >= 300 || reply != nil && json.Unmarshal(text, reply) != nil {
+	if response.StatusCode >= 300 || (reply != nil && json.Unmarshal(text, reply) != nil) {
 		t.Fatalf("%s %s: %s %s", method, path, response.Status, text)
 	}
 }

@@ -151,7 +151,7 @@ func (a *app) testPayloads(t *testing.T) {
 
 	// Parsers differ in their limits. A job beyond them must fail once, with the reason.
 	for _, payload := range []string{`["\ud83d"]`, strings.Repeat("[", 5000) + "9007199254740993" + strings.Repeat("]", 5000)} {
-		if job := a.run(t, "route.x", payload); job.Attempt != 1 || job.State != tracking.StateComplete && !strings.HasPrefix(job.Error, "decode job: ") {
+		if job := a.run(t, "route.x", payload); job.Attempt != 1 || (job.State != tracking.StateComplete && !strings.HasPrefix(job.Error, "decode job: ")) {
 			t.Errorf("%.20s: %s after attempt %d: %s", payload, job.State, job.Attempt, job.Error)
 		}
 	}

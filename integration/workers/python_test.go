@@ -272,7 +272,7 @@ func TestPythonBulkHandlerGivesEachJobItsResult(t *testing.T) {
 			var log json.RawMessage
 			a.rest(t, "GET", "/jobs/"+job.ID+"/logs", "", &log)
 			contains(t, string(log), "for "+job.ID)
-			if job.State != tracking.StateComplete || job.Attempt != 1 || c.odd == `"fail"` && string(job.Result) != "4" {
+			if job.State != tracking.StateComplete || job.Attempt != 1 || (c.odd == `"fail"` && string(job.Result) != "4") {
 				t.Errorf("beside %.20s, a job is %s after attempt %d with %s", c.odd, job.State, job.Attempt, job.Result)
 			}
 		}

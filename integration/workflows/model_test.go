@@ -51,7 +51,9 @@ func (m model) run(steps []step, parent *expectation) (all []*expectation) {
 		}
 		anyFailure := slices.ContainsFunc(e.after, func(need *expectation) bool { return need.failure })
 		// A step that a need has added counts only if it fails, not if its condition skips it.
-		e.runs = s.When == always || s.When == onSuccess && allSucceeded && !anyFailure || s.When == onFailure && anyFailure
+		followsSuccess := s.When == onSuccess && allSucceeded && !anyFailure
+		followsFailure := s.When == onFailure && anyFailure
+		e.runs = s.When == always || followsSuccess || followsFailure
 		e.failure = anyFailure
 		if e.runs {
 			e.failure = !s.Does.succeeds()

@@ -118,7 +118,8 @@ func (c *Config) Process(name string) *Process {
 func (c *Config) Select(names []string) (errs, warnings Errors) {
 	selected := map[string]bool{}
 	for _, p := range c.Processes {
-		selected[p.Name] = names == nil && p.Enabled || slices.Contains(names, p.Name)
+		runsByDefault := names == nil && p.Enabled
+		selected[p.Name] = runsByDefault || slices.Contains(names, p.Name)
 	}
 	for _, p := range c.problems {
 		if selected[p.process] {

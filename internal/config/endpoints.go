@@ -172,7 +172,7 @@ func unknownScheme(address string, transports transport.Set) error {
 func httpURL() *schema.Type {
 	return schema.Checked(func(text string) error {
 		u, err := url.Parse(text)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 			return errors.New("must be an http:// or https:// URL with a host")
 		}
 		return nil

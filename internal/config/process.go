@@ -165,5 +165,5 @@ func (l *loader) checkTypes(p *Process, registry *core.Registry) {
 
 func hasInvalidHandlers(parent section) bool {
 	handlers := parent.at("handlers")
-	return parent.isInvalid("handlers") || handlers.exists() && len(handlers.own.invalid) > 0
+	return parent.isInvalid("handlers") || (handlers.exists() && len(handlers.own.invalid) > 0)
 }

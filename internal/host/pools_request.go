@@ -29,7 +29,8 @@ func (r workerRequests) Pause(paused []string) {
 func (r workerRequests) Reload(startedAt time.Time) {
 	h := r.host
 	latest := h.reloadRequestedAt.Load()
-	if h.opts.Reload == nil || latest != nil && latest.After(startedAt) {
+	isAlreadyRequested := latest != nil && latest.After(startedAt)
+	if h.opts.Reload == nil || isAlreadyRequested {
 		return
 	}
 	isFirst := h.reloadRequestedAt.CompareAndSwap(latest, new(time.Now()))

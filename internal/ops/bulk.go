@@ -33,7 +33,9 @@ const (
 // states returns the states of the jobs that an action applies to.
 func (a Action) states() []tracking.State {
 	return slices.DeleteFunc(tracking.States(), func(s tracking.State) bool {
-		return a == ActionRetry && (s == tracking.StateInactive || s == tracking.StateActive) || a == ActionCancel && s.Finished()
+		cannotRetry := a == ActionRetry && (s == tracking.StateInactive || s == tracking.StateActive)
+		cannotCancel := a == ActionCancel && s.Finished()
+		return cannotRetry || cannotCancel
 	})
 }
 

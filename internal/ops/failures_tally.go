@@ -68,7 +68,10 @@ func (t *failureTally) fail(source string, err error) {
 
 func (g *FailureGroup) add(f failure) {
 	// A dead letter is the better example, because it stays until someone has looked at it.
-	if isLatest := !f.at.Before(g.exampleAt); f.dead && (g.Dead == 0 || isLatest) || g.Dead == 0 && isLatest {
+	isLatest := !f.at.Before(g.exampleAt)
+	isBestDeadLetter := f.dead && (g.Dead == 0 || isLatest)
+	isBestWithoutDeadLetters := g.Dead == 0 && isLatest
+	if isBestDeadLetter || isBestWithoutDeadLetters {
 		g.ExampleID = excerpt(f.id)
 		g.ExampleError = excerpt(f.err)
 		g.exampleAt = f.at

@@ -175,7 +175,7 @@ func (view *hostMetrics) complete(broker transport.Traits, s *core.QueueStats) {
 
 // larger returns the larger of two numbers, ignoring a nil one.
 func larger(a, b *int64) *int64 {
-	if a == nil || b != nil && *b > *a {
+	if a == nil || (b != nil && *b > *a) {
 		return b
 	}
 	return a

@@ -86,5 +86,5 @@ func (s *Store) Headroom(ctx context.Context, key string) (bytes int64, full boo
 
 // IsFull reports whether an error means that the store has no memory or disk space left.
 func IsFull(err error) bool {
-	return pgsql.Code(err) == pgsql.CodeDiskFull || isErrorReply(err) && strings.Contains(err.Error(), "OOM ")
+	return pgsql.Code(err) == pgsql.CodeDiskFull || (isErrorReply(err) && strings.Contains(err.Error(), "OOM "))
 }

@@ -73,7 +73,7 @@ func TestOverdraftWritesCollectionsToAFullServer(t *testing.T) {
 	for _, overdraft := range []bool{false, true} {
 		store := state.New(state.NewRedis(server.Client(), "test", overdraft), slog.New(slog.DiscardHandler))
 		store.Run(t.Context(), count, state.Call{Key: "k"})
-		if got, err := store.Run(t.Context(), count, state.Call{Key: "k"}); (err == nil) != overdraft || overdraft && got[0] != "2" {
+		if got, err := store.Run(t.Context(), count, state.Call{Key: "k"}); (err == nil) != overdraft || (overdraft && got[0] != "2") {
 			t.Errorf("overdraft %t: got %v, %v", overdraft, got, err)
 		}
 	}

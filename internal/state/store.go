@@ -256,7 +256,7 @@ func (s *Store) Check(ctx context.Context) error { return s.checkWith(ctx, check
 // Probe is Check for idle engines. While the store is up, they share one call in each probeInterval.
 func (s *Store) Probe(ctx context.Context) error {
 	now, last := time.Now().UnixMilli(), s.probedAt.Load()
-	if s.health.Down() || now-last >= probeInterval.Milliseconds() && s.probedAt.CompareAndSwap(last, now) {
+	if s.health.Down() || (now-last >= probeInterval.Milliseconds() && s.probedAt.CompareAndSwap(last, now)) {
 		return s.Check(ctx)
 	}
 	return nil

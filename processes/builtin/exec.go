@@ -68,5 +68,5 @@ var exitStatuses = map[int]core.ResultStatus{
 // after a signal (-1), because the command had not finished. Pretty-printed JSON may be
 // another tool's output, so it cannot override a failure.
 func overridesExit(reply *line, code int) bool {
-	return reply.decides() && (code == 0 || code > 0 && reply.isObject && !reply.spansLines && !reply.logsSuccess())
+	return reply.decides() && (code == 0 || (code > 0 && reply.isObject && !reply.spansLines && !reply.logsSuccess()))
 }

@@ -47,7 +47,8 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 			result = call.endWith(reply, result)
 		}
 		lastAttempt := call.hasLastAttempt()
-		if !reply.hasStatus && (core.ResultOf(result).Status == core.StatusFail || lastAttempt && response.StatusCode == http.StatusInternalServerError) {
+		failsLastAttempt := lastAttempt && response.StatusCode == http.StatusInternalServerError
+		if !reply.hasStatus && (core.ResultOf(result).Status == core.StatusFail || failsLastAttempt) {
 			return core.Split(result)
 		}
 		return result

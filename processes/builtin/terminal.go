@@ -157,7 +157,8 @@ func (c *foregroundCall) onLine(l *line) {
 	if c.bootHint != nil {
 		c.bootHint.Stop()
 	}
-	if c.replied || l.logsSuccess() || l.jobID != "" && l.jobID != c.jobID {
+	isForOtherJob := l.jobID != "" && l.jobID != c.jobID
+	if c.replied || l.logsSuccess() || isForOtherJob {
 		return
 	}
 	l.report(c.ctx)

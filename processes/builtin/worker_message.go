@@ -51,7 +51,7 @@ func (w *worker) onStdout(l *line) {
 	if l.tagged && w.hello.Load() == nil {
 		w.greetOnStdoutLocked(l)
 	}
-	isOutput := w.usesPipes() || w.hello.Load() != nil && !l.tagged || l.logsSuccess()
+	isOutput := w.usesPipes() || (w.hello.Load() != nil && !l.tagged) || l.logsSuccess()
 	if isOutput || !w.onMessageLocked(l) {
 		w.logRawLocked(l, slog.LevelInfo, "stdout")
 	}

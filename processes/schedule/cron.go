@@ -50,7 +50,7 @@ var awsWeekday = regexp.MustCompile(`(^|[,-])[1-7]`)
 // in one of its day fields, which are the hour and the month when the first field is the second.
 func fromAWS(text string) (spelling string, ok bool) {
 	fields := strings.Fields(strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(text), "cron("), ")"))
-	if len(fields) != 6 || fields[2] != "?" && fields[4] != "?" {
+	if len(fields) != 6 || (fields[2] != "?" && fields[4] != "?") {
 		return "", false
 	}
 	fields[4] = awsWeekday.ReplaceAllStringFunc(fields[4], func(match string) string {

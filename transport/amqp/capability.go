@@ -42,7 +42,7 @@ func nackKeepsPosition(quorum bool, major int) bool { return !quorum || major >=
 
 // since43 reports whether quorum queues have strict priorities and ignore nacks in the
 // delivery count.
-func since43(major, minor int) bool { return major > 4 || major == 4 && minor >= 3 }
+func since43(major, minor int) bool { return major > 4 || (major == 4 && minor >= 3) }
 
 // quorumNormal is the priority that a quorum queue gives a message without one. RabbitMQ
 // 4.0 to 4.2 treat everything above it as high.

@@ -76,7 +76,7 @@ func (d *doctor) run(ctx context.Context, name string, check func(context.Contex
 func (d *doctor) checkVersion() {
 	major, minor := d.conn.Version()
 	server := fmt.Sprintf("%v %v", d.conn.AMQP.Properties["product"], d.conn.AMQP.Properties["version"])
-	if major < 3 || major == 3 && minor < 10 {
+	if major < 3 || (major == 3 && minor < 10) {
 		d.add("version", transport.SeverityWarning, server+" is not supported", "delay tiers need at-least-once dead-lettering", "use RabbitMQ 3.10 or later")
 	}
 	if err := core.CheckCapabilities(d.binding, capabilities(d.topology, major, minor), server); err != nil {
@@ -122,7 +122,7 @@ func (d *doctor) checkTopology(ctx context.Context) error {
 		case states[i].State == transport.ObjectDifferent:
 			d.add("topology", transport.SeverityError, name+": "+states[i].Detail, "the process does not start",
 				"set the process's format if another program's messages are in the queue; otherwise set amqp.declare: missing, or change amqp.queue_type and amqp.arguments to match")
-		case t.Creates(o) && (missing || t.Mode == topology.Auto && !o.MayDiffer()):
+		case t.Creates(o) && (missing || (t.Mode == topology.Auto && !o.MayDiffer())):
 			d.declared = append(d.declared, o)
 		case missing && o.Awaited():
 			d.add("topology", transport.SeverityError, name+" does not exist", "the process gets no messages from it, and waits for it if it declares bindings",
@@ -131,7 +131,7 @@ func (d *doctor) checkTopology(ctx context.Context) error {
 			d.add("topology", transport.SeverityError, name+" does not exist", "its messages do not reach the queue", "run consumer topology apply, or set amqp.declare: missing")
 		case missing && o.Kind == topology.KindQueue && o.External:
 			d.add("topology", transport.SeverityError, name+" does not exist", "the process does not start", "create it, or set amqp.delay: tiers")
-		case missing && (o.Kind == topology.KindQueue || o.Kind == topology.KindExchange && o.External):
+		case missing && (o.Kind == topology.KindQueue || (o.Kind == topology.KindExchange && o.External)):
 			d.add("topology", transport.SeverityError, name+" does not exist", "jobs cannot be consumed or stored", "run consumer topology apply, or set amqp.declare: missing")
 		}
 	}

@@ -332,7 +332,7 @@ func TestRetriesThroughDelayQueuesCarryNoDeathHeaders(t *testing.T) {
 			t.Fatalf("get the dead letter: %v, %v", ok, err)
 		}
 		for name, value := range dead.Headers {
-			if message.BrokerOwned(name) && message.Number(value) != 0 || name == "x-death" { // basic.get counts from 0
+			if (message.BrokerOwned(name) && message.Number(value) != 0) || name == "x-death" { // basic.get counts from 0
 				t.Errorf("the dead letter has the broker's header %s: %v", name, value)
 			}
 		}

@@ -202,7 +202,7 @@ func (s *source) mayRequeue(h *consume.Delivery) bool {
 func (s *source) putBack(h *consume.Delivery) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, inFlight := s.inFlight[h]; !inFlight || s.yielded || s.stopped && !s.requeuesOnClose() || s.isolated != nil || h.Session.Stale() {
+	if _, inFlight := s.inFlight[h]; !inFlight || s.yielded || (s.stopped && !s.requeuesOnClose()) || s.isolated != nil || h.Session.Stale() {
 		return false
 	}
 	delete(s.inFlight, h)

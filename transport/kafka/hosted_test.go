@@ -69,7 +69,7 @@ func TestTopicsAreCreatedWithoutRejectedTuning(t *testing.T) {
 			server := fakeCluster(t)
 			rejectConfig(server, forbidden)
 			err := publishOne(t.Context(), driverAt(t, "kafka://"+server.ListenAddrs()[0], kafka.Options{}), ordersBinding())
-			if (err != nil) != required || required && (!core.IsSetup(err) || !strings.Contains(err.Error(), forbidden)) {
+			if (err != nil) != required || (required && (!core.IsSetup(err) || !strings.Contains(err.Error(), forbidden))) {
 				t.Errorf("got %v", err)
 			}
 		})

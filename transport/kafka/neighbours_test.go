@@ -77,7 +77,7 @@ func TestOwnPrefixClaimsOnlyATopicThatNobodyHasWrittenTo(t *testing.T) {
 			}
 			err := q.NewDriver().ApplyTopology(t.Context(), q.Binding())
 			isRefused := core.IsSetup(err) && strings.Contains(err.Error(), dead+" exists and may belong to somebody else")
-			if isUsed && !isRefused || !isUsed && err != nil {
+			if (isUsed && !isRefused) || (!isUsed && err != nil) {
 				t.Errorf("got %v", err)
 			}
 		})

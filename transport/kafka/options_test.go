@@ -149,7 +149,7 @@ func TestStrictOrderRequiresAnOrdering(t *testing.T) {
 			t.Errorf("capability note: %s", can.Notes[0])
 		}
 		setup, refused := errors.AsType[*core.SetupError](err)
-		if refused != (order == core.OrderingNone) || refused && !strings.Contains(setup.Error(), "set ordering to key or partition") {
+		if refused != (order == core.OrderingNone) || (refused && !strings.Contains(setup.Error(), "set ordering to key or partition")) {
 			t.Errorf("ordering %s: %v", order, err)
 		}
 	}

@@ -154,7 +154,7 @@ func oauthLogin(t *testing.T, s *testkafka.Secured) {
 		if err = publish(t.Context(), d, b, 0); err == nil {
 			err = consume(t.Context(), d, b)
 		}
-		if (err == nil) != valid || err != nil && (strings.Contains(err.Error(), token) || !strings.Contains(err.Error(), "kafka.oauth")) {
+		if (err == nil) != valid || (err != nil && (strings.Contains(err.Error(), token) || !strings.Contains(err.Error(), "kafka.oauth"))) {
 			t.Errorf("a token that expires in %s: %v", lifetime, err)
 		}
 	}

@@ -145,7 +145,7 @@ func TestProcessesKeepTheirOwnLoginAndPermissions(t *testing.T) {
 	asAdmin.Options = kafka.Options{SASL: plain.Auth{User: "admin", Pass: "p"}.AsMechanism()}
 	for _, b := range []core.Binding{allowed, denied, asAdmin, denied, allowed} {
 		_, err := d.Inspect(t.Context(), b)
-		if isDenied := b.Queue == "payroll" && b.Options == nil; core.IsSetup(err) != isDenied || err != nil && !isDenied {
+		if isDenied := b.Queue == "payroll" && b.Options == nil; core.IsSetup(err) != isDenied || (err != nil && !isDenied) {
 			t.Errorf("queue %s, own login %t: %v", b.Queue, b.Options != nil, err)
 		}
 	}

@@ -174,7 +174,7 @@ func awaitAssignment(q *testqueue.Queue, topic string, partitions int) {
 		g := groups[q.Options.Group]
 		assigned := g.AssignedPartitions()
 		complete := len(assigned[topic]) == partitions && len(assigned[q.Topics().Due()]) == partitions
-		return q.Options.Protocol == kafka.ProtocolNext || g.State == "Stable" && len(g.Members) == 4 && complete
+		return q.Options.Protocol == kafka.ProtocolNext || (g.State == "Stable" && len(g.Members) == 4 && complete)
 	})
 }
 

@@ -72,7 +72,7 @@ func TestPublishSplitsBatchesAndRefusesOnlyWhatIsTooLarge(t *testing.T) {
 		msgs[1].Body = make([]byte, maxBody+1) // untouched pages take no memory
 		msgs[2].Delay = maxWait
 		for i, err := range port.Publish(t.Context(), msgs) {
-			if (i == 1) != errors.Is(err, core.ErrTooLarge) || i != 1 && err != nil {
+			if (i == 1) != errors.Is(err, core.ErrTooLarge) || (i != 1 && err != nil) {
 				t.Errorf("message %d: %v", i, err)
 			}
 		}

@@ -39,7 +39,7 @@ const (
 
 // returnsToKey reports whether the job stays filed.
 func (item *settlement) returnsToKey() bool {
-	return item.row.ofClaim != nil && (item.Verdict == core.VerdictRelease || item.StaysFirst && item.row.isOrdered())
+	return item.row.ofClaim != nil && (item.Verdict == core.VerdictRelease || (item.StaysFirst && item.row.isOrdered()))
 }
 
 // keyStatements follow those that settle the jobs of a keyed queue.

@@ -136,7 +136,8 @@ func batchLen(msgs []core.Message) int {
 	size := 0
 	for i, m := range msgs {
 		size += len(m.Body)
-		if i == maxBatch || i > 0 && size > maxBatchBytes {
+		exceedsBytes := i > 0 && size > maxBatchBytes
+		if i == maxBatch || exceedsBytes {
 			return i
 		}
 	}

@@ -88,7 +88,7 @@ func (s *unreviewedSearch) want(selections []transport.Selection) (outdated bool
 		if !slices.Equal(queues, jobs.queues) {
 			*jobs = searchedJobs{queues: queues}
 		}
-		outdated = outdated || jobs.isDue() && time.Since(jobs.searchedAt) > validity
+		outdated = outdated || (jobs.isDue() && time.Since(jobs.searchedAt) > validity)
 	}
 	return outdated
 }

@@ -110,7 +110,7 @@ func (s *source) settle(items []*settlement) {
 		if item.result == nil || errors.Is(item.result, core.ErrStale) {
 			item.row.lease.forget(item.row)
 		}
-		if item.Verdict == core.VerdictRelease || item.returnsToKey() && item.Delay <= 0 {
+		if item.Verdict == core.VerdictRelease || (item.returnsToKey() && item.Delay <= 0) {
 			s.cursor.rewind()
 		}
 		if item.row.isOrdered() {

@@ -40,7 +40,8 @@ func (c *idleCounts) count(ctx context.Context, q *broker.Queue) (counts, error)
 	}
 	latest, err := countJobs(ctx, q, func(processing []string) { _ = c.watch.Add(ctx, processing...) })
 	c.counts = latest
-	c.busy = latest.ready+latest.inFlight > 0 || latest.keys != nil && len(latest.keys.Largest) > 0
+	hasKeyedJobs := latest.keys != nil && len(latest.keys.Largest) > 0
+	c.busy = latest.ready+latest.inFlight > 0 || hasKeyedJobs
 	if err != nil || c.busy {
 		c.watch.Forget()
 	}

@@ -283,7 +283,7 @@ func TestOrphansWithoutALeaseAreRecovered(t *testing.T) {
 		t.Fatal("the live consumer's list was touched")
 	}
 	w.settleAll(live, core.VerdictDone, held...)
-	if ev := n.of(core.EventRedelivered); len(ev) > 1 || len(ev) == 1 && ev[0].Reason != "orphan" {
+	if ev := n.of(core.EventRedelivered); len(ev) > 1 || (len(ev) == 1 && ev[0].Reason != "orphan") {
 		t.Fatalf("events: %+v", ev)
 	}
 	if stats := w.raw.Info(t.Context(), "commandstats").Val(); contains(stats, "cmdstat_keys") {

@@ -115,7 +115,8 @@ func (f *queueFinder) step(ctx context.Context, scope searchScope) (found []tran
 	}
 	f.unserved = unserved
 	f.pending = f.pending[examined:]
-	f.passed = f.passed || len(f.cursors) == 0 && len(f.pending) == 0
+	isPassComplete := len(f.cursors) == 0 && len(f.pending) == 0
+	f.passed = f.passed || isPassComplete
 	return found, !f.passed, nil
 }
 

@@ -29,7 +29,7 @@ func TestEveryCommandThatChangesSomethingIsAudited(t *testing.T) {
 				"become the target in the audit trail. Otherwise add it to unaudited in audit_record.go.", name)
 		case !changes && cmd.Flags().Lookup("dry-run") != nil:
 			t.Errorf("%s has --dry-run, so it changes something and must be audited", name)
-		case changes && (cmd.PersistentPreRunE != nil || cmd.Parent().HasParent() && cmd.Parent().PersistentPreRunE != nil):
+		case changes && (cmd.PersistentPreRunE != nil || (cmd.Parent().HasParent() && cmd.Parent().PersistentPreRunE != nil)):
 			t.Errorf("%s has a PersistentPreRunE, which replaces the one that begins the audit", name)
 		}
 	})

@@ -18,7 +18,8 @@ func (p *program) dlqShowCommand() *cobra.Command {
 		Example: `  consumer dlq show job_20260712153000_ab12cd34ef56`,
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 1 || len(args) == 1 && flags.id != "" {
+		hasIDTwice := len(args) == 1 && flags.id != ""
+		if len(args) > 1 || hasIDTwice {
 			return usageErrorf("dlq show takes one id")
 		}
 		if len(args) == 1 {

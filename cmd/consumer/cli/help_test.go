@@ -32,7 +32,7 @@ func TestEveryCommandHasASummaryAndAValidExample(t *testing.T) {
 		for _, match := range invocation.FindAllStringSubmatch(cmd.Example, -1) {
 			target, args, err := stockCommands().Find(strings.Fields(match[1]))
 			err = cmp.Or(err, target.ParseFlags(args))
-			if err != nil || target.HasSubCommands() && !target.HasAvailableLocalFlags() {
+			if err != nil || (target.HasSubCommands() && !target.HasAvailableLocalFlags()) {
 				t.Errorf("the example %q does not parse: %v", match[0], err)
 			}
 		}

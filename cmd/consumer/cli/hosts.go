@@ -83,7 +83,8 @@ func (p *program) describeFleet(ctx context.Context, service *host.Service) (fle
 	overview, err := fleet.Describe(ctx, service)
 	cfg := service.Config()
 	inHost := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
-	if !inHost || cfg.Admin == nil || cfg.State != nil && cfg.State.NoFleet {
+	isFleetOff := cfg.State != nil && cfg.State.NoFleet
+	if !inHost || cfg.Admin == nil || isFleetOff {
 		return overview, fleetError(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, controlMargin)

@@ -25,7 +25,8 @@ func (p *program) limitsCommand() *cobra.Command {
 			return err
 		}
 		// An argument is a hidden spelling of --process.
-		if len(args) > 1 || len(args) == 1 && process != "" {
+		hasProcessTwice := len(args) == 1 && process != ""
+		if len(args) > 1 || hasProcessTwice {
 			return usageErrorf("limits takes at most one process name: write --process=NAME")
 		}
 		service, err := p.openService()

@@ -71,7 +71,8 @@ func (p *program) move(cmd *cobra.Command, flags moveFlags, output outputFlag) e
 		p.change().AtLeast()
 	}
 	bar.end()
-	if err != nil && (report.Total() == 0 && !report.Incomplete || flags.DryRun || errors.Is(err, host.ErrInvalid)) {
+	movedNothing := report.Total() == 0 && !report.Incomplete
+	if err != nil && (movedNothing || flags.DryRun || errors.Is(err, host.ErrInvalid)) {
 		return brokerError(err)
 	}
 	if err != nil {

@@ -42,14 +42,14 @@ func (t *publishTally) outcome(ctx context.Context, next int) error {
 	stopped := context.Cause(ctx)
 	why := t.failed
 	switch {
-	case why != nil || stopped != nil && next == 0:
+	case why != nil || (stopped != nil && next == 0):
 		text += "; publish " + others + " again"
 	case stopped != nil:
 		text += fmt.Sprintf("; resume from line %d", next)
 	default:
 		text += "; jobs that are too large were refused"
 	}
-	if why == nil || errors.Is(why, core.ErrNotSent) && t.tooLarge != nil {
+	if why == nil || (errors.Is(why, core.ErrNotSent) && t.tooLarge != nil) {
 		why = t.tooLarge
 	}
 	if why != nil {

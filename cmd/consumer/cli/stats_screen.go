@@ -202,7 +202,8 @@ func (b *board) rows(rank, spark int) []string {
 	tracked := slices.ContainsFunc(b.last, func(s ops.ProcessStats) bool { return s.Retrying != nil })
 	cells := make([]table.Row, len(b.last))
 	for _, column := range boardColumns {
-		if column.rank >= rank || column.name == "retrying" && !tracked {
+		lacksTracking := column.name == "retrying" && !tracked
+		if column.rank >= rank || lacksTracking {
 			continue
 		}
 		header = append(header, column.name)

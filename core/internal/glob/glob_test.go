@@ -79,7 +79,7 @@ func TestPatternsAgreeWithRegularExpressions(t *testing.T) {
 		for j, b := range patterns {
 			both := false
 			for k := range types {
-				both = both || matches[i][k] && matches[j][k]
+				both = both || (matches[i][k] && matches[j][k])
 			}
 			if Overlap(a, b) != both {
 				t.Fatalf("Overlap(%q, %q) is not %v", a, b, both)

@@ -63,7 +63,7 @@ func IDOf(body string) string {
 			JobID string `json:"jobId"`
 		} `json:"job"`
 	}
-	if json.Unmarshal([]byte(body), &e) != nil || e.JobID == "" && e.Job.JobID == "" {
+	if json.Unmarshal([]byte(body), &e) != nil || (e.JobID == "" && e.Job.JobID == "") {
 		return body
 	}
 	return cmp.Or(e.JobID, e.Job.JobID)

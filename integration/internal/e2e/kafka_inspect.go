@@ -85,7 +85,8 @@ func (b *Kafka) Waiting(t *testing.T, queue, topic string) []*kgo.Record {
 	}
 	return slices.DeleteFunc(b.Server.Records(t, topic), func(r *kgo.Record) bool {
 		at, known := commits.Lookup(topic, r.Partition)
-		return known && r.Offset < at.At || shared.Has(r)
+		isCommitted := known && r.Offset < at.At
+		return isCommitted || shared.Has(r)
 	})
 }
 

@@ -72,7 +72,7 @@ func (l *Lab) AwaitProcessing(n int, known map[string]bool) map[string]bool {
 		held := false
 		for _, key := range Keys(l.T, l.Client, "dq:processing:{play}:*") {
 			lists[key] = true
-			held = held || !known[key] && l.Client.LLen(l.T.Context(), key).Val() == int64(n)
+			held = held || (!known[key] && l.Client.LLen(l.T.Context(), key).Val() == int64(n))
 		}
 		return held
 	})

@@ -93,7 +93,8 @@ func (c *Codec) readVarint() int64 {
 		c.pos++
 		n |= uint64(b&0x7f) << shift
 		if b < 0x80 {
-			c.corrupt = c.corrupt || shift == 63 && b > 1
+			overflows := shift == 63 && b > 1
+			c.corrupt = c.corrupt || overflows
 			return int64(n>>1) ^ -int64(n&1)
 		}
 	}

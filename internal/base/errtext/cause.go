@@ -137,7 +137,7 @@ func standsAlone(r rune) bool {
 	return unicode.In(r, unicode.P, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
 }
 
-func isAlphanumeric(c byte) bool { return isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'z' }
+func isAlphanumeric(c byte) bool { return isDigit(c) || ('a' <= c|0x20 && c|0x20 <= 'z') }
 func isDigit(c byte) bool        { return '0' <= c && c <= '9' }
 
 // opensQuote tells a quotation mark from an apostrophe by the text before it.
@@ -174,12 +174,12 @@ func bracketedValue(text string) int {
 
 // firstWord returns the word that starts text, without the punctuation that ends a clause.
 func firstWord(text string) string {
-	if strings.ContainsRune(".:!?-", rune(text[0])) && (len(text) == 1 || !isAlphanumeric(text[1]) && text[1] != '/') {
+	if strings.ContainsRune(".:!?-", rune(text[0])) && (len(text) == 1 || (!isAlphanumeric(text[1]) && text[1] != '/')) {
 		return ""
 	}
 	until := func(delimiters string) string {
 		end := strings.IndexFunc(text, func(r rune) bool {
-			return isBlank(r) || isQuote(r) || strings.ContainsRune(delimiters, r) || r > unicode.MaxLatin1 && standsAlone(r)
+			return isBlank(r) || isQuote(r) || strings.ContainsRune(delimiters, r) || (r > unicode.MaxLatin1 && standsAlone(r))
 		})
 		if end < 0 {
 			return text

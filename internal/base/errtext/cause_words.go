@@ -21,7 +21,8 @@ func isValue(word string) bool {
 	if strings.ContainsAny(word, "0123456789") {
 		return isDigit(word[0]) || !technicalTerm.MatchString(word)
 	}
-	isPath := len(word) > 1 && word[0] == '/' || strings.HasPrefix(word, "./") || strings.Contains(word, `:\`)
+	isAbsolute := len(word) > 1 && word[0] == '/'
+	isPath := isAbsolute || strings.HasPrefix(word, "./") || strings.Contains(word, `:\`)
 	return isPath || strings.Contains(word, "://") || strings.IndexByte(word, '@') > 0 || isPrefixedID(word)
 }
 
@@ -63,7 +64,7 @@ func isCode(word string, previous [2]string, rest string) bool {
 		}
 		return isStatus(word)
 	case "", "http", "http/1.0", "http/1.1", "http/2", "smtp", "response", "returned", "responded":
-		return isStatus(word) || strings.HasPrefix(previous[0], "http") && isShort
+		return isStatus(word) || (strings.HasPrefix(previous[0], "http") && isShort)
 	}
 	return len(word) == 3 && startsWithStatus(word+rest[:min(len(rest), 16)])
 }

@@ -78,7 +78,7 @@ func parseAction(spec string) (action, error) {
 		if a.stall, err = time.ParseDuration(value); err != nil {
 			return a, fmt.Errorf("stall needs a duration, as in stall=500ms: %w", err)
 		}
-	case value != "" || a.kind != kindKill && a.kind != kindFail:
+	case value != "" || (a.kind != kindKill && a.kind != kindFail):
 		return a, fmt.Errorf("unknown action %q: use kill, fail or stall=DURATION", command)
 	}
 	if !limited {

@@ -30,7 +30,7 @@ func FuzzWriteIndentedAgreesWithTheStandardLibrary(f *testing.F) {
 			t.Fatal(err)
 		}
 		tooDeep := "\n" + strings.Repeat("  ", MaxIndent+1)
-		if strings.Contains(got.String(), tooDeep) || !strings.Contains(want.String(), tooDeep) && got.String() != want.String() {
+		if strings.Contains(got.String(), tooDeep) || (!strings.Contains(want.String(), tooDeep) && got.String() != want.String()) {
 			t.Errorf("got %s, want %s", &got, &want)
 		}
 	})

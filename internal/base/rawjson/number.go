@@ -43,7 +43,7 @@ func PlainInt(value []byte) (n int64, plain bool) {
 // exponent, each optional. It returns 0 if there is none.
 func leadingInt(text string) int64 {
 	start := 0
-	for start < len(text) && (text[start] == ' ' || '\t' <= text[start] && text[start] <= '\r') {
+	for start < len(text) && (text[start] == ' ' || ('\t' <= text[start] && text[start] <= '\r')) {
 		start++
 	}
 	i := start

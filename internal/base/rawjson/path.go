@@ -167,7 +167,7 @@ func Scalars(value []byte) iter.Seq[[]byte] {
 			end, ok := scanScalar(value, i)
 			next := SkipSpace(value, end)
 			isName := next < len(value) && value[next] == ':'
-			if !ok || !isName && !yield(value[i:end:end]) {
+			if !ok || (!isName && !yield(value[i:end:end])) {
 				return
 			}
 			i = next

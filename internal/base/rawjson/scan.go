@@ -81,7 +81,7 @@ func scanEscape(b []byte, i int) (last int, ok bool) {
 }
 
 func isHex(c byte) bool {
-	return IsDigit(c) || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
+	return IsDigit(c) || ('a' <= c && c <= 'f') || ('A' <= c && c <= 'F')
 }
 
 // IsDigit reports whether c is an ASCII digit.

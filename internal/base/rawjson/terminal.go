@@ -10,7 +10,7 @@ import (
 
 // ControlsTerminal reports whether a terminal would act on r, or reorder its output, instead of printing it.
 func ControlsTerminal(r rune) bool {
-	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+	return unicode.IsControl(r) || (r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp))
 }
 
 // ForTerminal escapes the characters that JSON allows inside strings although they control a terminal. The

@@ -21,7 +21,7 @@ func TestWhatTheServerSaysOfUsHasTheRemedyThatHelps(t *testing.T) {
 		90:  "", // user canceled
 	} {
 		err := fmt.Errorf("at certificate.example: %w", errors.New("remote error: "+tls.AlertError(number).Error())) // as crypto/tls has it
-		if got := Remedy(err, "amqp://"); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := Remedy(err, "amqp://"); !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%v: %q, want %q", err, got, want)
 		}
 	}

@@ -80,7 +80,7 @@ func (d *Document) Resolve(node ast.Node) (Value, *Error) {
 			}
 			node = target
 		default:
-			return Value{Node: node, IsString: tag == "!!str" || tag == "" && isQuoted(node)}, nil
+			return Value{Node: node, IsString: tag == "!!str" || (tag == "" && isQuoted(node))}, nil
 		}
 	}
 	return Value{Node: node}, d.tooDeep(node, "an alias ")

@@ -52,7 +52,8 @@ func (t *Trail) List(ctx context.Context, q Query) (Page, error) {
 	}
 	for _, position := range slices.Backward(slices.Sorted(maps.Keys(entries))) {
 		e := entries[position]
-		if q.Cursor != "" && position >= q.Cursor || !e.contains(q.Text) {
+		isOnEarlierPage := q.Cursor != "" && position >= q.Cursor
+		if isOnEarlierPage || !e.contains(q.Text) {
 			continue
 		}
 		if len(page.Items) == limit {

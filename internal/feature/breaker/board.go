@@ -115,7 +115,7 @@ func (b *board) applyLocked(key string, step func(r record, now instant) record)
 	}
 	e := b.entries[key]
 	if e == nil {
-		if len(b.entries) >= maxEntries || !after.restricts() && b.counting.Load() >= maxEntries/2 {
+		if len(b.entries) >= maxEntries || (!after.restricts() && b.counting.Load() >= maxEntries/2) {
 			return
 		}
 		e = &entry{}

@@ -86,7 +86,7 @@ func (l *lab) run(ctx context.Context, job *core.Job) (err error) {
 	switch {
 	case l.handle != nil:
 		err = l.handle(ctx, job)
-	case job.Type == "bad" || job.Meta.String("bad") != "" || job.Type == "call" && l.down.Load():
+	case job.Type == "bad" || job.Meta.String("bad") != "" || (job.Type == "call" && l.down.Load()):
 		err = errDown
 	}
 	l.mu.Lock()

@@ -110,7 +110,8 @@ func (e *entry) endWriteLocked(w write, r result) {
 
 // needsCallLocked reports whether the store lacks a change of the entry.
 func (e *entry) needsCallLocked() bool {
-	return e.jobEnded || !e.refused && e.storedSaves < e.latest.Saves
+	hasSaveToWrite := !e.refused && e.storedSaves < e.latest.Saves
+	return e.jobEnded || hasSaveToWrite
 }
 
 func (e *entry) isLost() bool {

@@ -36,7 +36,7 @@ func TestBacklogKeepsItsKeyBusy(t *testing.T) {
 			return 20 * ms
 		}, 1.5, 6},
 	} {
-		if testing.Short() && c.jobs > 100 || !testenv.IsFull() && c.jobs > 300 {
+		if (testing.Short() && c.jobs > 100) || (!testenv.IsFull() && c.jobs > 300) {
 			continue
 		}
 		for _, hosts := range []int{1, 3} {

@@ -238,7 +238,7 @@ func (l *limiter) recheck(_ context.Context, tickets []*core.Ticket) (err error)
 			continue
 		}
 		k := p.key
-		if time.Since(k.renewedAt) > 2*renewAfter || k.last.running > l.Limit && time.Since(k.lapsedAt) < state.LeaseTime {
+		if time.Since(k.renewedAt) > 2*renewAfter || (k.last.running > l.Limit && time.Since(k.lapsedAt) < state.LeaseTime) {
 			l.markLocked(k)
 			err = errLapsed
 		}

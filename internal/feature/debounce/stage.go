@@ -135,7 +135,8 @@ func (k *keys) endOf(ticket *core.Ticket, end core.Completion) (_ deliveryEnd, o
 		return ended, true
 	}
 	_, superseded := errors.AsType[supersededError](end.Rejection)
-	if superseded || end.Lost || end.Verdict != core.VerdictDone && end.Verdict != core.VerdictDead {
+	runsAgain := end.Verdict != core.VerdictDone && end.Verdict != core.VerdictDead
+	if superseded || end.Lost || runsAgain {
 		return deliveryEnd{}, false
 	}
 	return k.dropped(ticket.Job())

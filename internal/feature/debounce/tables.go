@@ -216,7 +216,7 @@ func (b *burst) finish(end deliveryEnd) {
 }
 
 func (b *burst) drop(sequence uint64) {
-	if sequence == b.Older || sequence == b.Newer && b.Older == 0 {
+	if sequence == b.Older || (sequence == b.Newer && b.Older == 0) {
 		b.Older = vacant
 	}
 	if sequence == b.Latest && b.Older == vacant { // no job is left to take its place

@@ -25,7 +25,8 @@ func Forget(ctx context.Context, s *host.Service, nameOrID string) (forgotten []
 		return nil, err
 	}
 	for _, h := range r.hosts {
-		if h.Health != HealthLost || h.Name != nameOrID && h.ID != nameOrID {
+		isOtherHost := h.Name != nameOrID && h.ID != nameOrID
+		if h.Health != HealthLost || isOtherHost {
 			continue
 		}
 		_, err = store.removeHeartbeat(ctx, h.ID)
@@ -125,7 +126,9 @@ func findPredecessor(hosts []heartbeat, own HostStatus, startedAt time.Time) int
 		}
 		isEqual := common == len(h.Processes) && common == len(own.Processes)
 		isLater := best < 0 || h.SeenAt.After(hosts[best].SeenAt)
-		if isEqual && !bestIsEqual || isEqual == bestIsEqual && isLater {
+		fitsBetter := isEqual && !bestIsEqual
+		winsTie := isEqual == bestIsEqual && isLater
+		if fitsBetter || winsTie {
 			best = i
 			bestIsEqual = isEqual
 		}

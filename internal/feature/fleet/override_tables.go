@@ -90,7 +90,7 @@ func restoreSettings(tx *table.Tx, stored map[settingKey]settingRow, known []set
 		key := settingKey{process: k.process, name: k.name}
 		row := settingRow{Process: k.process, Name: k.name, Value: k.value, ChangedAt: k.changedAt.Truncate(time.Microsecond)}
 		old, exists := stored[key]
-		hasRoom := exists || !row.isExpiredReset(tx.Now()) && len(stored) < maxSettings
+		hasRoom := exists || (!row.isExpiredReset(tx.Now()) && len(stored) < maxSettings)
 		if hasRoom && row.ChangedAt.After(old.ChangedAt) {
 			stored[key] = row
 			settingRows.Put(tx, row)

@@ -97,7 +97,8 @@ func WithoutWorker(s *host.Service, overview Overview) (names []string, certain 
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(working)), func(name string) bool {
 		p := cfg.Process(name)
-		return working[name] || p != nil && !p.Traits.BacklogPerProcess && served[queue{p.Transport, p.Queue}]
+		isServedByOthers := p != nil && !p.Traits.BacklogPerProcess && served[queue{p.Transport, p.Queue}]
+		return working[name] || isServedByOthers
 	}), certain
 }
 

@@ -104,7 +104,7 @@ func FuzzTallyEncoding(f *testing.F) {
 		first := decoded(text)
 		second := decoded(first.encode())
 		for i, n := range first {
-			if n < 0 || math.IsInf(n, 0) || math.IsNaN(n) || n < 1<<53 && second[i] != n {
+			if n < 0 || math.IsInf(n, 0) || math.IsNaN(n) || (n < 1<<53 && second[i] != n) {
 				t.Fatalf("position %d of %q is %g, then %g", i, text, n, second[i])
 			}
 		}

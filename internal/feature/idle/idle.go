@@ -89,7 +89,7 @@ func (o *Observer) Observe(ctx context.Context, processes []string) map[string]E
 		w := o.workersOf(process, all)
 		w.seesAll = seesAll
 		q.HasWorker = w.exist
-		if w.busy && time.Since(q.inspectedAt) < busyInterval || time.Since(q.inspectedAt) < Interval {
+		if (w.busy && time.Since(q.inspectedAt) < busyInterval) || time.Since(q.inspectedAt) < Interval {
 			continue
 		}
 		semaphore <- struct{}{}
@@ -119,7 +119,8 @@ type workers struct {
 func (o *Observer) workersOf(name string, all []fleet.Worker) (w workers) {
 	process := o.service.Config().Process(name)
 	sameQueue := func(other fleet.Worker) bool {
-		return other.Process == name || process != nil && other.Transport == process.Transport && other.Queue == process.Queue
+		sharesQueue := process != nil && other.Transport == process.Transport && other.Queue == process.Queue
+		return other.Process == name || sharesQueue
 	}
 	for _, other := range slices.DeleteFunc(slices.Clone(all), func(other fleet.Worker) bool { return !sameQueue(other) }) {
 		w.exist = w.exist || other.Process == name
@@ -177,15 +178,19 @@ func isEmpty(stats core.QueueStats, w workers) bool {
 	if stats.Ready == nil || *stats.Ready > 0 {
 		return false
 	}
-	return stats.Delayed != nil && *stats.Delayed == 0 || w.fetching && !w.outdated
+	hasNoDelayed := stats.Delayed != nil && *stats.Delayed == 0
+	return hasNoDelayed || (w.fetching && !w.outdated)
 }
 
 // isIdle reports whether no worker holds a job of an empty queue. That takes either the reports of
 // all hosts, or a broker that counts the jobs of all hosts.
 func isIdle(stats core.QueueStats, w workers) bool {
-	if w.busy || stats.InFlight != nil && *stats.InFlight > 0 {
+	hasInFlight := stats.InFlight != nil && *stats.InFlight > 0
+	if w.busy || hasInFlight {
 		return false
 	}
-	countsAll := stats.InFlight != nil && !stats.InFlightIsLocal || stats.Lag != nil
-	return w.seesAll || countsAll && stats.Delayed != nil && *stats.Delayed == 0
+	countsAllInFlight := stats.InFlight != nil && !stats.InFlightIsLocal
+	countsAll := countsAllInFlight || stats.Lag != nil
+	hasNoDelayed := stats.Delayed != nil && *stats.Delayed == 0
+	return w.seesAll || (countsAll && hasNoDelayed)
 }

@@ -20,13 +20,16 @@ func ReviewJobs(ctx context.Context, s *host.Service, tracker *tracking.Tracker,
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	for _, process := range s.Config().Processes {
-		if only != "" && only != process.Name || s.InserterOf(process) == nil {
+		isOtherProcess := only != "" && only != process.Name
+		if isOtherProcess || s.InserterOf(process) == nil {
 			continue
 		}
 		for _, id := range ids {
 			for _, held := range []bool{true, false} {
 				selection := transport.Selection{Binding: s.Binding(process), Held: held, JobID: id}
-				found = id != "" && reviewUntilFound(ctx, s, tracker, process, selection) || found
+				if id != "" && reviewUntilFound(ctx, s, tracker, process, selection) {
+					found = true
+				}
 			}
 		}
 	}
@@ -41,7 +44,8 @@ func ReviewAll(ctx context.Context, s *host.Service, tracker *tracking.Tracker, 
 	ctx, cancel := context.WithTimeout(ctx, reviewAllTimeout)
 	defer cancel()
 	for _, process := range s.Config().Processes {
-		if only != "" && only != process.Name || s.InserterOf(process) == nil {
+		isOtherProcess := only != "" && only != process.Name
+		if isOtherProcess || s.InserterOf(process) == nil {
 			continue
 		}
 		for _, held := range []bool{true, false} {

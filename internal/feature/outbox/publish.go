@@ -36,7 +36,7 @@ func (d *drain) publish(ctx context.Context, route Route, batch []*row) (finishe
 		}
 		failed := filter(round, func(r *row) bool { return r.failed != nil })
 		confirmed += len(round) - len(failed)
-		if len(failed) > 0 && (route.Ordered || confirmed == 0 && (ctx.Err() != nil || slices.ContainsFunc(failed, d.showsOutage))) {
+		if len(failed) > 0 && (route.Ordered || (confirmed == 0 && (ctx.Err() != nil || slices.ContainsFunc(failed, d.showsOutage)))) {
 			return false, failed[0].failed
 		}
 		for _, r := range failed {
@@ -74,7 +74,7 @@ func roundsByKey(rows []*row) (rounds [][]*row) {
 func roundsInOrder(rows []*row) (rounds [][]*row) {
 	seen := map[partitionKey]bool{}
 	for i, r := range rows {
-		if i == 0 || seen[r.key] || rows[i-1].needsState() && !r.needsState() {
+		if i == 0 || seen[r.key] || (rows[i-1].needsState() && !r.needsState()) {
 			rounds = append(rounds, nil)
 			clear(seen)
 		}

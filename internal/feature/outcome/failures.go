@@ -120,7 +120,8 @@ func (f *Failures) addRetry(failure Failure) {
 // isRepeated reports whether a job has failed too often for chance. With long runs or delays, the fifth
 // attempt would come too late.
 func (f Failure) isRepeated() bool {
-	return f.Attempt >= ManyAttempts || f.Attempt >= 2 && f.ranFor+f.RetryAt.Sub(f.At) >= 2*time.Minute
+	repeatsSlowly := f.Attempt >= 2 && f.ranFor+f.RetryAt.Sub(f.At) >= 2*time.Minute
+	return f.Attempt >= ManyAttempts || repeatsSlowly
 }
 
 // merge adds the failures that another OS process has seen.

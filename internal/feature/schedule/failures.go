@@ -59,7 +59,7 @@ func newFailureWriter(s *host.Service, list failureList) *failureWriter {
 
 // listen is a core.Listener that notes how the jobs of schedules end, including those of Run and replays.
 func (w *failureWriter) listen(e *core.Event) {
-	if e.Kind != core.EventFinished || e.Job == nil || e.Outcome != core.OutcomeSuccess && e.Outcome != core.OutcomeDead {
+	if e.Kind != core.EventFinished || e.Job == nil || (e.Outcome != core.OutcomeSuccess && e.Outcome != core.OutcomeDead) {
 		return
 	}
 	name := e.Job.Meta.String("schedule")

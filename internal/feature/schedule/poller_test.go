@@ -257,7 +257,7 @@ func TestHostsServeOnlyTheirOwnQueues(t *testing.T) {
 			want          string
 		}{{same, moved, "a"}, {same, renamed, ""}, {same, withoutFile, "a"}, {onRedis, withoutFile, ""}, {withoutFile, renamed, "c"}, {withoutFile, onRedis, ""}} {
 			creator := s.open(c.creator)
-			if got, ok := shardOf(creator, creator.Config().Processes[0]).declared(s.open(c.host)); ok != (c.want != "") || ok && got != c.want {
+			if got, ok := shardOf(creator, creator.Config().Processes[0]).declared(s.open(c.host)); ok != (c.want != "") || (ok && got != c.want) {
 				t.Errorf("case %d: got %q, %t", i, got, ok)
 			}
 		}

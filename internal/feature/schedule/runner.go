@@ -181,7 +181,7 @@ func (r *runner) storedPosition(ctx context.Context) (int64, error) {
 	if stored.wasAhead {
 		r.log.Warn("schedule.clock_jumped", "detail", "a wrong clock had put the schedule in the future; it continues from now")
 	}
-	if r.isAhead() || r.lastHeartbeat.IsZero() && r.clock.skewed {
+	if r.isAhead() || (r.lastHeartbeat.IsZero() && r.clock.skewed) {
 		r.position = startingPosition(r.clock.now())
 	}
 	if stored.value == 0 {

@@ -23,7 +23,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	startup := s.StartupConfig()
 	cfg := startup.Tracking
 	a := host.Attachment{Name: "tracking", Reloaded: func(next *config.Config) {
-		if !reflect.DeepEqual(cfg, next.Tracking) || cfg != nil && !host.SameEndpoint(startup, next, cfg.Transport) {
+		if !reflect.DeepEqual(cfg, next.Tracking) || (cfg != nil && !host.SameEndpoint(startup, next, cfg.Transport)) {
 			s.Logger().Warn("tracking.not_reloaded", "fix", "restart the host to apply changes to the tracking section")
 		}
 	}}
@@ -115,7 +115,8 @@ func outagePolicy(s *host.Service, tracker *tracking.Tracker, p *config.Process)
 		return host.HostsStores(driver) && (transport == cfg.Transport || isStoredOn(tracker, driver))
 	}
 	state := s.StateConfig().State
-	if state != nil && p.NeedsState() && holdsStore(state.Transport) || cfg.OnOutage == "" && holdsStore(p.Transport) {
+	waitsForState := state != nil && p.NeedsState() && holdsStore(state.Transport)
+	if waitsForState || (cfg.OnOutage == "" && holdsStore(p.Transport)) {
 		return tracking.OutageWait
 	}
 	return cfg.OnOutage

@@ -45,14 +45,14 @@ func readFrom(ctx context.Context, store *state.Store, topic state.Topic) ([]rep
 func recount(ctx context.Context, s *host.Service, name string, stats *core.QueueStats, counts host.DelayedCounts) {
 	process, err := s.Process(name)
 	unknownSettings := s.Config().Path == "" && s.Role() == host.RoleClient
-	if err != nil || !process.HoldsJobs() && !unknownSettings {
+	if err != nil || (!process.HoldsJobs() && !unknownSettings) {
 		return
 	}
 	if shared, _, err := s.FleetStore(); err != nil || !shared.Up(ctx) {
 		return
 	}
 	reports, err := readReports(ctx, s, topicOf(name))
-	if err != nil || len(reports) == 0 && !process.HoldsJobs() {
+	if err != nil || (len(reports) == 0 && !process.HoldsJobs()) {
 		return
 	}
 	atMost := postponedJobs(merge(reports, 1))

@@ -187,7 +187,7 @@ func TestStoreKeepsTheLatestReportOfEachOwner(t *testing.T) {
 		}{{"x", of(1), 1}, {"y", of(10), 11}, {"x", of(2), 12}, {"y", report{}, 2}, {"x", report{}, 0}} {
 			must(t, backend.WriteReport(t.Context(), topicOf("p"), step.owner, step.r.lifetime(), step.r))
 			reports, err := readFrom(t.Context(), backend, topicOf("p"))
-			if got := merge(reports, 1).Jobs; err != nil || got != step.want || step.want == 0 && len(reports) > 0 {
+			if got := merge(reports, 1).Jobs; err != nil || got != step.want || (step.want == 0 && len(reports) > 0) {
 				t.Fatalf("%d jobs in %d reports, want %d: %v", got, len(reports), step.want, err)
 			}
 		}

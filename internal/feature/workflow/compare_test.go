@@ -203,7 +203,7 @@ func (c *caller) change() (call any, e effects, err error) {
 		e, err = c.store.advance(c.ctx, runs)
 		return runs, e, err
 	// Only Redis remembers the creation time of a workflow that was removed in this microsecond.
-	case len(c.jobs) == 0 || (n == 0 || c.pending != nil && n < 10) && !c.removedAt.Equal(time.Now()):
+	case len(c.jobs) == 0 || ((n == 0 || (c.pending != nil && n < 10)) && !c.removedAt.Equal(time.Now())):
 		return c.submit()
 	case len(c.signals) > 0 && c.IntN(5) == 0:
 		return c.signal()

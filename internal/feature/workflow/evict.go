@@ -20,7 +20,7 @@ func (w *Workflows) evict(ctx context.Context, st store) (evicted int) {
 	for _, state := range []State{Succeeded, Cancelled, Failed} {
 		needsRoom := func() bool {
 			bytes, full, err := st.headroom(ctx)
-			return err == nil && (full || bytes < 0 && state == Succeeded)
+			return err == nil && (full || (bytes < 0 && state == Succeeded))
 		}
 		if !needsRoom() {
 			break

@@ -59,7 +59,7 @@ func (m *model) isAwaiting() bool {
 }
 
 func (m *model) hasSucceeded(s *modelStep) bool {
-	return s.succeeded || s.Signal != nil && m.state(s) == StepSucceeded
+	return s.succeeded || (s.Signal != nil && m.state(s) == StepSucceeded)
 }
 
 // checkNoFallback checks the start of a step, which must come before all that may take its place.

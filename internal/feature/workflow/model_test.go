@@ -128,7 +128,7 @@ func (m *model) apply(e effects, err error) effects {
 func (m *model) checkStart(s *modelStep) {
 	early := s.When == WhenSucceeded && s.parent != nil && !s.parent.succeeded
 	for _, name := range s.awaitedNeeds() {
-		early = early || s.When == WhenSucceeded && !m.hasSucceeded(m.steps[name]) || m.pending(m.steps[name])
+		early = early || (s.When == WhenSucceeded && !m.hasSucceeded(m.steps[name])) || m.pending(m.steps[name])
 	}
 	if s.succeeded || early {
 		m.Fatalf("%s is released too early or again", s.Name)
@@ -137,7 +137,7 @@ func (m *model) checkStart(s *modelStep) {
 
 // pending reports whether a step, or one that it has added, has not ended.
 func (m *model) pending(s *modelStep) bool {
-	return slices.Contains([]StepState{StepWaiting, StepAwaiting, StepQueued, StepRunning}, m.state(s)) || s.added && slices.ContainsFunc(s.adds, m.pending)
+	return slices.Contains([]StepState{StepWaiting, StepAwaiting, StepQueued, StepRunning}, m.state(s)) || (s.added && slices.ContainsFunc(s.adds, m.pending))
 }
 
 func (m *model) take(list *[]copyOfJob) copyOfJob {

@@ -139,7 +139,7 @@ func testRacingEnds(f *flow) {
 		}
 		for own, err := range map[EndedBy]error{EndedBySignal: approved, EndedByRejection: rejected} {
 			late, isLate := errors.AsType[*SignalError](err)
-			if own == winner && err != nil || own != winner && (!isLate || late.EndedBy != winner) {
+			if (own == winner && err != nil) || (own != winner && (!isLate || late.EndedBy != winner)) {
 				f.Fatalf("%s has won, and the sender of the %s has got %v", winner, own, err)
 			}
 		}

@@ -75,10 +75,11 @@ func (w *openWorkflow) retry(cmd command) refusalKind {
 		cmd.to = w.StalledProcess
 	}
 	// A failure that a fallback handles is not the FailedStep. A rescan may not have found that step yet.
-	hasFailed := w.StopLevel > 0 || w.Failed+w.Cancelled > 0 && w.FailedStep+w.RescanStep > 0
+	hasUnhandledFailure := w.Failed+w.Cancelled > 0 && w.FailedStep+w.RescanStep > 0
+	hasFailed := w.StopLevel > 0 || hasUnhandledFailure
 	level := withdrawCleanup
 	switch {
-	case w.State == Succeeded || !hasFailed && cmd.from == "":
+	case w.State == Succeeded || (!hasFailed && cmd.from == ""):
 		return refusalKind(w.State)
 	case cmd.action == actionRepeat && w.Running > 0:
 		return refusedStepsRunning

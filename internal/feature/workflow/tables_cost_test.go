@@ -41,7 +41,7 @@ var graphs = map[string]func(r *rand.Rand, i, n int) []int{
 	"chain":  func(_ *rand.Rand, i, _ int) []int { return []int{i - 1} },
 	"random": func(r *rand.Rand, i, _ int) []int { return []int{r.IntN(i), r.IntN(i)} },
 	"fan": func(_ *rand.Rand, i, n int) (needs []int) {
-		for need := 0; need == 0 || i == n-1 && need < i; need += 2 { // the last step has a long list
+		for need := 0; need == 0 || (i == n-1 && need < i); need += 2 { // the last step has a long list
 			needs = append(needs, need)
 		}
 		return needs

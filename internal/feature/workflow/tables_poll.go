@@ -70,7 +70,7 @@ func claimReconciliation(tx *table.Tx) (a agenda) {
 	tx.CommitAsync()
 	lockReconciler(tx)
 	progress, found := reconcilerRows.Get(tx, reconcilerRow{})
-	if !progress.isClaimable(tx.Now()) || !found && !hasTotals(tx) {
+	if !progress.isClaimable(tx.Now()) || (!found && !hasTotals(tx)) {
 		return a
 	}
 	progress.NextClaimAt = tx.Now().Add(reconcileClaimTime)

@@ -150,7 +150,8 @@ func readSteps(tx *table.Tx, run string, indexes []int, wanted stepParts) (steps
 	added := readAdded(tx, rows, wanted)
 	for _, row := range rows {
 		s, found := row.describe(tx, wanted)
-		isDeleted := !found || wanted.needs && len(needs[row.Step]) < row.NeedCount
+		lacksNeeds := wanted.needs && len(needs[row.Step]) < row.NeedCount
+		isDeleted := !found || lacksNeeds
 		if isDeleted {
 			break
 		}

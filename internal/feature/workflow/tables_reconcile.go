@@ -212,7 +212,7 @@ func (r *reconciler) check(w *openWorkflow, s *node) *queueRow {
 	wasIdle := queue.IdleAt.After(job.due.Add(idleGrace))
 	wasEmpty := queue.EmptyAt.After(job.due.Add(emptyGrace)) && !s.State.isRunning()
 	switch {
-	case !wasIdle && !wasEmpty || w.isUnpublished(s):
+	case (!wasIdle && !wasEmpty) || w.isUnpublished(s):
 		return queue
 	case !wasIdle:
 		w.sendAgain(s, max(job.timesLost, 1))

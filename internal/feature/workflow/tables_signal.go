@@ -53,7 +53,7 @@ func (w *openWorkflow) refusalOfSignal(s *node, sig signal) refusalKind {
 	hasSignal := !s.SignalledAt.IsZero()
 	stored, _ := resultRows.Get(w.tx, s.resultKey())
 	isOpen := s.State == jobWaiting || s.State == jobAwaiting
-	isStopped := s.State == jobCancelled || (isOpen || s.State == jobSkipped) && w.stops(s)
+	isStopped := s.State == jobCancelled || ((isOpen || s.State == jobSkipped) && w.stops(s))
 	switch {
 	case hasSignal && s.Error == sig.rejection && stored.Result == sig.result:
 		return refusedRepeated

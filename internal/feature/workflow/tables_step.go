@@ -173,7 +173,7 @@ func (w *workflowRow) wasCleaning(s *node) bool {
 
 // stops reports whether a cancellation or timeout of the workflow covers a step.
 func (w *workflowRow) stops(s *node) bool {
-	return w.StopLevel == stopAll || w.StopLevel == stopQueued && !s.Condition.cleansUp()
+	return w.StopLevel == stopAll || (w.StopLevel == stopQueued && !s.Condition.cleansUp())
 }
 
 func isFromWrongClock(leasedUntil, now time.Time) bool { return leasedUntil.Sub(now) > 2*leaseTime }

@@ -96,7 +96,8 @@ func (l *ledger) load(stored []state.Report[entry], keepsLease bool) {
 	}
 	for id, own := range l.entries {
 		_, isStored := current[id]
-		if l.unsaved[id] || keepsLease && !isStored {
+		isLostByStore := keepsLease && !isStored
+		if l.unsaved[id] || isLostByStore {
 			current[id] = own
 			l.unsaved[id] = true
 		}

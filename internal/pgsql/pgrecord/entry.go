@@ -35,7 +35,8 @@ func entryLayout(c *codec.Codec, records *[]Record) {
 		*records = append(*records, others...)
 	}
 	hasPublisher := slices.ContainsFunc(*records, func(r Record) bool { return r.Publisher != "" })
-	if c.AtEnd() || !c.Reading() && !hasPublisher {
+	hasNothingToWrite := !c.Reading() && !hasPublisher
+	if c.AtEnd() || hasNothingToWrite {
 		return
 	}
 	for i := range *records {

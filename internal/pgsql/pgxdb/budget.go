@@ -118,7 +118,7 @@ func (b *budget) hasRoomLocked(use Use) bool {
 	if ordinary+b.inUse[Urgent] >= limit {
 		return false
 	}
-	return use == Urgent || ordinary < max(limit-1, 1) && b.inUse[use] < max(limit-2, 1)
+	return use == Urgent || (ordinary < max(limit-1, 1) && b.inUse[use] < max(limit-2, 1))
 }
 
 // refused limits the budget to the open connections for a while. It reports whether there is one to wait for.

@@ -72,7 +72,7 @@ func (c *conn) Release() {
 	defer c.db.budget.give(c.db.use)
 	defer c.pooled.Release()
 	session := c.pooled.Conn().PgConn()
-	if session.IsClosed() || session.TxStatus() == txIdle && !c.readOnly {
+	if session.IsClosed() || (session.TxStatus() == txIdle && !c.readOnly) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)

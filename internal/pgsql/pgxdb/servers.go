@@ -149,7 +149,8 @@ func (l *serverList) endSearch(address string) {
 	defer l.mu.Unlock()
 	l.search = nil
 	previous := l.current
-	if address == "" || previous != nil && previous.address == address {
+	isUnchanged := previous != nil && previous.address == address
+	if address == "" || isUnchanged {
 		return
 	}
 	l.current = &server{address: address}

@@ -46,7 +46,8 @@ func Full(name string) Grant { return Grant{Name: name, Scopes: Scopes()} }
 // Has reports whether the grant has one of the scopes.
 func (g Grant) Has(scopes ...Scope) bool {
 	return slices.ContainsFunc(g.Scopes, func(own Scope) bool {
-		return slices.Contains(scopes, own) || own == Operate && (slices.Contains(scopes, Read) || slices.Contains(scopes, Signal))
+		isImplied := own == Operate && (slices.Contains(scopes, Read) || slices.Contains(scopes, Signal))
+		return slices.Contains(scopes, own) || isImplied
 	})
 }
 
@@ -133,7 +134,8 @@ func Check(tokens []Token, main string, processes []string) (faults []Fault) {
 			add("processes", "is empty; list some, or leave it out for all processes")
 		}
 		for _, process := range token.Processes {
-			if process == "" || processes != nil && !slices.Contains(processes, process) {
+			isUnknown := processes != nil && !slices.Contains(processes, process)
+			if process == "" || isUnknown {
 				add("processes", "names an unknown process %q; the processes are %s", process, strings.Join(processes, ", "))
 			}
 		}

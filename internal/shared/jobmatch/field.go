@@ -29,7 +29,8 @@ func ValidFields(names []string) []Field {
 // ParseField reads the name of a field. Its path has the syntax of a format's mapping.
 func ParseField(name string) (Field, error) {
 	root, rest, hasPath := strings.Cut(name, ".")
-	if root != "payload" && root != "meta" || !hasPath {
+	hasUnknownRoot := root != "payload" && root != "meta"
+	if hasUnknownRoot || !hasPath {
 		return Field{}, fmt.Errorf("%q is not a field like payload.orderId or meta.tenantId", name)
 	}
 	path, err := rawjson.SplitPath(rest)

@@ -83,7 +83,7 @@ func (c *Condition) readValue(text string) (rest string, err error) {
 		return "", errors.New(`is empty; write "" for an empty string`)
 	case text[0] == '\'':
 		return "", errors.New("is in single quotes; use double quotes or none")
-	case gluedFields.MatchString(text) || rest != "" && strings.HasSuffix(text, ","):
+	case gluedFields.MatchString(text) || (rest != "" && strings.HasSuffix(text, ",")):
 		return "", errors.New("runs into the next condition; separate conditions by spaces, or put the value in double quotes")
 	}
 	c.value = text
@@ -133,7 +133,7 @@ func (c Condition) Holds(payload, meta []byte) bool {
 	case c.onlyString:
 		return false
 	}
-	return string(value) == c.value || c.number != "" && canonicalNumber(string(value)) == c.number
+	return string(value) == c.value || (c.number != "" && canonicalNumber(string(value)) == c.number)
 }
 
 // Key is the Field.KeyIn of every job that meets the condition.

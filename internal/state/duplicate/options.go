@@ -72,7 +72,7 @@ func millis(job *core.Job, name string, least float64, fallback time.Duration) (
 // UntilFinished reports whether a job holds its unique key until it has finished.
 func UntilFinished(job *core.Job, byDefault bool) bool {
 	until := job.Meta.Text("uniqueUntil")
-	return until == "finished" || until == "" && byDefault
+	return until == "finished" || (until == "" && byDefault)
 }
 
 // CheckUntil validates meta.uniqueUntil.

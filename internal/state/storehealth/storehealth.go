@@ -52,7 +52,7 @@ func (s *Status) Prolonged() bool { return s.Outage() >= Patience }
 func Retry(ctx context.Context, call func() error, giveUp func() bool) error {
 	for {
 		err := call()
-		if err == nil || giveUp != nil && giveUp() {
+		if err == nil || (giveUp != nil && giveUp()) {
 			return err
 		}
 		if !wait.Sleep(ctx, retryInterval) {

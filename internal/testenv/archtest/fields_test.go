@@ -98,7 +98,8 @@ func (d *declarations) add(directory string, file *ast.File, group *ast.GenDecl)
 			d.structs[typeName{directory, spec.Name.Name}] = declared
 		case *ast.SelectorExpr:
 			target := typeName{importedDirectory(file, types.ExprString(declared.X)), declared.Sel.Name}
-			hidesFields := directory == "." || !isInternal(directory) && isInternal(target.directory)
+			exposesInternal := !isInternal(directory) && isInternal(target.directory)
+			hidesFields := directory == "." || exposesInternal
 			if spec.Name.IsExported() && hidesFields {
 				d.aliases = append(d.aliases, alias{name: spec.Name.Name, doc: cmp.Or(spec.Doc, group.Doc), target: target})
 				d.publicNames[target] = spec.Name.Name

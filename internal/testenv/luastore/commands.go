@@ -204,7 +204,10 @@ func (k *keyspace) between(key, from, to string) (members []scored) {
 	to, beforeHigh := strings.CutPrefix(to, "(")
 	low, high := parseScore(from), parseScore(to)
 	for member, text := range k.fields(key) {
-		if score := parseScore(text); (score > low || score == low && !afterLow) && (score < high || score == high && !beforeHigh) {
+		score := parseScore(text)
+		meetsLow := score > low || (score == low && !afterLow)
+		meetsHigh := score < high || (score == high && !beforeHigh)
+		if meetsLow && meetsHigh {
 			members = append(members, scored{member, score})
 		}
 	}

@@ -35,7 +35,10 @@ func (a *Access) Seeds() []string { return slices.Clone(a.seeds) }
 // Name returns a unique topic or group name that starts with the test's name.
 func (a *Access) Name(t testing.TB) string {
 	readable := strings.Map(func(r rune) rune {
-		if r < 0x80 && (r == '-' || r == '_' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z') {
+		isDigit := '0' <= r && r <= '9'
+		isLower := 'a' <= r && r <= 'z'
+		isUpper := 'A' <= r && r <= 'Z'
+		if r < 0x80 && (r == '-' || r == '_' || isDigit || isLower || isUpper) {
 			return r
 		}
 		return '-'

@@ -185,7 +185,8 @@ func (a *API) processOfJob(ctx context.Context, r *http.Request, named string) (
 	if workflows, err := workflow.Of(a.service); err == nil && workflow.IsStepID(id) && strings.HasSuffix(r.Pattern, "/result") {
 		// The result goes to the workflow, which needs no tracking.
 		process, err := workflows.ProcessOfStep(ctx, id)
-		if errors.Is(err, tracking.ErrNotFound) || err == nil && !slices.Contains(candidates, process) {
+		isInOtherProcess := err == nil && !slices.Contains(candidates, process)
+		if errors.Is(err, tracking.ErrNotFound) || isInOtherProcess {
 			return "", noSuchJob(id)
 		}
 		return process, err
@@ -269,7 +270,8 @@ func (a *API) checkWorkflow(ctx context.Context, id string) error {
 		return err
 	}
 	own, err := workflows.RunsOnly(ctx, id, func(process, jobType string) bool { return grant.Covers(process) && grant.CoversType(jobType) })
-	if errors.Is(err, tracking.ErrNotFound) || err == nil && !own {
+	isOutOfReach := err == nil && !own
+	if errors.Is(err, tracking.ErrNotFound) || isOutOfReach {
 		return problem(http.StatusNotFound, "%s, and no workflow with the id %q runs only there", describeLimit(grant), id)
 	}
 	return err

@@ -63,7 +63,7 @@ func checkReach(grant access.Grant, scope access.Scope, job tracking.Job) error 
 // checkJobRoute is checkReach for the job in a request's path. A wait checks the job that it returns.
 func (a *API) checkJobRoute(r *http.Request) error {
 	grant, scope, id := grantOf(r.Context()), scopeForAnyJob(r), r.PathValue("id")
-	if reachesAllJobs(grant, scope) || isSecretID(id) && !grant.LimitsTypes() {
+	if reachesAllJobs(grant, scope) || (isSecretID(id) && !grant.LimitsTypes()) {
 		return nil
 	}
 	jobs, err := ops.JobsOf(a.service)

@@ -44,7 +44,8 @@ func (r *jobReader) fill(ctx context.Context) error {
 		// A chunk below both limits means that a search has examined as many jobs as it may.
 		searches := query.Text != "" || query.Priority != nil || query.Cause != "" || query.Where != ""
 		exhausted := searches && len(found.Jobs) < query.Limit && valueBytes(found.Jobs) < chunkBytes/2
-		r.done = found.Next == "" || r.query.Limit == 0 || exhausted && !r.toTheEnd
+		stopsEarly := exhausted && !r.toTheEnd
+		r.done = found.Next == "" || r.query.Limit == 0 || stopsEarly
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func TestKueRangeSelectsInclusivePositions(t *testing.T) {
 		}
 		start, end := r.bounds(n)
 		for i := range n {
-			want := (from >= 0 && i >= from || from < 0 && i-n >= from) && (i <= to || to < 0 && i-n <= to)
+			want := ((from >= 0 && i >= from) || (from < 0 && i-n >= from)) && (i <= to || (to < 0 && i-n <= to))
 			if got := start <= i && i < end; got != want {
 				t.Fatalf("%s among %d: position %d selected = %t", path, n, i, got)
 			}
@@ -37,7 +37,7 @@ func FuzzKueRange(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, path string) {
 		r, err := parseKueRange(path)
-		if start, end := r.bounds(5); start < 0 || end < start || end > 5 || err != nil && statusOf(err) != http.StatusBadRequest {
+		if start, end := r.bounds(5); start < 0 || end < start || end > 5 || (err != nil && statusOf(err) != http.StatusBadRequest) {
 			t.Errorf("bounds %d:%d, error %v", start, end, err)
 		}
 	})

@@ -93,7 +93,8 @@ func (s *Store) collect(ctx context.Context, then ...pgsql.Statement) (hasMore b
 		s.log.advance(from, bounds{})
 		return false, err
 	}
-	if collected > 0 || trims && !hasLock {
+	missedTrim := trims && !hasLock
+	if collected > 0 || missedTrim {
 		s.needsTrim.Store(true)
 	}
 	if hasLock && !hasMore {

@@ -49,7 +49,7 @@ func (s *Store) Events(ctx context.Context, after string) (events []storage.Even
 	next = after
 	query := pgsql.Exec(selectEvents, from, hasWholeRow, int64(eventPage))
 	_, err = s.collect(ctx, eachRow(query, []any{&position, &previous, &data}, func() {
-		continues := position == from || hasWholeRow && previous == from
+		continues := position == from || (hasWholeRow && previous == from)
 		if next == after && !continues {
 			events = append(events, storage.Event{Name: storage.EventGap})
 		}

@@ -76,7 +76,7 @@ func (s *splitter) value(first byte) ([]byte, error) {
 		case c == '\n':
 			// A line that is cut short ends where the next one starts a new object.
 			s.line++
-			if !object || quoted || s.line == firstLine+1 && s.follows(`{"`) {
+			if !object || quoted || (s.line == firstLine+1 && s.follows(`{"`)) {
 				return text, nil
 			}
 		case !object:

@@ -48,7 +48,7 @@ func AppendFloat(dst []byte, f float64, bits int) []byte {
 		return append(dst, `"Infinity"`...)
 	case math.IsInf(f, -1):
 		return append(dst, `"-Infinity"`...)
-	case size >= 1e15 || 0 < size && size < 1e-6: // parsers take a long run of digits for an exact integer
+	case size >= 1e15 || (0 < size && size < 1e-6): // parsers take a long run of digits for an exact integer
 		return strconv.AppendFloat(dst, f, 'e', -1, bits)
 	}
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)

@@ -116,7 +116,8 @@ func (c *converter) members(m protoreflect.Message, depth int) {
 	for i := range fields.Len() {
 		field := fields.Get(i)
 		c.key(string(field.Name()))
-		showsDefault := !field.HasPresence() || field.HasDefault() && field.ContainingOneof() == nil
+		declaresDefault := field.HasDefault() && field.ContainingOneof() == nil
+		showsDefault := !field.HasPresence() || declaresDefault
 		if !showsDefault && !m.Has(field) {
 			c.out = append(c.out, "null"...)
 		} else {

@@ -58,7 +58,7 @@ func usesTLS(host string) bool {
 	}
 	_, ca := setting("CERTIFICATE")
 	_, client := setting("CLIENT_CERTIFICATE")
-	return ca != "" || client != "" || host != "localhost" && !net.ParseIP(host).IsLoopback()
+	return ca != "" || client != "" || (host != "localhost" && !net.ParseIP(host).IsLoopback())
 }
 
 // resourceAttributes drops the empty entries that templates leave, as in "a=b,$MORE".

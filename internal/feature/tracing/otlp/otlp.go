@@ -48,7 +48,7 @@ func NewProvider(ctx context.Context, service string) (*sdk.TracerProvider, erro
 func newExporter(ctx context.Context) (sdk.SpanExporter, error) {
 	endpointVar, endpoint := setting("ENDPOINT")
 	// The SDK would silently fall back to localhost.
-	if u, err := url.Parse(endpoint); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if u, err := url.Parse(endpoint); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, core.Setupf("%s must be a URL that starts with http:// or https://", endpointVar)
 	}
 	protocolVar, protocol := setting("PROTOCOL")

@@ -18,7 +18,7 @@ func TestEnvironmentThatLeavesTracingOff(t *testing.T) {
 		t.Run(settings, func(t *testing.T) {
 			setEnvironment(t, "OTEL_", settings)
 			provider, err := NewProvider(t.Context(), "test")
-			if provider != nil || (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) {
+			if provider != nil || (err == nil) != (wantErr == "") || (err != nil && !strings.Contains(err.Error(), wantErr)) {
 				t.Errorf("got %v, %v; want no provider and error %q", provider, err, wantErr)
 			}
 		})

@@ -38,7 +38,7 @@ var errURL = errors.New("cannot be read: write amqp:// or amqps://user:password@
 func ParseURL(text string) (Endpoint, error) {
 	a := Endpoint{Vhost: "/", User: defaultUser, Password: defaultUser, heartbeat: defaultHeartbeat, timeoutPerHost: dialTimeout}
 	scheme, rest, ok := strings.Cut(text, "://")
-	if !ok || scheme != "amqp" && scheme != "amqps" {
+	if !ok || (scheme != "amqp" && scheme != "amqps") {
 		return a, errURL
 	}
 	a.secure = scheme == "amqps"

@@ -76,7 +76,9 @@ func AwaitRequeue(ctx context.Context, c *broker.Conn, queue string, want int) {
 	for until := time.Now().Add(requeueIdleTimeout); time.Now().Before(until); {
 		q, err := broker.QueueState(c, queue)
 		busy := errors.Is(err, broker.ErrQueueBusy)
-		if err != nil && !busy || err == nil && q.Messages >= want {
+		cannotTell := err != nil && !busy
+		areAllBack := err == nil && q.Messages >= want
+		if cannotTell || areAllBack {
 			return
 		}
 		if busy || q.Messages > limit {

@@ -137,7 +137,7 @@ func (r *Reader) open(left int) error {
 		r.consumers = 0
 	}
 	w := &window{size: r.nextSize(left)}
-	r.channelFull = r.consumers == maxConsumers-1 || r.Removed > 0 && r.session().Unsettled() >= maxScattered
+	r.channelFull = r.consumers == maxConsumers-1 || (r.Removed > 0 && r.session().Unsettled() >= maxScattered)
 	if r.channelFull {
 		w.size = 1
 	}

@@ -149,7 +149,7 @@ func (l *Lease) release(c *connection) {
 // returnIfUnusedLocked keeps a connection that an alarm blocks. It may hold messages that the broker
 // has not read yet, and it announces the end of the alarm.
 func (l *Lease) returnIfUnusedLocked(c *connection) {
-	if c != l.held || c.uses > 0 || c.BlockedBy() != "" && !c.Closed() {
+	if c != l.held || c.uses > 0 || (c.BlockedBy() != "" && !c.Closed()) {
 		return
 	}
 	l.held = nil
@@ -221,7 +221,7 @@ func (l *Lease) Await(ctx context.Context) (release func(), err error) {
 	var cause error
 	for {
 		_, release, err = l.Connect(ctx)
-		if err == nil || l.alive.Err() != nil || ctx.Err() != nil && cause == nil {
+		if err == nil || l.alive.Err() != nil || (ctx.Err() != nil && cause == nil) {
 			return release, err
 		}
 		if ctx.Err() == nil {

@@ -41,7 +41,7 @@ func New(text string, e broker.Endpoint, trust *tls.Config) (*Client, error) {
 		return nil, nil
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return nil, core.Setupf("the management URL of the rabbit transport cannot be read: write http://user:password@host:15672")
 	}
 	transport := &http.Transport{TLSClientConfig: trust, MaxConnsPerHost: maxConnections, MaxIdleConnsPerHost: maxConnections, IdleConnTimeout: broker.IdleTime}

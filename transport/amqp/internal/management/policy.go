@@ -96,7 +96,7 @@ func (p Policies) Reported(q Queue) []Policy {
 	operator := Policy{Name: q.OperatorPolicy, Definition: Values{}, Operator: true}
 	i := slices.IndexFunc(p.user, func(listed Policy) bool { return listed.Name == q.Policy })
 	for key, value := range q.Effective {
-		if q.Policy == "" || q.OperatorPolicy != "" && i >= 0 && !reflect.DeepEqual(p.user[i].Definition[key], value) {
+		if q.Policy == "" || (q.OperatorPolicy != "" && i >= 0 && !reflect.DeepEqual(p.user[i].Definition[key], value)) {
 			operator.Definition[key] = value
 		} else {
 			user.Definition[key] = value

@@ -53,7 +53,7 @@ func (s Settings) overriddenBy(name string, value any) bool {
 	case s.Arguments[name] == nil:
 		return true
 	case !wasNumber || !isNumber:
-		return fromPolicy || name == "x-overflow" && s.Type() == topology.Quorum
+		return fromPolicy || (name == "x-overflow" && s.Type() == topology.Quorum)
 	case name == "x-delivery-limit" && s.major >= 4 && min(old, n) < 0: // negative means unlimited
 		return n > old
 	}
@@ -85,5 +85,5 @@ func (s Settings) Duration(name string) (d time.Duration, set bool) {
 // old ones. Quorum queues treat reject-publish-dlx as drop-head.
 func (s Settings) rejectsWhenFull() bool {
 	overflow := s.Text("x-overflow")
-	return overflow == "reject-publish" || overflow == "reject-publish-dlx" && s.Type() != topology.Quorum
+	return overflow == "reject-publish" || (overflow == "reject-publish-dlx" && s.Type() != topology.Quorum)
 }

@@ -43,7 +43,8 @@ func (t Topology) DeclareDelays(c *broker.Conn) error {
 
 // Creates reports whether a starting process creates o if it is missing.
 func (t Topology) Creates(o Object) bool {
-	if t.Mode == None || o.External && o.Kind == KindQueue || o.Awaited() {
+	isExternalQueue := o.External && o.Kind == KindQueue
+	if t.Mode == None || isExternalQueue || o.Awaited() {
 		return false
 	}
 	return t.Mode != Passive || slices.ContainsFunc(t.delayObjects(), func(d Object) bool {

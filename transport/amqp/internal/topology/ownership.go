@@ -86,7 +86,8 @@ func (t Topology) checkUnused(c *broker.Conn, objects []Object) error {
 // ownObjects returns the queues and exchanges that the driver has named, starting with that of Jobs.
 func (t Topology) ownObjects() []Object {
 	return slices.DeleteFunc(t.Objects(), func(o Object) bool {
-		isNamedByUser := o.External || o.Name == t.Queue || o.Name == t.Dead && t.Dead != t.Prefix+".dead"
+		isCustomDeadQueue := o.Name == t.Dead && t.Dead != t.Prefix+".dead"
+		isNamedByUser := o.External || o.Name == t.Queue || isCustomDeadQueue
 		return o.Kind == KindBinding || isNamedByUser
 	})
 }

@@ -78,7 +78,7 @@ func (c *Config) newClient(name string, more []kgo.Opt) (*kgo.Client, error) {
 // SameAs reports whether c and other are known to reach the same cluster.
 func (c *Config) SameAs(other *Config) bool {
 	fromURLs := c.Custom == nil && other.Custom == nil
-	return c == other || fromURLs && reflect.DeepEqual(c.Address, other.Address)
+	return c == other || (fromURLs && reflect.DeepEqual(c.Address, other.Address))
 }
 
 func (c *Config) saslMechanism() sasl.Mechanism {

@@ -35,7 +35,7 @@ var errURL = errors.New("cannot be read: write kafka:// or kafka+tls://user:pass
 func ParseURL(text string) (Address, error) {
 	var a Address
 	scheme, rest, ok := strings.Cut(text, "://")
-	if !ok || scheme != "kafka" && scheme != "kafka+tls" && scheme != "kafka+ssl" {
+	if !ok || (scheme != "kafka" && scheme != "kafka+tls" && scheme != "kafka+ssl") {
 		return a, errURL
 	}
 	a.secure = scheme != "kafka"

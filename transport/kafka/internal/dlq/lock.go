@@ -89,7 +89,7 @@ func (l *Store) awaitUnlocked(ctx context.Context, adm *cluster.Admin) error {
 		switch {
 		case err == nil && len(groups[group].Members) == 0:
 			return nil
-		case err == nil || brokerErr != nil && brokerErr.Retriable: // the coordinator is not up yet
+		case err == nil || (brokerErr != nil && brokerErr.Retriable): // the coordinator is not up yet
 			err = cmp.Or(err, l.errLocked())
 		default:
 			return cluster.Wrap("look for other dlq commands in group "+group, err)

@@ -117,7 +117,8 @@ func (p *partition) readyBytes() int {
 }
 
 func (p *partition) isFull() bool {
-	return p.buffered() >= p.window() || p.readyBytes() >= FetchMaxBytes || p.kind == dueTopic && p.next-p.progress.Base >= MaxWindow
+	spansMaxWindow := p.kind == dueTopic && p.next-p.progress.Base >= MaxWindow
+	return p.buffered() >= p.window() || p.readyBytes() >= FetchMaxBytes || spansMaxWindow
 }
 
 // hasRoom reports whether the partition is down to half of each limit. Records that are blocked
@@ -133,7 +134,8 @@ func (p *partition) hasRoom() bool {
 // This cannot block forever. The limit does not apply without records in flight or in-place
 // retries, nor to the lowest unfinished offset, which closes a gap.
 func (p *partition) fitsMetadata(offset int64) bool {
-	if p.inFlight == 0 && len(p.retries) == 0 || offset == p.progress.Base {
+	isIdle := p.inFlight == 0 && len(p.retries) == 0
+	if isIdle || offset == p.progress.Base {
 		return true
 	}
 	room := int64(p.metadataRoom())

@@ -122,7 +122,7 @@ func TestInPlaceRetriesAlwaysFitTheMetadata(t *testing.T) {
 			p.crashes.SetInFlight(next, true)
 			inFlight, next, p.inFlight = append(inFlight, next), next+1, p.inFlight+1
 		}
-		if len(inFlight) == 0 || len(retrying) > 0 && random.IntN(4) == 0 { // a retry finishes
+		if len(inFlight) == 0 || (len(retrying) > 0 && random.IntN(4) == 0) { // a retry finishes
 			at := random.IntN(len(retrying))
 			end(retrying[at])
 			retrying = slices.Delete(retrying, at, at+1)

@@ -44,7 +44,7 @@ var _ core.Republisher = (*entry)(nil)
 const PoisonThreshold = 2
 
 func (e *entry) suspectedPoison() bool {
-	return e.crashes >= PoisonThreshold || e.retry != nil && e.retry.Crashes > 0
+	return e.crashes >= PoisonThreshold || (e.retry != nil && e.retry.Crashes > 0)
 }
 
 // detach copies the record, which otherwise keeps its whole fetched batch in memory.

@@ -66,7 +66,7 @@ func (p *partition) reserveRecords() {
 	for _, e := range candidates {
 		offset := e.record.Offset
 		noRoom := !e.reserved && !p.crashes.HasRoom(offset, offset == p.progress.Base)
-		if e.isolated || noRoom || e.crashes > 0 && len(p.reserved) >= int(p.maxCrashedReserved()) {
+		if e.isolated || noRoom || (e.crashes > 0 && len(p.reserved) >= int(p.maxCrashedReserved())) {
 			break
 		}
 		if !e.reserved {

@@ -78,7 +78,8 @@ func (w *topicWatch) followJobTopics(existing kadm.TopicDetails) {
 	for _, name := range names {
 		known, subscribed := w.partitions[name]
 		w.partitions[name] = max(known, len(existing[name].Partitions))
-		grown = grown || known > 0 && w.partitions[name] > known
+		hasNewPartitions := known > 0 && w.partitions[name] > known
+		grown = grown || hasNewPartitions
 		if !subscribed {
 			w.log.Info("kafka.topic_added", "topic", name)
 			w.jobClient.AddConsumeTopics(name)

@@ -105,7 +105,8 @@ func (l *leader) deliverLocked(resp *kmsg.FetchResponse) {
 			fetched := &topic.Partitions[i]
 			asked := l.session.positionOf(topic, fetched.Partition)
 			entry := l.wanted[keyOf(asked)]
-			if entry == nil || entry.Position != asked || fetched.ErrorCode == 0 && len(fetched.RecordBatches) == 0 {
+			hasNoNews := fetched.ErrorCode == 0 && len(fetched.RecordBatches) == 0
+			if entry == nil || entry.Position != asked || hasNoNews {
 				continue
 			}
 			for _, w := range entry.watches {

@@ -26,7 +26,7 @@ func keyOf(at cluster.Position) key { return key{at.Topic, at.Partition} }
 // request returns the request after which the broker has the wanted positions. changed is false if
 // they are those of the last call.
 func (s *session) request(want map[key]*wanted, changed bool) *kmsg.FetchRequest {
-	if s.id == 0 || changed && s.hasReplacedTopic(want) {
+	if s.id == 0 || (changed && s.hasReplacedTopic(want)) {
 		s.epoch = 0 // epoch 0 starts a new session
 		s.positions = map[key]cluster.Position{}
 		s.names = map[[16]byte]string{}

@@ -154,7 +154,8 @@ func (f *Crashes) SetInFlight(offset int64, inFlight bool) {
 // for the lowest offset, which the others may be waiting for.
 func (f *Crashes) HasRoom(offset int64, lowest bool) bool {
 	_, ok := f.find(offset)
-	return ok || len(f.Records) < MaxCrashRecords-1 || lowest && len(f.Records) < MaxCrashRecords
+	getsLastPlace := lowest && len(f.Records) < MaxCrashRecords
+	return ok || len(f.Records) < MaxCrashRecords-1 || getsLastPlace
 }
 
 // Drop removes the entry of a record whose attempt has ended.
@@ -170,6 +171,6 @@ func (f *Crashes) find(offset int64) (at int, ok bool) {
 
 // Prune removes entries that are finished or empty.
 func (f *Crashes) Prune(p *Progress) {
-	f.Records = slices.DeleteFunc(f.Records, func(c CrashRecord) bool { return p.IsFinished(c.Offset) || c.N == 0 && !c.InFlight })
+	f.Records = slices.DeleteFunc(f.Records, func(c CrashRecord) bool { return p.IsFinished(c.Offset) || (c.N == 0 && !c.InFlight) })
 	f.Ranges = slices.DeleteFunc(f.Ranges, func(c CrashRange) bool { return c.To <= p.Base })
 }

@@ -149,7 +149,9 @@ func appendFinished(b []byte, finished []Range, base int64) (out []byte, complet
 		return append(b, packedRanges), true
 	}
 	bits := int((finished[len(finished)-1].To - base + 7) / 8)
-	if complete && len(ranges) <= bits || !complete && bits > room {
+	rangesAreShortest := complete && len(ranges) <= bits
+	neitherFits := !complete && bits > room
+	if rangesAreShortest || neitherFits {
 		return append(append(b, packedRanges), ranges...), complete
 	}
 	set := make([]byte, bits)

@@ -61,7 +61,7 @@ func (s startOffsets) initEarliest(ctx context.Context) error {
 // the config must be earliest, because all records of an added partition are newer than the group.
 func (s startOffsets) initLatest(ctx context.Context, reset string) (string, error) {
 	missing, exists, err := s.uninitialized(ctx)
-	initialized := len(missing) == 0 || exists && reset == resetEarliest
+	initialized := len(missing) == 0 || (exists && reset == resetEarliest)
 	switch passive := s.Declare == topics.DeclarePassive; {
 	case err != nil:
 		return "", err

@@ -18,7 +18,8 @@ import (
 // CheckOwnership refuses an existing topic that has one of the process's own names, unless the process has
 // created its topics before. A topic names no owner, but only this driver has a due topic and a state topic.
 func (t Set) CheckOwnership(ctx context.Context, adm *cluster.Admin, existing kadm.TopicDetails) error {
-	hasOwnNames := t.OwnsJobTopic() || t.OwnPrefix != "" && t.OwnPrefix != t.Topic
+	hasOwnPrefix := t.OwnPrefix != "" && t.OwnPrefix != t.Topic
+	hasOwnNames := t.OwnsJobTopic() || hasOwnPrefix
 	if hasOwnNames || t.Declare == DeclareNone || existing.Has(t.Due()) || existing.Has(t.DeadState()) {
 		return nil
 	}

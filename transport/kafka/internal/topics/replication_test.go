@@ -21,7 +21,7 @@ func TestCheckAvailableNamesOfflinePartitions(t *testing.T) {
 		"without leader": {kadm.TopicDetails{"orders": {Partitions: kadm.PartitionDetails{0: online, 2: offline, 1: offline}}}, "partitions [1 2] have no leader"},
 	} {
 		err := CheckAvailable(test.existing, "orders")
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+		if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: %v, want %q", name, err, test.want)
 		}
 	}

@@ -63,7 +63,7 @@ func (q *Queue) CanUnblock(ctx context.Context) bool {
 		}
 		return err == nil, nil
 	})
-	return allowed || err != nil && !IsReply(err)
+	return allowed || (err != nil && !IsReply(err))
 }
 
 // Seconds formats the timeout argument of a blocking command.

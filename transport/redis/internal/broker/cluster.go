@@ -232,7 +232,8 @@ func (c *cluster) redirected(cmds []goredis.Cmder) bool {
 func (c *cluster) findRedirect(cmds []goredis.Cmder, from string) (first int, to *goredis.Client) {
 	moved, ask := indexError(cmds, "MOVED "), indexError(cmds, "ASK ")
 	first = moved
-	if first < 0 || ask >= 0 && ask < first {
+	askComesFirst := ask >= 0 && ask < first
+	if first < 0 || askComesFirst {
 		first = ask
 	}
 	if first < 0 {
@@ -264,7 +265,7 @@ func (c *cluster) followRedirects(ctx context.Context, from string, cmds []gored
 	if err != nil && !IsReply(err) && ctx.Err() == nil {
 		c.unassign(from)
 	}
-	if err == nil && len(cmds) == 1 || ctx.Value(redirectingKey{}) != nil {
+	if (err == nil && len(cmds) == 1) || ctx.Value(redirectingKey{}) != nil {
 		return err
 	}
 	for range maxRedirects {

@@ -120,7 +120,7 @@ func (w *Watch) connect(ctx context.Context) (*trackingConn, error) {
 		return nil, errNotWatching
 	}
 	conn := set.conns[node]
-	if conn == nil || conn.failed && time.Now().After(conn.retryAt) {
+	if conn == nil || (conn.failed && time.Now().After(conn.retryAt)) {
 		conn = startTracking(w.pool, node, w.slot)
 		set.conns[node] = conn
 	}

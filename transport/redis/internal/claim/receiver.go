@@ -135,7 +135,7 @@ func (r *Receiver) active(ctx context.Context) bool {
 // deadline can time out before the context's timer fires.
 func expired(ctx context.Context) bool {
 	deadline, bounded := ctx.Deadline()
-	return ctx.Err() != nil || bounded && !time.Now().Before(deadline)
+	return ctx.Err() != nil || (bounded && !time.Now().Before(deadline))
 }
 
 // reconcile delivers the jobs in the processing list that have no delivery. It looks for

@@ -86,7 +86,7 @@ func (c *diagnosis) version() {
 		name = "Valkey " + valkey
 	}
 	var major, minor int
-	if _, err := fmt.Sscanf(c.info["redis_version"], "%d.%d", &major, &minor); err == nil && (major < 6 || major == 6 && minor < 2) {
+	if _, err := fmt.Sscanf(c.info["redis_version"], "%d.%d", &major, &minor); err == nil && (major < 6 || (major == 6 && minor < 2)) {
 		c.add("version", transport.SeverityError, name, "workers cannot start without BLMOVE", "upgrade to Redis 6.2 or newer")
 		return
 	}

@@ -70,7 +70,10 @@ func newConsumer(b core.Binding, k *keyspace.Keys) *Consumer {
 func sanitizeHost(name string) string {
 	out := []byte(name)
 	for i, c := range out {
-		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '-') {
+		isLower := c >= 'a' && c <= 'z'
+		isUpper := c >= 'A' && c <= 'Z'
+		isDigit := c >= '0' && c <= '9'
+		if !(isLower || isUpper || isDigit || c == '.' || c == '-') {
 			out[i] = '_'
 		}
 	}

@@ -178,7 +178,7 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 			next = it.Next
 		}
 		list := it.d.List
-		if list == 0 || it.Next != nil && k.IsForeign(list) {
+		if list == 0 || (it.Next != nil && k.IsForeign(list)) {
 			list = k.ListForJob(it.d.Body)
 		}
 		if next == it.d.Stored && !it.Progressed {

@@ -30,7 +30,7 @@ func withBody(k *keyspace.Keys, d *lease.Delivery, envelope []byte) any {
 // returnsToKey reports whether the job goes to the front of its group. A job that was filed before its queue had an
 // ordering does not hold up its group.
 func (it *item) returnsToKey(k *keyspace.Keys) bool {
-	return k.Keyed && (it.Verdict == core.VerdictRelease || it.StaysFirst && entryOf(it.d).IsOrdered())
+	return k.Keyed && (it.Verdict == core.VerdictRelease || (it.StaysFirst && entryOf(it.d).IsOrdered()))
 }
 
 // encodeReturn is encode for such a job.
