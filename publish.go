@@ -103,7 +103,8 @@ func prepare(service *host.Service, queue string, requests []Request) ([]core.Ou
 	jobs := make([]core.Outgoing, len(requests))
 	var errs []error
 	for i, request := range requests {
-		if jobs[i], err = request.build(service, process); err != nil {
+		jobs[i], err = request.build(service, process)
+		if err != nil {
 			if errs == nil {
 				errs = slices.Repeat([]error{ErrNotSent}, len(requests))
 			}

@@ -64,7 +64,8 @@ func TestIdleHostFollowsTheStateStoreWithoutPolling(t *testing.T) {
 	}
 	for paused := (consumer.FleetOverride{}); paused.Complied == 0; {
 		var err error
-		if paused, err = client.PauseAllHosts(ctx, "q"); err != nil {
+		paused, err = client.PauseAllHosts(ctx, "q")
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -103,7 +103,8 @@ func (p port) Publish(ctx context.Context, messages []core.Message) []error {
 	var batch []Published
 	for _, message := range messages {
 		job, err := core.DecodeAny(message.Body)
-		if err = cmp.Or(ctx.Err(), err); err != nil {
+		err = cmp.Or(ctx.Err(), err)
+		if err != nil {
 			return slices.Repeat([]error{err}, len(messages))
 		}
 		batch = append(batch, Published{job, p.queue, message.Delay, p.inTx})

@@ -87,7 +87,8 @@ func Payloads[P any](r *Recorder, definition consumer.Definition[P]) []P {
 		return nil
 	})
 	view, viewErr := registry.View(nil)
-	if err = cmp.Or(err, viewErr); err != nil {
+	err = cmp.Or(err, viewErr)
+	if err != nil {
 		r.t.Fatal(err)
 	}
 	collect, _ := view.Lookup(definition.Type())

@@ -123,7 +123,8 @@ func (s *fixture) start(hs map[string]core.Handler, adjust ...func(*core.EngineC
 		f(&cfg)
 	}
 	var err error
-	if e.Engine, err = core.NewEngine(cfg); err != nil {
+	e.Engine, err = core.NewEngine(cfg)
+	if err != nil {
 		s.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())

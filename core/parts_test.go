@@ -34,13 +34,15 @@ func withParts(t *testing.T, cfg EngineConfig, test func(*partsRig)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cfg.Handlers, err = registry.View(nil); err != nil {
+		cfg.Handlers, err = registry.View(nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 		cfg.Driver = newMemorySource(0)
 		cfg.Binding.Queue = "q"
 		cfg.Logger = slog.New(slog.NewTextHandler(&r.log, nil))
-		if r.Engine, err = NewEngine(cfg); err != nil {
+		r.Engine, err = NewEngine(cfg)
+		if err != nil {
 			t.Fatal(err)
 		}
 		defer r.signals.cancelHandlers(nil)

@@ -77,7 +77,8 @@ func (p *process) findEndpoints(all []Endpoint) error {
 		return all[i], p.host.drivers.check(all[i])
 	}
 	var err error
-	if p.endpoint, err = find(p.spec.Transport); err != nil {
+	p.endpoint, err = find(p.spec.Transport)
+	if err != nil {
 		return err
 	}
 	if dead := p.spec.DeadLetter; dead.Driver == DeadRedisList && dead.Transport != "" && dead.Transport != p.spec.Transport {

@@ -46,7 +46,8 @@ func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, t
 		}
 		markers[n.id] = n.marker()
 	})
-	if err = storeError(err); err != nil {
+	err = storeError(err)
+	if err != nil {
 		return nil, slices.Repeat([]error{err}, len(refs)), err
 	}
 	t.applyMarkers(markers, t.heldRuns())

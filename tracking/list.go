@@ -71,7 +71,8 @@ func (q *Query) searches() bool {
 // normalize validates q, fills its defaults and returns the sequence number to start after.
 func (q *Query) normalize() (from int64, err error) {
 	if q.State != "" {
-		if q.State, err = ParseState(string(q.State)); err != nil {
+		q.State, err = ParseState(string(q.State))
+		if err != nil {
 			return 0, err
 		}
 	}

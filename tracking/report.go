@@ -22,7 +22,8 @@ func Progress(ctx context.Context, done, total int64, data any) {
 	var raw json.RawMessage
 	if data != nil {
 		var err error
-		if raw, err = json.Marshal(data); err != nil {
+		raw, err = json.Marshal(data)
+		if err != nil {
 			Log(ctx, "progress data not stored: %v", err)
 		}
 	}

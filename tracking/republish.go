@@ -164,7 +164,8 @@ func (t *Tracker) nextRevision(old *record, job *core.Job) (_ *core.Job, err err
 		job = job.WithCheckpoint(core.Checkpoint{})
 	}
 	if old.State.Finished() {
-		if job, err = deadletter.Revive(job, time.Now()); err != nil {
+		job, err = deadletter.Revive(job, time.Now())
+		if err != nil {
 			return nil, err
 		}
 	} else if old.Attempt >= job.Attempt {

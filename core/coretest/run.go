@@ -92,7 +92,8 @@ func newPlay(t testing.TB, reg *core.Registry, cfg Config) *play {
 		p.m.Inject(f)
 	}
 	var err error
-	if p.view, err = reg.View(nil); err != nil {
+	p.view, err = reg.View(nil)
+	if err != nil {
 		t.Fatalf("coretest: registry: %v", err)
 	}
 	outer := core.NewRegistry()
@@ -101,7 +102,8 @@ func newPlay(t testing.TB, reg *core.Registry, cfg Config) *play {
 			t.Fatalf("coretest: registry: %v", err)
 		}
 	}
-	if p.outer, err = outer.View(nil); err != nil {
+	p.outer, err = outer.View(nil)
+	if err != nil {
 		t.Fatalf("coretest: registry: %v", err)
 	}
 	return p

@@ -168,7 +168,8 @@ func inspectCounts(k *kit) {
 	var stats core.QueueStats
 	k.await("Inspect counts 1 ready, 1 delayed, 1 in flight, 1 dead, plus prefetched messages", k.limits.Patience, func() bool {
 		var err error
-		if stats, err = d.(core.Inspector).Inspect(k.ctx, k.b); err != nil {
+		stats, err = d.(core.Inspector).Inspect(k.ctx, k.b)
+		if err != nil {
 			k.Fatalf("inspect: %v", err)
 		}
 		inRange := func(n *int64, ahead int) bool { return n == nil || (*n >= 1 && *n <= int64(1+ahead)) }

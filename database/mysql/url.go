@@ -26,7 +26,8 @@ func parseURL(text string) (config *mysql.Config, poolSize int, err error) {
 		return nil, 0, errors.New("parameter strict is not supported")
 	}
 	address := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "3306"))
-	if config, err = mysql.ParseDSN("tcp(" + address + ")/?" + strings.ReplaceAll(u.RawQuery, "/", "%2F")); err != nil {
+	config, err = mysql.ParseDSN("tcp(" + address + ")/?" + strings.ReplaceAll(u.RawQuery, "/", "%2F"))
+	if err != nil {
 		return nil, 0, err
 	}
 	config.User = u.User.Username()

@@ -92,7 +92,8 @@ func fullKey(ctx context.Context, env environment, t trial, c contender) (values
 	if err == nil {
 		err = await(ctx, waits.done, waits.count, t)
 	}
-	if err = errors.Join(err, stop(), count.exact()); err != nil {
+	err = errors.Join(err, stop(), count.exact())
+	if err != nil {
 		return nil, err
 	}
 	slices.Sort(waits.all)

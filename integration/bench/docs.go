@@ -50,10 +50,12 @@ func documents() (map[string][]byte, error) {
 		if !bytes.Contains(page, []byte(markerOf(f))) && !hasResults(f) {
 			continue
 		}
-		if reports[f.name], err = readReport(resultsOf(f)); err != nil {
+		reports[f.name], err = readReport(resultsOf(f))
+		if err != nil {
 			return nil, err
 		}
-		if page, err = replaceBetween(page, markerOf(f), endMarker, reports[f.name].summary(f)); err != nil {
+		page, err = replaceBetween(page, markerOf(f), endMarker, reports[f.name].summary(f))
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", manualPage, err)
 		}
 	}

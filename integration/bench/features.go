@@ -31,7 +31,8 @@ type featureSet struct {
 func (f featureSet) open(addr string, w worker) (core.Driver, []consumer.Option, func() error, error) {
 	broker, brokerErr := redisDriver(addr)
 	store, err := redis.NewFromOptions(&goredis.UniversalOptions{Addrs: []string{addr}, Dialer: storeDialer(w)}, redis.Options{})
-	if err = errors.Join(brokerErr, err); err != nil {
+	err = errors.Join(brokerErr, err)
+	if err != nil {
 		return nil, nil, nil, err
 	}
 	f.queue.Concurrency = w.concurrency

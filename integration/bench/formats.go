@@ -52,7 +52,8 @@ func formatWorker(name, about string, record func(orderPaid) *kgo.Record, read q
 	c.consume = func(ctx context.Context, addr string, w worker) (func() error, error) {
 		driver, driverErr := kafka.Open("kafka://"+urlOf(addr), kafka.Options{Group: group})
 		config, free, err := read()
-		if err = errors.Join(driverErr, err); err != nil {
+		err = errors.Join(driverErr, err)
+		if err != nil {
 			return nil, err
 		}
 		config.Concurrency = w.concurrency

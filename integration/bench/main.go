@@ -113,7 +113,8 @@ func measure(ctx context.Context, o options) (err error) {
 	b := &bench{family: f, broker: server, progress: os.Stderr, profiles: o.profiles}
 
 	r := &report{Options: reportOptions{o.broker, o.reps, o.scale, o.rows, o.who}}
-	if r.Machine, err = describeMachine(ctx, server); err != nil {
+	r.Machine, err = describeMachine(ctx, server)
+	if err != nil {
 		return err
 	}
 	r.Samples, err = b.run(ctx, rows, o.reps)

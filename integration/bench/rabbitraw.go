@@ -151,7 +151,8 @@ func publishRaw(_ context.Context, addr string) (publish, error) {
 		confirms := make([]*amqp091.DeferredConfirmation, len(batch))
 		for i, p := range batch {
 			msg := amqp091.Publishing{Body: encodeJob(p), DeliveryMode: amqp091.Persistent, ContentType: "application/json"}
-			if confirms[i], err = ch.PublishWithDeferredConfirm("", queue, true, false, msg); err != nil {
+			confirms[i], err = ch.PublishWithDeferredConfirm("", queue, true, false, msg)
+			if err != nil {
 				return err
 			}
 		}

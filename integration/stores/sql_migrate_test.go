@@ -19,7 +19,8 @@ func testConcurrentMigrations(t *testing.T, server *testsql.Server) {
 	for i := range applied {
 		group.Go(func() {
 			var err error
-			if applied[i], err = (*sqldb.DB)(db.DB).Migrate(t.Context()); err != nil {
+			applied[i], err = (*sqldb.DB)(db.DB).Migrate(t.Context())
+			if err != nil {
 				t.Error(err)
 			}
 		})

@@ -93,7 +93,8 @@ func (a *app) testReports(t *testing.T) {
 	contains(t, fmt.Sprintf("%d%% %s", job.Progress.Percent, job.Progress.Data), `25% {"step":"render"}`)
 	contains(t, logOf(job), `two\nlines`)
 
-	if job = a.run(t, "circular", `{}`); job.State != tracking.StateComplete || job.Attempt != 1 {
+	job = a.run(t, "circular", `{}`)
+	if job.State != tracking.StateComplete || job.Attempt != 1 {
 		t.Errorf("a job with a circular result is %s after attempt %d", job.State, job.Attempt)
 	}
 	contains(t, logOf(job), "result dropped")

@@ -105,7 +105,8 @@ func (s *Service) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
 	target := transport.Endpoint{URL: address, Pool: endpoint.Pool}
 	if address == endpoint.URL { // an embedded broker has neither TLS nor a management API
 		target.Management = endpoint.Management
-		if target.TLS, err = endpoint.TLS.Config(time.Now()); err != nil {
+		target.TLS, err = endpoint.TLS.Config(time.Now())
+		if err != nil {
 			return nil, core.Setupf("transport %s: tls.%s", endpoint.Name, err)
 		}
 	}
@@ -167,7 +168,8 @@ func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBro
 	if err != nil {
 		return broker, err
 	}
-	if broker.url, broker.stop, err = kind.Embed(); err != nil {
+	broker.url, broker.stop, err = kind.Embed()
+	if err != nil {
 		return broker, err
 	}
 	if own, _ := s.opts.Transports.Find(endpoint.URL); own.Name != kind.Name {

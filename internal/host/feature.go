@@ -66,7 +66,8 @@ type DeadLetterStore interface {
 // that are attached already.
 func Lookup[T any](s *Service) (value T, ok bool) {
 	for _, a := range s.attachments {
-		if value, ok = a.Value.(T); ok {
+		value, ok = a.Value.(T)
+		if ok {
 			return value, true
 		}
 	}

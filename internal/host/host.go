@@ -67,7 +67,8 @@ func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, err
 			options.Relayed = append(options.Relayed, a.Relayed)
 		}
 	}
-	if h.manager, err = processes.New(setup.Specs, options); err != nil {
+	h.manager, err = processes.New(setup.Specs, options)
+	if err != nil {
 		return nil, err
 	}
 	for _, a := range s.attachments {

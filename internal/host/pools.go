@@ -123,7 +123,8 @@ func (r *Reload) startRollout(pool *workerPool, dir string) error {
 		single := *pool.entry.Worker
 		single.Count = 1
 		var err error
-		if target, err = r.host.newPool(pool.entry, single); err != nil {
+		target, err = r.host.newPool(pool.entry, single)
+		if err != nil {
 			return err
 		}
 	}

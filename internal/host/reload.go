@@ -193,7 +193,8 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 			h.metrics.ExpectTypes(process.Name, view.Types()...)
 		}
 		spec := process.Spec
-		if spec.Revision, err = revision(cfg, *process, view.Types()); err != nil {
+		spec.Revision, err = revision(cfg, *process, view.Types())
+		if err != nil {
 			return setup, err
 		}
 		setup.Specs = append(setup.Specs, spec)

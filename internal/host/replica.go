@@ -134,7 +134,8 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 	h.pools = h.pools.usedBy(s.Config(), setup, setup.Specs[0])
 	options := h.managerOptions(setup)
 	options.FirstReplica = replica.Replica
-	if h.manager, err = processes.New(setup.Specs, options); err != nil {
+	h.manager, err = processes.New(setup.Specs, options)
+	if err != nil {
 		return nil, err
 	}
 	s.host.Store(h)

@@ -113,7 +113,8 @@ func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 	case !shared && s.Role() != RoleHost && s.opts.StateBackend == nil:
 		return nil, false, Errorf(errors.ErrUnsupported, "hosts share no state store: add state: {transport: NAME} with a Redis or PostgreSQL transport to the config")
 	case cfg != nil:
-		if store, err = s.State(); err != nil {
+		store, err = s.State()
+		if err != nil {
 			return nil, false, err
 		}
 	}

@@ -68,7 +68,8 @@ type bulk struct {
 // current batch and returns the context's error. A job that refuses the action does not stop it.
 func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, opts tracking.ActionOptions) (tracking.ActionReport, error) {
 	q, err := s.Query()
-	if err = cmp.Or(err, checkActionLimit(opts.Limit)); err != nil {
+	err = cmp.Or(err, checkActionLimit(opts.Limit))
+	if err != nil {
 		return tracking.ActionReport{}, err
 	}
 	if q.State != "" && !slices.Contains(action.states(), q.State) {

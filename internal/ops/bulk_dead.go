@@ -100,7 +100,8 @@ func (b *bulk) purgeLetters(ctx context.Context, letters *DeadLetters, wanted *w
 		for i, e := range entries {
 			refs[i] = wanted.refs[wanted.position(e)]
 		}
-		if storeErr = b.change(ctx, refs); storeErr != nil {
+		storeErr = b.change(ctx, refs)
+		if storeErr != nil {
 			stop()
 		}
 	}})

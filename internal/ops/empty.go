@@ -34,7 +34,8 @@ type emptying struct {
 // current batch and returns the context's error.
 func Empty(ctx context.Context, s *host.Service, name string, opts tracking.ActionOptions) (tracking.ActionReport, error) {
 	process, drainer, err := host.DriverAs[transport.Drainer](s, name, "empty")
-	if err = cmp.Or(checkActionLimit(opts.Limit), err); err != nil {
+	err = cmp.Or(checkActionLimit(opts.Limit), err)
+	if err != nil {
 		return tracking.ActionReport{}, err
 	}
 	e := &emptying{service: s, process: process, steps: workflow.NewEmptying(s, name), opts: opts}
@@ -144,7 +145,8 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 	}
 	cancelled, err := make([]bool, len(jobs)), error(nil)
 	if e.tracker != nil {
-		if cancelled, err = e.tracker.AreCancelled(ctx, e.process.Name, jobs); err != nil {
+		cancelled, err = e.tracker.AreCancelled(ctx, e.process.Name, jobs)
+		if err != nil {
 			return err
 		}
 	}

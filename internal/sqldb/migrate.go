@@ -76,7 +76,8 @@ func (db *DB) Migrate(ctx context.Context) (applied []string, err error) {
 	if err := lock.Exec(ctx, createVersionTable); err != nil {
 		return nil, fmt.Errorf("create consumer_migrations: %w", err)
 	}
-	if version, err = lock.schemaVersion(ctx); err != nil {
+	version, err = lock.schemaVersion(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("read schema version: %w", err)
 	}
 	for i, m := range db.Dialect.migrations() {

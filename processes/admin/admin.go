@@ -80,7 +80,8 @@ func Listen(cfg Config, hosted Host) (*Server, error) {
 	var service *host.Service
 	if cfg.Client != nil {
 		var err error
-		if service, err = host.ServiceOf(cfg.Client); err != nil {
+		service, err = host.ServiceOf(cfg.Client)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -12,7 +12,8 @@ const maxExcerpt = 2 << 10
 type excerpt struct{ kept []byte }
 
 func (e *excerpt) Write(p []byte) (int, error) {
-	if e.kept = append(e.kept, p...); len(e.kept) > 4*maxExcerpt {
+	e.kept = append(e.kept, p...)
+	if len(e.kept) > 4*maxExcerpt {
 		e.kept = keepEnds(e.kept, maxExcerpt)
 	}
 	return len(p), nil

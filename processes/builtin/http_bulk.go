@@ -28,7 +28,8 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 		call := task{jobs: described, bulk: true}
 		var body []byte
 		response, err := cfg.post(ctx, call.appendJSON(nil), http.Header{"X-Job-Count": {strconv.Itoa(len(jobs))}}, func(r io.Reader) (err error) {
-			if body, err = io.ReadAll(io.LimitReader(r, maxBulkResponse+1)); len(body) > maxBulkResponse {
+			body, err = io.ReadAll(io.LimitReader(r, maxBulkResponse+1))
+			if len(body) > maxBulkResponse {
 				return errors.New("it is larger than 16 MiB")
 			}
 			return err
@@ -88,7 +89,8 @@ func resultsOf(jobs []taskJob, replies []json.RawMessage, source string) error {
 		}
 	}
 	for i, reply := range lines {
-		if reply.isObject = true; !reply.hasStatus {
+		reply.isObject = true
+		if !reply.hasStatus {
 			results[i] = fmt.Errorf("%s without a status in the job's result", source)
 			continue
 		}

@@ -75,7 +75,8 @@ type outputPipe struct {
 }
 
 func (p *outputPipe) open() (err error) {
-	if p.read, p.write, err = os.Pipe(); err != nil {
+	p.read, p.write, err = os.Pipe()
+	if err != nil {
 		return err
 	}
 	p.readConn, err = p.read.SyscallConn()

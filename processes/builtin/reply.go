@@ -73,11 +73,13 @@ func (l *line) set(key, value []byte, truncated bool) {
 	case `"hold"`:
 		l.holds = string(value) == "true"
 	case `"result"`:
-		if l.badResult = truncated || !json.Valid(value) || !utf8.Valid(value); !l.badResult {
+		l.badResult = truncated || !json.Valid(value) || !utf8.Valid(value)
+		if !l.badResult {
 			l.result = bytes.Clone(value)
 		}
 	case `"steps"`:
-		if l.badSteps = truncated; !truncated {
+		l.badSteps = truncated
+		if !truncated {
 			l.steps = bytes.Clone(value)
 		}
 	case `"skip"`:

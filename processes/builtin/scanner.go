@@ -72,7 +72,8 @@ func (s *scanner) step(c byte) {
 		s.flush()
 		return
 	}
-	if s.line.text = append(s.line.text, c); len(s.line.text) == 4*maxText {
+	s.line.text = append(s.line.text, c)
+	if len(s.line.text) == 4*maxText {
 		s.line.text = keepEnds(s.line.text, maxText)
 	}
 	if s.state == inObject {

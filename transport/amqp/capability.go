@@ -28,7 +28,8 @@ func capabilities(t topology.Topology, major, minor int) core.Capabilities {
 		Notes:         append(limits, "crash counts are an upper bound: a lost connection also counts as a failed delivery"),
 	}
 	if t.QueueType == topology.Quorum && !since43(major, minor) {
-		if caps.Priority = core.SupportNone; major >= 4 {
+		caps.Priority = core.SupportNone
+		if major >= 4 {
 			caps.Priority = core.SupportWeaker
 			caps.Notes = append(caps.Notes, "quorum queues on RabbitMQ 4.0 to 4.2 have two weighted priorities: they deliver two jobs above normal for each other job")
 		}

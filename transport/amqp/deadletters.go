@@ -167,7 +167,8 @@ func (l *DeadLetters) lock(ctx context.Context, c *broker.Conn) (q amqp091.Queue
 		case err != nil:
 			return q, l.topology.Explain(topology.KindQueue, lock, err)
 		default:
-			if q, err = l.state(c); err != nil || q.Consumers == 0 {
+			q, err = l.state(c)
+			if err != nil || q.Consumers == 0 {
 				return q, err
 			}
 			err = fmt.Errorf("queue %q has a consumer that removes the dead letters: stop it first", dead)

@@ -169,7 +169,8 @@ func TestAReaderThatLosesItsConnectionChangesNothing(t *testing.T) {
 		for range 5 {
 			pages := 0
 			err := s.Visit(t.Context(), func(p deadletter.Page) error {
-				if pages++; pages == 3 {
+				pages++
+				if pages == 3 {
 					w.proxy.Cut()
 				}
 				return nil

@@ -197,7 +197,8 @@ func (w *fixture) pushTo(queue string, msgs ...amqp091.Publishing) {
 	confirms := make([]*amqp091.DeferredConfirmation, len(msgs))
 	for i, m := range msgs {
 		var err error
-		if confirms[i], err = ch.PublishWithDeferredConfirm("", queue, true, false, m); err != nil {
+		confirms[i], err = ch.PublishWithDeferredConfirm("", queue, true, false, m)
+		if err != nil {
 			w.Fatal(err)
 		}
 	}

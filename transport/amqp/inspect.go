@@ -26,10 +26,12 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (stats core.QueueS
 }
 
 func (d *Driver) count(ctx context.Context, c *broker.Conn, t topology.Topology) (stats core.QueueStats, err error) {
-	if stats.Ready, err = countReady(c, t, t.ReadyQueues()...); err != nil {
+	stats.Ready, err = countReady(c, t, t.ReadyQueues()...)
+	if err != nil {
 		return stats, err
 	}
-	if stats.Dead, err = countReady(c, t, t.Dead); err != nil {
+	stats.Dead, err = countReady(c, t, t.Dead)
+	if err != nil {
 		return stats, err
 	}
 	err = d.countPending(ctx, c, t, &stats)

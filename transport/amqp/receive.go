@@ -228,7 +228,8 @@ func (s *source) reportedCrashes(h *consume.Delivery) core.Count {
 	case !h.Redelivered:
 		s.streak = 0
 	case found.N == redelivery.Unknown:
-		if s.streak++; s.streak > maxStreakWindows*s.options.prefetch(s.binding) {
+		s.streak++
+		if s.streak > maxStreakWindows*s.options.prefetch(s.binding) {
 			found.N = 1
 		}
 	}

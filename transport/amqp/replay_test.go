@@ -106,7 +106,8 @@ type refusing struct{ core.PublishPort }
 func (r refusing) Publish(ctx context.Context, msgs []core.Message) []error {
 	errs := make([]error, len(msgs))
 	for i, m := range msgs {
-		if errs[i] = errors.New("refused"); i%2 == 0 {
+		errs[i] = errors.New("refused")
+		if i%2 == 0 {
 			errs[i] = errors.Join(r.PublishPort.Publish(ctx, []core.Message{m})...)
 		}
 	}

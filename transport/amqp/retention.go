@@ -125,7 +125,8 @@ func (d *Driver) logRisks(ctx context.Context, t topology.Topology, b core.Bindi
 		report, err = d.settingsReader(c, t).ReadManagement(ctx, t.Queues())
 		return err
 	})
-	if err = cmp.Or(err, report.PoliciesUnknown); err != nil {
+	err = cmp.Or(err, report.PoliciesUnknown)
+	if err != nil {
 		logPoliciesUnknown(b, err)
 	}
 	for _, risk := range d.risksOf(report, t, b) {

@@ -97,7 +97,8 @@ func (s *source) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.publishing, err = s.driver.publishing.Lease(ctx, func(err error) { s.health.report(partPublish, err) }); err != nil {
+	s.publishing, err = s.driver.publishing.Lease(ctx, func(err error) { s.health.report(partPublish, err) })
+	if err != nil {
 		return err
 	}
 	c, err := s.consuming.Wait(ctx)
@@ -142,7 +143,8 @@ func (s *source) isWorking() bool {
 
 // declareAtStart opens the promoter, which declares the delay queues, and declares the rest.
 func (s *source) declareAtStart(ctx context.Context, c *broker.Conn) (err error) {
-	if s.delays, err = s.openPromoter(ctx); err != nil {
+	s.delays, err = s.openPromoter(ctx)
+	if err != nil {
 		return err
 	}
 	if err := s.options.checkBulk(s.binding); err != nil {

@@ -59,7 +59,8 @@ func (w *fixture) work(d core.Driver, b core.Binding, h core.Handler, adjust ...
 	for _, f := range adjust {
 		f(&config)
 	}
-	if k.engine, err = core.NewEngine(config); err != nil {
+	k.engine, err = core.NewEngine(config)
+	if err != nil {
 		w.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())

@@ -16,7 +16,8 @@ import (
 // packages use. The config is never nil, and the error is a *core.SetupError.
 func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 	o, err := d.optionsOf(b)
-	if err = cmp.Or(err, b.Validate()); err != nil {
+	err = cmp.Or(err, b.Validate())
+	if err != nil {
 		return &queue.Config{}, err
 	}
 	ladder, _ := o.ladder() // validated by optionsOf

@@ -109,7 +109,8 @@ func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.
 	pending.Add(n)
 	for i := range n {
 		p.sender.Send(ctx, record(i), func(err error) {
-			if errs[i] = err; err != nil {
+			errs[i] = err
+			if err != nil {
 				failed.Store(true)
 			}
 			pending.Done()

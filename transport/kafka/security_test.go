@@ -151,7 +151,8 @@ func oauthLogin(t *testing.T, s *testkafka.Secured) {
 			t.Fatal(err)
 		}
 		b := bindingOf("login-oauth", "login-oauth")
-		if err = publish(t.Context(), d, b, 0); err == nil {
+		err = publish(t.Context(), d, b, 0)
+		if err == nil {
 			err = consume(t.Context(), d, b)
 		}
 		if (err == nil) != valid || (err != nil && (strings.Contains(err.Error(), token) || !strings.Contains(err.Error(), "kafka.oauth"))) {

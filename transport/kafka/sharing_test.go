@@ -176,7 +176,8 @@ func TestStatisticsCostTheSameOnALargeCluster(t *testing.T) {
 	d, u := countedDriver(t, server.ListenAddrs()[0], kafka.Options{})
 	setup, b := driverAt(t, "kafka://"+server.ListenAddrs()[0], kafka.Options{}), ordersBinding()
 	store, err := setup.OpenDeadLetters(t.Context(), b)
-	if err = errors.Join(err, publishOne(t.Context(), setup, b)); err != nil {
+	err = errors.Join(err, publishOne(t.Context(), setup, b))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if errs := store.(core.DeadSink).Store(t.Context(), []*core.DeadRecord{{Raw: []byte("{}")}}); errs != nil {

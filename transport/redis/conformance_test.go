@@ -159,7 +159,8 @@ func (h *redisHarness) Open(t testing.TB) core.Driver {
 	e.Options.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return plain.DialContext(ctx, network, through[addr])
 	}
-	if p.Driver, err = newDriver(e, quick); err != nil {
+	p.Driver, err = newDriver(e, quick)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return p

@@ -288,7 +288,8 @@ func TestReplayFindsShiftedEntriesAndSkipsRemovedOnes(t *testing.T) {
 		t.Fatalf("ready out of order: %q", ready)
 	}
 	slices.Sort(ready)
-	if ready = slices.Compact(ready); len(ready) != 29 || slices.Contains(ready, "j05") || !slices.Contains(ready, "j07") {
+	ready = slices.Compact(ready)
+	if len(ready) != 29 || slices.Contains(ready, "j05") || !slices.Contains(ready, "j07") {
 		t.Fatalf("ready: %q", ready)
 	}
 	if left := w.list(w.keys.Dead); len(left) != 27 || !slices.IsSorted(left) {
@@ -329,7 +330,8 @@ type breakingPort struct {
 
 func (p *breakingPort) Publish(ctx context.Context, msgs []core.Message) []error {
 	errs := p.PublishPort.Publish(ctx, msgs)
-	if p.after--; p.after == 0 {
+	p.after--
+	if p.after == 0 {
 		p.then()
 	}
 	return errs

@@ -98,7 +98,8 @@ func TestTemporaryQueueLeavesOtherKeysAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = publishTo(t, d, b, core.Message{Body: []byte("x")}, core.Message{Body: []byte("y"), Delay: time.Hour})
-	if err = errors.Join(err, remove(t.Context())); err != nil || len(w.list("mine")) != 1 {
+	err = errors.Join(err, remove(t.Context()))
+	if err != nil || len(w.list("mine")) != 1 {
 		t.Errorf("%v; the original list holds %q", err, w.list("mine"))
 	}
 	w.wantKeys("mine")

@@ -40,7 +40,8 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	if err != nil {
 		return err
 	}
-	if b.Process = drainProcess; len(unread) > 0 {
+	b.Process = drainProcess
+	if len(unread) > 0 {
 		b.Priority = core.PriorityLevels
 	}
 	if !q.Keys.Keyed && hasFiledJobs(ctx, q) {

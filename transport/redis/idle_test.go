@@ -65,7 +65,8 @@ func (w *fixture) openMany(d *Driver, n int) []*waitingSource {
 	for i := range sources {
 		opening.Go(func() {
 			var err error
-			if sources[i], err = w.openWaiting(d, fmt.Sprint("q", i)); err != nil {
+			sources[i], err = w.openWaiting(d, fmt.Sprint("q", i))
+			if err != nil {
 				w.Error(err)
 			}
 		})

@@ -30,7 +30,8 @@ func TestInspectCountsJobs(t *testing.T) {
 		t.Fatalf("oldest %s", age)
 	}
 	w.raw.RPush(t.Context(), w.keys.Ready, "no job")
-	if stats, err = d.Inspect(t.Context(), binding()); err != nil || stats.OldestSeconds != nil {
+	stats, err = d.Inspect(t.Context(), binding())
+	if err != nil || stats.OldestSeconds != nil {
 		t.Fatalf("%+v, %v", stats, err)
 	}
 	w.server.Kill()

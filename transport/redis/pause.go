@@ -23,7 +23,8 @@ func (d *Driver) PauseQueue(ctx context.Context, b core.Binding, paused bool) er
 		pipe.Del(ctx, q.Keys.Paused)
 	}
 	workers := pipe.ZCard(ctx, q.Keys.Leases)
-	if _, err = pipe.Exec(ctx); err == nil && workers.Val() > 0 {
+	_, err = pipe.Exec(ctx)
+	if err == nil && workers.Val() > 0 {
 		pipe = q.Client().Pipeline()
 		pipe.LPush(ctx, q.Keys.Wakeup, slices.Repeat([]any{0}, int(workers.Val()))...)
 		pipe.PExpire(ctx, q.Keys.Wakeup, time.Minute)

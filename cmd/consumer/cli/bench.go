@@ -32,7 +32,8 @@ The process's own jobs are not touched, but its broker is put under load.`,
 	f.IntVar(&opts.Concurrency, "concurrency", 0, "jobs that run at once (default: the process's setting)")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if opts.PayloadSize, err = units.ParseSize(*size); err != nil {
+		opts.PayloadSize, err = units.ParseSize(*size)
+		if err != nil {
 			return usageErrorf("--size=%s: %w", *size, err)
 		}
 		service, process, err := p.openProcessAs(host.RoleHost, name)

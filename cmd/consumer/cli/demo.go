@@ -93,10 +93,12 @@ func (d *demo) run(ctx context.Context) error {
 	for _, process := range service.Config().Processes {
 		proc := &demoProcess{name: process.Transport, binding: service.Binding(process)}
 		d.processes = append(d.processes, proc)
-		if proc.driver, err = service.CurrentDriver(proc.name); err != nil {
+		proc.driver, err = service.CurrentDriver(proc.name)
+		if err != nil {
 			return err
 		}
-		if proc.messages, err = demoMessages(d.kinds); err != nil {
+		proc.messages, err = demoMessages(d.kinds)
+		if err != nil {
 			return err
 		}
 		published += len(proc.messages)
@@ -120,7 +122,8 @@ func (p *program) openDemo(text []byte, registry func() (*core.Registry, error))
 		return nil, err
 	}
 	options := p.serviceOptions(host.RoleHost)
-	if options.Registry, err = registry(); err != nil {
+	options.Registry, err = registry()
+	if err != nil {
 		return nil, err
 	}
 	return host.Open(cfg, options)

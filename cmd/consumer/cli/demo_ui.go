@@ -28,7 +28,8 @@ func (p *program) demoUI(ctx context.Context, out io.Writer, listen string) erro
 	var err error
 	restock := new(shop.Restock)
 	for i := range demoHosts {
-		if service, err = p.openDemo(shop.Config, restock.Registry); err != nil {
+		service, err = p.openDemo(shop.Config, restock.Registry)
+		if err != nil {
 			return err
 		}
 		defer service.Close()

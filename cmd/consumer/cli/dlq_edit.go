@@ -51,7 +51,8 @@ The dead letter is removed only after the broker has confirmed the job.`,
 			return err
 		}
 		// Read all of it first: a dlq show that feeds stdin holds the lock on RabbitMQ.
-		if payload, err = readPayload(cmd.Context(), payload, cmd.InOrStdin(), inputLimit(target)); err != nil {
+		payload, err = readPayload(cmd.Context(), payload, cmd.InOrStdin(), inputLimit(target))
+		if err != nil {
 			return err
 		}
 		edit.Payload = []byte(payload)

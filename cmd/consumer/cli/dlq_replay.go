@@ -170,7 +170,8 @@ func (d *dlqChange) printJobs() error {
 			return err
 		}
 		line := deadletter.OneLine(job.As(d.Process.Format).Append(nil))
-		if _, err = fmt.Fprintf(out, "%s\n", safeJSON(line)); err != nil {
+		_, err = fmt.Fprintf(out, "%s\n", safeJSON(line))
+		if err != nil {
 			return err
 		}
 		report.Replayed++

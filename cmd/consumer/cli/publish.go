@@ -131,7 +131,8 @@ func (p *program) publishInput(cmd *cobra.Command, service *host.Service, proces
 		}
 		return tally.outcome(ctx, file.nextLine)
 	}
-	if flags.payload, err = readPayload(ctx, flags.payload, cmd.InOrStdin(), inputLimit(process)); err != nil {
+	flags.payload, err = readPayload(ctx, flags.payload, cmd.InOrStdin(), inputLimit(process))
+	if err != nil {
 		return err
 	}
 	template, err := flags.job()

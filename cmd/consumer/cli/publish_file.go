@@ -57,7 +57,8 @@ func openJobFile(ctx context.Context, name string, stdin io.Reader, process *con
 		source = io.TeeReader(source, spool)
 	}
 	var err error
-	if f.total, err = interruptible(ctx, func() (int, error) { return checkJobs(source, process, check) }); err != nil {
+	f.total, err = interruptible(ctx, func() (int, error) { return checkJobs(source, process, check) })
+	if err != nil {
 		f.close()
 		return nil, err
 	}

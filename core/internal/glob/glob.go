@@ -101,7 +101,8 @@ func (t *Table[T]) addExact(name string, value T) error {
 
 // Find returns the matching pattern of highest precedence and its value.
 func (t *Table[T]) Find(jobType string) (value T, pattern string, ok bool) {
-	if value, ok = t.exact[jobType]; ok {
+	value, ok = t.exact[jobType]
+	if ok {
 		return value, jobType, true
 	}
 	for i := range t.globs {

@@ -56,7 +56,8 @@ func (b *bench) run(ctx context.Context, rows []string) error {
 	}
 	defer stop()
 	b.redisURL = redis.URL()
-	if b.postgres, err = testsql.Run(testsql.Postgres); err != nil {
+	b.postgres, err = testsql.Run(testsql.Postgres)
+	if err != nil {
 		return err
 	}
 	defer b.postgres.Close()

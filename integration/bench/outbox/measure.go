@@ -30,13 +30,15 @@ func (b *bench) trial(ctx context.Context, open opener, jobs int, measure measur
 		return 0, err
 	}
 	t := &trial{jobs: jobs, handled: make(chan time.Time, jobs)}
-	if t.pool, err = pgxpool.New(ctx, url+"&pool_max_conns=24"); err != nil {
+	t.pool, err = pgxpool.New(ctx, url+"&pool_max_conns=24")
+	if err != nil {
 		return 0, err
 	}
 	defer t.pool.Close()
 	// Otherwise the vacuum of these tables would slow down a later trial.
 	defer t.pool.Exec(ctx, "DROP TABLE IF EXISTS consumer_outbox, river_job CASCADE")
-	if t.contender, err = open(ctx, t.pool, func() { t.handled <- time.Now() }); err != nil {
+	t.contender, err = open(ctx, t.pool, func() { t.handled <- time.Now() })
+	if err != nil {
 		return 0, err
 	}
 	var worker sync.WaitGroup

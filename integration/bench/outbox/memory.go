@@ -62,7 +62,8 @@ func (b *bench) relayPeak(ctx context.Context, t *trial) (mib float64, err error
 func relayOnly(ctx context.Context, databaseURL, redisURL string) error {
 	db, dbErr := postgres.Open(databaseURL)
 	driver, err := redis.Open(redisURL, redis.Options{})
-	if err = errors.Join(dbErr, err); err != nil {
+	err = errors.Join(dbErr, err)
+	if err != nil {
 		return err
 	}
 	worker := consumer.NewWorker(driver, "idle", consumer.WithOutbox(db), consumer.WithLogger(errorLogger()))

@@ -76,7 +76,8 @@ func (l *Lab) StartShell(env []string, line string) *Program {
 func (l *Lab) supervise(p *Program, args []string) *Program {
 	l.T.Helper()
 	var err error
-	if p.Stdin, err = p.Cmd.StdinPipe(); err != nil {
+	p.Stdin, err = p.Cmd.StdinPipe()
+	if err != nil {
 		l.T.Fatal(err)
 	}
 	if err := p.Cmd.Start(); err != nil {

@@ -75,7 +75,8 @@ func parseAction(spec string) (action, error) {
 	var err error
 	switch {
 	case a.kind == kindStall:
-		if a.stall, err = time.ParseDuration(value); err != nil {
+		a.stall, err = time.ParseDuration(value)
+		if err != nil {
 			return a, fmt.Errorf("stall needs a duration, as in stall=500ms: %w", err)
 		}
 	case value != "" || (a.kind != kindKill && a.kind != kindFail):

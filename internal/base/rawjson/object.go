@@ -54,18 +54,21 @@ func (o *Object) Next(m *Member) bool {
 		i = SkipSpace(b, i+1)
 	}
 	o.begun = true
-	if o.pos = i; i == len(b) || b[i] != '"' {
+	o.pos = i
+	if i == len(b) || b[i] != '"' {
 		return false
 	}
 	var ok bool
 	m.Key.Start = i
-	if i, m.escaped, ok = scanString(b, i); !ok {
+	i, m.escaped, ok = scanString(b, i)
+	if !ok {
 		o.pos = i
 		return false
 	}
 	m.Key.End = i
 	i = SkipSpace(b, i)
-	if o.pos = i; i == len(b) || b[i] != ':' {
+	o.pos = i
+	if i == len(b) || b[i] != ':' {
 		return false
 	}
 	m.Value.Start = SkipSpace(b, i+1)

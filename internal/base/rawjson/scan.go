@@ -24,7 +24,8 @@ func SkipSpace(b []byte, i int) int {
 func scanString(b []byte, i int) (end int, escaped, ok bool) {
 	i++
 	for {
-		if i = skipPlain(b, i); i == len(b) {
+		i = skipPlain(b, i)
+		if i == len(b) {
 			return i, escaped, false
 		}
 		if b[i] == '"' {
@@ -34,7 +35,8 @@ func scanString(b []byte, i int) (end int, escaped, ok bool) {
 			return i, escaped, false
 		}
 		escaped = true
-		if i, ok = scanEscape(b, i+1); !ok {
+		i, ok = scanEscape(b, i+1)
+		if !ok {
 			return i, escaped, false
 		}
 		i++
@@ -51,7 +53,8 @@ func skipPlain(b []byte, i int) int {
 		// Each term sets the high bit of the matching bytes. A borrow can cause false
 		// positives above the first match, but never below it.
 		found := (quote-each)&^quote | (slash-each)&^slash | (x-each*' ')&^x
-		if found &= high; found != 0 {
+		found &= high
+		if found != 0 {
 			return i + bits.TrailingZeros64(found)/8
 		}
 	}
@@ -71,7 +74,8 @@ func scanEscape(b []byte, i int) (last int, ok bool) {
 		return i, true
 	case 'u':
 		for range 4 {
-			if i++; i == len(b) || !isHex(b[i]) {
+			i++
+			if i == len(b) || !isHex(b[i]) {
 				return i, false
 			}
 		}
@@ -94,11 +98,15 @@ func ScanNumber(b []byte, i int) (end int, ok bool) {
 	}
 	if i < len(b) && b[i] == '0' {
 		i++
-	} else if i, ok = scanDigits(b, i); !ok {
-		return i, false
+	} else {
+		i, ok = scanDigits(b, i)
+		if !ok {
+			return i, false
+		}
 	}
 	if i < len(b) && b[i] == '.' {
-		if i, ok = scanDigits(b, i+1); !ok {
+		i, ok = scanDigits(b, i+1)
+		if !ok {
 			return i, false
 		}
 	}
@@ -107,7 +115,8 @@ func ScanNumber(b []byte, i int) (end int, ok bool) {
 		if i < len(b) && (b[i] == '+' || b[i] == '-') {
 			i++
 		}
-		if i, ok = scanDigits(b, i); !ok {
+		i, ok = scanDigits(b, i)
+		if !ok {
 			return i, false
 		}
 	}
@@ -155,7 +164,8 @@ func scanKey(b []byte, i int) (end int, ok bool) {
 	if i == len(b) || b[i] != '"' {
 		return i, false
 	}
-	if i, _, ok = scanString(b, i); !ok {
+	i, _, ok = scanString(b, i)
+	if !ok {
 		return i, false
 	}
 	i = SkipSpace(b, i)
@@ -183,18 +193,23 @@ func ScanValue(b []byte, i int) (end int, ok bool) {
 			open = append(open, c+2)
 			i = SkipSpace(b, i+1)
 			opened = i == len(b) || b[i] != c+2
-		} else if i, ok = scanScalar(b, i); !ok {
-			return i, false
+		} else {
+			i, ok = scanScalar(b, i)
+			if !ok {
+				return i, false
+			}
 		}
 		if opened {
 			if open[len(open)-1] == '}' {
-				if i, ok = scanKey(b, i); !ok {
+				i, ok = scanKey(b, i)
+				if !ok {
 					return i, false
 				}
 			}
 			continue
 		}
-		if i, open, ok = scanClosers(b, i, open); !ok || len(open) == 0 {
+		i, open, ok = scanClosers(b, i, open)
+		if !ok || len(open) == 0 {
 			return i, ok
 		}
 	}

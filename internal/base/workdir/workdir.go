@@ -47,7 +47,8 @@ func Visit(link string, check func() error) (target string, err error) {
 	if link == "" {
 		return "", check()
 	}
-	if target, err = filepath.EvalSymlinks(link); err != nil {
+	target, err = filepath.EvalSymlinks(link)
+	if err != nil {
 		return "", fmt.Errorf("enter the working directory: %w", err)
 	}
 	return target, change(target, check, false)

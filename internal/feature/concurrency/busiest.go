@@ -109,7 +109,8 @@ func readStore(s *host.Service) (*state.Store, error) {
 func readKeys(ctx context.Context, store store, process, by string) (keys []KeyUsage, err error) {
 	listed := []listedKey{{name: keyName(process, "")}}
 	if by != "" {
-		if listed, err = store.busiest(ctx, process); err != nil {
+		listed, err = store.busiest(ctx, process)
+		if err != nil {
 			return nil, err
 		}
 	}

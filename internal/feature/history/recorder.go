@@ -98,7 +98,8 @@ func (r *recorder) flush(ctx context.Context, limit time.Duration) error {
 			if !ok {
 				continue
 			}
-			if err = store.add(ctx, p.name, r.id, w); err != nil {
+			err = store.add(ctx, p.name, r.id, w)
+			if err != nil {
 				break
 			}
 			p.buffer.confirm()

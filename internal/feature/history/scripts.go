@@ -105,7 +105,8 @@ func (s scripts) scan(ctx context.Context, process string, step, first, last int
 			}
 			visit(index, triple[1], triple[2])
 		}
-		if first, err = strconv.ParseInt(replies[0], 10, 64); err != nil {
+		first, err = strconv.ParseInt(replies[0], 10, 64)
+		if err != nil {
 			return err
 		}
 	}

@@ -76,7 +76,8 @@ func (r *Relay) sample(ctx context.Context) ([]prometheus.Metric, error) {
 	var rejected float64
 	var backlogs map[string]backlog
 	err := r.db.Read(ctx, func(tx *sqldb.Tx) (err error) {
-		if backlogs, err = r.backlogs(ctx, tx); err != nil {
+		backlogs, err = r.backlogs(ctx, tx)
+		if err != nil {
 			return err
 		}
 		return tx.Get(ctx, &rejected, "SELECT count(*) FROM "+rejectedTable)

@@ -50,7 +50,8 @@ func activeShard(r *record) string {
 func (c catalog) save(ctx context.Context, old, r *record) error {
 	table, tableErr := r.timetable()
 	summaryText, contentText, err := r.encode()
-	if err = errors.Join(tableErr, err); err != nil {
+	err = errors.Join(tableErr, err)
+	if err != nil {
 		return err
 	}
 	if size := len(summaryText) + len(contentText); size > MaxSize && (old == nil || old.Paused == r.Paused) {

@@ -118,7 +118,8 @@ func check(s *host.Service, entry schedule.Schedule) (record, error) {
 	}
 	r, recordErr := newRecord(entry)
 	job, err := timeline{schedule: entry}.tickJob(time.Now())
-	if err = cmp.Or(recordErr, err); err != nil {
+	err = cmp.Or(recordErr, err)
+	if err != nil {
 		return invalid(err)
 	}
 	if !utf8.Valid(job.Append(nil)) {

@@ -50,7 +50,8 @@ type attempt struct {
 func (d *dispatcher) drain(ctx context.Context) {
 	for more := true; more && ctx.Err() == nil; {
 		var err error
-		if more, err = d.step(ctx); err != nil {
+		more, err = d.step(ctx)
+		if err != nil {
 			wait.Sleep(ctx, pollInterval)
 		}
 	}

@@ -73,7 +73,8 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 	for _, entry := range schedules {
 		store, storeErr := s.State()
 		table, err := entry.Timetable()
-		if err = errors.Join(storeErr, err); err != nil {
+		err = errors.Join(storeErr, err)
+		if err != nil {
 			return err
 		}
 		r := &runner{

@@ -190,7 +190,8 @@ func (r *record) status(s *host.Service, now time.Time) schedule.Status {
 func describe(entry schedule.Schedule) (schedule.Status, timeline, error) {
 	table, tableErr := entry.Timetable()
 	r, err := newRecord(entry)
-	if err = errors.Join(tableErr, err); err != nil {
+	err = errors.Join(tableErr, err)
+	if err != nil {
 		return schedule.Status{}, timeline{}, fmt.Errorf("schedule %s: %w", entry.Name, err)
 	}
 	status := r.definition(schedule.SourceConfig)

@@ -108,7 +108,8 @@ func (w *Workflows) prepare(h *header, steps []Step) (ordered []prepared, outsid
 	}
 	ordered = make([]prepared, len(order))
 	for i, position := range order {
-		if ordered[i], err = w.prepareStep(h, steps[position]); err != nil {
+		ordered[i], err = w.prepareStep(h, steps[position])
+		if err != nil {
 			return nil, nil, StepError(steps[position].Name, err)
 		}
 	}

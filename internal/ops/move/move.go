@@ -94,7 +94,8 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	}
 	var dead *deadMove
 	if m.opts.Dead { // opened first, so that an unsuitable store fails before anything moves
-		if dead, err = m.openDead(ctx); err != nil {
+		dead, err = m.openDead(ctx)
+		if err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,8 @@ import (
 // ParseURL reads a URL that pgx accepts, and common parameters of other clients. The schema is left in
 // the parameter search_path. poolSize is 0 unless the URL asks for one.
 func ParseURL(url string) (config *pgx.ConnConfig, poolSize int, err error) {
-	if config, err = pgx.ParseConfig(url); err != nil {
+	config, err = pgx.ParseConfig(url)
+	if err != nil {
 		return nil, 0, errors.New(mask.URL(err.Error()))
 	}
 	if config.ConnectTimeout == 0 {

@@ -42,7 +42,8 @@ func DebounceTimes(job *core.Job, defaultWait, defaultMax time.Duration) (wait, 
 	if bytes.ContainsAny(job.Meta.Get("debounceKey")[:1], "{[tf") {
 		return 0, 0, errors.New("meta.debounceKey must be a string or a number")
 	}
-	if wait, err = millis(job, "debounceMs", 1, defaultWait); err != nil {
+	wait, err = millis(job, "debounceMs", 1, defaultWait)
+	if err != nil {
 		return 0, 0, err
 	}
 	maxWait, err = millis(job, "debounceMaxMs", 0, defaultMax)

@@ -70,7 +70,8 @@ func run(all []mutant, parallel int, verbose bool) error {
 	}
 	edits := make([]edit, len(all))
 	for i, m := range all {
-		if edits[i], err = newEdit(root, m); err != nil {
+		edits[i], err = newEdit(root, m)
+		if err != nil {
 			return fmt.Errorf("%s: %w", m.bug, err)
 		}
 	}

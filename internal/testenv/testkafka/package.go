@@ -44,7 +44,8 @@ func (p *Package) Server(t testing.TB) *Server {
 }
 
 func (p *Package) start() (err error) {
-	if p.server, err = attach(); err != nil {
+	p.server, err = attach()
+	if err != nil {
 		return err
 	}
 	if p.server != nil {

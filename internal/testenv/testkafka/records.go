@@ -89,7 +89,8 @@ func lastStableOffsets(ctx context.Context, admin *kadm.Client, topic string) (k
 	all, err := admin.ListEndOffsets(ctx, topic)
 	for until := time.Now().Add(transactionWait); err == nil; err = pause(ctx) {
 		var ends kadm.ListedOffsets
-		if ends, err = admin.ListCommittedOffsets(ctx, topic); err != nil {
+		ends, err = admin.ListCommittedOffsets(ctx, topic)
+		if err != nil {
 			break
 		}
 		open := false

@@ -89,7 +89,8 @@ func readShareState(ctx context.Context, client *kgo.Client, group, topic string
 func askCoordinator(ctx context.Context, client *kgo.Client, brokers kadm.BrokerDetails, req *kmsg.ReadShareGroupStateRequest) (state kmsg.ReadShareGroupStateResponseTopicPartition, err error) {
 	for _, b := range brokers {
 		var resp kmsg.Response
-		if resp, err = client.Broker(int(b.NodeID)).Request(ctx, req); err != nil {
+		resp, err = client.Broker(int(b.NodeID)).Request(ctx, req)
+		if err != nil {
 			continue
 		}
 		state = resp.(*kmsg.ReadShareGroupStateResponse).Topics[0].Partitions[0]

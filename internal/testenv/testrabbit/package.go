@@ -38,7 +38,8 @@ func (p *Package) Server(t testing.TB, release Release) *Server {
 	s, ok := p.servers[release]
 	if !ok {
 		var err error
-		if s, err = p.start(release, found); err != nil {
+		s, err = p.start(release, found)
+		if err != nil {
 			t.Fatalf("start RabbitMQ: %v", err)
 		}
 		if p.servers == nil {

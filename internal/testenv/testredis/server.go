@@ -210,7 +210,8 @@ func (s *Server) run() error {
 	}
 	programs := testserver.Programs{Image: s.program.image, Log: filepath.Join(s.dir, "log")}
 	var err error
-	if s.process, err = programs.Start(append([]string{s.program.name}, args...)...); err != nil {
+	s.process, err = programs.Start(append([]string{s.program.name}, args...)...)
+	if err != nil {
 		return err
 	}
 	client := redis.NewClient(&redis.Options{Addr: s.Addr, TLSConfig: s.tls, MaxRetries: -1, DialerRetries: 1, DialTimeout: time.Second})

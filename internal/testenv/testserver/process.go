@@ -40,7 +40,8 @@ func (p *Process) start(out io.Writer) (*Process, error) {
 	p.cmd.Stderr = out
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: p.ownSession, Setpgid: !p.ownSession} // a new session is also a new group
 	var err error
-	if p.watchdog, err = p.cmd.StdinPipe(); err != nil {
+	p.watchdog, err = p.cmd.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
 	if err := p.cmd.Start(); err != nil {

@@ -39,7 +39,8 @@ func (s *Server) startPgBouncer(port string) error {
 			return err
 		}
 	}
-	if s.pooler, err = s.programs.Start(command...); err != nil {
+	s.pooler, err = s.programs.Start(command...)
+	if err != nil {
 		return err
 	}
 	s.port = port

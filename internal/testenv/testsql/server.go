@@ -90,14 +90,17 @@ func (s *Server) initialize(args []string) (err error) {
 	}
 	if s.Kind.Dialect() == database.MySQL {
 		system = "mysql"
-		if install, serve, err = s.mysqlCommands(data); err != nil {
+		install, serve, err = s.mysqlCommands(data)
+		if err != nil {
 			return err
 		}
 	}
-	if install, err = s.resolve(install); err != nil {
+	install, err = s.resolve(install)
+	if err != nil {
 		return err
 	}
-	if s.command, err = s.resolve(append(serve, args...)); err != nil {
+	s.command, err = s.resolve(append(serve, args...))
+	if err != nil {
 		return err
 	}
 	if s.Kind.Dialect() == database.Postgres {
@@ -193,7 +196,8 @@ func (s *Server) Restart() (err error) {
 	if s.process != nil {
 		return errors.New("the server is still running")
 	}
-	if s.process, err = s.programs.Start(s.command...); err != nil {
+	s.process, err = s.programs.Start(s.command...)
+	if err != nil {
 		return err
 	}
 	return s.programs.Await(s.process, string(s.Kind), func(ctx context.Context) error { return s.admin.Pool.PingContext(ctx) })

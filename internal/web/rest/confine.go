@@ -113,7 +113,8 @@ func (a *API) confineSelection(ctx context.Context, s *jobSelection) error {
 	if _, err := selection.Query(); err != nil {
 		return err
 	}
-	if s.Process, err = oneProcess(grantOf(ctx), s.Process); err != nil {
+	s.Process, err = oneProcess(grantOf(ctx), s.Process)
+	if err != nil {
 		return err
 	}
 	jobs, err := ops.JobsOf(a.service)

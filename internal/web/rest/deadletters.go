@@ -96,10 +96,12 @@ func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
 		return filter, err
 	}
 	now := time.Now()
-	if filter.Since, err = ops.ParseTime(f.Since, now); err != nil {
+	filter.Since, err = ops.ParseTime(f.Since, now)
+	if err != nil {
 		return filter, badRequest("since: %s", err)
 	}
-	if filter.Until, err = ops.ParseTime(f.Until, now); err != nil {
+	filter.Until, err = ops.ParseTime(f.Until, now)
+	if err != nil {
 		return filter, badRequest("until: %s", err)
 	}
 	return filter, ops.CheckDeadFilter(filter)

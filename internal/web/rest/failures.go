@@ -30,7 +30,8 @@ func (a *API) addFailures() {
 
 func (a *API) listFailures(ctx context.Context, in *failuresInput) (report ops.FailureReport, err error) {
 	query := ops.FailureQuery{Type: in.Type, Limit: in.Limit, MaxScan: in.MaxScan, Timeout: failureScanTime}
-	if query.Since, err = ops.ParseTime(in.Since, time.Now()); err != nil {
+	query.Since, err = ops.ParseTime(in.Since, time.Now())
+	if err != nil {
 		return report, badRequest("since: %s", err)
 	}
 	if in.Process != "" {

@@ -36,7 +36,8 @@ func parseKueRange(path string) (r kueRange, err error) {
 	r.from, _ = strconv.Atoi(match[3]) // the pattern admits only numbers that fit
 	r.to, _ = strconv.Atoi(match[4])
 	r.ascending = !strings.EqualFold(match[5], "desc")
-	if r.jobType, err = url.PathUnescape(match[1]); err != nil {
+	r.jobType, err = url.PathUnescape(match[1])
+	if err != nil {
 		return r, badRequest("type: %s", err)
 	}
 	if match[2] != "" {

@@ -126,7 +126,8 @@ func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinit
 		Process: process.Name, Type: d.Type, Payload: d.Payload, Meta: map[string]any{},
 	}
 	if d.Every != "" {
-		if entry.Every, err = units.ParseDuration(d.Every); err != nil {
+		entry.Every, err = units.ParseDuration(d.Every)
+		if err != nil {
 			return scheduleStatus{}, badRequest("every is %q: %s", d.Every, err)
 		}
 	}

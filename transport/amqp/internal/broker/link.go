@@ -67,7 +67,8 @@ func (l *Link) reconnect(c *Conn) {
 		}
 		for c = nil; c == nil; {
 			var err error
-			if c, err = l.dial(l.quit); err == nil {
+			c, err = l.dial(l.quit)
+			if err == nil {
 				break
 			}
 			if l.quit.Err() != nil {

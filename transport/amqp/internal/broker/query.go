@@ -91,7 +91,8 @@ func (p tlsParameters) apply(base *tls.Config) (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("has an unreadable cacertfile: %w", err)
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, errors.New("has a cacertfile without a PEM certificate")
 		}
 	}

@@ -53,7 +53,8 @@ func (s *Socket) Cork() {
 func (s *Socket) Uncork() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.corks--; s.corks > 0 {
+	s.corks--
+	if s.corks > 0 {
 		return
 	}
 	if s.flushLocked() != nil {

@@ -64,7 +64,8 @@ func ParseURL(text string) (Endpoint, error) {
 		a.Password, _ = u.User.Password()
 	}
 	if name := strings.TrimPrefix(u.EscapedPath(), "/"); name != "" {
-		if a.Vhost, err = url.PathUnescape(name); err != nil {
+		a.Vhost, err = url.PathUnescape(name)
+		if err != nil {
 			return a, errURL
 		}
 	}

@@ -126,7 +126,8 @@ func (r *Reader) open(left int) error {
 	if len(r.sessions) == 0 || r.channelFull {
 		s, err := consume.OpenSession(r.Conn)
 		if err == nil {
-			if err = s.BeginTx(); err != nil {
+			err = s.BeginTx()
+			if err != nil {
 				s.Close()
 			}
 		}
@@ -145,7 +146,8 @@ func (r *Reader) open(left int) error {
 	name := fmt.Sprintf("%02d %s", r.consumers, r.Name)
 	r.consumers++
 	var err error
-	if w.deliveries, err = r.session().Consume(r.Queue, name, w.size); err != nil {
+	w.deliveries, err = r.session().Consume(r.Queue, name, w.size)
+	if err != nil {
 		return consume.Error(r.Queue, err)
 	}
 	r.window = w
@@ -208,7 +210,8 @@ func (r *Reader) Remove(messages []*Message) (removed int, err error) {
 	if len(messages) == 0 {
 		return 0, nil
 	}
-	if err = fault.At(fault.AMQPTakeAsked); err == nil {
+	err = fault.At(fault.AMQPTakeAsked)
+	if err == nil {
 		err = r.ack(messages)
 	}
 	if err == nil {

@@ -48,7 +48,8 @@ type pending struct {
 func openChannel(c *connection, owner *Publisher) (*channel, error) {
 	o := &channel{conn: c, owner: owner, idle: true, largest: safeSize, done: make(chan struct{}), arm: make(chan struct{}, 1)}
 	err := c.Call(func() (err error) {
-		if o.ch, err = c.AMQP.Channel(); err != nil {
+		o.ch, err = c.AMQP.Channel()
+		if err != nil {
 			return err
 		}
 		return o.ch.Confirm(false)
@@ -248,7 +249,8 @@ func (o *channel) confirmed(c amqp091.Confirmation) bool {
 	}
 	p, owner := o.pending[0], o.owner
 	o.pending[0] = pending{}
-	if o.pending = o.pending[1:]; len(o.pending) == 0 {
+	o.pending = o.pending[1:]
+	if len(o.pending) == 0 {
 		o.pending = nil
 		o.signalEmptyLocked()
 	}
@@ -294,7 +296,8 @@ func (o *channel) end(err error) {
 	lost := o.pending
 	if limit > 0 {
 		o.conn.MaxMessageSize.Store(int64(limit))
-		if lost, o.unsent = splitAtOversized(limit, lost); o.unsent != nil {
+		lost, o.unsent = splitAtOversized(limit, lost)
+		if o.unsent != nil {
 			err = errConfirmLost
 		}
 	}

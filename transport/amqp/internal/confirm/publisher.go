@@ -126,7 +126,8 @@ func (p *Publisher) write(batch []*Request) {
 			fail(batch, err)
 			return
 		}
-		if batch = slices.DeleteFunc(batch, out.tooLarge); len(batch) > 0 {
+		batch = slices.DeleteFunc(batch, out.tooLarge)
+		if len(batch) > 0 {
 			batch = out.write(batch)
 		}
 	}

@@ -116,7 +116,8 @@ func (t *ackTracker) shrinkLocked() uint64 {
 		n++
 	}
 	t.base += uint64(n)
-	if t.open = t.open[n:]; len(t.open) == 0 {
+	t.open = t.open[n:]
+	if len(t.open) == 0 {
 		t.open = nil
 	}
 	return t.base

@@ -27,7 +27,8 @@ func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Deliv
 			if !s.waitWhilePaused(session, deliveries) {
 				return
 			}
-			if deliveries = s.resume(session, s.Prefetch()); deliveries == nil {
+			deliveries = s.resume(session, s.Prefetch())
+			if deliveries == nil {
 				return
 			}
 			afterIsolated, w = false, window{}
@@ -56,7 +57,8 @@ func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Deliv
 				continue
 			}
 			afterIsolated = isolated
-			if deliveries = s.restartAfter(session, deliveries, h, isolated); deliveries == nil {
+			deliveries = s.restartAfter(session, deliveries, h, isolated)
+			if deliveries == nil {
 				return
 			}
 		case <-s.resized:

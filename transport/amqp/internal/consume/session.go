@@ -84,7 +84,8 @@ func (s *Session) call(f func() error) error {
 // cancelled consumer's deliveries against a new one with the same tag.
 func (s *Session) Consume(queue, name string, prefetch int) (deliveries <-chan amqp091.Delivery, err error) {
 	err = s.call(func() (err error) {
-		if err = s.ch.Qos(prefetch, 0, false); err != nil {
+		err = s.ch.Qos(prefetch, 0, false)
+		if err != nil {
 			return err
 		}
 		s.prefetch = prefetch

@@ -109,7 +109,8 @@ func (s *Subscription) open(c *broker.Conn) (*Session, <-chan amqp091.Delivery, 
 	session.onArrival = s.OnArrival
 	var deliveries <-chan amqp091.Delivery
 	if !s.paused.Load() && s.Acquire == nil {
-		if deliveries, err = session.Consume(s.Queue, s.Name, s.Prefetch()); err != nil {
+		deliveries, err = session.Consume(s.Queue, s.Name, s.Prefetch())
+		if err != nil {
 			session.Close()
 			return nil, nil, Error(s.Queue, err)
 		}

@@ -85,7 +85,8 @@ func (t *Tracker) Requeued(queue string, m *amqp091.Delivery) {
 }
 
 func (t *Tracker) addLocked(key uint64) {
-	if t.count[key]++; t.count[key] > 1 {
+	t.count[key]++
+	if t.count[key] > 1 {
 		return
 	}
 	t.order = append(t.order, key)

@@ -44,7 +44,8 @@ func (r Reader) Read(ctx context.Context, queues ...topology.Object) (Report, er
 	report := Report{PoliciesUnknown: ErrNoManagement}
 	if r.Management != nil {
 		var err error
-		if report, err = r.ReadManagement(ctx, queues); err == nil {
+		report, err = r.ReadManagement(ctx, queues)
+		if err == nil {
 			return report, nil
 		}
 		report = Report{PoliciesUnknown: err}

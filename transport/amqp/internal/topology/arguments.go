@@ -91,7 +91,8 @@ func Probe(c *broker.Conn, o Object) (Arguments, error) {
 		if len(left) == 0 {
 			return nil, fmt.Errorf("%w: its name is so long that the broker's reply omits the value of %s", ErrArgumentsUnknown, m.name)
 		}
-		if guess[m.name] = left[0]; left[0] == nil {
+		guess[m.name] = left[0]
+		if left[0] == nil {
 			delete(guess, m.name)
 		}
 	}

@@ -88,7 +88,8 @@ func (t Topology) declareAll(c *broker.Conn, objects []Object) error {
 			if err != nil {
 				return err
 			}
-			if existed[key{o.Kind, o.Name}] = found; found {
+			existed[key{o.Kind, o.Name}] = found
+			if found {
 				continue
 			}
 		}

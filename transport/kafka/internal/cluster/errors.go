@@ -50,7 +50,8 @@ func Wrap(op string, err error) error {
 	case strings.Contains(err.Error(), "tls alert record"): // the library has no type for it
 		fix = "the broker requires TLS on this port: use kafka+tls:// in the transport's URL, or a plaintext port"
 	default:
-		if fix = tlsdial.Remedy(err, "kafka://"); fix == "" {
+		fix = tlsdial.Remedy(err, "kafka://")
+		if fix == "" {
 			return fmt.Errorf("%s: %w", op, err)
 		}
 	}

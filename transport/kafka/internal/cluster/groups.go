@@ -148,7 +148,8 @@ func alterGroupConfig(ctx context.Context, client *kgo.Client, group, name, valu
 		return errors.New("the response has no result for the group")
 	}
 	result := resp.Resources[0]
-	if err = kerr.ErrorForCode(result.ErrorCode); err != nil && result.ErrorMessage != nil {
+	err = kerr.ErrorForCode(result.ErrorCode)
+	if err != nil && result.ErrorMessage != nil {
 		return fmt.Errorf("%s: %w", *result.ErrorMessage, err)
 	}
 	return err

@@ -109,7 +109,8 @@ func mayPass(err error) bool {
 func (s *Reader) fetch(ctx context.Context) error {
 	described, err := s.adm.ListTopics(ctx, s.topic)
 	topic := described[s.topic]
-	if err = cmp.Or(err, topic.Err); err != nil {
+	err = cmp.Or(err, topic.Err)
+	if err != nil {
 		return err
 	}
 	byLeader := map[int32][]Position{}

@@ -34,7 +34,8 @@ func (s *Shared[T]) UseAndKeep(keep time.Duration) (value T, release func(), err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.isOpen {
-		if s.value, err = s.open(); err != nil {
+		s.value, err = s.open()
+		if err != nil {
 			return value, nil, err
 		}
 		s.isOpen = true

@@ -101,7 +101,8 @@ func (s *snapshot) apply(r *kgo.Record) error {
 	}
 	n := int64(0)
 	if isBlock {
-		if n, err = strconv.ParseInt(number, 10, 64); err != nil {
+		n, err = strconv.ParseInt(number, 10, 64)
+		if err != nil {
 			return nil
 		}
 	}

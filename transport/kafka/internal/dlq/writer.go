@@ -77,7 +77,8 @@ func (w *writer) mark(ctx context.Context, entries []*deadletter.Entry, jobs []*
 		dropped := w.state.parts[number].advance(w.state.bounds.Start[number])
 		records = append(records, w.state.records(w.store.DeadState(), number, slices.Compact(blocks), dropped)...)
 	}
-	if w.err = w.commit(ctx, records); w.err != nil {
+	w.err = w.commit(ctx, records)
+	if w.err != nil {
 		return 0, w.err
 	}
 	// The caller publishes the next jobs after this call, so the lock must still be held.
@@ -100,7 +101,8 @@ func (w *writer) acquireLock(ctx context.Context) error {
 	if w.err != nil || w.client != nil {
 		return w.err
 	}
-	if w.err = w.open(ctx, true); w.err == nil && w.state.marked() != w.initial.marked() {
+	w.err = w.open(ctx, true)
+	if w.err == nil && w.state.marked() != w.initial.marked() {
 		w.err = w.outdated()
 	}
 	return w.err
@@ -117,14 +119,15 @@ func (w *writer) open(ctx context.Context, exclusive bool) error {
 	if err != nil {
 		return err
 	}
-	if w.client, err = l.Client("dead-letters", append(producer.BatchOptions(nil),
+	w.client, err = l.Client("dead-letters", append(producer.BatchOptions(nil),
 		kgo.BrokerMaxWriteBytes(producer.MaxBatchBytes), kgo.ProducerBatchMaxBytes(producer.MaxBatchBytes), // see commit
 		kgo.ProducerBatchCompression(kgo.ZstdCompression().WithLevel(1)), // the level that needs the least memory
 		kgo.RecordDeliveryTimeout(writeTimeout),
 		kgo.TransactionalID(l.Dead()),
 		kgo.TransactionTimeout(transactionTimeout),
 		kgo.RecordPartitioner(marksPartitioner{kgo.StickyKeyPartitioner(nil), l.DeadState()}),
-	)...); err != nil {
+	)...)
+	if err != nil {
 		return err
 	}
 	adm := l.Cluster.AdminOf(w.client)
@@ -132,7 +135,8 @@ func (w *writer) open(ctx context.Context, exclusive bool) error {
 		return err
 	}
 	if exclusive {
-		if w.lock, err = l.lock(ctx); err != nil {
+		w.lock, err = l.lock(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -172,7 +176,8 @@ func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
 		w.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 			mu.Lock()
 			defer mu.Unlock()
-			if err = producer.Error(r, err); err != nil && failed == nil {
+			err = producer.Error(r, err)
+			if err != nil && failed == nil {
 				failed = err
 			}
 		})
@@ -189,7 +194,8 @@ func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
 		_ = w.client.EndTransaction(ctx, kgo.TryAbort)
 		return w.explain(err)
 	}
-	if err = w.client.EndTransaction(ctx, kgo.TryCommit); err == nil {
+	err = w.client.EndTransaction(ctx, kgo.TryCommit)
+	if err == nil {
 		err = fault.At(fault.KafkaTaken)
 	}
 	return w.explain(err)

@@ -80,7 +80,8 @@ func (m *member) commitNext(ctx context.Context, snaps snapshots) (result error)
 		return nil
 	})
 	m.client.CommitOffsetsSync(ctx, snaps.offsets(), func(_ *kgo.Client, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		if result = err; err == nil {
+		result = err
+		if err == nil {
 			snaps.setErrors(req, resp)
 		}
 	})

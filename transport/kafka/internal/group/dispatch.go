@@ -200,7 +200,8 @@ func (p *partition) endFlight(e *entry) {
 }
 
 func (m *member) decrementInFlightLocked() {
-	if m.source.inFlight--; m.source.inFlight == 0 {
+	m.source.inFlight--
+	if m.source.inFlight == 0 {
 		m.commitNowLocked() // no other settlement can join this commit
 		notify.Wake(m.source.wakeReceive)
 	}
@@ -216,7 +217,8 @@ func (s *Source) setLanesPaused(lanes []core.Lane, paused bool) {
 	s.mu.Lock()
 	for _, p := range s.lanes {
 		if slices.Contains(lanes, p.lane) {
-			if p.lanePaused = paused; p.blockedOnCommit() {
+			p.lanePaused = paused
+			if p.blockedOnCommit() {
 				p.requestCommit()
 			}
 		}

@@ -36,11 +36,13 @@ func TestInPlaceIsolationCountsACrash(t *testing.T) {
 	if d.Crashes != 1 || d.Attempt != 1 || d.Found.N != 1 {
 		t.Errorf("Crashes = %d, Attempt = %d, Found = %d, want 1 each", d.Crashes, d.Attempt, d.Found.N)
 	}
-	if d, err = s.Isolate(t.Context(), d, []byte(strings.Replace(isolated, `:1}`, `:2}`, 1))); err != nil || d.Crashes != 2 {
+	d, err = s.Isolate(t.Context(), d, []byte(strings.Replace(isolated, `:1}`, `:2}`, 1)))
+	if err != nil || d.Crashes != 2 {
 		t.Fatalf("Isolate: %+v, %v", d, err)
 	}
 	q.MustSettle(s, core.Settlement{D: d, Verdict: core.VerdictRelease, Next: []byte(isolated)}) // removes the crash that was counted in advance
-	if d = q.Expect(s, "a1")[0]; d.Crashes != 1 {
+	d = q.Expect(s, "a1")[0]
+	if d.Crashes != 1 {
 		t.Errorf("Crashes = %d after the release, want 1", d.Crashes)
 	}
 	q.ReceiveNothing(s, 200*time.Millisecond)
@@ -75,7 +77,8 @@ func TestReleasedIsolatedJobKeepsItsCounters(t *testing.T) {
 	isolate(d)
 	q.Close(s)
 	s, _, _ = q.Open()
-	if d = q.Expect(s, "a1")[0]; d.Attempt != 3 || d.Crashes != 0 {
+	d = q.Expect(s, "a1")[0]
+	if d.Attempt != 3 || d.Crashes != 0 {
 		t.Errorf("attempt %d with %d crashes after a graceful shutdown, want 3 and 0", d.Attempt, d.Crashes)
 	}
 }
@@ -91,7 +94,8 @@ func TestIsolatedRawBodyCanBeReleased(t *testing.T) {
 		t.Fatal(err)
 	}
 	q.MustSettle(s, core.Settlement{D: alone, Verdict: core.VerdictRelease, Next: d.Body})
-	if d = q.Receive(s, 1)[0]; d.Crashes != 0 || string(d.Body) != "no envelope" {
+	d = q.Receive(s, 1)[0]
+	if d.Crashes != 0 || string(d.Body) != "no envelope" {
 		t.Errorf("received %s with %d crashes, want it unchanged", d.Body, d.Crashes)
 	}
 }

@@ -37,7 +37,8 @@ func (o *offline) describe(ctx context.Context) (err error) {
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	cfg := o.source.cfg
-	if o.positions, err = cfg.Positions(ctx, o.adm); err != nil {
+	o.positions, err = cfg.Positions(ctx, o.adm)
+	if err != nil {
 		return cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
 	}
 	o.positions.Each(func(c kadm.Offset) { o.committed[topicPartition{c.Topic, c.Partition}] = c })

@@ -56,7 +56,8 @@ func TestRetentionLossIsLoggedWhileConsuming(t *testing.T) {
 	deleteBelow(q, 38)
 	for len(held) > 0 {
 		mustSettleOrStale(q, s, held...)
-		if held = q.Receive(s, 1); held[0].Ref == q.Topic+"/0/38" {
+		held = q.Receive(s, 1)
+		if held[0].Ref == q.Topic+"/0/38" {
 			break
 		}
 	}

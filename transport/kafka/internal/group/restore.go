@@ -95,7 +95,8 @@ func (m *member) describeLogs(ctx context.Context, parts map[string][]int32, com
 	}
 	var epochEnds kadm.OffsetsForLeaderEpochs
 	if len(epochs) > 0 {
-		if epochEnds, err = adm.OffsetForLeaderEpoch(ctx, epochs); err != nil {
+		epochEnds, err = adm.OffsetForLeaderEpoch(ctx, epochs)
+		if err != nil {
 			return nil, fmt.Errorf("list the end offsets of leader epochs: %w", err)
 		}
 	}

@@ -105,7 +105,8 @@ func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 }
 
 func (s *Source) join(ctx context.Context, info topics.Info) (err error) {
-	if s.jobMember, err = s.openMember(health.Jobs, info, info.Jobs...); err != nil {
+	s.jobMember, err = s.openMember(health.Jobs, info, info.Jobs...)
+	if err != nil {
 		return err
 	}
 	if err := s.start(info, s.jobMember.client); err != nil {
@@ -131,7 +132,8 @@ func (s *Source) start(info topics.Info, jobClient *kgo.Client) (err error) {
 	if err := s.useShared(); err != nil {
 		return err
 	}
-	if s.retryMember, err = s.openMember(health.Retries, info, info.Retries...); err != nil {
+	s.retryMember, err = s.openMember(health.Retries, info, info.Retries...)
+	if err != nil {
 		return err
 	}
 	s.sender = producer.NewSender(s.cfg.Cluster, s.cfg.Binding, s.members()[0].client, producer.SettleTimeout)

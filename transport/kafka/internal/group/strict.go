@@ -30,7 +30,8 @@ func (p *partition) isStrictFor(r *kgo.Record) bool {
 // enqueue schedules a record that has no delay, or blocks it behind its key.
 func (p *partition) enqueue(e *entry) {
 	if key, ordered := p.strictKey(e.record); ordered {
-		if e.key = p.keys[key]; e.key != nil {
+		e.key = p.keys[key]
+		if e.key != nil {
 			e.key.blocked = append(e.key.blocked, e)
 			p.blocked++
 			return

@@ -302,7 +302,8 @@ func TestDispatchWaitsForItsReservationCommit(t *testing.T) {
 	}
 	q.MustSettle(s, testqueue.Retry(t, ds[0], 2, 0))
 	q.Expect(s, "a1")
-	if _, meta = q.Committed(q.Topic, 0); len(meta.Retries) != 1 || meta.Retries[0].Attempt != 2 || !meta.Records[0].InFlight {
+	_, meta = q.Committed(q.Topic, 0)
+	if len(meta.Retries) != 1 || meta.Retries[0].Attempt != 2 || !meta.Records[0].InFlight {
 		t.Errorf("committed before the second attempt: %+v, %+v", meta.Retries, meta.Records)
 	}
 }

@@ -53,7 +53,8 @@ func (m *member) trim(ctx context.Context) bool {
 		return true
 	}
 	deleted, err := kadm.NewClient(m.client).DeleteRecords(ctx, below)
-	if err = cmp.Or(err, deleted.Error()); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	err = cmp.Or(err, deleted.Error())
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return true
 	}
 	s.log.Warn("kafka.trim", "group", s.cfg.ConsumerGroup(),

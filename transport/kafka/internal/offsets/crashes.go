@@ -57,7 +57,8 @@ func (f *Crashes) Below(end int64) Crashes {
 	at, _ := b.find(end)
 	b.Records = b.Records[:at]
 	for _, c := range f.Ranges {
-		if c.To = min(c.To, end); c.From < c.To {
+		c.To = min(c.To, end)
+		if c.From < c.To {
 			b.Ranges = append(b.Ranges, c)
 		}
 	}
@@ -99,7 +100,8 @@ func increment(counts []CrashRange, from, to int64) []CrashRange {
 func coarsen(counts []CrashRange, base int64) []CrashRange {
 	var out []CrashRange
 	for _, c := range counts {
-		if c.From = max(c.From, base); c.From < c.To {
+		c.From = max(c.From, base)
+		if c.From < c.To {
 			out = append(out, c)
 		}
 	}

@@ -64,7 +64,8 @@ func (s *Sender) sendLarge(ctx context.Context, r *kgo.Record) (err error) {
 		return kgo.ErrClientClosed
 	}
 	if s.large == nil {
-		if s.large, err = s.open(); err != nil {
+		s.large, err = s.open()
+		if err != nil {
 			return err
 		}
 	}

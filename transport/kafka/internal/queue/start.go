@@ -12,7 +12,8 @@ import (
 // Positions returns the offsets that the group has stored for its topics, in either mode.
 func (c *Config) Positions(ctx context.Context, adm *cluster.Admin) (kadm.Offsets, error) {
 	commits, err := cluster.Commits(ctx, adm, c.ConsumerGroup())
-	if err = cmp.Or(err, commits.Error()); err != nil {
+	err = cmp.Or(err, commits.Error())
+	if err != nil {
 		return nil, err
 	}
 	positions := commits.Offsets()
@@ -61,7 +62,8 @@ func (c *Config) StartsLate(topic string, positions kadm.Offsets) bool {
 // not distinguish a new group from one whose offsets have expired.
 func (c *Config) WarnSkipped(ctx context.Context, adm *cluster.Admin, ends kadm.Offsets) error {
 	starts, err := adm.ListStartOffsets(ctx, ends.TopicsSet().Topics()...)
-	if err = cmp.Or(err, starts.Error()); err != nil {
+	err = cmp.Or(err, starts.Error())
+	if err != nil {
 		return err
 	}
 	for topic, parts := range ends {

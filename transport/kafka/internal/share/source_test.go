@@ -162,7 +162,8 @@ func TestStatsCountUnacknowledgedRecords(t *testing.T) {
 	var stats core.QueueStats
 	testqueue.Eventually(t, "stats report 6 ready, 1 in flight and a lag of 7", func() bool {
 		var err error
-		if stats, err = d.Inspect(t.Context(), q.Binding()); err != nil {
+		stats, err = d.Inspect(t.Context(), q.Binding())
+		if err != nil {
 			t.Fatal(err)
 		}
 		return stats.Ready != nil && *stats.Ready == 6 && *stats.InFlight == 1 && *stats.Lag == 7

@@ -58,7 +58,8 @@ func (q *Queue) StartWorker(h core.Handler, adjust ...func(*core.EngineConfig)) 
 	for _, f := range adjust {
 		f(&config)
 	}
-	if w.Engine, err = core.NewEngine(config); err != nil {
+	w.Engine, err = core.NewEngine(config)
+	if err != nil {
 		q.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(q.Context()))

@@ -47,7 +47,8 @@ type State struct {
 // Describe reads the state of the topics and changes nothing. If only the configs
 // cannot be read, it returns the details together with the error.
 func (t Set) Describe(ctx context.Context, adm *cluster.Admin, search Search) (state State, err error) {
-	if state.Details, err = t.Existing(ctx, adm, search); err == nil {
+	state.Details, err = t.Existing(ctx, adm, search)
+	if err == nil {
 		state.Configs, err = t.describeConfigs(ctx, adm, append(t.Consumed(state.Details), t.Dead(), t.DeadState())...)
 	}
 	return state, err

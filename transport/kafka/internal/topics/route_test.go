@@ -15,7 +15,8 @@ func TestPoisonCopiesSkipTheTiers(t *testing.T) {
 	t.Parallel()
 	set := Set{Topic: "orders", Group: "g"}
 	var err error
-	if set.Ladder, err = tier.NewLadder([]time.Duration{time.Millisecond, PoisonDelay}); err != nil {
+	set.Ladder, err = tier.NewLadder([]time.Duration{time.Millisecond, PoisonDelay})
+	if err != nil {
 		t.Fatal(err)
 	}
 	original := &kgo.Record{Topic: "orders", Value: []byte(envelope)}

@@ -134,7 +134,8 @@ func (e *Endpoint) parseOptions(u *url.URL) error {
 	}
 	query := u.Query()
 	if e.Mode == Sentinel {
-		if e.Master = query.Get("master"); e.Master == "" {
+		e.Master = query.Get("master")
+		if e.Master == "" {
 			return errors.New("has no master: add ?master= and the name that the sentinels give it")
 		}
 		e.SentinelUsername = query.Get("sentinel_username")

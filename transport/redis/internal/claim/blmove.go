@@ -21,7 +21,8 @@ func (r *Receiver) waitForJob(ctx context.Context) (jobs []*core.Delivery, err e
 	}
 	for err == nil && len(jobs) == 0 && !r.consumer.IsLost() && r.active(ctx) {
 		var priorityJob atomic.Bool
-		if jobs, err = r.blockingMove(ctx, &priorityJob); err != nil || len(jobs) > 0 || priorityJob.Load() {
+		jobs, err = r.blockingMove(ctx, &priorityJob)
+		if err != nil || len(jobs) > 0 || priorityJob.Load() {
 			break
 		}
 		jobs, err = r.reconcile(ctx)
@@ -71,7 +72,8 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	var leaseIsLost func() bool
 	replied := r.conn.Do(ctx.Done(), func(client *goredis.Client) {
 		var found bool
-		if found, err = r.watcher.hasJobs(r.ctx, client); found || err != nil {
+		found, err = r.watcher.hasJobs(r.ctx, client)
+		if found || err != nil {
 			priorityJob.Store(found)
 			return
 		}
@@ -88,7 +90,8 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 		if leaseIsLost() {
 			r.leases.MarkLost(c)
 		}
-		if err = move.Err(); err == nil {
+		err = move.Err()
+		if err == nil {
 			err = fault.At(fault.RedisMoved)
 		}
 		if err != nil && !broker.IsReply(err) {

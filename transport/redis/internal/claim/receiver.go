@@ -201,7 +201,8 @@ func (r *Receiver) deliver(bodies []any, lists []int, readCrashes bool) (jobs []
 			sum := sha1.Sum([]byte(body.(string)))
 			fields[i] = hex.EncodeToString(sum[:])
 		}
-		if counts, err = r.q.Client().HMGet(r.ctx, r.q.Keys.Crashes, fields...).Result(); err != nil {
+		counts, err = r.q.Client().HMGet(r.ctx, r.q.Keys.Crashes, fields...).Result()
+		if err != nil {
 			r.uncertain = true
 			return nil, r.q.Wrap("read "+r.q.Keys.Crashes, err)
 		}

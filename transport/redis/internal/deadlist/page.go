@@ -99,7 +99,8 @@ func (p *page) Move(ctx context.Context, to deadletter.Target, entries []*deadle
 	err = target.WhileOpen(func() error {
 		for list, group := range groups {
 			n, err := p.remove(ctx, group, bodies[list], k.Lists[list])
-			if moved += n; err != nil {
+			moved += n
+			if err != nil {
 				return err
 			}
 		}
@@ -116,7 +117,8 @@ func (p *page) remove(ctx context.Context, entries []*deadletter.Entry, bodies [
 			size += len(entries[n].Stored) + len(bodies[n])
 		}
 		removed, err := p.removeChunk(ctx, entries[:n], bodies[:n], ready)
-		if total += removed; err != nil {
+		total += removed
+		if err != nil {
 			return total, err
 		}
 		entries, bodies = entries[n:], bodies[n:]

@@ -53,7 +53,8 @@ func aclError(e *broker.Endpoint, commands []command, codes string) error {
 			unknown = append(unknown, c.name())
 		case 'n':
 			keys := slices.DeleteFunc(slices.Clone(c.keys), func(key string) bool { return allowed[key] })
-			if deniedKeys = append(deniedKeys, keys...); len(keys) == 0 {
+			deniedKeys = append(deniedKeys, keys...)
+			if len(keys) == 0 {
 				deniedCommands = append(deniedCommands, c.name())
 			}
 		}

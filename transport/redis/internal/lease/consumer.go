@@ -127,7 +127,8 @@ func (c *Consumer) Untrack(body any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := body.(string)
-	if c.tracked[key]--; c.tracked[key] <= 0 {
+	c.tracked[key]--
+	if c.tracked[key] <= 0 {
 		delete(c.tracked, key)
 	}
 }
@@ -162,7 +163,8 @@ func (c *Consumer) Untracked(ctx context.Context, client *goredis.Client) (bodie
 	c.mu.Unlock()
 	list, err := client.LRange(ctx, c.Processing, 0, -1).Result()
 	for _, body := range slices.Backward(list) {
-		if tracked[body]--; tracked[body] < 0 {
+		tracked[body]--
+		if tracked[body] < 0 {
 			bodies = append(bodies, body)
 		}
 	}

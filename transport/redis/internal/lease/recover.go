@@ -251,7 +251,8 @@ func (m *Manager) requeueAll(ctx context.Context, id string, mode Mode, expiredB
 		if err != nil {
 			return total, err
 		}
-		if total += moved; left <= 0 {
+		total += moved
+		if left <= 0 {
 			return total, nil
 		}
 	}

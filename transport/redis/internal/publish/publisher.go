@@ -105,7 +105,8 @@ func (p *Publisher) inChunks(ctx context.Context, msgs []core.Message, indexes [
 	for len(indexes) > 0 {
 		n, size := 0, 0
 		for ; n < min(len(indexes), script.MaxBatch); n++ {
-			if size += len(msgs[indexes[n]].Body); n > 0 && size > script.MaxBatchBytes {
+			size += len(msgs[indexes[n]].Body)
+			if n > 0 && size > script.MaxBatchBytes {
 				break
 			}
 		}

@@ -72,7 +72,8 @@ func (s *Settler) settleChunk(items []item, done func(i int, err error)) {
 	live := slices.IndexFunc(items, func(it item) bool { return !it.d.Owner.IsLost() })
 	c, failed := items[max(live, 0)].d.Owner, false
 	fail := func(err error) {
-		if failed = true; c.IsLost() {
+		failed = true
+		if c.IsLost() {
 			err = core.ErrStale
 		}
 		for _, it := range items {

@@ -157,7 +157,8 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 func (s *Settler) record(d *lease.Delivery, code byte, message string) error {
 	switch code {
 	case script.OK, script.NotFound:
-		if d.Removed = true; code == script.NotFound {
+		d.Removed = true
+		if code == script.NotFound {
 			d.Result = core.ErrStale
 		}
 		d.Owner.Untrack(d.Stored)
