@@ -20,8 +20,9 @@ type CheckpointStore interface {
 // StoredCheckpoint is what a CheckpointStore keeps for a job.
 type StoredCheckpoint struct {
 	Checkpoint
-	// Returns is 0, or limits the job's crash count. It is then 1 plus the runs that have started since a yield
-	// with Settlement.KeepPosition, which a broker may count as a crash, or since a run that has made progress began.
+	// Returns corrects the broker's crash count: at most Returns-1 crashes count against the job. With 0, the
+	// broker's count stands. A yield with Settlement.KeepPosition, which a broker may take for a crash, sets it to 1.
+	// Progress that clears a suspicion sets it to 2, because that run may still crash. Each later run adds one.
 	Returns int
 }
 

@@ -13,6 +13,13 @@ import (
 // storeOutageDelay postpones a job whose handler has waited for the store in vain.
 const storeOutageDelay = time.Second
 
+// These are the values at which StoredCheckpoint.Returns starts. It is one more than the crashes that may count
+// against the job, because 0 means that the broker's count stands.
+const (
+	returnsAfterYield    = 1 // The run has ended in order, so no crash counts.
+	returnsAfterProgress = 2 // The run goes on, so its own crash would count.
+)
+
 var (
 	errNeedsSharedStore = fmt.Errorf("save the checkpoint: a queue in strict order cannot rewrite its jobs, "+
 		"so it needs a state store that all hosts share: %w", errors.ErrUnsupported)
@@ -42,7 +49,7 @@ type checkpointer struct {
 	initial []byte
 	// saves is the highest count that a save has used. It exceeds current.Saves after a save in a transaction.
 	saves int64
-	// returns is StoredCheckpoint.Returns.
+	// returns is StoredCheckpoint.Returns. Unless it is 0, each resumed run adds one, because that run may crash.
 	returns int
 	// used is set once the handler has loaded or saved.
 	used bool
@@ -67,6 +74,7 @@ func (t *task) useCheckpointer() *checkpointer {
 	}
 	start := t.job.Checkpoint()
 	c = &checkpointer{task: t, current: start, initial: start.Value, saves: start.Saves}
+	// Several goroutines of a handler may get here at once, and all must use the same checkpointer.
 	t.checkpointer.CompareAndSwap(nil, c)
 	return t.checkpointer.Load()
 }
@@ -113,10 +121,12 @@ func (c *checkpointer) restore(stored StoredCheckpoint) bool {
 	defer c.mu.Unlock()
 	wasRead := c.storeIsRead
 	c.storeIsRead = true
+	// The handler may have loaded or saved since, and a late answer must not replace what it works with.
 	if wasRead {
 		return false
 	}
 	c.returns = stored.Returns
+	// The store is written in the background and may have been down, so it can be behind the envelope.
 	if stored.Saves <= c.saves {
 		return false
 	}
@@ -132,25 +142,26 @@ func (c *checkpointer) restore(stored StoredCheckpoint) bool {
 func (c *checkpointer) takeOver() {
 	c.mu.Lock()
 	isResumed := c.current.Saves > 0 && c.isOpenLocked()
-	isCounted := isResumed && c.returns > 0
-	if isCounted {
+	storeCountsCrashes := isResumed && c.returns > 0
+	if storeCountsCrashes {
 		c.returns++
 	}
 	if isResumed {
 		c.putLocked()
 	}
 	c.mu.Unlock()
-	if isCounted {
+	if storeCountsCrashes {
 		// The store logs a failure, and repeats the write.
 		_ = c.flush(context.Background())
 	}
 }
 
-// markYield records that the job returns to its position without a crash. That counts as a save.
+// markYield records that the job returns to its position without a crash. That counts as a save, because
+// an entry is written only when its number of saves has grown.
 func (c *checkpointer) markYield() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.returns = 1
+	c.returns = returnsAfterYield
 	c.saves++
 	c.current.Saves = c.saves
 	c.putLocked()
@@ -158,9 +169,14 @@ func (c *checkpointer) markYield() {
 
 // isOpenLocked reports whether the handler may still change the checkpoint.
 func (c *checkpointer) isOpenLocked() bool {
-	return c.task == nil || (!c.sealed && c.task.phase() == phaseRunning && !c.task.isLost())
+	if c.task == nil {
+		return true
+	}
+	// A lost job may be running elsewhere already, and the checkpoint belongs to that run.
+	return !c.sealed && c.task.phase() == phaseRunning && !c.task.isLost()
 }
 
+// putLocked hands the checkpoint to the store, which writes it in the background, so that a save does no I/O.
 func (c *checkpointer) putLocked() {
 	store := c.store()
 	if store == nil {
@@ -179,6 +195,7 @@ func (c *checkpointer) describeLocked(started time.Time) CheckpointRun {
 
 func (c *checkpointer) save(value []byte) error {
 	t := c.task
+	// The envelope cannot carry this checkpoint, and the next run may be on another host.
 	if t != nil && t.hasFixedBody() && !t.settings.sharesCheckpoints() {
 		return errNeedsSharedStore
 	}
@@ -213,6 +230,7 @@ func (c *checkpointer) keepProgressLocked() {
 		c.mu.Lock()
 		latest, inDoubt := c.current, c.inDoubt
 		c.mu.Unlock()
+		// A transaction may have committed a later checkpoint, which this body would overwrite.
 		if inDoubt {
 			return nil
 		}
@@ -223,14 +241,12 @@ func (c *checkpointer) keepProgressLocked() {
 // forgiveCrashesLocked takes the value of a save. A run that gets further than the one before shows that the
 // job does not crash its host, so only the runs from this one on count.
 func (c *checkpointer) forgiveCrashesLocked(value []byte) {
-	// onlyThisRun is the value of StoredCheckpoint.Returns that allows one crash.
-	const onlyThisRun = 2
 	t := c.task
 	if t == nil || bytes.Equal(value, c.current.Value) {
 		return
 	}
 	if t.forgivable || time.Since(t.ctx.run.started) >= longestIsolation {
-		c.returns = onlyThisRun
+		c.returns = returnsAfterProgress
 	}
 }
 
@@ -239,15 +255,19 @@ func (c *checkpointer) beginSaveLocked() (int64, error) {
 	if !c.isOpenLocked() {
 		return 0, fmt.Errorf("save the checkpoint: %w", ErrLost)
 	}
+	// The job continues from the checkpoint at which it has yielded. A handler that ignores the yield may
+	// have skipped work since, so a later save must not count.
 	if c.yielded.Load() {
 		return 0, ErrYield
 	}
 	c.used = true
+	// This save replaces whatever an earlier run has left in the store, so a load need not ask for that.
 	c.storeIsRead = true
 	c.saves++
 	return c.saves, nil
 }
 
+// flush waits until the store has the latest save.
 func (c *checkpointer) flush(ctx context.Context) error {
 	if c.task != nil && c.store() == nil {
 		return errNoStore
@@ -266,9 +286,12 @@ func (c *checkpointer) flush(ctx context.Context) error {
 	if errors.Is(err, ErrLost) || ctx.Err() != nil {
 		return err
 	}
+	// An outage of the store is not the job's fault, so it costs neither an attempt nor a deferral.
 	return Postpone(storeOutageDelay, err)
 }
 
+// saveInTx rewrites the job at the broker in the handler's transaction. The engine cannot see whether that
+// commits, so current stays as it is until readCommitted has asked the broker.
 func (c *checkpointer) saveInTx(ctx context.Context, exec ExecFunc, value []byte) error {
 	t := c.task
 	rewriter, ok := t.delivery.Native.(TxRewriter)
@@ -310,6 +333,7 @@ func (c *checkpointer) readCommitted(ctx context.Context, wait bool) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// Without the wait, a transaction that is still open may commit after this read.
 	if wait {
 		c.inDoubt = false
 	}

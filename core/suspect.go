@@ -46,6 +46,7 @@ func (t *task) judgeCrashCounts() {
 	if t.recoveries > 0 {
 		t.job.Meta.Delete(metaCrashRecoveries)
 	}
+	// A Charged copy has the crash of its coming run in its count. At its first delivery, that run has not begun.
 	hasNotCrashed := t.delivery.Charged && t.found == 0
 	if t.settings.Gate.takeFalseCrash(t.falseCrash(t.deliveredCrashes)) || hasNotCrashed {
 		t.uncountCrash()
@@ -55,9 +56,12 @@ func (t *task) judgeCrashCounts() {
 }
 
 func (t *task) looksSuspect() bool {
-	if t.restoreBody != nil || t.job.Meta.Crashes() > 0 {
+	// Only isolation counts a crash in the envelope, so such a job has been a suspect before.
+	wasIsolated := t.restoreBody != nil || t.job.Meta.Crashes() > 0
+	if wasIsolated {
 		return true
 	}
+	// Nearly every job ends here, which spares it the search in leeway.
 	if t.found+t.recoveries == 0 {
 		return false
 	}
@@ -74,12 +78,14 @@ func (t *task) leeway() int {
 	return max(min(t.settings.MaxCrashes-1, externalLeeway), 0)
 }
 
-// maxCrashes is the highest meta.crashes with which the job still runs.
+// maxCrashes is the highest meta.crashes with which the job still runs. The leeway is subtracted, because
+// meta.crashes lacks the crashes that happened beside other jobs.
 func (t *task) maxCrashes() int { return t.settings.MaxCrashes - t.leeway() }
 
 // isolationTime is how long a suspect runs alone before other jobs start beside it. One of those may then cause a
 // crash that counts against it. So the time grows fourfold with each count, and the last run is alone to its end.
 func (t *task) isolationTime() time.Duration {
+	// This many steps would give almost four days, and far more would overflow the shift.
 	const mostSteps = 8
 	crashes := max(t.job.Meta.Crashes(), 0)
 	if crashes >= min(t.maxCrashes(), mostSteps) {
@@ -104,6 +110,7 @@ func (t *task) uncountCrash() {
 	} else {
 		t.job.Meta.Delete("crashes")
 	}
+	// The broker still has the higher count, so a requeue must store this body in its place.
 	t.restoreBody = t.job.Append(nil)
 }
 
@@ -128,15 +135,18 @@ func (t *task) falseCrash(crashes int) falseCrash {
 // waits twice as long as the one before, until one is admitted.
 func (t *task) mustNotWait(now time.Time) bool {
 	waited := now.Sub(t.waitingSince)
+	// Another crash during the wait would make the job a suspect, although it has not run.
 	if t.found > 0 {
 		return waited >= waitRecheckInterval
 	}
-	copies := t.recoveries - isolateAfterWaits - t.leeway() + 1
-	limit := backoff.Policy{First: shortWait, Limit: maxWait}.Step(copies)
+	// postponement counts the replaced copies on top of the recoveries that make a suspect.
+	replacedCopies := t.recoveries - isolateAfterWaits - t.leeway() + 1
+	limit := backoff.Policy{First: shortWait, Limit: maxWait}.Step(replacedCopies)
 	return t.delivery.Charged && t.waitsFor.key != "" && waited >= limit
 }
 
-// countedBody is the envelope with one more crash, to be stored before an isolated run.
+// countedBody is the envelope with one more crash, to be stored before an isolated run. The crash is counted
+// in advance, because no code of this OS process runs after it.
 func (t *task) countedBody() []byte { return t.countedJob().Append(nil) }
 
 func (t *task) countedJob() *Job {
@@ -158,7 +168,9 @@ func (t *task) withRecoveries(n int) *Job {
 // the broker drops.
 func (t *task) postponement(delay time.Duration) Decision {
 	recoveries := t.recoveries + t.found
-	if t.restoreBody != nil { // its isolated run is still to come
+	// The job's isolated run is still to come, so it must return as a suspect. The extra recovery tells
+	// mustNotWait that one more copy has been replaced.
+	if t.restoreBody != nil {
 		recoveries = max(recoveries, isolateAfterWaits+t.leeway()) + 1
 	}
 	return waiting(t.withRecoveries(recoveries), t.wait, delay)

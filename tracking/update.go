@@ -77,7 +77,8 @@ func (u *update) state() State {
 	return state
 }
 
-// awaitsOutcome reports whether the update is of a short run that has ended.
+// awaitsOutcome reports whether the update is of a short run that has ended. Its outcome follows soon, and
+// one write can then store both.
 func (u *update) awaitsOutcome(now time.Time) bool {
 	return u.handler != nil && now.Sub(u.at) < mergeDelay && u.handler.Err() != nil
 }
@@ -101,6 +102,7 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 		e = n.recordForNewPublish(u, now)
 		p = o.addPublishOf(e, u, now)
 	}
+	// The record lists only so many publishes. Its floor covers the cancelled ones that it has forgotten.
 	u.foundCancelled = p.cancelled || u.below(e.floor)
 	// A record without a list of publishes has no unique key, so the worker supplies it.
 	namesUniqueKey := u.isPublish() || p.tag == unknownTag
@@ -161,9 +163,11 @@ func (e *edit) notePublisher(p *publish, u *update) {
 
 // applyRun merges a worker's update into its publish, and then into the record.
 func (o *Options) applyRun(e *edit, p *publish, u *update, now time.Time) {
+	// The base layout stores no identity, so the publish takes that of the worker's job.
 	if p.tag == unknownTag {
 		p.identity = u.identity
 	}
+	// This is read first, because follow may finish the publish.
 	dropped := p.cancelled && !p.finished
 	o.follow(p, u, u.state(), now)
 	if u.state().Finished() {
@@ -180,6 +184,7 @@ func (o *Options) applyRun(e *edit, p *publish, u *update, now time.Time) {
 // dropped reports that p was cancelled and unfinished before the update.
 func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
 	state := u.state()
+	// A worker's report proves that the job was not lost after all.
 	if p.current {
 		e.reopenIfLost()
 	}
@@ -230,6 +235,7 @@ func (e *edit) supersededBy(u *update, now time.Time) bool {
 	case !e.visible() || u.revision >= e.revision:
 		return true
 	}
+	// The revision is lower, so only the time can tell a new publish from a late report of an old one.
 	isFreshPublish := u.isPublish() && now.Sub(u.at) < storeTimeout
 	followsTheEnd := e.State.Finished() && !u.at.Before(e.FinishedAt)
 	return isFreshPublish || followsTheEnd
@@ -237,13 +243,14 @@ func (e *edit) supersededBy(u *update, now time.Time) bool {
 
 // show resets a record for a new publish. History and cancellations stay.
 func (e *edit) show(p *publish, u *update) {
-	if old := e.current(); old != nil {
-		old.current = false
+	if previous := e.current(); previous != nil {
+		previous.current = false
 	}
 	p.current = true
 	if e.origin == u.process {
 		e.origin = e.Process
 	}
+	// If idempotency skips the new publish, it inherits this result.
 	if e.Result != nil {
 		e.earlierResult = e.Result
 	}
@@ -284,7 +291,8 @@ func removesOnComplete(job *core.Job) bool {
 	return strings.Trim(string(job.Meta.Get("removeOnComplete")), `"`) == "true"
 }
 
-// createdAt is the publish time in the revision, if that is plausible.
+// createdAt is the publish time in the revision, if that is plausible. A foreign job may have no timestamp,
+// and a publisher's clock may be ahead.
 func createdAt(u *update) time.Time {
 	if published := time.UnixMicro(u.revision); published.Year() >= 2000 && published.Before(u.at) {
 		return published
@@ -295,6 +303,7 @@ func createdAt(u *update) time.Time {
 // recordAttempt adds a run to the history or updates it. It reports false if the history
 // already has this version of the run, or a later one.
 func (e *edit) recordAttempt(a Attempt) bool {
+	// Runs are reported out of order, and a redelivery repeats an attempt number. So the start and the worker identify a run.
 	i, found := slices.BinarySearchFunc(e.Attempts, a, func(x, y Attempt) int {
 		return cmp.Or(x.StartedAt.Compare(y.StartedAt), cmp.Compare(x.Worker, y.Worker))
 	})
@@ -303,6 +312,7 @@ func (e *edit) recordAttempt(a Attempt) bool {
 		e.Attempts = slices.Insert(e.Attempts, i, a)
 		e.Attempts = e.Attempts[max(len(e.Attempts)-maxAttempts, 0):]
 	case e.Attempts[i].version < a.version:
+		// The earlier version of the run is in the total already, and must not count twice.
 		e.worked -= e.Attempts[i].Duration()
 		e.Attempts[i] = a
 	default:
@@ -319,16 +329,19 @@ func (e *edit) accepts(u *update, state State) bool {
 	switch {
 	case state.Finished() || e.State.Finished():
 		return state.rank() > e.State.rank()
-	case !u.ran && e.State == StateActive && u.step == e.step: // a second copy waits
+	case !u.ran && e.State == StateActive && u.step == e.step:
+		// A second copy of the job waits, which must not hide the one that runs.
 		return false
 	}
 	order := cmp.Or(cmp.Compare(u.step, e.step), u.at.Compare(e.stepAt))
+	// The start, reports and outcome of one run all have the same step and time.
 	continuesRun := order == 0 && u.ran
 	return order > 0 || continuesRun
 }
 
 // advance applies the start, reports and outcome in an accepted update.
 func (e *edit) advance(u *update, now time.Time) {
+	// The record moves to the worker's name for the queue, and must still be found under the publisher's.
 	if e.Process != u.process && (e.origin == "" || e.origin == u.process) {
 		e.origin = e.Process
 	}
@@ -367,6 +380,7 @@ func (e *edit) advance(u *update, now time.Time) {
 		e.blockKey(u)
 	case u.heldBy != "" && u.ran:
 		e.conclude(core.OutcomeReleased, u.heldBy, u.attempt.Error, u.attempt.FinishedAt)
+		// No handler has run in the next two cases, so the error of the last attempt stays.
 	case u.heldBy != "":
 		e.conclude(core.OutcomeReleased, u.heldBy, e.Error, u.attempt.FinishedAt)
 	case !u.ran && u.reason == core.ReasonPostponed: // its text says why it waits
@@ -376,6 +390,7 @@ func (e *edit) advance(u *update, now time.Time) {
 	}
 }
 
+// keepCheckpoint stores the envelope with the run's checkpoint, so that an operator's retry continues from there.
 func (e *edit) keepCheckpoint(u *update) {
 	if u.checkpointed != nil {
 		latest := u.subject

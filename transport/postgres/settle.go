@@ -93,11 +93,14 @@ func (s *source) settle(items []*settlement) {
 		skipLocked = skipLocked || item.row.locked
 	}
 	err := s.apply(ctx, items, skipLocked)
+	// One handler's open transaction must not hold up the batch. Skipping locked rows costs a round trip, so
+	// it begins only after a lock was met.
 	if pgsql.Code(err) == codeLockTimeout && !skipLocked {
 		err = s.apply(ctx, items, true)
 	}
 	if err != nil {
 		for _, item := range items {
+			// The transaction may have committed although its reply is lost.
 			item.row.inDoubt = item.row.inDoubt || !wasNotSent(err)
 			item.result = s.driver.wrap("settle a job of "+s.binding.Queue, err)
 		}
@@ -110,9 +113,11 @@ func (s *source) settle(items []*settlement) {
 		if item.result == nil || errors.Is(item.result, core.ErrStale) {
 			item.row.lease.forget(item.row)
 		}
+		// The job is due again at its old position, which the cursor may have passed.
 		if item.Verdict == core.VerdictRelease || (item.returnsToKey() && item.Delay <= 0) {
 			s.cursor.rewind()
 		}
+		// The next job of its key may have its turn now.
 		if item.row.isOrdered() {
 			s.wake()
 		}
@@ -131,6 +136,7 @@ func (item *settlement) requeues() bool {
 func (s *source) apply(ctx context.Context, items []*settlement, skipLocked bool) error {
 	tx := pgsql.Begin(s.driver.work)
 	defer tx.Close()
+	// A first try that was rolled back may have set these.
 	for _, item := range items {
 		item.refusal = nil
 		item.changed = 0

@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+// admit leases the steps of the deliveries, or refuses them. It announces all steps before it opens one, so
+// that they arrive in the round trip of the lock.
 func (t *tables) admit(ctx context.Context, process string, deliveries []delivery) (effects, error) {
 	return t.change(ctx, func(c *change) {
 		c.lock(runsOf(deliveries)...)
@@ -51,6 +53,7 @@ func (w *openWorkflow) revive(s *node, revision int64) {
 func (c *change) admit(process string, d delivery, position int) {
 	w, s := c.openStep(d.ref)
 	if s == nil {
+		// The broker can keep a cancelled job for longer than the store keeps its workflow.
 		why := refusedMissing
 		_, isWithdrawn := withdrawnRows.Get(c.tx, d.withdrawnKey(process))
 		if isWithdrawn {
@@ -101,6 +104,7 @@ func (w *openWorkflow) leaseStep(s *node, process string, d delivery) refusalKin
 	if d.revision != s.Revision {
 		w.setRevision(s, d.revision)
 	}
+	// The delivery shows that the process gets its steps again.
 	if w.StalledProcess == s.Process {
 		w.setStalled("")
 	}
@@ -149,6 +153,7 @@ func (t *tables) renew(ctx context.Context, deliveries []delivery) (cancelled []
 			}
 		}
 		c.lock(renewed...)
+		// Without a lease to renew, a step is read only if its workflow's row shows that it may be cancelled.
 		needsStep := func(d delivery) bool {
 			w := c.open(d.run)
 			return w != nil && (d.owner != "" || w.Cancelled+w.StopLevel > 0)
@@ -188,7 +193,8 @@ func (c *change) renew(d delivery, position int) {
 func (w *openWorkflow) renewLease(s *node, d delivery) {
 	owner, isCurrent := s.currentOwner(w.now()), s.State.isActive() && d.revision >= s.Revision
 	job, _ := s.atBroker()
-	if owner != d.owner && (owner != "" || !isCurrent || job.returnedBy == d.owner) {
+	mayTakeBack := owner == "" && isCurrent && job.returnedBy != d.owner
+	if owner != d.owner && !mayTakeBack {
 		return
 	}
 	s.lease(d.owner, w.now())

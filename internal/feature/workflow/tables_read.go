@@ -56,6 +56,7 @@ func (t *tables) headers(ctx context.Context, q listing) (found []*header, count
 	return found, counts, nil
 }
 
+// describeAll announces every failed step before it reads one, so that a page needs one round trip for them.
 func describeAll(tx *table.Tx, rows []workflowRow) (headers []*header) {
 	for _, w := range rows {
 		if w.FailedStep > 0 {
@@ -112,6 +113,7 @@ func (t *tables) indexes(ctx context.Context, run string, names []string) ([]int
 	return indexes, nil
 }
 
+// steps reads in several transactions, so that memory stays bounded however large the workflow is.
 func (t *tables) steps(ctx context.Context, run string, indexes []int, wanted stepParts, visit func(storedStep) bool) error {
 	for n := callSteps; len(indexes) > 0; {
 		part := indexes[:min(len(indexes), n)]
@@ -127,6 +129,7 @@ func (t *tables) steps(ctx context.Context, run string, indexes []int, wanted st
 				return nil
 			}
 		}
+		// The next part follows the size of this one: it grows for small steps, and shrinks if readBytes has cut it short.
 		indexes, n = indexes[len(steps):], min(2*len(steps), readRows)
 	}
 	return nil
@@ -150,6 +153,7 @@ func readSteps(tx *table.Tx, run string, indexes []int, wanted stepParts) (steps
 	added := readAdded(tx, rows, wanted)
 	for _, row := range rows {
 		s, found := row.describe(tx, wanted)
+		// Reads take no lock, so a deletion can remove the parts of a step after its row was read.
 		lacksNeeds := wanted.needs && len(needs[row.Step]) < row.NeedCount
 		isDeleted := !found || lacksNeeds
 		if isDeleted {

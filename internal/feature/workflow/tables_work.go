@@ -49,7 +49,8 @@ func (w *openWorkflow) hasWork() bool {
 func (c *change) advanceAll() {
 	var working []*openWorkflow
 	for _, w := range c.opened {
-		if w.State != deleting && (w.WorkLeasedUntil.IsZero() || w.ownsWork) {
+		mayWork := w.WorkLeasedUntil.IsZero() || w.ownsWork
+		if w.State != deleting && mayWork {
 			working = append(working, w)
 			w.rescanWithinBudget()
 		}
@@ -150,6 +151,7 @@ func (c *change) startAll(tasks []taskRow) {
 
 // activateAll goes through the steps that concluded steps have added.
 func (c *change) activateAll(tasks []taskRow) {
+	// Rounding up lets the last of a budget make progress too.
 	room := int(c.budget/activationCost) + 1
 	c.giveBack(tasks[min(len(tasks), room):]...)
 	tasks = tasks[:min(len(tasks), room)]
@@ -218,6 +220,8 @@ func (c *change) reportAll(tasks []taskRow) {
 			c.announce(task.Run, task.Parent, task.Parent)
 		}
 	}
+	// notifyDependants works on the table. So changed steps are written before it, and the copies of waiting
+	// steps are outdated after it.
 	c.putSteps()
 	limit := max(int(c.budget)-roundCost, 1)
 	result := c.sets.notifyDependants(tasks, limit)
