@@ -1,7 +1,7 @@
 // Package tracking records what happens to jobs on any transport: state, attempts,
 // progress, logs and result. It also cancels jobs.
 //
-// Handlers report with [Progress], [Log] and [Result]. A [Tracker] writes to a [Store] and
+// Handlers report with [Progress], [Log] and consumer.SetResult. A [Tracker] writes to a [Store] and
 // answers queries. It records a publish before that returns, and an outcome before the broker's
 // acknowledgement. [Options.OnOutage] says what happens while the store is down.
 //

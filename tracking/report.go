@@ -36,7 +36,9 @@ func Log(ctx context.Context, format string, args ...any) {
 }
 
 // Result is consumer.SetResult, except that it logs a value that cannot be encoded instead of returning
-// an error. Prefer SetResult.
+// an error.
+//
+// Deprecated: Use consumer.SetResult, and return its error.
 func Result(ctx context.Context, value any) {
 	raw, err := json.Marshal(value)
 	if err != nil {
@@ -70,7 +72,7 @@ func (t *Tracker) AddLog(ctx context.Context, id, text string) error {
 	})
 }
 
-// SetResult is Result for an unfinished job that runs elsewhere.
+// SetResult is consumer.SetResult for an unfinished job that runs elsewhere.
 func (t *Tracker) SetResult(ctx context.Context, id string, value json.RawMessage) error {
 	if err := t.options.checkValue("result", value); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)

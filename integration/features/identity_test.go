@@ -80,7 +80,9 @@ func TestForeignJobRunsAfterItsIDWasCancelled(t *testing.T) {
 func TestOneIDOnTwoQueuesIsTwoJobs(t *testing.T) {
 	simulate(t, consumer.QueueConfig{}, func(t *testing.T, s *simulation) {
 		must(t, s.registry.Handle("echo", func(ctx context.Context, job *core.Job) error {
-			tracking.Result(ctx, json.RawMessage(job.Payload))
+			if err := consumer.SetResult(ctx, json.RawMessage(job.Payload)); err != nil {
+				return err
+			}
 			return s.run(ctx, job)
 		}))
 		s.start(consumer.Consume("other"))

@@ -126,7 +126,9 @@ func (s *site) handle(ctx context.Context, job *core.Job) error {
 	if do.Say != "" {
 		tracking.Log(ctx, "%s", do.Say)
 		tracking.Progress(ctx, 1, 1, do.Say)
-		tracking.Result(ctx, do.Say)
+		if err := consumer.SetResult(ctx, do.Say); err != nil {
+			return err
+		}
 	}
 	switch {
 	case do.Fail != "" && job.Meta.Replayed() == 0:

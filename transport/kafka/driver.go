@@ -35,7 +35,9 @@ func Open(url string, options Options) (*Driver, error) {
 	return newDriver(cluster.Config{Address: address, TLS: options.TLS}, options)
 }
 
-// New is another name for [Open], which every transport has.
+// New is another name for [Open].
+//
+// Deprecated: Use [Open], which every transport has.
 func New(url string, options Options) (*Driver, error) { return Open(url, options) }
 
 // NewFromOptions returns a driver that connects with franz-go options, such as those

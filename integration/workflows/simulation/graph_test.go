@@ -13,11 +13,11 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 const soon = 2 * time.Second
@@ -34,8 +34,7 @@ func needsOf(ctx context.Context, run *workflow.Run) error {
 		}
 		needs = append(needs, step.Name+"="+strings.Trim(string(step.Result), `"`))
 	}
-	tracking.Result(ctx, strings.Join(needs, " "))
-	return nil
+	return consumer.SetResult(ctx, strings.Join(needs, " "))
 }
 
 func (s *simulation) wantResult(name, want string) {
@@ -103,8 +102,7 @@ func TestGraphs(t *testing.T) {
 	})
 	simulate(t, "a result that is too large", "", func(t *testing.T, s *simulation) {
 		s.custom = func(ctx context.Context, _ *workflow.Run) error {
-			tracking.Result(ctx, strings.Repeat("x", workflow.MaxResultSize))
-			return nil
+			return consumer.SetResult(ctx, strings.Repeat("x", workflow.MaxResultSize))
 		}
 		s.work()
 		s.submit("a custom", "b ok <a")

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
@@ -24,7 +25,6 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 var errInjected = errors.New("injected")
@@ -140,8 +140,7 @@ func (s *simulation) handle(ctx context.Context, job *core.Job) error {
 	case "custom":
 		return s.custom(ctx, workflow.RunOf(ctx))
 	}
-	tracking.Result(ctx, name)
-	return nil
+	return consumer.SetResult(ctx, name)
 }
 
 // steps reads lines such as "b fail <a,c always q": a name, a type, and then needs, a condition, a

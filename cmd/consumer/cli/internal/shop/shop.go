@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -98,8 +99,7 @@ func export(ctx context.Context, job *core.Job) error {
 			tracking.Log(ctx, "wrote %d of %d rows", done, rows)
 		}
 	}
-	tracking.Result(ctx, map[string]any{"file": "exports/" + job.ID + ".csv", "rows": rows})
-	return nil
+	return consumer.SetResult(ctx, map[string]any{"file": "exports/" + job.ID + ".csv", "rows": rows})
 }
 
 // Publish publishes sample jobs in waves until ctx ends.
