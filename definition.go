@@ -55,7 +55,7 @@ func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(c
 	handlers.Of(w).Expect(d.queue, d.jobType)
 }
 
-// Register adds the handler to a registry, for programs that use package core directly.
+// Register adds the handler to a registry, for programs that already have one.
 // Others use [Definition.Handle].
 func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, P) error, middleware ...Middleware) error {
 	return core.Handle(r, d.jobType, handler, middleware...)

@@ -1,5 +1,5 @@
-// Package consumer publishes and runs background jobs on PostgreSQL, Redis, RabbitMQ, Kafka or a broker
-// of your own. Jobs are delivered at least once, so handlers should be idempotent.
+// Package consumer, for applications, publishes and runs background jobs on PostgreSQL, Redis, RabbitMQ, Kafka
+// or a broker of your own. Jobs are delivered at least once, so handlers should be idempotent.
 //
 // # Publish and run a job
 //
@@ -30,6 +30,7 @@
 //
 //   - [RetryAfter], to set the time of the retry
 //   - [DeferAfter], to run again later without using an attempt
+//   - [Hold], to do the same and have a [CircuitBreaker] pause the other jobs for that service
 //   - [Fail], to become a dead letter now
 //   - [Discard], to be dropped
 //
@@ -42,6 +43,32 @@
 //   - [Stopping] tells a long handler that the worker is shutting down.
 //   - [FinishInTx] ends the job in the handler's own PostgreSQL transaction.
 //
+// # Keys
+//
+// Jobs with the same [Key] run one at a time, in the order in which they were published. Jobs of different
+// keys run side by side. Give the client and the worker a queue with an ordering:
+//
+//	ordered := consumer.WithQueue("orders", consumer.QueueConfig{Ordering: consumer.OrderingKey})
+//	client := consumer.NewClient(driver, consumer.Recommended(), ordered)
+//	id, err := CloseOrder.Publish(ctx, client, Order{ID: 7}, consumer.Key("customer-42"))
+//
+// Later jobs overtake one that waits for its retry, unless RetryOrder is [RetryStrict] or [RetryHold].
+// [QueueConfig] also has OrderBy, which takes the key from the payload, and FairBy, which lets tenants take turns.
+//
+// # Checkpoints
+//
+// A long job calls [LoadCheckpoint] when it starts, and [SaveCheckpoint] after each part of its work. It then
+// continues from there after a retry or a deploy, and with a state store after a crash. Return the error of
+// a save: [ErrYield] requeues the job without using an attempt, for example when the worker stops.
+//
+// # Workflows and signals
+//
+// [Client.SubmitWorkflow] runs jobs that depend on each other. Build its steps with [Definition.Step], [Chain]
+// and [Batch]. A [SignalStep] runs no job, and waits for an approval or another outside event.
+// [Client.SignalWorkflow] ends that wait, and later steps read the signal's result with [StepResult]:
+//
+//	err := client.SignalWorkflow(ctx, id, "approval", consumer.Signal{Result: "approved"})
+//
 // # Other tasks
 //
 //   - Publish in a transaction: [Client.WithTx].
@@ -52,7 +79,6 @@
 //   - Publish periodically: [Definition.Schedule] and [WithSchedule].
 //   - Change or refuse every new job: [Client.Use].
 //   - Report jobs that fail for good: [Worker.OnFinalFailure].
-//   - Run jobs that depend on each other: [Client.SubmitWorkflow].
 //   - Take many jobs in one call: [Definition.HandleBulk].
 //   - Find and replay failed jobs: [Client.Failures] and [Client.ReplayDeadLetters].
 //   - Ask what needs attention: [Client.Status].

@@ -98,7 +98,7 @@ type QueueConfig struct {
 	Priorities bool
 	// Ordering defaults to [OrderingKey] on Kafka, and to none on PostgreSQL, Redis and RabbitMQ.
 	Ordering core.Ordering
-	// OrderBy takes the key of [OrderingKey] from the job, as in "payload.accountId"; see [core.Job.KeyBy]. A job
+	// OrderBy takes the key of [OrderingKey] from the job, as in "payload.accountId", "meta.tenantId" or "type". A job
 	// without that value keeps its [Key]. It needs PostgreSQL or Redis.
 	OrderBy string
 	// RetryOrder defaults to [RetryRelaxed]. With [RetryStrict], the later jobs of a [Key] wait for its retry.

@@ -13,8 +13,8 @@ import (
 //
 // In a [QueueConfig], zero fields take their defaults, as missing keys do in a config file.
 // The exception is Jitter: if BaseDelay is set, zero means none. For immediate retries, set
-// BaseDelay to [NoDelay]. Zero has that effect only in a copy of core.DefaultRetryPolicy: a
-// policy that spells out the default Type, Multiplier and MaxDelay.
+// BaseDelay to [NoDelay]. Zero has that effect only in a policy that spells out the default
+// Type, Multiplier and MaxDelay.
 //
 // Its fields are:
 //

@@ -1,4 +1,4 @@
-// Package consumertest tests handlers and code that publishes jobs, without a broker.
+// Package consumertest, for applications, tests handlers and code that publishes jobs, without a broker.
 //
 // [Run] takes one job through its retries:
 //

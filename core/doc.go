@@ -1,4 +1,4 @@
-// Package core defines jobs and handlers, and runs them against any broker.
+// Package core, for plug-in authors, defines jobs and handlers, and runs them against any broker.
 //
 // # Handler authors
 //

@@ -1,4 +1,4 @@
-// Package database describes the SQL databases that hold the outbox and dead letters.
+// Package database, for applications, describes the SQL databases that hold the outbox and dead letters.
 //
 // Its subpackages postgres and mysql create the values, and only they link a SQL driver.
 package database

@@ -1,5 +1,5 @@
-// Package deadletter defines the dead-letter record format and store interfaces, and implements
-// filtering, purging and lossless replay.
+// Package deadletter, for applications and plug-in authors, defines the dead-letter record format and store
+// interfaces, and implements filtering, purging and lossless replay.
 package deadletter
 
 import (

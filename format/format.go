@@ -1,5 +1,6 @@
-// Package format defines how a message format plugs into consumer, and maps the parts of any message
-// to a job. Its subpackages read CloudEvents, Debezium, Celery and schema registry messages.
+// Package format, for applications and plug-in authors, defines how a message format plugs into consumer, and
+// maps the parts of any message to a job. Its subpackages read CloudEvents, Debezium, Celery and schema
+// registry messages.
 //
 // In Go, a queue takes a [core.Decoder] and a [Mapping]. For config files, a [Format] is one value that
 // brings its name, its YAML keys and its decoder:

@@ -1,4 +1,4 @@
-// Package processes supervises named consumer processes. It starts their engines, restarts
+// Package processes, for applications, supervises named consumer processes. It starts their engines, restarts
 // failed ones, shuts them down gracefully and reports their status.
 //
 // A process consumes one queue on one transport, with one engine per replica. Each replica has

@@ -1,4 +1,4 @@
-// Package tracking records what happens to jobs on any transport: state, attempts,
+// Package tracking, for applications, records what happens to jobs on any transport: state, attempts,
 // progress, logs and result. It also cancels jobs.
 //
 // Handlers report with [Progress], [Log] and consumer.SetResult. A [Tracker] writes to a [Store] and

@@ -1,5 +1,5 @@
-// Package transport defines how a broker plugs into consumer. A [Transport] is one
-// value that brings its URL schemes, its YAML keys and its driver:
+// Package transport, for applications and plug-in authors, defines how a broker plugs into consumer. A
+// [Transport] is one value that brings its URL schemes, its YAML keys and its driver:
 //
 //	cli.Main(cli.Options{Transports: []transport.Transport{nats.Transport()}})
 //

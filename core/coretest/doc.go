@@ -1,5 +1,5 @@
-// Package coretest tests handlers under crashes and broker errors. For other handler tests, use
-// package consumertest.
+// Package coretest, for applications, tests handlers under crashes and broker errors. For other handler tests,
+// use package consumertest.
 //
 // Run passes one job through a real engine, including middleware, timeouts, retries and
 // dead-lettering. It uses an in-memory broker and virtual time, so five attempts over ten minutes

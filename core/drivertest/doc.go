@@ -1,4 +1,4 @@
-// Package drivertest tests drivers against the contract in package core.
+// Package drivertest, for plug-in authors, tests drivers against the contract in package core.
 //
 // # Conformance suite
 //

@@ -1,4 +1,4 @@
-// Package telemetry turns engine events into Prometheus metrics and log lines.
+// Package telemetry, only for this project, turns engine events into Prometheus metrics and log lines.
 //
 // Labels never contain text from messages: type is the registered type or pattern that
 // matched, or "other". Log lines contain a job's ID and type but never its payload, and URLs

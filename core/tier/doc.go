@@ -1,5 +1,5 @@
-// Package tier implements arbitrary delays on brokers that cannot order messages by due time.
-// It needs only fixed-delay queues (tiers) and unacknowledged deliveries.
+// Package tier, for plug-in authors, implements arbitrary delays on brokers that cannot order messages by due
+// time. It needs only fixed-delay queues (tiers) and unacknowledged deliveries.
 //
 // A job is stored in the largest tier that does not exceed its remaining delay
 // ([Ladder.Place]). All messages in a tier wait equally long, so there is no head-of-line

@@ -1,4 +1,4 @@
-// Package mysql connects the outbox and SQL dead letters to MySQL and MariaDB.
+// Package mysql, for applications, connects the outbox and SQL dead letters to MySQL and MariaDB.
 package mysql
 
 import (

@@ -1,5 +1,5 @@
-// Package postgres connects the outbox and SQL dead letters to PostgreSQL through pgx. It also adapts
-// an application's transactions for Client.WithTx and FinishInTx.
+// Package postgres, for applications, connects the outbox and SQL dead letters to PostgreSQL through pgx. It
+// also adapts an application's transactions for Client.WithTx and FinishInTx.
 package postgres
 
 import (

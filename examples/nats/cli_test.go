@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -20,13 +20,13 @@ import (
 type program struct {
 	t        *testing.T
 	env      []string
-	registry *core.Registry
+	handlers func(*consumer.Worker)
 }
 
 func (p program) execute(ctx context.Context, line string) (stdout string, code int) {
 	var out bytes.Buffer
 	code = cli.Execute(ctx,
-		cli.Options{Registry: p.registry, Transports: []transport.Transport{Transport()}},
+		cli.Options{Handlers: p.handlers, Transports: []transport.Transport{Transport()}},
 		cli.Process{Args: strings.Fields(line), Stdout: &out, Stderr: p.t.Output(), Env: p.env, Signals: make(chan os.Signal)})
 	return out.String(), code
 }
@@ -62,14 +62,15 @@ func (p program) awaitStats(want counts) {
 }
 
 func TestCommandsWorkFromYAML(t *testing.T) {
-	p := program{t, []string{"NATS_URL=" + startServer(t)}, core.NewRegistry()}
+	p := program{t: t, env: []string{"NATS_URL=" + startServer(t)}}
 	var runs atomic.Int32
-	p.registry.Handle("order.close", func(context.Context, *core.Job) error {
+	closeOrder := func(context.Context, json.RawMessage) error {
 		if runs.Add(1) == 1 {
-			return core.Fail(errors.New("out of stock"))
+			return consumer.Fail(errors.New("out of stock"))
 		}
 		return nil
-	})
+	}
+	p.handlers = func(w *consumer.Worker) { consumer.Handle(w, "order.close", closeOrder) }
 	id := p.mustRun("publish --process=job-nats --type=order.close")
 	p.mustRun("publish --process=job-nats --type=demo.later --delay=1h")
 	p.awaitStats(counts{Ready: 1, Delayed: 1})

@@ -1,5 +1,5 @@
-// Package all lists the formats of the stock binary. Importing it links the libraries for Avro and
-// Protobuf.
+// Package all, for applications, lists the formats of the stock binary. Importing it links the libraries for
+// Avro and Protobuf.
 package all
 
 import (

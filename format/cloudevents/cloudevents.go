@@ -1,4 +1,5 @@
-// Package cloudevents reads CloudEvents in binary mode and in structured mode with the JSON format.
+// Package cloudevents, for applications, reads CloudEvents in binary mode and in structured mode with the JSON
+// format.
 //
 // A job has the event's type and id, and its data as the payload. All attributes are in
 // meta.cloudevents. Both modes give the same job.

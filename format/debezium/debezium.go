@@ -1,5 +1,5 @@
-// Package debezium reads Debezium's change events, as the JSON converter writes them with or without
-// schemas, or as a schema registry has decoded them.
+// Package debezium, for applications, reads Debezium's change events, as the JSON converter writes them with
+// or without schemas, or as a schema registry has decoded them.
 //
 // A job's type is TABLE.create, TABLE.update, TABLE.delete, TABLE.read for a snapshot, or
 // TABLE.truncate. Its payload is the event, with before, after, source and op, plus the member key.

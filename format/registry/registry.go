@@ -1,4 +1,4 @@
-// Package registry decodes Avro, Protobuf and JSON Schema messages with the schemas of a
+// Package registry, for applications, decodes Avro, Protobuf and JSON Schema messages with the schemas of a
 // Confluent-compatible registry. Handlers get plain JSON:
 //
 //	reg, err := registry.New(registry.Options{URL: "https://registry.example.com", Token: token})

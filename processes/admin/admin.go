@@ -1,4 +1,4 @@
-// Package admin serves health checks, metrics, the REST API and the dashboard.
+// Package admin, for applications, serves health checks, metrics, the REST API and the dashboard.
 //
 //	GET /livez    200 while the program works; 503 if it must be restarted
 //	GET /readyz   200 when every hosted process is ready, else 503; the JSON body lists them

@@ -1,5 +1,5 @@
-// Package builtin holds the handlers of the stock binary: an HTTP endpoint, a
-// command per job, a pool of resident workers, and a log line.
+// Package builtin, only for this project, holds the handlers of the stock binary: an HTTP endpoint, a command
+// per job, a pool of resident workers, and a log line.
 package builtin
 
 import (

@@ -1,5 +1,5 @@
-// Package all lists the built-in transports. Importing it links all four broker
-// clients and the embedded brokers; import a single transport for a smaller program.
+// Package all, for applications, lists the built-in transports. Importing it links all four broker clients and
+// the embedded brokers; import a single transport for a smaller program.
 package all
 
 import (

@@ -1,4 +1,4 @@
-// Package amqp is the RabbitMQ transport. It speaks AMQP 0-9-1 to RabbitMQ 3.10 and later
+// Package amqp, for applications, is the RabbitMQ transport. It speaks AMQP 0-9-1 to RabbitMQ 3.10 and later
 // and supports quorum and classic queues.
 //
 //	driver, err := amqp.Open("amqp://guest:guest@localhost:5672/", amqp.Options{})

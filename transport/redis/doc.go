@@ -1,4 +1,4 @@
-// Package redis is the transport for Redis and Valkey: standalone, Sentinel or Cluster.
+// Package redis, for applications, is the transport for Redis and Valkey: standalone, Sentinel or Cluster.
 //
 // Create a driver with [Open], [NewFromClient] or [NewFromOptions], or add [Transport] to
 // a program that reads a config file. Delivery is at least once and unordered. Delays,

@@ -1,4 +1,4 @@
-// Package schema describes the keys of the config file. The loader, config show, the
+// Package schema, for plug-in authors, describes the keys of the config file. The loader, config show, the
 // JSON Schema and the configuration reference all work from these definitions.
 package schema
 

@@ -1,5 +1,5 @@
-// Package cli is the command line of consumer, importable so that a program with
-// its own Go handlers has every command:
+// Package cli, for applications, is the command line of consumer, importable so that a program with its own Go
+// handlers has every command:
 //
 //	func main() {
 //		cli.Main(cli.Options{Handlers: func(w *consumer.Worker) {
@@ -35,7 +35,7 @@ type Options struct {
 	// each command, also in the children of isolation: os. The command line runs the worker,
 	// whose Client works once a process starts.
 	Handlers func(*consumer.Worker)
-	// Registry holds further handlers, for programs that use package core directly.
+	// Registry holds further handlers, for programs that already have a registry. Others use Handlers.
 	Registry *core.Registry
 	// Transports, such as postgres.Transport(), are added to Redis, RabbitMQ and Kafka, and replace a built-in
 	// transport that has the same URL scheme.

@@ -1,5 +1,5 @@
-// Package config reads a config file for the three built-in transports. Its structs
-// have a fixed set of keys; other keys are validated and listed by Config.Values.
+// Package config, for applications, reads a config file for the three built-in transports. Its structs have a
+// fixed set of keys; other keys are validated and listed by Config.Values.
 //
 // Deprecated: build clients and workers from a config file with package consumer, and
 // add transports with cli.Options.Transports.

@@ -1,4 +1,5 @@
-// Package everyoutcome is a smoke test for embedded brokers that runs jobs of every outcome.
+// Package everyoutcome, only for this project, is a smoke test for embedded brokers that runs jobs of every
+// outcome.
 package everyoutcome
 
 import (

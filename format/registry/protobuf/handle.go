@@ -1,4 +1,4 @@
-// Package protobuf registers handlers that take a generated Protobuf type:
+// Package protobuf, for applications, registers handlers that take a generated Protobuf type:
 //
 //	protobuf.Handle(worker, "shop.Order", func(ctx context.Context, order *shoppb.Order) error { … })
 //

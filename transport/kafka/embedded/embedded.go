@@ -1,5 +1,5 @@
-// Package embedded runs the Kafka transport on an in-process broker, for demos and examples.
-// Its data is lost when the program exits.
+// Package embedded, for applications, runs the Kafka transport on an in-process broker, for demos and
+// examples. Its data is lost when the program exits.
 package embedded
 
 import (

@@ -1,4 +1,4 @@
-// Package embedded runs the Redis transport on an in-process server, for demos and
+// Package embedded, for applications, runs the Redis transport on an in-process server, for demos and
 // examples. Jobs are lost when the program exits.
 package embedded
 
