@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/transport/redis"
+	"github.com/goconsumer/consumer/transport/redis/embedded"
 )
 
 type tenantKey struct{}
@@ -72,13 +73,16 @@ func ExampleDefinition_Schedule() {
 func ExampleWorker_Run() {
 	ctx, stop := context.WithCancel(context.WithValue(context.Background(), tenantKey{}, "acme"))
 	defer stop()
-	worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), "orders")
+	driver, err := embedded.New(redis.Options{})
+	check(err)
+	defer func() { check(driver.Close(context.Background())) }()
+	worker := consumer.NewWorker(driver, "orders")
 	CloseOrder.Handle(worker, func(ctx context.Context, _ Order) error {
 		stop() // A shutdown lets the job finish.
 		fmt.Println(ctx.Value(tenantKey{}), ctx.Err())
 		return nil
 	})
-	_, err := CloseOrder.Publish(ctx, worker.Client(), Order{ID: 7})
+	_, err = CloseOrder.Publish(ctx, worker.Client(), Order{ID: 7})
 	check(err)
 	check(worker.Run(ctx))
 	// Output: acme <nil>
@@ -94,13 +98,16 @@ func ExampleLoggerFrom() {
 		return attribute
 	}
 	logger := slog.New(slog.NewJSONHandler(os.Stdout, &slog.HandlerOptions{Level: slog.LevelError, ReplaceAttr: withoutTime}))
-	worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), "orders", consumer.WithLogger(logger))
+	driver, err := embedded.New(redis.Options{})
+	check(err)
+	defer func() { check(driver.Close(context.Background())) }()
+	worker := consumer.NewWorker(driver, "orders", consumer.WithLogger(logger))
 	CloseOrder.Handle(worker, func(ctx context.Context, _ Order) error {
 		consumer.LoggerFrom(ctx).Error("out of stock")
 		stop()
 		return nil
 	})
-	_, err := CloseOrder.Publish(ctx, worker.Client(), Order{ID: 7}, consumer.ID("close-7"))
+	_, err = CloseOrder.Publish(ctx, worker.Client(), Order{ID: 7}, consumer.ID("close-7"))
 	check(err)
 	check(worker.Run(ctx))
 	// Output: {"level":"ERROR","msg":"out of stock","process":"orders","jobId":"close-7","jobType":"order.close","attempt":1}
