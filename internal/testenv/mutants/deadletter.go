@@ -55,7 +55,7 @@ func deadLetterMutants() []mutant {
 		},
 		{
 			bug: "Kafka dead letters: marked before the jobs are produced", file: "transport/kafka/internal/dlq/writer.go", pkg: kafka, test: "TestOversizedReplayFailsAndMarksNothing",
-			old: "	if w.err = w.commit(ctx, records); w.err != nil {\n", new: "	if w.err = w.commit(ctx, records[len(jobs):]); w.err == nil {\n		w.err = w.commit(ctx, records[:len(jobs)])\n	}\n	if w.err != nil {\n",
+			old: "	w.err = w.commit(ctx, records)\n	if w.err != nil {\n", new: "	if w.err = w.commit(ctx, records[len(jobs):]); w.err == nil {\n		w.err = w.commit(ctx, records[:len(jobs)])\n	}\n	if w.err != nil {\n",
 		},
 		{
 			bug: "Kafka dead letters: aborted records are read", file: "transport/kafka/internal/cluster/fetch.go", pkg: kafka, test: "TestAbortedMarksAndDeadLettersAreIgnored",
