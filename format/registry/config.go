@@ -20,16 +20,16 @@ func Format() format.Format {
 
 func sectionKey() keys.Key {
 	return keys.Key{Name: section, Optional: true, Doc: "Decode Avro, Protobuf and JSON Schema messages with a Confluent-compatible registry.", Keys: []keys.Key{
-		{Name: "url", Type: keys.NonEmpty(), Doc: "Base URL of the registry's API, or several between commas. It may hold a username and password. Required."},
+		{Name: "url", Type: keys.NonEmpty(), Doc: "Base URL of the registry's API, or several separated by commas. It may hold a username and password. Required."},
 		{Name: "username", Type: keys.String(), Doc: "Username or API key for basic authentication."},
 		{Name: "password", Type: keys.String(), Secret: true, Doc: "Password or API secret for basic authentication."},
-		{Name: "token", Type: keys.String(), Secret: true, Doc: "Bearer token, instead of basic authentication. A file: is read for each request."},
+		{Name: "token", Type: keys.String(), Secret: true, Doc: "Bearer token, instead of basic authentication. A token written as `file:/PATH` is read again for each request."},
 		{Name: "headers", Doc: "Further request headers. Their values are masked.", Each: &keys.Key{
 			Name: "header", NameType: keys.Pattern(`^[\w.-]+$`, "is not a valid header name"), Secret: true,
 			Type: keys.Pattern(`^\P{Cc}*$`, "must not contain line breaks or other control characters"),
 		}},
 		{Name: "use_latest", Type: keys.Bool(), Default: false, Doc: "Read each body with the latest schema of its topic, which adds the defaults of newer fields."},
-		{Name: "raw_keys", Type: keys.Bool(), Default: false, Doc: "Never decode keys. Set it for binary keys, which can pass for encoded ones."},
+		{Name: "raw_keys", Type: keys.Bool(), Default: false, Doc: "Never decode keys. Set it for binary keys, which can be mistaken for keys with a schema."},
 		{Name: "tls", Doc: "Certificates, each as PEM text or a path relative to the config file.", Keys: []keys.Key{
 			{Name: "ca", Type: keys.NonEmpty(), Doc: "Certificate authorities to trust instead of the system's."},
 			{Name: "cert", Type: keys.NonEmpty(), Doc: "Client certificate."},

@@ -30,8 +30,8 @@ func (a *Admin) HasToken() bool { return a.Token != "" || len(a.Tokens) > 0 }
 func adminKey() schema.Key {
 	return schema.Key{Name: "admin", Doc: "HTTP server for health checks, metrics, the REST API and the dashboard.", Keys: []schema.Key{
 		{Name: "listen", Type: schema.Checked(checkHostPort), Default: DefaultAdminListen, Doc: "Address as host:port."},
-		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token with full access. Unless the address is loopback, it or tokens is required."},
-		{Name: "tokens", Doc: "Named tokens with limited rights.", Each: &schema.Key{Name: "name", Keys: []schema.Key{
+		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token with full access. An address other than loopback requires `token` or `tokens`."},
+		{Name: "tokens", Doc: "Named tokens with limited rights. Each has `token` and `scopes`, and optionally `processes`, `types` and `show`.", Each: &schema.Key{Name: "name", Keys: []schema.Key{
 			{Name: "token", Type: schema.String(), Secret: true, Doc: "The bearer token."},
 			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate), string(access.Signal), string(access.Support)), Doc: "What it may do. operate includes read and signal. support is read without the contents of jobs, and stands alone."},
 			{Name: "show", List: schema.NonEmpty(), Doc: "The fields that the scope support may see and filter by, such as payload.orderId or meta.tenantId."},

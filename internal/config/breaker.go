@@ -29,8 +29,8 @@ func circuitBreakerKey() schema.Key {
 		{Name: "by", Type: schema.Checked(checkKeyBy), Doc: "Give each job type (type) or each value of a key (meta.tenantId, payload.tenant.id) its own breaker."},
 		{Name: "failures", Type: positive(), Default: d.Failures, Doc: "Jobs that fail in a row before the breaker opens."},
 		{Name: "probe_interval", Type: schema.Duration(10 * time.Millisecond), Default: d.ProbeInterval,
-			Doc: "Time between two probes. After a successful one, jobs return gradually for twice as long."},
-		{Name: "grace", Type: schema.Duration(time.Millisecond), Default: d.Grace, Doc: "How long after the breaker opens a failed probe uses no attempt."},
+			Doc: "Time between the trial jobs (probes) of an open breaker. After a probe succeeds, jobs resume gradually over twice this time."},
+		{Name: "grace", Type: schema.Duration(time.Millisecond), Default: d.Grace, Doc: "For this long after the breaker opens, a failed probe does not use an attempt."},
 	}}
 }
 

@@ -14,13 +14,13 @@ func deadLetterKey() schema.Key {
 	d := processes.DefaultSpec().DeadLetter
 	return schema.Key{Name: "dead_letter", Doc: "Where failed jobs are kept.", Keys: []schema.Key{
 		{Name: "driver", Type: schema.Enum("auto", "redis_list", "sql", "log_only"), Default: string(d.Driver),
-			Env: "JOB_DLQ", EnvType: schema.Enum("redis_list", "log_only"), Doc: "auto uses the process's broker. log_only keeps nothing."},
+			Env: "JOB_DLQ", EnvType: schema.Enum("redis_list", "log_only"), Doc: "Where dead letters are stored. `auto` uses the process's broker, and `log_only` keeps nothing."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis transport for redis_list, if there are several."},
 		{Name: "database", Type: schema.Name(), Doc: "Entry of databases for the sql driver."},
 		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]*$`, "must not contain braces or spaces"), Default: d.Prefix,
 			Env: "JOB_DLQ_REDIS_PREFIX", Doc: "Prefix of the Redis list."},
 		{Name: "max_len", Type: schema.Int(0, math.MaxInt), Default: int(d.MaxLen), Doc: "Capacity of the Redis list. 0 means unlimited."},
-		{Name: "on_full", Type: schema.Enum("stop", "drop_oldest"), Default: string(d.OnFull), Doc: "stop leaves the job at the broker when the list is full."},
+		{Name: "on_full", Type: schema.Enum("stop", "drop_oldest"), Default: string(d.OnFull), Doc: "What happens when the list is full. With `stop`, the failed job stays at the broker."},
 	}}
 }
 

@@ -48,12 +48,12 @@ func formatKeys(opts Options) []schema.Key {
 	return append([]schema.Key{
 		{Name: "format", Type: name, Default: string(core.FormatJob), Doc: "Format of the messages. All but job and delayqueue read other programs' messages."},
 		{Name: "mapping", Optional: true, Doc: "Takes a job's fields from a message: header.NAME, property.NAME, key, route, timestamp, body.PATH or meta.PATH. " +
-			"Of sources between bars, the first with a value counts.", Keys: []schema.Key{
+			"Separate alternatives with |, and the first that has a value is used.", Keys: []schema.Key{
 			{Name: "type", Type: source, Doc: "Source of the job type. The default is the format's own, default_job_type or the route."},
 			{Name: "id", Type: source, Doc: "Source of the job id. The default is the format's own, or derived from the message."},
 			{Name: "payload", Type: source, Doc: "Source of the payload. The default is the whole body."},
 			{Name: "meta", Each: &schema.Key{Name: "meta member", Type: source, NameType: schema.Checked(format.CheckMetaName)}, Doc: "Source of each meta member."},
-			{Name: "retries", Type: source, Doc: "Source of the most retries that the producer allows: a number, or false for none."},
+			{Name: "retries", Type: source, Doc: "Source of the producer's retry limit: a number, or false for none."},
 			{Name: "content_type", Type: source, Doc: "Source of a raw body's content type, which then decides whether it is JSON."},
 		}},
 	}, keys...)

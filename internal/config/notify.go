@@ -9,7 +9,7 @@ import (
 
 func notifyKey() schema.Key {
 	return schema.Key{Name: "notify", Doc: "Post a message when an incident of `consumer status` opens, gets worse or ends.", Keys: []schema.Key{
-		{Name: "url", Type: schema.Checked(CheckNotifyURL), Secret: true, Doc: "Webhook that takes JSON, such as that of Slack or Mattermost. An empty one turns it off."},
+		{Name: "url", Type: schema.Checked(CheckNotifyURL), Secret: true, Doc: "Webhook that takes JSON, such as that of Slack or Mattermost. An empty URL turns notifications off."},
 		{Name: "details", Type: schema.Bool(), Default: true, Doc: "With false, a post names the kind of problem, its processes and its job type, but no job id, key or error."},
 	}}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func schedulesKey() schema.Key {
-	return schema.Key{Name: "schedules", Doc: "Jobs that hosts publish periodically. Needs state.", Each: &schema.Key{Name: "schedule", Keys: []schema.Key{
+	return schema.Key{Name: "schedules", Doc: "Jobs that hosts publish periodically. Needs a state store.", Each: &schema.Key{Name: "schedule", Keys: []schema.Key{
 		{Name: "cron", Type: schema.NonEmpty(), Doc: "Five cron fields, six with leading seconds, or a shortcut such as @daily."},
 		{Name: "timezone", Type: schema.NonEmpty(), Doc: "IANA time zone of the cron expression. The default is UTC."},
 		{Name: "every", Type: schema.Duration(time.Second), Doc: "Interval in whole seconds, instead of cron."},

@@ -73,7 +73,7 @@ func (p *Process) NeedsState() bool {
 
 func stateKey() schema.Key {
 	return schema.Key{Name: "state", Optional: true, Doc: "Store for the keys, limits, schedules and fleet data that hosts share.", Keys: []schema.Key{
-		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "memory serves a single host and is lost when it stops. The default follows from `transport`."},
+		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "Kind of store. `memory` serves a single host and is lost when it stops. The default follows from `transport`."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis or PostgreSQL transport that holds the state. Required unless the store is memory."},
 		{Name: "prefix", Type: schema.NonEmpty(), Default: DefaultStatePrefix, Doc: "Prefix of the Redis keys. Applications that share a Redis need different ones."},
 		{Name: "fleet", Type: schema.Bool(), Default: true, Doc: "Whether hosts report their status and history, and follow instructions for all hosts."},
@@ -81,28 +81,28 @@ func stateKey() schema.Key {
 }
 
 func idempotencyKey() schema.Key {
-	return schema.Key{Name: "idempotency", Optional: true, Doc: "Discard a job whose meta.idempotencyKey, or else jobId, has succeeded. Needs state.", Keys: []schema.Key{
+	return schema.Key{Name: "idempotency", Optional: true, Doc: "Discard a job whose meta.idempotencyKey, or else jobId, has succeeded. Needs a state store.", Keys: []schema.Key{
 		{Name: "ttl", Type: schema.Duration(time.Millisecond), Default: 24 * time.Hour, Doc: "How long a success is remembered."},
 	}}
 }
 
 func uniqueKey() schema.Key {
-	return schema.Key{Name: "unique", Optional: true, Doc: "Settings for jobs that are published with meta.uniqueKey. Needs state.", Keys: []schema.Key{
+	return schema.Key{Name: "unique", Optional: true, Doc: "Settings for jobs that are published with meta.uniqueKey. Needs a state store.", Keys: []schema.Key{
 		{Name: "window", Type: schema.Duration(time.Millisecond), Default: DefaultUniqueWindow, Doc: "How long duplicates are rejected, unless the job has meta.uniqueForMs."},
 		{Name: "until", Type: schema.Enum("window", "finished"), Default: "window",
-			Doc: "finished frees the key when its job has finished, unless the job has meta.uniqueUntil."},
+			Doc: "When a unique key is freed: after the window, or when its job has finished. A job's meta.uniqueUntil overrides this."},
 	}}
 }
 
 func debounceKey() schema.Key {
-	return schema.Key{Name: "debounce", Optional: true, Doc: "Settings for jobs that are published with meta.debounceKey. Needs state.", Keys: []schema.Key{
-		{Name: "wait", Type: schema.Duration(time.Millisecond), Doc: "Quiet period, unless the job has meta.debounceMs."},
+	return schema.Key{Name: "debounce", Optional: true, Doc: "Settings for jobs that are published with meta.debounceKey. Needs a state store.", Keys: []schema.Key{
+		{Name: "wait", Type: schema.Duration(time.Millisecond), Doc: "How long a job waits for a newer one with its key. A job's meta.debounceMs overrides this."},
 		{Name: "max_wait", Type: schema.Duration(time.Millisecond), Doc: "Longest time that a burst delays a run, unless the job has meta.debounceMaxMs."},
 	}}
 }
 
 func concurrencyLimitKey() schema.Key {
-	return schema.Key{Name: "concurrency_limit", Optional: true, Doc: "Limit how many jobs run at once, across all hosts. Needs state.", Keys: []schema.Key{
+	return schema.Key{Name: "concurrency_limit", Optional: true, Doc: "Limit how many jobs run at once, across all hosts. Needs a state store.", Keys: []schema.Key{
 		{Name: "limit", Type: positive(), Doc: "Jobs that may run at once. Required."},
 		byKey(),
 	}}
@@ -113,11 +113,11 @@ func byKey() schema.Key {
 }
 
 func rateLimitKey() schema.Key {
-	return schema.Key{Name: "rate_limit", Optional: true, Doc: "Limit how often jobs start, across all hosts. Needs state.", Keys: []schema.Key{
+	return schema.Key{Name: "rate_limit", Optional: true, Doc: "Limit how often jobs start, across all hosts. Needs a state store.", Keys: []schema.Key{
 		{Name: "limit", Type: positive(), Doc: "Jobs in each period. Required."},
 		{Name: "per", Type: schema.Duration(time.Millisecond), Default: time.Second, Doc: "Length of the period."},
 		{Name: "burst", Type: positive(), Default: 1, Doc: "Jobs that may start at once after an idle time."},
-		{Name: "fixed_window", Type: schema.Bool(), Default: false, Doc: "Let the whole limit start at once, in a period that begins with its first job. Not with burst or by."},
+		{Name: "fixed_window", Type: schema.Bool(), Default: false, Doc: "Start up to `limit` jobs without spacing them, in a period that begins with the first job. It cannot be combined with `burst` or `by`."},
 		byKey(),
 	}}
 }

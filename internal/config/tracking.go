@@ -27,7 +27,7 @@ type Tracking struct {
 func trackingKey() schema.Key {
 	retention := schema.Duration(time.Second)
 	return schema.Key{Name: "tracking", Optional: true, Doc: "Job tracking: states, progress, logs, results and cancellation.", Keys: []schema.Key{
-		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "memory serves one host. The default follows from `transport`."},
+		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "Kind of store. `memory` serves only one host. The default follows from `transport`."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis or PostgreSQL transport that stores the records."},
 		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]+$`, "must not be empty or contain braces or spaces"), Default: DefaultTrackingPrefix, Doc: "Redis keys start with `{PREFIX}:`."},
 		{Name: "retention", Type: retention, Default: 24 * time.Hour, Doc: "How long finished jobs are kept."},
@@ -38,7 +38,7 @@ func trackingKey() schema.Key {
 			{Name: "inactive", Type: retention, Default: 30 * 24 * time.Hour, Doc: "How long a due job may wait before its record and cancel marker expire."},
 		}},
 		{Name: "max_complete", Type: schema.Int(1, math.MaxInt32), Doc: "How many complete jobs are kept of each process. The default is no limit."},
-		{Name: "on_outage", Type: schema.Enum("run", "wait"), Doc: "While cancellation cannot be checked, jobs run after 10 s or wait without limit. The default is wait if the store is the process's broker, and otherwise run."},
+		{Name: "on_outage", Type: schema.Enum("run", "wait"), Doc: "What jobs do while the tracking store is down and cancellations cannot be checked: `run` after 10 s, or `wait` without limit. The default is wait if the store is the process's broker, and otherwise run."},
 		{Name: "payloads", Type: schema.Bool(), Default: true, Doc: "Store job payloads."},
 		{Name: "index", List: schema.NonEmpty(), Doc: "Up to 8 fields, such as `payload.orderId` or `meta.tenantId`, by which `--where` finds jobs without a scan."},
 		{Name: "max_value_size", Type: schema.Size(1 << 10), Default: 64 << 10, Doc: "Largest payload, meta, result or progress data that is stored, up to 1MiB."},

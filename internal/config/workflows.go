@@ -18,8 +18,8 @@ type Workflows struct {
 }
 
 func workflowsKey() schema.Key {
-	return schema.Key{Name: "workflows", Optional: true, Doc: "Defaults for the workflows that are submitted with this config. Needs state.", Keys: []schema.Key{
-		{Name: "timeout", Type: schema.Duration(time.Millisecond), Default: DefaultWorkflowTimeout, Doc: "When a workflow that has not ended is stopped and fails."},
+	return schema.Key{Name: "workflows", Optional: true, Doc: "Defaults for the workflows that are submitted with this config. Needs a state store.", Keys: []schema.Key{
+		{Name: "timeout", Type: schema.Duration(time.Millisecond), Default: DefaultWorkflowTimeout, Doc: "How long a workflow may take before it is stopped and fails."},
 		{Name: "retention", Type: schema.Duration(time.Millisecond), Default: DefaultWorkflowRetention, Doc: "How long a workflow and its results are kept after its end."},
 	}}
 }

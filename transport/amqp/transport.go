@@ -56,7 +56,7 @@ func configKeys() []schema.Key {
 				"The default is auto, except that a queue of other programs' messages is used as it is."},
 		{Name: "delay", Type: schema.Enum("tiers", "plugin", "ttl"), Default: "tiers", Doc: "Where delayed jobs wait."},
 		{Name: "delay_queue", Type: queueName(message.MaxShortString), Doc: "Existing TTL queue for delay: ttl."},
-		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. 0 follows the observed job duration."},
+		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. With 0, the prefetch adapts to how long jobs take."},
 		{Name: "exchange", Type: schema.NonEmpty(), Doc: "Exchange for published jobs, instead of the default exchange."},
 		{Name: "routing_key", Type: schema.String(), Doc: "Routing key of published jobs. The default is the queue name."},
 		{Name: "arguments", Doc: "Arguments of the job queue.",
@@ -64,7 +64,7 @@ func configKeys() []schema.Key {
 		bindingsKey(),
 		{Name: "dead_exchange", Type: schema.NonEmpty(), Doc: "Exchange for dead letters."},
 		{Name: "dead_routing_key", Type: schema.String(), Doc: "Routing key in dead_exchange. The default is dead_queue."},
-		{Name: "dead_queue", Type: queueName(maxQueueName), Doc: "Dead-letter queue. The default is QUEUE.dead, after own_prefix."},
+		{Name: "dead_queue", Type: queueName(maxQueueName), Doc: "Dead-letter queue. The default is QUEUE.dead, or PREFIX.from.QUEUE.dead with own_prefix."},
 	}
 }
 

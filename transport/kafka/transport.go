@@ -50,7 +50,7 @@ func configKeys() []schema.Key {
 	d := Options{}.withDefaults()
 	return []schema.Key{
 		{Name: "group", Type: schema.NonEmpty(), Doc: "Consumer group. The default is the process name."},
-		{Name: "topics", List: topicNameType(), Doc: "Topics to read. queue then only names the retry and dead-letter topics."},
+		{Name: "topics", List: topicNameType(), Doc: "Topics to read. With this key, `queue` only names the retry and dead-letter topics."},
 		{Name: "topic_pattern", Type: schema.NonEmpty(), Doc: "Like topics, for all topics whose whole name matches this regular expression."},
 		{Name: "start", Type: startType(), Default: string(d.Start), Doc: "Where a group without committed offsets starts: " + startChoices + "."},
 		{Name: "declare", Type: schema.Enum("auto", "passive", "none"), Default: string(d.Declare),

@@ -44,7 +44,7 @@ func configKeys() []schema.Key {
 		{Name: "lease", Type: schema.Duration(time.Second), Default: defaults.Lease,
 			Doc: "A worker that is silent for this long counts as crashed, and its jobs are requeued."},
 		{Name: "poll", Type: schema.Duration(time.Millisecond), Default: defaults.Poll,
-			Doc: "Longest time between two looks for jobs that no notification has announced, as behind PgBouncer."},
+			Doc: "Polling interval for jobs that arrive without a notification, such as behind PgBouncer."},
 	}
 }
 

@@ -31,7 +31,7 @@ func (p *program) controlCommands() []*cobra.Command {
 	)
 	return []*cobra.Command{
 		p.withAllHosts(p.controlCommand("pause", "Stop fetching jobs and let running ones finish or yield", viaBroker, p.pause),
-			fleet.Pause, "pause through the state store, also the hosts that start later"),
+			fleet.Pause, "pause every host, including those that start later; needs a state store"),
 		p.withAllHosts(p.controlCommand("resume", "Fetch jobs again after a pause", viaBroker, p.pause),
 			fleet.Resume, "lift a pause that was made with --all-hosts"),
 		p.concurrencyCommand(),

@@ -31,8 +31,8 @@ func (p *program) withAllHosts(cmd *cobra.Command, change fleet.ChangeFunc, usag
 func (p *program) concurrencyCommand() *cobra.Command {
 	set := &cobra.Command{
 		Use:     "set N --process=NAME[,NAME…]",
-		Short:   "Set the handlers per replica on all hosts",
-		Long:    "Set the handlers per replica on all hosts.\n\nThis also applies to hosts that start later, until it is reset. No job is interrupted.",
+		Short:   "Set how many jobs each replica runs at once, on all hosts",
+		Long:    "Set how many jobs each replica runs at once, on all hosts.\n\nThis also applies to hosts that start later, until it is reset. No job is interrupted.",
 		Example: "  consumer concurrency set 4 --process=orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := strconv.Atoi(strings.Join(args, " "))

@@ -55,7 +55,7 @@ COMMAND replaces the command of a worker or exec handler. The exit code is 0 for
 	addPayloadFlag(cmd, &flags.job.payload, "{}")
 	addMetaFlag(cmd, &flags.job.meta)
 	f.StringVar(&flags.deadLetter, "dead-letter", "", "run the oldest dead letter with this `id`")
-	f.BoolVar(&flags.jobOnStdin, "job-on-stdin", false, "for a worker that reads its jobs from stdin, which then is not the terminal")
+	f.BoolVar(&flags.jobOnStdin, "job-on-stdin", false, "send the job on stdin, for a worker without a library or behind a wrapper")
 	return cmd
 }
 

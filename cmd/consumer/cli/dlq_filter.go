@@ -33,7 +33,7 @@ func (f *dlqFilter) register(cmd *cobra.Command, processNote string) {
 	flags.StringVar(&f.errorText, "error", "", "only dead letters whose error contains this text")
 	flags.StringVar(&f.id, "id", "", "only the job with this id")
 	flags.StringSliceVar(&f.ids, "ids", nil, "only the jobs with these comma-separated ids")
-	flags.BoolVar(&f.ignoreCase, "ignore-case", false, "match --type and --error in any case")
+	flags.BoolVar(&f.ignoreCase, "ignore-case", false, "ignore case in --type and --error")
 }
 
 // takeIDs takes a command's arguments as --id or --ids.

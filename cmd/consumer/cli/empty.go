@@ -12,7 +12,7 @@ func (p *program) emptyCommand() *cobra.Command {
 		Use:   "empty --process=NAME",
 		Short: "Delete the waiting jobs of a queue",
 		Long: `Delete the ready and delayed jobs of a process permanently. Running jobs and dead letters stay.
-The command shows the count and asks first. On Kafka, stop the workers of the process before.`,
+The command shows the count and asks for confirmation. On Kafka, stop the workers of the process first.`,
 		Example: "  consumer empty --process=orders --dry-run\n  consumer empty --process=orders --yes",
 		Args:    noArgs,
 	}

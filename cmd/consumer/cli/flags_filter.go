@@ -51,7 +51,7 @@ func addTypeFilterFlag(cmd *cobra.Command, jobType *string, note string) {
 func isPattern(jobType string) bool { return strings.Contains(jobType, "*") }
 
 func addSearchFlag(cmd *cobra.Command, text *string, note string) {
-	cmd.Flags().StringVar(text, "search", "", withNote("only those with this text, in any case", note))
+	cmd.Flags().StringVar(text, "search", "", withNote("only those that contain this text, ignoring case", note))
 }
 
 func addCauseFlag(cmd *cobra.Command, id *string) {
@@ -62,7 +62,7 @@ func addCauseFlag(cmd *cobra.Command, id *string) {
 const timeForms = "an age such as 1h or 7d, a date in UTC, or RFC 3339"
 
 func addSinceFlag(cmd *cobra.Command, since *timeValue, note string) {
-	cmd.Flags().Var(since, "since", withNote("only those from this time on: "+timeForms, note))
+	cmd.Flags().Var(since, "since", withNote("only those at or after this time: "+timeForms, note))
 }
 
 // timeValue is a flag for a time in the past. Without a value, at is zero.

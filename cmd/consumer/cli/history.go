@@ -20,7 +20,7 @@ func (p *program) historyCommand() *cobra.Command {
 		Use:   "history",
 		Short: "Show throughput, failures, backlog and timings over time",
 		Long: `Show what all hosts have done, by process and job type. It needs a shared state store.
-Failed counts attempts, including the last one of each dead job. JSON output has every step.`,
+The failed column counts attempts, including the last one of each dead job. JSON output has every step.`,
 		Example: `  consumer history
   consumer history --range=1w --process=orders --type=order.paid -o json`,
 		Args: noArgs,

@@ -30,7 +30,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: c.name + " [ID...]", Short: c.short,
 		Long: c.short + ".\n\nListed ids are changed at once. With a filter, the command shows the count and asks first.\n" +
-			"A * in --type is a pattern only if the command can ask: with --yes or without a terminal it stands for itself.\n" + jobTimesHelp,
+			"A * in --type is a wildcard only if you confirm at a terminal. With --yes or in a script, it is a literal *.\n" + jobTimesHelp,
 		Example: fmt.Sprintf("  consumer jobs %s close-order-7\n  consumer jobs %[1]s --process=orders --state=retrying --dry-run", c.name),
 	}
 	var filter jobFilter

@@ -112,7 +112,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 	root.SetFlagErrorFunc(flagError)
 	flags := root.PersistentFlags()
 	flags.StringVar(&p.configPath, "config", "", "config file (default $CONSUMER_CONFIG, else ./consumer.yaml)")
-	flags.StringVar(&p.appConfig, "app-config", "", "command that prints the config to which the file adds, as a JSON list; - reads it from stdin")
+	flags.StringVar(&p.appConfig, "app-config", "", "command, as a JSON list, that prints a base config for the config file to extend; - reads that config from stdin")
 	flags.StringVar(&p.logFormat, "log-format", "auto", "json, text, or auto: json unless stderr is a terminal")
 	flags.StringVar(&p.logLevel, "log-level", "info", "debug, info, warn or error; at a terminal, only run and serve log unless this or --log-format is given")
 

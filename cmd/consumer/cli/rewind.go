@@ -21,9 +21,9 @@ type rewound struct {
 func (p *program) rewindCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rewind --process=NAME --to=TIME",
-		Short: "Run the Kafka records from a time on again",
-		Long: `Make the finished records of a process from a time on run again, also with idempotency.
-The command shows their number and asks first. Stop the workers of the process before.`,
+		Short: "Run Kafka records again, starting at a given time",
+		Long: `Run the finished Kafka records of a process again, starting at --to. Idempotency does not skip them.
+The command shows their number and asks for confirmation. Stop the workers of the process first.`,
 		Example: "  consumer rewind --process=events --to=2h --dry-run\n  consumer rewind --process=events --to=2026-07-12T15:30:00Z",
 		Args:    noArgs,
 	}

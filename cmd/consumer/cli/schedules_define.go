@@ -25,9 +25,9 @@ type scheduleFlags struct {
 func addScheduleFlags(cmd *cobra.Command) *scheduleFlags {
 	s, f := &scheduleFlags{cmd: cmd}, cmd.Flags()
 	f.StringVar(&s.entry.Cron, "cron", "", "five cron fields, six with leading seconds, or a shortcut such as @daily")
-	f.StringVar(&s.entry.Timezone, "timezone", "", "IANA time zone of --cron; a new schedule has UTC")
+	f.StringVar(&s.entry.Timezone, "timezone", "", "IANA time zone of --cron; a new schedule defaults to UTC")
 	durationVar(f, &s.entry.Every, "every", 0, "interval in whole seconds, instead of --cron")
-	f.StringVar((*string)(&s.entry.Missed), "missed", "", "ticks to publish when over a minute late: latest, all or skip; a new schedule has latest")
+	f.StringVar((*string)(&s.entry.Missed), "missed", "", "ticks to publish when over a minute late: latest, all or skip; a new schedule defaults to latest")
 	addProcessFlag(cmd, &s.entry.Process, "its queue gets the jobs")
 	addJobTypeFlag(cmd, &s.entry.Type)
 	addPayloadFlag(cmd, &s.payload, "")

@@ -22,9 +22,9 @@ func (p *program) statsCommand() *cobra.Command {
 		Use:   "stats",
 		Short: "Count ready, delayed, running and dead jobs",
 		Long: `Count the jobs of each process. A dash means that the number is unknown. Delayed jobs include
-retrying ones. Running counts the handlers that run on live hosts. In flight are all jobs that workers
+retrying ones. Running counts the handlers that run on live hosts. In flight counts all jobs that workers
 have taken: running, prefetched, waiting for a limit, or left by a lost host.
-Waiting are those of the ready and in-flight jobs that a limit or circuit breaker holds back.
+Waiting counts the ready and in-flight jobs that a limit or circuit breaker holds back.
 Rates and times cover the last seconds, on all hosts if the scope is fleet.
 Below the table are the Redis and PostgreSQL queues that have jobs but no process.`,
 		Example: `  consumer stats

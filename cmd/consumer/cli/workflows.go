@@ -55,10 +55,10 @@ func (p *program) oneWorkflowID(cmd *cobra.Command, args []string) error {
 func (p *program) workflowsCancelCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cancel ID", Short: "Cancel a running workflow",
-		Long:    "Cancel a workflow's queued and running steps. Its always and failed steps then run.",
+		Long:    "Cancel a workflow's queued and running steps. Its cleanup steps (when: always or failed) then run.",
 		Example: "  consumer workflows cancel video-7",
 	}
-	force := cmd.Flags().Bool("force", false, "also cancel the always and failed steps, and do not wait for running handlers")
+	force := cmd.Flags().Bool("force", false, "also cancel the cleanup steps, and do not wait for running handlers")
 	return p.changingWorkflow(cmd, func(w *workflow.Workflows, ctx context.Context, id string) error { return w.Cancel(ctx, id, *force) })
 }
 
@@ -69,7 +69,7 @@ func (p *program) workflowsRetryCommand() *cobra.Command {
 	}
 	var opts workflow.RetryOptions
 	f := cmd.Flags()
-	f.BoolVar(&opts.RepeatCleanup, "repeat-cleanup", false, "let the always and failed steps that have already run do so again")
+	f.BoolVar(&opts.RepeatCleanup, "repeat-cleanup", false, "also repeat the cleanup steps (when: always or failed) that have already run")
 	addProcessFlag(cmd, &opts.Process, "it gets the unfinished steps of --old-process")
 	f.StringVar(&opts.OldProcess, "old-process", "", "the process that --process replaces (default: the one that the workflow is stalled on)")
 	return p.changingWorkflow(cmd, func(w *workflow.Workflows, ctx context.Context, id string) error { return w.RetryWith(ctx, id, opts) })

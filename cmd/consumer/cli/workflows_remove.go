@@ -32,7 +32,7 @@ func (p *program) workflowsRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rm {ID... | --state=STATE | --where=FIELD=VALUE}", Aliases: []string{"remove"}, Short: "Delete workflows, with their results and the jobs of their steps",
 		Long: "Delete workflows, with their results and the jobs of their steps.\n\nListed ids are deleted at once. With a filter, the command shows the count and asks first.\n" +
-			"Only --where takes running workflows too. It cancels them without their cleanup steps.",
+			"Only --where also selects running workflows. It cancels them without their cleanup steps.",
 		Example: "  consumer workflows rm video-7\n  consumer workflows rm --state=succeeded --older-than=1h --yes",
 	}
 	var flags workflowRemovalFlags

@@ -18,7 +18,7 @@ func (p *program) workflowsSignalCommand() *cobra.Command {
 		Short: "Approve or reject a step that waits for a signal",
 		Long: `End the wait of a signal step. The step succeeds, or with --reject it fails.
 
-A step whose needs have not ended keeps the signal. Repeating a signal changes
+An early signal is kept until the step starts to wait. Repeating a signal changes
 nothing. If the wait has ended in another way, the exit code is 1.`,
 		Example: "  consumer workflows signal order-7 approve --result='{\"discount\": 5}'\n  consumer workflows signal order-7 approve --reject='too expensive'",
 	}
