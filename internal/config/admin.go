@@ -50,7 +50,12 @@ func (l *loader) loadAdmin() {
 	admin := &Admin{Listen: get[string](s, "listen"), Token: get[string](s, "token"), ReadOnly: get[bool](s, "read_only")}
 	warnOfShortToken(s)
 	admin.Tokens = loadTokens(s.at("tokens"), admin.Token)
-	host, _, _ := net.SplitHostPort(admin.Listen)
+	host, port, _ := net.SplitHostPort(admin.Listen)
+	// Nobody has asked for this server, and through it any local program could make the application run a job.
+	isUnasked := l.opts.Application != nil && port == "0"
+	if isUnasked && !admin.HasToken() && !s.has("read_only") {
+		admin.ReadOnly = true
+	}
 	if admin.Token == "" && !s.isInvalid("token") && !s.isInvalid("tokens") && len(admin.Tokens) == 0 && host != "localhost" && !net.ParseIP(host).IsLoopback() {
 		s.errorf("listen", "is not a loopback address, so admin.token must be set; set it or listen on 127.0.0.1")
 	}
