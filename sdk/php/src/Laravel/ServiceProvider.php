@@ -40,7 +40,9 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
 
     public function boot(): void
     {
-        $this->commands([RunCommand::class, OperatorCommand::class, ConfigCommand::class, WorkCommand::class]);
+        $this->commands([
+            RunCommand::class, OperatorCommand::class, MoveCommand::class, ConfigCommand::class, WorkCommand::class,
+        ]);
         $events = $this->app->make('events');
         $events->listen(CommandStarting::class, [DeadLetters::class, 'commandStarting']);
         $events->listen(JobRetryRequested::class, [DeadLetters::class, 'retryRequested']);

@@ -14,9 +14,11 @@ use Illuminate\Contracts\Queue\Queue as QueueContract;
 final class WorkLoop
 {
     private const CHECK_INTERVAL_S = 1;
+    private const STOCK_CHECK_INTERVAL_S = 300;
 
     private readonly float $startedAt;
     private float $checkedAt = -INF;
+    private float $stockCheckedAt = -INF;
     private ?float $emptySince = null;
     private int $jobs = 0;
     private bool $hasRetired = false;
@@ -77,6 +79,7 @@ final class WorkLoop
             $paused = $this->worker->pausedAmong($this->options->connection, $this->options->queues);
             $this->channel->send(['pause' => array_map(HostConfig::processOf(...), $paused)]);
             $this->checkLimits();
+            $this->checkStockQueues();
             if ($isIdle) {
                 $this->worker->announceIdle($this->options->connection, $this->options->queues);
                 $this->stopIfEmpty(array_diff($this->options->queues, $paused));
@@ -84,6 +87,18 @@ final class WorkLoop
         } catch (\Throwable $error) {
             $this->retire('the checks between jobs failed');
             $this->worker->report($error);
+        }
+    }
+
+    /** Jobs reach Laravel's own queues also after the switch, through onConnection() or queue:retry. */
+    private function checkStockQueues(): void
+    {
+        if (self::now() - $this->stockCheckedAt < self::STOCK_CHECK_INTERVAL_S) {
+            return;
+        }
+        $this->stockCheckedAt = self::now();
+        foreach (StockQueue::warnings(app(), $this->options->queues) as $warning) {
+            $this->channel->send(['output' => $warning, 'level' => 'warn']);
         }
     }
 
