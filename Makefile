@@ -24,7 +24,7 @@ build: ## build the stock binary as bin/consumer
 	$(GO) build -o $(BIN) ./cmd/consumer
 
 .PHONY: dist
-dist: ## build release archives for Linux, macOS and Windows in dist/
+dist: ## build archives and packages for Linux, macOS and Windows in dist/; narrow it with TARGETS=linux_amd64
 	@scripts/dist.sh
 
 .PHONY: test-short

@@ -170,10 +170,9 @@ func (p *project) start(arguments string) *e2e.Program {
 func (p *project) install(connection string) {
 	root, err := e2e.Root()
 	p.must(err)
-	library := filepath.Join(p.root, "library")
-	p.must(os.CopyFS(library, os.DirFS(filepath.Join(root, "sdk/php"))))
-	p.run("composer config repositories.consumer path " + library)
-	p.run("COMPOSER_MIRROR_PATH_REPOS=1 composer require --no-interaction --no-audit goconsumer/consumer")
+	p.run(`composer archive --no-interaction --format=tar --dir="$PWD/packages" --working-dir=` + filepath.Join(root, "sdk/php"))
+	p.run("composer config repositories.consumer artifact packages")
+	p.run("composer require --no-interaction --no-audit goconsumer/consumer")
 	// Laravel's Composer script does this.
 	p.run("php artisan package:discover")
 	p.write(".env", p.read(".env")+"QUEUE_CONNECTION="+connection+"\n")

@@ -26,10 +26,10 @@ func readYAML[T any](t *testing.T, file, query string) (value T) {
 }
 
 func TestArchiveHasEveryFileThatItsManualLinksTo(t *testing.T) {
-	files := readYAML[[]string](t, ".goreleaser.yaml", "$.archives[0].files")
+	files := strings.Fields(read(t, "scripts/archive.txt"))
 	for _, file := range files {
 		if found, _ := filepath.Glob(root + file); len(found) == 0 {
-			t.Errorf(".goreleaser.yaml lists %s, which does not exist", file)
+			t.Errorf("scripts/archive.txt lists %s, which does not exist", file)
 		}
 	}
 	packed := func(name string) bool {
@@ -38,7 +38,7 @@ func TestArchiveHasEveryFileThatItsManualLinksTo(t *testing.T) {
 	for _, page := range markdownFiles(t) {
 		for _, target := range localLinks(t, page) {
 			if file, _, _ := strings.Cut(target, "#"); file != "" && packed(page) && !packed(path.Join(path.Dir(page), file)) {
-				t.Errorf("%s links to %s: add it to .goreleaser.yaml", page, file)
+				t.Errorf("%s links to %s: add it to scripts/archive.txt", page, file)
 			}
 		}
 	}

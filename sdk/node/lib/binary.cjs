@@ -1,9 +1,56 @@
 // Finds the program consumer.
 "use strict";
+const { spawnSync } = require("node:child_process");
+const { readFileSync, realpathSync, statSync } = require("node:fs");
+const { basename, delimiter, join } = require("node:path");
 
-/** @returns {string} what to pass to spawn */
+const program = process.platform === "win32" ? "consumer.exe" : "consumer";
+const platformPackage = `goconsumer-${process.platform}-${process.arch}`;
+
+/** @returns {string} the path of the program in this platform's package, or else in PATH */
 function findBinary() {
-  return "consumer";
+  const path = packaged() ?? inPath();
+  if (!path) throw new Error(`the program consumer is not in PATH: add it there, or install the package ${platformPackage}`);
+  warnIfOlder(path);
+  return path;
+}
+
+function packaged() {
+  try {
+    return require.resolve(`${platformPackage}/${program}`);
+  } catch {
+    return undefined;
+  }
+}
+
+function inPath() {
+  const directories = (process.env.PATH ?? "").split(delimiter).filter(Boolean);
+  return directories.map((directory) => join(directory, program)).find(isProgram);
+}
+
+/**
+ * Package managers put this library's launcher into PATH under the same name.
+ * @param {string} path
+ */
+function isProgram(path) {
+  try {
+    const isLauncher = path.includes(join("node_modules", ".bin")) || basename(realpathSync(path)) === "consumer.cjs";
+    return !isLauncher && statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * A newer program keeps all that this library needs. A build from source has no release number.
+ * @param {string} path
+ */
+function warnIfOlder(path) {
+  const own = JSON.parse(readFileSync(join(__dirname, "../package.json"), "utf8")).version;
+  const found = spawnSync(path, ["version"], { encoding: "utf8" }).stdout?.match(/^consumer v?(\d+\.\d+\.\d+) /)?.[1];
+  if (found && found.localeCompare(own.replace(/-.*/, ""), "en", { numeric: true }) < 0) {
+    process.emitWarning(`${path} has version ${found}, but this library needs ${own} or later`);
+  }
 }
 
 exports.findBinary = findBinary;

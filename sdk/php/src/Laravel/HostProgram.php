@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace GoConsumer\Laravel;
 
+use GoConsumer\Binary;
 use GoConsumer\Json;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Support\Env;
@@ -66,6 +67,7 @@ final class HostProgram
             throw new SetupError('This command needs the PHP extension pcntl.');
         }
         $command = $this->command($connection, $configOptions, $arguments);
+        Binary::warnIfOlder($command[0]);
         $this->disconnect();
         chdir($this->directory);
         @pcntl_exec($command[0], array_slice($command, 1), ['PWD' => $this->directory] + self::outerEnvironment());

@@ -1,0 +1,24 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer;
+
+/** @internal Checks the program consumer. */
+final class Binary
+{
+    /** A newer program keeps all that this library needs. A build from source has no release number. */
+    public static function warnIfOlder(string $path): void
+    {
+        $own = json_decode(file_get_contents(__DIR__ . '/../composer.json'))->version;
+        $process = @proc_open([$path, 'version'], [1 => ['pipe', 'w']], $pipes);
+        if ($process === false) {
+            return;
+        }
+        $hasNumber = preg_match('/^consumer v?(\d+\.\d+\.\d+) /', stream_get_contents($pipes[1]), $found);
+        proc_close($process);
+        if ($hasNumber && version_compare($found[1], $own, '<')) {
+            fwrite(STDERR, "warning: $path has version $found[1], but this library needs $own or later\n");
+        }
+    }
+}
