@@ -83,6 +83,10 @@ func (d *deployment) urlOf(s server) string {
 func (d *deployment) writeConfig() {
 	self, err := os.Executable()
 	must(d.T, err)
+	workers := fmt.Sprintf("command: [%q, %q, %q]", self, residentArgument, d.reportFile)
+	if d.attachesWorkers() {
+		workers = `socket: "${` + socketVariable + `:-unused}"`
+	}
 	processes := d.config(fmt.Sprintf("redis: {lease: %s, delay_poll: 100ms, sweep: 500ms}", shortLease), "dead_letter: {driver: sql, database: main}",
 		"accept: [priority]")
 	edits := strings.NewReplacer(d.Broker.URL(), d.urlOf(broker), "session_timeout: 2s", fmt.Sprint("session_timeout: ", shortLease))
@@ -93,8 +97,8 @@ tracking: {transport: records, on_outage: %s}
 state: {transport: keys}
 databases: {main: {url: %q}}
 outbox: {database: main}
-handlers: {pooled: {worker: {command: [%q, %q, %q], count: %d}}}
-`, d.urlOf(trackingStore), d.urlOf(stateStore), d.onOutage, d.db.URL, self, residentArgument, d.reportFile, poolSize))
+handlers: {pooled: {worker: {%s, count: %d}}}
+`, d.urlOf(trackingStore), d.urlOf(stateStore), d.onOutage, d.db.URL, workers, poolSize))
 }
 
 func (d *deployment) start() *e2e.Program {

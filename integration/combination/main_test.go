@@ -1,7 +1,6 @@
 package combination
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -50,6 +49,9 @@ func sqlOptions() databases.Options {
 func runHost(configFile string, send func(report)) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+	if err := listenAsApplication(ctx, send); err != nil {
+		return err
+	}
 	cfg, err := config.Load(configFile, config.Options{Transports: all.Transports()})
 	if err != nil {
 		return err
@@ -79,28 +81,6 @@ func runHost(configFile string, send func(report)) error {
 		return err
 	}
 	return runner.Run(ctx)
-}
-
-func serveResident(send func(report)) error {
-	hostID, input := os.Getppid(), bufio.NewScanner(os.Stdin)
-	for input.Scan() {
-		job, err := core.Decode(input.Bytes())
-		if err != nil {
-			return err
-		}
-		ctx := core.WithForegroundCheckpoint(context.Background(), job.Checkpoint())
-		reply := map[string]any{"jobId": job.ID}
-		reply["status"] = handle(ctx, job, run{Host: hostID, IsResident: true}, runsTo(send))
-		reply["skip"] = scriptOf(job).Skips
-		if scriptOf(job).Saves {
-			reply["checkpoint"] = core.WithCurrentCheckpoint(ctx, job).Checkpoint().Value
-		}
-		err = json.NewEncoder(os.Stdout).Encode(reply)
-		if err != nil {
-			return err
-		}
-	}
-	return input.Err()
 }
 
 // reportTo returns a function that appends to a file. The program exits if that fails.

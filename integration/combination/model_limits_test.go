@@ -30,11 +30,21 @@ func (m model) rateHolds() {
 		slices.SortFunc(bucket, func(a, b *run) int { return m.admittedAt(a).Compare(m.admittedAt(b)) })
 		var early time.Duration
 		for i, first := range bucket {
-			needed := time.Duration(len(bucket)-i-m.burst) * time.Second / time.Duration(m.rate)
+			needed := m.timeFor(len(bucket) - i)
 			early = max(early, needed-r.Start.Sub(m.admittedAt(first)))
 		}
 		m.expectUnless(reason, r.publish, early <= tolerance, "%s started at %s, %s before the rate allows it", r.publish, m.clock(r.Start), early)
 	}
+}
+
+// timeFor returns the shortest time in which the rate limit allows a number of starts.
+func (s settings) timeFor(starts int) time.Duration {
+	if s.hasFixedWindow() {
+		// The starts may fill the end of one window and the beginning of another.
+		windows := (starts + s.rate - 1) / s.rate
+		return time.Duration(windows-2) * time.Second
+	}
+	return time.Duration(starts-s.burst) * time.Second / time.Duration(s.rate)
 }
 
 func (m model) concurrencyHolds() {

@@ -76,6 +76,13 @@ const (
 
 func (s settings) tracked() bool { return s.onOutage != "" }
 
+// hasFixedWindow and attachesWorkers follow from other settings, so that they change no scenario's steps.
+func (s settings) hasFixedWindow() bool {
+	return s.rate > 0 && !s.byTenant && s.burst == 2 && s.hosts == 2
+}
+
+func (s settings) attachesWorkers() bool { return s.burst == 1 }
+
 type action string
 
 const (
@@ -299,7 +306,9 @@ func (s settings) config(extra ...string) string {
 	if s.idempotency {
 		lines = append(lines, "idempotency: {ttl: 24h}")
 	}
-	if by := ""; s.rate > 0 {
+	if s.hasFixedWindow() {
+		lines = append(lines, fmt.Sprintf("rate_limit: {limit: %d, fixed_window: true}", s.rate))
+	} else if by := ""; s.rate > 0 {
 		if s.byTenant {
 			by = ", by: meta.tenantId"
 		}

@@ -16,6 +16,14 @@ func costMutants() []mutant {
 			old: "sub.caps.FullReceives && !sub.isKeyed", new: "!sub.isKeyed",
 		},
 		{
+			bug: "standby: a busy pool keeps its jobs", file: "core/admitter_standby.go", pkg: "./core", test: "TestHostWithABusyPoolLeavesItsJobsToOthers",
+			old: ">= maxWorkerWait", new: ">= maxWait",
+		},
+		{
+			bug: "standby: each free worker fetches for all slots", file: "core/budget.go", pkg: "./core", test: "TestHostWithABusyPoolFetchesOneJobForEachFreeWorker",
+			old: "min(room, l.demand)", new: "room * min(l.demand, 1)",
+		},
+		{
 			bug: "pacing: a step is paced", file: "core/engine_routes.go", pkg: "./core", test: "TestJobsThatOthersWaitForAreNotPaced",
 			old: "t.ordered || e.stages.commits(t)", new: "t.ordered",
 		},
