@@ -73,8 +73,9 @@ func TestRepeatedOutagesLeaveAnOrderIntact(t *testing.T) {
 	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		p := newLinkedProject(t, b, "queue")
-		first := p.Publish(`--payload={"ms":8000}`, withKey(0))
-		second := p.Publish(withKey(0))
+		// One command publishes both, because the first job could end while a second command starts.
+		ids := strings.Fields(p.Command("publish", "--process=play", "--type=play.job", "--count=2", `--payload={"ms":8000}`, withKey(0)))
+		first, second := ids[0], ids[1]
 		p.passOn(3) // on RabbitMQ, a host excuses one of the first two by itself
 		p.AwaitSuccess(time.Minute, first, second)
 		if !slices.Equal(slices.Compact(p.starts()), []string{first, second}) {
