@@ -1,4 +1,4 @@
-// Package sdk embeds the PHP, Python and Node libraries, which `consumer init` copies
+// Package sdk, only for this project, embeds the PHP, Python and Node libraries, which `consumer init` copies
 // into new projects. Go programs use the module's root package instead.
 package sdk
 

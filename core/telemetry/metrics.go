@@ -65,7 +65,7 @@ func NewMetrics() *Metrics {
 	m.deadLetterOverflow = m.counter("dead_letter_overflow_total", "Dead letters dropped by on_full: drop_oldest.")
 	m.priorityIgnored = m.counter("priority_ignored_total", "Jobs with a priority on a process that ignores it.")
 	m.published = m.counter("published_total", "Jobs stored by this host's publishers.")
-	m.prefetchRequeued = m.counter("prefetch_requeued_total", "Prefetched jobs requeued because no slot became free.")
+	m.prefetchRequeued = m.counter("prefetch_requeued_total", "Fetched jobs requeued because they could not start soon.")
 	m.skipped = m.counter("jobs_skipped_total", "Jobs discarded because they have no handler.")
 	m.risks = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "broker_risks", Help: "Broker settings that can lose or strand jobs; the broker.risk log lines name them.",

@@ -1,4 +1,4 @@
-// Package celery reads the tasks of Celery's protocol 2, from RabbitMQ and Redis.
+// Package celery, for applications, reads the tasks of Celery's protocol 2, from RabbitMQ and Redis.
 //
 // A job has the task's name and id, and the payload {"args": […], "kwargs": {…}}. eta, expires and the
 // time limit become its delay, deadline and timeout. No result is stored, and no other task is started,

@@ -347,7 +347,7 @@ func TestLaravelConnectionsBecomeURLs(t *testing.T) {
 	} {
 		output, err := exec.CommandContext(t.Context(), "php", "-r", code, config).CombinedOutput()
 		isError := strings.HasPrefix(want, "The ") && strings.HasPrefix(string(output), want)
-		if err != nil || string(output) != want && !isError {
+		if err != nil || (string(output) != want && !isError) {
 			t.Errorf("%s: %v: got %q, want %q", config, err, output, want)
 		}
 	}

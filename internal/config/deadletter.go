@@ -19,7 +19,7 @@ func deadLetterKey() schema.Key {
 		{Name: "database", Type: schema.Name(), Doc: "Entry of databases for the sql driver."},
 		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]*$`, "must not contain braces or spaces"), Default: d.Prefix,
 			Env: "JOB_DLQ_REDIS_PREFIX", Doc: "Prefix of the Redis list."},
-		{Name: "max_len", Type: schema.Int(0, math.MaxInt), Default: int(d.MaxLen), Doc: "Capacity of the Redis list. 0 means unlimited."},
+		{Name: "max_len", Type: schema.Int(0, math.MaxInt), Default: int(d.MaxLen), Doc: "Most dead letters that Redis or PostgreSQL keeps. 0 means unlimited."},
 		{Name: "on_full", Type: schema.Enum("stop", "drop_oldest"), Default: string(d.OnFull), Doc: "What happens when the list is full. With `stop`, the failed job stays at the broker."},
 	}}
 }
