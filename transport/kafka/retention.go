@@ -24,7 +24,7 @@ func (d *Driver) DescribeRetention(ctx context.Context, b core.Binding) (string,
 		}
 		return err
 	})
-	places = append(places, "in the retry and dead-letter topics until they and all earlier records there are finished")
+	places = append(places, "in the retry topics until they and all earlier records there are finished", "in the dead-letter topic until you delete its records")
 	return "Kafka keeps the messages " + strings.Join(places, ", and "), err
 }
 
