@@ -96,6 +96,7 @@ var otherKeys = map[string]any{
 	"processes.handlers":                "a process with handlers of its own is a Worker of its own",
 	"processes.cancel_notices":          "it serves frameworks with locks of their own; a cancellation frees the unique key of a Go job",
 	"processes.rate_limit.fixed_window": "it serves the limiter of BullMQ, and a further field would break programs that list those of RateLimit",
+	"processes.library":                 "it names a library of another language that reads the queue",
 	"processes.enabled":                 Consume,
 	"processes.transport":               NewWorker,
 	"processes.queue":                   NewWorker,

@@ -12,7 +12,7 @@ func TestLaravelFindsTheOldestJobOfAKeyedPostgresQueue(t *testing.T) {
 	withView := shop.post("/oldest/keyed")
 	shop.db.Exec("DROP VIEW consumer_queued_jobs")
 	withoutView := shop.post("/oldest/keyed")
-	if withView != "[1]" || withoutView != "[2]" {
-		t.Errorf("got %s with the view and %s before its migration, want [1] and [2]", withView, withoutView)
+	if withView != "[1]" || withoutView != "[1]" {
+		t.Errorf("got %s with the view and %s before its migration, want [1]", withView, withoutView)
 	}
 }

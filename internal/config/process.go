@@ -32,7 +32,8 @@ type Process struct {
 	// DeadDatabase stores the dead letters if their driver is DeadSQL.
 	DeadDatabase Database
 
-	CancelNotices bool `json:",omitempty"`
+	CancelNotices bool   `json:",omitempty"`
+	Library       string `json:",omitempty"`
 
 	BacklogWarning time.Duration `json:"-"` // 0 = never; left out of the fingerprint, as Traits is
 
@@ -120,6 +121,7 @@ func (p *Process) loadSpec(s section) {
 	p.LogSuccess = get[bool](s, "log_success")
 	p.BacklogWarning = get[time.Duration](s, "backlog_warning")
 	p.CancelNotices = get[bool](s, "cancel_notices")
+	p.Library = get[string](s, "library")
 	p.Accept = getStrings(s, "accept")
 	p.Isolation = processes.Isolation(get[string](s, "isolation"))
 	p.MemoryLimit = int64(get[int](s, "memory_limit"))

@@ -57,6 +57,7 @@ func policyKeys() []schema.Key {
 		{Name: "log_success", Type: schema.Bool(), Default: d.LogSuccess, Doc: "Log successful jobs at info level instead of debug."},
 		{Name: "backlog_warning", Type: schema.Duration(0), Default: DefaultBacklogWarning, Doc: "How long a job may wait to start before `consumer status` and the dashboard report it. 0s means never."},
 		{Name: "cancel_notices", Type: schema.Bool(), Default: false, Doc: "Publish a job of type consumer.cancelled for each waiting job that is cancelled. Needs tracking."},
+		{Name: "library", Type: schema.Enum("laravel", "nestjs"), Doc: "The library that counts and lists the jobs of the queue. Operators' commands keep its answers true. A derived config sets it."},
 		{Name: "accept", List: schema.Enum("delay", "priority", "order", "retention"), Doc: "Guarantees that the transport may weaken."},
 		retryKey(),
 		retryTypesKey(),

@@ -60,6 +60,8 @@ type bulk struct {
 	// pending has the other jobs that are selected and not changed yet.
 	pending []tracking.Ref
 	erasure *erasure
+	// withdrawn has the cancelled and replaced jobs that share one pass over their queues.
+	withdrawn *libraryJobs
 }
 
 // Apply retries, cancels or removes the selected jobs, oldest first. If ctx ends, it finishes its
@@ -144,6 +146,8 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 }
 
 func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
+	b.withdrawn = newLibraryJobs(b.service, b.Tracker)
+	defer b.withdrawn.eraseStale(ctx)
 	err := b.each(ctx, s, func(refs []tracking.Ref) error {
 		var blocking []tracking.Ref
 		for _, ref := range refs {
@@ -203,12 +207,26 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 			return errs
 		})
 		err = cmp.Or(brokerErr, err)
+		b.noteWithdrawn(ctx, refs, errs)
 	case ActionCancel:
 		errs, err = b.CancelAll(ctx, refs)
+		err = cmp.Or(err, newLibraryJobs(b.service, b.Tracker, refs...).cancelRecords(ctx))
+		b.noteWithdrawn(ctx, refs, errs)
 	case ActionRemove:
 		errs, err = b.erasure.remove(ctx, b.Tracker, refs)
 	}
 	return b.tally(refs, errs, err)
+}
+
+func (b *bulk) noteWithdrawn(ctx context.Context, refs []tracking.Ref, errs []error) {
+	for i, ref := range refs {
+		if errs[i] == nil && !ref.State.Finished() {
+			b.withdrawn.add(ref)
+		}
+	}
+	if b.withdrawn.size >= deadRound {
+		b.withdrawn.eraseStale(ctx)
+	}
 }
 
 // tally adds the result of each job to the report. It returns err, which is the error of the whole batch.

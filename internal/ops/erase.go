@@ -43,6 +43,9 @@ func newErasure(s *host.Service) *erasure {
 func (e *erasure) remove(ctx context.Context, tracker *tracking.Tracker, refs []tracking.Ref) ([]error, error) {
 	failAll := func(err error) ([]error, error) { return slices.Repeat([]error{err}, len(refs)), err }
 	removal, err := tracker.BeginRemoval(ctx, refs)
+	if err == nil {
+		err = newLibraryJobs(e.service, tracker, refs...).cancelRecords(ctx)
+	}
 	if err != nil {
 		return failAll(err)
 	}
@@ -65,7 +68,18 @@ func (e *erasure) remove(ctx context.Context, tracker *tracking.Tracker, refs []
 	for _, ref := range refs {
 		e.noteRemoved(ref)
 	}
-	return removal.Finish(ctx, cleared...)
+	errs, err := removal.Finish(ctx, cleared...)
+	removed := newLibraryJobs(e.service, tracker)
+	for i, ref := range refs {
+		if errs[i] == nil {
+			removed.add(ref)
+		}
+	}
+	libraryErr := removed.deleteRecords(ctx)
+	if libraryErr != nil {
+		return failAll(libraryErr)
+	}
+	return errs, err
 }
 
 // isOutOfReach reports whether this program lacks the config or the permission for a call, so that a repeat

@@ -33,13 +33,27 @@ func (j *Jobs) Resolve(ctx context.Context, id string) (tracking.Job, error) {
 // Cancel is Tracker.Cancel.
 func (j *Jobs) Cancel(ctx context.Context, id string) error {
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
-	return j.Tracker.Cancel(ctx, id)
+	err := j.Tracker.Cancel(ctx, id)
+	if err != nil {
+		return err
+	}
+	return j.showCancellation(ctx, id)
 }
 
 // Republish is Tracker.Republish.
 func (j *Jobs) Republish(ctx context.Context, id string, publish func(context.Context, tracking.Job, *core.Job) error) error {
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
-	return unlessResumed(j.Tracker.Republish(ctx, id, publish))
+	replaced := newLibraryJobs(j.service, j.Tracker)
+	err := j.Tracker.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
+		if !current.State.Finished() {
+			replaced.add(tracking.Ref{ID: id, Process: current.Process})
+		}
+		return publish(ctx, current, next)
+	})
+	if err == nil {
+		replaced.eraseStale(ctx)
+	}
+	return unlessResumed(err)
 }
 
 // Logs is Tracker.Logs.

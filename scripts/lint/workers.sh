@@ -77,6 +77,7 @@ cp -r sdk/node "$project/nest/library"
 check_js --declaration --emitDeclarationOnly --outDir "$project/types" "$project"/nest/library/{index.js,lib/nestjs/index.js}
 cp sdk/node/lib/nestjs/worker-host.d.cts "$project/types/lib/nestjs"
 # These files are not exported.
+rm "$project"/types/lib/redis-layout.d.cts
 rm "$project"/types/lib/{batch,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,signal,termination,trial}.d.cts
 rm "$project"/types/lib/nestjs/{host-config,timers,unsupported}.d.cts
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
@@ -105,6 +106,7 @@ done
 	biome lint --error-on-warnings --skip=style/useImportType src)
 cp -r "$nest/app" "$nest/module" "$project/nest"
 (cd "$project/nest" && cp ../examples/nestjs/source/biome.json . && biome lint --error-on-warnings --skip=style/useImportType app/src module)
+biome lint --error-on-warnings "$nest"/operator/*.js
 biome lint --error-on-warnings integration/upgrade/testdata/nestjs/app.cjs
 
 bullmq=$(scripts/bullmq.sh)

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/deadlist"
+	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
@@ -107,9 +108,11 @@ func (l *DeadLetters) storeChunk(ctx context.Context, records []*core.DeadRecord
 		return slices.Repeat([]error{l.q.WrapSetup("store dead letters in "+k.Dead, err)}, len(records))
 	}
 	reply, errs := script.ParseReply(result.([]any)), make([]error, len(records))
+	var stored []*core.DeadRecord
 	for i := range errs {
 		switch reply.Codes[i] {
 		case script.OK:
+			stored = append(stored, records[i])
 		case script.DeadFull:
 			errs[i] = core.ErrDeadLettersFull
 		default:
@@ -118,6 +121,10 @@ func (l *DeadLetters) storeChunk(ctx context.Context, records []*core.DeadRecord
 	}
 	if len(reply.Dropped) > 0 {
 		l.dropped(len(reply.Dropped), reply.Dropped)
+	}
+	err = library.AddFailed(ctx, l.q, stored)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(records))
 	}
 	return errs
 }

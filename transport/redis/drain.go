@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/claim"
 	"github.com/goconsumer/consumer/transport/redis/internal/deadlist"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
+	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
@@ -82,6 +83,15 @@ type drain struct {
 	others int
 }
 
+// handOver stores a batch, and deletes a library's records of it. The messages leave last, because one without a
+// record still runs, whereas a record without a message keeps its id from being added.
+func (d *drain) handOver(ctx context.Context, jobs []transport.StoredJob) error {
+	refusal := d.store(jobs)
+	bodyOf := func(job transport.StoredJob) []byte { return job.Body }
+	err := library.Forget(context.WithoutCancel(ctx), d.queue, transport.StoredOf(jobs, refusal), bodyOf)
+	return cmp.Or(err, refusal)
+}
+
 // requeueAbandoned requeues the batch of an earlier drain without waiting for its lease,
 // which stops that drain if it still runs, and the jobs of crashed workers.
 func (d *drain) requeueAbandoned(ctx context.Context) error {
@@ -113,7 +123,7 @@ func (d *drain) ready(ctx context.Context, limit int) (int, error) {
 		jobs[i].Returned = job.Found.N > 0
 		batch[i] = core.Settlement{D: job, Verdict: core.VerdictDone}
 	}
-	refusal := d.store(jobs)
+	refusal := d.handOver(ctx, jobs)
 	batch = transport.StoredOf(batch, refusal)
 	if len(batch) == 0 {
 		return 0, refusal
@@ -170,7 +180,7 @@ func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error)
 		size += len(jobs[i].Body)
 	}
 	d.nextPageSize = min(deadlist.NextPageSize(len(jobs), size), script.MaxBatch)
-	refusal := d.store(jobs)
+	refusal := d.handOver(ctx, jobs)
 	members = transport.StoredOf(members, refusal)
 	if len(members) == 0 {
 		return 0, refusal

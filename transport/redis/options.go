@@ -59,6 +59,8 @@ type Options struct {
 	TLS *tls.Config
 	// WaitReplicas is how many replicas must acknowledge each publish and settlement; default 0.
 	WaitReplicas int
+	// Records makes publishes, drains and dead letters update the records that the NestJS module keeps of the jobs.
+	Records bool `json:",omitempty"`
 }
 
 func (o Options) withDefaults() Options {
@@ -77,6 +79,8 @@ func (o Options) check() error {
 	switch {
 	case o.KeyStyle != KeyStyleHashtag && o.KeyStyle != KeyStylePlain && o.KeyStyle != KeyStyleSwoolefy:
 		return &core.SetupError{Sentence: fmt.Sprintf("redis.key_style %q is unknown: use hashtag, plain or swoolefy", o.KeyStyle)}
+	case o.Records && (o.KeyStyle != KeyStyleHashtag || o.Keys != Keys{}):
+		return core.Setupf("library is nestjs, which uses the default key names: remove redis.key_style and redis.keys")
 	case o.WaitReplicas < 0:
 		return &core.SetupError{Sentence: fmt.Sprintf("redis.wait_replicas is %d: set 0 or how many replicas must confirm", o.WaitReplicas)}
 	case o.Lease < time.Second:

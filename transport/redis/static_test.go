@@ -46,7 +46,7 @@ func read(t *testing.T, pattern string, want func(string) bool) map[string]strin
 func TestScriptsTakeEveryKeyFromKEYS(t *testing.T) {
 	t.Parallel()
 	call := regexp.MustCompile(`(?:redis\.p?call|try)\('([A-Z]+)', ([^,)]+)`)
-	key := regexp.MustCompile(`^(KEYS\[.+|unpack\(KEYS|keyed\.\w+|leases|members|recovered|crashes|ready|processing|sequence|delay|wakeup|dead|lock)$`)
+	key := regexp.MustCompile(`^(KEYS\[.+|unpack\(KEYS|keyed\.\w+|leases|members|recovered|crashes|ready|processing|sequence|delay|wakeup|dead|lock|erasures)$`)
 	for file, source := range read(t, "internal/script/*.lua", func(string) bool { return true }) {
 		for _, m := range call.FindAllStringSubmatch(source, -1) {
 			if !key.MatchString(m[2]) {

@@ -85,6 +85,7 @@ func configure(p transport.Process) any {
 		Block:        transport.Get[time.Duration](p, "redis.block"),
 		Pool:         transport.Get[int](p, "redis.pool"),
 		WaitReplicas: transport.Get[int](p, "redis.wait_replicas"),
+		Records:      transport.Get[string](p, "library") == "nestjs",
 	}
 	if o.KeyStyle == KeyStylePlain && reservedSuffix.MatchString(transport.Get[string](p, "queue")) {
 		p.Errorf("queue", "has a suffix that key_style: plain uses for the keys of another queue: rename it, or use key_style: hashtag")

@@ -1,6 +1,7 @@
 "use strict";
 const { chunks, Envelope } = require("./envelope.cjs");
 const { ApiError, BatchError } = require("./errors.cjs");
+const { SCHEDULE } = require("./redis-layout.cjs");
 
 /** @import { JobRef, NewJob } from "./client.cjs" */
 /** @typedef {{index: number, id: string, key: string, body: string, delayMs: number}} Item */
@@ -8,20 +9,7 @@ const { ApiError, BatchError } = require("./errors.cjs");
 // These need the state store, which only a host or a Go client can use.
 const unsupportedMeta = ["uniqueKey", "uniqueForMs", "debounceKey"];
 
-// KEYS: the delay set and the wake-up list. ARGV: pairs of a job and its delay in milliseconds.
-// Due times use the server's clock. Workers are woken for a new earliest job.
-const delayScript = `
-local time = redis.call('TIME')
-local now = math.ceil((time[1] * 1000000 + time[2]) / 1000)
-for i = 1, #ARGV, 2 do
-  local due = now + tonumber(ARGV[i + 1])
-  redis.call('ZADD', KEYS[1], 'NX', due, ARGV[i])
-  if redis.pcall('ZRANK', KEYS[1], ARGV[i]) == 0 then
-    redis.pcall('DEL', KEYS[2])
-    redis.pcall('LPUSH', KEYS[2], due)
-    redis.pcall('PEXPIRE', KEYS[2], 60000)
-  end
-end`;
+const microsPerMs = 1000;
 
 /** Pushes jobs to one queue through the application's own client. With tracking, a job's record starts with its run. */
 class RedisQueue {
@@ -122,8 +110,8 @@ class RedisQueue {
       return isNodeRedis ? client.lPush(key, bodies) : client.lpush(key, bodies);
     }
     const keys = [key, this.#keys.wakeup];
-    const values = items.flatMap(({ body, delayMs }) => [body, String(delayMs)]);
-    return isNodeRedis ? client.eval(delayScript, { keys, arguments: values }) : client.eval(delayScript, keys.length, ...keys, ...values);
+    const values = [microsPerMs, ...items.flatMap(({ body, delayMs }) => [body, delayMs * microsPerMs])].map(String);
+    return isNodeRedis ? client.eval(SCHEDULE, { keys, arguments: values }) : client.eval(SCHEDULE, keys.length, ...keys, ...values);
   }
 }
 

@@ -58,10 +58,10 @@ final class PostgresQueue implements Publisher
         return array_map(fn (Envelope $envelope): JobRef => new JobRef($envelope->id, $this->process), $envelopes);
     }
 
-    /** @internal Returns the name of one of the transport's tables for a statement. */
-    public function table(string $name): string
+    /** @internal Fills in the schema of a statement of PostgresLayout. */
+    public function qualify(string $statement): string
     {
-        return $this->qualifier . $name;
+        return str_replace('{schema}.', $this->qualifier, $statement);
     }
 
     /** @param array<Envelope> $chunk */
@@ -77,7 +77,7 @@ final class PostgresQueue implements Publisher
         $rows = implode(', ', array_fill(0, count($chunk), self::ROW));
         try {
             $this->connection->execute(
-                "INSERT INTO {$this->table('consumer_jobs')} (queue, body, priority, due_at) VALUES $rows",
+                "INSERT INTO {$this->qualifier}consumer_jobs (queue, body, priority, due_at) VALUES $rows",
                 $values,
             );
         } catch (\PDOException | \Doctrine\DBAL\Exception\DriverException $error) {

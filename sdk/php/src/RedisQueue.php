@@ -12,26 +12,7 @@ final class RedisQueue implements Publisher
         'uniqueKey', 'uniqueForMs', 'uniqueUntil', 'debounceKey', 'debounceMs', 'debounceMaxMs',
     ];
 
-    /**
-     * KEYS: delay set, wake-up list. ARGV: pairs of job and delay. Trailing spaces keep identical jobs apart,
-     * and a job that is due first wakes a worker.
-     */
-    private const SCHEDULE = <<<'LUA'
-        local time = redis.call('TIME')
-        local now = time[1] * 1000 + math.ceil(time[2] / 1000)
-        for at = 1, #ARGV, 2 do
-            local job, due = ARGV[at], now + ARGV[at + 1]
-            while redis.call('ZADD', KEYS[1], 'NX', due, job) == 0 do
-                job = job .. ' '
-            end
-            if redis.pcall('ZRANK', KEYS[1], job) == 0 then
-                redis.pcall('DEL', KEYS[2])
-                redis.pcall('LPUSH', KEYS[2], due)
-                redis.pcall('PEXPIRE', KEYS[2], 60000)
-            end
-        end
-        return 1
-        LUA;
+    private const MICROS_PER_MS = 1000;
 
     private readonly RedisCommands $redis;
     private readonly string $queueInKey;
@@ -83,8 +64,18 @@ final class RedisQueue implements Publisher
         return $results;
     }
 
-    /** @internal Returns a key of the queue, such as that of the ready list for 'ready'. */
-    public function key(string $part): string
+    /**
+     * @internal Runs an operation of the host's script that counts, lists and clears the queue.
+     * @param array<string, mixed> $arguments
+     */
+    public function run(string $operation, array $arguments = []): mixed
+    {
+        $key = $this->key('ready');
+        $values = [$this->prefix, $this->queueInKey, $operation, json_encode($arguments)];
+        return $this->redis->call($key, ['EVAL', RedisLayout::QUEUE, 1, $key, ...$values]);
+    }
+
+    private function key(string $part): string
     {
         return "$this->prefix:$part:$this->queueInKey";
     }
@@ -152,9 +143,9 @@ final class RedisQueue implements Publisher
         if ($key !== $this->key('delay')) {
             return ['LPUSH', $key, ...array_column($chunk, 'json')];
         }
-        $command = ['EVAL', self::SCHEDULE, 2, $key, $this->key('bell')];
+        $command = ['EVAL', RedisLayout::SCHEDULE, 2, $key, $this->key('bell'), self::MICROS_PER_MS];
         foreach ($chunk as $envelope) {
-            array_push($command, $envelope->json, $envelope->delayMs);
+            array_push($command, $envelope->json, $envelope->delayMs * self::MICROS_PER_MS);
         }
         return $command;
     }

@@ -86,6 +86,11 @@ def jobs_table(schema: str | None) -> str:
     return f"{quoted(schema)}.consumer_jobs" if schema else "consumer_jobs"
 
 
+def qualified(statement: str, schema: str | None) -> str:
+    """Fill in the schema of a generated statement."""
+    return statement.replace("{schema}.", f"{quoted(schema)}." if schema else "")
+
+
 def quoted(schema: str) -> str:
     """Return a schema's name in SQL.
 

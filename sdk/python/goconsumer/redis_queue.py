@@ -5,27 +5,14 @@ from collections.abc import Iterable
 from typing import Any, Literal
 
 from ._envelope import Envelope, chunks
+from ._redis_layout import SCHEDULE
 from .errors import ApiError, BatchError
 from .publisher import JobRef, NewJob
 
 # These need the state store, which only a host or a Go client can use.
 _UNSUPPORTED_META = ("uniqueKey", "uniqueForMs", "debounceKey")
 
-# KEYS: the delay set and the wake-up list. ARGV: pairs of a job and its delay in ms.
-# Due times use the server's clock. Workers are woken for a new earliest job.
-_DELAY_SCRIPT = """
-local time = redis.call('TIME')
-local now = math.ceil((time[1] * 1000000 + time[2]) / 1000)
-for i = 1, #ARGV, 2 do
-    local due = now + tonumber(ARGV[i + 1])
-    redis.call('ZADD', KEYS[1], 'NX', due, ARGV[i])
-    if redis.pcall('ZRANK', KEYS[1], ARGV[i]) == 0 then
-        redis.pcall('DEL', KEYS[2])
-        redis.pcall('LPUSH', KEYS[2], due)
-        redis.pcall('PEXPIRE', KEYS[2], 60000)
-    end
-end
-"""
+_MICROS_PER_MS = 1000
 
 
 class RedisQueue:
@@ -117,7 +104,9 @@ class RedisQueue:
 
     def _send(self, key: str, jobs: list[tuple[bytes, int]]) -> None:
         if key == self._delay:
-            arguments = [value for job in jobs for value in job]
-            self._client.eval(_DELAY_SCRIPT, 2, key, self._wakeup, *arguments)
+            arguments: list[bytes | int] = [_MICROS_PER_MS]
+            for body, delay_ms in jobs:
+                arguments += [body, delay_ms * _MICROS_PER_MS]
+            self._client.eval(SCHEDULE, 2, key, self._wakeup, *arguments)
         else:
             self._client.lpush(key, *(body for body, _ in jobs))

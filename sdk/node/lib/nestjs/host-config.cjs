@@ -64,6 +64,7 @@ function processOf({ name, concurrency, opts, store }, transport) {
   return {
     transport,
     queue: name,
+    library: "nestjs",
     concurrency,
     priority: store.hasLevels ? "levels" : "none",
     handler_timeout: "0s",

@@ -5,7 +5,7 @@ const { Envelope } = require("../envelope.cjs");
 
 /** @import { JobsOptions } from "./options.cjs" */
 /** @typedef {{jobId: string, jobType: string, payload: any, meta?: Record<string, any>}} Message */
-/** @typedef {{id: string, token: string, body: string, level: string, delay: number, lifo: boolean, dedup?: string, dedupMs?: number}} Outgoing */
+/** @typedef {{id: string, token: string, body: string, level: string, delay: number, lifo: boolean, priority?: number, dedup?: string, dedupMs?: number}} Outgoing */
 
 const levels = ["critical", "high", "medium", "normal", "low"];
 
@@ -30,7 +30,10 @@ function encodeMessage({ id, name, data, opts }, queue, priorities) {
   // A payload must be an object or an array.
   const isWrapped = !/^[[{]/.test(json);
   const payload = JSON.parse(isWrapped ? `{"value":${json}}` : json);
-  const level = levelsOf(priorities)[priorities.indexOf(opts.priority ?? 0) + 1];
+  const priority = opts.priority || undefined;
+  // A priority that the queue does not list shares the level of the next greater one, or the last level.
+  const rank = priority ? 1 + priorities.filter((listed) => listed < priority).length : 0;
+  const level = levelsOf(priorities)[rank] ?? "low";
   const delayMs = Math.max(Math.ceil(opts.delay ?? 0), 0);
   const meta = {
     bullQueue: queue,
@@ -43,7 +46,7 @@ function encodeMessage({ id, name, data, opts }, queue, priorities) {
   const body = Envelope.forQueue({ id, type: name, payload, meta, delayMs }, queue, "Queue").encode();
   const dedupMs = Math.ceil(opts.deduplication?.ttl ?? 0) || undefined;
   const lifo = Boolean(opts.lifo && !opts.priority);
-  return { id, token: tokenOf({ jobId: id, meta }), body, level, delay: delayMs, lifo, dedup: opts.deduplication?.id, dedupMs };
+  return { id, token: tokenOf({ jobId: id, meta }), body, level, delay: delayMs, lifo, priority, dedup: opts.deduplication?.id, dedupMs };
 }
 
 /**

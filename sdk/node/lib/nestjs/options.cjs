@@ -15,7 +15,7 @@ const { refuseOtherOptions } = require("./unsupported.cjs");
  * @property {number} [delay] in milliseconds
  * @property {number} [keepLogs]
  * @property {boolean} [lifo]
- * @property {number} [priority] one of the queue's priorities; lower numbers run first, and jobs without one before them
+ * @property {number} [priority] lower numbers run first, and jobs without one before them
  * @property {boolean | number | KeepJobs} [removeOnComplete]
  * @property {boolean | number | KeepJobs} [removeOnFail] also removes the dead letters
  * @property {number} [sizeLimit] of the data, in bytes
@@ -30,7 +30,7 @@ const { refuseOtherOptions } = require("./unsupported.cjs");
  * @property {DefaultJobOptions} [defaultJobOptions]
  * @property {boolean} [forceDisconnectOnShutdown]
  * @property {string} [prefix] of the keys of the queues and stores; the default is "bull"
- * @property {number[]} [priorities] the values, up to four, that the priority of a job may have; an empty list allows the host's ordering: key
+ * @property {number[]} [priorities] up to four priorities that also hold for delayed jobs and retries; an empty list allows the host's ordering: key
  */
 
 /**
@@ -59,19 +59,16 @@ const maxPriorities = 4;
 
 /**
  * @param {JobsOptions} options
- * @param {number[]} priorities of the queue
+ * @param {boolean} hasLevels is false for a queue that rules out priorities
  * @param {string} owner is named in errors
  */
-function checkJobOptions(options, priorities, owner) {
+function checkJobOptions(options, hasLevels, owner) {
   refuseOtherOptions(options, jobOptions, owner);
   // A delay that is computed from a past time is negative, and means now.
   for (const name of jobCounts) checkNumber(options[name], name === "delay" ? -Infinity : 0, `${owner}: ${name}`);
   checkRetention(options, owner);
   const { backoff, deduplication, jobId, priority } = options;
-  if (priority && !priorities.includes(priority)) {
-    const listed = JSON.stringify([...priorities, priority]);
-    throw new TypeError(`${owner}: list each priority where the queue is registered, as in priorities: ${listed}; a queue has up to ${maxPriorities}`);
-  }
+  if (priority && !hasLevels) throw new TypeError(`${owner}: the queue is registered with priorities: [], which rules out a priority`);
   if (jobId !== undefined && (typeof jobId !== "string" || /^\d+$/.test(jobId))) {
     throw new TypeError(`${owner}: jobId must be a string that is not an integer, because generated ids are integers`);
   }
@@ -120,11 +117,11 @@ function checkQueueOptions(options, owner) {
   const priorities = options.priorities ?? [];
   const valid = Array.isArray(priorities) && priorities.every((priority) => Number.isInteger(priority) && priority > 0);
   if (!valid || new Set(priorities).size > maxPriorities) {
-    throw new TypeError(`${owner}: priorities must list up to ${maxPriorities} integers above 0; use further queues for more`);
+    throw new TypeError(`${owner}: priorities must list up to ${maxPriorities} integers above 0; jobs may have others too`);
   }
   const defaults = options.defaultJobOptions ?? {};
   refuseOtherOptions(defaults, defaultJobOptions, `${owner}: defaultJobOptions`);
-  checkJobOptions(defaults, priorities, `${owner}: defaultJobOptions`);
+  checkJobOptions(defaults, options.priorities?.length !== 0, `${owner}: defaultJobOptions`);
 }
 
 /**

@@ -70,7 +70,7 @@ class Queue extends Emitter {
    */
   async addBulk(jobs) {
     const merged = jobs.map(({ name, data, opts }) => ({ name, data, opts: { ...this.opts.defaultJobOptions, ...opts } }));
-    for (const { name, opts } of merged) checkJobOptions(opts, this.#store.priorities, `job ${name} of queue ${this.name}`);
+    for (const { name, opts } of merged) checkJobOptions(opts, this.#store.hasLevels, `job ${name} of queue ${this.name}`);
     return await this.#store.keepOpenFor(this.#publish(merged));
   }
 
@@ -83,7 +83,7 @@ class Queue extends Emitter {
     let nextId = unnamed > 0 ? await store.reserveIds(unnamed) : 0;
     const messages = copies.map((job) => encodeMessage({ ...job, id: job.opts.jobId || String(nextId++) }, this.name, store.priorities));
     const added = [];
-    for (const chunk of chunks(messages)) {
+    for (const chunk of [...chunks(messages)].flatMap(splitPrioritized)) {
       const ids = await store.run("add", { jobs: chunk });
       added.push(...chunk.map(({ body }, index) => this.#jobOf({ ...JSON.parse(body), jobId: ids[index] })));
     }
@@ -103,7 +103,7 @@ class Queue extends Emitter {
   }
 
   async isPaused() {
-    return Number(await this.#store.client.exists(this.#store.key("paused"))) === 1;
+    return Number(await this.#store.run("is_paused", {})) === 1;
   }
 
   /** @param {string} id */
@@ -123,10 +123,9 @@ class Queue extends Emitter {
    * @returns {Promise<{logs: string[], count: number}>}
    */
   async getJobLogs(id, start = 0, end = -1, asc = true) {
-    const { client } = this.#store;
-    const key = `${this.#store.key("log")}:${id}`;
-    const logs = asc ? await client.lrange(key, start, end) : (await client.lrange(key, -(end + 1), -(start + 1))).reverse();
-    return { logs, count: Number(await client.llen(key)) };
+    const range = asc ? { start, stop: end } : { start: -(end + 1), stop: -(start + 1) };
+    const [logs, count] = await this.#store.run("read_log", { id: String(id), ...range });
+    return { logs: asc ? logs : logs.reverse(), count: Number(count) };
   }
 
   /**
@@ -174,11 +173,10 @@ class Queue extends Emitter {
    * @returns {Promise<Record<string, number>>}
    */
   async getJobCounts(...types) {
-    const { paused, ready, due, ...others } = JSON.parse(await this.#store.run("count", {}));
     const [plainLevel] = levelsOf(this.#store.priorities);
-    const plain = ready[levels.indexOf(plainLevel)];
-    const counts = { ...others, waiting: 0, paused: 0, "waiting-children": 0, prioritized: sum(ready) - plain };
-    counts[paused ? "paused" : "waiting"] = plain + due;
+    const { isPaused, waiting, ...others } = JSON.parse(await this.#store.run("count", { plainLevel }));
+    const counts = { ...others, waiting: 0, paused: 0, "waiting-children": 0 };
+    counts[isPaused ? "paused" : "waiting"] = waiting;
     const result = Object.fromEntries(expand(types).map((type) => [type, counts[type]]));
     if (types.includes("wait")) result.wait = counts.waiting;
     if (types.includes("wait") && !types.includes("waiting")) delete result.waiting;
@@ -251,7 +249,7 @@ class Queue extends Emitter {
     /** @type {string[]} */
     let ids;
     if (isFinished) {
-      ids = await store.client.zrangebyscore(store.key(type), "-inf", `(${before + 1}`, "LIMIT", 0, limit || -1);
+      ids = await store.run("finished_before", { state: type, time: before + 1, limit: limit || -1 });
     } else {
       const jobs = await this.getJobs(type, 0, -1, true);
       ids = jobs.filter((job) => job.timestamp <= before).map((job) => job.id);
@@ -288,8 +286,7 @@ class Queue extends Emitter {
   async #idsOf(type, start, end, oldestFirst) {
     const store = this.#store;
     if (type === "completed" || type === "failed") {
-      const command = oldestFirst ? "zrange" : "zrevrange";
-      return await store.client[command](store.key(type), start, end);
+      return await store.run("list_finished", { state: type, start, stop: end, oldestFirst });
     }
     const [plainLevel] = levelsOf(store.priorities);
     const kind = type === "paused" ? "waiting" : type;
@@ -317,6 +314,15 @@ class Queue extends Emitter {
   #jobOf(message, record) {
     return new Job(this.#store, message, record);
   }
+}
+
+/**
+ * Redis walks a list to insert a job by its priority, so such jobs are added in smaller steps.
+ * @param {import("./message.cjs").Outgoing[]} messages
+ */
+function splitPrioritized(messages) {
+  const size = messages.some((message) => message.priority) ? 50 : messages.length;
+  return Array.from({ length: Math.ceil(messages.length / size) }, (_, part) => messages.slice(part * size, (part + 1) * size));
 }
 
 /**

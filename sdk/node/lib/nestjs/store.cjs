@@ -1,10 +1,8 @@
 "use strict";
+const { RECORDS } = require("../redis-layout.cjs");
 const { isClient, openClient } = require("./connection.cjs");
-const { tokenOf } = require("./message.cjs");
-const { scripts } = require("./scripts.cjs");
 
 /** @import { QueueOptions } from "./options.cjs" */
-/** @import { ScriptName } from "./scripts.cjs" */
 /** @typedef {Record<string, string | undefined>} JobRecord */
 
 const pageSize = 500;
@@ -12,7 +10,7 @@ const pageSize = 500;
 // BullMQ counts from 1, and an application may have stored its ids.
 const idOffset = 1_000_000_000_000;
 
-/** The Redis keys of one queue, which scripts.cjs describes. */
+/** One queue and the records of its jobs. The host's Redis driver owns their layout, and provides the script. */
 class Store {
   #tag;
   #ownsClient;
@@ -36,7 +34,7 @@ class Store {
     this.#tag = `{${queue}}`;
     this.#ownsClient = !isClient(connection);
     if (this.#ownsClient) this.client.on("error", onError);
-    for (const { name, lua } of scripts) this.client.defineCommand(`goconsumer_${name}`, { lua, numberOfKeys: 1 });
+    this.client.defineCommand("goconsumer_records", { lua: RECORDS, numberOfKeys: 1 });
   }
 
   /** @param {string} kind */
@@ -45,12 +43,12 @@ class Store {
   }
 
   /**
-   * @param {ScriptName} script
+   * @param {string} operation of the script
    * @param {object} args
    * @returns {Promise<any>}
    */
-  run(script, args) {
-    return this.client[`goconsumer_${script}`](this.key("ready"), this.prefix, this.#tag, JSON.stringify(args));
+  run(operation, args) {
+    return this.client.goconsumer_records(this.key("ready"), this.prefix, this.#tag, operation, JSON.stringify(args));
   }
 
   /**
@@ -101,11 +99,12 @@ class Store {
    * @returns {Promise<string[]>}
    */
   async remove(ids, state) {
-    /** @type {[state: string, token: string][]} */
+    /** @type {[state: string, token: string, isQueued: number][]} */
     const found = [];
     for (let first = 0; first < ids.length; first += pageSize) {
       found.push(...(await this.run("remove", { ids: ids.slice(first, first + pageSize), state })));
     }
+    await this.#eraseMessages(new Set(found.filter(([, , isQueued]) => isQueued).map(([, token]) => token)));
     const failed = found.filter(([had]) => had === "failed" && (state ?? had) === had);
     await this.removeDeadLetters(failed.map(([, token]) => token));
     return found.map(([had]) => had);
@@ -116,18 +115,33 @@ class Store {
    * @param {string[]} tokens
    */
   async removeDeadLetters(tokens) {
-    const wanted = new Set(tokens);
-    let passed = 0;
-    // The retention removes the oldest letter, so the first page is small.
-    for (let size = 4; wanted.size > 0; size = pageSize) {
-      /** @type {string[]} */
-      const letters = await this.client.lrange(this.key("dead"), -(passed + size), -(passed + 1));
-      for (const letter of letters.reverse()) {
-        const isWanted = wanted.delete(tokenOfLetter(letter));
-        if (isWanted) await this.client.lrem(this.key("dead"), -1, letter);
-        else passed++;
-      }
-      if (letters.length < size) return;
+    await this.#erase("erase_dead_letters", new Set(tokens));
+  }
+
+  /**
+   * A deletion can move other messages past the search, which therefore goes on until a pass finds nothing.
+   * @param {Set<string>} tokens
+   */
+  async #eraseMessages(tokens) {
+    let before;
+    do {
+      before = tokens.size;
+      await this.#erase("erase_messages", tokens);
+    } while (tokens.size < before);
+  }
+
+  /**
+   * Makes one pass in pages, so that other clients of the server need not wait.
+   * @param {string} operation
+   * @param {Set<string>} tokens loses those that are found
+   */
+  async #erase(operation, tokens) {
+    /** @type {unknown} */
+    let cursor;
+    while (tokens.size > 0 && cursor !== null) {
+      const [next, erased] = await this.run(operation, { tokens: [...tokens], cursor });
+      for (const token of erased) tokens.delete(token);
+      cursor = next;
     }
   }
 
@@ -149,18 +163,6 @@ function recordOf(fields) {
   const record = {};
   for (let index = 0; index < fields.length; index += 2) record[fields[index]] = fields[index + 1];
   return record;
-}
-
-/**
- * Returns "" for an entry without a job, such as that of a malformed message.
- * @param {string} letter
- */
-function tokenOfLetter(letter) {
-  try {
-    return tokenOf(JSON.parse(letter).job);
-  } catch {
-    return "";
-  }
 }
 
 exports.recordOf = recordOf;

@@ -56,6 +56,7 @@ final class HostConfig
                 'retry' => ['max_attempts' => self::MAX_ATTEMPTS],
                 'unregistered' => 'retry',
                 'cancel_notices' => true,
+                'library' => 'laravel',
                 'log_success' => true,
             ],
             'processes' => $this->processes(),

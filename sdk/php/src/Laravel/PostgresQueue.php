@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace GoConsumer\Laravel;
 
 use GoConsumer\NewJob;
+use GoConsumer\PostgresLayout;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Database\Concerns\ParsesSearchPath;
 
@@ -12,13 +13,6 @@ use Illuminate\Database\Concerns\ParsesSearchPath;
 final class PostgresQueue extends SqlQueue implements ClearableQueue, HostedQueue
 {
     use InspectsJobs;
-
-    /** The owner 0 marks a waiting job that a host holds back. */
-    private const CONDITIONS = [
-        'pending' => 'coalesce(owner, 0) = 0 AND due_at <= clock_timestamp()',
-        'delayed' => 'coalesce(owner, 0) = 0 AND due_at > clock_timestamp()',
-        'reserved' => 'owner <> 0',
-    ];
 
     /** The host deletes the jobs, because it also ends their records. */
     public function clear($queue = null): int
@@ -30,27 +24,27 @@ final class PostgresQueue extends SqlQueue implements ClearableQueue, HostedQueu
 
     public function size($queue = null): int
     {
-        return $this->count($queue, 'true');
+        return (int) $this->column(PostgresLayout::COUNT, [$this->queueName($queue)])[0];
     }
 
     public function pendingSize($queue = null): int
     {
-        return $this->count($queue, self::CONDITIONS['pending']);
+        return $this->count($queue, 'pending');
     }
 
     public function delayedSize($queue = null): int
     {
-        return $this->count($queue, self::CONDITIONS['delayed']);
+        return $this->count($queue, 'delayed');
     }
 
     public function reservedSize($queue = null): int
     {
-        return $this->count($queue, self::CONDITIONS['reserved']);
+        return $this->count($queue, 'reserved');
     }
 
     public function creationTimeOfOldestPendingJob($queue = null): ?int
     {
-        return self::creationTime($this->bodies($this->queueName($queue), 'pending', limit: '1')[0] ?? '');
+        return self::creationTime($this->bodies($this->queueName($queue), 'pending', limit: 1)[0] ?? '');
     }
 
     public function hostConfig(): array
@@ -67,8 +61,7 @@ final class PostgresQueue extends SqlQueue implements ClearableQueue, HostedQueu
     /** A running host has a lease for each of its queues, so nothing has to be stored. */
     public function knownQueues(array $served): array
     {
-        $leased = $this->column("SELECT DISTINCT queue FROM {$this->table('consumer_leases')} WHERE id > 0");
-        return [...$leased, ...$this->queuesIn('consumer_jobs'), ...$this->queuesIn('consumer_dead_jobs')];
+        return [...$this->column(PostgresLayout::QUEUES_WITH_HOSTS_OR_DEAD_LETTERS), ...$this->queuesWithJobs()];
     }
 
     protected function publish(NewJob $job): void
@@ -76,72 +69,50 @@ final class PostgresQueue extends SqlQueue implements ClearableQueue, HostedQueu
         $this->target($job->process)->publish($job);
     }
 
+    protected function publishAll(string $queue, array $jobs): void
+    {
+        $this->target($queue)->publishBatch($jobs);
+    }
+
     protected function envelopes(string $queue, string $state): array
     {
-        return $this->bodies($queue, $state, limit: 'ALL');
+        return $this->bodies($queue, $state, limit: null);
     }
 
     protected function queuesWithJobs(): array
     {
-        return $this->queuesIn('consumer_jobs');
+        return $this->column(PostgresLayout::QUEUES_WITH_JOBS);
     }
 
-    private function count(mixed $queue, string $condition): int
+    private function count(mixed $queue, string $state): int
     {
-        $sql = "SELECT count(*) FROM {$this->table('consumer_jobs')} WHERE queue = ? AND $condition";
-        return (int) $this->column($sql, [$this->queueName($queue)])[0];
+        $sql = $this->withRestingJobs(PostgresLayout::COUNT_IN_STATE);
+        return (int) $this->column($sql, [$this->queueName($queue), $state])[0];
     }
 
     /** @return list<string> */
-    private function bodies(string $queue, string $state, string $limit): array
+    private function bodies(string $queue, string $state, ?int $limit): array
     {
-        $sql = "SELECT encode(body, 'base64') FROM {$this->jobsWithTrueDueTimes()} WHERE queue = ? AND "
-            . self::CONDITIONS[$state] . " ORDER BY due_at, id LIMIT $limit";
-        return array_map(base64_decode(...), $this->column($sql, [$queue]));
+        $sql = $this->withRestingJobs(PostgresLayout::LIST_IN_STATE);
+        return array_map(base64_decode(...), $this->column($sql, [$queue, $state, $limit]));
+    }
+
+    /** The table of keys may not be migrated or granted, and a failed query would end the application's transaction. */
+    private function withRestingJobs(string $sql): string
+    {
+        $mayRead = $this->column(PostgresLayout::MAY_READ_KEYS, [($this->settings['schema'] ?? null) ?: null]);
+        return str_replace('{resting}', $mayRead ? PostgresLayout::RESTING : 'NULL', $sql);
     }
 
     /**
-     * A keyed queue shifts the due times in the table, which changes their order but no count. The table stands in
-     * for a view that is not migrated or granted yet. A failed query would end the application's transaction.
-     */
-    private function jobsWithTrueDueTimes(): string
-    {
-        $view = $this->table('consumer_queued_jobs');
-        $readable = $this->column("SELECT 1 WHERE has_table_privilege(to_regclass(?), 'SELECT')", [$view]);
-        return $readable ? $view : $this->table('consumer_jobs');
-    }
-
-    /**
-     * Reads one index entry per queue, where DISTINCT would read one per job.
-     *
-     * @return list<string>
-     */
-    private function queuesIn(string $name): array
-    {
-        $table = $this->table($name);
-        return $this->column(<<<SQL
-            WITH RECURSIVE found (queue) AS (
-                SELECT min(queue) FROM $table
-                UNION ALL
-                SELECT (SELECT min(queue) FROM $table WHERE queue > found.queue) FROM found WHERE queue IS NOT NULL
-            )
-            SELECT queue FROM found WHERE queue IS NOT NULL
-            SQL);
-    }
-
-    /**
-     * @param list<string> $values
+     * @param list<int|string|null> $values
      * @return list<mixed>
      */
     private function column(string $sql, array $values = []): array
     {
+        $sql = $this->target($this->queueName(null))->qualify($sql);
         $rows = $this->connection()->selectFromWriteConnection($sql, $values);
         return array_map(static fn (array|object $row): mixed => current((array) $row), $rows);
-    }
-
-    private function table(string $name): string
-    {
-        return $this->target($this->queueName(null))->table($name);
     }
 
     private function target(string $queue): \GoConsumer\PostgresQueue

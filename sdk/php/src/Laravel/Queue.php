@@ -23,6 +23,9 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
     /** Stands for $timeout = 0, which means no limit. */
     private const YEAR_S = 365 * 24 * 3600;
 
+    /** @var list<NewJob>|null the jobs of the running call of bulk() */
+    private ?array $collected = null;
+
     /** @param array<string, mixed> $settings of the connection */
     public function __construct(protected readonly array $settings)
     {
@@ -30,6 +33,14 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
     }
 
     abstract protected function publish(NewJob $job): void;
+
+    /** @param list<NewJob> $jobs of one queue */
+    protected function publishAll(string $queue, array $jobs): void
+    {
+        foreach ($jobs as $job) {
+            $this->publish($job);
+        }
+    }
 
     public function push($job, $data = '', $queue = null): mixed
     {
@@ -45,15 +56,15 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
             => $this->pushRaw($payload, $queue, ['delay' => $delay]));
     }
 
+    /** Publishes nothing if one of the jobs throws, for example because it cannot be serialized. */
     public function bulk($jobs, $data = '', $queue = null): void
     {
-        foreach ((array) $jobs as $job) {
-            $delay = $this->delayOf($job);
-            if ($delay !== null) {
-                $this->later($delay, $job, $data, $queue);
-            } else {
-                $this->push($job, $data, $queue);
-            }
+        $byQueue = [];
+        foreach ($this->collect((array) $jobs, $data, $queue) as $job) {
+            $byQueue[$job->process][] = $job;
+        }
+        foreach ($byQueue as $name => $group) {
+            $this->publishAll((string) $name, $group);
         }
     }
 
@@ -79,14 +90,19 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
             $seconds = $members['timeout'] > 0 ? (int) $members['timeout'] : self::YEAR_S;
             $meta['timeoutMs'] = ($seconds + self::TIMEOUT_MARGIN_S) * 1000;
         }
-        $this->publish(new NewJob(
+        $job = new NewJob(
             type: (string) ($members['displayName'] ?? '') ?: $members['job'],
             payload: $members,
             process: $queue,
             id: $id,
             meta: $meta,
             delayMs: max($this->secondsUntil($options['delay'] ?? 0), 0) * 1000,
-        ));
+        );
+        if ($this->collected === null) {
+            $this->publish($job);
+        } else {
+            $this->collected[] = $job;
+        }
         return $id;
     }
 
@@ -129,6 +145,32 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
         $name = (string) ($name ?: $this->settings['queue'] ?? 'default');
         // Laravel 13 can forward a queue to another.
         return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
+    }
+
+    /**
+     * Returns the jobs that push() and later() would publish now. Those that wait for a commit are not among them.
+     *
+     * @param array<mixed> $jobs
+     * @return list<NewJob>
+     */
+    private function collect(array $jobs, mixed $data, mixed $queue): array
+    {
+        // A listener of JobQueued may call bulk() too.
+        $outer = $this->collected;
+        $this->collected = [];
+        try {
+            foreach ($jobs as $job) {
+                $delay = $this->delayOf($job);
+                if ($delay !== null) {
+                    $this->later($delay, $job, $data, $queue);
+                } else {
+                    $this->push($job, $data, $queue);
+                }
+            }
+            return $this->collected;
+        } finally {
+            $this->collected = $outer;
+        }
     }
 
     /** Laravel 13 also takes the delay from an attribute. */

@@ -10,10 +10,11 @@ from django.utils import timezone
 from django.utils.module_loading import import_string
 
 from .._envelope import Envelope, is_addressable, new_id, prefix
+from .._postgres_layout import FIND_UNRECORDED
 from ..client import Client
 from ..errors import ApiError
 from ..outbox import Outbox
-from ..postgres_queue import PostgresQueue, jobs_table
+from ..postgres_queue import PostgresQueue, qualified
 from ..publisher import JobRef, NewJob, Publisher
 from ..redis_queue import RedisQueue
 from ._job import find_task, job_of
@@ -146,13 +147,10 @@ class ConsumerBackend(BaseTaskBackend):
 
     def _queued(self, result_id: str) -> Result | None:
         """Return the result of a job in consumer_jobs that no host has recorded."""
-        table, start = jobs_table(self._settings["SCHEMA"]), prefix(result_id).encode()
+        query = qualified(FIND_UNRECORDED, self._settings["SCHEMA"])
+        start = prefix(result_id).encode()
         with connections[self._settings["DATABASE"]].cursor() as cursor:
-            cursor.execute(
-                f"SELECT body FROM {table} "
-                "WHERE NOT reviewed AND substr(body, 1, %s) = %s LIMIT 1",
-                [len(start), start],
-            )
+            cursor.execute(query, [len(start), start])
             row = cursor.fetchone()
         return _result_of(result_id, bytes(row[0]).decode()) if row else None
 

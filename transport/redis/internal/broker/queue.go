@@ -17,6 +17,9 @@ type Queue struct {
 	Binding      core.Binding
 	Keys         *keyspace.Keys
 	WaitReplicas int // replicas that must acknowledge Write and Eval
+	// HasRecords means that a library keeps a record of each job under Prefix.
+	HasRecords bool
+	Prefix     string
 }
 
 // Client returns the client of the queue's current master.

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/publish"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
@@ -80,6 +81,10 @@ var _ deadletter.Mover = (*page)(nil)
 func (p *page) Entries() []*deadletter.Entry { return p.entries }
 
 func (p *page) Remove(ctx context.Context, entries []*deadletter.Entry) (int, error) {
+	err := library.Forget(ctx, p.q, entries, func(e *deadletter.Entry) []byte { return core.Members(e.Stored)["job"] })
+	if err != nil {
+		return 0, err
+	}
 	return p.remove(ctx, entries, make([][]byte, len(entries)), "")
 }
 
@@ -88,6 +93,9 @@ func (p *page) Move(ctx context.Context, to deadletter.Target, entries []*deadle
 	target, ok := to.(*publish.Publisher)
 	if !ok || !target.Queue.Colocated(p.q) {
 		return 0, errors.ErrUnsupported
+	}
+	if p.q.HasRecords || target.Queue.HasRecords {
+		return 0, errors.ErrUnsupported // A publish and a removal update the records.
 	}
 	k := target.Queue.Keys
 	groups, bodies := make([][]*deadletter.Entry, len(k.Lists)), make([][][]byte, len(k.Lists))

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
@@ -31,13 +32,15 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	defer p.mu.RUnlock()
 	k, errs := p.Queue.Keys, make([]error, len(msgs))
 	ready := make([][]int, len(k.Lists)) // indexes into msgs, per list
-	var delayed []int
+	var delayed, recorded []int
 	for i, m := range msgs {
 		switch {
 		case p.closed:
 			errs[i] = core.ErrClosed
 		case len(m.Body) > maxBody:
 			errs[i] = core.ErrTooLarge
+		case p.Queue.HasRecords:
+			recorded = append(recorded, i)
 		case m.Delay > 0:
 			delayed = append(delayed, i)
 		default:
@@ -74,10 +77,22 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 		_, err := p.Queue.EvalBefore(ctx, addRecords, script.Schedule, []string{k.Delay, k.Wakeup}, args...)
 		return err
 	})
+	p.publishForLibrary(ctx, msgs, recorded, errs)
 	if cmp.Or(errs...) == nil {
 		return nil
 	}
 	return errs
+}
+
+// publishForLibrary stores the messages at indexes so that the library of the queue knows them.
+func (p *Publisher) publishForLibrary(ctx context.Context, msgs []core.Message, indexes []int, errs []error) {
+	p.inChunks(ctx, msgs, indexes, errs, func(chunk []int, addRecords func(goredis.Pipeliner)) error {
+		batch := make([]core.Message, len(chunk))
+		for i, at := range chunk {
+			batch[i] = msgs[at]
+		}
+		return library.Publish(ctx, p.Queue, batch, addRecords)
+	})
 }
 
 // entriesOf returns the entries of some messages for the ready list with a 1-based number. It returns nil if the queue

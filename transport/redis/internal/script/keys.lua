@@ -223,6 +223,14 @@ local function has_hold(name)
 	return redis.call('HMGET', keyed.held, name)[1] ~= false
 end
 
+-- count_rests returns the number of ordering keys whose first job waits for its retry.
+local function count_rests()
+	if redis.call('EXISTS', keyed.held) == 0 then
+		return 0
+	end
+	return redis.call('ZCOUNT', keyed.turns, whole(resting + math.floor(now_us / 1000) + 1), '(+inf')
+end
+
 local function forget_holds(names)
 	if #names > 0 and redis.call('EXISTS', keyed.held) == 1 then
 		call_all('HDEL', keyed.held, names)

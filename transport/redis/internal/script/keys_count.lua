@@ -54,8 +54,4 @@ for i, group in ipairs(load_groups(blocked_names)) do
 	failed[#failed + 1] = math.max(now_ms - tonumber(blocked[2 * i]), 0)
 	failed[#failed + 1] = rest
 end
-local rests = 0
-if redis.call('EXISTS', keyed.held) == 1 then
-	rests = redis.call('ZCOUNT', keyed.turns, whole(resting + now_ms + 1), '(+inf')
-end
-return {redis.call('HLEN', keyed.jobs), rests, redis.call('ZCARD', keyed.blocked), backlogs, failed}
+return {redis.call('HLEN', keyed.jobs), count_rests(), redis.call('ZCARD', keyed.blocked), backlogs, failed}

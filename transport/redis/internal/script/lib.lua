@@ -112,6 +112,16 @@ local function add_dead(dead, record, cap, drop, dropped)
 	return '1'
 end
 
+-- decode returns the members of a JSON object, or an empty table.
+local function decode(body)
+	local ok, value = pcall(cjson.decode, body)
+	if not ok then -- cjson rejects a byte order mark and unpaired surrogates
+		body = string.gsub(string.gsub(body, '^\239\187\191', ''), '\\u[dD]', '\\u0')
+		ok, value = pcall(cjson.decode, body)
+	end
+	return ok and type(value) == 'table' and value or {}
+end
+
 -- level_of returns a job's priority from 1 (critical) to 5 (low), by the rules of
 -- core.ParsePriority. The default is 4 (normal).
 local levels = {critical = 1, high = 2, medium = 3, normal = 4, low = 5}
@@ -119,12 +129,7 @@ local function level_of(body)
 	if not string.find(body, '"priority"', 1, true) then
 		return 4
 	end
-	local ok, job = pcall(cjson.decode, body)
-	if not ok then -- cjson rejects a byte order mark and unpaired surrogates
-		body = string.gsub(string.gsub(body, '^\239\187\191', ''), '\\u[dD]', '\\u0')
-		ok, job = pcall(cjson.decode, body)
-	end
-	local meta = ok and type(job) == 'table' and job.meta
+	local meta = decode(body).meta
 	local priority = type(meta) == 'table' and meta.priority
 	if type(priority) == 'string' then
 		if levels[priority] then

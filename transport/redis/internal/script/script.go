@@ -18,42 +18,42 @@ var files embed.FS
 // The header of each file documents its arguments. Run sends EVALSHA, and falls back to
 // EVAL if a restart, failover or flush has emptied the script cache.
 var (
-	Register  = goredis.NewScript(source("register"))
-	Renew     = goredis.NewScript(source("renew"))
-	Claim     = goredis.NewScript(source("claim"))
-	Settle    = goredis.NewScript(source("settle"))
-	Promote   = goredis.NewScript(source("promote"))
-	Recover   = goredis.NewScript(source("recover"))
-	Schedule  = goredis.NewScript(source("schedule"))
-	StoreDead = goredis.NewScript(source("store_dead"))
-	ReadPage  = goredis.NewScript(source("read_page"))
-	CheckACL  = goredis.NewScript(source("check_acl"))
+	Register  = goredis.NewScript(Source("register"))
+	Renew     = goredis.NewScript(Source("renew"))
+	Claim     = goredis.NewScript(Source("claim"))
+	Settle    = goredis.NewScript(Source("settle"))
+	Promote   = goredis.NewScript(Source("promote"))
+	Recover   = goredis.NewScript(Source("recover"))
+	Schedule  = goredis.NewScript(Source("schedule"))
+	StoreDead = goredis.NewScript(Source("store_dead"))
+	ReadPage  = goredis.NewScript(Source("read_page"))
+	CheckACL  = goredis.NewScript(Source("check_acl"))
 
-	PromoteShared = goredis.NewScript(source("promote_shared"))
+	PromoteShared = goredis.NewScript(Source("promote_shared"))
 
 	// These scripts are for keyed queues.
-	PublishKeys   = goredis.NewScript(source("keys", "keys_publish"))
-	IntakeKeys    = goredis.NewScript(source("keys", "keys_intake"))
-	ClaimKeys     = goredis.NewScript(source("keys", "keys_claim"))
-	SettleKeys    = goredis.NewScript(source("keys", "settle"))
-	RecoverKeys   = goredis.NewScript(source("keys", "recover"))
-	ReconcileKeys = goredis.NewScript(source("keys", "keys_reconcile"))
-	ResumeKeys    = goredis.NewScript(source("keys", "keys_resume"))
-	UnfileKeys    = goredis.NewScript(source("keys", "keys_unfile"))
-	PeekKeys      = goredis.NewScript(source("keys", "keys_peek"))
-	CountKeys     = goredis.NewScript(source("keys", "keys_count"))
+	PublishKeys   = goredis.NewScript(Source("keys", "keys_publish"))
+	IntakeKeys    = goredis.NewScript(Source("keys", "keys_intake"))
+	ClaimKeys     = goredis.NewScript(Source("keys", "keys_claim"))
+	SettleKeys    = goredis.NewScript(Source("keys", "settle"))
+	RecoverKeys   = goredis.NewScript(Source("keys", "recover"))
+	ReconcileKeys = goredis.NewScript(Source("keys", "keys_reconcile"))
+	ResumeKeys    = goredis.NewScript(Source("keys", "keys_resume"))
+	UnfileKeys    = goredis.NewScript(Source("keys", "keys_unfile"))
+	PeekKeys      = goredis.NewScript(Source("keys", "keys_peek"))
+	CountKeys     = goredis.NewScript(Source("keys", "keys_count"))
 
 	// These scripts erase single messages.
-	EraseListed = goredis.NewScript(source("erase_listed"))
-	EraseFiled  = goredis.NewScript(source("keys", "keys_erase"))
-	CloseGaps   = goredis.NewScript(source("keys", "keys_close_gaps"))
+	EraseListed = goredis.NewScript(Source("erase_listed"))
+	EraseFiled  = goredis.NewScript(Source("keys", "keys_gaps", "keys_erase"))
+	CloseGaps   = goredis.NewScript(Source("keys", "keys_gaps", "keys_close_gaps"))
 
-	RenewLock   = goredis.NewScript(source("renew_lock"))
-	ReleaseLock = goredis.NewScript(source("release_lock"))
+	RenewLock   = goredis.NewScript(Source("renew_lock"))
+	ReleaseLock = goredis.NewScript(Source("release_lock"))
 
 	// This script frees memory, so it may run above maxmemory. Flags need Redis 7.
-	removeDead        = goredis.NewScript("#!lua flags=allow-oom\n" + source("remove_dead"))
-	removeDeadNoFlags = goredis.NewScript(source("remove_dead"))
+	removeDead        = goredis.NewScript("#!lua flags=allow-oom\n" + Source("remove_dead"))
+	removeDeadNoFlags = goredis.NewScript(Source("remove_dead"))
 )
 
 // Limits of one call. Lua's unpack has a size limit, and a running script blocks the server.
@@ -62,8 +62,8 @@ const (
 	MaxBatchBytes = 8 << 20
 )
 
-// source joins lib.lua and the named files.
-func source(names ...string) (joined string) {
+// Source joins lib.lua and the named files.
+func Source(names ...string) (joined string) {
 	for _, name := range append([]string{"lib"}, names...) {
 		text, err := files.ReadFile(name + ".lua")
 		if err != nil {

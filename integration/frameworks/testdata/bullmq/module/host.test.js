@@ -102,8 +102,8 @@ test("no job starts after pause, which the host shares", async () => {
   deepEqual(notes("paused"), ['run 0 "again"']);
 });
 
-test("a priority that the queue does not list is refused", async () => {
-  await rejects(mail.add("urgent", {}, { priority: 1 }), /priorities: \[1\]/);
+test("a priority is refused where the queue rules it out", async () => {
+  await rejects(app.get(getQueueToken("ledger")).add("urgent", {}, { priority: 1 }), /priorities: \[\]/);
 });
 
 test("a deduplication with a ttl outlasts its job", async () => {

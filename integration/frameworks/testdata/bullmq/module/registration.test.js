@@ -29,7 +29,7 @@ test("an option that cannot be honoured stops the start and names its replacemen
   await rejects(queue({ defaultJobOptions: { repeat: { every: 5 } } }), /repeat: use a @Cron method/);
   await rejects(queue({ defaultJobOptions: { atempts: 3 } }), /atempts: the options are attempts/);
   await rejects(queue({ defaultJobOptions: { attempts: "3" } }), /attempts must be a finite number/);
-  await rejects(queue({ defaultJobOptions: { priority: 7 } }), /priorities: \[7\]/);
+  await rejects(queue({ priorities: [], defaultJobOptions: { priority: 7 } }), /rules out a priority/);
   await rejects(queue({ priorities: [1, 2, 3, 4, 5] }), /up to 4/);
   await rejects(queue({ connection: { keyPrefix: "app:" } }), /use the option prefix/);
   await rejects(start([BullModule.forRootAsync({ useFactory: () => ({ telemetry: {} }) })]), /telemetry: use the host's metrics/);

@@ -89,6 +89,35 @@ Route::post('/sizes', static function (): array {
     return [Queue::size($queue), Queue::pendingSize($queue), Queue::delayedSize($queue)];
 });
 
+Route::post('/counted/{queue}', static function (string $queue): string {
+    $parts = ['size ' . Queue::size($queue)];
+    foreach (['pending', 'delayed', 'reserved'] as $state) {
+        // Only Laravel 13 has the class in which pendingJobs() wraps these.
+        $listed = (new ReflectionMethod(Queue::connection(), 'envelopes'))->invoke(Queue::connection(), $queue, $state);
+        $parts[] = "$state " . Queue::{"{$state}Size"}($queue) . '/' . count($listed);
+    }
+    $parts[] = Queue::creationTimeOfOldestPendingJob($queue) ? 'an oldest' : 'no oldest';
+    return implode(', ', $parts);
+});
+
+Route::post('/counted/{queue}/retry', static function (string $queue): string {
+    return Queue::pushOn($queue, new PostEntry($queue, ['throw'], ['tries' => 2, 'backoff' => [3600]]));
+});
+
+Route::post('/counted/{queue}/batch', static function (string $queue): void {
+    Bus::batch([new PostEntry('a'), new PostEntry('b'), (new PostEntry('c'))->delay(600)])->onQueue($queue)->dispatch();
+});
+
+Route::post('/counted/{queue}/broken-batch', static function (string $queue): string {
+    $jobs = array_map(static fn (int $n): PostEntry => new PostEntry("account $n"), range(1, 50));
+    $jobs[] = new PostEntry('cannot be serialized', [static fn (): bool => true]);
+    try {
+        return Bus::batch($jobs)->onQueue($queue)->dispatch()->id;
+    } catch (Exception $error) {
+        return $error->getMessage();
+    }
+});
+
 Route::post('/oldest/{queue}', static fn (string $queue): array => [Queue::creationTimeOfOldestPendingJob($queue)]);
 
 Route::post('/reports/{subject}/{count}', static function (string $subject, string $count): void {
