@@ -26,10 +26,10 @@ provide_mariadb() { packaged mariadb-server has_program mariadbd /usr/sbin/maria
 provide_pgbouncer() { packaged pgbouncer has_program pgbouncer /usr/sbin/pgbouncer; }
 provide_php() { packaged "php-cli php-redis" php -r 'exit(extension_loaded("redis") ? 0 : 1);'; }
 provide_php-frameworks() {
-	packaged "composer phpunit php-laravel-framework php-doctrine-orm php-predis php-pgsql php-mysql php-redis" php -r '
+	packaged "composer phpunit php-laravel-framework php-doctrine-orm php-predis php-pgsql php-mysql php-redis php-zip" php -r '
 		$files = ["Illuminate", "Doctrine/ORM", "Predis", "PHPUnit/Framework"];
 		$missing = array_filter($files, fn ($dir) => !stream_resolve_include_path($dir));
-		exit($missing || array_diff(["pdo_pgsql", "pdo_mysql", "redis"], get_loaded_extensions()) ? 1 : 0);'
+		exit($missing || array_diff(["pdo_pgsql", "pdo_mysql", "redis", "zip"], get_loaded_extensions()) ? 1 : 0);'
 }
 provide_node() { packaged nodejs has_program node; }
 provide_sdk-tools() {
