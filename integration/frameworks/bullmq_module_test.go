@@ -38,6 +38,27 @@ func TestNestJSModuleRefusesWhatItCannotHonour(t *testing.T) {
 	}
 }
 
+func TestNestJSApplicationOwnsItsHost(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	app := newModuleApp(t, "nest11", map[string]any{"host": "127.0.0.1", "port": port(testredis.Start(t).Addr)})
+	app.nodeTest("dist/attached.test.js")
+}
+
+func TestNestJSCommandMovesTheJobsOfBullMQ(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	t.Run("one server", func(t *testing.T) {
+		app := newModuleApp(t, "nest10", map[string]any{"host": "127.0.0.1", "port": port(testredis.Start(t).Addr)})
+		app.write("dist/go-back.js", "module.exports = async (queue, bullQueue) => {"+app.fromPage("```js\n(.*?)```")+"};")
+		app.nodeTest("dist/move.test.js")
+	})
+	t.Run("Cluster", func(t *testing.T) {
+		app := newModuleApp(t, "nest11", map[string]any{"cluster": []string{testredis.StartCluster(t, false).Nodes[0].Addr}})
+		app.run(app.env, "node", "--test-name-pattern=jobs are named", "dist/move.test.js")
+	})
+}
+
 func TestNestJSModuleWorksWithTheHostsCommands(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()

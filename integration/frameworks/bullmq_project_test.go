@@ -56,7 +56,8 @@ func (p nestProject) followPage() {
 	steps := strings.NewReplacer(
 		`from "@nestjs/bullmq"`, `from "goconsumer/nestjs"`,
 		`from "bullmq"`, `from "goconsumer/nestjs"`,
-		`registerQueue({ name: "reports" })`, p.fromPage("`(registerQueue\\(.*?\\))`"),
+		`{ name: "reports" }`, `{ name: "reports", priorities: [1, 10] }`,
+		`{ name: "paced" }`, `{ name: "paced", priorities: [1, 10] }`,
 	)
 	sources, err := filepath.Glob(filepath.Join(p.dir, "src/*.ts"))
 	p.must(err)
@@ -65,7 +66,11 @@ func (p nestProject) followPage() {
 		p.must(err)
 		p.must(os.WriteFile(path, []byte(steps.Replace(string(source))), 0o600))
 	}
-	p.must(os.WriteFile(filepath.Join(p.dir, "src/worker.ts"), []byte(p.fromPage("```ts\n(.*?)```")), 0o600))
+}
+
+func (p nestProject) write(name, text string) {
+	p.t.Helper()
+	p.must(os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
 }
 
 // fromPage returns the group of a pattern's first match in docs/guide/nestjs.md.
@@ -117,7 +122,7 @@ type nestApp struct {
 	web     *e2e.Program
 	webAddr string
 	webPIDs []string
-	host    *e2e.Program // It is nil on BullMQ.
+	host    *e2e.Program // It is nil unless the project has a worker entry.
 }
 
 // deployAs makes the built project the first release of an application.
@@ -167,13 +172,17 @@ func (a *nestApp) startWeb(meanwhile func()) {
 // startHost runs the command of the page.
 func (a *nestApp) startHost() {
 	a.t.Helper()
-	a.host = a.lab.StartShell(a.env, "exec "+a.fromPage("```sh\n(.*?)\n```"))
+	a.host = a.lab.StartShell(a.env, "exec "+a.fromPage("```sh\n(consumer run.*?)\n```"))
 }
 
-// consumer runs another command of the binary with the page's flag.
+// consumer runs another command of the binary with the application's config.
 func (a *nestApp) consumer(args string) string {
 	a.t.Helper()
-	command := a.lab.StartShell(a.env, "exec consumer "+args+" "+a.fromPage("(--app-config='.*?')"))
+	program := "node_modules/.bin/consumer-nestjs"
+	if a.host != nil {
+		program = "consumer " + a.fromPage("(--app-config='.*?')")
+	}
+	command := a.lab.StartShell(a.env, "exec "+program+" "+args)
 	code := command.Wait(Patience)
 	if code != 0 {
 		a.t.Fatalf("consumer %s: exit code %d\n%s", args, code, command.Stderr.String())

@@ -19,47 +19,93 @@ import (
 // bullFeatures are the routes of features.controller.ts. The queue "reports" is paused from the first to the last.
 var bullFeatures = []string{
 	"pause", "result", "number", "one-attempt", "attempts", "many-attempts", "custom-backoff", "unrecoverable", "steps", "delay", "job-id",
-	"deduplication", "remove-retry", "retry", "retention", "scope", "queue-while-paused", "resume",
+	"deduplication", "remove-retry", "retry", "retention", "scope", "limiter-window", "limiter-backlog", "queue-while-paused", "resume",
 }
+
+const keyedBullQueues = `
+processes:
+  orders: {fair_by: payload.id}
+  video: {fair_by: payload.value}
+  tenant: {fair_by: payload.tenant}
+  hourly: {fair_by: type}
+  mail: {fair_by: payload.topic}
+`
+
+// bullSetup says what runs the processors.
+type bullSetup string
+
+const (
+	onBullMQ        bullSetup = "on BullMQ"
+	onPlainQueues   bullSetup = "on plain queues"
+	onKeyedQueues   bullSetup = "on keyed queues"
+	withWorkerEntry bullSetup = "with a worker entry"
+)
 
 func TestBullMQApplicationBehavesTheSameAfterTheStepsOfThePage(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	for _, version := range []string{"nest10", "nest11"} {
+	for version, variant := range map[string]bullSetup{"nest10": withWorkerEntry, "nest11": onKeyedQueues} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			project := newNestProject(t, version)
 			project.build()
-			want := runBullScenario(project, false)
+			runOwnTests(project)
+			want := runBullScenario(project, onBullMQ)
 			project.followPage()
 			project.build()
-			got := runBullScenario(project, true)
-			for _, step := range slices.Sorted(maps.Keys(want)) {
-				t.Logf("%s on BullMQ: %s", step, want[step])
-				if got[step] != want[step] {
-					t.Errorf("%s differs: %s", step, got[step])
-				}
+			runOwnTests(project)
+			compareWithBullMQ(project, onPlainQueues, want)
+
+			if variant == onKeyedQueues {
+				project.write("consumer.yaml", keyedBullQueues)
+			} else {
+				project.write("src/worker.ts", project.fromPage("```ts\n(import . runWorker.*?)```"))
+				project.build()
 			}
+			compareWithBullMQ(project, variant, want)
 		})
+	}
+}
+
+// runOwnTests runs the application's e2e tests, and expects Jest to exit by itself.
+func runOwnTests(project nestProject) {
+	server := testredis.Start(project.t)
+	defer server.Stop()
+	app := project.deployAs("e2e", "REDIS_PORT="+port(server.Addr))
+	const config = `{"roots": ["dist"], "testRegex": "e2e-spec.js$", "transform": {}, "testTimeout": 60000, "cacheDirectory": "cache"}`
+	jest := app.lab.StartShell(app.env, "exec ../node_modules/.bin/jest --runInBand --config='"+config+"'")
+	code := jest.Wait(2 * Patience)
+	if code != 0 {
+		project.t.Errorf("the application's own tests fail:\n%s", jest.Stderr.String())
+	}
+}
+
+func compareWithBullMQ(project nestProject, setup bullSetup, want map[string]string) {
+	got := runBullScenario(project, setup)
+	for _, step := range slices.Sorted(maps.Keys(want)) {
+		if got[step] != want[step] {
+			project.t.Errorf("%s differs %s:\n got %s\nwant %s", step, setup, got[step], want[step])
+		}
 	}
 }
 
 // bullScenario has two applications with the same queue names on one Redis.
 type bullScenario struct {
 	t          *testing.T
-	hasHosts   bool
+	setup      bullSetup
 	shop, blog *nestApp
 	orders     map[*nestApp]int
 	seen       map[string]string
 }
 
 // runBullScenario returns what each step has seen.
-func runBullScenario(project nestProject, hasHosts bool) map[string]string {
+func runBullScenario(project nestProject, setup bullSetup) map[string]string {
+	project.t.Log("running", setup)
 	server := testredis.Start(project.t)
 	defer server.Stop()
 	env := "REDIS_PORT=" + port(server.Addr)
 	s := bullScenario{
-		t: project.t, hasHosts: hasHosts, shop: project.deployAs("shop", env), blog: project.deployAs("blog", env),
+		t: project.t, setup: setup, shop: project.deployAs("shop", env), blog: project.deployAs("blog", env),
 		orders: map[*nestApp]int{}, seen: map[string]string{},
 	}
 	s.start()
@@ -73,27 +119,33 @@ func runBullScenario(project nestProject, hasHosts bool) map[string]string {
 		s.checkOrders(app)
 		s.seen["timers of "+app.name] = strings.Join(timerKinds(app), ", ")
 	}
-	if hasHosts {
+	if setup != onBullMQ {
 		s.checkDeadLetters()
 		s.checkKeys(server)
+	}
+	if setup == withWorkerEntry {
+		if !strings.Contains(s.shop.host.Stderr.String(), "runWorker runs no method with @Cron") {
+			s.t.Error("the worker does not warn of its muted timers")
+		}
 		s.shop.host.Kill()
 	}
-	s.shop.web.Kill()
+	s.shop.signal(s.shop.web, syscall.SIGTERM)
+	s.shop.web.Wait(Patience)
 	s.blog.web.Kill()
 	return s.seen
 }
 
-// start publishes before any host runs.
+// start publishes before the host of a worker entry runs.
 func (s *bullScenario) start() {
 	for _, app := range []*nestApp{s.shop, s.blog} {
 		app.startWeb(func() {})
 		s.order(app, 50)
 	}
 	for _, app := range []*nestApp{s.shop, s.blog} {
-		if s.hasHosts && len(app.notes("orders")) > 0 {
+		if s.setup == withWorkerEntry && len(app.notes("orders")) > 0 {
 			s.t.Errorf("the web server of %s has run jobs: %q", app.name, app.notes("orders"))
 		}
-		if s.hasHosts {
+		if s.setup == withWorkerEntry {
 			app.startHost()
 		}
 		app.awaitNotes("orders", 50)
@@ -108,18 +160,20 @@ func (s *bullScenario) order(app *nestApp, count int) {
 	}
 }
 
-// stopDuringLongJob returns a function that ends the job, once it has outlasted the host's default shutdown_timeout.
+// stopDuringLongJob returns a function that ends the job. On plain queues, it first outlasts the host's default shutdown_timeout.
 func (s *bullScenario) stopDuringLongJob(app *nestApp) (finish func()) {
 	app.post("/video/stop")
 	app.awaitNotes("video", 1)
 	runner := app.web
-	if s.hasHosts {
+	if s.setup == withWorkerEntry {
 		runner = app.host
 	}
 	app.signal(runner, syscall.SIGTERM)
 	jobEnd := time.After(28 * time.Second)
 	return func() {
-		<-jobEnd
+		if s.setup == onPlainQueues {
+			<-jobEnd
+		}
 		app.finishVideo("stop")
 		runner.Wait(Patience)
 		s.seen["long job in a stop"] = strings.Join(app.notes("video"), ", ")
@@ -134,7 +188,7 @@ func (s *bullScenario) deployDuringLongJob(app *nestApp) {
 	old := app.web
 	app.startWeb(func() { s.order(app, 1) })
 	app.signal(old, syscall.SIGTERM)
-	if s.hasHosts {
+	if s.setup == withWorkerEntry {
 		app.signal(app.host, syscall.SIGHUP)
 	}
 	e2e.Eventually(s.t, Patience, "the new release runs jobs", func() bool {

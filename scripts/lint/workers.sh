@@ -75,10 +75,11 @@ mkdir "$project/nest"
 ln -s "$(scripts/node-packages.sh $nest/nest11)" "$project/nest/node_modules"
 cp -r sdk/node "$project/nest/library"
 check_js --declaration --emitDeclarationOnly --outDir "$project/types" "$project"/nest/library/{index.js,lib/nestjs/index.js}
+check_js --noEmit "$project/nest/library/lib/nestjs/cli.cjs"
 cp sdk/node/lib/nestjs/worker-host.d.cts "$project/types/lib/nestjs"
 # These files are not exported.
-rm "$project"/types/lib/{batch,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,signal,termination,trial}.d.cts
-rm "$project"/types/lib/nestjs/{host-config,timers,unsupported}.d.cts
+rm "$project"/types/lib/{batch,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,signal,socket-channel,termination,trial}.d.cts
+rm "$project"/types/lib/nestjs/{bullmq-queue,host-config,host-process,inspect,log,orphans,placement,supervisor,timers,unsupported}.d.cts
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
 diff -ru sdk/node/types "$project/types" || {
 	say "run scripts/lint/workers.sh --write"

@@ -29,15 +29,8 @@ class Channel {
     this.send(this.protocol === 3 ? JSON.stringify({ concurrency: this.concurrency, cancel: true }) : "{}");
     const input = this.#pipes ? openJobPipe() : process.stdin;
     this.#input = input;
-    let unfinished = "";
-    input.setEncoding("utf8");
-    input.on("data", (/** @type {string} */ chunk) => {
-      const lines = chunk.split("\n");
-      lines[0] = unfinished + lines[0];
-      unfinished = lines.pop() ?? "";
-      for (const line of lines) onLine(line);
-    });
-    input.on("end", () => onLine(unfinished));
+    const rest = readLines(input, onLine);
+    input.on("end", () => onLine(rest()));
     return new Promise((resolve, reject) => input.on("end", resolve).on("close", resolve).on("error", reject));
   }
 
@@ -83,6 +76,23 @@ class Channel {
   }
 }
 
+/**
+ * @param {import("node:stream").Readable} input
+ * @param {(line: string) => void} onLine
+ * @returns {() => string} gives the text after the last newline
+ */
+function readLines(input, onLine) {
+  let unfinished = "";
+  input.setEncoding("utf8");
+  input.on("data", (/** @type {string} */ chunk) => {
+    const lines = chunk.split("\n");
+    lines[0] = unfinished + lines[0];
+    unfinished = lines.pop() ?? "";
+    for (const line of lines) onLine(line);
+  });
+  return () => unfinished;
+}
+
 /** Bun's sockets do not read an inherited pipe. A file stream does, but it occupies a thread. */
 function openJobPipe() {
   return process.versions.bun ? createReadStream("", { fd: 3 }) : new Socket({ fd: 3, writable: false });
@@ -109,3 +119,4 @@ function takeVariable(name) {
 }
 
 exports.Channel = Channel;
+exports.readLines = readLines;

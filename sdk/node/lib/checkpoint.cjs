@@ -5,6 +5,7 @@ const { parse, stringify } = require("./json.cjs");
 const { Defer, Yielded } = require("./outcome.cjs");
 
 /** @import { Channel } from "./channel.cjs" */
+/** @import { SocketChannel } from "./socket-channel.cjs" */
 /** @typedef {{answer?: number, checkpoint?: unknown, yield?: boolean, error?: string, unavailable?: boolean}} Answer */
 
 const maxBytes = 64 * 1024;
@@ -23,7 +24,7 @@ class Requests {
   #waiting = new Map();
   #ended = false;
 
-  /** @param {Channel} channel */
+  /** @param {Channel | SocketChannel} channel */
   constructor(channel) {
     this.channel = channel;
   }

@@ -12,25 +12,42 @@ const { holdTermination } = require("./termination.cjs");
 
 /** @import { Dispatcher } from "./dispatcher.cjs" */
 /** @import { Reply } from "./reply.cjs" */
+/** @import { SocketChannel } from "./socket-channel.cjs" */
 
 const exitAfterMs = 2000;
 
 class Session {
   #dispatcher;
-  #channel = new Channel();
-  #requests = new Requests(this.#channel);
+  #channel;
+  #requests;
   #output = new Output((json) => this.#channel.send(json));
   /** @type {Map<number | undefined, Call>} */
   #calls = new Map(); // by run, which protocol 2 lacks
   #retired = false;
   #onIdle = () => {};
 
-  /** @param {Dispatcher} dispatcher */
-  constructor(dispatcher) {
+  /**
+   * @param {Dispatcher} dispatcher
+   * @param {Channel | SocketChannel} [channel]
+   */
+  constructor(dispatcher, channel = new Channel()) {
     this.#dispatcher = dispatcher;
+    this.#channel = channel;
+    this.#requests = new Requests(channel);
   }
 
-  /** @param {string} [retirement] the reason, if the application has already retired the worker */
+  /** Runs calls inside an application, which keeps its output, its signals and its uncaught errors. */
+  async runAttached() {
+    await this.#channel.listen((line) => this.#onLine(line));
+    // A live host ends the input only after the last reply.
+    for (const call of this.#calls.values()) this.#cancel(call, "shutdown");
+    await this.#awaitCalls();
+  }
+
+  /**
+   * Runs calls in a process that belongs to the host.
+   * @param {string} [retirement] the reason, if the application has already retired the worker
+   */
   async run(retirement) {
     const listeners = Object.entries({ unhandledRejection: this.#onRejection, uncaughtException: this.#onException, exit: this.#channel.flush });
     for (const [event, listener] of listeners) process.on(event, listener);
@@ -41,8 +58,7 @@ class Session {
       if (this.#channel.protocol === 3) this.#output.capture();
       if (retirement !== undefined) this.retire(retirement);
       await listening;
-      this.#requests.end();
-      if (this.#calls.size > 0) await new Promise((resolve) => (this.#onIdle = () => resolve(undefined)));
+      await this.#awaitCalls();
       await flushSentry();
     } finally {
       this.#output.release();
@@ -58,6 +74,19 @@ class Session {
     this.#retired = true;
     if (this.#channel.protocol === 3) this.#channel.send(JSON.stringify({ retire: reason }));
     else if (this.#calls.size === 0) this.#leave();
+  }
+
+  async #awaitCalls() {
+    this.#requests.end();
+    if (this.#calls.size > 0) await new Promise((resolve) => (this.#onIdle = () => resolve(undefined)));
+  }
+
+  /**
+   * @param {Call} call
+   * @param {string} reason
+   */
+  #cancel(call, reason) {
+    context.run({ call, job: call.isBulk ? undefined : call.jobs[0] }, () => call.cancel(reason));
   }
 
   /** Retires in protocol 2, whose host gives an unread job to the next worker once this one has exited. */
@@ -81,7 +110,7 @@ class Session {
     const request = this.#channel.protocol === 3 ? message : { job: message };
     if (request.cancel) {
       const call = this.#calls.get(request.run);
-      if (call) context.run({ call, job: call.isBulk ? undefined : call.jobs[0] }, () => call.cancel(request.cancel));
+      if (call) this.#cancel(call, request.cancel);
       return;
     }
     if (request.answer) {

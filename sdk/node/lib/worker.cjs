@@ -111,6 +111,15 @@ class Worker {
   }
 
   /**
+   * Runs the jobs of one connection from a host that the application has started. It is for the worker of a framework.
+   * @protected
+   * @param {any} channel a SocketChannel, whose type is not exported
+   */
+  async runAttached(channel) {
+    await new Session(this.#dispatcher, channel).runAttached();
+  }
+
+  /**
    * Runs one attempt at a job without a host, with the middleware and hooks.
    * @param {TestJob} job
    * @param {{signal?: AbortSignal}} [options] signal aborts the job's own

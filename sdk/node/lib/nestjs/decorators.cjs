@@ -18,6 +18,12 @@ const workerEvents = /** @type {const} */ (["active", "closed", "closing", "comp
 const processorKey = Symbol("processor");
 const methodKey = Symbol("job method");
 
+/**
+ * The queues of all classes with @Processor that this process has loaded.
+ * @type {Set<string>}
+ */
+const declaredQueues = new Set();
+
 /** The injection token of the job in a request-scoped provider. */
 const JOB_REF = REQUEST;
 
@@ -37,6 +43,7 @@ function Processor(queue, options = {}) {
     if (!(target.prototype instanceof WorkerHost)) throw new TypeError(`${owner}: the class must extend the WorkerHost of goconsumer/nestjs`);
     Injectable({ scope, durable })(target);
     Reflect.defineMetadata(processorKey, { queue: name, configKey, options }, target);
+    declaredQueues.add(name);
   };
 }
 
@@ -111,6 +118,7 @@ function processorMarkOf(type) {
   return Reflect.getMetadata(processorKey, type);
 }
 
+exports.declaredQueues = declaredQueues;
 exports.getQueueToken = getQueueToken;
 exports.InjectQueue = InjectQueue;
 exports.JOB_REF = JOB_REF;

@@ -1,21 +1,26 @@
 // The host's config, derived from the application's queues and processors.
 "use strict";
+const { readFileSync } = require("node:fs");
 const { transportOf } = require("./connection.cjs");
+const { retentionOf } = require("./options.cjs");
+const { Store } = require("./store.cjs");
 
+/** @import { QueueOptions } from "./options.cjs" */
 /** @import { QueueWorker } from "./queue-worker.cjs" */
-/** @import { Store } from "./store.cjs" */
 
 // The module ends a job's attempts itself, so the host's limits must be out of reach.
 const unlimited = 1_000_000;
+const defaultMaxComplete = 1000;
 
 /**
  * One worker runs all processors, as one process of the application does under BullMQ.
  * @param {QueueWorker[]} processors
- * @param {Store} home has the server and the prefix of the host's stores
- * @param {string[]} command of the worker
+ * @param {QueueOptions | undefined} shared has the server and the prefix of the host's stores
+ * @param {{command: string[]} | {socket: string}} worker
  * @returns {string} one line of JSON
  */
-function hostConfig(processors, home, command) {
+function hostConfig(processors, shared, worker) {
+  const home = shared ? new Store("", shared, () => {}) : processors[0].store;
   /** @type {Record<string, object>} */
   const transports = {};
   const transportName = (/** @type {Store} */ store) => addTransport(transports, transportOf(store.client));
@@ -24,7 +29,7 @@ function hostConfig(processors, home, command) {
   const processes = {};
   let slots = 0;
   for (const processor of processors) {
-    const name = processor.name.replace(/[^\w.-]/g, "_");
+    const name = processName(processor);
     if (Object.hasOwn(processes, name)) throw new Error(`two queues would both have the process name ${name}: rename the queue ${processor.name}`);
     processes[name] = processOf(processor, transportName(processor.store));
     slots += processor.concurrency;
@@ -34,12 +39,38 @@ function hostConfig(processors, home, command) {
   const config = {
     transports,
     state: { transport: storeTransport, prefix: `${home.prefix}:state` },
-    tracking: { transport: storeTransport, prefix: `${home.prefix}:tracking` },
+    tracking: { transport: storeTransport, prefix: `${home.prefix}:tracking`, max_complete: maxComplete(processors, "socket" in worker) },
     processes,
-    handlers: { "*": { worker: { command, count: 1, concurrency, max_failures: 0 } } },
+    handlers: { "*": { worker: { ...worker, count: 1, concurrency, max_failures: 0 } } },
   };
   // The host would read the name of a variable after a single dollar sign.
   return JSON.stringify(config).replace(/\$\{/g, (opening) => `$${opening}`);
+}
+
+/** @param {QueueWorker} processor */
+function processName(processor) {
+  return processor.name.replace(/[^\w.-]/g, "_");
+}
+
+/**
+ * The host has one limit for all queues, and cannot see a removeOnComplete that is passed to add.
+ * @param {QueueWorker[]} processors
+ * @param {boolean} hasDefault is false for runWorker, whose users rely on a day of records
+ */
+function maxComplete(processors, hasDefault) {
+  if (fileHasMaxComplete()) return undefined;
+  const counts = processors.map(({ opts, queueOptions }) => retentionOf(queueOptions.defaultJobOptions?.removeOnComplete ?? opts.removeOnComplete).count);
+  if (!hasDefault && counts.includes(undefined)) return undefined;
+  return Math.max(1, ...counts.map((count) => Math.ceil(count ?? defaultMaxComplete)));
+}
+
+/** The host refuses a key that both the application and the optional file set. */
+function fileHasMaxComplete() {
+  try {
+    return /^[^#\n]*\bmax_complete\b/m.test(readFileSync(process.env.CONSUMER_CONFIG || "consumer.yaml", "utf8"));
+  } catch {
+    return false;
+  }
 }
 
 /**
@@ -71,7 +102,7 @@ function processOf({ name, concurrency, opts, store }, transport) {
     max_defers: unlimited,
     // The delay applies only after a worker's death, because a failed attempt names its own.
     retry: { type: "fixed", max_attempts: unlimited, base_delay: "1s" },
-    rate_limit: limiter && { limit: limiter.max, per: duration(limiter.duration) },
+    rate_limit: limiter && { limit: limiter.max, per: duration(limiter.duration), fixed_window: true },
     dead_letter: { prefix: `${store.prefix}:dead:` },
     redis: { prefix: store.prefix, lease: duration(lockDuration), sweep: duration(stalledInterval), block: duration(drainDelay && drainDelay * 1000) },
   };
@@ -83,3 +114,4 @@ function duration(milliseconds) {
 }
 
 exports.hostConfig = hostConfig;
+exports.processName = processName;

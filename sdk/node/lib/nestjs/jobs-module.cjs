@@ -4,8 +4,15 @@ const { HttpException, Inject, Injectable, Module } = require("@nestjs/common");
 const { ContextIdFactory, DiscoveryModule, DiscoveryService, ModuleRef } = require("@nestjs/core");
 const { STOP_SIGNALS } = require("../termination.cjs");
 const { Worker } = require("../worker.cjs");
+const { BullQueue } = require("./bullmq-queue.cjs");
 const { getQueueToken, methodMarksOf, processorMarkOf } = require("./decorators.cjs");
+const { hostConfig, processName } = require("./host-config.cjs");
+const { logger } = require("./log.cjs");
+const { Orphans } = require("./orphans.cjs");
+const { isResident, startsOwnHost } = require("./placement.cjs");
+const { Queue } = require("./queue.cjs");
 const { QueueWorker } = require("./queue-worker.cjs");
+const { Supervisor } = require("./supervisor.cjs");
 const { muteScheduledMethods, stopRegisteredTimers } = require("./timers.cjs");
 const { workers } = require("./worker-host.cjs");
 
@@ -25,6 +32,8 @@ class NestWorker extends Worker {
   /** @type {Map<unknown, QueueWorker>} */
   #processors = new Map();
   #isExplored = false;
+  /** @type {Supervisor | undefined} */
+  #supervisor;
 
   /**
    * @param {DiscoveryService} discovery
@@ -41,6 +50,35 @@ class NestWorker extends Worker {
     if (isResident()) muteScheduledMethods(this.#discovery.getProviders());
   }
 
+  async onApplicationBootstrap() {
+    const processors = this.explore().filter(({ name }) => !this.#hasMockQueue(name));
+    if (processors.length === 0 || this.#supervisor || !startsOwnHost()) return;
+    const config = (/** @type {string} */ socket) => hostConfig(processors, this.sharedOptions(), { socket });
+    // Options that no host supports must stop the start, but the supervisor would only log them.
+    config("");
+    const orphans = new Orphans();
+    this.use((job, next) => orphans.guard(job, next));
+    const supervisor = new Supervisor({ config, attach: (channel) => this.runAttached(channel) });
+    await supervisor.start();
+    this.#supervisor = supervisor;
+    for (const processor of processors) {
+      processor.announce(() => supervisor.pause(processName(processor)));
+      void nameJobsInBullMQ(processor);
+    }
+  }
+
+  /** Does not wait, because a running job may rely on another provider's hook to end it. */
+  onModuleDestroy() {
+    void this.#supervisor?.stop();
+  }
+
+  /** Gateways, queues and most database modules close after this hook, so the running jobs can still use them. */
+  async beforeApplicationShutdown() {
+    if (!this.#supervisor) return;
+    await this.#supervisor.stop();
+    for (const processor of this.#processors.values()) await processor.end();
+  }
+
   async onApplicationShutdown() {
     for (const processor of this.#processors.values()) await processor.store.close();
   }
@@ -52,6 +90,15 @@ class NestWorker extends Worker {
       for (const [provider, type] of this.#classes()) this.#register(provider, type);
     }
     return [...this.#processors.values()];
+  }
+
+  /** Returns the options of each queue that the application registers or processes, by its name. */
+  queues() {
+    const queues = new Map(this.explore().map(({ name, queueOptions }) => [name, queueOptions]));
+    for (const { instance } of this.#discovery.getProviders()) {
+      if (instance instanceof Queue && !queues.has(instance.name)) queues.set(instance.name, instance.opts);
+    }
+    return queues;
   }
 
   /**
@@ -71,7 +118,10 @@ class NestWorker extends Worker {
   async run() {
     for (const signal of STOP_SIGNALS) process.removeAllListeners(signal).on(signal, () => {});
     stopRegisteredTimers(this.#discovery.getProviders());
-    for (const processor of this.#processors.values()) processor.announce();
+    for (const processor of this.#processors.values()) {
+      processor.announce();
+      void nameJobsInBullMQ(processor);
+    }
     await super.run();
     for (const processor of this.#processors.values()) await processor.end();
   }
@@ -85,7 +135,7 @@ class NestWorker extends Worker {
     for (const provider of [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]) {
       const isClassProvider = provider.metatype && !provider.inject;
       const type = isClassProvider ? provider.metatype : provider.instance?.constructor;
-      const identity = isSingleton(provider) ? provider.instance : provider;
+      const identity = singletonOf(provider) ?? provider;
       if (typeof type !== "function" || seen.has(identity)) continue;
       seen.add(identity);
       yield [provider, type];
@@ -127,7 +177,7 @@ class NestWorker extends Worker {
     }
     const processor = new QueueWorker(queue, queueOptions, options, (...values) => this.#call(provider, "process", values));
     this.#processors.set(queue, processor);
-    workers.set(isSingleton(provider) ? provider.instance : type, processor);
+    workers.set(singletonOf(provider) ?? type, processor);
     this.handleFirst(
       (job) => this.#processors.has(job.meta.bullQueue),
       (job) => this.#processors.get(job.meta.bullQueue)?.handle(job),
@@ -143,6 +193,15 @@ class NestWorker extends Worker {
     if (!Reflect.hasMetadata("bullmq:processor_metadata", type)) return;
     const hasBullMQ = this.#discovery.getProviders().some((provider) => provider.name === "BullExplorer");
     if (!hasBullMQ) throw new Error(`${type.name} has the @Processor of @nestjs/bullmq: import it from goconsumer/nestjs`);
+  }
+
+  /**
+   * A test that replaces a queue has no connection for its processor.
+   * @param {string} name
+   */
+  #hasMockQueue(name) {
+    const queue = this.#find(getQueueToken(name));
+    return Boolean(queue) && !(queue instanceof Queue);
   }
 
   /** @param {string} token */
@@ -177,9 +236,19 @@ class NestWorker extends Worker {
   }
 }
 
-/** Reports whether a host has started this process. It holds until the worker runs, which removes the variable. */
-function isResident() {
-  return "CONSUMER_PROTOCOL" in process.env || "CONSUMER_PIPES" in process.env;
+/** @param {QueueWorker} processor */
+async function nameJobsInBullMQ({ name, store, queueOptions }) {
+  // The Redis user may be kept from BullMQ's keys, and the application may close before the reply.
+  const summary = await new BullQueue(store.client, name, queueOptions.prefix).summary().catch(() => "");
+  if (summary) logger.warn(`The queue ${name} has jobs in BullMQ, which do not run here (${summary}). Run: npx consumer-nestjs move-bullmq`);
+}
+
+/**
+ * A command also sees providers that could not be created.
+ * @param {Provider} provider
+ */
+function singletonOf(provider) {
+  return isSingleton(provider) ? provider.instance : undefined;
 }
 
 /** @param {Provider} provider */
@@ -205,7 +274,6 @@ Inject(DiscoveryService)(NestWorker, undefined, 0);
 Inject(ModuleRef)(NestWorker, undefined, 1);
 Module({ imports: [DiscoveryModule], providers: [{ provide: Worker, useClass: NestWorker }], exports: [Worker] })(JobsModule);
 
-exports.isResident = isResident;
 exports.JobsModule = JobsModule;
 exports.NestWorker = NestWorker;
 exports.sharedOptionsToken = sharedOptionsToken;

@@ -2,11 +2,11 @@
 "use strict";
 const { isAbsolute, relative } = require("node:path");
 const { ConsoleLogger } = require("@nestjs/common");
-const { NestApplicationContext, NestFactory } = require("@nestjs/core");
+const { NestFactory } = require("@nestjs/core");
 const { Worker } = require("../worker.cjs");
 const { hostConfig } = require("./host-config.cjs");
-const { isResident } = require("./jobs-module.cjs");
-const { Store } = require("./store.cjs");
+const { inspect } = require("./inspect.cjs");
+const { isResident } = require("./placement.cjs");
 
 /** @import { INestApplicationContext } from "@nestjs/common" */
 /** @import { NestWorker } from "./jobs-module.cjs" */
@@ -27,7 +27,7 @@ async function runWorker(module, { prepare, ...options } = {}) {
     process.exit(2);
   }
   const app = await NestFactory.createApplicationContext(module, { ...jsonLogging(), ...options });
-  const worker = workerOf(app);
+  const worker = /** @type {NestWorker} */ (app.get(Worker));
   // A written config would not know the queues' keys, and their jobs would wait for ever.
   if (mode !== "work" && worker.explore().length > 0) {
     console.error(`The host must take the queues of @Processor from the application. Run: ${hostCommand()}`);
@@ -40,24 +40,13 @@ async function runWorker(module, { prepare, ...options } = {}) {
 
 /** @param {any} module */
 async function printConfig(module) {
-  // Every command of the host reads the config, so this creates the providers but skips their lifecycle hooks.
-  NestApplicationContext.prototype.init = async function init() {
-    return this;
-  };
-  const app = await NestFactory.createApplicationContext(module, { logger: ["fatal", "error"] });
-  const worker = workerOf(app);
+  const worker = await inspect(module);
   const processors = worker.explore();
   if (processors.length === 0) throw new Error("the application has no class with the @Processor of goconsumer/nestjs: check its imports");
-  const shared = worker.sharedOptions();
-  const home = shared ? new Store("", shared, () => {}) : processors[0].store;
-  const config = hostConfig(processors, home, [process.execPath, ...process.execArgv, entryPoint(), "work"]);
+  const command = [process.execPath, ...process.execArgv, entryPoint(), "work"];
+  const config = hostConfig(processors, worker.sharedOptions(), { command });
   await new Promise((resolve) => process.stdout.write(`\n${config}\n`, resolve));
   process.exit(0);
-}
-
-/** @param {INestApplicationContext} app */
-function workerOf(app) {
-  return /** @type {NestWorker} */ (app.get(Worker));
 }
 
 /** The host reads the level of a JSON record. The logger of NestJS 10 cannot write them. */
@@ -75,4 +64,5 @@ function hostCommand() {
   return `consumer run --all --app-config='${JSON.stringify(["node", entryPoint(), "config"])}'`;
 }
 
+exports.printConfig = printConfig;
 exports.runWorker = runWorker;

@@ -1,5 +1,6 @@
 // Keeps the timers of @nestjs/schedule from running in a worker, where they would repeat those of the web process.
 "use strict";
+const { logger } = require("./log.cjs");
 
 /** @typedef {{name: string, instance: any}} Provider */
 
@@ -13,7 +14,11 @@ function muteScheduledMethods(providers) {
     const mount = orchestrator.onApplicationBootstrap;
     orchestrator.onApplicationBootstrap = () => {
       const { cronJobs, intervals, timeouts } = orchestrator;
-      for (const entry of [cronJobs, intervals, timeouts].flatMap(Object.values)) entry.target = () => {};
+      const entries = [cronJobs, intervals, timeouts].flatMap(Object.values);
+      for (const entry of entries) entry.target = () => {};
+      if (entries.length > 0) {
+        logger.warn(`runWorker runs no method with @Cron, @Interval or @Timeout, and has found ${entries.length}. Another process must load them.`);
+      }
       return mount.call(orchestrator);
     };
   }

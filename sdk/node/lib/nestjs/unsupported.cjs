@@ -27,7 +27,7 @@ const unsupportedOptions = [
   ["use deduplication", ["debounce"]],
   ["remove the job and add it again with its jobId", ["extend", "replace", "keepLastIfActive"]],
   ["write a class with @Processor", ["processors", "useWorkerThreads", "workerForkOptions", "workerThreadsOptions"]],
-  ["remove it, because only the worker entry runs processors", ["autorun", "extraOptions"]],
+  ["remove it, and set CONSUMER_PROCESSORS=off where no processor should run", ["autorun", "extraOptions"]],
   [metrics, ["metrics", "streams", "telemetry"]],
   [leases, ["lockRenewTime", "skipLockRenewal", "skipStalledCheck"]],
   ["use attempts and maxStalledCount", ["maxStartedAttempts"]],

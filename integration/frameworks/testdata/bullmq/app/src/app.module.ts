@@ -1,8 +1,10 @@
 import { BullModule } from "@nestjs/bullmq";
 import { Module } from "@nestjs/common";
 import { ScheduleModule } from "@nestjs/schedule";
+import { ChatGateway, ChatProcessor } from "./chat";
 import { Clock } from "./clock";
 import { FeaturesController } from "./features.controller";
+import { HourlyProcessor, LimitsController, PacedProcessor } from "./limits";
 import { MailProcessor } from "./mail.processor";
 import { OrdersController } from "./orders.controller";
 import { OrdersProcessor, VideoProcessor } from "./orders.processor";
@@ -19,9 +21,10 @@ import { ReportsProcessor, TenantProcessor } from "./reports.processor";
     }),
     BullModule.registerQueue({ name: "orders", defaultJobOptions: { removeOnComplete: true } }, { name: "video" }, { name: "tenant" }),
     BullModule.registerQueue({ name: "reports" }),
+    BullModule.registerQueue({ name: "chat" }, { name: "hourly" }, { name: "paced" }),
     BullModule.registerQueueAsync({ name: "mail", useFactory: () => ({ defaultJobOptions: { keepLogs: 2 } }) }),
   ],
-  controllers: [FeaturesController, OrdersController],
-  providers: [Clock, MailProcessor, OrdersProcessor, ReportsProcessor, TenantProcessor, VideoProcessor],
+  controllers: [FeaturesController, LimitsController, OrdersController],
+  providers: [ChatGateway, ChatProcessor, Clock, HourlyProcessor, MailProcessor, OrdersProcessor, PacedProcessor, ReportsProcessor, TenantProcessor, VideoProcessor],
 })
 export class AppModule {}

@@ -1,0 +1,65 @@
+// The connection between an application and the host that it has started.
+"use strict";
+const { readLines } = require("./channel.cjs");
+
+// The host runs the lower of this and its own setting.
+const maxConcurrency = 10_000;
+
+class SocketChannel {
+  protocol = 3;
+  hostKeepsCheckpoints = true;
+  answersRequests = true;
+  #socket;
+
+  /** @param {import("node:net").Socket} socket */
+  constructor(socket) {
+    this.#socket = socket;
+    // A connection that breaks also closes, and the host's exit is reported.
+    socket.on("error", () => {});
+    this.send(JSON.stringify({ concurrency: maxConcurrency, cancel: true, pid: process.pid }));
+  }
+
+  /**
+   * Passes on each whole line until the connection ends. A host that dies can leave half of one.
+   * @param {(line: string) => void} onLine
+   * @returns {Promise<void>}
+   */
+  listen(onLine) {
+    readLines(this.#socket, onLine);
+    return new Promise((resolve) => this.#socket.on("end", resolve).on("close", () => resolve()));
+  }
+
+  stopListening() {
+    this.#socket.destroy();
+  }
+
+  /**
+   * Writes a message now, because the caller may go on to block the event loop.
+   * @param {string} json an object with members
+   */
+  send(json) {
+    this.#write(json);
+    this.flush();
+  }
+
+  /**
+   * Writes a message together with the others of this turn of the event loop.
+   * @param {string} json an object with members
+   */
+  sendSoon(json) {
+    if (this.#socket.writableCorked === 0) {
+      this.#socket.cork();
+      process.nextTick(this.flush);
+    }
+    this.#write(json);
+  }
+
+  flush = () => this.#socket.uncork();
+
+  /** @param {string} json */
+  #write(json) {
+    if (this.#socket.writable) this.#socket.write(`{"consumerProtocol":3,${json.slice(1)}\n`);
+  }
+}
+
+exports.SocketChannel = SocketChannel;
