@@ -26,6 +26,8 @@ async function inspect(module) {
  * the loader of ConfigModule. That also rules out the preview mode of NestJS.
  */
 function awaitOnlyQueues() {
+  // NestJS would drop the placeholder of a provider that has failed, and a later look at it would recurse for ever.
+  require("@nestjs/core/injector/instance-wrapper").InstanceWrapper.prototype.removeInstanceByContextId = () => {};
   /** @type {any} */
   const loader = require("@nestjs/core/injector/instance-loader").InstanceLoader.prototype;
   const createAll = loader.createInstances;

@@ -244,7 +244,7 @@ async function nameJobsInBullMQ({ name, store, queueOptions }) {
 }
 
 /**
- * A command also sees providers that could not be created.
+ * A command also sees factories that have no result yet.
  * @param {Provider} provider
  */
 function singletonOf(provider) {

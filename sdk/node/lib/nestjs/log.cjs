@@ -23,6 +23,8 @@ function parseHostRecord(line) {
  * @param {HostRecord} record
  */
 function logHostRecord({ time, level, msg, ...attributes }) {
+  // This is normal until the host has connected to the application.
+  if (String(attributes.reason).endsWith("no worker has started yet")) return;
   if (level === "WARN") logger.warn(`${msg} ${JSON.stringify(attributes)}`);
   if (level === "ERROR") logger.error(`${msg} ${JSON.stringify(attributes)}`);
 }

@@ -173,7 +173,7 @@ test("removeOnComplete also bounds the host's records", async (t) => {
   const { mail } = await start(t, { prefix: "bounded", defaultJobOptions: { removeOnComplete: { count: 5 } } });
   await mail.addBulk(Array(200).fill({ name: "brief", data: {} }));
   await complete(mail, "last");
-  const client = await mail.client;
-  await until(async () => (await client.keys("*bounded:consumer:tracking*")).length < 50);
+  const countRecords = async () => (await command("bounded", "jobs", "ls", "--state=complete")).match(/brief|last/g).length;
+  await until(async () => (await countRecords()) === 5);
   equal(await mail.getCompletedCount(), 5);
 });
