@@ -187,6 +187,7 @@ function messageOf({ id, fields, delay, deduplicationMs }, target) {
   // BullMQ shortens some names. tm and omc belong to its telemetry.
   const { de, kl, tm, omc, ...others } = JSON.parse(fields.opts || "{}");
   const options = { ...others, deduplication: de, keepLogs: kl, priority: Number(fields.priority) || undefined };
+  if (options.priority && !target.hasLevels) throw new TypeError("the queue rules out a priority");
   const deduplication = deduplicationMs === -2 ? undefined : { id: fields.deid, ttl: Math.max(deduplicationMs, 0) };
   const opts = { ...options, delay, deduplication, lifo: false, sizeLimit: undefined };
   const message = encodeMessage({ id, name: fields.name ?? "", data: JSON.parse(fields.data || "{}"), opts }, target.queue, target.priorities);

@@ -34,6 +34,7 @@ class NestWorker extends Worker {
   #isExplored = false;
   /** @type {Supervisor | undefined} */
   #supervisor;
+  #orphans = new Orphans();
 
   /**
    * @param {DiscoveryService} discovery
@@ -56,8 +57,7 @@ class NestWorker extends Worker {
     const config = (/** @type {string} */ socket) => hostConfig(processors, this.sharedOptions(), { socket });
     // Options that no host supports must stop the start, but the supervisor would only log them.
     config("");
-    const orphans = new Orphans();
-    this.use((job, next) => orphans.guard(job, next));
+    this.use((job, next) => this.#orphans.guard(job, next));
     const supervisor = new Supervisor({ config, attach: (channel) => this.runAttached(channel) });
     await supervisor.start();
     this.#supervisor = supervisor;
@@ -76,6 +76,7 @@ class NestWorker extends Worker {
   async beforeApplicationShutdown() {
     if (!this.#supervisor) return;
     await this.#supervisor.stop();
+    await this.#orphans.awaitAll();
     for (const processor of this.#processors.values()) await processor.end();
   }
 

@@ -22,14 +22,20 @@ class Orphans {
    */
   async guard(job, next) {
     const run = this.#run(job, next);
-    job.signal.addEventListener("abort", () => {
+    const onAbort = () => {
       if (isShutdown(job.signal)) this.#running.set(job, run);
-    });
+    };
+    job.signal.addEventListener("abort", onAbort);
     try {
       return await run;
     } finally {
+      job.signal.removeEventListener("abort", onAbort);
       this.#running.delete(job);
     }
+  }
+
+  async awaitAll() {
+    await Promise.allSettled(this.#running.values());
   }
 
   /**

@@ -118,6 +118,12 @@ declare class Worker {
     /** Runs jobs until the host stops the worker. */
     run(): Promise<void>;
     /**
+     * Runs the jobs of one connection from a host that the application has started. It is for the worker of a framework.
+     * @protected
+     * @param {any} channel a SocketChannel, whose type is not exported
+     */
+    protected runAttached(channel: any): Promise<void>;
+    /**
      * Runs one attempt at a job without a host, with the middleware and hooks.
      * @param {TestJob} job
      * @param {{signal?: AbortSignal}} [options] signal aborts the job's own

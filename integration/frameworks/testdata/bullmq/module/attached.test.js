@@ -113,6 +113,18 @@ test("a job that gives up with its host continues from its checkpoint without an
   deepEqual(await complete(mail, "import"), [5, 0]);
 });
 
+test("the job of a killed application counts as stalled", async (t) => {
+  const crash = `require("./dist/support")
+    .start({ after() {} }, { prefix: "crash" }, () => process.kill(process.pid, "SIGKILL"))
+    .then(({ mail }) => mail.add("fatal", {}, { jobId: "fatal" }))`;
+  await rejects(promisify(execFile)("node", ["-e", crash]), { signal: "SIGKILL" });
+  // Nothing removes the socket of a killed application.
+  for (const name of readdirSync(temporary)) rmSync(join(temporary, name), { recursive: true });
+  const { mail } = await start(t, { prefix: "crash" }, (job) => [job.stalledCounter, job.attemptsMade]);
+  await until(async () => (await mail.getJobState("fatal")) === "completed");
+  deepEqual((await mail.getJob("fatal")).returnvalue, [1, 0]);
+});
+
 test("a closed worker takes no job, and the others go on", async (t) => {
   const { mail, other, worker } = await start(t, { prefix: "worker" });
   await complete(mail, "before");
@@ -173,7 +185,7 @@ test("removeOnComplete also bounds the host's records", async (t) => {
   const { mail } = await start(t, { prefix: "bounded", defaultJobOptions: { removeOnComplete: { count: 5 } } });
   await mail.addBulk(Array(200).fill({ name: "brief", data: {} }));
   await complete(mail, "last");
-  const countRecords = async () => (await command("bounded", "jobs", "ls", "--state=complete")).match(/brief|last/g).length;
+  const countRecords = async () => (await command("bounded", "jobs", "ls", "--state=completed")).match(/brief|last/g).length;
   await until(async () => (await countRecords()) === 5);
   equal(await mail.getCompletedCount(), 5);
 });

@@ -1,3 +1,4 @@
+export { declaredQueues };
 export { getQueueToken };
 export { InjectQueue };
 export { JOB_REF };
@@ -31,6 +32,11 @@ export type MethodMark = {
 /** @typedef {{queue: string, configKey?: string, options: WorkerOptions}} ProcessorMark */
 /** @typedef {{pattern: string, bulk?: boolean} | {event: string}} MethodMark */
 declare const workerEvents: readonly ["active", "closed", "closing", "completed", "drained", "error", "failed", "progress", "ready", "stalled"];
+/**
+ * The queues of all classes with @Processor that this process has loaded.
+ * @type {Set<string>}
+ */
+declare const declaredQueues: Set<string>;
 /** The injection token of the job in a request-scoped provider. */
 declare const JOB_REF = "REQUEST";
 /**

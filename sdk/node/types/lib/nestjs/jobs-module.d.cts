@@ -1,4 +1,3 @@
-export { isResident };
 export { JobsModule };
 export { NestWorker };
 export { sharedOptionsToken };
@@ -21,9 +20,16 @@ declare class NestWorker extends Worker {
      */
     constructor(discovery: DiscoveryService, modules: ModuleRef);
     onModuleInit(): void;
+    onApplicationBootstrap(): Promise<void>;
+    /** Does not wait, because a running job may rely on another provider's hook to end it. */
+    onModuleDestroy(): void;
+    /** Gateways, queues and most database modules close after this hook, so the running jobs can still use them. */
+    beforeApplicationShutdown(): Promise<void>;
     onApplicationShutdown(): Promise<void>;
     /** Registers the handlers and returns the workers of the processors. */
     explore(): QueueWorker[];
+    /** Returns the options of each queue that the application registers or processes, by its name. */
+    queues(): Map<string, QueueOptions>;
     /**
      * Returns the options of BullModule.forRoot.
      * @param {string} [configKey]
@@ -37,8 +43,6 @@ declare class NestWorker extends Worker {
      */
     run(): Promise<void>;
 }
-/** Reports whether a host has started this process. It holds until the worker runs, which removes the variable. */
-declare function isResident(): boolean;
 /** Provides the Worker that runs the methods with @JobHandler and the classes with @Processor. BullModule imports it. */
 declare class JobsModule {
 }

@@ -1,5 +1,6 @@
+export { printConfig };
 export { runWorker };
-import { NestApplicationContext, NestFactory } from "@nestjs/core";
+import { NestFactory } from "@nestjs/core";
 import type { INestApplicationContext } from "@nestjs/common";
 export type ContextOptions = NonNullable<Parameters<typeof NestFactory.createApplicationContext>[1]>;
 /** @import { INestApplicationContext } from "@nestjs/common" */
@@ -15,3 +16,5 @@ export type ContextOptions = NonNullable<Parameters<typeof NestFactory.createApp
 declare function runWorker(module: any, { prepare, ...options }?: ContextOptions & {
     prepare?: (app: INestApplicationContext) => unknown;
 }): Promise<void>;
+/** @param {any} module */
+declare function printConfig(module: any): Promise<void>;
