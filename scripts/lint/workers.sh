@@ -80,6 +80,7 @@ cp sdk/node/lib/nestjs/worker-host.d.cts "$project/types/lib/nestjs"
 # These files are not exported.
 rm "$project"/types/lib/{batch,binary,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,signal,socket-channel,termination,trial}.d.cts
 rm "$project"/types/lib/nestjs/{bullmq-queue,host-config,host-process,inspect,log,orphans,placement,supervisor,timers,unsupported}.d.cts
+rm "$project"/types/lib/redis-layout.d.cts
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
 diff -ru sdk/node/types "$project/types" || {
 	say "run scripts/lint/workers.sh --write"
@@ -106,6 +107,7 @@ done
 	biome lint --error-on-warnings --skip=style/useImportType src)
 cp -r "$nest/app" "$nest/module" "$project/nest"
 (cd "$project/nest" && cp ../examples/nestjs/source/biome.json . && biome lint --error-on-warnings --skip=style/useImportType app/src module)
+biome lint --error-on-warnings "$nest"/operator/*.js
 biome lint --error-on-warnings integration/upgrade/testdata/nestjs/app.cjs
 
 bullmq=$(scripts/bullmq.sh)
