@@ -1,5 +1,7 @@
 """The Tasks framework: the django-tasks backport if it is in use, or Django's own."""
 
+import sys
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 import django
@@ -50,7 +52,25 @@ __all__ = [
     "TaskError",
     "TaskResultDoesNotExist",
     "TaskResultStatus",
+    "missing_result",
     "normalize_json",
     "signals",
     "task_backends",
 ]
+
+
+def missing_result(text: str) -> Exception:
+    """Return a TaskResultDoesNotExist of each framework that the project imports."""
+    names = ("django.tasks.exceptions", "django_tasks.exceptions")
+    loaded = [sys.modules[name] for name in names if name in sys.modules]
+    classes = dict.fromkeys(module.TaskResultDoesNotExist for module in loaded)
+    if len(classes) == 1:
+        return TaskResultDoesNotExist(text)
+    return _subclass_of(*classes)(text)
+
+
+@cache
+def _subclass_of(*bases: type[Exception]) -> type[Exception]:
+    # A stored error names its class by this path.
+    module = {"__module__": TaskResultDoesNotExist.__module__}
+    return type("TaskResultDoesNotExist", bases, module)

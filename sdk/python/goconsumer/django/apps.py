@@ -4,6 +4,7 @@ import sys
 from typing import TextIO
 
 from django.apps import AppConfig
+from django.core import checks
 from django.db.models.signals import pre_migrate
 
 
@@ -13,6 +14,14 @@ class ConsumerConfig(AppConfig):
 
     def ready(self) -> None:
         pre_migrate.connect(_migrate, sender=self)
+        checks.register(_check)
+
+
+def _check(**_: object) -> list[checks.CheckMessage]:
+    # This needs the settings and the loaded applications.
+    from ._checks import check_framework, check_queues
+
+    return check_framework() + check_queues()
 
 
 def _migrate(

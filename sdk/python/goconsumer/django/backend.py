@@ -24,7 +24,7 @@ from ._tasks import (
     AnyResult,
     AnyTask,
     BaseTaskBackend,
-    TaskResultDoesNotExist,
+    missing_result,
     normalize_json,
     signals,
 )
@@ -99,7 +99,7 @@ class ConsumerBackend(BaseTaskBackend):
 
     def get_result(self, result_id: str) -> AnyResult:
         if not is_addressable(result_id) or "\0" in result_id:
-            raise TaskResultDoesNotExist(result_id)
+            raise missing_result(result_id)
         # A relay records a job before it deletes the row, so this order misses none.
         waiting = self._find("job FROM consumer_outbox", result_id)
         if waiting:
@@ -112,7 +112,7 @@ class ConsumerBackend(BaseTaskBackend):
             return result
         rejected = self._find("job, error FROM consumer_outbox_rejected", result_id)
         if not rejected:
-            raise TaskResultDoesNotExist(result_id)
+            raise missing_result(result_id)
         return reject(_result_of(result_id, rejected[0]), rejected[1])
 
     def _from_postgres(self, result_id: str) -> Result | None:
@@ -195,7 +195,7 @@ def _result_of(result_id: str, envelope: str) -> Result:
 def _task(result_id: str, path: str) -> AnyTask:
     task = find_task(path)
     if not task:
-        raise TaskResultDoesNotExist(f"{result_id} has the type {path}, not a task")
+        raise missing_result(f"{result_id} has the type {path}, not a task")
     return task
 
 
