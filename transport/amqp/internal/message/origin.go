@@ -120,6 +120,9 @@ func Read(m *amqp091.Delivery, queue string, content core.Content) core.Delivery
 	}
 	d.Timestamp = m.Timestamp
 	d.Properties = properties(m)
+	if paths := timeHeaders(d.Headers); paths != nil {
+		d.Properties = append(d.Properties, core.Header{Name: "time_headers", Value: paths})
+	}
 	return d
 }
 
