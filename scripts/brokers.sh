@@ -20,6 +20,7 @@
 default_tier="redis rabbitmq kafka postgres"
 full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer postgres-newest php php-frameworks node sdk-tools python-packages django6 chromium nginx prometheus amqp-clients"
 full_tier+=" schema-registry debezium python-producers sidekiq symfony-messenger"
+full_tier+=" celery-suite"
 
 provide_postgres() { packaged postgresql has_program initdb /usr/lib/postgresql/'*'/bin/initdb; }
 provide_mariadb() { packaged mariadb-server has_program mariadbd /usr/sbin/mariadbd; }
@@ -338,6 +339,22 @@ provide_python-packages() {
 
 provide_python-producers() {
 	packaged python3-pip python3 -m pip --version && python_with python-with-producers python3 producers.txt
+}
+
+# make_celery_suite VERSION DIRECTORY unpacks the tests of Celery's source package.
+make_celery_suite() {
+	python3 -m pip download --quiet --disable-pip-version-check --no-deps --no-binary celery --dest "$2" "celery==$1" &&
+		tar -xzf "$2/celery-$1.tar.gz" -C "$2" --strip-components=1 --exclude=unit --exclude=smoke "celery-$1"/{t,pyproject.toml} &&
+		rm "$2/celery-$1.tar.gz"
+}
+
+provide_celery-suite() {
+	local version suite
+	version=$(sed -n 's/^celery.*==//p' scripts/python/celery-suite.txt)
+	packaged python3-pip python3 -m pip --version || return 1
+	suite=$(once "$cache/celery-suite-$version" make_celery_suite "$version") || return 1
+	program celery-suite-path "echo '$suite'"
+	python_with python-with-celery-suite python3 celery-suite.txt
 }
 
 make_python() {

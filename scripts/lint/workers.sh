@@ -43,7 +43,7 @@ mypy --strict --ignore-missing-imports --no-error-summary --cache-dir "$tools/my
 ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 integration/workers/testdata/8ab7b53
 python=$(scripts/brokers.sh python-packages)/python-with-packages
 for dir in sdk/python examples/workers internal/ops/scaffold/files/python integration/workers/testdata/python \
-	integration/frameworks/testdata/{django,django-stock,celery} integration/bench/celery; do
+	integration/frameworks/testdata/{django,django-stock,celery,celery-suite} integration/bench/celery; do
 	ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$dir"
 	MYPYPATH=sdk/python mypy --config-file scripts/lint/mypy.ini --strict --python-version 3.10 --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy" "$dir"
 done

@@ -2,6 +2,7 @@
 
 import os
 import threading
+from collections.abc import Iterable
 
 from ._json import encode
 
@@ -9,16 +10,10 @@ from ._json import encode
 class Channel:
     """Reads the host's lines and writes messages. Any thread may write."""
 
+    reads_while_busy = True
+
     def __init__(self) -> None:
-        self.has_pipes = _has_pipes()
-        jobs, self._replies = (3, 4) if self.has_pipes else (os.dup(0), os.dup(1))
-        os.set_inheritable(jobs, False)
-        os.set_inheritable(self._replies, False)
-        self.lines = open(jobs, "rb")
-        self.protocol = 3 if _take_number("CONSUMER_PROTOCOL") >= 3 else 2
-        offered = _take_number("CONSUMER_CONCURRENCY")
-        self.concurrency = max(offered, 1) if self.protocol == 3 else 1
-        self.host_keeps_checkpoints = _take_number("CONSUMER_CHECKPOINTS") == 1
+        self._connect()
         self.answers_requests = self.host_keeps_checkpoints and self.protocol == 3
         self.retired = False
         self._muted = False
@@ -56,6 +51,16 @@ class Channel:
     def mute(self) -> None:
         """Drop all further messages, so that an exit decides the running jobs."""
         self._muted = True
+
+    def _connect(self) -> None:
+        jobs, self._replies = (3, 4) if _has_pipes() else (os.dup(0), os.dup(1))
+        os.set_inheritable(jobs, False)
+        os.set_inheritable(self._replies, False)
+        self.lines: Iterable[bytes] = open(jobs, "rb")
+        self.protocol = 3 if _take_number("CONSUMER_PROTOCOL") >= 3 else 2
+        offered = _take_number("CONSUMER_CONCURRENCY")
+        self.concurrency = max(offered, 1) if self.protocol == 3 else 1
+        self.host_keeps_checkpoints = _take_number("CONSUMER_CHECKPOINTS") == 1
 
     def _reset_lock(self) -> None:
         self._lock = threading.RLock()  # signal handlers and finalizers may log

@@ -52,7 +52,7 @@ class Session:
         """Run one call at a time. The event loop runs only for coroutines."""
         self._start()
         executions = self._read()
-        if self._channel.protocol == 3:
+        if self._channel.protocol == 3 and self._channel.reads_while_busy:
             executions = read_while_busy(executions)
         for execution in executions:
             self._execute_blocking(execution)

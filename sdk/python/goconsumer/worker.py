@@ -90,7 +90,10 @@ class Worker:
 
         Coroutines share one event loop. Plain functions run outside it.
         """
-        self._channel = channel = Channel()
+        self._serve(Channel())
+
+    def _serve(self, channel: Channel) -> None:
+        self._channel = channel
         if channel.concurrency > 1:
             asyncio.run(self._serve_async(channel))
             return

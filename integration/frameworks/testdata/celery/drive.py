@@ -7,10 +7,12 @@ import time
 from datetime import date, datetime, timezone
 from decimal import Decimal
 from pathlib import Path
+from typing import Any
 from uuid import UUID, uuid4
 
 from celery import chain, chord, group
 from celery.result import AsyncResult
+from kombu import Exchange, Queue
 from shop import tasks
 from shop.celery import app
 
@@ -62,6 +64,11 @@ def observe_results() -> dict[str, object]:
         "replace": tasks.replaced.delay(),
         "ignore": tasks.ignored.delay(),
         "reject": tasks.rejected.delay(),
+        "redelivered": tasks.picky.delay(),
+        "time_header": tasks.header.apply_async(["at"], headers={"at": moment}),
+        "nested_time": tasks.header.apply_async(
+            ["at"], headers={"at": {"both": [moment, "2030-01-02T03:04:00Z"]}}
+        ),
         # With the option expires, RabbitMQ itself would drop the message.
         "expired": tasks.add.apply_async([1, 2], headers={"expires": past}),
         "soft": tasks.soft.delay(False),
@@ -109,6 +116,62 @@ def observe_times() -> dict[str, object]:
     }
 
 
+def ask(command: str, **arguments: object) -> Any:  # noqa: ANN401
+    options = {"reply": True, "limit": 1, "timeout": PATIENCE_S}
+    return app.control.broadcast(command, arguments, **options)[0].popitem()[1]
+
+
+def observe_revokes() -> dict[str, object]:
+    """The node must have one worker, which the first task occupies."""
+    running = tasks.long.apply_async([3600], ignore_result=False)
+    await_note("long-start")
+    waiting = tasks.flaky.delay(0)
+    delayed = tasks.flaky.apply_async([0], countdown=2)
+    seen: dict[str, object] = {"active": [each["args"] for each in ask("active")]}
+    ask("revoke", task_id=[waiting.id, delayed.id])
+    running.revoke(terminate=True)
+    revoked = {"terminated": running, "waiting": waiting, "delayed": delayed}
+    for name, result in revoked.items():
+        await_note(result.id, "task_revoked")
+        seen[name] = end_of(result)
+    seen["revoked_runs"] = len(noted("run", waiting.id) + noted("run", delayed.id))
+    return seen
+
+
+def observe_events() -> list[str]:
+    events: list[dict[str, str]] = []
+    with app.connection() as connection:
+        receiver = app.events.Receiver(connection, {"*": events.append})
+        with receiver.consumer_context(wakeup=False) as (reading, _, _):
+            # A heartbeat shows that the subscription is in force.
+            while not events:
+                reading.drain_events(timeout=PATIENCE_S)
+            task_id = tasks.add.delay(1, 2).id
+            while sum(each.get("uuid") == task_id for each in events) < 3:
+                reading.drain_events(timeout=PATIENCE_S)
+    return [each["type"] for each in events if each.get("uuid") == task_id]
+
+
+def observe_rate_order() -> list[int]:
+    """Later tasks arrive while earlier ones wait."""
+    results = []
+    for _ in range(8):
+        results.append(tasks.limited.delay())
+        time.sleep(0.15)
+    return sorted(range(8), key=lambda n: results[n].get(PATIENCE_S))
+
+
+def observe_rejection() -> list[str]:
+    queue = Queue("rejects", Exchange("rejects", "fanout"))
+    with app.connection() as connection, connection.SimpleQueue(queue) as rejects:
+        tasks.refused.apply_async(["世"], headers={"at": datetime.now(timezone.utc)})
+        message = rejects.get(timeout=PATIENCE_S)
+    death = message.headers["x-death"][0]
+    task = [message.headers["task"], *message.payload[0]]
+    kind = type(message.headers["at"]).__name__
+    return [*task, death["reason"], death["queue"], kind]
+
+
 def load(stop: str) -> int:
     number = 0
     while not os.path.exists(stop):
@@ -127,6 +190,18 @@ elif sys.argv[1] == "observe":
     seen["request"] = observe_request()
     seen["worker_ready"] = len(noted(os.environ["APP"], tasks.RELEASE, "ready"))
     print(json.dumps(seen))
+elif sys.argv[1] == "control":
+    seen = observe_revokes()
+    seen["unsupported"] = ask("pool_grow", n=1)
+    seen["events"] = observe_events()
+    seen["rate_order"] = observe_rate_order()
+    # The second has to wait for its token, which is no redelivery.
+    pair = [tasks.picky_limited.delay(), tasks.picky_limited.delay()]
+    seen["redelivered"] = [end_of(each) for each in pair]
+    seen["hard_caught"] = end_of(tasks.hard_caught.delay())
+    print(json.dumps(seen))
+elif sys.argv[1] == "reject":
+    print(json.dumps(observe_rejection()))
 elif sys.argv[1] == "send":
     options = json.loads(sys.argv[3])
     print(app.send_task(sys.argv[2], **options).id)

@@ -1,5 +1,6 @@
 """The host's config, derived from the application's."""
 
+import json
 import re
 from typing import Any
 
@@ -28,12 +29,13 @@ _PROCESS = {
 
 
 def config_of(
-    app: Celery, options: Options, queues: list[Queue], worker_command: list[str]
-) -> dict[str, Any]:
-    """Return the config of a host that replaces `celery worker` with these options."""
+    app: Celery, options: Options, queues: list[Queue], worker: dict[str, Any]
+) -> str:
+    """Return the config of a host that replaces `celery worker`, as one line."""
     connection = app.connection_for_read()
     broker_options = connection.transport_options
-    worker = _pool_of(app, options) | {"command": worker_command}
+    # Celery does not replace a worker because its tasks fail.
+    worker = {"count": worker_count(app, options), "max_failures": 0} | worker
     config: dict[str, Any] = {
         "transports": {_TRANSPORT: transport_of(connection)},
         "defaults": _DEFAULTS,
@@ -57,7 +59,8 @@ def config_of(
         if strategy in ("priority", "sorted"):
             names = list(config["processes"])
             worker["order"] = sorted(names) if strategy == "sorted" else names
-    return config
+    # The host would expand ${NAME} in a value.
+    return json.dumps(config).replace("${", "$${")
 
 
 def _process_name(queue: Queue) -> str:
@@ -69,7 +72,7 @@ def _process_name(queue: Queue) -> str:
     return re.sub(r"[^A-Za-z0-9._-]", "_", queue.name)[:_MAX_NAME_LENGTH]
 
 
-def _pool_of(app: Celery, options: Options) -> dict[str, Any]:
+def worker_count(app: Celery, options: Options) -> int:
     conf = app.conf
     pool = options.pool or conf.worker_pool
     if pool not in ("prefork", "processes", "solo"):
@@ -79,14 +82,7 @@ def _pool_of(app: Celery, options: Options) -> dict[str, Any]:
         )
     concurrency = str(options.concurrency or conf.worker_concurrency)
     count = int(concurrency) if concurrency.isdecimal() else 0
-    worker: dict[str, Any] = {"count": 1 if pool == "solo" else count or cpu_count()}
-    max_tasks = options.max_tasks_per_child or conf.worker_max_tasks_per_child
-    if max_tasks:
-        worker["max_jobs"] = int(max_tasks)
-    max_kib = options.max_memory_per_child or conf.worker_max_memory_per_child
-    if max_kib:
-        worker["max_memory"] = int(max_kib) * 1024
-    return worker
+    return 1 if pool == "solo" else count or int(cpu_count())
 
 
 def _redis_process(queue: Queue, broker_options: dict[str, Any]) -> dict[str, Any]:

@@ -12,7 +12,6 @@ from typing import Any
 
 from billiard.einfo import ExceptionInfo
 from celery import signals
-from celery.apps.worker import Worker as Controller
 from celery.exceptions import (
     Ignore,
     Retry,
@@ -26,18 +25,19 @@ from kombu import Message
 
 from ..job import Job
 from ..outcome import Cancelled, Defer, Discard, Fail, Outcome
-from ._limits import HardLimit, TimeLimits, is_timeout
+from ._limits import TimeLimits
+from ._node import Node
+from ._rejection import dead_letter
+from ._slot import Stop
 
 
 class Delivery:
     """Its outcome is None for a success."""
 
-    def __init__(
-        self, job: Job, message: Message, controller: Controller, limits: TimeLimits
-    ) -> None:
-        self._job = job
+    def __init__(self, job: Job, message: Message, node: Node) -> None:
+        controller = node.controller
+        self._node = node
         self._controller = controller
-        self._limits = limits
         self._outcome: Outcome | None = None
         self._is_requeued = False
         task = controller.app.tasks[job.type]
@@ -49,6 +49,7 @@ class Delivery:
             app=controller.app,
             task=task,
             hostname=controller.hostname,
+            eventer=node.events,
             on_reject=self._on_reject,
             utc=controller.app.uses_utc_timezone(),
         )
@@ -59,21 +60,31 @@ class Delivery:
             return Defer("the task was rejected and requeued")
         return self._outcome
 
-    def run(self) -> None:
+    def run(self, limits: TimeLimits) -> None:
         """Run the task with Celery's tracer."""
+        self._limits = limits
         self.request.execute_using_pool(self)
 
     def revoke(self) -> None:
         """Store the state REVOKED, and end the task's part in a chord."""
         self.request.on_failure(_info_of(Terminated("cancelled")))
 
+    def time_out(self) -> None:
+        """Store TimeLimitExceeded for a task whose worker has been killed."""
+        self._resume()
+        own_s = self.request.time_limits[0] or self.request.task.time_limit
+        limit_s = own_s or self._controller.time_limit
+        error = TimeLimitExceeded(limit_s)
+        self._outcome = Fail(str(error))
+        self.request.on_failure(_info_of(error))
+        self.request.on_timeout(soft=False, timeout=limit_s)
+
     def report_interruption(self, cause: str) -> None:
         """Do what Celery's main process does when a child has ended during the task."""
-        self.request.on_accepted(os.getpid(), time.monotonic())
-        if is_timeout(cause):
-            hard_s = self.request.time_limits[0] or self.request.task.time_limit
-            self._time_out(hard_s or self._controller.time_limit)
+        if cause.startswith("timed out after "):
+            self.time_out()
             return
+        self._resume()
         # Celery may instead retry the task, or find that it has stored its result.
         self._outcome = Discard(f"Celery has not failed the task, although {cause}")
 
@@ -100,11 +111,8 @@ class Delivery:
         self.request.on_accepted(os.getpid(), time.monotonic())
         try:
             result = self._trace(partial(trace, *args), soft_s, hard_s)
-        except HardLimit:
-            self._job.retire("a task has exceeded its hard time limit")
-            self._time_out(hard_s)
-        except Cancelled:
-            if self._job.cancelled == "cancelled":
+        except Cancelled as error:
+            if Stop.CANCELLED in error.args:
                 self.revoke()
             raise
         except Exception:
@@ -128,14 +136,15 @@ class Delivery:
             if self._limits.soft_limit_passed:
                 self.request.on_timeout(soft=True, timeout=soft_s)
 
-    def _time_out(self, limit_s: float | None) -> None:
-        error = TimeLimitExceeded(limit_s)
-        self._outcome = Fail(str(error))
-        self.request.on_failure(_info_of(error))
-        self.request.on_timeout(soft=False, timeout=limit_s)
+    def _resume(self) -> None:
+        """Take up a task that another process has started."""
+        if not self.request.task.acks_late:
+            self.request.acknowledge()
 
     def _on_reject(self, _logger: object, _errors: object, requeue: bool) -> None:
         self._is_requeued = requeue
+        if not requeue:
+            dead_letter(self._node, self.request.message)
 
 
 def _outcome_of(info: ExceptionInfo) -> Outcome:

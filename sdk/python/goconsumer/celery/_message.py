@@ -2,8 +2,13 @@
 
 import json
 from base64 import b64decode
+from copy import deepcopy
+from datetime import datetime
+from functools import reduce
+from operator import getitem
 from typing import Any
 
+from amqp import serialization
 from kombu import Message
 from kombu.utils import json as typed_json
 
@@ -68,14 +73,26 @@ def _from_amqp(origin: dict[str, Any]) -> dict[str, Any]:
     # The host leaves out the priority 0.
     properties = {"priority": 0} | origin["properties"]
     exchange = properties.pop("exchange", "")
+    times = properties.pop("time_headers", [])
+    headers = deepcopy(origin["headers"]) if times else origin["headers"]
+    for *path, last in times:
+        holder = reduce(getitem, path, headers)
+        holder[last] = _amqp_time(holder[last])
     return {
         "body": b64decode(origin.get("body") or ""),
         "content_type": properties.get("content_type"),
         "content_encoding": properties.get("content_encoding"),
-        "headers": origin["headers"],
+        "headers": headers,
         "properties": properties,
         "delivery_info": {"exchange": exchange, "routing_key": origin["route"]},
     }
+
+
+def _amqp_time(text: str) -> object:
+    """Whether the result has a time zone depends on the version of the AMQP client."""
+    moment = datetime.fromisoformat(text.replace("Z", "+00:00"))
+    tables, _ = serialization.loads("F", serialization.dumps("F", [{"at": moment}]), 0)
+    return tables[0]["at"]
 
 
 def _body_of(job: Job, canvas: object) -> bytes:

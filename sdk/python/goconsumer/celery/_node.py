@@ -1,65 +1,96 @@
-"""What Celery keeps once for each worker node, shared by the workers of a host."""
+"""The loaded application, and the signals that Celery sends once for a node."""
 
-import fcntl
-import json
-import os
-import tempfile
-import time
-from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import Any
+from dataclasses import asdict
+from pathlib import Path
 
-# The host gives its workers the descriptors up to 4.
-_LOWEST_DESCRIPTOR = 10
-# A worker sleeps for a rate limit up to this long. A longer wait is at the broker.
-_LONGEST_SLEEP_S = 0.1
+import celery
+import click
+from celery import Celery, Task, signals
+from celery.exceptions import ImproperlyConfigured
+from celery.utils.imports import symbol_by_name
+from celery.utils.text import str_to_list
+from celery.worker import strategy
+from kombu import Queue
+from kombu.serialization import prepare_accept_content
 
+from ._events import TaskEvents
+from ._options import Options
+from ._revocations import Revocations
 
-def create_file() -> int:
-    """Return the descriptor of a nameless file, which the host's workers inherit."""
-    with tempfile.TemporaryFile() as file:
-        return fcntl.fcntl(file, fcntl.F_DUPFD, _LOWEST_DESCRIPTOR)
+_SUPPORTED_VERSIONS = ("5.7",)
 
 
 class Node:
-    """The state in the file of create_file."""
+    """Its controller is never started, so that has no children and reads no queue."""
 
-    def __init__(self, descriptor: int) -> None:
-        self._descriptor = descriptor
-        os.set_inheritable(descriptor, False)
-
-    def is_first_worker(self) -> bool:
-        """Return True to one caller in the life of the host."""
-        with self._locked() as state:
-            is_first = "started" not in state
-            state["started"] = True
-        return is_first
-
-    def take_token(self, task: str, interval_s: float) -> float:
-        """Take a rate-limit token and return 0, or return the seconds to wait.
-
-        Each waiting task gets a time of its own, so that they do not return together.
-        """
-        with self._locked() as state:
-            now = time.monotonic()
-            bucket = state.setdefault("buckets", {}).setdefault(task, {})
-            token_at = max(bucket.get("token_at", now), now)
-            if token_at - now > _LONGEST_SLEEP_S:
-                last_return = bucket.get("last_return", -interval_s)
-                bucket["last_return"] = max(token_at, last_return + interval_s)
-                return float(bucket["last_return"] - now)
-            bucket["token_at"] = token_at + interval_s
-        time.sleep(token_at - now)
-        return 0
-
-    @contextmanager
-    def _locked(self) -> Iterator[dict[str, Any]]:
-        fcntl.lockf(self._descriptor, fcntl.LOCK_EX)
+    def __init__(self, app: Celery, options: Options, directory: Path) -> None:
+        self.app = app
+        self.options = options
+        self.directory = directory
+        self.name = options.node_name()
+        arguments = asdict(options) | {
+            "hostname": self.name,
+            "pool": "prefork",
+            "loglevel": (options.loglevel or "warning").upper(),
+            "queues": str_to_list(options.queues),
+            "task_events": options.task_events or None,
+        }
         try:
-            size = os.fstat(self._descriptor).st_size
-            state = json.loads(os.pread(self._descriptor, size, 0) or b"{}")
-            yield state
-            # One write replaces all of it, so a killed worker leaves valid JSON.
-            os.pwrite(self._descriptor, json.dumps(state).encode().ljust(size), 0)
-        finally:
-            fcntl.lockf(self._descriptor, fcntl.LOCK_UN)
+            self.controller = app.Worker(**arguments, use_eventloop=False, quiet=True)
+        except ImproperlyConfigured as error:
+            raise click.ClickException(str(error)) from error
+        signals.celeryd_after_setup.send(
+            sender=self.name, instance=self.controller, conf=app.conf
+        )
+        self.queues: list[Queue] = list(app.amqp.queues.consume_from.values())
+        self.accept = prepare_accept_content(app.conf.accept_content)
+        self.events = TaskEvents(app, self.name, self.controller.task_events)
+        self.revocations = Revocations(directory)
+
+    def redirect_output(self) -> None:
+        """Send print() to the log file. Without one, the host logs it with its job."""
+        has_file = self.options.logfile and not signals.setup_logging.receivers
+        if has_file and self.controller.redirect_stdouts:
+            self.app.log.redirect_stdouts(self.controller.redirect_stdouts_level)
+
+    def announce_ready(self) -> None:
+        self.controller.on_consumer_ready(self.controller.consumer)
+
+    def announce_stopping(self, signal_name: str) -> None:
+        how = "Cold" if signal_name == "SIGQUIT" else "Warm"
+        signals.worker_shutting_down.send(
+            sender=self.name, sig=signal_name, how=how, exitcode=0
+        )
+
+    def announce_end(self) -> None:
+        self.app.loader.shutdown_worker()
+        signals.worker_shutdown.send(sender=self.controller)
+
+
+def warn_of_unsupported(app: Celery) -> None:
+    version = ".".join(celery.__version__.split(".")[:2])
+    if version not in _SUPPORTED_VERSIONS:
+        supported = ", ".join(_SUPPORTED_VERSIONS)
+        click.echo(f"warning: Celery {version} is not among {supported}", err=True)
+    for step in app.steps["worker"] | app.steps["consumer"]:
+        name = getattr(step, "name", step)
+        click.echo(f"warning: the bootstep {name} is not started", err=True)
+
+
+def has_own_strategy(task: Task) -> bool:
+    if task.Strategy == Task.Strategy:
+        return False
+    return symbol_by_name(task.Strategy) is not strategy.default
+
+
+def refuse_own_strategies(app: Celery, queues: list[Queue]) -> None:
+    """Such a task takes its messages from Celery's consumer, which does not run."""
+    read = {queue.name for queue in queues}
+    for task in filter(has_own_strategy, app.tasks.values()):
+        options = {"queue": task.queue} if getattr(task, "queue", None) else {}
+        queue = app.amqp.router.route(options, task.name, task_type=task).get("queue")
+        if queue is None or queue.name in read:
+            raise click.ClickException(
+                f"the task {task.name} has its own Strategy: route it to a queue "
+                "that only `celery worker` reads, and leave that out with -Q or -X"
+            )

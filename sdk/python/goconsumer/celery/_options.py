@@ -25,13 +25,16 @@ class Options:
     soft_time_limit: float | None
     max_tasks_per_child: int | None
     max_memory_per_child: int | None
+    task_events: bool
+    without_mingle: bool
+    without_heartbeat: bool
 
     def arguments(self) -> list[str]:
         """Return the options as they are written on the command line."""
         return [
-            f"--{name.replace('_', '-')}={value}"
+            f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
             for name, value in asdict(self).items()
-            if value is not None
+            if value is not None and value is not False
         ]
 
     def node_name(self) -> str:

@@ -1,27 +1,30 @@
 """The command `celery consumer`, which Celery finds through an entry point.
 
-It replaces itself with the host. The host starts it again in two roles: to print the
-config at each start and reload, and as each of its workers.
+For `run`, it becomes the parent of a node. For any other command of consumer, it
+replaces itself with that program. It is started again in these roles:
+
+- config prints the config for such a command;
+- worker runs the task of `debug`;
+- trial shows that a new release can be loaded.
 """
 
 import json
 import os
-import shutil
 import sys
+from dataclasses import fields
 from pathlib import Path
 from typing import Any
 
 import click
-from celery import Celery
 from celery.bin.base import handle_preload_options
 
-from . import _broker, _node
+from .._binary import BinaryError, find_binary
+from . import _broker
 from ._config import config_of
 from ._options import Options
+from ._release import ENVIRONMENT, ROLE_VARIABLE, interpreter
 
-# Celery imports this module before the application, which may load a .env file. Such
-# variables must not outlive their release in the host's environment.
-_ENVIRONMENT = dict(os.environ)
+_ROLES = click.Choice(["config", "worker", "trial"])
 # The variables that stand for Celery's global options.
 _VARIABLES = {
     "broker": "CELERY_BROKER_URL",
@@ -35,7 +38,7 @@ _IGNORED: dict[str, Any] = {"expose_value": False, "hidden": True}
 
 
 @click.command(context_settings={"allow_interspersed_args": False})
-@click.option("-c", "--concurrency", type=click.IntRange(1), help="Worker processes.")
+@click.option("-c", "--concurrency", type=click.IntRange(0), help="Worker processes.")
 @click.option("-Q", "--queues", help="Queues to read, separated by commas.")
 @click.option("-X", "--exclude-queues", help="Queues not to read.")
 @click.option("-I", "--include", help="Further modules with tasks.")
@@ -47,15 +50,15 @@ _IGNORED: dict[str, Any] = {"expose_value": False, "hidden": True}
 @click.option("--soft-time-limit", type=float, help="Default soft limit in seconds.")
 @click.option("--max-tasks-per-child", type=int, help="Tasks before a replacement.")
 @click.option("--max-memory-per-child", type=int, help="KiB before a replacement.")
+@click.option("-E", "--task-events", "--events", is_flag=True, help="Send task events.")
 @click.option("--declare", is_flag=True, help="Only create queues and exchanges.")
 @click.option("-O", "--optimization", **_IGNORED)
 @click.option("--prefetch-multiplier", **_IGNORED)
 @click.option("--disable-prefetch", is_flag=True, **_IGNORED)
 @click.option("--without-gossip", is_flag=True, **_IGNORED)
-@click.option("--without-mingle", is_flag=True, **_IGNORED)
-@click.option("--without-heartbeat", is_flag=True, **_IGNORED)
-@click.option("--role", type=click.Choice(["config", "worker"]), hidden=True)
-@click.option("--node-file", type=int, hidden=True)
+@click.option("--without-mingle", is_flag=True, help="Ask no node for its revokes.")
+@click.option("--without-heartbeat", is_flag=True, help="Send no heartbeat events.")
+@click.option("--role", type=_ROLES, envvar=ROLE_VARIABLE, hidden=True)
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 @click.pass_context
 @handle_preload_options  # type: ignore[untyped-decorator]
@@ -63,7 +66,6 @@ def consumer(
     context: click.Context,
     declare: bool,
     role: str | None,
-    node_file: int,
     command: tuple[str, ...],
     **values: Any,  # noqa: ANN401 (the fields of Options)
 ) -> None:
@@ -71,71 +73,70 @@ def consumer(
 
     With a COMMAND such as `dlq ls`, run that command of consumer on the same config.
     """
+    # Every command of Celery imports this module, and only this one needs a worker.
+    from . import _roles
+
     app, options = context.obj.app, Options(**values)
     root = context.find_root()
-    again = [_interpreter(), "-m", "celery", *_app_option(root), "consumer"]
+    again = [interpreter(Path.cwd()), "-m", "celery", *_app_option(root), "consumer"]
     again += options.arguments()
+    worker = {"command": [*again, "--role=worker"]}
     if role == "worker":
-        _work(app, options, node_file)
+        _roles.debug(app, options)
+    elif role == "trial":
+        _roles.try_release(app, options)
+        _program()
     elif role == "config":
-        worker_command = [*again, "--role=worker", f"--node-file={node_file}"]
-        _print_config(app, options, worker_command, declare)
+        print("\n" + config_of(app, options, options.select_queues(app), worker))
     elif declare:
         _broker.declare(app, options.select_queues(app))
+    elif _is_run(command):
+        host = (_program(), "--app-config=-", *(command or ("run", "--all")))
+        context.exit(_roles.run(app, options, host, worker, root.params["workdir"]))
     else:
-        # A broker that the host cannot use is refused before the wait for it.
-        _broker.transport_of(app.connection_for_read())
-        _become_host(app, again, command or ("run", "--all"), root.params)
+        _become_consumer(again, command, root.params)
 
 
-def _work(app: Celery, options: Options, node_file: int) -> None:
-    # Every command of Celery imports this module, and only a worker needs that one.
-    from . import _worker
+def _read_workers_variables() -> None:
+    """Let CELERY_WORKER_QUEUES and the like stand for their options."""
+    names = {field.name for field in fields(Options)}
+    for option in consumer.params:
+        if option.name in names:
+            option.envvar = f"CELERY_WORKER_{option.name}".upper()
 
-    node = _node.Node(node_file)
-    _worker.serve(_worker.set_up(app, options), node)
+
+_read_workers_variables()
 
 
-def _print_config(
-    app: Celery, options: Options, worker_command: list[str], declare: bool
+def _is_run(command: tuple[str, ...]) -> bool:
+    if not command:
+        return True
+    if "--help" in command or "-h" in command:
+        return False
+    # After `--`, the program's global flags may come first.
+    return command[0] == "run" or (command[0].startswith("-") and "run" in command)
+
+
+def _program() -> str:
+    try:
+        return find_binary()
+    except BinaryError as error:
+        raise click.ClickException(str(error)) from error
+
+
+def _become_consumer(
+    again: list[str], command: tuple[str, ...], root: dict[str, Any]
 ) -> None:
-    queues = options.select_queues(app)
-    config = config_of(app, options, queues, worker_command)
-    if declare:
-        _broker.declare(app, queues)
-    # The host would expand ${NAME} in a value.
-    print("\n" + json.dumps(config).replace("${", "$${"))
-
-
-def _become_host(
-    app: Celery, again: list[str], command: tuple[str, ...], root: dict[str, Any]
-) -> None:
-    program = shutil.which("consumer")
-    if not program:
-        raise click.ClickException("the program consumer is not in PATH")
-    config_command = [*again, "--role=config", f"--node-file={_node.create_file()}"]
-    if command[0] == "run":
-        _warn_of_unused_settings(app)
-        _broker.wait_for(app)
-        config_command.append("--declare")
+    program = _program()
     variables = {
         variable: str(root[option])
         for option, variable in _VARIABLES.items()
         if root.get(option)
     }
-    # This makes SIGQUIT a cold shutdown. Celery has the setting since 5.5.
-    grace_s = float(app.conf.get("worker_soft_shutdown_timeout") or 0)
-    variables["CONSUMER_COLD_SHUTDOWN"] = f"{grace_s:f}s"
-    arguments = [program, f"--app-config={json.dumps(config_command)}", *command]
+    config_command = json.dumps([*again, "--role=config"])
+    arguments = [program, f"--app-config={config_command}", *command]
     sys.stdout.flush()
-    os.execve(program, arguments, _ENVIRONMENT | variables)
-
-
-def _warn_of_unused_settings(app: Celery) -> None:
-    if app.conf.worker_send_task_events:
-        click.echo("warning: the host's workers send no task events", err=True)
-    if app.steps["worker"] or app.steps["consumer"]:
-        click.echo("warning: the host's workers start no bootsteps", err=True)
+    os.execve(program, arguments, ENVIRONMENT | variables)
 
 
 def _app_option(root: click.Context) -> list[str]:
@@ -144,14 +145,6 @@ def _app_option(root: click.Context) -> list[str]:
     name = written.get("app")
     if isinstance(name, str):
         return [f"--app={name}"]
-    if root.params["app"] and "CELERY_APP" not in _ENVIRONMENT:
+    if root.params["app"] and "CELERY_APP" not in ENVIRONMENT:
         raise click.ClickException("start this command as `celery -A APP consumer`")
     return []
-
-
-def _interpreter() -> str:
-    """Return Python's path. One inside the release is relative, to follow a deploy."""
-    path = Path(sys.executable)
-    if path.is_relative_to(Path.cwd()):
-        return f"./{path.relative_to(Path.cwd())}"
-    return str(path)

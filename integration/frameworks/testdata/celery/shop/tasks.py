@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import time
+from contextlib import suppress
 from typing import Any
 
 from celery import Task, shared_task, signals
@@ -179,3 +180,31 @@ def hard(self: Task, stubborn: bool) -> None:
 def post(account: int, entry: int) -> None:
     time.sleep(0.3 if entry == 0 else 0)
     note("posted", account, entry)
+
+
+@shared_task(time_limit=0.5)
+def hard_caught() -> None:
+    with suppress(BaseException):
+        time.sleep(600)
+
+
+def reject_first_delivery(self: Task) -> int:
+    runs = count_run(self)
+    if not self.request.delivery_info["redelivered"] and runs < 10:
+        raise Reject("again", requeue=True)
+    return runs
+
+
+late = {"bind": True, "acks_late": True}
+picky = shared_task(name="picky", **late)(reject_first_delivery)
+picky_limited = shared_task(name="slow", rate_limit=1, **late)(reject_first_delivery)
+
+
+@shared_task(acks_late=True)
+def refused(_text: str) -> None:
+    raise Reject("never", requeue=False)
+
+
+@shared_task(bind=True)
+def header(self: Task, name: str) -> str:
+    return repr(self.request.headers[name])

@@ -1,0 +1,19 @@
+"""A plugin with which pytest starts no worker, and notes each outcome in the ledger."""
+
+import os
+from contextlib import nullcontext
+from functools import partialmethod
+from typing import Any
+
+from celery.app.control import Inspect
+from celery.contrib.testing import worker
+
+worker.start_worker = lambda *_, **__: nullcontext()
+# There is one node. The wait for more replies would add a second to every test.
+Inspect.__init__ = partialmethod(Inspect.__init__, limit=1)
+
+
+def pytest_runtest_logreport(report: Any) -> None:  # noqa: ANN401
+    if report.failed or report.when == "call":
+        with open(os.environ["LEDGER"], "a") as ledger:
+            ledger.write(f"{report.outcome}: {report.nodeid}\n")

@@ -1,0 +1,38 @@
+"""The task events of the option -E."""
+
+from celery import Celery
+from celery.utils.log import worker_logger as logger
+from celery.worker.request import Request
+
+
+class TaskEvents:
+    """The eventer of a Request. It uses the producer pool, which a fork renews."""
+
+    def __init__(self, app: Celery, hostname: str, enabled: bool) -> None:
+        self.enabled = enabled
+        self._app = app
+        self._hostname = hostname
+
+    def send(self, type: str, **fields: object) -> None:
+        policy = self._app.conf.task_publish_retry_policy
+        try:
+            with self._app.events.default_dispatcher(self._hostname) as dispatcher:
+                dispatcher.send(type, retry=True, retry_policy=policy, **fields)
+        except Exception as error:
+            # Monitoring must not change the outcome of a task.
+            logger.warning("Cannot send the event %s: %r", type, error)
+
+    def send_received(self, request: Request) -> None:
+        if not self.enabled:
+            return
+        request.send_event(
+            "task-received",
+            name=request.name,
+            args=request.argsrepr,
+            kwargs=request.kwargsrepr,
+            root_id=request.root_id,
+            parent_id=request.parent_id,
+            retries=request.request_dict.get("retries", 0),
+            eta=request.eta.isoformat() if request.eta else None,
+            expires=request.expires.isoformat() if request.expires else None,
+        )
