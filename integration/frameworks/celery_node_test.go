@@ -140,11 +140,16 @@ func TestACeleryNodeLearnsOfEarlierRevokes(t *testing.T) {
 	// With this limit, the node rewrites its log of revokes.
 	first := a.start("env CELERY_WORKER_REVOKES_MAX=2 " + celeryHost + " -c 1 -n first -Q other")
 	a.awaitNotes("ready", 1)
+	// Remote control must come back after a lost connection.
+	evaluate(a, `assert app.backend.client.client_kill_filter(_type="pubsub")
+assert any(app.control.ping(limit=1) for _ in range(60))`)
 	evaluate(a, `for id in "delayed a b c own told".split(): app.control.revoke(id, reply=True, limit=1, timeout=60)
 tasks.flaky.apply_async([0], task_id="delayed", countdown=1)
 tasks.flaky.apply_async([0], task_id="own", queue="other")
 tasks.flaky.apply_async([0], task_id="told")`)
 	a.awaitNotes("own task_revoked", 1)
+	// Celery waits only a second for the other nodes, which a busy machine may exceed.
+	a.add("shop/celery.py", "inspect = app.control.inspect\napp.control.inspect = lambda **options: inspect(**options | {'timeout': 60, 'limit': 1})")
 	// The first node has forgotten the delayed task, so only the result backend knows of that one.
 	second := a.start(celeryHost + " -c 1 -n second")
 	a.awaitNotes("task_revoked", 3)

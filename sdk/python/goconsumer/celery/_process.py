@@ -42,6 +42,7 @@ def fork(name: str, target: Callable[[], None], private: Iterable[int]) -> int:
     """Run target in a child that dies with its parent and lacks the private files."""
     parent = os.getpid()
     process = ForkProcess(target=target, name=name)
+    _close_django_connections()
     sys.stdout.flush()
     sys.stderr.flush()
     # The child must not run the parent's handlers.
@@ -53,6 +54,12 @@ def fork(name: str, target: Callable[[], None], private: Iterable[int]) -> int:
         return pid
     finally:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, PARENT_SIGNALS)
+
+
+def _close_django_connections() -> None:
+    """Celery renews them only in workers, but other children store results too."""
+    if "django.db" in sys.modules and sys.modules["django.conf"].settings.configured:
+        sys.modules["django.db"].connections.close_all()
 
 
 def _run_child(process: ForkProcess, parent: int, private: Iterable[int]) -> None:

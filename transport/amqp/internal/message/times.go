@@ -12,7 +12,16 @@ import (
 
 // timeHeaders returns the path of each timestamp in the producer's headers, as names and indexes.
 // An envelope has timestamps as text, so a handler could not otherwise restore their type.
+//
+// Only Celery's tasks get the paths. They have their own ids, while the id of another message may be
+// derived from its properties, and must be the same in every release.
 func timeHeaders(headers []core.Header) (paths [][]any) {
+	has := func(name string) bool {
+		return slices.ContainsFunc(headers, func(h core.Header) bool { return h.Name == name })
+	}
+	if !has("task") || !has("id") {
+		return nil
+	}
 	for _, h := range headers {
 		if !h.ByBroker {
 			paths = append(paths, timePaths(h.Name, h.Value)...)
