@@ -1,5 +1,5 @@
 // Command celery compares the Python library with Celery on no-op jobs, on one Redis and with equal
-// numbers of Python processes that run jobs. Run it in this directory.
+// numbers of Python processes that run jobs. It also compares their memory. Run it in this directory.
 package main
 
 import (
@@ -76,6 +76,10 @@ func run(ctx context.Context, o options) error {
 	b := bench{dir: dir, python: python, redis: client, env: append(os.Environ(),
 		"REDIS_URL="+server.URL(), "PYTHON="+python, "PROCESSES="+strconv.Itoa(o.processes), "C_FORCE_ROOT=1",
 		"PATH="+dir+":"+os.Getenv("PATH"))}
+	err = b.compareMemory(ctx)
+	if err != nil {
+		return err
+	}
 	return b.compare(ctx, contenders(host, python, o), o.reps)
 }
 
