@@ -16,9 +16,9 @@ local first_value = 5
 local function key(kind, name)
 	return ARGV[1] .. ':' .. kind .. ':' .. ARGV[2] .. (name and ':' .. name or '')
 end
-local KEYS = {}
+local KEYS, groups_start = {}, key('ready', 'keys:')
 for i, name in ipairs({'jobs', 'ranges', 'turns', 'large', 'held', 'blocked', 'signal', 'fence'}) do
-	KEYS[i] = key('ready', 'keys:' .. name)
+	KEYS[i] = groups_start .. name
 end
 local keyed
 local function micros()

@@ -1,11 +1,14 @@
 "use strict";
-const { RECORDS } = require("../redis-layout.cjs");
+const { ADD, FINISH, RECORDS, START } = require("../redis-layout.cjs");
 const { isClient, openClient } = require("./connection.cjs");
 
 /** @import { QueueOptions } from "./options.cjs" */
 /** @typedef {Record<string, string | undefined>} JobRecord */
 
 const pageSize = 500;
+
+// RECORDS has every operation. The others are its parts that each job needs, which cost Redis less.
+const scripts = { add: ADD, start: START, finish: FINISH, records: RECORDS };
 
 // BullMQ counts from 1, and an application may have stored its ids.
 const idOffset = 1_000_000_000_000;
@@ -34,7 +37,7 @@ class Store {
     this.#tag = `{${queue}}`;
     this.#ownsClient = !isClient(connection);
     if (this.#ownsClient) this.client.on("error", onError);
-    this.client.defineCommand("goconsumer_records", { lua: RECORDS, numberOfKeys: 1 });
+    for (const [name, lua] of Object.entries(scripts)) this.client.defineCommand(`goconsumer_${name}`, { lua, numberOfKeys: 1 });
   }
 
   /** @param {string} kind */
@@ -48,7 +51,8 @@ class Store {
    * @returns {Promise<any>}
    */
   run(operation, args) {
-    return this.client.goconsumer_records(this.key("ready"), this.prefix, this.#tag, operation, JSON.stringify(args));
+    const script = operation in scripts ? operation : "records";
+    return this.client[`goconsumer_${script}`](this.key("ready"), this.prefix, this.#tag, operation, JSON.stringify(args));
   }
 
   /**
@@ -104,7 +108,7 @@ class Store {
     for (let first = 0; first < ids.length; first += pageSize) {
       found.push(...(await this.run("remove", { ids: ids.slice(first, first + pageSize), state })));
     }
-    await this.#eraseMessages(new Set(found.filter(([, , isQueued]) => isQueued).map(([, token]) => token)));
+    await this.#eraseMessages(new Set(found.filter(([, , isQueued]) => Number(isQueued)).map(([, token]) => token)));
     const failed = found.filter(([had]) => had === "failed" && (state ?? had) === had);
     await this.removeDeadLetters(failed.map(([, token]) => token));
     return found.map(([had]) => had);

@@ -9,7 +9,7 @@ local function key(kind, name)
 end
 
 -- keys.lua reads these.
-local KEYS = {}
+local KEYS, groups_start = {}, key('ready', 'keys:')
 for i, name in ipairs({'jobs', 'ranges', 'turns', 'large', 'held', 'blocked', 'signal', 'fence'}) do
-	KEYS[i] = key('ready', 'keys:' .. name)
+	KEYS[i] = groups_start .. name
 end

@@ -6,7 +6,7 @@ function operations.start(args)
 	if redis.call('DEL', key('removed', args.token)) == 1 then
 		return 'removed'
 	end
-	if operations.is_paused() == 1 then
+	if redis.call('EXISTS', key('paused')) == 1 then
 		return 'paused'
 	end
 	local record = key('job', args.id)

@@ -62,7 +62,11 @@ function testQueue({ name, priorities }) {
   /** Returns once the host has stopped fetching, so that the counts stand still. */
   async function pause() {
     await queue.pause();
-    await until(async () => (await (await fetch(`http://${process.env.ADMIN}/readyz`)).json()).processes.some((p) => p.name === name && p.state === "paused"));
+    await until(async () => {
+      const response = await fetch(`http://${process.env.ADMIN}/readyz`);
+      const { processes } = await response.json();
+      return processes.some((status) => status.process === name && status.paused);
+    });
   }
 
   async function addWaiting(options) {
