@@ -56,8 +56,6 @@ func (p nestProject) followPage() {
 	steps := strings.NewReplacer(
 		`from "@nestjs/bullmq"`, `from "goconsumer/nestjs"`,
 		`from "bullmq"`, `from "goconsumer/nestjs"`,
-		`{ name: "reports" }`, `{ name: "reports", priorities: [1, 10] }`,
-		`{ name: "paced" }`, `{ name: "paced", priorities: [1, 10] }`,
 	)
 	sources, err := filepath.Glob(filepath.Join(p.dir, "src/*.ts"))
 	p.must(err)

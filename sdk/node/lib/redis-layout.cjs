@@ -915,6 +915,27 @@ function operations.drain(args)
 	end
 	return #bodies
 end
+function operations.adopt(args)
+	local job = args.job
+	redis.call('PERSIST', key('moved'))
+	if redis.call('SISMEMBER', key('moved'), args.receipt) == 1 then
+		return 1
+	end
+	operations.add({jobs = {job}})
+	if redis.call('HGET', key('job', job.id), 'token') ~= job.token then
+		return 0
+	end
+	redis.call('SADD', key('moved'), args.receipt)
+	redis.call('HSET', key('job', job.id), unpack(args.fields))
+	for _, line in ipairs(args.lines) do
+		redis.call('RPUSH', key('log', job.id), line)
+	end
+	expire(job.id, job.delay)
+	return 1
+end
+function operations.end_adoption()
+	return redis.call('EXPIRE', key('moved'), 24 * 3600)
+end
 return operations[ARGV[3]](cjson.decode(ARGV[4]))`;
 
 exports.SCHEDULE = String.raw`local keyed

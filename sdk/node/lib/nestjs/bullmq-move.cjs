@@ -9,36 +9,14 @@
 const { BullQueue } = require("./bullmq-queue.cjs");
 const { inspect } = require("./inspect.cjs");
 const { encodeMessage } = require("./message.cjs");
-const { scripts } = require("./scripts.cjs");
 const { Store } = require("./store.cjs");
 
 /** @import { BullJob, Place } from "./bullmq-queue.cjs" */
-/** @import { ScriptName } from "./scripts.cjs" */
 
 /** @type {Place[]} */
 const places = ["paused", "wait", "prioritized", "delayed"];
 const maxNamedIds = 20;
-// A move that runs at the same time may still need the receipts.
-const receiptSeconds = 24 * 3600;
 const inFlow = "jobs of flows";
-
-// Extends the script add for one job, so that no worker sees the job without its attempts.
-// Returns 0 if another job holds the id or the deduplication id.
-const adopt = `
-local function add()
-${scripts.find(({ name }) => name === "add")?.lua}
-end
-
-local args = cjson.decode(ARGV[3])
-redis.call('PERSIST', args.receipts)
-if redis.call('SISMEMBER', args.receipts, args.receipt) == 1 then return 1 end
-add()
-if redis.call('HGET', args.record, 'token') ~= args.jobs[1].token then return 0 end
-redis.call('SADD', args.receipts, args.receipt)
-redis.call('HSET', args.record, unpack(args.fields))
-for _, line in ipairs(args.lines) do redis.call('RPUSH', args.log, line) end
-redis.call('PEXPIRE', args.log, string.format('%d', redis.call('PTTL', args.record)))
-return 1`;
 
 /** The move of one queue. */
 class Move {
@@ -57,7 +35,6 @@ class Move {
   constructor(source, target) {
     this.#source = source;
     this.#target = target;
-    target.client.defineCommand("goconsumer_adopt", { lua: adopt, numberOfKeys: 1 });
   }
 
   async run() {
@@ -65,7 +42,7 @@ class Move {
     await this.#publishClaimed();
     // An old worker shifts jobs between the places, so one pass can miss some.
     for (const place of [...places, ...places]) await this.#empty(place);
-    await this.#target.client.expire(this.#target.key("moved"), receiptSeconds);
+    await this.#target.run("end_adoption", {});
     const { running, parents, schedulers } = await this.#source.others();
     for (const id of running) this.#leave(id, "running jobs");
     for (const id of parents) this.#leave(id, inFlow);
@@ -149,14 +126,10 @@ class Move {
   async #publish(job) {
     const isRemoved = job.fields.movingDueAt === undefined;
     if (isRemoved) return true;
-    const target = this.#target;
-    const reply = await target.run(/** @type {ScriptName} */ ("adopt"), {
-      jobs: [messageOf(job, target)],
-      receipts: target.key("moved"),
+    const reply = await this.#target.run("adopt", {
+      job: messageOf(job, this.#target),
       receipt: `${job.id}:${job.fields.timestamp}`,
-      record: `${target.key("job")}:${job.id}`,
       fields: historyOf(job),
-      log: `${target.key("log")}:${job.id}`,
       lines: job.logs,
     });
     if (Number(reply) === 1) {

@@ -16,7 +16,7 @@ func QueueScript() string { return assemble("queue") }
 
 // RecordsScript returns the script of the NestJS module, which keeps a record of each job.
 func RecordsScript() string {
-	return assemble("records", "records_queue", "records_run", "records_remove")
+	return assemble("records", "records_queue", "records_run", "records_remove", "records_adopt")
 }
 
 func assemble(names ...string) string {

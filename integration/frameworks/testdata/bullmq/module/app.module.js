@@ -18,7 +18,7 @@ const root = BullModule.forRootAsync({
   inject: ["connection"],
   useFactory: (options) => {
     const connection = options.cluster ? new (require("ioredis").Cluster)(options.cluster) : options;
-    return { connection, prefix: process.env.APP_NAME, priorities: [1, 10] };
+    return { connection, prefix: process.env.APP_NAME };
   },
 });
 

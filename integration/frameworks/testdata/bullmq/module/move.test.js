@@ -9,7 +9,6 @@ const { Cluster } = require("ioredis");
 const { connection: settings, start, until } = require("./support");
 
 const hour = 3_600_000;
-const priorities = [1, 10];
 const connection = settings.cluster ? new Cluster(settings.cluster) : settings;
 after(() => connection.disconnect?.());
 
@@ -20,7 +19,7 @@ function closing(t, resource) {
 
 function open(t, prefix, name = "mail") {
   const options = { connection, prefix };
-  return { options, old: closing(t, new bullmq.Queue(name, options)), queue: closing(t, new Queue(name, { ...options, priorities })) };
+  return { options, old: closing(t, new bullmq.Queue(name, options)), queue: closing(t, new Queue(name, options)) };
 }
 
 function move({ prefix }, more) {
@@ -51,7 +50,7 @@ test("jobs are named at the start, and keep their ids, order, options and attemp
   const before = await snapshot(old);
 
   const ran = [];
-  const { log } = await start(t, { ...options, priorities }, (job) => ran.push(`${job.name} ${job.attemptsMade}`));
+  const { log } = await start(t, options, (job) => ran.push(`${job.name} ${job.attemptsMade}`));
   await until(() => log.some((line) => line.includes("BullMQ")));
   match(log.join(), /queue mail has jobs in BullMQ.*paused: 3, prioritized: 2, delayed: 2.*move-bullmq/);
   equal(await move(options), "mail: moved 7\n  paused the queue, because it is paused in BullMQ\nother: moved 0\nexit 0");

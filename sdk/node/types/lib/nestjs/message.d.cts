@@ -16,12 +16,13 @@ export type Outgoing = {
     level: string;
     delay: number;
     lifo: boolean;
+    priority?: number;
     dedup?: string;
     dedupMs?: number;
 };
 /** @import { JobsOptions } from "./options.cjs" */
 /** @typedef {{jobId: string, jobType: string, payload: any, meta?: Record<string, any>}} Message */
-/** @typedef {{id: string, token: string, body: string, level: string, delay: number, lifo: boolean, dedup?: string, dedupMs?: number}} Outgoing */
+/** @typedef {{id: string, token: string, body: string, level: string, delay: number, lifo: boolean, priority?: number, dedup?: string, dedupMs?: number}} Outgoing */
 declare const levels: string[];
 /**
  * Returns the host's level for no priority, followed by those of the queue's priorities. Jobs without

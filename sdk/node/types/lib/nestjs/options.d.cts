@@ -30,7 +30,7 @@ export type DefaultJobOptions = {
     keepLogs?: number;
     lifo?: boolean;
     /**
-     * one of the queue's priorities; lower numbers run first, and jobs without one before them
+     * lower numbers run first, and jobs without one before them
      */
     priority?: number;
     removeOnComplete?: boolean | number | KeepJobs;
@@ -63,7 +63,7 @@ export type QueueOptions = {
      */
     prefix?: string;
     /**
-     * the values, up to four, that the priority of a job may have; an empty list allows the host's ordering: key
+     * up to four priorities that also hold for delayed jobs and retries; an empty list allows the host's ordering: key
      */
     priorities?: number[];
 };
@@ -107,10 +107,10 @@ export type WorkerOptions = {
 };
 /**
  * @param {JobsOptions} options
- * @param {number[]} priorities of the queue
+ * @param {boolean} hasLevels is false for a queue that rules out priorities
  * @param {string} owner is named in errors
  */
-declare function checkJobOptions(options: JobsOptions, priorities: number[], owner: string): void;
+declare function checkJobOptions(options: JobsOptions, hasLevels: boolean, owner: string): void;
 /**
  * @param {QueueOptions} options
  * @param {string} owner

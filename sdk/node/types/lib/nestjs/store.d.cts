@@ -1,9 +1,8 @@
 export { recordOf };
 export { Store };
 import type { QueueOptions } from "./options.cjs";
-import type { ScriptName } from "./scripts.cjs";
 export type JobRecord = Record<string, string | undefined>;
-/** The Redis keys of one queue, which scripts.cjs describes. */
+/** One queue and the records of its jobs. The host's Redis driver owns their layout, and provides the script. */
 declare class Store {
     #private;
     queue: string;
@@ -22,11 +21,11 @@ declare class Store {
     /** @param {string} kind */
     key(kind: string): string;
     /**
-     * @param {ScriptName} script
+     * @param {string} operation of the script
      * @param {object} args
      * @returns {Promise<any>}
      */
-    run(script: ScriptName, args: object): Promise<any>;
+    run(operation: string, args: object): Promise<any>;
     /**
      * Makes close wait for an operation that has several steps.
      * @template Result
