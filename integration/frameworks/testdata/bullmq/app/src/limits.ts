@@ -27,8 +27,13 @@ export class LimitsController {
   @Post("limiter-window")
   async window(): Promise<unknown> {
     await this.hourly.addBulk(jobs(110));
-    await until("the hour's jobs have run", async () => notes("hourly").length >= 100 && (await this.hourly.getActiveCount()) === 0);
-    return { ran: notes("hourly").length, waiting: await this.hourly.getWaitingCount() };
+    // One read gives all counts, because a host fetches a further job for a moment to learn that the window is full.
+    let counts: Record<string, number> = {};
+    await until("the hour's jobs have run", async () => {
+      counts = await this.hourly.getJobCounts("completed", "active", "waiting");
+      return counts.completed >= 100 && counts.active === 0;
+    });
+    return { ran: notes("hourly").length, waiting: counts.waiting };
   }
 
   @Post("limiter-backlog")
