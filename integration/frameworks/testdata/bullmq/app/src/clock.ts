@@ -21,6 +21,8 @@ export class Clock implements OnModuleInit {
   @Interval(500)
   interval(): void {
     note("timers", "interval", process.pid);
+    // The cron package of NestJS 10 stops a job for good if its next second passes while it computes the delay.
+    for (const job of this.registry.getCronJobs().values()) job.start();
   }
 
   @Timeout(0)
