@@ -156,6 +156,7 @@ func (d *deployment) drain() {
 	d.faults.Wait()
 	jobs, err := ops.JobsOf(d.client)
 	must(d.T, err)
+	defer d.logLeftovers(jobs)
 	reports, since := 0, time.Now()
 	e2e.Eventually(d.T, time.Minute, "every record is final and no key is leased", func() bool {
 		for _, queue := range d.processes {
@@ -172,6 +173,19 @@ func (d *deployment) drain() {
 		}
 		return time.Since(since) > 5*time.Second
 	})
+}
+
+// logLeftovers names what has kept a scenario from ending.
+func (d *deployment) logLeftovers(jobs *ops.Jobs) {
+	if !d.T.Failed() {
+		return
+	}
+	d.T.Logf("state keys: %q", d.stateKeys())
+	for _, state := range slices.DeleteFunc(tracking.States(), tracking.State.Finished) {
+		page, err := jobs.List(d.T.Context(), tracking.Query{State: state})
+		text, _ := json.Marshal(page)
+		d.T.Logf("%s records: %s (%v)", state, text, err)
+	}
 }
 
 func (d *deployment) reports() []report {
