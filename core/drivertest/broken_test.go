@@ -275,6 +275,12 @@ func brokenDrivers() []broken {
 			},
 		},
 		{
+			bug: "receives one job at a time", caught: "a short Receive leaves no job behind",
+			source: func(s *brokenSource) {
+				s.receive = func(ctx context.Context, _ int) ([]*core.Delivery, error) { return s.Source.Receive(ctx, 1) }
+			},
+		},
+		{
 			bug: "ignores the end of Receive's context", caught: "Receive ends with its context and without an error",
 			source: func(s *brokenSource) {
 				s.receive = func(_ context.Context, limit int) ([]*core.Delivery, error) {

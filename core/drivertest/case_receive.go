@@ -16,6 +16,8 @@ func receiveCases() []Case {
 	return []Case{
 		{Name: "a source says that it is ready once it is open", run: readyOnceOpen},
 		{Name: "Receive returns at most what it is asked for", run: receiveAtMost},
+		{Name: "a short Receive leaves no job behind", Exercises: []string{"FullReceives"},
+			needs: func(p Powers) bool { return p.FullReceives }, run: shortReceiveIsFull},
 		{Name: "Receive ends with its context and without an error", run: receiveEndsWithContext},
 		{Name: "what an ended Receive had taken is not lost", run: interruptedReceiveLosesNothing},
 		{Name: "byte-identical messages are all delivered, each settled by itself", run: identicalMessages},
@@ -65,6 +67,19 @@ func receiveAtMost(k *kit) {
 		k.done(s, k.receive(s, limit)...) // fails if Receive exceeds the limit
 	}
 	k.awaitEmpty()
+}
+
+func shortReceiveIsFull(k *kit) {
+	d := k.open()
+	k.publish(d, k.jobs(6, "job", "kit.job")...)
+	s := k.source(d, nopNotices{})
+	// A driver may learn the size of the jobs from its first one.
+	k.done(s, k.receive(s, 1)...)
+	ds, err := s.Receive(k.ctx, 10)
+	if err != nil || len(ds) != 5 {
+		k.Errorf("received %s of five jobs: %v", ids(ds), err)
+	}
+	k.done(s, ds...)
 }
 
 func receiveEndsWithContext(k *kit) {

@@ -187,6 +187,7 @@ func TestOnlyTheServerClockIsUsed(t *testing.T) {
 		for file, source := range driverSources(t) {
 			source = strings.ReplaceAll(source, "serverNow.Unix", "")                     // That is the reply to TIME.
 			source = strings.ReplaceAll(source, "due.UnixMilli(), 0), lastDueMillis", "") // That is the age in an entry's header.
+			source = strings.ReplaceAll(source, "letter.At.UnixMilli()", "")              // That is the stored time of a dead letter.
 			// Inspect reads the wall clock for a job's age, which is only displayed.
 			for _, word := range []string{".Unix()", ".UnixMilli()", ".UnixMicro()", ".UnixNano()", "time.Until(", ".Round(0)"} {
 				if strings.Contains(source, word) {
