@@ -133,6 +133,20 @@ func TestACeleryNodeObeysRemoteControl(t *testing.T) {
 	}
 }
 
+func TestACeleryNodeRunsTheTasksOfAKilledCeleryWorker(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	a := newCeleryNode(t, nil)
+	a.add("shop/celery.py", "app.conf.broker_transport_options['visibility_timeout'] = 1")
+	evaluate(a, `import os
+tasks.flaky.apply_async([0], task_id="held")
+assert app.connection_for_read().default_channel.basic_get("celery")
+os._exit(0)`)
+	node := a.start(celeryHost + " -c 1")
+	a.awaitNotes("held run ", 1)
+	stopGracefully(a, node)
+}
+
 func TestACeleryNodeLearnsOfEarlierRevokes(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()

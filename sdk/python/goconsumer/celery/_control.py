@@ -20,6 +20,7 @@ from celery.worker.heartbeat import Heart
 from kombu import Connection
 from kombu.asynchronous import Hub
 
+from ._broker import is_redis
 from ._delivery import Delivery
 from ._message import message_of
 from ._node import Node
@@ -29,6 +30,7 @@ _ABOUT_TASKS = "revoke terminate revoke_by_stamped_headers active query_task".sp
 _ABOUT_THE_NODE = "ping hello revoked registered conf report clock".split()
 _CATCH_UP_S = 1
 _BROKER_CHECK_S = 2
+_RESTORE_S = 10
 
 
 def socket_path(directory: Path) -> Path:
@@ -69,6 +71,11 @@ def _serve(node: Node, connection: Connection) -> None:
             commands.mingle()
     connection.register_with_event_loop(hub)
     hub.call_repeatedly(_BROKER_CHECK_S, connection.heartbeat_check)
+    if is_redis(connection):
+        # Only a reader of queues returns the tasks of a Celery worker that was killed.
+        qos = connection.default_channel.qos
+        restore = partial(qos.restore_visible, num=None, interval=1)
+        hub.call_repeatedly(_RESTORE_S, restore)
     dispatcher = node.app.events.Dispatcher(
         connection,
         hostname=node.name,
