@@ -83,6 +83,11 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 	if s.IDs == nil && selectsWaiting && action != ActionRetry {
 		inserts.ReviewAll(ctx, j.service, j.Tracker, s.Process)
 	}
+	if selectsWaiting && action != ActionRetry {
+		if err := j.recordUnseen(ctx, s.Process, s.IDs...); err != nil {
+			return tracking.ActionReport{}, err
+		}
+	}
 	b := &bulk{Jobs: j.DroppingCheckpoint(opts.DropCheckpoint), action: action, opts: opts, erasure: newErasure(j.service)}
 	if opts.DryRun {
 		err = b.count(ctx, s, q)

@@ -189,6 +189,9 @@ func (j *Jobs) RemoveAndExplain(ctx context.Context, id string) (kept []string, 
 }
 
 func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
+	if err := j.recordUnseen(ctx, j.process, id); err != nil {
+		return err
+	}
 	err := j.removeOnce(ctx, id, e)
 	if errors.Is(err, tracking.ErrWrongState) { // The job may have died or been published again since it was read.
 		return j.removeOnce(ctx, id, e)

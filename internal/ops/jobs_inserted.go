@@ -33,6 +33,9 @@ func (j *Jobs) Resolve(ctx context.Context, id string) (tracking.Job, error) {
 // Cancel is Tracker.Cancel.
 func (j *Jobs) Cancel(ctx context.Context, id string) error {
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	if err := j.recordUnseen(ctx, j.process, id); err != nil {
+		return err
+	}
 	err := j.Tracker.Cancel(ctx, id)
 	if err != nil {
 		return err

@@ -121,6 +121,16 @@ function testQueue({ name, priorities }) {
     });
   }
 
+  for (const command of ["cancel ID", "rm ID", "cancel --type=unseen --yes"]) {
+    test(`jobs ${command} finds a job that no host has received`, async () => {
+      const jobId = `${name} unseen`;
+      await queue.add("unseen", data, { jobId, delay: hour });
+      await operate("jobs", ...command.split(" ").map((word) => (word === "ID" ? jobId : word)));
+      await expectCounts({});
+      await expectToRun(jobId);
+    });
+  }
+
   test("empty frees the id of a job that has never run", async () => {
     await addWaiting([{ jobId: "emptied" }]);
     await operate("empty", "--yes");
