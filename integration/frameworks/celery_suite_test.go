@@ -49,10 +49,12 @@ func runCelerySuite(t *testing.T, command string, tests []string) suiteRun {
 func TestCelerysOwnTestsPassWhereTheyPassWithItsWorker(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	for _, file := range []string{"test_tasks.py", "test_canvas.py"} {
-		t.Run(file, func(t *testing.T) {
+	// The tests of canvases mostly sleep, so their parts run side by side.
+	for _, name := range []string{"tasks 1of1", "canvas 1of3", "canvas 2of3", "canvas 3of3"} {
+		file, part, _ := strings.Cut(name, " ")
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ours := runCelerySuite(t, "consumer", []string{"t/integration/" + file})
+			ours := runCelerySuite(t, "consumer", []string{"t/integration/test_" + file + ".py", "--part=" + part})
 			t.Log(ours.output)
 			if len(ours.passed) <= 2*len(ours.failed) {
 				t.Fatal("so many failures mean that the setup is broken, for Celery's worker too")

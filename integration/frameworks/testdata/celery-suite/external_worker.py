@@ -17,3 +17,12 @@ def pytest_runtest_logreport(report: Any) -> None:  # noqa: ANN401
     if report.failed or report.when == "call":
         with open(os.environ["LEDGER"], "a") as ledger:
             ledger.write(f"{report.outcome}: {report.nodeid}\n")
+
+
+def pytest_addoption(parser: Any) -> None:  # noqa: ANN401
+    parser.addoption("--part", default="1of1")
+
+
+def pytest_collection_modifyitems(config: Any, items: list[object]) -> None:  # noqa: ANN401
+    part, parts = map(int, config.getoption("part").split("of"))
+    items[:] = items[part - 1 :: parts]
