@@ -143,7 +143,7 @@ tasks.flaky.apply_async([0], task_id="held")
 assert app.connection_for_read().default_channel.basic_get("celery")
 os._exit(0)`)
 	node := a.start(celeryHost + " -c 1")
-	a.awaitNotes("held run ", 1)
+	a.awaitNotes("run held", 1)
 	stopGracefully(a, node)
 }
 
