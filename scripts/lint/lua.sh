@@ -29,10 +29,24 @@ expand() {
 
 is_included() { grep -qE "^-- @include .*\b$(basename "$1" .lua)\b" "$(dirname "$1")"/*.lua; }
 
+# library_script FILE... joins files as the package library does.
+library_script() {
+	# The driver's own files do not know the function key, so they may use its name.
+	echo '-- luacheck: ignore 431/key'
+	cat transport/redis/internal/{library/names,script/{lib,keys,keys_gaps},library/inspect}.lua "$@"
+	echo 'return operations'
+}
+
 failed=0
 while read -r script; do
 	case $script in
 	transport/redis/*/lib.lua | transport/redis/*/keys.lua) ;;
+	*/library/queue.lua) library_script "$script" | check "$script" KEYS ARGV cjson || failed=1 ;;
+	*/library/records.lua) library_script "$script" "${script%.lua}"_{queue,run,remove,adopt,operator}.lua | check "$script" KEYS ARGV cjson || failed=1 ;;
+	*/library/*) ;;
+	transport/redis/*/keys_erase.lua | transport/redis/*/keys_close_gaps.lua)
+		cat "$(dirname "$script")"/{lib,keys,keys_gaps}.lua "$script" | check "$script" KEYS ARGV cjson || failed=1
+		;;
 	transport/redis/*/keys_*.lua | transport/redis/*/settle.lua | transport/redis/*/recover.lua)
 		cat "$(dirname "$script")"/{lib,keys}.lua "$script" | check "$script" KEYS ARGV cjson || failed=1
 		;;
