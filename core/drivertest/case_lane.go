@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -111,13 +112,16 @@ func lanesMove(k *kit) {
 			return ctx.Err()
 		}
 	}}
-	k.start(hs)
+	var isRevoking atomic.Bool
+	k.start(hs, func(cfg *core.EngineConfig) { cfg.Driver = watchedDriver{cfg.Driver, &isRevoking} })
 	for range k.b.Concurrency {
 		<-running
 	}
 	second := k.start(hs)
-	second.ready()
+	// The second member may be ready only after the drain, so the handlers cannot wait for that.
+	k.await("the first member is told to give up lanes", k.limits.Recovery+k.limits.Patience, isRevoking.Load)
 	close(release)
+	second.ready()
 	k.awaitFinished(k.limits.Recovery + k.limits.Patience)
 	// The rebalance may finish after these jobs, so publish until the second member gets one.
 	published := 40
@@ -132,6 +136,26 @@ func lanesMove(k *kit) {
 	if second.e.Finished() == 0 {
 		k.Error("the second member received no jobs")
 	}
+}
+
+// watchedDriver records that one of its sources has announced a revocation.
+type watchedDriver struct {
+	core.Driver
+	isRevoking *atomic.Bool
+}
+
+func (d watchedDriver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (core.Source, error) {
+	return d.Driver.OpenSource(ctx, b, watchedNotices{n, d.isRevoking})
+}
+
+type watchedNotices struct {
+	core.Notices
+	isRevoking *atomic.Bool
+}
+
+func (n watchedNotices) Revoking(lanes []core.Lane, until time.Time) <-chan struct{} {
+	defer n.isRevoking.Store(true)
+	return n.Notices.Revoking(lanes, until)
 }
 
 // neverDrains is a Notices that never reports revoked lanes as drained.
