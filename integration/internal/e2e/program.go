@@ -123,6 +123,7 @@ func (p *Program) Kill() {
 // limit.
 func (p *Program) Wait(limit time.Duration) int {
 	p.t.Helper()
+	defer logOverrun(p.t, time.Now(), limit, "the program ends")
 	select {
 	case <-p.Ended:
 	case <-time.After(withSlack(limit)):

@@ -13,6 +13,7 @@ import (
 // machine; slack for a loaded one is added.
 func Eventually(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
+	defer logOverrun(t, time.Now(), limit, what)
 	deadline := time.Now().Add(withSlack(limit))
 	for {
 		begun := time.Now()
@@ -33,6 +34,15 @@ func withSlack(limit time.Duration) time.Duration {
 		return limit
 	}
 	return limit + min(max(2*limit, 10*time.Second), time.Minute)
+}
+
+// logOverrun shows which waits have needed their slack.
+func logOverrun(t *testing.T, begun time.Time, limit time.Duration, what string) {
+	t.Helper()
+	took := time.Since(begun)
+	if took > limit {
+		t.Logf("overrun: %.1f s, limit %s: %s", took.Seconds(), limit, what)
+	}
 }
 
 // AwaitEmpty waits until nothing waits in the queue any more.
