@@ -91,7 +91,7 @@ func TestAFrozenHostLeavesTheOtherReady(t *testing.T) {
 		frozen.Signal(syscall.SIGCONT)
 		l.AwaitEmpty("play", 3*limit)
 	}
-	if outages := healthy.Entries("state.unavailable", "tracking.store_down", "process.unready"); len(outages) > 0 {
+	if outages := healthy.Entries("state.unavailable", "tracking.store_down", "process.not_ready"); len(outages) > 0 {
 		t.Errorf("the healthy host has logged %+v", outages)
 	}
 }

@@ -11,6 +11,9 @@ import (
 const (
 	// stallTime is how long a call may take before the watchdog looks for a cause.
 	stallTime = time.Second
+	// assistInterval gives a call of a store several patrols before its timeout of 2 s. The first can come too
+	// early, because the session that blocks the call may have fallen silent after the call began.
+	assistInterval = stallTime / 4
 	// patrolInterval is for the silent sessions that stall no call: a claim skips their rows.
 	patrolInterval = 5 * time.Second
 	patrolTimeout  = 3 * time.Second
@@ -51,11 +54,17 @@ func (w *watchdog) watch() (done func()) {
 
 // assist repeats both remedies until a stalled call has ended.
 func (w *watchdog) assist(ended <-chan struct{}) {
-	for {
-		w.patrolAfter(stallTime / 2)
-		w.db.servers.startSearch()
+	for waited := time.Duration(0); ; waited += assistInterval {
+		isWholeSecond := waited%stallTime == 0
+		if waited < stallTime {
+			w.patrolAfter(assistInterval / 2)
+		}
+		if isWholeSecond {
+			w.patrolAfter(stallTime / 2)
+			w.db.servers.startSearch()
+		}
 		select {
-		case <-time.After(stallTime):
+		case <-time.After(assistInterval):
 		case <-ended:
 			return
 		case <-w.ctx.Done():

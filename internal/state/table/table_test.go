@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state/table"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
@@ -138,6 +139,7 @@ func TestPostgres(t *testing.T) {
 			"locks lose no update": testLocks, "a failure undoes the writes": testFailure,
 			"a batch takes two round trips": testRoundTrips, "a frozen owner loses its lock": testFrozenOwner, "only equal keys wait": testOnlyEqualKeysWait, "expire": testExpire,
 			"a busy owner keeps its lock": testBusyOwner,
+			"an owner freezes late":       testOwnerThatFreezesLate,
 			"a try does not wait":         testTryLock,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, newPostgres(t, server)) })
@@ -284,6 +286,28 @@ func testFrozenOwner(t *testing.T, db table.Postgres) {
 	})
 	if err != nil || otherErr != nil || calls != 2 || total(t, db) != 3 {
 		t.Errorf("the frozen owner got %v in %d calls and the other %v, with a total of %d", err, calls, otherErr, total(t, db))
+	}
+}
+
+// The owner's last request comes after the other has begun to wait, so it is not overdue at the first patrol.
+func testOwnerThatFreezesLate(t *testing.T, db table.Postgres) {
+	testenv.Full(t)
+	var freeze sync.Once
+	var otherErr error
+	err := db.Transact(t.Context(), func(tx *table.Tx) {
+		increment(tx, "a")
+		freeze.Do(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			var other sync.WaitGroup
+			other.Go(func() { otherErr = db.Transact(ctx, func(tx *table.Tx) { increment(tx, "a") }) })
+			time.Sleep(150 * time.Millisecond)
+			increment(tx, "b")
+			other.Wait()
+		})
+	})
+	if err != nil || otherErr != nil {
+		t.Errorf("the frozen owner got %v, and the other %v", err, otherErr)
 	}
 }
 

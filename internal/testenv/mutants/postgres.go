@@ -30,6 +30,10 @@ func postgresMutants() []mutant {
 			old: "if n.isLocked(time.Now())", new: "if n.isLocked(time.Now().Add(time.Hour))",
 		},
 		{
+			bug: "PostgreSQL: a stalled call gets one patrol", file: "internal/pgsql/pgxdb/watchdog.go", pkg: "./internal/state/table", test: "TestPostgres",
+			old: "if waited < stallTime {", new: "if waited < 0 {",
+		},
+		{
 			bug: "PostgreSQL: rules use a row that they read before their lock", file: "internal/state/table/postgres.go", pkg: "./internal/state/table", test: "TestPostgres",
 			old: "	for _, c := range s.caches {\n		c.forgetReads()\n	}\n", new: "",
 		},
