@@ -86,6 +86,15 @@ type Purged struct {
 	Body []byte
 	Key  string
 	Due  time.Time // zero for a ready message
+	// Attempt is the count of a broker that retries in place.
+	Attempt int
+}
+
+// Restore appends a purged message to a queue, as ready.
+func (m *Memory) Restore(queue string, purged Purged) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.queue(queue).add(&message{body: purged.Body, attempt: purged.Attempt}, 0)
 }
 
 // Purge deletes up to limit ready and delayed messages, oldest first, like an operator with the
@@ -101,12 +110,12 @@ func (m *Memory) Purge(queue string, limit int) (purged []Purged) {
 			msg := heap.Pop(&l.ready).(*message)
 			l.inFlight++
 			l.finish(msg)
-			purged = append(purged, Purged{Body: msg.body, Key: msg.key})
+			purged = append(purged, Purged{Body: msg.body, Key: msg.key, Attempt: msg.attempt})
 		}
 	}
 	for len(q.delayed.items) > 0 && hasRoom() {
 		msg := heap.Pop(&q.delayed).(*message)
-		purged = append(purged, Purged{Body: msg.body, Key: msg.key, Due: msg.due})
+		purged = append(purged, Purged{Body: msg.body, Key: msg.key, Due: msg.due, Attempt: msg.attempt})
 	}
 	return purged
 }

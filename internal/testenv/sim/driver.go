@@ -26,7 +26,8 @@ func Connect(broker *drivertest.Memory) Driver { return Driver{broker.Open(), br
 func (d Driver) Drain(_ context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	for room := cmp.Or(limit, math.MaxInt); room > 0; {
 		var batch []transport.StoredJob
-		for _, message := range d.broker.Purge(b.Queue, min(room, drainBatch)) {
+		purged := d.broker.Purge(b.Queue, min(room, drainBatch))
+		for _, message := range purged {
 			batch = append(batch, transport.StoredJob{Body: message.Body, Key: message.Key, Due: message.Due})
 		}
 		if len(batch) == 0 {
@@ -35,9 +36,9 @@ func (d Driver) Drain(_ context.Context, b core.Binding, limit int, store func([
 		err := store(batch)
 		if err != nil {
 			partial, isPartial := errors.AsType[*transport.PartialError](err)
-			for i, job := range batch {
+			for i, message := range purged {
 				if !isPartial || !partial.Stored[i] {
-					d.broker.Push(b.Queue, job.Body)
+					d.broker.Restore(b.Queue, message)
 				}
 			}
 			return err
