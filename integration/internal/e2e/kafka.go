@@ -106,7 +106,7 @@ func (b *Kafka) Add(t *testing.T, name string, partitions int32, configs ...stri
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.AllTopics(t).Has(name) {
-		b.Server.AddTopic(t, name, partitions, configs...)
+		b.Server.EnsureTopic(t, name, partitions, configs...)
 	}
 }
 

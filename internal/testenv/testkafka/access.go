@@ -3,6 +3,7 @@ package testkafka
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -82,37 +83,52 @@ func (a *Access) Topic(t testing.TB, partitions int32, configs ...string) string
 // AddTopic creates a topic with the default replication factor and waits for its leaders.
 func (a *Access) AddTopic(t testing.TB, name string, partitions int32, configs ...string) {
 	t.Helper()
+	a.do(t, "create topic "+name, func(ctx context.Context, client *kgo.Client) error {
+		return createTopic(ctx, kadm.NewClient(client), name, partitions, configs)
+	})
+}
+
+// EnsureTopic is AddTopic for a topic that a running host may create first.
+func (a *Access) EnsureTopic(t testing.TB, name string, partitions int32, configs ...string) {
+	t.Helper()
+	a.do(t, "create topic "+name, func(ctx context.Context, client *kgo.Client) error {
+		err := createTopic(ctx, kadm.NewClient(client), name, partitions, configs)
+		if errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
+		}
+		return err
+	})
+}
+
+func createTopic(ctx context.Context, admin *kadm.Client, name string, partitions int32, configs []string) error {
 	values := map[string]*string{}
 	for _, config := range configs {
 		key, value, _ := strings.Cut(config, "=")
 		values[key] = &value
 	}
-	a.do(t, "create topic "+name, func(ctx context.Context, client *kgo.Client) error {
-		admin := kadm.NewClient(client)
-		created, err := admin.CreateTopic(ctx, partitions, -1, values, name)
+	created, err := admin.CreateTopic(ctx, partitions, -1, values, name)
+	if err != nil {
+		return err
+	}
+	for {
+		found, err := admin.ListTopics(ctx, name)
 		if err != nil {
 			return err
 		}
-		for {
-			found, err := admin.ListTopics(ctx, name)
-			if err != nil {
-				return err
-			}
-			led := 0
-			for _, p := range found[name].Partitions {
-				// The id rules out a deleted topic of the same name.
-				if p.Err == nil && p.Leader >= 0 && found[name].ID == created.ID {
-					led++
-				}
-			}
-			if led == int(partitions) {
-				return nil
-			}
-			if err := pause(ctx); err != nil {
-				return fmt.Errorf("%d of %d partitions have a leader: %w", led, partitions, err)
+		led := 0
+		for _, p := range found[name].Partitions {
+			// The id rules out a deleted topic of the same name.
+			if p.Err == nil && p.Leader >= 0 && found[name].ID == created.ID {
+				led++
 			}
 		}
-	})
+		if led == int(partitions) {
+			return nil
+		}
+		if err := pause(ctx); err != nil {
+			return fmt.Errorf("%d of %d partitions have a leader: %w", led, partitions, err)
+		}
+	}
 }
 
 // Produce partitions the records by key and waits until all are acknowledged.
