@@ -140,7 +140,7 @@ func needLittleMemory(t *testing.T, b e2e.Broker, n int) {
 		bodies[i] = e2e.Envelope(fmt.Sprintf("dead-%07d", i), fmt.Sprintf("play.t%d", i%2), `{"fill":"`+fill+`"}`)
 	}
 	b.PushDead(t, "play", bodies)
-	limit := 80 << 10 // includes the binary's own pages; a million letters have over 200 MiB
+	limit := 40 << 10 // a million letters have over 200 MiB
 	for _, verb := range [][]string{
 		{"ls"}, {"ls", "-o", "json"}, {"export"}, {"purge", "--dry-run"},
 		{"replay", "--type=play.t1"}, {"purge", "--type=play.t0", "--limit=" + fmt.Sprint(n/4)}, {"purge", "--yes"},
@@ -149,7 +149,7 @@ func needLittleMemory(t *testing.T, b e2e.Broker, n int) {
 		p := l.StartInto(io.Discard, e2e.Stock, append([]string{"dlq", "--process=play"}, verb...)...)
 		peak := 0
 		e2e.Eventually(t, 10*time.Minute, "the verb has ended", func() bool {
-			peak = max(peak, e2e.PeakKiB(p.Cmd.Process.Pid))
+			peak = max(peak, e2e.PeakDataKiB(p.Cmd.Process.Pid))
 			return p.Exited()
 		})
 		if code := p.Wait(time.Second); code != 0 {

@@ -1,11 +1,9 @@
 package e2e
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -123,7 +121,7 @@ func (p *Program) Kill() {
 // limit.
 func (p *Program) Wait(limit time.Duration) int {
 	p.t.Helper()
-	defer logOverrun(p.t, time.Now(), limit, "the program ends")
+	defer logLongWait(p.t, time.Now(), limit, "the program ends")
 	select {
 	case <-p.Ended:
 	case <-time.After(withSlack(limit)):
@@ -161,19 +159,4 @@ func (p *Program) AwaitKilled() {
 	if code := p.Wait(20 * time.Second); code != -1 {
 		p.t.Fatalf("the program ended with exit code %d in place of SIGKILL:\n%s", code, p.Stderr.Tail())
 	}
-}
-
-// PeakKiB is a process's VmHWM, 0 when it has ended.
-func PeakKiB(pid int) int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmHWM:"); ok {
-			n, _ := strconv.Atoi(strings.Fields(rest)[0])
-			return n
-		}
-	}
-	return 0
 }

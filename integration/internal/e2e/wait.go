@@ -13,7 +13,7 @@ import (
 // machine; slack for a loaded one is added.
 func Eventually(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
-	defer logOverrun(t, time.Now(), limit, what)
+	defer logLongWait(t, time.Now(), limit, what)
 	deadline := time.Now().Add(withSlack(limit))
 	for {
 		begun := time.Now()
@@ -36,12 +36,12 @@ func withSlack(limit time.Duration) time.Duration {
 	return limit + min(max(2*limit, 10*time.Second), time.Minute)
 }
 
-// logOverrun shows which waits have needed their slack.
-func logOverrun(t *testing.T, begun time.Time, limit time.Duration, what string) {
+// logLongWait shows which waits could fail on a machine that is half as fast.
+func logLongWait(t *testing.T, begun time.Time, limit time.Duration, what string) {
 	t.Helper()
 	took := time.Since(begun)
-	if took > limit {
-		t.Logf("overrun: %.1f s, limit %s: %s", took.Seconds(), limit, what)
+	if took > limit/2 {
+		t.Logf("long wait: %.1f s, limit %s: %s", took.Seconds(), limit, what)
 	}
 }
 
