@@ -73,7 +73,8 @@ func killedOnce(t *testing.T, l *e2e.Lab, point fault.Point) {
 
 	p := l.Start(e2e.Worker, nil, "run", "--process=play")
 	if point == fault.EngineIsolating { // RabbitMQ does not show a suspect that waits for its turn
-		l.AwaitSuccess(30*time.Second, published...)
+		// Four suspects run for 4 s each, and the other work gets as long between them.
+		l.AwaitSuccess(45*time.Second, published...)
 	}
 	l.AwaitEmpty("play", 30*time.Second)
 	p.Stop(10 * time.Second)
