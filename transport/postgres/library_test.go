@@ -81,7 +81,11 @@ func TestTheLibrariesSeeWhatTheDriverCounts(t *testing.T) {
 				f.checkLibraryState(php, "delayed", *stats.Delayed, "a-0", "c-1")
 				f.checkLibraryState(php, "reserved", *stats.InFlight, "b-0")
 				queue := f.binding.Queue
-				got := slices.Concat(f.askAsLibrary(php, "COUNT", queue), f.askAsLibrary(php, "MAY_READ_KEYS", d.options.Schema),
+				var schema *string // nil stands for the search_path
+				if d.options.Schema != "" {
+					schema = &d.options.Schema
+				}
+				got := slices.Concat(f.askAsLibrary(php, "COUNT", queue), f.askAsLibrary(php, "MAY_READ_KEYS", schema),
 					f.askAsLibrary(php, "QUEUES_WITH_JOBS"), f.askAsLibrary(php, "QUEUES_WITH_HOSTS_OR_DEAD_LETTERS"))
 				if !slices.Equal(got, []string{"6", "1", queue, queue}) {
 					t.Errorf("the size, the permission and the queues are %q", got)
