@@ -32,9 +32,7 @@ func buildExamples(t *testing.T, url string) string {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(rewrite.Replace(string(text))), 0o600))
 	}
-	if out, err := exec.CommandContext(t.Context(), "go", "-C", dir, "build", "-o", dir, "./...").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	goCommand(t, dir, "build", "-ldflags=-w", "-o", dir, "./...")
 	return dir
 }
 

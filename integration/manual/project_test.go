@@ -132,6 +132,10 @@ func (p *project) compose(services ...string) {
 func (p *project) follow(commands ...string) (output string) {
 	p.T.Helper()
 	for _, line := range commands {
+		if strings.HasPrefix(line, "go ") {
+			// Otherwise several tests would compile the same packages at once.
+			goCommand(p.T, p.Dir, "list", "-export", ".")
+		}
 		services, isCompose := strings.CutPrefix(line, "docker compose up --wait ")
 		switch {
 		case isCompose:
