@@ -33,6 +33,10 @@ var (
 	ErrLost = core.ErrLost
 )
 
+// ErrDecodeLater is wrapped by a [Decoder] that needs a service which is down. The message waits without
+// using an attempt.
+var ErrDecodeLater = core.ErrDecodeLater
+
 // BatchError reports which jobs of a batch were not confirmed.
 type BatchError struct {
 	// Errors has one entry per job, in order. It is nil for a confirmed job.

@@ -7,7 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
 )
 
-// Recommended gives [NewWorker] and [NewClient] the settings of a project from consumer init. A failing
+// Recommended gives [NewWorker] and [NewClient] the retries and stores of consumer init. A failing
 // job gets 25 attempts over more than two days, with delays that double from 1 s up to 6 h. The
 // state and the job records are kept on the driver's Redis or PostgreSQL. Pass it to both workers and
 // clients, so that a job is listed from the moment that it is published.

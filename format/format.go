@@ -2,7 +2,7 @@
 // maps the parts of any message to a job. Its subpackages read CloudEvents, Debezium, Celery and schema
 // registry messages.
 //
-// In Go, a queue takes a [core.Decoder] and a [Mapping]. For config files, a [Format] is one value that
+// In Go, a queue takes a consumer.Decoder and a [Mapping]. For config files, a [Format] is one value that
 // brings its name, its YAML keys and its decoder:
 //
 //	cli.Main(cli.Options{Formats: []format.Format{acme.Format()}})

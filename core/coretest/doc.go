@@ -1,4 +1,4 @@
-// Package coretest, for applications, tests handlers under crashes and broker errors. For other handler tests,
+// Package coretest, for plug-in authors, tests handlers and middleware under crashes and broker errors. Applications
 // use package consumertest.
 //
 // Run passes one job through a real engine, including middleware, timeouts, retries and
