@@ -33,7 +33,7 @@ func withSlack(limit time.Duration) time.Duration {
 	if Acceptance {
 		return limit
 	}
-	return limit + min(max(2*limit, 10*time.Second), time.Minute)
+	return limit + 10*time.Second
 }
 
 // logLongWait shows which waits could fail on a machine that is half as fast.
