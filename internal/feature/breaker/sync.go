@@ -164,8 +164,11 @@ func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sen
 			e.unsaved = false
 			e.revision = 0
 		case conflict:
-			// This reply may lack the conflicting record. The lower cursor makes the next reply include it.
-			b.cursor = min(b.cursor, e.revision)
+			// After a failover, the conflicting record can be older than any that this board has seen.
+			_, isInReply := reply.records[w.key]
+			if !isInReply {
+				b.cursor = 0
+			}
 		}
 	}
 	for key, r := range reply.records {
