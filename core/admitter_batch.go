@@ -14,6 +14,10 @@ const maxSlowRepeats = 3
 // empty batch it checks the stages' health.
 func (a *admitter) admitBatch(ctx context.Context, batch []*task) {
 	batch = slices.DeleteFunc(batch, a.decideObstructed)
+	for _, t := range batch {
+		// A stage may have come to apply during a wait, and confirm does not ask for the jobs of a bulk call.
+		a.stages.reassign(t)
+	}
 	began := time.Now()
 	err := a.present(ctx, batch)
 	a.stagesCalledAt = time.Now()
