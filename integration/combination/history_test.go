@@ -91,6 +91,8 @@ type publish struct {
 	holds     []*hold
 	runs      []*run
 	commits   int // transactions that have finished it
+	// breakerWaits has the times at which a circuit breaker began to hold the job back.
+	breakerWaits []time.Time
 }
 
 // send is one try to store the message of a publish.

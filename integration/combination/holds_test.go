@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -59,7 +60,9 @@ func observer(hostID int, send func(report)) host.Feature {
 			if e.Kind == core.EventRedelivered && e.Cause == "orphan" {
 				send(report{RecoveredAt: time.Now()})
 			}
-			if e.Job == nil || e.Job.Type == noticeType || !slices.Contains(kinds, e.Kind) {
+			waitsForBreaker := e.Kind == core.EventWaiting && e.Reason == breaker.Reason
+			isReported := waitsForBreaker || slices.Contains(kinds, e.Kind)
+			if e.Job == nil || e.Job.Type == noticeType || !isReported {
 				return
 			}
 			send(report{Sighting: &sighting{
@@ -77,6 +80,10 @@ func observer(hostID int, send func(report)) host.Feature {
 }
 
 func (p *publish) addSighting(s *sighting) {
+	if s.Kind == core.EventWaiting {
+		p.breakerWaits = append(p.breakerWaits, s.At)
+		return
+	}
 	h := lastOf(p.holds, func(h *hold) bool { return h.host == s.Host && h.delivery == s.Delivery && h.until.IsZero() })
 	if h == nil || s.Kind == fetched { // an expired job is first seen at its end
 		h = &hold{publish: p, host: s.Host, process: s.Process, delivery: s.Delivery, from: s.At}

@@ -69,6 +69,8 @@ func (m model) priorityHoldsWithinLimits() {
 			return isRival && m.levelOf(r.publish) > m.levelOf(p) && r.Start.After(from) && r.Start.Before(first.Start)
 		})
 		reason := firstExcuse(p.holdsBy(first.Start), m.mayBeRedelivered)
-		m.expectUnless(reason, p, len(passed) <= 2*m.limit*m.hosts, "%s waited until %s for %d less urgent jobs", p, m.clock(first.Start), len(passed))
+		// Behind a breaker the job does not ask for a permit, and any host may probe. So its turn begins again.
+		turns := 1 + len(filter(p.breakerWaits, first.Start.After))
+		m.expectUnless(reason, p, len(passed) <= turns*2*m.limit*m.hosts, "%s waited until %s for %d less urgent jobs", p, m.clock(first.Start), len(passed))
 	}
 }
