@@ -188,6 +188,13 @@ func (m model) mayBeForgotten(from, to time.Time) excuse {
 	return excuseIf(isUndone, "the state store lost the write")
 }
 
+// mayKeepLostBreaker covers a job that a breaker holds back at the given time. If the store has lost that
+// breaker's opening, the job's host keeps it open until it next reads all breakers, while other hosts go on.
+func (m model) mayKeepLostBreaker(at time.Time) excuse {
+	const reloadInterval = 10 * time.Second
+	return m.mayBeForgotten(at.Add(-reloadInterval), at)
+}
+
 // mayMissStore covers a write between two times for which the product does not wait through an outage.
 func (m model) mayMissStore(store server, from, to time.Time) excuse {
 	if m.isDown(from, to, store) {
