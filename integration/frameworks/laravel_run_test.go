@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 )
@@ -247,17 +248,27 @@ func TestLaravelControlsItsHost(t *testing.T) {
 			shop.throughShell = true
 			host := shop.startHost("--workers=2")
 			for deploy := 1; deploy <= 2; deploy++ {
+				began := time.Now()
 				old := shop.switchRelease()
 				shop.run("php artisan queue:restart")
 				shop.must(os.RemoveAll(old))
+				deleted := time.Now()
 				awaitLog(t, host, "config.reloaded", deploy)
 				subject := fmt.Sprint("deploy", deploy)
 				shop.post("/reports/" + subject + "/10")
 				shop.expect(subject, slices.Repeat([]string{shop.report("Shop")}, 10)...)
-			}
-			failures := host.Entries("worker.boot_failed", "config.refused")
-			if len(failures) > 0 {
-				t.Errorf("unexpected %+v", failures)
+
+				// A worker that retires during the deletion has a successor that boots from half a release.
+				hasRaced := false
+				for _, entry := range host.Entries("worker.retired", "worker.boot_failed", "config.refused") {
+					switch {
+					case entry.Time.Before(began):
+					case entry.Msg == "worker.retired":
+						hasRaced = hasRaced || entry.Time.Before(deleted)
+					case entry.Msg == "config.refused", !hasRaced:
+						t.Errorf("unexpected %+v", entry)
+					}
+				}
 			}
 		})
 	})
