@@ -80,7 +80,7 @@ func (e *Engine) offer(tasks []*task) {
 
 // hurryFor suspends pacing if another job may be waiting for one of the tasks: the next of its key, or of its workflow.
 func (e *Engine) hurryFor(tasks []*task) {
-	if slices.ContainsFunc(tasks, func(t *task) bool { return t.ordered || e.stages.commits(t) }) {
+	if slices.ContainsFunc(tasks, func(t *task) bool { return t.ordered || e.stages.isUnpaced(t) }) {
 		e.pacer.hurry()
 	}
 }

@@ -156,7 +156,7 @@ func TestJobsThatOthersWaitForAreNotPaced(t *testing.T) {
 			c.Binding.Ordering = core.OrderingKey
 			c.Binding.OrderBy = "meta.key"
 		},
-		"step": withStage(&core.Stage{Applies: isNamed("step"), Commit: func(context.Context, []*core.Ticket) error { return nil }}),
+		"step": withStage(&core.Stage{Applies: isNamed("step"), Unpaced: true}),
 		"limited": withStage(&core.Stage{Applies: isNamed("limited first"), Admit: func(_ context.Context, tickets []*core.Ticket) error {
 			tickets[0].Wait(core.Wait{Key: "k", Stay: true, Retry: time.Hour})
 			return nil

@@ -19,6 +19,8 @@ type Stage struct {
 	// Volatile means that the answer of Applies changes over time. A job to which the stage did not
 	// apply is then asked about again just before its start.
 	Volatile bool
+	// Unpaced means that other jobs wait for the outcomes of the stage's jobs, so a busy engine does not collect those first.
+	Unpaced bool
 	// Attach is called before the first Admit. Its argument makes the jobs that wait for a
 	// Wait.Key try again now. It does not block, and may be called from any goroutine.
 	Attach func(wake func(key string))

@@ -100,10 +100,10 @@ func (s *stageSet) ended(t *task) (first *Wait) {
 
 func (t *task) hasStage(stage int) bool { return t.staged && t.tickets[stage].applies }
 
-// commits reports whether a stage with a Commit applies to the task.
-func (s *stageSet) commits(t *task) bool {
+// isUnpaced reports whether an Unpaced stage applies to the task.
+func (s *stageSet) isUnpaced(t *task) bool {
 	for i, stage := range s.list {
-		if stage.Commit != nil && t.hasStage(i) {
+		if stage.Unpaced && t.hasStage(i) {
 			return true
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -290,6 +291,23 @@ func TestDuplicateWaitsWhileAJobThatHasYieldedIsBehindABacklog(t *testing.T) {
 		sim.Advance(3 * time.Minute)
 		if s.stepsDone() != 1000+backlog*steps || s.broker.Held("p").Waiting() > 0 {
 			t.Errorf("runs started at %v and did %d steps, and %v wait", s.starts, s.stepsDone(), s.broker.Held("p").IDs())
+		}
+	})
+}
+
+func TestJobThatIsCancelledAsItYieldsFreesItsKey(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		// Tracking can learn of a cancellation only when it writes the outcome.
+		stage := &core.Stage{Complete: func(_ context.Context, tickets []*core.Ticket) { tickets[0].Cancel() }}
+		extend := func(*config.Process) core.Extension { return core.Extension{Stage: stage} }
+		s.Features = append(s.Features, func(*host.Service) (host.Attachment, error) {
+			return host.Attachment{Name: "late cancellation", Extend: extend}, nil
+		})
+		s.yieldIdempotentJob()
+		s.publish("job", "long", 1000)
+		s.deploy()
+		if !slices.Equal(s.starts, []int{0, 0}) {
+			t.Errorf("runs started at %v, want both jobs from their first step", s.starts)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
 			k := &keys{store: store, standIns: standIns, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering, orderBy: p.OrderBy}
-			stage := &core.Stage{Admit: k.admit, Release: k.release, Complete: k.complete, WorkKey: k.keyOf}
+			stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, WorkKey: k.keyOf}
 			return core.Extension{Stage: stage, Listener: k.listen}
 		})
 	}}, nil
@@ -172,9 +172,6 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 			claim, held = new(k.claim(ticket.Job())), true
 		}
 		switch {
-		case !held && hasEnded(end) && ticket.Job().Checkpoint().Saves > 0:
-			f.ended = append(f.ended, k.standInClaims(ticket.Job())...)
-			continue
 		case !held:
 			continue
 		case end.Abandoned: // the retry must not start at once beside the abandoned handler
@@ -193,7 +190,28 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	k.handOver(ctx, &f)
 }
 
-// hasEnded reports whether a job that did not run will not return either.
+// freeStandIns frees the keys of jobs that end while they wait to continue. Unlike complete, it sees a
+// job again whose yield a cancellation has overtaken.
+func (k *keys) freeStandIns(ctx context.Context, tickets []*core.Ticket) error {
+	var claims []state.Claim
+	for _, ticket := range tickets {
+		if ticket.Value != nil {
+			continue
+		}
+		end := ticket.Completion()
+		for _, job := range []*core.Job{ticket.Job(), end.Checkpointed} {
+			if hasEnded(end) && job != nil && job.Checkpoint().Saves > 0 {
+				claims = append(claims, k.standInClaims(job)...)
+			}
+		}
+	}
+	if len(claims) > 0 {
+		k.store.Release(ctx, claims...) // after an error, the store frees them later
+	}
+	return nil
+}
+
+// hasEnded reports whether a job that has not succeeded will not return either.
 func hasEnded(end core.Completion) bool {
 	return !end.Lost && (end.Outcome == core.OutcomeDiscarded || end.Outcome == core.OutcomeDead)
 }

@@ -34,7 +34,7 @@ type stage struct {
 
 func (s stage) hooks() *core.Stage {
 	return &core.Stage{
-		Applies: isStep, Admit: s.admit, Release: s.release, Commit: s.commit, Complete: s.complete,
+		Applies: isStep, Unpaced: true, Admit: s.admit, Release: s.release, Commit: s.commit, Complete: s.complete,
 		Recheck: s.recheck, Cancelled: s.cancelled, WorkKey: workKey,
 	}
 }

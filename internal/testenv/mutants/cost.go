@@ -25,11 +25,11 @@ func costMutants() []mutant {
 		},
 		{
 			bug: "pacing: a step is paced", file: "core/engine_routes.go", pkg: "./core", test: "TestJobsThatOthersWaitForAreNotPaced",
-			old: "t.ordered || e.stages.commits(t)", new: "t.ordered",
+			old: "t.ordered || e.stages.isUnpaced(t)", new: "t.ordered",
 		},
 		{
 			bug: "pacing: an ordered job is paced", file: "core/engine_routes.go", pkg: "./core", test: "TestJobsThatOthersWaitForAreNotPaced",
-			old: "t.ordered || e.stages.commits(t)", new: "e.stages.commits(t)",
+			old: "t.ordered || e.stages.isUnpaced(t)", new: "e.stages.isUnpaced(t)",
 		},
 	}
 	for _, guard := range []struct{ ignored, condition string }{
