@@ -290,6 +290,19 @@ func (m model) mayForgetRelease(key string, before int) excuse {
 	return excuseIf(isRestored, "the state store brought the key back")
 }
 
+// mayRestoreLease covers an idempotency key whose job ended while the store lost its writes. The lease under which the
+// job had waited with its checkpoint is then back, and lasts until a duplicate finds the job gone.
+func (m model) mayRestoreLease(key string) excuse {
+	return firstExcuse(slices.Concat(m.publishes, m.stepPublishes), func(p *publish) excuse {
+		return firstExcuse(p.holds, func(h *hold) excuse {
+			if !p.Saves || h.idempotencyScope() != key {
+				return ""
+			}
+			return m.mayBeForgotten(h.until, h.until)
+		})
+	})
+}
+
 // mayLeaveCheckpoint covers a checkpoint that is left to expire. A host deletes it after the broker has confirmed
 // the end of the job, if the message or the store has told it of the checkpoint.
 func (m model) mayLeaveCheckpoint(p *publish) excuse {

@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"maps"
@@ -28,7 +29,8 @@ func (m model) noKeyIsLeft() {
 	for key, value := range left {
 		if !m.belongsToNoJob(key) {
 			isExpected := !strings.HasPrefix(value, "L") && m.outlastsItsJob(key)
-			m.expectUnless(m.mayForgetRelease(key, len(m.events)), key, isExpected, "key %s is left with value %s", key, value)
+			reason := cmp.Or(m.mayForgetRelease(key, len(m.events)), m.mayRestoreLease(key))
+			m.expectUnless(reason, key, isExpected, "key %s is left with value %s", key, value)
 		}
 	}
 }
