@@ -174,6 +174,8 @@ func (a *admitter) nextBatch(capacity int) []*task {
 	defer a.mu.Unlock()
 	batch := a.waits.takeDue(time.Now(), capacity)
 	n := min(capacity-len(batch), len(a.pending))
+	// These come on top of the capacity, or they could keep the new tasks from ever being presented.
+	batch = append(batch, a.waits.takeMoreUrgent(a.pending[:n])...)
 	batch = append(batch, a.pending[:n]...)
 	a.pending = slices.Delete(a.pending, 0, n)
 	a.beginCallLocked(batch)

@@ -160,44 +160,6 @@ func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
 	return due
 }
 
-// advanceUrgent is for a key with several limits, whose jobs wait in several queues. When one queue is due, so is each
-// other one that has a more urgent job. That job would otherwise lose its turn while it waits for the wrong limit.
-func (l *waitList) advanceUrgent(now time.Time) {
-	leastUrgent := map[string]Priority{} // among the due queues, by Wait.Label
-	for _, q := range l.queues {
-		first := q.tasks[0]
-		if first.settings.Binding.Priority != PriorityLevels {
-			return
-		}
-		level, known := leastUrgent[first.wait.Label]
-		isDue := q.pool == nil && !now.Before(q.due)
-		if isDue && (!known || first.level() > level) {
-			leastUrgent[first.wait.Label] = first.level()
-		}
-	}
-	// A refusal frees what the other limits had granted, which wakes their queues. Another try at once would be a
-	// busy loop, so those queues wait for the urgent job's next one.
-	nextTry := map[string]time.Time{}
-	for _, q := range l.queues {
-		label := q.tasks[0].wait.Label
-		level, known := leastUrgent[label]
-		if !known || q.tasks[0].level() >= level || !now.Before(q.due) {
-			continue
-		}
-		if now.Sub(q.refusedAt) >= time.Millisecond {
-			q.due = now
-		} else if label != "" { // Waits without a label may be unrelated.
-			nextTry[label] = now.Add(min(q.due.Sub(now), waitRecheckInterval))
-		}
-	}
-	for _, q := range l.queues {
-		at := nextTry[q.tasks[0].wait.Label]
-		if q.due.Before(at) {
-			q.due = at
-		}
-	}
-}
-
 // takeFirst removes up to n tasks that are to try again.
 func (l *waitList) takeFirst(q *waitQueue, n int) []*task {
 	first := slices.Clone(q.tasks[:min(n, len(q.tasks))])
