@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 // Time limits of the shutdown steps that follow ShutdownTimeout.
@@ -213,7 +215,7 @@ func (e *UnsettledError) Error() string {
 		ids = ids[:shown]
 	}
 	return fmt.Sprintf("process %s stopped with %d unsettled jobs, which stay with the broker and will run again: %s%s (%v)",
-		e.Process, len(e.IDs), strings.Join(ids, ", "), more, e.Err)
+		e.Process, len(e.IDs), strings.Join(ids, ", "), more, errtext.OneLine(fmt.Sprint(e.Err)))
 }
 
 func (e *UnsettledError) Unwrap() error { return e.Err }

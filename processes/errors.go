@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 // Exit codes of a program that hosts processes.
@@ -77,7 +78,9 @@ type GiveUpError struct {
 	Reason string
 }
 
-func (e *GiveUpError) Error() string { return fmt.Sprintf("gave up after %v: %s", e.After, e.Reason) }
+func (e *GiveUpError) Error() string {
+	return fmt.Sprintf("gave up after %v: %s", e.After, errtext.OneLine(e.Reason))
+}
 
 // ExitCode maps an error from New or Manager.Run to an exit code.
 func ExitCode(err error) int {

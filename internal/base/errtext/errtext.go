@@ -4,6 +4,7 @@ package errtext
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -56,4 +57,10 @@ func Summary(text string, maxRunes int) string {
 	text = pythonFrames.ReplaceAllString(text, "")
 	text = statement.ReplaceAllString(text, "")
 	return CutRunes(otherFrames.ReplaceAllString(text, ""), maxRunes)
+}
+
+// OneLine puts the lines of joined errors on one, and leaves out a line that repeats the one before it.
+func OneLine(text string) string {
+	lines := slices.Compact(strings.Split(text, "\n"))
+	return strings.Join(lines, "; ")
 }

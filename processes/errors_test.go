@@ -1,0 +1,23 @@
+package processes_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/processes"
+)
+
+func TestLastLineNamesTheProcessAlthoughSeveralConnectionsFailed(t *testing.T) {
+	joined := errors.Join(errors.New("refused"), errors.New("refused"), errors.New("timeout"))
+	err := &processes.StopError{Processes: []*processes.ProcessError{
+		{Process: "p", Err: &processes.GiveUpError{After: time.Second, Reason: joined.Error()}},
+		{Process: "p", Err: &core.UnsettledError{Process: "p", IDs: []string{"a"}, Err: joined}},
+	}}
+	want := "process p: gave up after 1s: refused; timeout; " +
+		"process p stopped with 1 unsettled jobs, which stay with the broker and will run again: a (refused; timeout)"
+	if err.Error() != want {
+		t.Errorf("the error is %q, want %q", err, want)
+	}
+}
