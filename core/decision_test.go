@@ -59,3 +59,17 @@ func TestBindingWithoutQueueIsASetupError(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestPolicyEndsAJobAboveMaxCrashes(t *testing.T) {
+	job, err := core.Decode([]byte(`{"v":1,"jobId":"a","jobType":"t","payload":{},"meta":{"crashes":3}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for limit, want := range map[int]string{2: core.ReasonCrashed, 3: ""} {
+		policy := core.Policy{MaxCrashes: limit}
+		decision, _ := policy.Before(job, time.Now())
+		if decision.Reason != want {
+			t.Errorf("with a limit of %d, the reason is %q, want %q", limit, decision.Reason, want)
+		}
+	}
+}

@@ -76,6 +76,14 @@ processes: {p: {transport: broker, queue: p, concurrency: 1, handler_timeout: 1h
 	return r
 }
 
+// dropCopy leaves the other host idle.
+func (r *rivals) dropCopy() {
+	r.other.Stop()
+	r.broker.Purge("p", 0)
+	r.other = r.start()
+	sim.Advance(2 * time.Second)
+}
+
 // passOutage leaves the owner cut off.
 func (r *rivals) passOutage() {
 	r.owner.store.Down.Store(true)
@@ -158,16 +166,28 @@ func TestNewJobsStartSoonOnceAllHostsAreBack(t *testing.T) {
 func TestTheBrokerHasTimeToRecoverAStepAfterAnOutage(t *testing.T) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		r := startRivals(t, w, "")
-		r.other.Stop()
-		r.broker.Purge("p", 0)
-		r.other = r.start()
-		sim.Advance(2 * time.Second)
+		r.dropCopy()
 		r.passOutage()
 		sim.Advance(state.LeaseTime + 10*time.Second)
 		early := r.other.starts.Load()
 		sim.Advance(state.LeaseTime)
 		if early != 0 || r.other.starts.Load() != 1 {
 			t.Errorf("the step was published %d times while its broker would recover it, and %d times in all:\n%s", early, r.other.starts.Load(), &r.Log)
+		}
+	})
+}
+
+func TestARunIsShownAsLostOnlyALeaseAfterAnOutage(t *testing.T) {
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		r := startRivals(t, w, ", idempotency: {ttl: 1h}")
+		r.dropCopy() // its report would renew the record
+		r.passOutage()
+		sim.Advance(8 * time.Second)
+		_, early := r.losses()
+		sim.Advance(state.LeaseTime)
+		_, late := r.losses()
+		if early != 0 || late != 1 {
+			t.Errorf("%d runs are lost within a lease, and %d after it", early, late)
 		}
 	})
 }

@@ -3,11 +3,13 @@ package amqp
 import (
 	"context"
 	"testing"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
@@ -26,12 +28,17 @@ func TestPauseRequeuesPrefetchedJobs(t *testing.T) {
 		eventually(t, "the worker is ready", func() bool { return paused.engine.Status().Ready })
 		jobs := raws(n + 3)
 		jobs[n-1].Headers = amqp091.Table{message.HeaderIsolated: "x"} // an isolated job must be requeued too
+		pushed := time.Now()
 		w.push(jobs[:n]...)
 		for range slots {
 			<-begun
 		}
 		eventually(t, "the worker has prefetched the isolated job", func() bool { return w.declared(queue).Messages == 0 })
 		paused.engine.Pause()
+		eventually(t, "the jobs are requeued", func() bool { return w.declared(queue).Messages > 0 })
+		if time.Since(pushed) >= consume.IsolationTime {
+			t.Error("the pause has waited for the end of the isolation")
+		}
 		other := w.work(w.driver(), few, func(context.Context, *core.Job) error { return nil })
 		eventually(t, "another worker runs all that had not begun", func() bool { return other.succeeded() == n-slots })
 		close(end)

@@ -43,7 +43,7 @@ func checkpointStoreMutants() []mutant {
 		},
 		{
 			bug: "checkpoint: a restored one does not reach the envelope", file: "core/checkpoint_task.go", pkg: pkg, test: "TestDeadLetterOfAJobThatKeepsCrashingHasItsLastCheckpoint",
-			old: "if stored.Saves > 0 && t.useCheckpointer()", new: "if stored.Returns > 0 && t.useCheckpointer()",
+			old: "if stored.Saves > 0 && t.useCheckpointer()", new: "if stored.Saves < 0 && t.useCheckpointer()",
 		},
 		{
 			bug: "checkpoint: jobs with one id and different payloads share it", file: dir + "key.go", pkg: pkg, test: "TestKeyTellsPublishesApartAndSurvivesARetry",

@@ -196,7 +196,7 @@ func runnerMutants() []mutant {
 			old: "set && now.After(deadline)", new: "set && now.Before(deadline)",
 		},
 		{
-			bug: "max_crashes ignored", file: "core/decision.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
+			bug: "max_crashes ignored", file: "core/decision.go", pkg: pkg, test: "TestPolicyEndsAJobAboveMaxCrashes",
 			old: "	if job.Meta.Crashes() > p.MaxCrashes {", new: "	if job.Meta.Crashes() > 1<<20 {",
 		},
 		{

@@ -54,7 +54,7 @@ func outageMutants() []mutant {
 		},
 		{
 			bug: "outage: a run is shown as lost", file: "tracking/lifecycle.go",
-			pkg: "./integration/combination", test: "TestAHostThatReturnsLateFromAnOutageKeepsItsLeases",
+			pkg: "./integration/combination", test: "TestARunIsShownAsLostOnlyALeaseAfterAnOutage",
 			old: "reachableFor < activeLease", new: "reachableFor < 0",
 		},
 		{
