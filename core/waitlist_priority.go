@@ -49,7 +49,8 @@ func (l *waitList) takeMoreUrgent(arrivals []*task) (urgent []*task) {
 	if len(arrivals) == 0 || arrivals[0].settings.Binding.Priority != PriorityLevels {
 		return nil
 	}
-	levels := map[string]map[string]Priority{} // by Wait.By
+	// levels caches the result of leastUrgentByKey for each Wait.By.
+	levels := map[string]map[string]Priority{}
 	for _, q := range l.queues {
 		first := q.tasks[0]
 		by := first.wait.By

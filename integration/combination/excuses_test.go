@@ -3,6 +3,7 @@ package combination
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -188,13 +189,6 @@ func (m model) mayBeForgotten(from, to time.Time) excuse {
 	return excuseIf(isUndone, "the state store lost the write")
 }
 
-// mayKeepLostBreaker covers a job that a breaker holds back at the given time. If the store has lost that
-// breaker's opening, the job's host keeps it open until it next reads all breakers, while other hosts go on.
-func (m model) mayKeepLostBreaker(at time.Time) excuse {
-	const reloadInterval = 10 * time.Second
-	return m.mayBeForgotten(at.Add(-reloadInterval), at)
-}
-
 // mayMissStore covers a write between two times for which the product does not wait through an outage.
 func (m model) mayMissStore(store server, from, to time.Time) excuse {
 	if m.isDown(from, to, store) {
@@ -293,9 +287,10 @@ func (m model) mayForgetRelease(key string, before int) excuse {
 // mayRestoreLease covers an idempotency key whose job ended while the store lost its writes. The lease under which the
 // job had waited with its checkpoint is then back, and lasts until a duplicate finds the job gone.
 func (m model) mayRestoreLease(key string) excuse {
+	isLeased := strings.HasPrefix(m.keys[key], "L")
 	return firstExcuse(slices.Concat(m.publishes, m.stepPublishes), func(p *publish) excuse {
 		return firstExcuse(p.holds, func(h *hold) excuse {
-			if !p.Saves || h.idempotencyScope() != key {
+			if !isLeased || !p.Saves || h.idempotencyScope() != key {
 				return ""
 			}
 			return m.mayBeForgotten(h.until, h.until)
