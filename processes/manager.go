@@ -56,6 +56,7 @@ type Manager struct {
 	// newEngine is replaced in tests.
 	newEngine func(core.EngineConfig) (engine, error)
 
+	started  chan struct{}   // Run closes it
 	stopping context.Context // cancelled to shut down independently of Run's context
 	stop     context.CancelFunc
 	aborted  context.Context // cancelled by Abort
@@ -95,6 +96,7 @@ func New(specs []Spec, opts Options) (*Manager, error) {
 	}
 	m := &Manager{
 		opts: opts, drivers: newDrivers(opts.Drivers, opts.Resources), gate: core.NewGate(), changed: make(chan struct{}, 1),
+		started:   make(chan struct{}),
 		newEngine: func(cfg core.EngineConfig) (engine, error) { return core.NewEngine(cfg) },
 	}
 	m.overrides.Store(&overrides{})
@@ -146,6 +148,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		m.launch(s.process)
 	}
 	m.mu.Unlock()
+	close(m.started)
 	var watcher sync.WaitGroup
 	if m.opts.GiveUpAfter > 0 {
 		watcher.Go(func() { m.watchReadiness(running) })
@@ -163,6 +166,10 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.drivers.close(m.opts.Logger)
 	return m.exitError(requested)
 }
+
+// Started returns a channel that is closed once Run has launched the processes. Until then, Reload,
+// Start, Stop and Restart return ErrStopping.
+func (m *Manager) Started() <-chan struct{} { return m.started }
 
 // flush gives Options.Flush what is left of the longest ShutdownTimeout.
 func (m *Manager) flush(stoppedAt time.Time) {

@@ -10,8 +10,14 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// reloadOnSignal reads the config again at every SIGHUP until ctx ends.
+// reloadOnSignal reads the config again at every SIGHUP until ctx ends. A signal that arrives while the
+// host is starting stays pending, because the manager would refuse the reload.
 func (h *hostRunner) reloadOnSignal(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-h.service.Host().Manager().Started():
+	}
 	for {
 		select {
 		case <-ctx.Done():
