@@ -45,10 +45,3 @@ func (m model) mayLoseLease(r *run, at time.Time) excuse {
 	})
 	return cmp.Or(excuseIf(hasNewcomer, "a new host did not know of the outage"), m.mayBeForgotten(r.hold.from, at))
 }
-
-// mayKeepLostBreaker covers a job that a breaker holds back at the given time. If the store has lost that
-// breaker's opening, the job's host keeps it open until it next reads all breakers, while other hosts go on.
-func (m model) mayKeepLostBreaker(at time.Time) excuse {
-	const reloadInterval = 10 * time.Second
-	return m.mayBeForgotten(at.Add(-reloadInterval), at)
-}

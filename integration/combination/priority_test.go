@@ -70,11 +70,7 @@ func (m model) priorityHoldsWithinLimits() {
 		})
 		reason := firstExcuse(p.holdsBy(first.Start), m.mayBeRedelivered)
 		// Behind a breaker the job does not ask for a permit, and any host may probe. So its turn begins again.
-		waits := filter(p.breakerWaits, first.Start.After)
-		turns := 1 + len(waits)
-		if reason == "" {
-			reason = firstExcuse(waits, m.mayKeepLostBreaker)
-		}
+		turns := 1 + len(filter(p.breakerWaits, first.Start.After))
 		m.expectUnless(reason, p, len(passed) <= turns*2*m.limit*m.hosts, "%s waited until %s for %d less urgent jobs", p, m.clock(first.Start), len(passed))
 	}
 }

@@ -40,7 +40,10 @@ type board struct {
 	loaded   chan struct{} // closed once current is set
 	// clockOffset is how far the store's clock is ahead of this host's. Each reply of the store updates it.
 	clockOffset time.Duration
-	cursor      int64
+	// cursor is the revision of the latest write that the board has seen, and cursorKey is its key.
+	// A cursor of 0 makes the next sync read all records.
+	cursor    int64
+	cursorKey string
 }
 
 // entry is one key on a board.

@@ -11,7 +11,7 @@ const (
 	syncInterval = 250 * time.Millisecond
 	// idleAfter is how long the loop goes on without a job.
 	idleAfter = 5 * time.Second
-	// reloadInterval is how often all records are read, which shows those that the store has lost.
+	// reloadInterval is how often all records are read. That shows a loss which hasLostWritesLocked has missed.
 	reloadInterval = 10 * time.Second
 	// unusedLease is how long a lease is kept for a job that does not come back for it.
 	unusedLease = time.Second
@@ -124,10 +124,18 @@ func (b *board) prepare(reload bool) (cursor int64, writes []write, sent []int) 
 			sent = append(sent, len(e.changes))
 		}
 	}
-	if reload {
+	if reload || b.cursor == 0 {
 		return 0, writes, sent
 	}
-	return b.cursor, writes, sent
+	// The reply is to repeat the latest known write, for hasLostWritesLocked.
+	return b.cursor - 1, writes, sent
+}
+
+// hasLostWritesLocked reports whether an incremental reply lacks the record of the latest known write.
+// A failover loses the newest writes first. The record may also have expired, which costs one needless reload.
+func (b *board) hasLostWritesLocked(reply changes) bool {
+	_, isInReply := reply.records[b.cursorKey]
+	return !isInReply
 }
 
 // tendLeaseLocked renews the lease of a running probe, and frees one that no job has used.
@@ -154,6 +162,9 @@ func (b *board) leaseLocked(key string) {
 func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sent []int) {
 	b.clockOffset = time.Until(time.UnixMilli(int64(reply.now)))
 	b.cursor = reply.cursor
+	if !complete && b.hasLostWritesLocked(reply) {
+		b.cursor = 0
+	}
 	for i, w := range writes {
 		e := b.entries[w.key]
 		switch reply.outcomes[i] {
@@ -172,6 +183,9 @@ func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sen
 		}
 	}
 	for key, r := range reply.records {
+		if r.revision == reply.cursor {
+			b.cursorKey = key
+		}
 		e := b.entries[key]
 		if e == nil {
 			e = &entry{}
