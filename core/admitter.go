@@ -172,7 +172,9 @@ func (a *admitter) capacity() int {
 func (a *admitter) nextBatch(capacity int) []*task {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	batch := a.waits.takeDue(time.Now(), capacity)
+	now := time.Now()
+	a.standby.noteCapacity(capacity, now)
+	batch := a.waits.takeDue(now, capacity)
 	n := min(capacity-len(batch), len(a.pending))
 	// These come on top of the capacity, or they could keep the new tasks from ever being presented.
 	batch = append(batch, a.waits.takeMoreUrgent(a.pending[:n])...)

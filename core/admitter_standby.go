@@ -10,13 +10,15 @@ import (
 const (
 	// maxWorkerWait is how long a job waits for a pool's worker before other hosts may have it.
 	maxWorkerWait = 300 * time.Millisecond
+	// maxSlotWait is how long the slots may have no capacity before other hosts may have the jobs that are due to try again.
+	maxSlotWait = stallTicks * prefetchTick
 	// spareTime is how long a free worker is kept for a job that is being fetched.
 	spareTime = 250 * time.Millisecond
 	// maxRest limits a rest, because the queue or the limit may change meanwhile.
 	maxRest = 5 * time.Second
 )
 
-// standby keeps an engine from holding jobs that it cannot start soon, although it has free slots.
+// standby keeps an engine from holding waiting jobs that it cannot start soon.
 // It applies where a requeued job keeps its place in the queue. The admitter's lock guards it.
 //
 // If other processes keep the pool busy, the engine requeues its jobs and fetches on demand: it reserves a
@@ -24,7 +26,12 @@ const (
 // when its queue is empty, its slots are full, or workers become free quickly.
 //
 // After a Wait with Requeue, the engine requeues its jobs and rests until the wait ends.
+//
+// A waiting job tries again only if a slot could start it. So if long jobs take all slots, the engine requeues it.
 type standby struct {
+	// fullSince is the time since which the slots have had no capacity, or zero.
+	fullSince time.Time
+
 	// The spares are workers that wait for their jobs, the oldest first.
 	spares []*spare
 	// grants counts the workers that were reserved on demand since grantsSince.
@@ -45,7 +52,7 @@ func (a *admitter) updateStandby() {
 	}
 	now := time.Now()
 	a.mu.Lock()
-	tasks := append(a.beginDemandLocked(now), a.updateRestLocked(now)...)
+	tasks := slices.Concat(a.beginDemandLocked(now), a.updateRestLocked(now), a.removeBlockedLocked(now))
 	a.publishLoadLocked()
 	a.mu.Unlock()
 	if len(tasks) > 0 {
@@ -87,6 +94,24 @@ func (a *admitter) updateRestLocked(now time.Time) []*task {
 		return a.waits.takeFirst(q, len(q.tasks))
 	}
 	return nil
+}
+
+// noteCapacity keeps fullSince current.
+func (s *standby) noteCapacity(capacity int, now time.Time) {
+	if capacity > 0 {
+		s.fullSince = time.Time{}
+	} else if s.fullSince.IsZero() {
+		s.fullSince = now
+	}
+}
+
+// removeBlockedLocked returns the tasks that only the lack of a slot keeps from trying again.
+func (a *admitter) removeBlockedLocked(now time.Time) []*task {
+	fullSince := a.standby.fullSince
+	if fullSince.IsZero() || now.Sub(fullSince) < maxSlotWait {
+		return nil
+	}
+	return a.waits.remove(func(q *waitQueue, _ int, _ *task) bool { return q.pool == nil && !now.Before(q.due) })
 }
 
 // keepSpare takes a worker for which no task waits, and reports false unless the engine fetches on demand.

@@ -80,3 +80,37 @@ func TestWaitWithRequeueLeavesTheJobsAtTheBroker(t *testing.T) {
 		s.want("finished", len(s.events(core.EventFinished)), 3)
 	})
 }
+
+func TestHostWithBusySlotsLeavesItsWaitingJobsToOthers(t *testing.T) {
+	for name, wait := range map[string]core.Wait{
+		"one limit":        {Retry: time.Second},
+		"a limit for each": {Retry: time.Second, Key: "k"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, drivertest.Republishing(), func(s *fixture) {
+				stage := &scriptedStage{mark: func(ticket *core.Ticket) {
+					if ticket.Job().Type == "limited" {
+						ticket.Wait(wait)
+					}
+				}}
+				handlers := map[string]core.Handler{"limited": succeed, "long": func(context.Context, *core.Job) error {
+					time.Sleep(10 * time.Second)
+					return nil
+				}}
+				s.push(envelope("waiting", "limited"))
+				busy := s.start(handlers, stage.install, func(c *core.EngineConfig) { c.Binding.Concurrency = 2 })
+				s.push(envelope("long", "long"))
+				s.pass(3 * time.Second)
+				s.want("jobs beside a free slot", busy.Held(), 2)
+
+				busy.SetConcurrency(1)
+				s.pass(1500 * time.Millisecond)
+				s.want("jobs without a free slot", busy.Held(), 1)
+				s.start(handlers)
+				s.pass(time.Millisecond)
+				s.wantStarts("long", "waiting")
+				s.pass(10 * time.Second)
+			})
+		})
+	}
+}
