@@ -93,6 +93,8 @@ type publish struct {
 	commits   int // transactions that have finished it
 	// breakerWaits has the times at which a circuit breaker began to hold the job back.
 	breakerWaits []time.Time
+	// reportedBy has the host of each report of a final failure.
+	reportedBy []int
 }
 
 // send is one try to store the message of a publish.
@@ -119,9 +121,10 @@ type run struct {
 
 // report comes from a handler or from its host. One of its fields is set.
 type report struct {
-	Run         *run      `json:",omitempty"`
-	Sighting    *sighting `json:",omitempty"`
-	RecoveredAt time.Time `json:",omitzero"`
+	Run         *run           `json:",omitempty"`
+	Sighting    *sighting      `json:",omitempty"`
+	Failure     *failureReport `json:",omitempty"`
+	RecoveredAt time.Time      `json:",omitzero"`
 }
 
 func scriptOf(job *core.Job) (s script) {
@@ -193,6 +196,9 @@ func (h *history) addReports(t *testing.T, reports []report) {
 			h.addRun(t, next.Run)
 		case next.Sighting != nil:
 			h.mustFind(t, next.Sighting.Identity).addSighting(next.Sighting)
+		case next.Failure != nil:
+			p := h.mustFind(t, next.Failure.Identity)
+			p.reportedBy = append(p.reportedBy, next.Failure.Host)
 		default:
 			h.recoveries = append(h.recoveries, next.RecoveredAt)
 		}

@@ -20,6 +20,7 @@ type hold struct {
 	host     int
 	process  string
 	delivery string
+	stamps   int // see stampsKey
 
 	from, until time.Time
 	// started is zero if no handler was called.
@@ -47,6 +48,7 @@ type sighting struct {
 	Reason   string
 	EventAt  time.Time
 	Cost     time.Duration
+	Stamps   int
 }
 
 // fetched is the kind of a delivery's first sighting, for which the engine has no event.
@@ -66,7 +68,7 @@ func observer(hostID int, send func(report)) host.Feature {
 				return
 			}
 			send(report{Sighting: &sighting{
-				Identity: identityOf(e.Job), Process: p.Name, Delivery: fmt.Sprintf("%p", e.Job),
+				Identity: identityOf(e.Job), Process: p.Name, Delivery: fmt.Sprintf("%p", e.Job), Stamps: stampsOf(e.Job),
 				Host: hostID, At: time.Now(), Kind: e.Kind, Outcome: e.Outcome, Reason: e.Reason, EventAt: e.Time, Cost: e.Cost,
 			}})
 		}
@@ -86,7 +88,7 @@ func (p *publish) addSighting(s *sighting) {
 	}
 	h := lastOf(p.holds, func(h *hold) bool { return h.host == s.Host && h.delivery == s.Delivery && h.until.IsZero() })
 	if h == nil || s.Kind == fetched { // an expired job is first seen at its end
-		h = &hold{publish: p, host: s.Host, process: s.Process, delivery: s.Delivery, from: s.At}
+		h = &hold{publish: p, host: s.Host, process: s.Process, delivery: s.Delivery, stamps: s.Stamps, from: s.At}
 		p.holds = append(p.holds, h)
 	}
 	switch s.Kind {

@@ -48,6 +48,9 @@ var rules = map[string]func(model){
 	"debounce":    model.debounceHolds,
 	"leftover":    model.noKeyIsLeft,
 
+	"middleware":     model.middlewareSeesEachJobOnce,
+	"failure report": model.finalFailuresAreReported,
+
 	"record":  model.recordsMatchRuns,
 	"outcome": model.reportedDeathsAreReal,
 	"status":  model.stallsAreReported,

@@ -49,6 +49,7 @@ type settings struct {
 	hasWorkflows            bool
 	fleet                   bool // simulated hosts report, and are paused through the store
 	mapped                  bool // foreign publishes are plain messages, which the processes map
+	hasHooks                bool // simulated programs have publish middleware and a callback for final failures
 
 	limit         int // of jobs that run at once; 0 = none
 	limitByTenant bool

@@ -68,6 +68,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 	var shape drivertest.Shape
 	s := generate(seed, func(r *rand.Rand, s *settings) {
 		s.variant = v
+		s.hasHooks = seed%7 < 4
 		s.hasWorkflows = s.hasWorkflows || v == outside || (v != ordinary && seed%2 == 0)
 		if v == stalls { // Hosts then share their store.
 			s.hasWorkflows = true
@@ -193,7 +194,11 @@ func (s *simulation) program(l *link, driver core.Driver) sim.Program {
 }
 
 func (s *simulation) openClient(wrap func(core.Driver) core.Driver) *host.Service {
-	return s.Open(s.program(&link{network: s.network}, wrap(sim.Connect(s.broker))))
+	program := s.program(&link{network: s.network}, wrap(sim.Connect(s.broker)))
+	if s.hasHooks {
+		program.Features = append(program.Features, hooks(0, nil)) // a client runs no job, so it reports nothing
+	}
+	return s.Open(program)
 }
 
 func (s *simulation) start() *node {
@@ -217,6 +222,9 @@ func (s *simulation) start() *node {
 	program := s.program(&n.link, n.driver)
 	program.Registry = registry
 	program.Features = append(program.Features, webhook.Feature(&s.chat), observer(n.id, s.reporter(n)))
+	if s.hasHooks {
+		program.Features = append(program.Features, hooks(n.id, s.reporter(n)))
+	}
 	n.host = s.Start(program)
 	return n
 }

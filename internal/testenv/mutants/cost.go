@@ -20,6 +20,11 @@ func costMutants() []mutant {
 			old: ">= maxWorkerWait", new: ">= maxWait",
 		},
 		{
+			bug: "standby: busy slots keep the waiting jobs", file: "core/admitter_standby.go", pkg: "./core", test: "TestHostWithBusySlotsLeavesItsWaitingJobsToOthers",
+			old: "q.pool == nil && !now.Before(q.due) })",
+			new: "q.pool != nil && !now.Before(q.due) })",
+		},
+		{
 			bug: "standby: each free worker fetches for all slots", file: "core/budget.go", pkg: "./core", test: "TestHostWithABusyPoolFetchesOneJobForEachFreeWorker",
 			old: "min(room, l.demand)", new: "room * min(l.demand, 1)",
 		},

@@ -42,6 +42,16 @@ func ruleFaults() []mutant {
 			new: "e.withdrawn = e.State == StateActive",
 		},
 		{
+			says: "middleware", bug: "workflow steps skip the publish middleware", file: "internal/feature/workflow/middleware.go",
+			old: "if !w.service.Intercepts() {",
+			new: "if !w.service.Intercepts() || w.service != nil {",
+		},
+		{
+			says: "failure report", bug: "a job without attempts left is not reported", file: "internal/host/hooks_failure.go",
+			old: "isFinal := e.Outcome == core.OutcomeDead ||",
+			new: "isFinal := e.Reason == core.ReasonFailed ||",
+		},
+		{
 			says: "time", bug: "a deadline is checked only at the fetch", file: "core/task.go",
 			old: "\tcase expires:",
 			new: "\tcase expires && t.suspect:",
