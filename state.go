@@ -101,7 +101,7 @@ func WithSchedule(entry Schedule) Option {
 }
 
 // Unique rejects the job with [ErrDuplicate] if the queue got one with the same key less
-// than that job's window ago. In a transaction, the relay drops the duplicate instead.
+// than that job's window ago. In a transaction, the publish succeeds and a host drops the duplicate later.
 func Unique(key string, window time.Duration) PublishOption {
 	return func(d *draft) error {
 		switch {
