@@ -22,7 +22,8 @@ func (p *program) moveCommand() *cobra.Command {
 		Use:   "move --from=NAME --to=NAME",
 		Short: "Move waiting jobs to another process or broker",
 		Long: `Move ready and delayed jobs to another process, on the same or another broker.
-Delayed jobs keep their due times. Stop the workers of the source first.
+Delayed jobs keep their due times. Jobs that a worker holds stay behind, so stop the
+workers of the source first.
 
 A job leaves the source only after the target has confirmed it. After a crash, run the
 command again: nothing is lost, and at most one batch is duplicated.`,
