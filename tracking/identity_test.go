@@ -333,3 +333,18 @@ func TestIDOfSeveralProcessesReadsAsTheNewestJob(t *testing.T) {
 		equal(t, "process", r.get("j").Process, "b")
 	})
 }
+
+func TestTwoPublishesThatStartAtOnceAreBothRuns(t *testing.T) {
+	t.Parallel()
+	f := withoutLoops(t, NewMemoryStore(), Options{})
+	first := f.runUpdate("p", foreignJob("j"), "")
+	other := foreignJob("j")
+	other.Payload = []byte(`"other"`)
+	// Another host has the same name, and its clock shows the same time.
+	second := f.runUpdate("p", other, "")
+	second.at = first.at
+	second.attempt = first.attempt
+	f.send(first)
+	f.send(second)
+	f.wantState("j", StateActive)
+}

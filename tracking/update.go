@@ -188,11 +188,12 @@ func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
 	if p.current {
 		e.reopenIfLost()
 	}
-	// Two runs with the same worker name and start time look like one, but a final outcome counts.
+	// Two runs with the same worker name and start time look like one, but a publish's first run and a final outcome count.
+	begins := p.current && e.State == StateInactive && e.stepAt.IsZero()
 	concludes := p.current && state.rank() > e.State.rank()
 	if u.ran {
 		isNew := e.recordAttempt(u.attempt)
-		if !isNew && !concludes {
+		if !isNew && !begins && !concludes {
 			return
 		}
 	}
