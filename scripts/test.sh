@@ -108,6 +108,9 @@ group_of() {
 # wants GROUP reports whether the part full includes the group. Without any, it includes all.
 wants() { [[ ${groups:-$1} == *$1* ]]; }
 
+# Celery's own tests sleep for fixed times and then expect results, so they fail beside other tests.
+celery_suite='^TestCelerysOwnTests'
+
 part_full() {
 	local package wanted=() status=0
 	packages_except '/integration/outage$'
@@ -115,11 +118,12 @@ part_full() {
 		if wants "$(group_of "$package")"; then wanted+=("$package"); fi
 	done
 	trade_memory_for_cpu
-	full_test -p "$packages_at_once" "${wanted[@]}" || status=1
+	full_test -p "$packages_at_once" -skip "$celery_suite" "${wanted[@]}" || status=1
 	if wants packages; then fault_points || status=1; fi
 	if wants integration; then
 		# Its clusters take both cores, and its faults have time limits, so it runs alone.
 		full_test ./integration/outage || status=1
+		full_test -run "$celery_suite" ./integration/frameworks || status=1
 		check_full_only
 	fi
 	return "$status"

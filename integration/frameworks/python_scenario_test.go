@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // workers is one way to run the tasks of a pythonApp.
@@ -125,10 +126,12 @@ func compareScenarios(t *testing.T, want observations, stock, moved func(*testin
 	passed := t.Run("Run", func(t *testing.T) {
 		t.Run("Stock", func(t *testing.T) {
 			t.Parallel()
+			testserver.AdmitHeavy(t) // the workers must keep up with the load
 			before = stock(t)
 		})
 		t.Run("Moved", func(t *testing.T) {
 			t.Parallel()
+			testserver.AdmitHeavy(t)
 			after = moved(t)
 		})
 	})

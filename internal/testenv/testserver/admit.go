@@ -1,10 +1,13 @@
 package testserver
 
 import (
+	"context"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 const (
@@ -13,6 +16,9 @@ const (
 	// longestHold rules out deadlocks. A holder may itself wait for a test that needs a slot, for
 	// example when its subtests queue behind -test.parallel.
 	longestHold = 90 * time.Second
+	// busyHoldFactor extends that time while the machine is busy. The holder is then slow rather than stuck,
+	// and each further test would make more holders slow.
+	busyHoldFactor = 5
 )
 
 var (
@@ -61,7 +67,7 @@ func (g *gate) admit(t testing.TB, share int) {
 	}
 }
 
-// hold waits for slots, and keeps them until the test ends or maxHold has passed.
+// hold waits for slots, and keeps them until the test ends or seems stuck.
 func (g *gate) hold(t testing.TB, share int) {
 	t.Helper()
 	name := t.Name()
@@ -73,18 +79,29 @@ func (g *gate) hold(t testing.TB, share int) {
 	if waited := time.Since(begun); waited > time.Second {
 		t.Logf("waited %.1f s for a slot", waited.Seconds())
 	}
-	expiry := time.AfterFunc(g.maxHold, func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.release(name)
-	})
+	ended, end := context.WithCancel(context.Background())
+	go g.releaseIfStuck(ended, name)
 	t.Cleanup(func() {
-		expiry.Stop()
+		end()
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.release(name)
 		delete(g.shares, name)
 	})
+}
+
+// releaseIfStuck releases a test's slots after maxHold, or later on a busy machine. It returns early when ctx ends.
+func (g *gate) releaseIfStuck(ctx context.Context, name string) {
+	deadline := time.Now().Add(busyHoldFactor * g.maxHold)
+	isHeld := wait.Sleep(ctx, g.maxHold)
+	for isHeld && time.Now().Before(deadline) && g.slots.isBusy() {
+		isHeld = wait.Sleep(ctx, g.maxHold/20)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if ctx.Err() == nil {
+		g.release(name)
+	}
 }
 
 // raiseShare reports whether the test asks for more than before. If so, it releases the slots of the

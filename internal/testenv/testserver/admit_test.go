@@ -109,3 +109,14 @@ func TestAStuckTestLosesItsSlots(t *testing.T) {
 	apply(t, g, "stuck", 4).wantAdmitted()
 	apply(t, g, "more than there are", 5).wantAdmitted()
 }
+
+func TestASlowTestKeepsItsSlotsLongerOnABusyMachine(t *testing.T) {
+	const maxHold = 50 * time.Millisecond
+	g := newGate(fourSlots(t, true), maxHold)
+	begun := time.Now()
+	apply(t, g, "slow", 4).wantAdmitted()
+	apply(t, g, "next", 1).wantAdmitted()
+	if waited := time.Since(begun); waited < busyHoldFactor*maxHold {
+		t.Errorf("the next test was admitted after %s", waited)
+	}
+}
