@@ -83,6 +83,11 @@ func TestHighlyCompressedRecordsAreReadInBoundedMemory(t *testing.T) {
 		return peek.Exited()
 	})
 	s.start()
+	// Reading 1.5 GB takes as long as the machine's load dictates, so only a stall fails the test.
+	skipped := func() int { return s.metric("consumer_jobs_skipped_total", "billing") }
+	for before := 0; before < records; before = skipped() {
+		e2e.Eventually(t, patience, "more records are skipped", func() bool { return skipped() > before })
+	}
 	s.awaitMetric("consumer_jobs_skipped_total", "billing", records)
 	hostKiB := e2e.PeakKiB(s.host.Cmd.Process.Pid)
 	t.Logf("peek took %d MiB and the host %d MiB", peekKiB>>10, hostKiB>>10)
