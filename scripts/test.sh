@@ -13,7 +13,7 @@ tools="-toolexec='$PWD/scripts/toolexec.sh'"
 packages_at_once=$(($(getconf _NPROCESSORS_ONLN) + 3))
 
 # These packages take longest, so they start first, and the short ones fill the time beside them.
-slowest=(./transport/kafka ./integration/{combination,frameworks,delivery,features,commands,postgres,monitoring,stores,workflows})
+slowest=(./transport/kafka ./integration/{combination,frameworks,delivery,features,commands,postgres,monitoring,stores,workflows} ./internal/feature/workflow)
 
 # go_test ARGUMENT... prints failures, the tests per server version and the reasons for skips.
 #
