@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,7 +104,19 @@ func (w *writer) takePending() (ended, changed []*entry) {
 		}
 	}
 	clear(w.pending)
-	return ended, changed
+	return ended, withoutEarlierRuns(changed, ended)
+}
+
+// withoutEarlierRuns drops the closed runs of the jobs that have ended since. Their write may have waited
+// through an outage, and would create the record again just after its removal.
+func withoutEarlierRuns(changed, ended []*entry) []*entry {
+	lastStarts := make(map[string]time.Time, len(ended))
+	for _, e := range ended {
+		if e.started.After(lastStarts[e.key]) {
+			lastStarts[e.key] = e.started
+		}
+	}
+	return slices.DeleteFunc(changed, func(e *entry) bool { return e.closed && e.started.Before(lastStarts[e.key]) })
 }
 
 // fitting returns how many of the first entries fit into one call.

@@ -1,0 +1,33 @@
+package checkpoint
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+func TestADelayedWriteDoesNotFollowTheRemovalOfItsJob(t *testing.T) {
+	w := newWriter(nil, slog.New(slog.DiscardHandler))
+	w.stop() // the test takes the place of the loop
+	now := time.Now()
+	run := func(key string, start time.Duration, end core.CheckpointEnd) *entry {
+		e := &entry{writer: w, key: key, started: now.Add(start), mayExist: true}
+		e.Put(core.StoredCheckpoint{Checkpoint: core.Checkpoint{Saves: 1}})
+		e.Close(end)
+		return e
+	}
+	earlier := run("job", 0, core.CheckpointNeeded)
+	run("job", time.Second, core.CheckpointObsolete)
+	run("job", 2*time.Second, core.CheckpointNeeded) // an equal message
+	run("other", 0, core.CheckpointNeeded)
+
+	ended, changed := w.takePending()
+	if len(ended) != 1 || len(changed) != 2 {
+		t.Fatalf("%d removals and %d writes, want 1 and 2", len(ended), len(changed))
+	}
+	if changed[0] == earlier || changed[1] == earlier {
+		t.Error("the earlier run's write creates the record again")
+	}
+}
