@@ -177,13 +177,6 @@ func (m model) mayLoseLateWrite(h *hold) excuse {
 	return m.mayBeForgotten(h.until, written)
 }
 
-// mayMissReport covers the report of a dead letter, which follows the broker's confirmation.
-func (m model) mayMissReport(h *hold) excuse {
-	ending := m.endOf(h.host)
-	crashesAtOnce := ending != nil && ending.is(actCrash) && !ending.begin.After(h.until)
-	return cmp.Or(excuseIf(crashesAtOnce, "its host crashed before the report"), m.mayBeRedelivered(h))
-}
-
 // mayForgetSuccess covers the mark that a successful run leaves in the state store.
 func (m model) mayForgetSuccess(r *run) excuse {
 	return cmp.Or(m.mayDieWithHost(r.hold), m.mayLoseLease(r, m.usableAt(stateStore, r.hold.until)))

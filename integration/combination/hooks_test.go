@@ -73,7 +73,7 @@ func (m model) finalFailuresAreReported() {
 			m.expect(p, len(reports) <= len(failures), "host %d has reported %s %d times, for %d final failures", hostID, p, len(reports), len(failures))
 		}
 		if m.dead[p.identity] {
-			m.expectUnless(firstExcuse(p.holds, m.mayMissReport), p, len(p.reportedBy) > 0, "%s is a dead letter, but was not reported", p)
+			m.expectUnless(m.mayMissReport(p), p, len(p.reportedBy) > 0, "%s is a dead letter, but was not reported", p)
 		}
 	}
 }
