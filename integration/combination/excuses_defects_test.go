@@ -1,7 +1,6 @@
 package combination
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -34,16 +33,6 @@ func (m model) mayRunAlone(r *run) excuse {
 func (m model) mayLosePlace(r *run) excuse {
 	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })
 	return excuseIf(wasSuspect && m.appendsSuspects, "it was appended as a suspect")
-}
-
-// mayLoseLease covers the leases of a run at the given time. A host that starts just after an outage
-// does not know that leases have expired meanwhile.
-func (m model) mayLoseLease(r *run, at time.Time) excuse {
-	hasNewcomer := slices.ContainsFunc(m.outages(stateStore), func(p period) bool {
-		startsHost := func(e *event) bool { return e.is(actCrash, actRestart) && e.overlaps(p.end.Add(-recoveryTime), p.end) }
-		return p.overlap(m.admittedAt(r), at) > leaseMargin && m.has(startsHost)
-	})
-	return cmp.Or(excuseIf(hasNewcomer, "a new host did not know of the outage"), m.mayBeForgotten(r.hold.from, at))
 }
 
 // mayMissReport covers the report of a dead letter. It follows the broker's confirmation and is stored nowhere,

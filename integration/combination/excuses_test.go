@@ -322,3 +322,8 @@ func (m model) mayForgetStep(p *publish) excuse {
 func (m model) mayForgetStepSuccess(r *run) excuse {
 	return cmp.Or(m.mayBeRedelivered(r.hold), m.mayBeForgotten(r.hold.from, r.hold.until))
 }
+
+// mayLoseLease covers the leases of a run at the given time, if the store has lost writes since the job's delivery.
+func (m model) mayLoseLease(r *run, at time.Time) excuse {
+	return m.mayBeForgotten(r.hold.from, at)
+}

@@ -142,6 +142,39 @@ func TestAHostThatReturnsLateFromAnOutageKeepsItsLeases(t *testing.T) {
 	})
 }
 
+// replaceOther gives the copy to a host that has seen nothing of the outage.
+func (r *rivals) replaceOther() {
+	r.other.store.Down.Store(true)
+	r.other.Stop()
+	r.other = r.start()
+}
+
+func TestAHostThatStartsAfterAnOutageLeavesTheLeasesToTheirOwner(t *testing.T) {
+	onEachLease(t, func(t *testing.T, r *rivals) {
+		ownerReturns := time.Now().Add(8 * time.Second)
+		sim.Advance(time.Second) // The other host reports, which shows that the hosts had not all crashed.
+		r.replaceOther()
+		sim.Advance(time.Until(ownerReturns))
+		r.owner.store.Down.Store(false)
+		sim.Advance(time.Minute)
+		if r.other.starts.Load() > 0 {
+			t.Errorf("the copy has started beside the job:\n%s", &r.Log)
+		}
+	})
+}
+
+func TestAHostThatFindsOnlySilentHostsOfItsMachineWaitsBriefly(t *testing.T) {
+	onEachLease(t, func(t *testing.T, r *rivals) {
+		r.replaceOther()
+		sim.Advance(2 * time.Second)
+		early := r.other.starts.Load()
+		sim.Advance(2 * time.Second)
+		if early != 0 || r.other.starts.Load() != 1 {
+			t.Errorf("the copy has started %d times before the owner could renew, and %d times in all", early, r.other.starts.Load())
+		}
+	})
+}
+
 func TestAHostThatNeverReturnsFromAnOutageLosesItsLeases(t *testing.T) {
 	onEachLease(t, func(t *testing.T, r *rivals) {
 		sim.Advance(state.LeaseTime + 3*time.Second)

@@ -27,17 +27,26 @@ const (
 
 var errGrace = storeError{errors.New("it is back, and running jobs renew their leases first")}
 
-// RollCall reports whether all hosts that were alive some time ago can reach the store now.
-type RollCall func(ctx context.Context, ago time.Duration) bool
+// Hosts is the list of hosts. Its methods call the store, and report false after an error.
+type Hosts interface {
+	// AreBack reports whether all hosts that were alive some time ago can reach the store now.
+	AreBack(ctx context.Context, ago time.Duration) bool
+	// LatestGap returns the latest time that may have been an outage.
+	LatestGap(ctx context.Context) (gap Gap, found bool)
+}
 
 // grace is shared by the stores on one backend.
 type grace struct {
 	ctx     context.Context // ends at close
 	cancel  context.CancelFunc
 	calling sync.WaitGroup
+	created time.Time
 
-	mu       sync.Mutex
-	rollCall RollCall // nil if there is no list of hosts
+	joining   chan struct{} // capacity 1; full during joinGrace. It guards hasJoined, and is taken before mu.
+	hasJoined bool
+
+	mu    sync.Mutex
+	hosts Hosts // nil if there is no list of hosts
 	// calls follows all calls. grants follows those for new leases, which can fail while others succeed, as when
 	// one node of a Cluster is down.
 	calls, grants failures
@@ -50,20 +59,21 @@ type grace struct {
 type failures struct{ firstBegan, lastEnded time.Time }
 
 func newGrace() *grace {
-	g := &grace{}
+	g := &grace{created: time.Now(), joining: make(chan struct{}, 1)}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g
 }
 
-// SetRollCall lets grace periods end early.
-func (s *Store) SetRollCall(rollCall RollCall) {
+// SetHosts lets grace periods end early, and lets a new host join one.
+func (s *Store) SetHosts(hosts Hosts) {
 	s.grace.mu.Lock()
 	defer s.grace.mu.Unlock()
-	s.grace.rollCall = rollCall
+	s.grace.hosts = hosts
 }
 
-// InGrace reports whether jobs must wait for new leases.
+// InGrace reports whether jobs must wait for new leases. Its first call may ask the store.
 func (s *Store) InGrace() bool {
+	s.joinGrace()
 	g := s.grace
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -108,31 +118,31 @@ func (g *grace) observe(series *failures, began time.Time, err error) {
 	g.hasSucceeded = true
 	switch {
 	case isFirst && !outageBegan.IsZero():
-		g.beginLocked(outageBegan.Add(-unknownOutage))
+		g.beginLocked(outageBegan.Add(-unknownOutage), now.Add(leaseMargin))
 	case isLong:
-		g.beginLocked(outageBegan.Add(-noticeTime))
+		g.beginLocked(outageBegan.Add(-noticeTime), now.Add(leaseMargin))
 	}
 }
 
-func (g *grace) beginLocked(outageBegan time.Time) {
+func (g *grace) beginLocked(outageBegan, until time.Time) {
 	g.grants = failures{}
 	now := time.Now()
 	if now.After(g.until) {
 		g.from = outageBegan.Add(leaseMargin)
 	}
-	until := now.Add(leaseMargin)
 	g.until = until
-	rollCall := g.rollCall
-	if rollCall != nil && g.ctx.Err() == nil {
-		g.calling.Go(func() { g.shorten(rollCall, outageBegan, until) })
+	hosts := g.hosts
+	canShorten := hosts != nil && until.Sub(now) > renewalTime
+	if canShorten && g.ctx.Err() == nil {
+		g.calling.Go(func() { g.shorten(hosts, outageBegan, until) })
 	}
 }
 
 // shorten ends the grace period that lasts until a time, once the hosts are back.
-func (g *grace) shorten(rollCall RollCall, outageBegan, until time.Time) {
+func (g *grace) shorten(hosts Hosts, outageBegan, until time.Time) {
 	ctx, cancel := context.WithDeadline(g.ctx, until.Add(-renewalTime))
 	defer cancel()
-	for !rollCall(ctx, time.Since(outageBegan)) {
+	for !hosts.AreBack(ctx, time.Since(outageBegan)) {
 		if !wait.Sleep(ctx, renewalRetry) {
 			return
 		}

@@ -2,10 +2,12 @@ package fleet
 
 import (
 	"context"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // overdueAfter is the silence after which a host has missed a heartbeat.
@@ -29,8 +31,13 @@ func (r roster) markLost() {
 
 // hasOutlastedGap reports whether a host was alive throughout the latest gap, which was therefore an outage.
 func (r roster) hasOutlastedGap(h heartbeat) bool {
+	return r.wasAliveAtGap(h) && !h.SeenAt.Before(r.gapTo)
+}
+
+// wasAliveAtGap reports whether a host was alive when the latest gap began.
+func (r roster) wasAliveAtGap(h heartbeat) bool {
 	startedBefore := h.StartedAt.Sub(r.gapFrom) < time.Second // StartedAt is rounded.
-	return startedBefore && !h.SeenAt.Before(r.gapTo)
+	return startedBefore && r.gapFrom.Sub(h.SeenAt) <= lostAfter
 }
 
 // offerRollCall tells the state store how to find out whether the hosts are back after an outage.
@@ -42,12 +49,32 @@ func offerRollCall(s *host.Service) {
 	if err != nil { // the features that need the store report that
 		return
 	}
-	hosts := storeOn(shared.Quiet())
-	shared.SetRollCall(func(ctx context.Context, ago time.Duration) bool {
-		r, err := hosts.readRoster(ctx)
-		return err == nil && !slices.ContainsFunc(r.hosts, func(h heartbeat) bool {
-			age := r.at.Sub(h.SeenAt)
-			return age > overdueAfter && age <= ago+overdueAfter
-		})
+	shared.SetHosts(rollCall{storeOn(shared.Quiet())})
+}
+
+// rollCall implements state.Hosts.
+type rollCall struct{ store store }
+
+func (c rollCall) AreBack(ctx context.Context, ago time.Duration) bool {
+	r, err := c.store.readRoster(ctx)
+	return err == nil && !slices.ContainsFunc(r.hosts, func(h heartbeat) bool {
+		age := r.at.Sub(h.SeenAt)
+		return age > overdueAfter && age <= ago+overdueAfter
 	})
+}
+
+func (c rollCall) LatestGap(ctx context.Context) (state.Gap, bool) {
+	r, err := c.store.readRoster(ctx)
+	if err != nil {
+		return state.Gap{}, false
+	}
+	owners := slices.DeleteFunc(r.hosts, func(h heartbeat) bool { return !r.wasAliveAtGap(h) })
+	machine, _ := os.Hostname() // as in the heartbeats
+	isBackOrRemote := func(h heartbeat) bool { return r.hasOutlastedGap(h) || h.Name != machine }
+	now := time.Now()
+	return state.Gap{
+		From:    now.Add(r.gapFrom.Sub(r.at)),
+		To:      now.Add(r.gapTo.Sub(r.at)),
+		IsLocal: !slices.ContainsFunc(owners, isBackOrRemote),
+	}, len(owners) > 0
 }

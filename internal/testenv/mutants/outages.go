@@ -43,6 +43,11 @@ func outageMutants() []mutant {
 			old: "case isLong:", new: "case isLong && isFirst:",
 		},
 		{
+			bug: "outage: a new host joins no grace period", file: "internal/state/grace.go",
+			pkg: "./integration/combination", test: "TestAHostThatStartsAfterAnOutageLeavesTheLeasesToTheirOwner",
+			old: "\ts.joinGrace()\n", new: "",
+		},
+		{
 			bug: "outage: the roll call misses a host", file: "internal/feature/fleet/outage.go",
 			pkg: "./integration/combination", test: "TestAHostThatReturnsLateFromAnOutageKeepsItsLeases",
 			old: "age <= ago+overdueAfter", new: "age <= ago/2",
