@@ -55,7 +55,8 @@ func (*Redis) Tables() table.DB { return nil }
 
 // Run implements ScriptRunner.
 func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string, error) {
-	perCall := 1 + len(script.keys) + len(calls[0].Keys) + len(calls[0].Args)
+	assembled := script.assembled()
+	perCall := 1 + len(assembled.keys) + len(calls[0].Keys) + len(calls[0].Args)
 	size := max(min(maxScriptCalls, (MaxArguments-len(calls[0].Shared))/perCall), 1)
 	if r.sharded.Load() {
 		size = 1
@@ -67,9 +68,9 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 		for i, chunk := range chunks {
 			switch {
 			case cmds[i] == nil:
-				cmds[i] = r.command(ctx, "evalsha", script.hash, script, chunk)
+				cmds[i] = r.command(ctx, "evalsha", assembled.hash, script, chunk)
 			case redis.HasErrorPrefix(cmds[i].Err(), "NOSCRIPT"):
-				cmds[i] = r.command(ctx, "eval", script.source, script, chunk)
+				cmds[i] = r.command(ctx, "eval", assembled.source, script, chunk)
 			default:
 				continue
 			}

@@ -4,6 +4,7 @@ import (
 	"embed"
 	"io/fs"
 	"strings"
+	"sync"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -19,13 +20,19 @@ const UndeclaredMarker = "\xffundeclared"
 // It holds no type of go-redis, and neither does Store or host.Service. The compiler generates over
 // 700 methods in each package from whose types a redis.Client can be reached, which takes seconds.
 type Script struct {
+	// assembled does its work at the first use. Every command of the binary loads all scripts, and runs few.
+	assembled func() assembly
+}
+
+// assembly is a script with its includes, inside the frame.
+type assembly struct {
 	keys   []string // suffixes that every call declares
 	source string
 	// hash identifies the script in EVALSHA.
 	hash string
 }
 
-// LoadScript reads lua/NAME.lua, and panics if it is missing. The file is the body of a
+// LoadScript returns lua/NAME.lua, whose first use panics if it is missing. The file is the body of a
 // function(key, ...) that returns a string or a list of strings. It must be safe to repeat, because
 // a Cluster client resends a call whose reply is lost. It may use:
 //
@@ -46,6 +53,10 @@ type Script struct {
 // starts there, and the text before it runs once for a batch of calls. Lua prints numbers with 14
 // digits, so format larger ones with %.0f.
 func LoadScript(files fs.FS, name string) *Script {
+	return &Script{assembled: sync.OnceValue(func() assembly { return assemble(files, name) })}
+}
+
+func assemble(files fs.FS, name string) assembly {
 	var body strings.Builder
 	keys := appendSource(&body, files, name)
 
@@ -56,11 +67,11 @@ func LoadScript(files fs.FS, name string) *Script {
 		setup, each = "", setup
 	}
 	source := strings.NewReplacer(setupMarker, setup, scriptMarker, each).Replace(frame.String())
-	return &Script{keys: keys, source: source, hash: redis.NewScript(source).Hash()}
+	return assembly{keys: keys, source: source, hash: redis.NewScript(source).Hash()}
 }
 
 // Source returns the Lua text.
-func (s *Script) Source() string { return s.source }
+func (s *Script) Source() string { return s.assembled().source }
 
 // The first two mark places in the frame.
 const setupMarker, scriptMarker, eachMarker = "-- @setup", "-- @script", "-- @each"
@@ -89,12 +100,13 @@ func appendSource(source *strings.Builder, files fs.FS, name string) (keys []str
 
 // Keys returns the KEYS of one run of the script; see lua/frame.lua.
 func (s *Script) Keys(prefix string, calls []Call) []string {
-	keys := make([]string, len(calls), len(calls)*(1+len(s.keys))+len(calls[0].Keys)+1)
+	suffixes := s.assembled().keys
+	keys := make([]string, len(calls), len(calls)*(1+len(suffixes))+len(calls[0].Keys)+1)
 	for i, call := range calls {
 		keys[i] = prefix + call.Key
 	}
 	for i, call := range calls {
-		for _, suffix := range s.keys {
+		for _, suffix := range suffixes {
 			keys = append(keys, keys[i]+suffix)
 		}
 		for _, suffix := range call.Keys {
