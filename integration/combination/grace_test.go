@@ -3,6 +3,7 @@ package combination
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
@@ -159,6 +161,37 @@ func TestAHostThatStartsAfterAnOutageLeavesTheLeasesToTheirOwner(t *testing.T) {
 		sim.Advance(time.Minute)
 		if r.other.starts.Load() > 0 {
 			t.Errorf("the copy has started beside the job:\n%s", &r.Log)
+		}
+	})
+}
+
+func TestANewHostKeepsWaitingOnceAnotherHostShowsTheOutage(t *testing.T) {
+	onEachLease(t, func(t *testing.T, r *rivals) {
+		r.other.store.Down.Store(true)
+		newcomer := r.start()
+		r.broker.Push("p", r.broker.Held("p").InFlight[0])
+		sim.Advance(time.Second)
+		r.other.store.Down.Store(false)
+		sim.Advance(7 * time.Second)
+		r.owner.store.Down.Store(false)
+		sim.Advance(time.Minute)
+		if newcomer.starts.Load() > 0 {
+			t.Errorf("the copy has started beside the job:\n%s", &r.Log)
+		}
+	})
+}
+
+func TestTheWaitAfterAnOutageIsOnlyAWarning(t *testing.T) {
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		r := startRivals(t, w, ", idempotency: {ttl: 1h}")
+		r.passOutage()
+		sim.Advance(6 * time.Second)
+		problems := status.Check(t.Context(), r.other.Service, nil).Problems
+		isWait := func(p status.Problem) bool {
+			return p.Severity == status.Warning && p.Remedy == "wait; jobs start again within 10 s"
+		}
+		if !slices.ContainsFunc(problems, isWait) {
+			t.Errorf("the problems are %+v", problems)
 		}
 	})
 }

@@ -25,7 +25,10 @@ const (
 	renewalTime = callTimeout + renewalRetry
 )
 
-var errGrace = storeError{errors.New("it is back, and running jobs renew their leases first")}
+// GraceReason is in the error of a call that a grace period refuses, and so in the reason why a process is not ready.
+const GraceReason = "hosts that were out of contact have a few seconds to renew their leases"
+
+var errGrace = storeError{errors.New(GraceReason)}
 
 // Hosts is the list of hosts. Its methods call the store, and report false after an error.
 type Hosts interface {
@@ -147,10 +150,15 @@ func (g *grace) shorten(hosts Hosts, outageBegan, until time.Time) {
 			return
 		}
 	}
+	g.moveEnd(until, time.Now().Add(renewalTime))
+}
+
+// moveEnd does nothing if the end has changed meanwhile, as after another outage.
+func (g *grace) moveEnd(from, to time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.until.Equal(until) {
-		g.until = time.Now().Add(renewalTime)
+	if g.until.Equal(from) {
+		g.until = to
 	}
 }
 

@@ -1,6 +1,10 @@
 package state
 
-import "time"
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
+)
 
 // Gap is a time in which no host reached the store, although some had not stopped. Either the store was down, or
 // they had all crashed. Its times are on this host's clock.
@@ -10,6 +14,8 @@ type Gap struct {
 	// store as this host can. So a host that restarts after a crash need not wait long for its predecessor.
 	IsLocal bool
 }
+
+func (gap Gap) wasCrash() bool { return gap.IsLocal && time.Since(gap.To) >= renewalTime }
 
 // joinGrace begins the grace period of an outage that ended just before this host's start, and so failed none of its calls.
 // It reads the list of hosts once, before the first new lease.
@@ -28,16 +34,30 @@ func (s *Store) joinGrace() {
 	}
 	g.hasJoined = true
 	gap, found := hosts.LatestGap(g.ctx)
-	if !found {
+	if !found || gap.wasCrash() {
 		return
-	}
-	until := gap.To.Add(leaseMargin)
-	if gap.IsLocal {
-		until = gap.To.Add(renewalTime)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.until.IsZero() { // otherwise this host has seen the outage itself
-		g.beginLocked(gap.From, until)
+	hasSeenOutage := !g.until.IsZero()
+	if hasSeenOutage || g.ctx.Err() != nil {
+		return
+	}
+	until := gap.To.Add(leaseMargin)
+	g.beginLocked(gap.From, until)
+	if gap.IsLocal {
+		g.calling.Go(func() { g.endAfterCrash(hosts, gap, until) })
+	}
+}
+
+// endAfterCrash ends the grace period that lasts until a time, unless one of the silent hosts reports soon.
+// That would show an outage, from which the others may return later.
+func (g *grace) endAfterCrash(hosts Hosts, gap Gap, until time.Time) {
+	if !wait.Sleep(g.ctx, time.Until(gap.To.Add(renewalTime))) {
+		return
+	}
+	latest, found := hosts.LatestGap(g.ctx)
+	if found && latest.IsLocal {
+		g.moveEnd(until, time.Now())
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -91,6 +93,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 	type tally struct {
 		hosts, failing, fetching int
 		transport, example       string
+		inGrace                  int // failing hosts that only wait for the end of a grace period
 		// A stuck handler or a process that has failed for good needs more than the return of a server.
 		lasting bool
 	}
@@ -108,6 +111,9 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 			}
 			if trouble := troubleOf(p); trouble != "" {
 				t.failing++
+				if strings.Contains(trouble, state.GraceReason) {
+					t.inGrace++
+				}
 				t.transport = p.Transport
 				if p.Stuck > 0 || p.State == string(processes.StateFailed) {
 					t.lasting = true
@@ -132,6 +138,11 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 			Severity: criticalIf(t.fetching == 0), Subject: name, Processes: []string{name}, Incident: incidentOf(name, t.example),
 			Message: fmt.Sprintf("process %s is failing on %d of %s: %s", name, t.failing, count(int64(t.hosts), "host", "hosts"), t.example),
 			Remedy:  "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
+		}
+		if t.inGrace == t.failing {
+			problem.Severity = Warning
+			problem.Message = fmt.Sprintf("process %s is waiting: %s", name, t.example)
+			problem.Remedy = "wait; jobs start again within 10 s"
 		}
 		if !t.lasting {
 			problem.hidden = down[t.transport]

@@ -48,6 +48,11 @@ func outageMutants() []mutant {
 			old: "\ts.joinGrace()\n", new: "",
 		},
 		{
+			bug: "outage: a new host takes an outage for a crash", file: "internal/state/grace_start.go",
+			pkg: "./integration/combination", test: "TestANewHostKeepsWaitingOnceAnotherHostShowsTheOutage",
+			old: "found && latest.IsLocal", new: "found || latest.IsLocal",
+		},
+		{
 			bug: "outage: the roll call misses a host", file: "internal/feature/fleet/outage.go",
 			pkg: "./integration/combination", test: "TestAHostThatReturnsLateFromAnOutageKeepsItsLeases",
 			old: "age <= ago+overdueAfter", new: "age <= ago/2",
