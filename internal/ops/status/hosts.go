@@ -93,7 +93,8 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 	type tally struct {
 		hosts, failing, fetching int
 		transport, example       string
-		inGrace                  int // failing hosts that only wait for the end of a grace period
+		// A host in a grace period shows that the state store is back, while others may still report its outage.
+		inGrace bool
 		// A stuck handler or a process that has failed for good needs more than the return of a server.
 		lasting bool
 	}
@@ -112,7 +113,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 			if trouble := troubleOf(p); trouble != "" {
 				t.failing++
 				if strings.Contains(trouble, state.GraceReason) {
-					t.inGrace++
+					t.inGrace = true
 				}
 				t.transport = p.Transport
 				if p.Stuck > 0 || p.State == string(processes.StateFailed) {
@@ -139,9 +140,9 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 			Message: fmt.Sprintf("process %s is failing on %d of %s: %s", name, t.failing, count(int64(t.hosts), "host", "hosts"), t.example),
 			Remedy:  "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
 		}
-		if t.inGrace == t.failing {
+		if t.inGrace && !t.lasting {
 			problem.Severity = Warning
-			problem.Message = fmt.Sprintf("process %s is waiting: %s", name, t.example)
+			problem.Message = fmt.Sprintf("process %s is waiting: %s", name, state.GraceReason)
 			problem.Remedy = "wait; jobs start again within 10 s"
 		}
 		if !t.lasting {
