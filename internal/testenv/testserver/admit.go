@@ -124,14 +124,7 @@ func (g *gate) raiseShare(name string, share int) bool {
 func (g *gate) take(name string, share int) error {
 	g.turn.Lock()
 	defer g.turn.Unlock()
-	g.mu.Lock()
-	holdsNothing := len(g.held) == 0
-	g.mu.Unlock()
-	acquire := g.slots.await
-	if holdsNothing && g.slots.onePerProcess {
-		acquire = g.slots.takeFree
-	}
-	taken, err := acquire(share)
+	taken, err := g.slots.await(share, g.mayGoAhead)
 	if err != nil {
 		return err
 	}
@@ -139,6 +132,13 @@ func (g *gate) take(name string, share int) error {
 	defer g.mu.Unlock()
 	g.held[name] = append(g.held[name], taken...)
 	return nil
+}
+
+// mayGoAhead reports whether the waiting test needs no free slot. That can change while it waits.
+func (g *gate) mayGoAhead() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.slots.onePerProcess && len(g.held) == 0
 }
 
 // release requires g.mu.

@@ -96,6 +96,21 @@ func TestEveryProcessMayRunOneTest(t *testing.T) {
 	apply(t, newGate(s, time.Hour), "only", 1).wantAdmitted()
 }
 
+func TestAWaitingTestStartsWhenItsProcessRunsNoOther(t *testing.T) {
+	s := fourSlots(t, false)
+	apply(t, newGate(s, time.Hour), "all", 4).wantAdmitted()
+	withTurn := newGate(s, time.Hour)
+	behind := newGate(s, time.Hour)
+	first := apply(t, withTurn, "first", 1).wantAdmitted()
+	afterFirst := apply(t, withTurn, "after first", 1).wantWaiting()
+	second := apply(t, behind, "second", 1).wantAdmitted()
+	afterSecond := apply(t, behind, "after second", 1).wantWaiting()
+	second.end()
+	afterSecond.wantAdmitted()
+	first.end()
+	afterFirst.wantAdmitted()
+}
+
 func TestHeavyTestsOfAllProcessesTakeTurns(t *testing.T) {
 	s := fourSlots(t, false).forHeavyTests()
 	first := apply(t, newGate(s, time.Hour), "first", 1).wantAdmitted()

@@ -20,6 +20,8 @@ const (
 	busyThreadsPerCore = 2
 	// busyLoadPerCore is the load average above which it is busy unless half of its cores are idle.
 	busyLoadPerCore = 5
+	// turnInterval is the time between two attempts of a process to get its turn.
+	turnInterval = 25 * time.Millisecond
 )
 
 // slots limit the tests that run at once in all processes. A slot is a lock on a file, so a killed
@@ -56,14 +58,15 @@ func (s slots) forHeavyTests() slots {
 }
 
 // await waits for n slots. One process waits at a time, so small requests cannot starve a large one.
-func (s slots) await(n int) (locks, error) {
+// As soon as mayGoAhead is true, it returns those that are free.
+func (s slots) await(n int, mayGoAhead func() bool) (locks, error) {
 	n = min(n, s.total)
-	turn, err := s.lock("turn", syscall.LOCK_EX)
+	turn, err := s.awaitTurn(mayGoAhead)
 	if err != nil {
 		return nil, err
 	}
-	defer turn.Close()
-	for busy := true; ; busy = s.isBusy() {
+	defer turn.release()
+	for busy := true; !mayGoAhead(); busy = s.isBusy() {
 		free, err := s.takeFree(s.total)
 		if err != nil {
 			return nil, err
@@ -76,26 +79,38 @@ func (s slots) await(n int) (locks, error) {
 		}
 		free.release()
 	}
+	return s.takeFree(n)
+}
+
+// awaitTurn returns no lock if mayGoAhead becomes true first. It polls, because a blocked flock cannot be interrupted.
+func (s slots) awaitTurn(mayGoAhead func() bool) (locks, error) {
+	for !mayGoAhead() {
+		// The sleep comes first, or the process that has just had its turn would always get the next one.
+		time.Sleep(turnInterval)
+		turn, err := s.tryLock("turn")
+		if len(turn) > 0 || err != nil {
+			return turn, err
+		}
+	}
+	return nil, nil
 }
 
 // takeFree takes up to n slots without waiting.
 func (s slots) takeFree(n int) (locks, error) {
 	var taken locks
 	for i := 0; i < s.total && len(taken) < n; i++ {
-		file, err := s.lock(strconv.Itoa(i), syscall.LOCK_EX|syscall.LOCK_NB)
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			continue
-		}
+		slot, err := s.tryLock(strconv.Itoa(i))
 		if err != nil {
 			taken.release()
 			return nil, err
 		}
-		taken = append(taken, file)
+		taken = append(taken, slot...)
 	}
 	return taken, nil
 }
 
-func (s slots) lock(name string, how int) (*os.File, error) {
+// tryLock returns no lock if the file is locked already.
+func (s slots) tryLock(name string) (locks, error) {
 	err := os.MkdirAll(s.dir, 0o700)
 	if err != nil {
 		return nil, err
@@ -104,12 +119,15 @@ func (s slots) lock(name string, how int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = syscall.Flock(int(file.Fd()), how)
-	if err != nil {
-		file.Close()
-		return nil, err
+	err = syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if err == nil {
+		return locks{file}, nil
 	}
-	return file, nil
+	file.Close()
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return nil, nil
+	}
+	return nil, err
 }
 
 // locks are locked files.
