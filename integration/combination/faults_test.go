@@ -17,11 +17,6 @@ type period struct{ begin, end time.Time }
 
 func (p period) overlaps(from, to time.Time) bool { return !p.begin.After(to) && !p.end.Before(from) }
 
-// overlap returns how much of the time between from and to is in the period.
-func (p period) overlap(from, to time.Time) time.Duration {
-	return min(p.end.Sub(p.begin), p.end.Sub(from), to.Sub(p.begin), to.Sub(from))
-}
-
 // hits reports whether an event is a fault of a server.
 func (h *history) hits(e *event, s server) bool {
 	isOnBroker := h.storesOnBroker && s != deadStore && e.server == broker
