@@ -169,7 +169,10 @@ func TestANewHostKeepsWaitingOnceAnotherHostShowsTheOutage(t *testing.T) {
 	onEachLease(t, func(t *testing.T, r *rivals) {
 		r.other.store.Down.Store(true)
 		newcomer := r.start()
-		r.broker.Push("p", r.broker.Held("p").InFlight[0])
+		// The old hosts have room for some copies, and the new one must get one before they are back.
+		for range 10 {
+			r.broker.Push("p", r.broker.Held("p").InFlight[0])
+		}
 		sim.Advance(time.Second)
 		r.other.store.Down.Store(false)
 		sim.Advance(7 * time.Second)
