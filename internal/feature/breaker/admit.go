@@ -212,7 +212,11 @@ func (b *board) noteAttemptsLocked(key string, job *core.Job, maxAttempts int) {
 func (b *board) delayLocked(r record) time.Duration {
 	now := b.nowLocked()
 	if r.State != Open {
-		return rand.N(max(r.Expires.since(now), stepOf(b.settings)))
+		spread := stepOf(b.settings)
+		if r.State == Recovering { // the expiry of a closed record says nothing about when jobs can start
+			spread = max(spread, r.Expires.since(now))
+		}
+		return rand.N(min(spread, longestDelay))
 	}
 	earliest := min(max(r.ProbeAt.since(now), 0), longestDelay/2)
 	return earliest + rand.N(min(b.spreadLocked(r), longestDelay-earliest))
