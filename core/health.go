@@ -153,6 +153,7 @@ func (h *health) setStopping(windingDown bool) {
 	defer h.mu.Unlock()
 	h.stopping = true
 	h.windingDown = windingDown
+	h.last = h.statusLocked() // or the next update would announce it
 }
 
 // fail starts a graceful shutdown after which Run returns err. The first error wins.

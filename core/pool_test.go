@@ -215,3 +215,23 @@ func TestNilPoolIsRefused(t *testing.T) {
 		t.Error("there is a reservation outside a handler")
 	}
 }
+
+func TestReportDuringAShutdownDoesNotAnnounceTheShutdown(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		pool := newWorkerPool(1, 1)
+		slow := func(context.Context, *core.Job) error {
+			time.Sleep(time.Second)
+			pool.report(nil)
+			return nil
+		}
+		s.pushJobs(1, "j", "slow")
+		e := s.start(nil, s.withPool(pool, map[string]core.Handler{"slow": slow}))
+		s.pass(500 * time.Millisecond)
+		announced := len(s.events(core.EventStatus))
+		if err := e.drain(); err != nil {
+			s.Fatal(err)
+		}
+		s.wantOutcomes("j-0", core.OutcomeSuccess)
+		s.want("status events", len(s.events(core.EventStatus)), announced)
+	})
+}
