@@ -71,12 +71,14 @@ func TestOnlyConsecutiveSlowLookupsAreAnOutage(t *testing.T) {
 				must(t, errorOf(r.lookUp(r.ctx, []string{"j"})))
 			}
 		}
+		// Otherwise the third lookup ends just as the tracker starts its own, which may be slow too.
+		time.Sleep(watchInterval / 2)
 		lookUp(slowLookup, slowLookup, 0, slowLookup, slowLookup)
 		equal(t, "healthy", r.Healthy(), true)
 		lookUp(slowLookup)
 		equal(t, "healthy after the third", r.Healthy(), false)
 		r.backend.before(nil)
-		time.Sleep(2 * watchInterval)
+		time.Sleep(watchInterval)
 		equal(t, "healthy without a further job", r.Healthy(), true)
 	})
 }
