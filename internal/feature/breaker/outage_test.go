@@ -456,9 +456,19 @@ func TestOutageWithoutAStateSection(t *testing.T) {
 		l.client = h.Service
 		l.trip()
 		sim.Advance(time.Minute)
-		stats, err := h.Service.Stats(t.Context(), "p")
-		if err != nil || stats.Waiting == nil || stats.Waiting.Jobs < 35 {
-			t.Errorf("waiting: %+v, %v", stats.Waiting, err)
+		// Postponed jobs return at random times, and a reading misses them until the host's next report.
+		var readings []int64
+		for range 100 {
+			stats, err := h.Service.Stats(t.Context(), "p")
+			if err != nil || stats.Waiting == nil {
+				t.Fatalf("no waiting jobs: %v", err)
+			}
+			readings = append(readings, stats.Waiting.Jobs)
+			sim.Advance(100 * time.Millisecond)
+		}
+		slices.Sort(readings)
+		if median := readings[len(readings)/2]; median < 37 || median > 41 {
+			t.Errorf("the median reading has %d of 40 jobs waiting: %v", median, readings)
 		}
 		l.down.Store(false)
 		l.wantDrained(time.Minute, 0)
