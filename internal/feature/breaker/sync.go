@@ -202,10 +202,15 @@ func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sen
 	}
 }
 
-// rebaseLocked applies the changes of an entry to a record from the store.
+// rebaseLocked applies the changes of an entry to a record from the store. A breaker that has opened without
+// the store stays open if that record only counts failures, and the next call stores it.
 func (b *board) rebaseLocked(key string, e *entry, r stored) {
-	e.base = r.record
 	e.revision = r.revision
+	openedAlone := e.unsaved && e.base.probes()
+	if openedAlone && r.counts() && !r.restricts() {
+		return
+	}
+	e.base = r.record
 	e.unsaved = false
 	view := e.base
 	for _, c := range e.changes {

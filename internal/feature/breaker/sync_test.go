@@ -74,3 +74,43 @@ func TestABreakerThatTheStoreHasLostClosesWithoutAReload(t *testing.T) {
 		})
 	}
 }
+
+// unreachable is a store that is down.
+type unreachable struct{}
+
+func (unreachable) sync(context.Context, int64, []write) (changes, error) {
+	return changes{}, context.DeadlineExceeded
+}
+
+func TestABreakerThatOpenedWithoutTheStoreMeetsAStoredRecord(t *testing.T) {
+	for name, test := range map[string]struct {
+		stored record
+		want   State
+	}{
+		"fewer failures": {record{Failures: 1, Expires: never}, Open},
+		"a recovery":     {record{State: Recovering, Failures: 1, Expires: never}, Recovering},
+		"held closed":    {record{State: Closed, Cause: ByOperator, Expires: never}, Closed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			shared := &oneRecord{}
+			b := loadedBoard(t, shared)
+			b.store = unreachable{}
+			b.applyLocked("", func(record, instant) record { return record{State: Open, Cause: ByFailures, Expires: never} })
+			if b.sync(t.Context(), false) == nil {
+				t.Fatal("the store is not down")
+			}
+
+			shared.stored = stored{test.stored, 1}
+			b.store = shared
+			for range 2 { // a conflict and a write
+				must(t, b.sync(t.Context(), true))
+				if got := b.viewLocked("").State; got != test.want {
+					t.Fatalf("this host sees the breaker as %q, want %q", got, test.want)
+				}
+			}
+			if shared.State != test.want {
+				t.Errorf("other hosts see the breaker as %q, want %q", shared.State, test.want)
+			}
+		})
+	}
+}
