@@ -197,7 +197,7 @@ func (s *site) followErasureSteps() {
 	guide, err := os.ReadFile("../../docs/guide/personal-data.md")
 	must(s.t, err)
 	_, section, _ := strings.Cut(string(guide), "## Erase a customer's data")
-	steps := strings.NewReplacer("ann@example.com", customer, "=orders", "=play").Replace(strings.Split(section, "```")[1])
+	steps := strings.NewReplacer("user@example.com", customer, "=orders", "=play").Replace(strings.Split(section, "```")[1])
 	for line := range strings.Lines(steps) {
 		command, isCommand := strings.CutPrefix(line, "consumer ")
 		if isCommand {
