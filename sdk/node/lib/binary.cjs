@@ -10,7 +10,10 @@ const platformPackage = `goconsumer-${process.platform}-${process.arch}`;
 /** @returns {string} the path of the program in this platform's package, or else in PATH */
 function findBinary() {
   const path = packaged() ?? inPath();
-  if (!path) throw new Error(`the program consumer is not in PATH: add it there, or install the package ${platformPackage}`);
+  if (!path) {
+    const install = `install the package ${platformPackage} from a release's files, without --omit=optional`;
+    throw new Error(`the program consumer is not in PATH: add it there, or ${install}`);
+  }
   warnIfOlder(path);
   return path;
 }

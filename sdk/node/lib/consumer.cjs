@@ -4,6 +4,7 @@
 const { spawn } = require("node:child_process");
 const { constants } = require("node:os");
 const { findBinary } = require("./binary.cjs");
+const { killWithThisProcess } = require("./watchdog.cjs");
 
 /** @param {string} path */
 function launch(path) {
@@ -17,6 +18,7 @@ function launch(path) {
       if (!isWindows) child.kill(signal);
     });
   }
+  killWithThisProcess(child);
   child.on("error", fail);
   child.on("exit", (code, signal) => process.exit(signal ? 128 + constants.signals[signal] : code));
 }

@@ -6,6 +6,7 @@ const { once } = require("node:events");
 const { existsSync } = require("node:fs");
 const { pathToFileURL } = require("node:url");
 const { findBinary } = require("../binary.cjs");
+const { killWithThisProcess } = require("../watchdog.cjs");
 
 const usage = `Usage:
   consumer-nestjs move-bullmq   Move the jobs that wait in BullMQ to the application's queues
@@ -57,6 +58,7 @@ async function runConsumer(args) {
   process.on("SIGINT", () => {});
   process.on("SIGTERM", () => child.kill("SIGTERM"));
   process.on("SIGHUP", () => child.kill("SIGHUP"));
+  killWithThisProcess(child);
   const [code] = await once(child, "exit");
   return code ?? 1;
 }
