@@ -29,13 +29,16 @@ def find_binary() -> str:
 def _packaged() -> str | None:
     """A service often starts without its virtual environment in PATH."""
     packages = Path(__file__).parent.parent
+    # pip install --target puts it here, and records a path outside the target.
+    in_target = shutil.which("consumer", path=packages / "bin")
+    if in_target:
+        return in_target
     for own in metadata.distributions(name="goconsumer", path=[str(packages)]):
         for file in own.files or []:
             path = Path(file.locate()).resolve()
             if path.name in ("consumer", "consumer.exe") and path.is_file():
                 return str(path)
-    # pip install --target puts it here, and records another path.
-    return shutil.which("consumer", path=packages / "bin")
+    return None
 
 
 def _warn_if_older(program: str) -> None:
