@@ -24,7 +24,22 @@ type language struct {
 	version           string
 	// findBinary makes the library look at the program.
 	findBinary string
+	// ownCheck tests what only this language's package can get wrong.
+	ownCheck string
 }
+
+// For a target, pip records the program as ../../bin/consumer.
+const targetKeepsItsProgram = `pip install --no-index --find-links packages --target app/lib goconsumer
+cp /bin/true bin/consumer
+PYTHONPATH=app/lib python -c 'from goconsumer._binary import find_binary; print(find_binary())' | grep app/lib/bin/consumer`
+
+// The log ends only when the host has exited.
+const hostEndsWithItsLauncher = `mkfifo log
+consumer run --all >log 2>&1 &
+exec 3<log
+consumer publish --process=jobs --type=double --payload='{"n":1}' --wait --wait-timeout=2m
+kill -KILL $!
+timeout 30 cat <&3`
 
 // languages are in the order of the page.
 var languages = []language{
@@ -33,12 +48,14 @@ var languages = []language{
 		worker:     "from goconsumer import Worker\nw = Worker()\nw.handle('double')(lambda job: job.payload['n'] * 2)\nw.run()",
 		version:    "pip show goconsumer",
 		findBinary: `venv/bin/python -c 'from goconsumer._binary import find_binary; print(find_binary())'`,
+		ownCheck:   targetKeepsItsProgram,
 	},
 	{
 		name: "Node", packages: "*.tgz", create: "echo {} >package.json", committed: "package.json package-lock.json", command: "node",
 		worker:     "const w = new (require('goconsumer').Worker)(); w.handle('double', (job) => job.payload.n * 2); w.run();",
 		version:    "npm ls goconsumer",
 		findBinary: "node_modules/.bin/consumer version",
+		ownCheck:   hostEndsWithItsLauncher,
 	},
 	{
 		name: "PHP", packages: "*.tar", create: `echo '{"repositories":{"packagist.org":false}}' >composer.json`, committed: "composer.json composer.lock", command: "php",
@@ -98,6 +115,19 @@ timeout 120 consumer publish --process=jobs --type=double --payload='{"n":210002
 consumer version`, "4200042", "consumer "+packagedVersion)
 }
 
+// runNewProject checks that the worker from init runs on the installed library.
+func (c checkout) runNewProject(redis string) {
+	c.Helper()
+	c.run(`unset VIRTUAL_ENV
+consumer init --`+strings.ToLower(c.name)+` shop
+cd shop
+test ! -e goconsumer
+export REDIS_URL=redis://`+redis+` CONSUMER_LISTEN=127.0.0.1:0
+consumer run --all &
+trap 'kill $!; wait $!' EXIT
+timeout 120 consumer publish --process=job-redis --type=order.close --payload='{"id":7700077}' --wait`, "7700077")
+}
+
 // buildRelease returns a directory with this platform's files, and a git repository with the libraries.
 func buildRelease(t *testing.T) (dist, repository string) {
 	dist, repository = t.TempDir(), t.TempDir()
@@ -132,6 +162,8 @@ func TestPackagesInstallWithoutGo(t *testing.T) {
 			second.run(l.version, packagedVersion)
 			second.run("PATH=${PATH#*:}; " + l.findBinary) // as a service does, without the virtual environment
 			second.runJob(redis)
+			second.runNewProject(redis)
+			second.run(l.ownCheck)
 
 			third := newCheckout(t, l)
 			third.run(fromGit[i])

@@ -51,6 +51,7 @@ gets a name of its own. Existing files are never overwritten.`,
 			}
 			opts.Broker = broker
 			opts.Listen, _ = p.lookupEnv("CONSUMER_LISTEN")
+			opts.VirtualEnv, _ = p.lookupEnv("VIRTUAL_ENV")
 			dir := cmp.Or(cmd.Flags().Arg(0), ".")
 			result, err := scaffold.Write(dir, opts)
 			if *output == outputJSON {
@@ -74,7 +75,7 @@ gets a name of its own. Existing files are never overwritten.`,
 	cmd.Flags().BoolVar(&opts.Go, "go", false, "also create a Go program with a handler and its test")
 	cmd.Flags().StringVar(&opts.Checkout, "checkout", "", "clone of consumer that the new go.mod points to (default: the one this binary was built from)")
 	for _, language := range scaffold.Languages() {
-		cmd.Flags().Bool(language.Name, false, "also create a "+language.Title+" worker, a publisher and a copy of their library")
+		cmd.Flags().Bool(language.Name, false, "also create a "+language.Title+" worker, a publisher and their library, unless it is installed")
 	}
 	return cmd
 }

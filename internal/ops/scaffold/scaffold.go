@@ -30,6 +30,8 @@ type Options struct {
 	Checkout string
 	// Listen is the value of CONSUMER_LISTEN, which the config prefers to its own admin address.
 	Listen string
+	// VirtualEnv is the value of VIRTUAL_ENV, the directory of Python's active virtual environment.
+	VirtualEnv string
 }
 
 func (o Options) broker() Broker {
@@ -71,7 +73,7 @@ func Write(dir string, opts Options) (Result, error) {
 		files = append(files, module...)
 	}
 	if opts.Language != nil {
-		scripts, err := opts.Language.files()
+		scripts, err := opts.Language.files(opts.installation(dir))
 		if err != nil {
 			return Result{}, err
 		}

@@ -16,11 +16,15 @@ func NextSteps(program, dir string, opts Options, result Result) string {
 		program = "go run ."
 	}
 	broker := opts.broker()
-	var first, second []string
+	var first []string
 	if filepath.Clean(dir) != "." {
 		first = append(first, "cd "+shellPath(dir))
-		second = slices.Clone(first)
 	}
+	installed := opts.installation(dir)
+	if installed != nil && installed.activation != "" {
+		first = append(first, installed.activation)
+	}
+	second := slices.Clone(first)
 	if opts.Go && !slices.Contains(result.Created, "go.sum") {
 		first = append(first, "go mod tidy")
 	}
