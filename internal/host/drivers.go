@@ -236,15 +236,19 @@ func DriverAs[T any](s *Service, name, command string) (*config.Process, T, erro
 	return process, feature, err
 }
 
-// MessagingSystem returns the messaging.system attribute of a transport. A driver that was
-// passed in without a URL is named after its package.
-func (s *Service) MessagingSystem(name string) string {
+// KindOf returns the kind of a transport. A driver that was passed in without a URL is named after its package.
+func (s *Service) KindOf(name string) transport.Transport {
 	endpoint, _ := FindEndpoint(s.Config(), name)
 	kind, _ := s.opts.Transports.Find(endpoint.URL)
-	system := kind.Name
 	if driver := s.opts.Drivers[name]; driver != nil {
-		system = path.Base(strings.TrimSuffix(reflect.Indirect(reflect.ValueOf(driver)).Type().PkgPath(), "/embedded"))
+		kind.Name = path.Base(strings.TrimSuffix(reflect.Indirect(reflect.ValueOf(driver)).Type().PkgPath(), "/embedded"))
 	}
+	return kind
+}
+
+// MessagingSystem returns the messaging.system attribute of a transport.
+func (s *Service) MessagingSystem(name string) string {
+	system := s.KindOf(name).Name
 	if system == "amqp" {
 		return "rabbitmq" // its name in the semantic conventions
 	}

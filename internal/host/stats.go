@@ -41,7 +41,16 @@ var ErrNoCounts = Errorf(errors.ErrUnsupported, "the transport cannot count the 
 
 // Inspect asks the broker of a process for the size of its queue.
 func (s *Service) Inspect(ctx context.Context, name string) (core.QueueStats, error) {
-	process, driver, err := s.Resolve(name)
+	process, err := s.Process(name)
+	if err != nil {
+		return core.QueueStats{}, err
+	}
+	return s.InspectQueue(ctx, process)
+}
+
+// InspectQueue is Inspect for one of the results of Queues.
+func (s *Service) InspectQueue(ctx context.Context, process *config.Process) (core.QueueStats, error) {
+	driver, err := s.CurrentDriver(process.Transport)
 	if err != nil {
 		return core.QueueStats{}, err
 	}

@@ -2,6 +2,7 @@
 package all
 
 import (
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
@@ -32,6 +33,7 @@ import (
 func Features(sql databases.Options) []host.Feature {
 	return []host.Feature{
 		audit.Feature,
+		addresses.Feature,
 		tracking.Feature,
 		unique.Feature,
 		debounce.Feature,

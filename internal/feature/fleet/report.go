@@ -116,6 +116,7 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 	if configured := a.config.Process(s.Name); configured != nil { // nil while a removed process drains
 		p.Concurrency = configured.Concurrency
 	}
+	p.AddressID = addressID(a.service, s)
 	return p
 }
 

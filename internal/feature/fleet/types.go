@@ -73,6 +73,7 @@ type HostProcess struct {
 	Process   string `json:"process"`
 	Transport string `json:"transport"`
 	Queue     string `json:"queue"`
+	AddressID string `json:"address_id,omitempty" doc:"Identifies the transport, server, queue and Kafka group together."`
 	State     string `json:"state" enum:"starting,running,paused,retrying,stopping,stopped,failed"`
 	Ready     bool   `json:"ready"`
 	Reason    string `json:"reason,omitempty" doc:"Why the process is not ready."`

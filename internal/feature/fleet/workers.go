@@ -10,10 +10,13 @@ import (
 // Worker is a process that a live host runs.
 type Worker struct {
 	Process, Transport, Queue string
+	// AddressID is empty for a host of release 0.6.0 or earlier.
+	AddressID string
 
 	Fetching   bool
 	Connecting bool // it may have begun to fetch since its heartbeat
 	Held       int  // jobs that it has received and not settled
+	Running    int
 	Outdated   bool // its host is of release 32e2c20, which counts only running jobs as held
 }
 
@@ -28,6 +31,7 @@ func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAl
 		for _, status := range running.Manager().Status() {
 			workers = appendWorker(workers, HostProcess{
 				Process: status.Name, Transport: status.Transport, Queue: status.Queue, State: string(status.State), Held: &status.Held,
+				Busy: status.Running, AddressID: addressID(s, status),
 			})
 		}
 	}
@@ -51,11 +55,22 @@ func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAl
 	return workers, seesAll
 }
 
+// addressID is empty for a process that drains after a reload has removed it or changed its queue.
+func addressID(s *host.Service, status processes.ProcessStatus) string {
+	configured := s.Config().Process(status.Name)
+	if configured == nil || configured.Transport != status.Transport || configured.Queue != status.Queue {
+		return ""
+	}
+	return s.AddressID(configured)
+}
+
 func appendWorker(workers []Worker, p HostProcess) []Worker {
 	if !p.works() {
 		return workers
 	}
 	w := Worker{Process: p.Process, Transport: p.Transport, Queue: p.Queue, Fetching: p.State == string(processes.StateRunning)}
+	w.AddressID = p.AddressID
+	w.Running = p.Busy
 	w.Connecting = p.State == string(processes.StateStarting) || p.State == string(processes.StateRetrying)
 	if p.Held == nil {
 		w.Held = p.Busy

@@ -148,10 +148,17 @@ func AsDelivered(ctx context.Context, process *config.Process, job *core.Job) (*
 
 // Own excludes the entries of other processes that share the store.
 func (d *DeadLetters) Own(filter deadletter.Filter) deadletter.Filter {
+	return OwnDeadLetters(d.service, d.Process, filter)
+}
+
+// OwnDeadLetters is DeadLetters.Own for any of the queues of a process.
+func OwnDeadLetters(s *host.Service, queue *config.Process, filter deadletter.Filter) deadletter.Filter {
 	var specs []processes.Spec
-	for _, process := range d.service.Config().Processes {
-		specs = append(specs, process.Spec)
+	for _, process := range s.Config().Processes {
+		if process.Name != queue.Name {
+			specs = append(specs, process.Spec)
+		}
 	}
-	filter.Without = cmp.Or(filter.Without, processes.StrangersTo(d.Process.Spec, specs))
+	filter.Without = cmp.Or(filter.Without, processes.StrangersTo(queue.Spec, specs))
 	return filter
 }

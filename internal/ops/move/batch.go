@@ -104,7 +104,7 @@ func (m *move) noteArrived(ctx context.Context, messages []core.Message, jobs []
 		}
 	}
 	for _, out := range moved {
-		if out.Delay > 0 {
+		if out.Delay > 0 && !m.isSwitch() {
 			m.removal.Add(out.Job, time.Now().Add(out.Delay))
 		}
 	}

@@ -15,12 +15,12 @@ import (
 // deadMove is the part of a move that transfers dead letters.
 type deadMove struct {
 	*move
-	source *manage.DeadLetters
+	source deadletter.Store
 	sink   core.DeadSink
 }
 
 func (m *move) openDead(ctx context.Context) (*deadMove, error) {
-	source, err := manage.OpenDeadLetters(ctx, m.service, m.from.Name)
+	source, err := m.service.DeadStore(ctx, m.from)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
 	if m.room() == 0 {
 		return deadletter.ErrEnough
 	}
-	own := m.source.Own(deadletter.Filter{})
+	own := manage.OwnDeadLetters(m.service, m.from, deadletter.Filter{})
 	var entries, confirmed []*deadletter.Entry
 	var records []*core.DeadRecord
 	for _, entry := range page.Entries() {

@@ -4,6 +4,7 @@ package move
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -13,7 +14,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -30,6 +30,8 @@ type Options struct {
 	Dead     bool
 	DryRun   bool         // report the broker's counts and move nothing
 	Progress func(Report) // called after each batch; may be nil
+	// Note gets a sentence for each previous address at which jobs may be left. It may be nil.
+	Note func(string)
 }
 
 // Report counts the jobs that the target has confirmed.
@@ -63,7 +65,7 @@ type move struct {
 // after the target has confirmed it, so a crash duplicates at most one batch and loses
 // nothing. Publish hooks do not run, because the jobs are not new.
 func Run(ctx context.Context, s *host.Service, from, to string, opts Options) (Report, error) {
-	source, drainer, err := host.DriverAs[transport.Drainer](s, from, "move")
+	source, err := s.Process(from)
 	if err != nil {
 		return Report{}, err
 	}
@@ -75,13 +77,31 @@ func Run(ctx context.Context, s *host.Service, from, to string, opts Options) (R
 		return Report{}, host.Errorf(host.ErrInvalid, "processes %s and %s use the same queue, so there is nothing to move", from, to)
 	}
 	m := &move{service: s, from: source, to: target, opts: opts}
-	if opts.DryRun {
-		err = m.count(ctx)
-	} else {
-		err = m.run(ctx, drainer)
-	}
+	err = m.countOrRun(ctx)
 	return m.report, err
 }
+
+func (m *move) countOrRun(ctx context.Context) error {
+	driver, err := m.service.CurrentDriver(m.from.Transport)
+	if err != nil {
+		return err
+	}
+	drainer, canDrain := driver.(transport.Drainer)
+	if !canDrain {
+		return host.Errorf(errors.ErrUnsupported, "transport %s does not support move", m.from.Transport)
+	}
+	err = m.checkPosition(ctx, driver)
+	if err != nil {
+		return err
+	}
+	if m.opts.DryRun {
+		return m.count(ctx)
+	}
+	return m.run(ctx, drainer)
+}
+
+// isSwitch reports whether the jobs stay with their process, which has a new address.
+func (m *move) isSwitch() bool { return m.from.Name == m.to.Name }
 
 func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	err := m.checkOrderHolds(ctx, drainer)
@@ -110,7 +130,8 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	finishing, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(moveGrace, abort) })()
-	err = drainer.Drain(finishing, m.service.Binding(m.from), m.opts.Limit, func(batch []transport.StoredJob) error {
+	limit := max(m.opts.Limit-m.report.Total(), 0)
+	err = drainer.Drain(finishing, m.service.Binding(m.from), limit, func(batch []transport.StoredJob) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -120,7 +141,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	if err != nil || dead == nil {
 		return err
 	}
-	return dead.source.Store.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, page), ctx.Err()) })
+	return dead.source.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, page), ctx.Err()) })
 }
 
 // track updates the records of moved jobs, so that jobs retry sends them to the target. It waits through a short outage.
@@ -140,7 +161,7 @@ func (m *move) track(ctx context.Context, ids []string) error {
 // tellFeatures lets workflows and unique keys follow their jobs. After a store error the move
 // continues without that. The jobs then count as lost once the old queue is idle.
 func (m *move) tellFeatures(ctx context.Context, jobs []core.Outgoing) {
-	if m.storeFailed {
+	if m.storeFailed || m.isSwitch() {
 		return
 	}
 	if err := m.service.JobsMoved(ctx, m.from.Name, m.to.Name, jobs); err != nil {
@@ -150,7 +171,12 @@ func (m *move) tellFeatures(ctx context.Context, jobs []core.Outgoing) {
 }
 
 func (m *move) count(ctx context.Context) error {
-	stats, err := observe.BrokerStats(ctx, m.service, m.from.Name)
+	stats, err := m.service.InspectQueue(ctx, m.from)
+	if errors.Is(err, host.ErrNoCounts) {
+		err = nil
+	} else if err == nil && m.opts.Dead {
+		stats.Dead, err = m.service.CountDead(ctx, m.from, stats.Dead)
+	}
 	take := func(n *int64) int {
 		if n == nil {
 			m.report.Incomplete = true
@@ -158,10 +184,10 @@ func (m *move) count(ctx context.Context) error {
 		}
 		return min(int(*n), m.room())
 	}
-	m.report.Ready = take(stats.Ready)
-	m.report.Delayed = take(stats.Delayed)
+	m.report.Ready += take(stats.Ready)
+	m.report.Delayed += take(stats.Delayed)
 	if m.opts.Dead {
-		m.report.Dead = take(stats.Dead)
+		m.report.Dead += take(stats.Dead)
 	}
 	return err
 }

@@ -29,7 +29,9 @@ func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) e
 
 func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bool, error) {
 	workers, _ := fleet.ReadWorkers(ctx, m.service)
-	if slices.ContainsFunc(workers, func(w fleet.Worker) bool { return w.Process == m.from.Name && (w.Fetching || w.Connecting) }) {
+	isFetching := func(w fleet.Worker) bool { return w.Process == m.from.Name && (w.Fetching || w.Connecting) }
+	// In a switch, the workers with that name are at the target.
+	if !m.isSwitch() && slices.ContainsFunc(workers, isFetching) {
 		return true, nil
 	}
 	isHeld, err := m.hasJobInFlight(ctx)
@@ -46,7 +48,7 @@ func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bo
 }
 
 func (m *move) hasJobInFlight(ctx context.Context) (bool, error) {
-	stats, err := m.service.Inspect(ctx, m.from.Name)
+	stats, err := m.service.InspectQueue(ctx, m.from)
 	if errors.Is(err, host.ErrNoCounts) {
 		return false, nil
 	}

@@ -88,6 +88,7 @@ var checks = []check{
 	{"host_lost", lostHosts},
 	{"process_failing", failingProcesses},
 	{"no_worker", queuesWithoutWorker},
+	{"previous_address", previousAddresses},
 	{"unknown_queue", unknownQueues},
 	{"paused", pausedProcesses},
 	{"breaker_open", openBreakers},

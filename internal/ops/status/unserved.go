@@ -20,7 +20,7 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	queues, err := observe.UnservedQueues(ctx, f.service)
 	for _, q := range queues {
 		isRecent := q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime
-		if isRecent || f.isOfAnotherProject(q.Queue) {
+		if isRecent || f.isOfAnotherProject(q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
 			continue
 		}
 		problems = append(problems, Problem{

@@ -89,3 +89,6 @@ func hostPort(host string, secure bool) (string, error) {
 	}
 	return net.JoinHostPort(u.Hostname(), port), nil
 }
+
+// Server names the nodes and the virtual host.
+func (e *Endpoint) Server() string { return strings.Join(e.hosts, ",") + "/" + e.Vhost }

@@ -26,6 +26,9 @@ type Address struct {
 	password string
 }
 
+// Seeds lists the brokers of the URL.
+func (a Address) Seeds() string { return strings.Join(a.hosts, ",") }
+
 const defaultPort = "9092"
 
 var errURL = errors.New("cannot be read: write kafka:// or kafka+tls://user:password@host:port,host:port?sasl=scram-sha-512 and percent-encode special characters of the password")

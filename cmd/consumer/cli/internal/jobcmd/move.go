@@ -1,6 +1,8 @@
 package jobcmd
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,23 +17,31 @@ import (
 type moveFlags struct {
 	move.Options
 	from, to string
+	// process replaces from and to for a process that has changed its address.
+	process      string
+	abandon, yes bool
 }
 
 func moveCommand(p *app.Program) *cobra.Command {
 	var flags moveFlags
 	cmd := &cobra.Command{
-		Use:   "move --from=NAME --to=NAME",
+		Use:   "move (--process=NAME | --from=NAME --to=NAME)",
 		Short: "Move waiting jobs to another process or broker",
-		Long: `Move ready and delayed jobs to another process, on the same or another broker.
-Delayed jobs keep their due times. Jobs that a worker holds stay behind, so stop the
-workers of the source first.
+		Long: `After you have changed the transport or queue of a process, --process brings its ready,
+delayed and dead jobs from where it was before. The old transport must still be in the config.
+
+--from and --to move ready and delayed jobs to another process, on the same or another broker.
+Jobs that a worker holds stay behind, so stop the workers of the source first.
 
 A job leaves the source only after the target has confirmed it. After a crash, run the
 command again: nothing is lost, and at most one batch is duplicated.`,
-		Example: "  consumer move --from=orders-redis --to=orders-kafka --dry-run\n  consumer move --from=orders-redis --to=orders-kafka --dead",
+		Example: "  consumer move --process=orders --dry-run\n  consumer move --process=orders\n  consumer move --from=orders --to=invoices --dead",
 		Args:    app.NoArgs,
 	}
 	f := cmd.Flags()
+	f.StringVar(&flags.process, "process", "", "the process whose jobs wait at a previous address")
+	f.BoolVar(&flags.abandon, "abandon", false, "give up the previous addresses of --process, whose jobs then count as lost")
+	app.AddYesFlag(cmd, &flags.yes)
 	f.StringVar(&flags.from, "from", "", "the process that has the jobs")
 	f.StringVar(&flags.to, "to", "", "the process that gets the jobs")
 	f.BoolVar(&flags.Dead, "dead", false, "also move dead letters, which stay dead letters")
@@ -43,21 +53,21 @@ command again: nothing is lost, and at most one batch is duplicated.`,
 }
 
 func moveJobs(p *app.Program, cmd *cobra.Command, flags moveFlags, output app.OutputFlag) error {
-	if flags.from == "" || flags.to == "" {
-		return app.UsageErrorf("move needs both --from=PROCESS and --to=PROCESS")
-	}
-	if err := app.CheckLimit(flags.Limit); err != nil {
+	if err := flags.check(); err != nil {
 		return err
 	}
-	service, _, err := p.OpenProcesses([]string{flags.from, flags.to})
+	service, _, err := p.OpenProcesses([]string{cmp.Or(flags.process, flags.from), cmp.Or(flags.process, flags.to)})
 	if err != nil {
 		return err
 	}
 	defer service.Close()
+	if flags.abandon {
+		return app.BrokerError(abandonAddresses(p, cmd, service, flags, output))
+	}
 	bar := &app.Progress{}
 	if !flags.DryRun {
 		bar = p.StartProgress("moved", func() (int64, error) {
-			expected, err := move.Run(cmd.Context(), service, flags.from, flags.to, move.Options{DryRun: true, Dead: flags.Dead, Limit: flags.Limit})
+			expected, err := flags.run(cmd.Context(), service, move.Options{DryRun: true, Dead: flags.Dead, Limit: flags.Limit})
 			return int64(expected.Total()), err
 		})
 	}
@@ -66,13 +76,18 @@ func moveJobs(p *app.Program, cmd *cobra.Command, flags moveFlags, output app.Ou
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: to move later workflow steps and run-time schedules too, run: %s reassign --from=%s --to=%s\n", p.Opts.Name, flags.from, flags.to)
 	}
 	flags.Progress = func(r move.Report) { bar.At(r.Total(), r.Total()) }
+	var notes []string
+	flags.Note = func(note string) { notes = append(notes, note) }
 	p.Change().Start()
-	report, err := move.Run(cmd.Context(), service, flags.from, flags.to, flags.Options)
+	report, err := flags.run(cmd.Context(), service, flags.Options)
 	p.Change().Count(report.Total())
 	if report.Incomplete && !flags.DryRun {
 		p.Change().AtLeast()
 	}
 	bar.End()
+	for _, note := range notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: "+note)
+	}
 	movedNothing := report.Total() == 0 && !report.Incomplete
 	if err != nil && (movedNothing || flags.DryRun || errors.Is(err, host.ErrInvalid)) {
 		return app.BrokerError(err)
@@ -83,6 +98,25 @@ func moveJobs(p *app.Program, cmd *cobra.Command, flags moveFlags, output app.Ou
 	return errors.Join(err, app.Render(cmd, output, report, flags.print))
 }
 
+func (f moveFlags) check() error {
+	switch {
+	case f.process != "" && f.from+f.to != "":
+		return app.UsageErrorf("move takes either --process, or --from and --to")
+	case f.process == "" && (f.from == "" || f.to == ""):
+		return app.UsageErrorf("move needs both --from=PROCESS and --to=PROCESS, or --process=PROCESS")
+	case f.abandon && (f.process == "" || f.Limit != 0):
+		return app.UsageErrorf("--abandon needs --process, and takes no --limit")
+	}
+	return app.CheckLimit(f.Limit)
+}
+
+func (f moveFlags) run(ctx context.Context, service *host.Service, options move.Options) (move.Report, error) {
+	if f.process != "" {
+		return move.FromPrevious(ctx, service, f.process, options)
+	}
+	return move.Run(ctx, service, f.from, f.to, options)
+}
+
 func (f moveFlags) print(w io.Writer, r move.Report) {
 	action, dead := "moved", ""
 	if f.DryRun {
@@ -91,8 +125,12 @@ func (f moveFlags) print(w io.Writer, r move.Report) {
 	if r.Incomplete {
 		action += " at least"
 	}
-	if f.Dead {
+	if f.Dead || f.process != "" {
 		dead = fmt.Sprintf(", %d dead", r.Dead)
 	}
-	fmt.Fprintf(w, "%s %s from %s to %s: %d ready, %d delayed%s\n", action, app.Counted(r.Total(), "job", "jobs"), f.from, f.to, r.Ready, r.Delayed, dead)
+	route := "from " + f.from + " to " + f.to
+	if f.process != "" {
+		route = "from the previous addresses of " + f.process
+	}
+	fmt.Fprintf(w, "%s %s %s: %d ready, %d delayed%s\n", action, app.Counted(r.Total(), "job", "jobs"), route, r.Ready, r.Delayed, dead)
 }

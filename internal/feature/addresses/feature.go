@@ -1,0 +1,137 @@
+// Package addresses remembers in the state store where each process has had its queue, so that its jobs are still
+// found after the config has changed.
+//
+// Hosts and tracked producers store the addresses that they use. No address is the official one: during a rolling
+// deploy, each program takes all but its own for previous ones.
+package addresses
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/transport"
+)
+
+const (
+	// checkInterval is the time between a host's checks of the stored addresses.
+	checkInterval = time.Minute
+	// writeTimeout bounds the time for which a producer's exit waits for the store.
+	writeTimeout = time.Second
+)
+
+// book is the feature's Attachment.Value.
+type book struct {
+	service *host.Service
+	// published is the set of each *config.Process for which a publisher has opened.
+	published sync.Map
+	writes    sync.WaitGroup
+}
+
+// Feature is on wherever there is a state store.
+func Feature(s *host.Service) (host.Attachment, error) {
+	b := &book{service: s}
+	a := host.FollowConfig(s, "addresses", func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }, b.run)
+	a.Value = b
+	a.Extend = b.extend
+	a.Close = func(context.Context) error {
+		b.writes.Wait()
+		return nil
+	}
+	return a, nil
+}
+
+// extend leaves out producers without tracking, which may have no other use for a store.
+func (b *book) extend(p *config.Process) core.Extension {
+	if b.service.Config().Tracking == nil {
+		return core.Extension{}
+	}
+	return core.Extension{Publish: func(next core.PublishFunc) core.PublishFunc {
+		_, isKnown := b.published.LoadOrStore(p, true)
+		if !isKnown && b.isLasting(p) {
+			b.writes.Go(func() { b.rememberProducer(p) })
+		}
+		return next
+	}}
+}
+
+func (b *book) rememberProducer(p *config.Process) {
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	defer cancel()
+	// After an error, the records of the jobs still have the address, so they are not taken for lost.
+	_ = remember(ctx, b.service, p.Name, entryOf(b.service, p))
+}
+
+// isLasting is false for an embedded broker, which ends with its host.
+func (b *book) isLasting(p *config.Process) bool {
+	endpoint, _ := host.FindEndpoint(b.service.Config(), p.Transport)
+	return !b.service.Embedded() && !transport.IsEmbedded(endpoint.URL)
+}
+
+// run repeats its work, because the store can be down or lose its data.
+func (b *book) run(ctx context.Context, _ time.Time) error {
+	if openStore(b.service) == nil {
+		return nil
+	}
+	for {
+		for _, p := range b.hosted() {
+			e := entryOf(b.service, p)
+			e.ByHost = true
+			_ = remember(ctx, b.service, p.Name, e)
+		}
+		if !wait.Sleep(ctx, checkInterval) {
+			return nil
+		}
+		for _, p := range b.hosted() {
+			b.markPrevious(ctx, p)
+		}
+	}
+}
+
+func (b *book) hosted() (all []*config.Process) {
+	for _, running := range b.service.Host().Manager().Status() {
+		p := b.service.Config().Process(running.Name)
+		if p != nil && b.isLasting(p) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// markPrevious lets one host find out whether the previous addresses of a process are empty.
+func (b *book) markPrevious(ctx context.Context, p *config.Process) {
+	ctx, cancel := context.WithTimeout(ctx, checkInterval)
+	defer cancel()
+	all, _ := Of(ctx, b.service, p)
+	all = slices.DeleteFunc(all, func(old Previous) bool { return old.Queue == nil || old.IsServed })
+	if len(all) == 0 {
+		return
+	}
+	turn := state.Claim{Key: state.Key("addresses", p.Name, "count"), Owner: state.NewOwner()}
+	taken, err := openStore(b.service).Acquire(ctx, checkInterval, turn)
+	if err != nil || !taken[0].Acquired {
+		return
+	}
+	for _, old := range all {
+		_, _ = old.CountAndMark(ctx) // The status check reports a broker that does not answer.
+	}
+}
+
+// PreviousQueues serves host.Service.Queues.
+func (b *book) PreviousQueues(ctx context.Context, p *config.Process) (queues []*config.Process, err error) {
+	all, err := Of(ctx, b.service, p)
+	for _, old := range all {
+		if old.Queue != nil {
+			queues = append(queues, old.Queue)
+		}
+		err = errors.Join(err, old.Unreachable)
+	}
+	return queues, err
+}

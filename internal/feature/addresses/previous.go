@@ -1,0 +1,169 @@
+package addresses
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// Previous is an address of a process other than the one in this program's config.
+type Previous struct {
+	Address address.Address
+	// Queue is the process as it was at that address. It is nil if the address is abandoned or cannot be reached.
+	Queue *config.Process
+	// Unreachable says why Queue is nil although jobs may wait there.
+	Unreachable error
+	// IsServed means that a live host consumes there, as during a rolling deploy.
+	IsServed bool
+	// SharesDeadLetters means that the process still keeps its dead letters where it did, or keeps none.
+	SharesDeadLetters bool
+
+	service *host.Service
+	process string
+	entry   entry
+	aliases []entry
+}
+
+// Of returns the previous addresses of a process, the oldest first.
+func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous, _ error) {
+	stored, err := read(ctx, s, p.Name)
+	if err != nil {
+		return nil, fmt.Errorf("read the addresses of %s: %w", p.Name, err)
+	}
+	slices.SortFunc(stored, func(a, b state.Report[entry]) int { return cmp.Compare(b.Age, a.Age) })
+	current := s.Address(p)
+	readWorkers := sync.OnceValues(func() ([]fleet.Worker, bool) { return fleet.ReadWorkers(ctx, s) })
+	for _, found := range stored {
+		e := found.Value
+		name := findTransport(s, p, e)
+		if name == p.Transport && e.Address.SameQueue(current) {
+			continue
+		}
+		workers, _ := readWorkers()
+		old := Previous{Address: e.Address, service: s, process: p.Name, entry: e}
+		old.IsServed = slices.ContainsFunc(workers, e.isServedBy)
+		// Another program may know this queue's transport and server by other names.
+		mayBeCurrent := e.Address.SameQueue(current) && (old.IsServed || !e.ByHost)
+		switch {
+		case e.Mark == abandoned:
+		case name != "":
+			old.reach(p, name)
+		case e.Mark == unmarked && !mayBeCurrent:
+			old.Unreachable = fmt.Errorf("jobs of process %s may wait in %s, which the config lacks", p.Name, e.Address.Describe())
+		}
+		all = merge(all, old)
+	}
+	return all, nil
+}
+
+// merge adds an address to all. Several can lead to one queue, as those from before and after a change of its URL do.
+// The newest settings of a host then apply.
+func merge(all []Previous, newer Previous) []Previous {
+	i := slices.IndexFunc(all, newer.leadsToQueueOf)
+	if i < 0 {
+		return append(all, newer)
+	}
+	kept, dropped := all[i], newer
+	if newer.entry.ByHost {
+		kept, dropped = dropped, kept
+	}
+	kept.IsServed = kept.IsServed || dropped.IsServed
+	kept.aliases = append(kept.aliases, dropped.entry)
+	kept.aliases = append(kept.aliases, dropped.aliases...)
+	all[i] = kept
+	return all
+}
+
+func (p *Previous) leadsToQueueOf(other Previous) bool {
+	if p.Queue == nil || other.Queue == nil {
+		return false
+	}
+	return p.Queue.Transport == other.Queue.Transport && p.Address.SameQueue(other.Address)
+}
+
+func (e entry) isServedBy(w fleet.Worker) bool {
+	if w.AddressID == "" {
+		return w.Transport == e.Address.Transport && w.Queue == e.Address.Queue
+	}
+	return w.AddressID == e.ID
+}
+
+// findTransport returns the name that the transport of an entry has in this config, or "". A transport keeps its jobs
+// when its URL changes, unless another one now has the server on which the hosts were.
+func findTransport(s *host.Service, p *config.Process, e entry) string {
+	names := []string{p.Transport, e.Address.Transport}
+	for _, endpoint := range s.Config().Transports {
+		names = append(names, endpoint.Name)
+	}
+	var byName, byServer string
+	for _, name := range names {
+		if s.KindOf(name).Name != e.Address.Kind {
+			continue
+		}
+		if name == e.Address.Transport {
+			byName = name
+		}
+		probe := &config.Process{Spec: processes.Spec{Name: p.Name, Transport: name, Queue: p.Queue}}
+		if byServer == "" && e.Server != "" && s.Locate(probe).Server == e.Server {
+			byServer = name
+		}
+	}
+	if e.ByHost || byServer == p.Transport {
+		return cmp.Or(byServer, byName)
+	}
+	return cmp.Or(byName, byServer)
+}
+
+// reach sets Queue to a copy of the current process with the settings of the entry.
+func (p *Previous) reach(current *config.Process, transportName string) {
+	e := p.entry
+	kind := p.service.KindOf(transportName)
+	endpoint, _ := host.FindEndpoint(p.service.Config(), transportName)
+	old := *current
+	old.Transport = transportName
+	old.Family = kind.Name
+	old.Traits = kind.Traits
+	old.Options = current.OptionsOn(kind, endpoint.URL)
+	old.Queue = e.Address.Queue
+	old.Format = e.Format
+	old.Priority = e.Priority
+	old.Ordering = e.Ordering
+	old.RetryOrder = e.RetryOrder
+	old.OrderBy = e.OrderBy
+	old.FairBy = e.FairBy
+	if current.DeadLetter.Transport == current.Transport && kind.Traits.HostsStores {
+		old.DeadLetter.Transport = transportName
+	}
+	isShared := transportName == current.Transport && old.Queue == current.Queue
+	driver, err := p.service.CurrentDriver(transportName)
+	locator, canLocate := driver.(address.Locator)
+	if err == nil && canLocate {
+		old.Options, err = locator.OptionsAt(p.service.Binding(&old), e.Layout, isShared)
+	}
+	if err != nil {
+		p.Unreachable = fmt.Errorf("open %s: %w", e.Address.Describe(), err)
+		return
+	}
+	p.Queue = &old
+	p.SharesDeadLetters = p.sharesDeadLetters(current)
+}
+
+func (p *Previous) sharesDeadLetters(current *config.Process) bool {
+	old := p.Queue
+	switch current.DeadLetter.Driver {
+	case processes.DeadLogOnly:
+		return true
+	case "", processes.DeadAuto:
+		return old.Transport == current.Transport && p.service.Locate(old).DeadLetters == p.service.Locate(current).DeadLetters
+	}
+	return old.Queue == current.Queue && old.DeadLetter.Transport == current.DeadLetter.Transport
+}

@@ -1,0 +1,117 @@
+package addresses
+
+import (
+	"context"
+	"encoding/json"
+	"reflect"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+const (
+	// lifetime outlasts the delayed jobs and dead letters at an address that is no longer used.
+	lifetime = 400 * 24 * time.Hour
+	// emptyLifetime is how long an empty address is watched for a producer that still uses it.
+	emptyLifetime = 30 * 24 * time.Hour
+	// renewAfter is the age at which an entry in use is written again.
+	renewAfter = 24 * time.Hour
+)
+
+// mark says what is known of an address that its process has left.
+type mark string
+
+const (
+	unmarked  mark = ""
+	empty     mark = "empty"
+	abandoned mark = "abandoned"
+)
+
+// entry is the stored form of one address of a process.
+type entry struct {
+	ID      string          `json:"id"`
+	Address address.Address `json:"address"`
+	Server  string          `json:"server"`
+	// ByHost is false if only producers have used the address. They may not know the workers' settings.
+	ByHost bool `json:"by_host"`
+	Mark   mark `json:"mark,omitempty"`
+
+	// These settings decide how the jobs are stored. They often change together with the broker.
+	Layout     json.RawMessage   `json:"layout"`
+	Format     core.Format       `json:"format"`
+	Priority   core.PriorityMode `json:"priority"`
+	Ordering   core.Ordering     `json:"ordering"`
+	RetryOrder core.RetryOrder   `json:"retry_order,omitempty"`
+	OrderBy    string            `json:"order_by,omitempty"`
+	FairBy     string            `json:"fair_by,omitempty"`
+}
+
+func entryOf(s *host.Service, p *config.Process) entry {
+	location := s.Locate(p)
+	layout, _ := json.Marshal(location.Layout) // It has only strings and numbers.
+	return entry{
+		ID: s.AddressID(p), Address: s.Address(p), Server: location.Server, Layout: layout,
+		Format: p.Format, Priority: p.Priority, Ordering: p.Ordering, RetryOrder: p.RetryOrder, OrderBy: p.OrderBy, FairBy: p.FairBy,
+	}
+}
+
+func topicOf(process string) state.Topic { return state.Topic{Kind: "addresses", Name: process} }
+
+// openStore returns nil if this program has no state store.
+func openStore(s *host.Service) *state.Store {
+	store, err := s.HostsState("addresses")
+	if err != nil {
+		return nil
+	}
+	return store.Quiet()
+}
+
+// read finds no entry for an account that is limited to other data.
+func read(ctx context.Context, s *host.Service, process string) ([]state.Report[entry], error) {
+	store := openStore(s)
+	if store == nil {
+		return nil, nil
+	}
+	entries, err := state.ReadReports[entry](ctx, store, topicOf(process))
+	if state.IsDenied(err) || core.IsSetup(err) {
+		return nil, nil
+	}
+	return entries, err
+}
+
+func write(ctx context.Context, s *host.Service, process string, e entry) error {
+	store := openStore(s)
+	if store == nil {
+		return nil
+	}
+	kept := lifetime
+	if e.Mark == empty {
+		kept = emptyLifetime
+	}
+	return store.WriteReport(ctx, topicOf(process), e.ID, kept, e)
+}
+
+// remember stores an address that is in use, unless the store has it already. A producer leaves a host's settings alone.
+func remember(ctx context.Context, s *host.Service, process string, e entry) error {
+	stored, err := read(ctx, s, process)
+	if err != nil {
+		return err
+	}
+	for _, known := range stored {
+		if known.Value.ID != e.ID {
+			continue
+		}
+		if !e.ByHost {
+			e = known.Value
+			e.Mark = unmarked
+		}
+		if reflect.DeepEqual(e, known.Value) && known.Age < renewAfter {
+			return nil
+		}
+	}
+	return write(ctx, s, process, e)
+}

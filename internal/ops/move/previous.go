@@ -1,0 +1,95 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// FromPrevious brings the jobs and dead letters of a process from its previous addresses to its current one. It goes
+// on after an address that fails, and its error names what stays behind.
+func FromPrevious(ctx context.Context, s *host.Service, name string, opts Options) (Report, error) {
+	target, all, err := previousOf(ctx, s, name)
+	if err != nil {
+		return Report{}, err
+	}
+	m := &move{service: s, to: target, opts: opts}
+	for _, old := range all {
+		if m.room() > 0 {
+			err = errors.Join(err, m.bring(ctx, old))
+		}
+	}
+	return m.report, err
+}
+
+func (m *move) bring(ctx context.Context, old addresses.Previous) error {
+	if old.Unreachable != nil {
+		return fmt.Errorf("%w: put that transport back, or give them up with --abandon", old.Unreachable)
+	}
+	m.from = old.Queue
+	m.opts.Dead = !old.SharesDeadLetters
+	counts, err := old.Count(ctx)
+	// An empty address may have no queue that could be drained.
+	if err == nil && counts != (addresses.Counts{}) {
+		err = m.countOrRun(ctx)
+	}
+	if err == nil && !m.opts.DryRun {
+		counts, err = old.CountAndMark(ctx)
+		m.noteLeft(old, counts)
+	}
+	if err != nil {
+		return fmt.Errorf("move from %s: %w", old.Address.Describe(), err)
+	}
+	return nil
+}
+
+func (m *move) noteLeft(old addresses.Previous, counts addresses.Counts) {
+	place := old.Address.Describe()
+	switch {
+	case m.opts.Note == nil, m.room() == 0:
+	case counts.HidesDelayed:
+		m.opts.Note("the delayed jobs of " + place + " cannot be read: move again when they are due")
+	case counts.Waiting > 0:
+		m.opts.Note(fmt.Sprintf("%s still counts %d jobs, which are new, held by a worker, or cannot be read before they are due: move again later", place, counts.Waiting))
+	}
+}
+
+// Abandon gives up the previous addresses of a process, and returns them. Their jobs stay at the broker, and count as lost.
+func Abandon(ctx context.Context, s *host.Service, name string, dryRun bool) (given []address.Address, _ error) {
+	_, all, err := previousOf(ctx, s, name)
+	for _, old := range all {
+		given = append(given, old.Address)
+		if !dryRun {
+			err = errors.Join(err, old.Abandon(ctx))
+		}
+	}
+	return given, err
+}
+
+// previousOf refuses while hosts use a previous address. An outdated config would otherwise move the jobs away from them.
+func previousOf(ctx context.Context, s *host.Service, name string) (*config.Process, []addresses.Previous, error) {
+	process, err := s.Process(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	_, err = s.HostsState("previous addresses")
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w; or define a process for the old queue, and use --from and --to", err)
+	}
+	all, err := addresses.Of(ctx, s, process)
+	all = slices.DeleteFunc(all, func(old addresses.Previous) bool { return old.Queue == nil && old.Unreachable == nil })
+	for _, old := range all {
+		if old.IsServed {
+			return nil, nil, host.Errorf(tracking.ErrWrongState,
+				"a host still consumes from %s: finish the deploy, and run this command with the hosts' config", old.Address.Describe())
+		}
+	}
+	return process, all, err
+}

@@ -1,0 +1,91 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// previousAddresses finds the jobs that wait where their process no longer consumes.
+func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unknown error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var checking sync.WaitGroup
+	found := make([][]Problem, len(f.config.Processes))
+	errs := make([]error, len(found))
+	for i, process := range f.config.Processes {
+		if len(f.onlyProcesses) == 0 || f.covers(process) {
+			checking.Go(func() { found[i], errs[i] = jobsLeftBehind(ctx, f.service, process) })
+		}
+	}
+	checking.Wait()
+	if f.stateStore().down != nil {
+		return nil, errStateDown
+	}
+	return slices.Concat(found...), cmp.Or(errs...)
+}
+
+func jobsLeftBehind(ctx context.Context, s *host.Service, process *config.Process) (problems []Problem, _ error) {
+	all, err := addresses.Of(ctx, s, process)
+	for _, old := range all {
+		if old.IsServed {
+			continue
+		}
+		problem := describePrevious(ctx, process.Name, old)
+		if problem.Message == "" {
+			continue
+		}
+		problem.Severity = Warning
+		problem.Subject = process.Name
+		problem.Processes = []string{process.Name}
+		problem.Page = page("processes")
+		problem.Command = command("move", "--process="+process.Name)
+		problem.key = process.Name + ":" + old.Address.String()
+		if !slices.ContainsFunc(problems, func(other Problem) bool { return other.key == problem.key }) {
+			problems = append(problems, problem)
+		}
+	}
+	return problems, err
+}
+
+// describePrevious returns no message for an address that needs nobody.
+func describePrevious(ctx context.Context, process string, old addresses.Previous) Problem {
+	giveUp := ", or give them up with " + command("move", "--process="+process, "--abandon")
+	if old.Unreachable != nil {
+		return Problem{Message: host.Masked(old.Unreachable), Remedy: "put that transport back into the config and move the jobs" + giveUp}
+	}
+	if old.Queue == nil {
+		return Problem{}
+	}
+	counts, err := old.Count(ctx)
+	switch {
+	case err != nil && !old.WasEmpty():
+		return Problem{
+			Message: fmt.Sprintf("jobs of process %s may wait in %s, which cannot be read: %s", process, old.Address.Describe(), describe(err)),
+			Remedy:  "restore that broker and move the jobs" + giveUp,
+		}
+	case err != nil, counts.Waiting+counts.Dead == 0:
+		return Problem{}
+	}
+	return Problem{
+		Message: fmt.Sprintf("process %s has %s and %s at its previous address, %s", process,
+			count(counts.Waiting, "waiting job", "waiting jobs"), count(counts.Dead, "dead letter", "dead letters"), old.Address.Describe()),
+		Remedy: "point every producer at the new address and move the jobs" + giveUp,
+	}
+}
+
+// isPreviousAddress reports whether previousAddresses covers a queue.
+func (f *facts) isPreviousAddress(ctx context.Context, transportName, queueName string) bool {
+	return slices.ContainsFunc(f.config.Processes, func(process *config.Process) bool {
+		queues, _ := f.service.Queues(ctx, process.Name) // That check reports an error.
+		return slices.ContainsFunc(queues[min(1, len(queues)):], func(old *config.Process) bool {
+			return old.Transport == transportName && old.Queue == queueName
+		})
+	})
+}

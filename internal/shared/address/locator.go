@@ -1,0 +1,33 @@
+package address
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Locator is implemented by drivers whose options decide where the jobs of a queue are. It does not connect.
+type Locator interface {
+	Locate(b core.Binding) Location
+	// OptionsAt returns the options of b with a stored Location.Layout in place of its own. isShared means that the
+	// process still reads this queue on this server, in another group.
+	OptionsAt(b core.Binding, layout json.RawMessage, isShared bool) (any, error)
+}
+
+// Location is a driver's part of an address. It has no secret.
+type Location struct {
+	Server string
+	Group  string
+	// DeadLetters names the dead-letter queue on the server.
+	DeadLetters string
+	// Layout has the options that name the broker's objects. It is stored as JSON.
+	Layout any
+}
+
+// PositionKeeper is implemented by drivers whose broker keeps finished jobs, and a position for each group.
+type PositionKeeper interface {
+	// Positions reports whether the group of b has a position in its queue. If not, it names the groups that have
+	// run a process there.
+	Positions(ctx context.Context, b core.Binding) (hasOwn bool, others []string, err error)
+}

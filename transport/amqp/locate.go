@@ -1,0 +1,55 @@
+package amqp
+
+import (
+	"cmp"
+	"encoding/json"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/transport"
+)
+
+var _ address.Locator = (*Driver)(nil)
+
+// storedLayout has the options that decide where a queue's jobs are. The state store keeps it, so its names must stay.
+type storedLayout struct {
+	QueueType  QueueType
+	OwnPrefix  string
+	DeadQueue  string
+	Delay      DelayMode
+	DelayQueue string
+	DelayTiers []time.Duration
+}
+
+// Locate tells a host where the jobs of b are. It is not for applications.
+func (d *Driver) Locate(b core.Binding) address.Location {
+	o, _ := d.optionsOf(b) // The users of the binding report an error.
+	layout := storedLayout{
+		QueueType:  o.QueueType,
+		OwnPrefix:  o.OwnPrefix,
+		DeadQueue:  o.DeadQueue,
+		Delay:      o.Delay,
+		DelayQueue: o.DelayQueue,
+		DelayTiers: o.DelayTiers,
+	}
+	dead := cmp.Or(o.DeadQueue, transport.OwnName(o.OwnPrefix, b.Queue)+".dead")
+	return address.Location{Server: d.dialer.Endpoint.Server(), DeadLetters: dead, Layout: layout}
+}
+
+// OptionsAt lets a host reach the jobs at an earlier result of Locate. It is not for applications.
+func (d *Driver) OptionsAt(b core.Binding, stored json.RawMessage, _ bool) (any, error) {
+	o, err := core.OptionsOf(b, d.options)
+	if err != nil {
+		return nil, err
+	}
+	var layout storedLayout
+	err = json.Unmarshal(stored, &layout)
+	o.QueueType = layout.QueueType
+	o.OwnPrefix = layout.OwnPrefix
+	o.DeadQueue = layout.DeadQueue
+	o.Delay = layout.Delay
+	o.DelayQueue = layout.DelayQueue
+	o.DelayTiers = layout.DelayTiers
+	return o, err
+}
