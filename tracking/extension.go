@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/state/duplicate"
@@ -40,7 +41,7 @@ type hooks struct {
 
 // subjectOf describes a job, leaving out a payload or meta that must not be stored.
 func (t *Tracker) subjectOf(process string, job *core.Job) subject {
-	s := subject{job: job, process: process, step: job.Attempt + job.Meta.Deferred()}
+	s := subject{job: job, process: process, place: addressbook.Locate(t, process), step: job.Attempt + job.Meta.Deferred()}
 	s.identity, s.repeatable = identityOf(job)
 	s.isEvent = job.Origin() != nil && job.Meta.Get("cloudevents") != nil
 	s.publisher = job.Meta.String(jobmeta.PublishedBy)

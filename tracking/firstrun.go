@@ -59,7 +59,7 @@ func (u *update) isFirstRun() bool {
 func (o *Options) firstRun(u *update, now time.Time) storage.FirstRun {
 	run := storage.FirstRun{
 		ID: u.job.ID, Process: u.process, Type: core.CutText(u.job.Type, maxTypeBytes), Revision: u.revision,
-		Worker: u.attempt.Worker, MaxAttempts: cmp.Or(u.maxAttempts, u.job.MaxAttempts),
+		Address: u.place.Address, Worker: u.attempt.Worker, MaxAttempts: cmp.Or(u.maxAttempts, u.job.MaxAttempts),
 		FollowsStart: u.attempt.version > 1, StartedAt: u.at, Due: now.Add(activeLease), Events: make([]storage.Event, 0, 2),
 	}
 	emit := func(name EventName, state State, percent int, at time.Time) {

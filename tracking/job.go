@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
 )
 
 // State is a job's position in its life cycle.
@@ -108,7 +109,11 @@ type Job struct {
 	FinishedAt time.Time `json:"finished_at,omitzero"`
 
 	identity identity
+	addressLabel
 }
+
+// addressLabel keeps the embedded field unexported.
+type addressLabel = addressbook.Label
 
 // JobProgress is the latest progress report of a job.
 type JobProgress struct {

@@ -65,19 +65,29 @@ func entryLayout(c *codec.Codec, n *entry) {
 	if c.Reading() {
 		n.records = append(n.records, others...)
 	}
-	publishersLayout(c, first, others)
+	var room [2]*record
+	records := append(room[:0], first)
+	for _, e := range others {
+		records = append(records, &e.record)
+	}
+	trailerLayout(c, records)
 }
 
-// publishersLayout is a second extension, which is left out unless a record has a publisher.
-func publishersLayout(c *codec.Codec, first *record, others []*edit) {
-	used := first.publisher != "" || slices.ContainsFunc(others, func(e *edit) bool { return e.publisher != "" })
-	hasNothingToWrite := !c.Reading() && !used
-	if c.AtEnd() || hasNothingToWrite {
+// trailerLayout has two further extensions: the publishers, and then the addresses.
+func trailerLayout(c *codec.Codec, records []*record) {
+	hasAddress := slices.ContainsFunc(records, func(r *record) bool { return r.address != "" })
+	hasPublisher := slices.ContainsFunc(records, func(r *record) bool { return r.publisher != "" })
+	if !c.Continues(hasPublisher || hasAddress) {
 		return
 	}
-	codec.Texts(c, &first.publisher)
-	for _, e := range others {
-		codec.Texts(c, &e.publisher)
+	for _, r := range records {
+		codec.Texts(c, &r.publisher)
+	}
+	if !c.Continues(hasAddress) {
+		return
+	}
+	for _, r := range records {
+		codec.Texts(c, &r.address)
 	}
 }
 

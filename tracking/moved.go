@@ -2,6 +2,8 @@ package tracking
 
 import (
 	"context"
+
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
 )
 
 // Moved assigns the records of jobs to the process that they were moved to. Their state
@@ -10,13 +12,16 @@ func (t *Tracker) Moved(ctx context.Context, from, to string, ids []string) erro
 	if err := t.Flush(ctx); err != nil {
 		return err
 	}
+	address := addressbook.Locate(t, to).Address
 	return storeError(t.store.modify(ctx, distinct(ids), func(n *entry) {
 		for _, e := range n.records {
-			if e.Process != to && e.belongsTo(from) { // A worker of the target may have been faster.
+			hasArrived := e.Process == to && e.address == address // A worker of the target may have been faster.
+			if !hasArrived && e.belongsTo(from) {
 				e.leaveKey()
 			}
 			if e.belongsTo(from) {
 				e.Process = to
+				e.address = address
 				e.origin = ""
 				e.changed = true
 				for i := range e.publishes {

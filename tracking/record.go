@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -60,6 +61,9 @@ type record struct {
 	// publisher is meta.publishedBy. The record has it too, because it can outlive the envelope.
 	publisher string
 
+	// address is where the current publish was last seen. It is empty if an earlier release has written the record.
+	address string
+
 	// envelope is stored apart from the record. load fills it, and modify does not.
 	envelope []byte
 }
@@ -77,6 +81,7 @@ func (r *record) current() *publish {
 // job returns the public view of a loaded record.
 func (r *record) job() Job {
 	job := r.Job
+	job.addressLabel = addressbook.NewLabel(r.address)
 	if p := r.current(); p != nil {
 		job.identity = p.identity
 	}

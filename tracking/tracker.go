@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -23,8 +24,12 @@ const storeTimeout = 2 * time.Second
 // concurrent use. Any number of trackers may share a store.
 type Tracker struct {
 	*shared
+	bookHolder
 	scope string // the process that ids refer to; "" = any
 }
+
+// bookHolder keeps the embedded field unexported.
+type bookHolder = addressbook.Holder
 
 // shared is what the views of a Tracker have in common.
 type shared struct {
@@ -113,7 +118,7 @@ func (t *Tracker) flushAtExit(ctx context.Context) error {
 
 // In returns a view of t in which a job id refers to the job of one process. Without it, an id
 // that several processes use reads as the newest job, and is ErrAmbiguous for Wait and changes.
-func (t *Tracker) In(process string) *Tracker { return &Tracker{t.shared, process} }
+func (t *Tracker) In(process string) *Tracker { return &Tracker{t.shared, t.bookHolder, process} }
 
 func (t *Tracker) every(interval time.Duration, task func()) {
 	t.loops.Go(func() {

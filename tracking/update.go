@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -18,6 +19,7 @@ type subject struct {
 	hasPayload  bool
 	metaOmitted bool
 	process     string
+	place       addressbook.Place
 	publisher   string // see record.publisher
 	step        int    // attempts plus deferrals
 	identity
@@ -259,6 +261,7 @@ func (e *edit) show(p *publish, u *update) {
 		e.earlierResult = nil
 	}
 	e.publisher = u.publisher
+	e.address = u.place.Address
 	if !e.visible() {
 		e.Job = Job{ID: e.ID, CreatedAt: createdAt(u)}
 	}
@@ -347,6 +350,7 @@ func (e *edit) advance(u *update, now time.Time) {
 		e.origin = e.Process
 	}
 	e.Process = u.process
+	e.address = u.place.Address
 	e.MaxAttempts = cmp.Or(u.maxAttempts, u.job.MaxAttempts)
 	e.step = u.step
 	e.stepAt = u.at

@@ -61,6 +61,14 @@ func (c *Codec) Written() int { return len(c.out) }
 // AtEnd reports whether a value that is being read has no further fields.
 func (c *Codec) AtEnd() bool { return c.reading && c.pos == len(c.in) }
 
+// Continues reports whether a value has an optional part at its end. A writer says whether it needs that part.
+func (c *Codec) Continues(isNeeded bool) bool {
+	if c.reading {
+		return !c.AtEnd()
+	}
+	return isNeeded
+}
+
 // Corrupt reports whether the input has turned out to be damaged.
 func (c *Codec) Corrupt() bool { return c.corrupt }
 

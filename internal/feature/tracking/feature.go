@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -45,6 +46,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	options.Logger = cmp.Or(options.Logger, s.Logger())
 	tracker = tracking.New(store, options)
 	tracker.NotifyCancelledWith(notifier{service: s})
+	addresses := &book{service: s}
+	addressbook.Set(tracker, addresses)
 	a.Value = tracker
 	a.Run = func(ctx context.Context) error {
 		var err error
@@ -60,7 +63,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	}
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
 	a.Extend = func(p *config.Process) core.Extension {
-		return tracker.ExtensionWith(p.Name, outagePolicy(s, tracker, p))
+		return addresses.viewFor(tracker, p).ExtensionWith(p.Name, outagePolicy(s, tracker, p))
 	}
 	a.Collectors = []prometheus.Collector{s.WithHostLabel(metrics(tracker))}
 	a.Close = func(ctx context.Context) error { return errors.Join(tracker.Close(ctx), closeStore()) }

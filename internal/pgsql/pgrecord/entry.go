@@ -35,12 +35,18 @@ func entryLayout(c *codec.Codec, records *[]Record) {
 		*records = append(*records, others...)
 	}
 	hasPublisher := slices.ContainsFunc(*records, func(r Record) bool { return r.Publisher != "" })
-	hasNothingToWrite := !c.Reading() && !hasPublisher
-	if c.AtEnd() || hasNothingToWrite {
+	hasAddress := slices.ContainsFunc(*records, func(r Record) bool { return r.Address != "" })
+	if !c.Continues(hasPublisher || hasAddress) {
 		return
 	}
 	for i := range *records {
 		codec.Texts(c, &(*records)[i].Publisher)
+	}
+	if !c.Continues(hasAddress) {
+		return
+	}
+	for i := range *records {
+		codec.Texts(c, &(*records)[i].Address)
 	}
 }
 

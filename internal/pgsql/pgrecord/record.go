@@ -56,7 +56,7 @@ func (a Attempt) Column() string {
 	return encode([]Attempt{a})
 }
 
-// Control is the column control. It is zero for a job that was published once and never cancelled.
+// Control is the column control. It has only the address for a job that was published once and never cancelled.
 type Control struct {
 	Publishes []Publish `json:"publishes,omitzero"`
 
@@ -76,6 +76,17 @@ type Control struct {
 	// These have the values that their columns cannot hold as they are.
 	ExactProcess      string `json:"exact_process,omitempty"`
 	ExactProgressData []byte `json:"exact_progress_data,omitempty"`
+
+	// Address must stay last, because first_runs.sql concludes from a column that starts with it that it has nothing else.
+	Address string `json:"address,omitempty"`
+}
+
+// AddressColumn returns the column control of a record that has only its address there.
+func AddressColumn(address string) string {
+	if address == "" {
+		return ""
+	}
+	return `{"address":` + encode(pgsql.Text(address)) + "}"
 }
 
 // Publish is one sending of a job id.
@@ -98,7 +109,7 @@ type Publish struct {
 	SeenAt time.Time `json:"seen_at,omitzero"`
 }
 
-// onlyPublish returns the publish that the columns imply, so that most rows need no control.
+// onlyPublish returns the publish that the columns imply, so that most rows need no list.
 func (r *Record) onlyPublish() Publish {
 	isFinished := r.State == "complete" || r.State == "dead" || r.State == "discarded"
 	if isFinished {
@@ -109,7 +120,7 @@ func (r *Record) onlyPublish() Publish {
 
 // convertTexts applies a function to the texts that end up in JSON.
 func (r *Record) convertTexts(convert func(string) string) {
-	for _, text := range []*string{&r.Origin, &r.Publisher, &r.EarlierResult, &r.ExactProcess} {
+	for _, text := range []*string{&r.Origin, &r.Publisher, &r.EarlierResult, &r.ExactProcess, &r.Address} {
 		*text = convert(*text)
 	}
 	for i := range r.Attempts {

@@ -112,6 +112,7 @@ func (r *Record) row() Row {
 	row.Result, row.ExactResult = readable([]byte(r.Result))
 	row.ProgressData, r.ExactProgressData = readable([]byte(r.ProgressData))
 	r.ExactProcess = ifCut(r.Process)
+	row.Control = AddressColumn(r.Address)
 	r.convertTexts(pgsql.Text)
 	if len(r.Attempts) > 0 {
 		row.Attempts = encode(r.Attempts)
@@ -121,7 +122,10 @@ func (r *Record) row() Row {
 	} else if r.Publishes == nil {
 		r.Publishes = []Publish{}
 	}
+	address := r.Address
+	r.Address = ""
 	if !reflect.ValueOf(&r.Control).Elem().IsZero() {
+		r.Address = address
 		row.Control = encode(&r.Control)
 	}
 	return row

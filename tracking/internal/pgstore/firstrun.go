@@ -77,6 +77,7 @@ func firstRunsStatement(runs []storage.FirstRun, now time.Time) pgsql.Statement 
 		arrayOf(runs, order, func(r *run) []byte { return encodeEvents([]storage.Row{{Events: r.Events}}) }),
 		arrayOf(runs, order, func(r *run) int32 { return int32(len(r.Events)) }),
 		arrayOf(runs, order, func(r *run) int64 { return max(r.FinishedAt.Sub(r.StartedAt), 0).Microseconds() }),
+		arrayOf(runs, order, func(r *run) string { return pgrecord.AddressColumn(r.Address) }),
 	)
 }
 

@@ -7,6 +7,7 @@ import "time"
 type FirstRun struct {
 	ID, Process, Type string
 	Revision          int64
+	Address           string
 	Worker            string
 	MaxAttempts       int
 

@@ -9,14 +9,15 @@ WITH written AS (
         sweep_at         = CASE WHEN NOT run.succeeded THEN run.due_at END,
         attempt = 1, step = 1, reason = NULL, updated_at = $1,
         started_at = run.started_at, due_at = run.due_at, max_attempts = run.max_attempts,
-        attempts = run.attempts::json, result = nullif(run.result, '')::json
+        attempts = run.attempts::json, result = nullif(run.result, '')::json, control = nullif(run.control, '')::json
     FROM (
         SELECT *, finished_at <> 'epoch' AS succeeded, CASE WHEN earlier_attempts = '' THEN 'inactive' ELSE 'active' END AS earlier_state
         FROM (SELECT unnest($2::int[]) AS position, unnest($3::text[]) AS id, unnest($4::text[]) AS process, unnest($5::text[]) AS type,
             unnest($6::bigint[]) AS revision, unnest($7::bigint[]) AS max_attempts,
             unnest($8::timestamptz[]) AS started_at, unnest($9::timestamptz[]) AS finished_at, unnest($10::timestamptz[]) AS due_at,
             unnest($11::text[]) AS earlier_attempts, unnest($12::text[]) AS attempts, unnest($13::text[]) AS result,
-            unnest($14::bytea[]) AS events, unnest($15::int[]) AS event_count, unnest($16::bigint[]) AS worked_micros) arguments
+            unnest($14::bytea[]) AS events, unnest($15::int[]) AS event_count, unnest($16::bigint[]) AS worked_micros,
+            unnest($17::text[]) AS control) arguments
     ) run,
     -- The LIMIT forces one index lookup for each run. A join could read the whole table instead.
     LATERAL (SELECT ctid FROM {schema}.consumer_tracking_records WHERE id = run.id AND slot = 0 LIMIT 1) found
@@ -27,8 +28,9 @@ WITH written AS (
         AND stored.state = run.earlier_state AND coalesce(stored.attempts::text, '') = run.earlier_attempts
         AND (stored.step = 0 OR (stored.step = 1 AND stored.step_at <= run.started_at))
         AND stored.error IS NULL AND stored.result IS NULL AND (stored.progress_done, stored.progress_total, stored.progress_percent) = (0, 0, 0)
-        -- Another publish, a cancellation and a lock all show in the column control.
-        AND stored.control IS NULL AND NOT (stored.shared OR stored.removed OR stored.cancelled)
+        -- Another publish, a cancellation and a lock all show in the column control, before the address.
+        AND (stored.control IS NULL OR starts_with(stored.control::text, '{"address":'))
+        AND NOT (stored.shared OR stored.removed OR stored.cancelled)
     ) IS TRUE
     RETURNING run.position, stored.process, stored.type, run.earlier_state, stored.state, run.events, run.event_count, run.worked_micros
 ), noted AS (
