@@ -38,7 +38,7 @@ test: ## unit tests, conformance and kill -9 on real servers, installed if missi
 	@scripts/test.sh default
 
 .PHONY: test-integration
-test-integration: ## the quick end-to-end tests that make test leaves out
+test-integration: ## the quick driver and end-to-end tests that make test leaves out
 	@scripts/test.sh integration
 
 .PHONY: test-full

@@ -202,14 +202,17 @@ rabbitmq_from_conda() {
 	local prefix name
 	prefix=$(conda_prefix "rabbitmq-server=$1") || return 1
 	for name in "${@:2}"; do
-		program "${name%=*}" "env LC_ALL=C.UTF-8 PATH='$prefix/lib/rabbitmq/sbin:$prefix/bin':\"\$PATH\" ${name#*=}"
+		program "${name%%=*}" "env LC_ALL=C.UTF-8 PATH='$prefix/lib/rabbitmq/sbin:$prefix/bin':\"\$PATH\" ${name#*=}"
 	done
 	echo "$PWD/.build/bin"
 }
 
 provide_rabbitmq() {
+	# The Erlang of conda-forge reports the 1,024 descriptors of its fallback to select as its limit. RabbitMQ 3 would
+	# reserve those for the tests' quorum queues, and then accept no connection.
+	local server="RABBITMQ_SERVER_START_ARGS='-rabbit file_handles_high_watermark 16000' rabbitmq-server"
 	rabbitmq_from_path || { apt_install rabbitmq-server && rabbitmq_from_path; } ||
-		rabbitmq_from_conda 3.10.8 rabbitmq-server=rabbitmq-server rabbitmqctl=rabbitmqctl epmd=epmd || {
+		rabbitmq_from_conda 3.10.8 "rabbitmq-server=$server" rabbitmqctl=rabbitmqctl epmd=epmd || {
 		say "no RabbitMQ: put rabbitmq-server, or micromamba, into PATH"
 		return 1
 	}

@@ -85,17 +85,18 @@ trade_memory_for_cpu() {
 # clean_up removes a part's temporary files.
 clean_up() { [ -z "$scratch" ] || rm -rf "$scratch"; }
 
-# The part default runs only these of the end-to-end tests, and the part integration all others.
-quick_tests='^Test(WorkersKilledAtRandomMomentsLoseNothing|ARetriedJobKeepsItsBytesAndCountsItsAttempts|RealBrokers)$'
+# Of these packages, the part default runs only quick_tests, and the part integration all others.
+server_packages='/consumer/(integration(/.*)?|transport/(redis|amqp|kafka|postgres))$'
+quick_tests='^Test(Conformance|WorkersKilledAtRandomMomentsLoseNothing|ARetriedJobKeepsItsBytesAndCountsItsAttempts|RealBrokers)$'
 
 part_default() {
-	packages_except '/consumer/integration(/|$)'
+	packages_except "$server_packages"
 	trade_memory_for_cpu
 	# Both runs below would otherwise compile the dependencies.
 	go build "$tools" ./cmd/consumer/cli
 	{
 		local status=0
-		test_events -run "$quick_tests" ./integration/{combination,delivery} >"$events/quick.json" &
+		test_events -p "$packages_at_once" -run "$quick_tests" ./integration/{combination,delivery} ./transport/{kafka,postgres,redis,amqp} >"$events/quick.json" &
 		test_events -p "$packages_at_once" "${packages[@]}" || status=1
 		wait $! || status=1
 		cat "$events/quick.json"
@@ -105,7 +106,7 @@ part_default() {
 
 part_integration() {
 	packages_except "$full_only"
-	read -ra packages < <(printf '%s\n' "${packages[@]}" | grep /consumer/integration/ | xargs)
+	read -ra packages < <(printf '%s\n' "${packages[@]}" | grep -E "$server_packages" | xargs)
 	trade_memory_for_cpu
 	go_test -p "$packages_at_once" -skip "$quick_tests" "${packages[@]}"
 	fault_points
