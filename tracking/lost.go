@@ -37,35 +37,58 @@ func (t *Tracker) FlushOutcomes(ctx context.Context) error {
 // DiscardLost ends the records of a process whose jobs have been ready since before a time, and returns their number.
 // isIdle must report whether neither the queue nor a worker has a job now. It is called after each batch has
 // been listed, because the record of a job in a long transaction is old when it appears.
+//
+// Deprecated: Use [Tracker.MarkLost], which needs no idle queue.
 func (t *Tracker) DiscardLost(ctx context.Context, process string, before time.Time, isIdle func() bool) (discarded int, _ error) {
-	// After an outage, the other hosts need time to write what they have kept.
-	if t.contact.Unbroken(heartbeatInterval) < activeLease {
-		return 0, nil
-	}
 	query := Query{Process: process, State: StateInactive, Ascending: true, Limit: dueBatch}
-	for after := int64(0); ; {
-		found, err := t.store.scan(ctx, query, after)
-		if err != nil || len(found) == 0 || !isIdle() {
-			return discarded, storeError(err)
+	for {
+		page, err := t.List(ctx, query)
+		if err != nil || len(page.Jobs) == 0 || !isIdle() {
+			return discarded, err
 		}
-		now := time.Now()
-		lost := map[string]bool{}
-		err = t.modifyListed(ctx, found, StateInactive, func(e *edit) {
-			if e.Process == process && later(e.UpdatedAt, e.RunAt).Before(before) {
-				e.conclude(core.OutcomeDiscarded, ReasonLost, lostText, now)
-				t.options.touch(e, now)
-				lost[e.key()] = true
-			}
-		})
-		if err != nil {
-			return discarded, storeError(err)
-		}
+		old := slices.DeleteFunc(page.Jobs, func(job Job) bool { return !later(job.UpdatedAt, job.RunAt).Before(before) })
+		lost, err := t.MarkLost(ctx, old)
 		discarded += len(lost)
-		after = found[len(found)-1].Seq
+		if err != nil || page.Next == "" {
+			return discarded, err
+		}
+		query.Cursor = page.Next
 	}
 }
 
-// reopenIfLost takes back DiscardLost.
+// MarkLost ends the records of ready jobs that have left their queue, and returns their ids. It skips a record that has
+// changed since it was read. Hosts call it themselves.
+func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ error) {
+	// After an outage, the other hosts need time to write what they have kept.
+	if t.contact.Unbroken(heartbeatInterval) < activeLease {
+		return nil, nil
+	}
+	for batch := range slices.Chunk(jobs, dueBatch) {
+		var ids []string
+		bySeq := map[int64]Job{}
+		for _, job := range batch {
+			ids = append(ids, job.ID)
+			bySeq[job.Seq] = job
+		}
+		now := time.Now()
+		err := t.store.modify(ctx, distinct(ids), func(n *entry) {
+			for _, e := range n.visibleIn("") {
+				read := bySeq[e.Seq]
+				if e.State == StateInactive && e.Process == read.Process && e.UpdatedAt.Equal(read.UpdatedAt) {
+					e.conclude(core.OutcomeDiscarded, ReasonLost, lostText, now)
+					t.options.touch(e, now)
+					lost = append(lost, e.ID)
+				}
+			}
+		})
+		if err != nil {
+			return nil, storeError(err)
+		}
+	}
+	return distinct(lost), nil
+}
+
+// reopenIfLost takes back MarkLost.
 func (e *edit) reopenIfLost() {
 	if e.State != StateDiscarded || e.Reason != ReasonLost {
 		return

@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
@@ -49,7 +50,7 @@ type environment interface {
 // features are in the order of the consumer command.
 func features(deadLetters host.Feature) []host.Feature {
 	return []host.Feature{
-		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
+		reconcile.Feature, trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
 		waiting.Feature, checkpoint.Feature,
 		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature, outcome.Feature,
 	}

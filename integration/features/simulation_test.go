@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -79,7 +80,7 @@ func (s *simulation) startOnSharedState() {
 	service := s.OpenForTest(sim.Program{
 		Role: host.RoleHost, Registry: s.registry, Config: cfg,
 		Drivers:  map[string]core.Driver{cfg.Process("play").Transport: s.broker.Open()},
-		Features: []host.Feature{trackingfeature.Feature, idempotency.Feature, fleet.Feature},
+		Features: []host.Feature{reconcile.Feature, trackingfeature.Feature, idempotency.Feature, fleet.Feature},
 	})
 	h, err := service.NewHost(cfg.Processes, host.RunOptions{})
 	testenv.Must(s.T, err)

@@ -240,7 +240,7 @@ func DriverAs[T any](s *Service, name, command string) (*config.Process, T, erro
 func (s *Service) KindOf(name string) transport.Transport {
 	endpoint, _ := FindEndpoint(s.Config(), name)
 	kind, _ := s.opts.Transports.Find(endpoint.URL)
-	if driver := s.opts.Drivers[name]; driver != nil {
+	if driver := s.opts.Drivers[name]; driver != nil && kind.Name == "" {
 		kind.Name = path.Base(strings.TrimSuffix(reflect.Indirect(reflect.ValueOf(driver)).Type().PkgPath(), "/embedded"))
 	}
 	return kind

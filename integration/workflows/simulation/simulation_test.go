@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -52,7 +53,7 @@ func simulate(t *testing.T, name, processKeys string, test func(*testing.T, *sim
 		t.Parallel()
 		sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 			sim.SkipToPresent()
-			w.Features = slices.Concat(features, []host.Feature{trackingfeature.Feature, idempotency.Feature, workflow.Feature})
+			w.Features = slices.Concat(features, []host.Feature{reconcile.Feature, trackingfeature.Feature, idempotency.Feature, workflow.Feature})
 			s := &simulation{
 				World: w, keys: cmp.Or(processKeys, "concurrency: 8"),
 				p: w.AddBroker("p", drivertest.Leased()), q: w.AddBroker("q", drivertest.Republishing()),

@@ -106,7 +106,8 @@ func findTransport(s *host.Service, p *config.Process, e entry) string {
 	}
 	var byName, byServer string
 	for _, name := range names {
-		if s.KindOf(name).Name != e.Address.Kind {
+		_, isConfigured := host.FindEndpoint(s.Config(), name)
+		if !isConfigured || s.KindOf(name).Name != e.Address.Kind {
 			continue
 		}
 		if name == e.Address.Transport {

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
@@ -34,6 +35,7 @@ func Features(sql databases.Options) []host.Feature {
 	return []host.Feature{
 		audit.Feature,
 		addresses.Feature,
+		reconcile.Feature,
 		tracking.Feature,
 		unique.Feature,
 		debounce.Feature,

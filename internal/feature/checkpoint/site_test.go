@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -232,7 +233,7 @@ func TestDeadLetterOfAJobThatKeepsCrashingHasItsLastCheckpoint(t *testing.T) {
 // yieldIdempotentJob leaves a job at the broker that has yielded.
 func (s *site) yieldIdempotentJob() {
 	s.Config = strings.Replace(siteConfig, "concurrency: 100", "concurrency: 100, shutdown_timeout: 100ms, idempotency: {ttl: 1h}", 1)
-	s.Features = append(s.Features, idempotency.Feature)
+	s.Features = append(s.Features, reconcile.Feature, idempotency.Feature)
 	s.publish("job", "long", 1000)
 	s.deploy()
 }

@@ -22,7 +22,7 @@ const retryDelay = 100 * time.Millisecond
 // Feature implements the idempotency section of a process.
 func Feature(s *host.Service) (host.Attachment, error) {
 	standIns := newStandIns(s)
-	return host.Attachment{Name: "idempotency", Jobs: standIns.hooks(), Close: standIns.close, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "idempotency", Jobs: standIns.hooks(), Extend: func(p *config.Process) core.Extension {
 		if p.IdempotencyTTL == 0 {
 			return core.Extension{}
 		}
@@ -98,7 +98,7 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: status.JobID}))
 		default:
 			tickets[i].Wait(core.Wait{Reason: "idempotency key in use", Key: claims[i].Key, Retry: retryDelay})
-			k.standIns.noteWait(k.process, tickets[i].Job(), state.Claim{Key: claims[i].Key, Owner: status.Holder})
+			k.standIns.noteWait(ctx, k.process, tickets[i].Job(), state.Claim{Key: claims[i].Key, Owner: status.Holder})
 		}
 	}
 	return err

@@ -12,8 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -25,14 +24,16 @@ const (
 	standInLength = 16
 	// lapsingSuffix marks a stand-in whose lease has been cut short, so that no other host starts that time again.
 	lapsingSuffix = "-lapsing"
-	// reviewInterval is the time between two looks at a queue while a duplicate waits for a stand-in.
-	reviewInterval = 5 * time.Second
 )
 
 // standIn is the owner of a key while its job waits to continue from a checkpoint, so that a duplicate
 // does not start the work again. No job runs as this owner: the first that takes the lease from it wins.
 func standIn(job *core.Job) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", job.Attempt, job.Checkpoint().Saves, job.ID))
+	return standInOf(reconcile.Message{ID: job.ID, Attempt: job.Attempt, Saves: job.Checkpoint().Saves})
+}
+
+func standInOf(m reconcile.Message) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", m.Attempt, m.Saves, m.ID))
 	return hex.EncodeToString(sum[:])[:standInLength]
 }
 
@@ -43,119 +44,86 @@ func (k *keys) standInClaims(job *core.Job) []state.Claim {
 	return []state.Claim{{Key: key, Owner: owner}, {Key: key, Owner: owner + lapsingSuffix}}
 }
 
-// standIns ends the leases of stand-ins whose jobs are gone. Once a queue has no backlog in which such a job could
-// be, the job has state.LeaseTime left to take its key. The goroutine runs only while a duplicate waits.
+// standIns ends the leases of stand-ins whose jobs are gone. It asks the reconciler only while a duplicate waits.
 type standIns struct {
-	service *host.Service
-	running context.Context
-	stop    context.CancelFunc
-	loops   sync.WaitGroup
+	service    *host.Service
+	reconciler *reconcile.Reconciler
 
-	mu        sync.Mutex
-	waits     map[standInWait]struct{}
-	isLooping bool
+	mu sync.Mutex
+	// waits has the time at which a duplicate last asked for each lease.
+	waits map[standInWait]time.Time
 }
 
-// standInWait is a job that has found its key leased to a stand-in.
+// standInWait is a key that a job has found leased to a stand-in.
 type standInWait struct {
 	process string
 	lease   state.Claim
-	// hasProgress means that the job has a checkpoint too. It may be the stand-in's own job, which a crash has
-	// brought back with an earlier checkpoint, so a backlog is no reason to wait.
-	hasProgress bool
 }
 
 func newStandIns(service *host.Service) *standIns {
-	s := &standIns{service: service, waits: map[standInWait]struct{}{}}
-	s.running, s.stop = context.WithCancel(context.Background())
+	s := &standIns{service: service, waits: map[standInWait]time.Time{}}
+	s.reconciler = reconcile.Join(service, reconcile.Asker{Processes: s.processes, Overdue: s.awaited, Act: s.act, IsLocal: true})
 	return s
 }
 
-func (s *standIns) close(context.Context) error {
-	s.mu.Lock()
-	s.stop()
-	s.mu.Unlock()
-	s.loops.Wait()
-	return nil
-}
-
 // noteWait has the lease for which a job waits reviewed, if it is that of a stand-in.
-func (s *standIns) noteWait(process string, job *core.Job, lease state.Claim) {
+func (s *standIns) noteWait(ctx context.Context, process string, job *core.Job, lease state.Claim) {
 	if len(lease.Owner) != standInLength {
+		return
+	}
+	// A job with a checkpoint may be the stand-in's own, which a crash has brought back with an earlier one.
+	if job.Checkpoint().Saves > 0 {
+		s.cutShort(ctx, lease)
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waits[standInWait{process: process, lease: lease, hasProgress: job.Checkpoint().Saves > 0}] = struct{}{}
-	if !s.isLooping && s.running.Err() == nil {
-		s.isLooping = true
-		s.loops.Go(s.loop)
-	}
+	s.waits[standInWait{process: process, lease: lease}] = time.Now()
+	s.reconciler.Wake()
 }
 
-func (s *standIns) loop() {
-	for {
-		waits := s.takeWaits()
-		if len(waits) == 0 {
-			return
-		}
-		s.review(waits)
-		if !wait.Sleep(s.running, reviewInterval) {
-			return
-		}
-	}
-}
-
-func (s *standIns) takeWaits() []standInWait {
+func (s *standIns) processes(context.Context) (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	waits := slices.Collect(maps.Keys(s.waits))
-	clear(s.waits)
-	s.isLooping = len(waits) > 0
-	return waits
-}
-
-// review cuts leases short. After an error the jobs still wait, so they are noted again.
-func (s *standIns) review(waits []standInWait) {
-	ctx, cancel := context.WithTimeout(s.running, 2*reviewInterval)
-	defer cancel()
-	backlogs := map[string]bool{}
-	var lapsing []state.Claim
-	for _, w := range waits {
-		_, isKnown := backlogs[w.process]
-		if !isKnown {
-			backlogs[w.process] = s.mayHaveBacklog(ctx, w.process)
-		}
-		if w.hasProgress || !backlogs[w.process] {
-			lapsing = append(lapsing, state.Claim{Key: w.lease.Key, From: w.lease.Owner, Owner: w.lease.Owner + lapsingSuffix})
+	maps.DeleteFunc(s.waits, func(_ standInWait, asked time.Time) bool { return time.Since(asked) > state.LeaseTime })
+	for w := range s.waits {
+		if !slices.Contains(names, w.process) {
+			names = append(names, w.process)
 		}
 	}
+	return names
+}
+
+func (s *standIns) awaited(_ context.Context, process string, _ time.Time, _ int) (jobs []reconcile.Job) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for w := range s.waits {
+		if w.process == process {
+			isOwner := func(m reconcile.Message) bool { return m.Saves > 0 && standInOf(m) == w.lease.Owner }
+			jobs = append(jobs, reconcile.Job{Matches: isOwner, Value: w.lease})
+		}
+	}
+	return jobs
+}
+
+// act also repairs without a verdict, because the waiting duplicate keeps its queue from being idle. That is safe
+// without a backlog: a job that is present then takes its key in time.
+func (s *standIns) act(ctx context.Context, survey *reconcile.Survey, jobs []reconcile.Job) {
+	for _, job := range jobs {
+		verdict := survey.Verdict(job)
+		wouldHaveArrived := verdict == reconcile.Unknown && survey.HadNoBacklog()
+		if verdict == reconcile.Gone || wouldHaveArrived {
+			s.cutShort(ctx, job.Value.(state.Claim))
+		}
+	}
+}
+
+// cutShort leaves the job of a stand-in state.LeaseTime to take its key. After an error, the duplicate asks again.
+func (s *standIns) cutShort(ctx context.Context, lease state.Claim) {
 	store, err := s.service.State()
 	if err == nil {
-		_ = store.Transfer(ctx, state.LeaseTime, lapsing...)
+		_ = store.Transfer(ctx, state.LeaseTime, state.Claim{Key: lease.Key, From: lease.Owner, Owner: lease.Owner + lapsingSuffix})
 	}
-}
-
-// mayHaveBacklog reports whether a queue may have ready jobs that no worker has fetched.
-func (s *standIns) mayHaveBacklog(ctx context.Context, name string) bool {
-	stats, err := s.service.Inspect(ctx, name)
-	if err != nil {
-		return !errors.Is(err, host.ErrNoCounts)
-	}
-	process := s.service.Config().Process(name)
-	if stats.Ready == nil || process == nil {
-		return false
-	}
-	unfetched := *stats.Ready
-	if process.Traits.ReadyIncludesInFlight && stats.InFlight == nil {
-		workers, _ := fleet.ReadWorkers(ctx, s.service)
-		for _, worker := range workers {
-			if worker.Process == name {
-				unfetched -= int64(worker.Held)
-			}
-		}
-	}
-	return unfetched > 0
 }
 
 func (s *standIns) hooks() host.JobHooks {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/addressbook"
@@ -50,17 +51,12 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	addressbook.Set(tracker, addresses)
 	a.Value = tracker
 	a.Run = func(ctx context.Context) error {
-		var err error
 		if cfg.Store != nil {
-			err = verifyGivenStore(ctx, tracker)
-		} else {
-			err = s.VerifyTables(ctx, startup, cfg.Transport, pgsql.Tracking)
+			return verifyGivenStore(ctx, tracker)
 		}
-		if err == nil {
-			discardLostJobs(ctx, s, tracker)
-		}
-		return err
+		return s.VerifyTables(ctx, startup, cfg.Transport, pgsql.Tracking)
 	}
+	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.asker())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
 	a.Extend = func(p *config.Process) core.Extension {
 		return addresses.viewFor(tracker, p).ExtensionWith(p.Name, outagePolicy(s, tracker, p))

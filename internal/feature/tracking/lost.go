@@ -2,66 +2,124 @@ package tracking
 
 import (
 	"context"
+	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/idle"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/shared/addressbook"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 const (
-	// lostInterval is the time between two looks for records whose jobs are gone.
-	lostInterval = 15 * time.Second
-	// arrivalGrace is the time for a job that is due to reach its queue, and for clocks that differ.
-	arrivalGrace = 15 * time.Second
+	// LostShownFor is how long a job that was discarded as lost is a problem.
+	LostShownFor = 15 * time.Minute
+	// suspectShownFor outlasts the time between two surveys.
+	suspectShownFor = 3 * time.Minute
+	// maxShown bounds the jobs that a report names.
+	maxShown = 10
+	// maxPageBytes bounds the payloads that are read with one page of records.
+	maxPageBytes = 4 << 20
 )
 
-// discardLostJobs ends the records that stay ready while their queue is idle, until ctx ends. The next round repeats
-// whatever has failed.
-func discardLostJobs(ctx context.Context, s *host.Service, tracker *tracking.Tracker) {
-	observer := idle.NewObserver(s)
-	for wait.Sleep(ctx, lostInterval) {
-		round, cancel := context.WithTimeout(ctx, lostInterval)
-		for process, seen := range observer.Observe(round, starvedProcesses(round, s, tracker)) {
-			// Older evidence says nothing about the jobs that have been moved here since.
-			if time.Since(seen.IdleAt) >= 2*lostInterval {
-				continue
-			}
-			n, _ := tracker.DiscardLost(round, process, seen.IdleAt.Add(-arrivalGrace), func() bool { return hasNoJob(round, s, process) })
-			if n > 0 {
-				s.Logger().Warn("tracking.jobs_lost", "process", process, "jobs", n, "detail", "they have left their queue without a recorded outcome")
-			}
-		}
-		cancel()
-	}
+// readyRecords hands the records that stay ready to the reconciler, and ends those whose jobs are gone.
+type readyRecords struct {
+	service *host.Service
+	tracker *tracking.Tracker
 }
 
-// starvedProcesses returns the processes of this host that hold no job, although records say that some are ready.
-func starvedProcesses(ctx context.Context, s *host.Service, tracker *tracking.Tracker) (names []string) {
-	hasReady := func(process string) bool {
-		page, err := tracker.List(ctx, tracking.Query{Process: process, State: tracking.StateInactive, Limit: 1})
-		return err == nil && len(page.Jobs) > 0
+func (r readyRecords) asker() reconcile.Asker {
+	return reconcile.Asker{Processes: r.processes, Overdue: r.overdue, Act: r.act}
+}
+
+func (r readyRecords) processes(ctx context.Context) (names []string) {
+	hasOld := func(process string) bool {
+		page, _ := r.tracker.List(ctx, tracking.Query{Process: process, State: tracking.StateInactive, Ascending: true, Limit: 1})
+		return len(page.Jobs) > 0 && time.Since(page.Jobs[0].CreatedAt).Abs() > reconcile.Interval
 	}
-	// One call answers for all processes of an idle host.
-	if !hasReady("") {
+	// One call answers for all processes of a host that keeps up.
+	if !hasOld("") {
 		return nil
 	}
-	for _, status := range s.Host().Manager().Status() {
-		if status.Ready && status.Held == 0 && hasReady(status.Name) {
-			names = append(names, status.Name)
+	for _, running := range r.service.Host().Manager().Status() {
+		if hasOld(running.Name) {
+			names = append(names, running.Name)
 		}
 	}
 	return names
 }
 
-// hasNoJob uses the counts in which a delayed message without a delayed record is ready. That can be the retry of a
-// job whose failure was not recorded.
-func hasNoJob(ctx context.Context, s *host.Service, process string) bool {
-	stats, err := s.Inspect(ctx, process)
-	if err != nil || s.Recount(ctx, process, &stats) == nil {
-		return false
+func (r readyRecords) overdue(ctx context.Context, process string, before time.Time, limit int) (jobs []reconcile.Job) {
+	query := tracking.Query{Process: process, State: tracking.StateInactive, Ascending: true, MaxBytes: maxPageBytes}
+	for limit > 0 {
+		query.Limit = min(limit, tracking.MaxPageSize)
+		page, err := r.tracker.List(ctx, query)
+		for _, record := range page.Jobs {
+			job := jobOf(record)
+			if job.Due.Before(before) {
+				jobs = append(jobs, job)
+			}
+		}
+		if err != nil || page.Next == "" {
+			break
+		}
+		limit -= query.Limit
+		query.Cursor = page.Next
 	}
-	isHeld := stats.InFlight != nil && *stats.InFlight > 0
-	return stats.Ready != nil && *stats.Ready == 0 && !isHeld
+	return jobs
+}
+
+// jobOf keeps no payload in memory.
+func jobOf(record tracking.Job) reconcile.Job {
+	return reconcile.Job{
+		ID:      record.ID,
+		Address: new(address.Parse(addressbook.AddressOf(record))),
+		Due:     slices.MaxFunc([]time.Time{record.UpdatedAt, record.RunAt}, time.Time.Compare),
+		Value:   tracking.Job{ID: record.ID, Seq: record.Seq, Process: record.Process, UpdatedAt: record.UpdatedAt},
+	}
+}
+
+func (r readyRecords) act(ctx context.Context, survey *reconcile.Survey, jobs []reconcile.Job) {
+	var gone []tracking.Job
+	var suspects []string
+	for _, job := range jobs {
+		if survey.Verdict(job) == reconcile.Gone {
+			gone = append(gone, job.Value.(tracking.Job))
+		} else if survey.IsSuspect(job) {
+			suspects = append(suspects, job.ID)
+		}
+	}
+	lost, _ := r.tracker.MarkLost(ctx, gone)
+	if len(lost) > 0 {
+		r.service.Logger().Warn("tracking.jobs_lost", "process", survey.Process, "jobs", len(lost), "detail", "they have left their queue without a recorded outcome")
+	}
+	r.report(ctx, survey.Process, "gone", lost, LostShownFor)
+	r.report(ctx, survey.Process, "unknown", suspects, suspectShownFor)
+}
+
+// Missing names some jobs of a process that the reconciler has not found.
+type Missing struct {
+	Process string   `json:"process"`
+	IDs     []string `json:"ids"`
+}
+
+func missingTopic() state.Topic { return state.Topic{Kind: "missing", Name: "jobs"} }
+
+func (r readyRecords) report(ctx context.Context, process, verdict string, ids []string, lifetime time.Duration) {
+	store, _, err := r.service.FleetStore()
+	if err == nil && len(ids) > 0 {
+		shown := Missing{Process: process, IDs: ids[:min(len(ids), maxShown)]}
+		_ = store.WriteReport(ctx, missingTopic(), verdict+":"+process, lifetime, shown) // The store logs its errors.
+	}
+}
+
+// ReadMissing returns the hosts' latest verdicts. Its error is that of host.Service.FleetStore if they share none.
+func ReadMissing(ctx context.Context, s *host.Service) ([]state.Report[Missing], error) {
+	store, _, err := s.FleetStore()
+	if err != nil {
+		return nil, err
+	}
+	return state.ReadReports[Missing](ctx, store, missingTopic())
 }

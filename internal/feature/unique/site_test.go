@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -32,7 +33,7 @@ processes: {p: {transport: broker, queue: p}, q: {transport: broker, queue: q}}
 func onSite(t *testing.T, test func(*testing.T, *site)) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T, w *sim.World) {
-		w.Config, w.Features = siteConfig, []host.Feature{fleet.Feature, Feature}
+		w.Config, w.Features = siteConfig, []host.Feature{reconcile.Feature, fleet.Feature, Feature}
 		s := &site{World: w, broker: w.AddBroker("broker", drivertest.Republishing())}
 		s.connect()
 		test(t, s)
@@ -74,7 +75,7 @@ func TestKeyOfAJobThatHasVanishedIsFreedOnceItsQueueIsIdle(t *testing.T) {
 		s.broker.Purge("p", 0)
 		s.publish("k", "finished", ErrDuplicate)
 		s.work()
-		sim.Advance(pollInterval + 3*idleGrace)
+		sim.Advance(25 * time.Second)
 		if s.Log.Count("unique.freed", "keys=1") != 1 {
 			t.Errorf("the log is:\n%s", &s.Log)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/duplicate"
@@ -33,7 +34,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	}
 	var warn sync.Once
 	w := newWatcher(s)
-	a := host.FollowConfig(s, "unique", func(cfg *config.Config) bool { return cfg.State != nil }, w.run)
+	reconcile.Join(s, w.asker())
+	a := host.Attachment{Name: "unique"}
 	a.Value = w
 	a.Jobs = host.JobHooks{Removed: w.removed, Moved: w.moved}
 	a.Close = w.close

@@ -6,29 +6,23 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/idle"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
 const (
-	// pollInterval applies while no watched job is due.
-	pollInterval = 10 * time.Second
-	// idleGrace is the time for a job that is due to reach its queue.
-	idleGrace = 5 * time.Second
-	// watchedFor bounds how long after its due time a key is watched, if its queue is never idle.
-	watchedFor = 7 * 24 * time.Hour
+	// retryInterval is the time between two tries to write pending changes.
+	retryInterval = 10 * time.Second
 	// maxPending bounds the changes that wait through an outage.
 	maxPending = 20_000
-	freeBatch  = 250
 )
 
 // watcher frees the keys of jobs that have left their queue without a worker that would do so.
 type watcher struct {
 	service *host.Service
-	used    chan struct{} // capacity 1; wakes an idle run
+	// expiredAt belongs to the loop of the reconciler.
+	expiredAt time.Time
 
 	mu          sync.Mutex
 	store       store    // nil until the first use
@@ -36,7 +30,7 @@ type watcher struct {
 	stopRetries func()   // nil until the first failure or close
 }
 
-func newWatcher(s *host.Service) *watcher { return &watcher{service: s, used: make(chan struct{}, 1)} }
+func newWatcher(s *host.Service) *watcher { return &watcher{service: s} }
 
 // open returns a store with its own health, since an account may use keys without being able to list them.
 func (w *watcher) open() (store, error) {
@@ -62,7 +56,6 @@ func (w *watcher) apply(ctx context.Context, changes ...change) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	notify.Wake(w.used)
 	err := w.write(ctx, changes)
 	if err != nil {
 		w.mu.Lock()
@@ -81,7 +74,6 @@ func (w *watcher) list(ctx context.Context, changes ...change) error {
 	if err != nil {
 		return err
 	}
-	notify.Wake(w.used)
 	err = applyByProcess(ctx, st, changes)
 	if state.IsDenied(err) {
 		return nil
@@ -94,7 +86,7 @@ func (w *watcher) list(ctx context.Context, changes ...change) error {
 func (w *watcher) startRetriesLocked() {
 	if w.stopRetries == nil {
 		ctx := context.Background()
-		w.stopRetries = wait.Every(ctx, pollInterval, func() { _ = w.apply(ctx) }) // the store logs its outage
+		w.stopRetries = wait.Every(ctx, retryInterval, func() { _ = w.apply(ctx) }) // the store logs its outage
 	}
 }
 
@@ -133,62 +125,6 @@ func applyByProcess(ctx context.Context, st store, changes []change) error {
 		}
 	}
 	return nil
-}
-
-// run frees keys while a host runs. The stores log their errors, and the next round repeats the work.
-func (w *watcher) run(ctx context.Context, hasState bool) error {
-	if !hasState {
-		return nil
-	}
-	shared, err := w.service.State()
-	if err != nil {
-		return nil //nolint:nilerr // publishing reports it
-	}
-	quiet := storeOn(shared.Quiet())
-	observer := idle.NewObserver(w.service)
-	// If the store is in memory, no other program can take a key, so there is no work before the first use.
-	if w.service.StateConfig().State.Transport == "" {
-		notify.Wait(ctx, w.used)
-	}
-	for pause := pollInterval; wait.Sleep(ctx, pause); {
-		processes, _ := quiet.processes(ctx)
-		pause = pollInterval
-		if len(processes) > 0 {
-			pause = idle.Interval
-		}
-		for process, seen := range observer.Observe(ctx, processes) {
-			w.free(ctx, shared, quiet, process, seen.IdleAt)
-		}
-	}
-	return nil
-}
-
-// free frees the keys whose jobs were due before their queue was idle. It only stops watching those
-// that are older than watchedFor.
-func (w *watcher) free(ctx context.Context, shared *state.Store, st store, process string, idleAt time.Time) {
-	freed, example := 0, ""
-	for more := true; more; {
-		isGone := time.Since(idleAt) < watchedFor
-		age := watchedFor
-		if isGone {
-			age = time.Since(idleAt) + idleGrace
-		}
-		claims, err := st.overdue(ctx, process, age, freeBatch)
-		if err == nil && isGone {
-			var lost []state.Claim
-			lost, err = shared.FreeDone(ctx, claims...)
-			if len(lost) > 0 {
-				freed, example = freed+len(lost), lost[0].JobID
-			}
-		}
-		if err == nil && len(claims) > 0 {
-			err = st.apply(ctx, process, removals(process, claims, isGone))
-		}
-		more = err == nil && len(claims) == freeBatch
-	}
-	if freed > 0 {
-		w.service.Logger().Warn("unique.freed", "process", process, "keys", freed, "jobId", example, "detail", "no worker or queue has their jobs")
-	}
 }
 
 func removals(process string, claims []state.Claim, freed bool) (changes []change) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,7 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/idle"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/feature/workflow/redisstore"
 	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
@@ -52,7 +53,11 @@ type Workflows struct {
 	warnings *warn.Log
 	runs     runs
 	early    earlyAdmissions
-	starts   idle.Starts
+
+	reconciler *reconcile.Reconciler
+	watched    atomic.Pointer[[]string]
+	// workersReportedAt belongs to the poller.
+	workersReportedAt time.Time
 }
 
 // Feature runs the steps of workflows in every process, and makes Of work.
@@ -63,6 +68,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		failedAt: map[string]time.Time{}, confirmed: map[string][]model.JobRef{}, dead: map[string]deadSteps{},
 	}
 	w.ctx, w.stop = context.WithCancel(context.Background())
+	w.watched.Store(new([]string))
+	w.reconciler = reconcile.Join(s, w.asker())
 	if tracker, ok := host.Lookup[*tracking.Tracker](s); ok {
 		w.tracker = tracker
 		tracker.OnCancel(w.recordCancelled)
@@ -75,7 +82,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(w.metrics.collect))}
 	a.Extend = func(p *config.Process) core.Extension {
 		steps := stage{Workflows: w, process: p.Name, idempotencyTTL: p.IdempotencyTTL}
-		return core.Extension{Stage: steps.hooks(), Middleware: w.middleware, Listener: w.starts.Listener(p.Name)}
+		return core.Extension{Stage: steps.hooks(), Middleware: w.middleware}
 	}
 	return a, nil
 }

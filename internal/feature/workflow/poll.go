@@ -2,7 +2,6 @@ package workflow
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -26,10 +25,6 @@ func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 	if err != nil {
 		return nil //nolint:nilerr // submitting and running steps report it
 	}
-	var reporting sync.WaitGroup
-	defer reporting.Wait()
-	watched := make(chan []string, 1)
-	reporting.Go(func() { w.reportQueues(ctx, st, watched) })
 
 	// An account that lacks the permissions must not log errors until it uses workflows.
 	quiet, inMemory := st.Quietly(), w.service.StateConfig().State.Transport == ""
@@ -46,11 +41,12 @@ func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 		changed := w.changed
 		switch {
 		case a != nil:
-			offer(watched, a.Watched)
+			w.watchQueues(ctx, st, a.Watched)
 			timer, changed = time.After(w.maintain(ctx, st, a)), nil
 		case inUse:
 			timer, changed = time.After(pollInterval), nil
 		default:
+			w.watchQueues(ctx, st, nil)
 			w.metrics.latest.Store(nil)
 			if !inMemory { // otherwise only this program can store a workflow
 				timer = time.After(idlePollInterval)
@@ -64,15 +60,6 @@ func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 		}
 	}
 	return nil
-}
-
-// offer replaces the value in a channel of capacity 1 that has one sender.
-func offer[T any](c chan T, value T) {
-	select {
-	case <-c:
-	default:
-	}
-	c <- value
 }
 
 // maintain works through an agenda, and returns the time until the next poll. The store logs its

@@ -9,8 +9,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/errtext"
-	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/idle"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 )
 
@@ -22,28 +22,35 @@ const (
 	deadSearchLifetime = 3 * time.Second
 )
 
-// reportQueues tells the store what this host sees of the processes that reconciliation watches.
-func (w *Workflows) reportQueues(ctx context.Context, st model.Store, watched <-chan []string) {
-	observer := idle.NewObserver(w.service)
-	observer.Starts = &w.starts
-	for {
-		var processes []string
-		select {
-		case processes = <-watched:
-		case <-ctx.Done():
-			return
-		}
-		var reports []model.QueueReport
-		for process, seen := range observer.Observe(ctx, processes) {
-			// For a step, a queue that has only later jobs is as good as empty.
-			emptyAt := model.Later(seen.EmptyAt, seen.PassedAt)
-			reports = append(reports, model.QueueReport{Process: process, HasWorker: seen.HasWorker, IdleAt: seen.IdleAt, EmptyAt: emptyAt})
-		}
-		if len(reports) > 0 {
-			_ = st.Report(ctx, reports) // the store logs it
-			wait.Sleep(ctx, idle.Interval)
-		}
+// asker has no list of jobs, because the store compares the due times of its steps with those of a report.
+func (w *Workflows) asker() reconcile.Asker {
+	return reconcile.Asker{
+		Processes: func(context.Context) []string { return *w.watched.Load() },
+		Act: func(ctx context.Context, survey *reconcile.Survey, _ []reconcile.Job) {
+			st, err := w.open()
+			if err == nil {
+				report := model.QueueReport{Process: survey.Process, IdleAt: survey.GoneBefore(IsStepID), EmptyAt: survey.PassedAt()}
+				_ = st.Report(ctx, []model.QueueReport{report}) // The store logs its errors.
+			}
+		},
 	}
+}
+
+// watchQueues hands the processes that due steps wait for to the reconciler, and tells the store which of them have a worker.
+func (w *Workflows) watchQueues(ctx context.Context, st model.Store, names []string) {
+	w.watched.Store(&names)
+	if len(names) == 0 || time.Since(w.workersReportedAt) < reconcile.Interval {
+		return
+	}
+	w.workersReportedAt = time.Now()
+	w.reconciler.Wake()
+	workers, _ := fleet.ReadWorkers(ctx, w.service)
+	var reports []model.QueueReport
+	for _, name := range names {
+		hasWorker := slices.ContainsFunc(workers, func(worker fleet.Worker) bool { return worker.Process == name })
+		reports = append(reports, model.QueueReport{Process: name, HasWorker: hasWorker})
+	}
+	_ = st.Report(ctx, reports) // The store logs its errors.
 }
 
 // deadSteps are the steps among the dead letters of a process.

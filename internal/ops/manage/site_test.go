@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -44,7 +45,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 		keepLetters := func(*host.Service) (host.Attachment, error) {
 			return host.Attachment{DeadLetters: func(*config.Process) (host.DeadLetterStore, error) { return s.letters, nil }}, nil
 		}
-		w.Features = []host.Feature{trackingfeature.Feature, keepLetters}
+		w.Features = []host.Feature{reconcile.Feature, trackingfeature.Feature, keepLetters}
 		w.Config = "tracking: {store: memory}\ntransports: {broker: {url: 'memory://broker'}}\n" +
 			"processes:\n  p: {transport: broker, queue: q, retry: {type: fixed, base_delay: 1m}}\n"
 		s.client = w.OpenForTest(sim.Program{Role: host.RoleClient})

@@ -43,7 +43,7 @@ func workflowMutants() []mutant {
 			old: "return current and current ~= owner", new: "return false",
 		},
 		{
-			bug: "workflow: a backlog counts as a loss", file: "internal/feature/idle/idle.go", pkg: simulation, test: "TestWaitingIsNoLoss",
+			bug: "workflow: a backlog counts as a loss", file: "internal/feature/reconcile/estimate.go", pkg: simulation, test: "TestWaitingIsNoLoss",
 			old: "stats.Ready == nil || *stats.Ready > 0", new: "stats.Ready == nil",
 		},
 		{

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
@@ -46,4 +48,19 @@ func (d Driver) Drain(_ context.Context, b core.Binding, limit int, store func([
 		room -= len(batch)
 	}
 	return nil
+}
+
+// Search implements transport.Searcher for a broker with keyed queues, which stands for Redis or PostgreSQL.
+func (d Driver) Search(_ context.Context, b core.Binding, visit func(transport.StoredJob) error) (err error) {
+	if !d.broker.Capabilities().Keyed {
+		return errors.ErrUnsupported
+	}
+	held := d.broker.Held(b.Queue)
+	for _, body := range slices.Concat(held.Ready, held.InFlight) {
+		err = cmp.Or(err, visit(transport.StoredJob{Body: body}))
+	}
+	for _, body := range held.Delayed {
+		err = cmp.Or(err, visit(transport.StoredJob{Body: body, Due: time.Now().Add(time.Second)}))
+	}
+	return err
 }

@@ -1,4 +1,4 @@
-package idle
+package reconcile
 
 import (
 	"sync"
@@ -8,20 +8,20 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// Starts remembers when the job was due that each process has started last in this program. The zero
+// starts remembers when the job was due that each process has started last in this program. The zero
 // value is ready for use.
-type Starts struct {
+type starts struct {
 	// byProcess maps a name to an *atomic.Int64 with Unix milliseconds.
 	byProcess sync.Map
 }
 
-func (s *Starts) of(process string) *atomic.Int64 {
+func (s *starts) of(process string) *atomic.Int64 {
 	due, _ := s.byProcess.LoadOrStore(process, new(atomic.Int64))
 	return due.(*atomic.Int64)
 }
 
-// Listener is for the engine of a process.
-func (s *Starts) Listener(process string) core.Listener {
+// listener is for the engine of a process.
+func (s *starts) listener(process string) core.Listener {
 	due := s.of(process)
 	return func(ev *core.Event) {
 		if ev.Kind == core.EventStarted && ev.Wait > 0 {
@@ -31,7 +31,7 @@ func (s *Starts) Listener(process string) core.Listener {
 }
 
 // lastDue returns the zero time if no job with a known due time has started.
-func (s *Starts) lastDue(process string) time.Time {
+func (s *starts) lastDue(process string) time.Time {
 	millis := s.of(process).Load()
 	if millis == 0 {
 		return time.Time{}

@@ -1,4 +1,4 @@
-package idle
+package reconcile
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ func TestEvidenceNeedsEveryPlaceOfAJobToBeSeen(t *testing.T) {
 		"a backlog":                              {core.QueueStats{Ready: one, Delayed: none, InFlight: none}, all, false, false},
 		"a broker that cannot count":             {core.QueueStats{}, all, false, false},
 		"a job in flight":                        {core.QueueStats{Ready: none, Delayed: none, InFlight: one}, all, true, false},
-		"a job that only its host reports":       {rabbit, workers{seesAll: true, busy: true}, true, false},
+		"a job that only its host reports":       {rabbit, workers{seesAll: true, held: 1}, true, false},
 		"delayed jobs and a worker":              {withDelayed, all, true, true},
 		"delayed jobs that no worker would move": {withDelayed, workers{seesAll: true}, false, false},
 		"delayed jobs and an old worker":         {withDelayed, workers{seesAll: true, fetching: true, outdated: true}, false, false},

@@ -1,0 +1,106 @@
+package reconcile
+
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// This file judges a queue by its counts. They are not read at one instant and some are seconds old, so only two
+// looks together are evidence. A backlog is none, and neither is a pause, since a paused queue keeps its jobs.
+
+// shortBacklog is the most ready jobs that a guess may take for overtaken.
+const shortBacklog = 1000
+
+// roster has the workers of all processes.
+type roster struct {
+	workers []fleet.Worker
+	seesAll bool
+	// currentID is the AddressID of the surveyed process in this host's config.
+	currentID string
+}
+
+// workers describes those that may hold the jobs of a queue.
+type workers struct {
+	isPrevious    bool // the queue is at a previous address
+	seesAll       bool // the other fields cover all hosts, and not only this one
+	fetching      bool
+	held, running int64
+	outdated      bool // one of them is of a release that does not tell features when its retries are due
+}
+
+func (r roster) at(s *host.Service, queue *config.Process, isPrevious bool) workers {
+	w := workers{seesAll: r.seesAll, isPrevious: isPrevious}
+	id := s.AddressID(queue)
+	for _, other := range r.workers {
+		isNamesake := other.Process == queue.Name
+		hasSameNames := other.Transport == queue.Transport && other.Queue == queue.Queue
+		isElsewhere := other.AddressID != "" && other.AddressID != id
+		isOtherSubscriber := isElsewhere && !isNamesake && queue.Traits.BacklogPerProcess
+		hasMovedOn := isPrevious && other.AddressID == r.currentID
+		isRelated := isNamesake || hasSameNames || other.AddressID == id
+		if !isRelated || isOtherSubscriber || hasMovedOn {
+			continue
+		}
+		isHere := hasSameNames || other.AddressID == id
+		w.fetching = w.fetching || (other.Fetching && isHere)
+		w.held += int64(other.Held)
+		w.running += int64(other.Running)
+		w.outdated = w.outdated || other.Outdated
+	}
+	return w
+}
+
+// headDue returns when the oldest ready job became due, now if there is none, or the zero time if that is unknown.
+func (r *Reconciler) headDue(queue *config.Process, stats core.QueueStats, w workers, now time.Time) time.Time {
+	switch {
+	case isEmpty(stats, w):
+		return now
+	case !w.fetching || w.outdated:
+		return time.Time{}
+	case stats.OldestSeconds != nil:
+		return now.Add(-time.Duration(*stats.OldestSeconds * float64(time.Second)))
+	}
+	// A job that has started may have overtaken others. That guess is made only where an error costs little.
+	isOneLine := queue.Priority != core.PriorityLevels && stats.Keys == nil && stats.Lag == nil
+	isShort := stats.Ready != nil && *stats.Ready <= shortBacklog
+	if w.isPrevious || (!isOneLine && !isShort) {
+		return time.Time{}
+	}
+	return r.starts.lastDue(queue.Name)
+}
+
+// hasBacklog reports whether a queue has ready jobs that no worker has fetched.
+func hasBacklog(queue *config.Process, stats core.QueueStats, w workers) bool {
+	unfetched := valueOf(stats.Ready)
+	if queue.Traits.ReadyIncludesInFlight && stats.InFlight == nil {
+		unfetched -= w.held
+	}
+	return unfetched > 0
+}
+
+// isEmpty reports whether no job is ready. A job that is due stays among the delayed ones until a
+// worker moves it, so delayed jobs leave doubt unless one is fetching.
+func isEmpty(stats core.QueueStats, w workers) bool {
+	if stats.Ready == nil || *stats.Ready > 0 {
+		return false
+	}
+	hasNoDelayed := stats.Delayed != nil && *stats.Delayed == 0
+	return hasNoDelayed || (w.fetching && !w.outdated)
+}
+
+// isIdle reports whether no worker holds a job of an empty queue. That takes either the reports of
+// all hosts, or a broker that counts the jobs of all hosts.
+func isIdle(stats core.QueueStats, w workers) bool {
+	hasInFlight := stats.InFlight != nil && *stats.InFlight > 0
+	if w.held > 0 || hasInFlight {
+		return false
+	}
+	countsAllInFlight := stats.InFlight != nil && !stats.InFlightIsLocal
+	countsAll := countsAllInFlight || stats.Lag != nil
+	hasNoDelayed := stats.Delayed != nil && *stats.Delayed == 0
+	return w.seesAll || (countsAll && hasNoDelayed)
+}
