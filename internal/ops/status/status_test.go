@@ -19,7 +19,7 @@ import (
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
-const needsState = "? host_lost process_failing no_worker paused slots_busy jobs_dead jobs_failing workflows_stalled workflows_failed " +
+const needsState = "? host_lost process_failing no_worker previous_address paused slots_busy jobs_dead jobs_failing workflows_stalled workflows_failed " +
 	"schedule_overdue schedule_failing ticks_dropped config_differs"
 
 func TestQueueWithJobsNeedsAWorker(t *testing.T) {
