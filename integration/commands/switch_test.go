@@ -130,7 +130,7 @@ func finishLastingJobs(l *e2e.Lab, p e2e.Producer, queue, workflowID string) {
 	l.Expect("dlq ls", 0, "the script says FAIL")
 	delayed := strings.Join(l.Contents(queue).Delayed, " ")
 	for _, id := range []string{"delayed", "retrying"} {
-		if strings.Count(delayed, `"jobId":"`+id+`"`) != 1 {
+		if strings.Count(delayed, id) != 1 {
 			t.Errorf("%s has not returned exactly once: %s", id, delayed)
 		}
 		testenv.Must(t, p.API.Reschedule(t.Context(), id, time.Now()))
@@ -279,7 +279,7 @@ func TestAJobThatVanishesFromABusyQueueIsLost(t *testing.T) {
 		p.Publish("popped", "{}", consumer.UniqueUntilFinished("key"))
 		stranger := e2e.NewPlay(t, b, "1")
 		stranger.Extend("ordering: key")
-		stranger.Expect("empty --yes", 0)
+		stranger.Expect("empty --process=play --yes", 0)
 		p.PublishMany("ordered", 200, consumer.Key("account"))
 		p.PublishMany("limited", 400)
 		began := time.Now()
