@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
@@ -33,6 +34,8 @@ import (
 
 // environment is the brokers, stores and hosts that a scenario runs on.
 type environment interface {
+	// configure sets the config of the programs that start afterwards.
+	configure(settings)
 	// openClient passes the broker's driver through wrap.
 	openClient(wrap func(core.Driver) core.Driver) *host.Service
 	// relay sends a job through the outbox and waits until its row is gone.
@@ -50,7 +53,8 @@ type environment interface {
 // features are in the order of the consumer command.
 func features(deadLetters host.Feature) []host.Feature {
 	return []host.Feature{
-		reconcile.Feature, trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
+		addresses.Feature, reconcile.Feature,
+		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
 		waiting.Feature, checkpoint.Feature,
 		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature, outcome.Feature,
 	}
@@ -71,12 +75,8 @@ type client struct {
 // play runs a scenario, fills in its history and checks it.
 func play(t *testing.T, steps []step, env environment, h *history, counts *tally) {
 	c := &client{history: h, t: t, env: env}
-	c.service = env.openClient(func(d core.Driver) core.Driver { return observedDriver{d, c} })
+	c.connect()
 	defer c.service.Close()
-	c.jobs, _ = manage.JobsOf(c.service)
-	var err error
-	c.flows, err = workflow.Of(c.service)
-	testenv.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if h.holdsFailed {
@@ -90,14 +90,24 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 		hostID := c.awaitTimeOf(ctx, s)
 		e := &event{step: s, index: i, hostID: hostID, period: period{begin: time.Now()}}
 		h.events = append(h.events, e)
-		if s.isFault() {
+		switch {
+		case e.is(actDeploy):
+			env.configure(h.settings)
+			e.end = e.begin
+		case e.is(actRestartClient):
+			// The old client stays open for its waiters.
+			c.connect()
+			t.Cleanup(c.service.Close)
+			e.end = e.begin
+		case s.isFault():
 			e.end = e.begin.Add(s.duration)
 			for _, body := range env.inject(e) {
 				c.took(body)
 			}
-		} else if s.action == actWait {
-			c.waiters.Go(func() { c.perform(ctx, e) })
-		} else {
+		case e.is(actWait):
+			waiter := &client{history: h, jobs: c.jobs}
+			c.waiters.Go(func() { waiter.perform(ctx, e) })
+		default:
 			c.perform(ctx, e)
 		}
 	}
@@ -122,6 +132,14 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 	if t.Failed() {
 		t.Log(h)
 	}
+}
+
+func (c *client) connect() {
+	c.service = c.env.openClient(func(d core.Driver) core.Driver { return observedDriver{d, c} })
+	c.jobs, _ = manage.JobsOf(c.service)
+	var err error
+	c.flows, err = workflow.Of(c.service)
+	testenv.Must(c.t, err)
 }
 
 // awaitRecords gives hosts the time to end the records of jobs that are gone. The model reports those that are left.

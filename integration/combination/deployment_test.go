@@ -58,7 +58,7 @@ func deploy(t *testing.T, s settings, b e2e.Broker, stores string, db testsql.DB
 	d.proxies[stateStore] = testproxy.Start(t, storesAddr)
 	d.reportFile = filepath.Join(t.TempDir(), "reports")
 	testenv.Must(t, os.WriteFile(d.reportFile, nil, 0o600))
-	d.writeConfig()
+	d.configure(s.atStart())
 	if k, ok := b.(*e2e.Kafka); ok {
 		k.Add(t, k.Queue(s.processes[0]), k.Partitions)
 	}
@@ -81,14 +81,14 @@ func (d *deployment) urlOf(s server) string {
 	return strings.Replace(target.URL(), target.Addr(), d.proxies[s].Addr(), 1)
 }
 
-func (d *deployment) writeConfig() {
+func (d *deployment) configure(s settings) {
 	self, err := os.Executable()
 	testenv.Must(d.T, err)
 	workers := fmt.Sprintf("command: [%q, %q, %q]", self, residentArgument, d.reportFile)
 	if d.attachesWorkers() {
 		workers = `socket: "${` + socketVariable + `:-unused}"`
 	}
-	processes := d.config(fmt.Sprintf("redis: {lease: %s, delay_poll: 100ms, sweep: 500ms}", shortLease), "dead_letter: {driver: sql, database: main}",
+	processes := s.config(fmt.Sprintf("redis: {lease: %s, delay_poll: 100ms, sweep: 500ms}", shortLease), "dead_letter: {driver: sql, database: main}",
 		"accept: [priority]")
 	edits := strings.NewReplacer(d.Broker.URL(), d.urlOf(broker), "session_timeout: 2s", fmt.Sprint("session_timeout: ", shortLease))
 	d.Configure(edits.Replace(d.Broker.Translate(processes+"transports:\n  redis: {url: \"REDIS\"}")) + fmt.Sprintf(`
@@ -167,7 +167,8 @@ func (d *deployment) drain() {
 		busy := err != nil || slices.ContainsFunc(tracking.States(), func(s tracking.State) bool { return !s.Finished() && counts[s] > 0 })
 		for key, value := range d.stateKeys() {
 			feature, _, _ := strings.Cut(key, ":")
-			busy = busy || strings.HasPrefix(value, "L") || feature == "rate" || feature == "concurrency"
+			isLeasedForJob := strings.HasPrefix(value, "L") && feature != "reconcile"
+			busy = busy || isLeasedForJob || feature == "rate" || feature == "concurrency"
 		}
 		if n := len(d.reports()); busy || n != reports {
 			reports, since = n, time.Now()

@@ -94,7 +94,8 @@ func (m model) duplicate(p *publish) bool {
 
 // succeeded reports whether a job with an idempotency key has succeeded by the given time.
 func (m model) succeeded(key string, by time.Time) bool {
-	return m.idempotency && slices.ContainsFunc(m.runs, func(r *run) bool {
+	wasOn := m.idempotency || m.atStart().idempotency
+	return wasOn && slices.ContainsFunc(m.runs, func(r *run) bool {
 		return r.Result == "SUCCESS" && !r.End.After(by) && r.hold.idempotencyScope() == key
 	})
 }

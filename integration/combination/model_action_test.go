@@ -38,7 +38,7 @@ func (m model) actionsHaveTheirEffect() {
 			m.replacementResumes(old, p)
 		}
 		for _, e := range p.takings {
-			if e.isOnQueue() && e.err == nil {
+			if e.isOnQueue() && e.err == nil && !e.isOfRollout {
 				m.takenJobHasLeft(p, e)
 			}
 		}

@@ -134,7 +134,8 @@ func (m model) outagesCostNoJob() {
 	for _, r := range m.runs {
 		h := r.hold
 		isOrdered := m.isKeyed && r.publish.partitionKey != "" && m.ordering != core.OrderingNone
-		mayStop := isOrdered || m.stopsOnOutage
+		wasOrdered := m.atStart().isStrict && r.publish.partitionKey != ""
+		mayStop := isOrdered || wasOrdered || m.stopsOnOutage
 		// The driver cannot tell what became of a requeue whose reply was lost, once the job is claimed again.
 		mayBeRequeued := r.Result != "" && r.state() == ""
 		if !mayStop && !mayBeRequeued && m.isDown(h.from, h.until, broker) {

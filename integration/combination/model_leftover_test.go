@@ -29,7 +29,7 @@ func (m model) noKeyIsLeft() {
 	for key, value := range left {
 		if !m.belongsToNoJob(key) {
 			isExpected := !strings.HasPrefix(value, "L") && m.outlastsItsJob(key)
-			reason := cmp.Or(m.mayForgetRelease(key, len(m.events)), m.mayRestoreLease(key))
+			reason := cmp.Or(m.mayForgetRelease(key, len(m.events)), m.mayRestoreLease(key), m.mayEndWithoutIdempotency(key))
 			m.expectUnless(reason, key, isExpected, "key %s is left with value %s", key, value)
 		}
 	}
@@ -44,7 +44,7 @@ func (p *publish) hasSaved(value string) bool {
 
 // belongsToNoJob reports whether a key holds up no job, and expires by itself.
 func (m model) belongsToNoJob(key string) bool {
-	features := []string{"fleet", "history", "breaker", "crashes", "waiting", "outcomes", "notify", "notify_hidden", "skips", "{workflows}:withdrawn"}
+	features := []string{"addresses", "reconcile", "missing", "moving", "fleet", "history", "breaker", "crashes", "waiting", "outcomes", "notify", "notify_hidden", "skips", "{workflows}:withdrawn"}
 	if m.variant != outside { // see readLastKeys
 		features = append(features, "{workflows}", "{unique}")
 	}

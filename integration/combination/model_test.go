@@ -95,7 +95,7 @@ func checkModel(t *testing.T, h *history, counts *tally) {
 	byRule := map[string][]check{}
 	for name, rule := range rules {
 		var checks []check
-		rule(model{history: h, checks: &checks})
+		rule(model{history: h.forRule(name), checks: &checks})
 		byRule[name] = checks
 		for _, c := range checks {
 			if c.violation != "" && c.excuse == "" {

@@ -86,6 +86,9 @@ func (c *client) performOnQueue(ctx context.Context, e *event) (err error) {
 		_, err = manage.Empty(ctx, c.service, e.process, tracking.ActionOptions{})
 		return err
 	}
+	if e.isOfRollout {
+		return c.bringJobs(ctx, e.process)
+	}
 	other := c.processes[1-slices.Index(c.processes, e.process)]
 	_, err = move.Run(ctx, c.service, e.process, other, move.Options{})
 	return err

@@ -48,6 +48,8 @@ type plan struct {
 	// No host crashes unless it has actCrash.
 	actions       []action
 	stopsOnOutage bool
+	// changesOrder starts a plain queue with a strict order, and any other without an order.
+	changesOrder bool
 }
 
 // quickPlans run in the default tier too.
@@ -79,6 +81,11 @@ var fullPlans = []plan{
 	{broker: "PgBouncer", stores: onBroker, queue: strictQueue, actions: []action{actOutage}},
 	{broker: "PgBouncer", stores: "PgBouncer", queue: fairQueue, actions: []action{actCrash, actPause}},
 	{broker: "Redis", stores: onBroker, queue: plainQueue, actions: []action{actOutage, actPause}, stopsOnOutage: true},
+
+	{broker: "Redis", stores: "Redis", queue: plainQueue, changesOrder: true},
+	{broker: "Redis", stores: "Redis", queue: strictQueue, changesOrder: true},
+	{broker: "PostgreSQL", stores: onBroker, queue: strictQueue, changesOrder: true},
+	{broker: "PostgreSQL", stores: onBroker, queue: plainQueue, changesOrder: true},
 }
 
 func TestRealBrokers(t *testing.T) {
@@ -137,6 +144,9 @@ func (p plan) scenario(seed int, b e2e.Broker) scenario {
 		p.adapt(s, b)
 		if seed%2 == 0 {
 			s.useEveryFeature()
+		}
+		if p.changesOrder {
+			s.rollout = changeOfOrder(*s, true)
 		}
 		// With a mapping, the client's jobs go to Kafka's due topic. One strict plan covers that, and one the job topic.
 		if p.broker == "Kafka" && s.isStrict {

@@ -61,7 +61,9 @@ type settings struct {
 
 	notices *notices // nil means no cancel_notices
 
-	variant variant
+	variant     variant
+	rollout     *rollout // nil if the config stays as it is
+	queuePrefix string
 }
 
 // variant is what a scenario has beyond the usual operations and faults.
@@ -70,10 +72,11 @@ type variant string
 const (
 	ordinary variant = "ordinary"
 	longJobs variant = "long jobs"
-	crashes  variant = "crashes" // see addCrashes
-	resends  variant = "resends" // the state store runs every third call twice, as after a lost reply on a Cluster
-	stalls   variant = "stalls"  // see addStall
-	outside  variant = "outside" // see outside_test.go
+	crashes  variant = "crashes"  // see addCrashes
+	resends  variant = "resends"  // the state store runs every third call twice, as after a lost reply on a Cluster
+	stalls   variant = "stalls"   // see addStall
+	rollouts variant = "rollouts" // see rollout_test.go
+	outside  variant = "outside"  // see outside_test.go
 )
 
 func (s settings) tracked() bool { return s.onOutage != "" }
@@ -128,10 +131,11 @@ type step struct {
 	process string    // of an action on a whole queue
 	during  *jobSpec  // if set, after counts from its start, and the step hits its host
 
-	host      int
-	server    server
-	duration  time.Duration
-	isPlanned bool // see plan.actions
+	host        int
+	server      server
+	duration    time.Duration
+	isOfRollout bool
+	isPlanned   bool // see plan.actions
 }
 
 func (s step) isFault() bool { return s.job == nil && s.target == nil && !s.isOnQueue() }
@@ -247,6 +251,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.variant == stalls {
 		s.addStall(r)
 	}
+	if s.rollout != nil {
+		s.addRollout(r)
+	}
 	if s.holdsFailed {
 		s.holdFailures()
 	}
@@ -330,7 +337,7 @@ func (s settings) config(extra ...string) string {
 	}
 	text := []byte("processes:\n")
 	for _, name := range s.processes {
-		text = fmt.Appendf(text, "  %s:\n    transport: redis\n    queue: %[1]s\n    %s\n", name, strings.Join(lines, "\n    "))
+		text = fmt.Appendf(text, "  %s:\n    transport: redis\n    queue: %s\n    %s\n", name, s.queuePrefix+name, strings.Join(lines, "\n    "))
 	}
 	return string(text)
 }

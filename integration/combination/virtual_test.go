@@ -49,7 +49,7 @@ func TestVirtualClock(t *testing.T) {
 		names := filter(slices.Sorted(maps.Keys(rules)), func(name string) bool { return name != "commit" && n >= fixedSeeds })
 		counts.judge(t, scenarios, names)
 	})
-	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3, stalls: n / 25} {
+	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3, rollouts: n / 5, stalls: n / 25} {
 		scenarios += count
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
@@ -74,7 +74,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 			s.hasWorkflows = true
 			s.fleet = true
 		}
-		if s.tracked() && v != outside && seed%5 == 0 {
+		if s.tracked() && v != outside && v != rollouts && seed%5 == 0 {
 			s.notices = &notices{}
 		}
 		s.checkpoints = s.checkpoints || v == crashes
@@ -87,6 +87,10 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		shape = pickBroker(r, s)
 		// A broker that counts attempts itself starts again for a moved job.
 		s.hasMoves = v == outside && len(s.processes) > 1 && !shape.InPlace && r.IntN(4) > 0
+		if v == rollouts {
+			s.holdsFailed = false
+			s.rollout = changeOf(r, *s, shape)
+		}
 	})
 	for _, step := range s.steps {
 		if shape.InPlace && step.job != nil && step.job.Results[0] == "DEFER" { // the broker does not count deferrals
@@ -102,15 +106,18 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 	if shape.Keyed {
 		scheme = "keyed"
 	}
-	w.Config = s.config() + fmt.Sprintf("transports: {redis: {url: '%s://broker'}}\nstate: {store: memory, fleet: %t}\n", scheme, s.fleet)
+	w.Config = fmt.Sprintf("transports: {redis: {url: '%s://broker'}}\nstate: {store: memory, fleet: %t}\n", scheme, s.fleet)
 	if seed%3 == 0 || v == stalls {
 		w.Config += "notify: {url: 'https://chat.test'}\n"
 	}
 	if s.tracked() {
 		w.Config += fmt.Sprintf("tracking: {store: memory, on_outage: %s}\n", s.onOutage)
 	}
+	env.sharedConfig = w.Config
+	env.configure(s.atStart())
 	for _, process := range s.processes {
 		env.dead[process] = &sim.DeadLetters{}
+		env.dead[oldQueuePrefix+process] = &sim.DeadLetters{}
 	}
 	defer env.stop()
 	for range s.hosts {
@@ -153,6 +160,9 @@ func pickBroker(r *rand.Rand, s *settings) drivertest.Shape {
 type simulation struct {
 	*sim.World
 	settings
+	// sharedConfig has all sections but the processes.
+	sharedConfig string
+
 	chat    chat
 	network *network
 	broker  *drivertest.Memory
@@ -172,14 +182,16 @@ type simulation struct {
 type node struct {
 	link
 	id     int
-	driver *drivertest.MemoryDriver
+	driver sim.Driver
 	pool   sim.Pool
 	host   *sim.Host
 }
 
+func (s *simulation) configure(next settings) { s.Config = next.config() + s.sharedConfig }
+
 // program reaches the stores through l.
 func (s *simulation) program(l *link, driver core.Driver) sim.Program {
-	deadLetters := func(p *config.Process) (host.DeadLetterStore, error) { return remoteDeadList{s.dead[p.Name], l}, nil }
+	deadLetters := func(p *config.Process) (host.DeadLetterStore, error) { return remoteDeadList{s.dead[p.Queue], l}, nil }
 	return sim.Program{
 		Drivers:  map[string]core.Driver{"redis": driver},
 		State:    l.connect(s.State),
@@ -203,7 +215,7 @@ func (s *simulation) openClient(wrap func(core.Driver) core.Driver) *host.Servic
 
 func (s *simulation) start() *node {
 	s.started++
-	n := &node{link: link{network: s.network}, id: s.started, driver: s.broker.Open()}
+	n := &node{link: link{network: s.network}, id: s.started, driver: sim.Connect(s.broker)}
 	handler := scriptedHandler(n.id, s.reporter(n))
 	n.pool = sim.NewPool(poolSize, handler)
 	registry := core.NewRegistry()
