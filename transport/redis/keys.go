@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -29,6 +30,8 @@ func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID strin
 	return found > 0, q.WrapSetup("resume a key of "+b.Queue, err)
 }
 
+type heldEntry = keyqueue.Held[keyspace.Entry]
+
 // HeldRetries implements core.RetryHolder. After an error it returns none, and the receiver reports the outage.
 func (s *source) HeldRetries() (held []*core.Delivery) {
 	q := s.queue
@@ -36,21 +39,23 @@ func (s *source) HeldRetries() (held []*core.Delivery) {
 		return nil
 	}
 	ctx := broker.InBackground(s.maintenance.ctx, broker.Patience)
-	entries, _ := script.PeekKeys.Run(ctx, q.Client(), q.Keys.Groups.After(), keyqueue.HeldPage, s.heldOffset).StringSlice()
-	for _, text := range entries {
-		entry := keyspace.Entry(text)
-		held = append(held, &core.Delivery{Body: []byte(entry.Body()), Native: entry})
+	reply, _ := script.PeekKeys.Run(ctx, q.Client(), q.Keys.Groups.After(), keyqueue.HeldPage, s.heldOffset).StringSlice()
+	for pair := range slices.Chunk(reply, 2) {
+		entry := keyspace.Entry(pair[0])
+		millis, _ := strconv.ParseInt(pair[1], 10, 64) // The script has formatted it.
+		native := heldEntry{Key: entry, Blocks: time.Duration(millis) * time.Millisecond}
+		held = append(held, &core.Delivery{Body: []byte(entry.Body()), Native: native})
 	}
 	s.heldOffset = keyqueue.NextOffset(s.heldOffset, held)
 	// The key of a limited tenant rests too.
-	return slices.DeleteFunc(held, func(d *core.Delivery) bool { return !d.Native.(keyspace.Entry).IsOrdered() })
+	return slices.DeleteFunc(held, func(d *core.Delivery) bool { return !d.Native.(heldEntry).Key.IsOrdered() })
 }
 
 // Expedite implements core.RetryHolder. After an error the engine finds the same jobs again.
 func (s *source) Expedite(deliveries []*core.Delivery) {
 	var args []any
 	for _, d := range deliveries {
-		args = append(args, keyspace.OrderedGroup(d.Native.(keyspace.Entry).Key()), keyqueue.JobID(d.Body))
+		args = append(args, d.Native.(heldEntry).Key.Group(), keyqueue.JobID(d.Body))
 	}
 	if len(args) > 0 {
 		_ = script.ResumeKeys.Run(s.maintenance.ctx, s.queue.Client(), s.queue.Keys.Groups.After(), args...).Err()

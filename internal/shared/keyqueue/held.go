@@ -10,6 +10,16 @@ import (
 // after them.
 const HeldPage = 500
 
+// Held is the core.Delivery.Native of a job for which its key rests. K identifies the key at the broker.
+type Held[K any] struct {
+	Key K
+	// Blocks is the rest that is left, or 0 if a limit has caused it.
+	Blocks time.Duration
+}
+
+// BlocksKeyFor lets the engine end the blocks of an earlier setting.
+func (h Held[K]) BlocksKeyFor() time.Duration { return h.Blocks }
+
 // NextOffset returns where that call continues. A page also ends early at a few megabytes.
 func NextOffset(offset int, page []*core.Delivery) int {
 	const largePage = 1 << 20
