@@ -64,7 +64,7 @@ func TestDoctorFindsMisconfigurations(t *testing.T) {
 		"missing permission": {command("ACL", "SETUSER", "default", "-zadd"), 1, "zadd"},
 		"eviction":           {server("--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru"), 1, "noeviction"},
 		"no persistence":     {server("--appendonly", "no", "--save", ""), 1, "appendonly"},
-		"stranded priority":  {command("LPUSH", readyKey+":high", "{}"), 1, "priority: levels"},
+		"stranded priority":  {command("LPUSH", readyKey+":high", "{}"), 0, "priority: levels"},
 		"log only":           {edited("queue: play", "queue: play, dead_letter: {driver: log_only}"), 1, "log_only"},
 		"drop oldest":        {edited("queue: play", "queue: play, dead_letter: {max_len: 5, on_full: drop_oldest}"), 1, "newest 5"},
 		"missing command":    {edited("log: {}", "exec: {command: [./missing.sh]}"), 1, "missing.sh"},

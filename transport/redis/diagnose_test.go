@@ -23,7 +23,7 @@ func TestDiagnoseFindsMisconfigurations(t *testing.T) {
 		"evicts queues":  {commands: "CONFIG SET maxmemory-policy allkeys-lru", want: "eviction data_loss"},
 		"evicts locks":   {commands: "CONFIG SET maxmemory-policy volatile-lru", want: "eviction warning"},
 		"no persistence": {commands: "CONFIG SET appendonly no", want: "persistence data_loss"},
-		"stranded":       {commands: "LPUSH dq:ready:{orders}:high x", want: "priority error"},
+		"stranded":       {commands: "LPUSH dq:ready:{orders}:high x", want: "priority warning"},
 		"wrong type":     {commands: "SET job:dead:{orders} x", want: "keys error"},
 		"expiring list":  {commands: "LPUSH dq:ready:{orders} x; EXPIRE dq:ready:{orders} 999", want: "expiry data_loss"},
 		"denied command": {commands: "ACL SETUSER default -lrem", want: "permissions error"},
@@ -79,13 +79,8 @@ func TestRisksFollowChangesWhileRunning(t *testing.T) {
 	await("eviction", "[]")
 	w.raw.ConfigSet(t.Context(), "maxmemory-policy", "allkeys-lfu")
 	await("eviction", "allkeys-lfu", "noeviction")
-	w.pushTo("dq:ready:{orders}:high", job("a"))
-	await("priority", "dq:ready:{orders}:high", "priority: levels")
-	if stats, err := d.Inspect(t.Context(), binding()); err != nil || *stats.Ready != 1 {
-		t.Errorf("the stranded job is not counted: %v", err)
-	}
-	w.raw.Del(t.Context(), "dq:ready:{orders}:high")
-	await("priority", "[]")
+	w.raw.ConfigSet(t.Context(), "maxmemory-policy", "noeviction")
+	await("eviction", "[]")
 }
 
 func TestTemporaryQueueLeavesOtherKeysAlone(t *testing.T) {

@@ -397,3 +397,23 @@ func TestBlockingCommandsDoNotExhaustThePool(t *testing.T) {
 		t.Errorf("from a handler's end to its settlement it is %s, p99 %s", p50, p99)
 	}
 }
+
+func TestAWorkerWithoutLevelsGetsTheJobsOfEveryPriority(t *testing.T) {
+	t.Parallel()
+	w := newLeveled(t)
+	for _, level := range []string{":low", "", ":high", ":critical"} {
+		w.pushTo(w.keys.Ready+level, job("a"+level), job("b"+level))
+	}
+	d := w.driver(Options{Sweep: 20 * time.Millisecond})
+	if stats, err := d.Inspect(t.Context(), binding()); err != nil || *stats.Ready != 8 {
+		t.Errorf("the jobs with a priority are not counted: %v", err)
+	}
+	s, err := d.OpenSource(t.Context(), binding(), &recorder{})
+	testenv.Must(t, err)
+	defer w.close(s.(*source))
+	w.eventually("one list", func() bool { return len(w.list(w.keys.Ready)) == 8 })
+	w.wantLists(map[string][]string{"": {"a:critical", "b:critical", "a:high", "b:high", "a", "b", "a:low", "b:low"}})
+
+	w.pushTo(w.keys.Ready+":medium", job("later"))
+	w.eventually("the later job", func() bool { return len(w.list(w.keys.Ready)) == 9 })
+}

@@ -247,8 +247,8 @@ func (c *diagnosis) priorityLists(ctx context.Context) error {
 		c.pass("priority", "no jobs wait in unread priority lists")
 	}
 	for _, list := range slices.Sorted(maps.Keys(counts)) {
-		c.add("priority", transport.SeverityError, fmt.Sprintf("%d jobs wait in %s", counts[list], list),
-			"the process does not read this list, so they never run", unreadFix(c.q.Keys))
+		c.add("priority", transport.SeverityWarning, fmt.Sprintf("%d jobs wait in %s", counts[list], list),
+			"they start late, once a worker has moved them to the normal list", unreadFix(c.q.Keys))
 	}
 	return err
 }

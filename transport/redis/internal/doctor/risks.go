@@ -2,9 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,7 +13,7 @@ import (
 
 const evictionFix = "CONFIG SET maxmemory-policy noeviction"
 
-// ReportRisks notifies a running worker's engine of settings that lose or strand jobs. A
+// ReportRisks notifies a running worker's engine of settings that lose jobs. A
 // check that cannot reach the server leaves its last result in place. logOnce limits the
 // warning about a volatile eviction policy. The server's settings may be maxAge old.
 func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, logOnce *sync.Once, maxAge time.Duration) {
@@ -33,16 +30,6 @@ func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, log
 			})
 		}
 		core.ReportRisks(notices, "eviction", risks)
-	}
-	if counts, err := q.CountUnread(ctx); err == nil {
-		var risks []core.Risk
-		for _, list := range slices.Sorted(maps.Keys(counts)) {
-			risks = append(risks, core.Risk{
-				Object: "list " + list, Fix: unreadFix(q.Keys),
-				Problem: fmt.Sprintf("%d jobs wait in a priority list that this process does not read", counts[list]),
-			})
-		}
-		core.ReportRisks(notices, "priority", risks)
 	}
 }
 

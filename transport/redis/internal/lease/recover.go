@@ -47,11 +47,15 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 	began := time.Now()
 	grace := leasetime.Grace(m.ttl)
 	for ctx.Err() == nil {
-		var err error
+		var err, mergeErr error
 		if !watch.Quiet() {
 			firstExpiry = 0
 			// If Arm fails, the watch is not quiet, so the next round reads the leases again.
-			_, _ = watch.Arm(ctx, k.Members, k.Recovered, k.Groups.Turns)
+			_, _ = watch.Arm(ctx, append(k.Unread(), k.Members, k.Recovered, k.Groups.Turns)...)
+			mergeErr = m.mergeUnread(ctx)
+			if mergeErr != nil {
+				watch.Forget()
+			}
 		}
 		if m.Clock.Millis() >= firstExpiry || m.scanAsked.Load() != nil {
 			inGrace := time.Since(began) < grace
@@ -61,6 +65,7 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 		if err == nil {
 			cursor, err = m.continueScan(ctx, cursor)
 		}
+		err = cmp.Or(err, mergeErr)
 		if err != nil && ctx.Err() == nil {
 			m.q.Binding.Logger.Warn("look for orphaned jobs", "queue", m.q.Binding.Queue, "error", err)
 		}

@@ -29,6 +29,7 @@ var (
 	ReadPage  = goredis.NewScript(Source("read_page"))
 	CheckACL  = goredis.NewScript(Source("check_acl"))
 
+	MergeList     = goredis.NewScript(Source("merge_list"))
 	PromoteShared = goredis.NewScript(Source("promote_shared"))
 
 	// These scripts are for keyed queues.
