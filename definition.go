@@ -44,15 +44,18 @@ func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
 
 // Handle registers the handler with a worker, as [Handle] does. The worker logs a warning
 // at start if it does not consume the definition's queue.
+//
+// The subscribers of an event each define its type for their own queue. In a worker that has such a type, the
+// handler of every definition serves only its own queue.
 func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error, middleware ...Middleware) {
-	Handle(w, d.jobType, handler, middleware...)
-	handlers.Of(w).Expect(d.queue, d.jobType)
+	handlers.Of(w).Define(d.queue, d.jobType, func(r *core.Registry) error { return d.Register(r, handler, middleware...) })
 }
 
 // HandleBulk registers a bulk handler with a worker, as [HandleBulk] does.
 func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
-	HandleBulk(w, d.jobType, options, handler, middleware...)
-	handlers.Of(w).Expect(d.queue, d.jobType)
+	handlers.Of(w).Define(d.queue, d.jobType, func(r *core.Registry) error {
+		return core.HandleBulk(r, d.jobType, options, handler, middleware...)
+	})
 }
 
 // Register adds the handler to a registry, for programs that already have one.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -33,7 +32,7 @@ type FinalFailure struct {
 // Calls run concurrently, each for up to 10 s, and Run waits for them. A panic is logged.
 // [ClientFrom] and [LoggerFrom] work with the call's context.
 func (w *Worker) OnFinalFailure(report func(context.Context, FinalFailure)) {
-	handlers.Of(w).Register(func(*core.Registry) error {
+	handlers.Of(w).Configure(func() error {
 		if report == nil {
 			return errors.New("OnFinalFailure: the function is nil")
 		}

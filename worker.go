@@ -89,6 +89,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	if err := set.Err(); err != nil {
 		return err
 	}
+	service.Hooks().RegistryOf = set.Hooks.RegistryOf
 	picked, err := host.Pick(service.Config(), w.settings.consume, service.Logger())
 	if err != nil {
 		return err

@@ -43,6 +43,7 @@ func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e
 			}
 			e, refused = n.only(records)
 			if refused == nil {
+				t.aim(n, e, t.scope)
 				refused = fn(e, now)
 			}
 			if refused == nil {
@@ -63,7 +64,7 @@ func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e
 }
 
 func (e *edit) unfinished() bool {
-	return !e.State.Finished() || slices.ContainsFunc(e.publishes, publish.live)
+	return !e.State.Finished() || e.reach.isAwaited || slices.ContainsFunc(e.publishes, publish.live)
 }
 
 // Cancel stops the unfinished publishes of a job id, and frees their unique keys. A waiting job
@@ -72,9 +73,13 @@ func (e *edit) unfinished() bool {
 // completes. Cancelling twice is not an error, but cancelling a job that finished otherwise is
 // ErrWrongState.
 func (t *Tracker) Cancel(ctx context.Context, id string) error {
+	return t.forEachSubscriber(ctx, id, (*Tracker).cancelOne)
+}
+
+func (t *Tracker) cancelOne(ctx context.Context, id string) error {
 	e, err := t.change(ctx, id, unfinishedRecord, func(e *edit, now time.Time) error {
 		if !e.unfinished() && e.Reason != core.ReasonCancelled {
-			return wrongState(&e.record)
+			return finishedError{wrongState(&e.record)}
 		}
 		return t.cancel(e, now)
 	})
@@ -97,6 +102,7 @@ func (t *Tracker) cancel(e *edit, now time.Time) error {
 
 func (t *Tracker) cancelPublishes(e *edit, now time.Time) {
 	e.floor = max(e.floor, e.forgottenBelow)
+	t.options.cancelForAll(e, now)
 	for i := range e.publishes {
 		if p := &e.publishes[i]; p.live() {
 			t.options.cancelPublish(e, p, now)
@@ -154,6 +160,10 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 // Remove cancels a job if it is unfinished, and deletes its record and log. It does not
 // delete a dead letter or any other copy; see BeginRemoval.
 func (t *Tracker) Remove(ctx context.Context, id string) error {
+	return t.forEachSubscriber(ctx, id, (*Tracker).removeOne)
+}
+
+func (t *Tracker) removeOne(ctx context.Context, id string) error {
 	// The record stays until its unique keys are free, so that a failed call can be repeated.
 	for freed := false; ; freed = true {
 		e, err := t.change(ctx, id, anyRecord, func(e *edit, now time.Time) error {

@@ -38,6 +38,7 @@ func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, t
 			e := n.at(refs[i].key)
 			edits[i], errs[i] = nil, refs[i].check(e)
 			if errs[i] == nil {
+				t.aim(n, e, refs[i].named())
 				errs[i] = fn(e, refs[i], now)
 			}
 			if errs[i] == nil {
@@ -183,7 +184,7 @@ func (t *Tracker) Emptied(ctx context.Context, process string, jobs []*core.Job)
 	now := time.Now()
 	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
 		for _, u := range byID[n.id] {
-			e, p := n.find(u)
+			e, p := n.seenBy(&u.subject).find(u)
 			if p == nil {
 				n.noteForgottenGone(&u.subject)
 			} else if !p.current || e.State != StateActive {

@@ -12,12 +12,14 @@ import (
 )
 
 // entry is the unit that a store reads and writes: the records of one job id. There is one
-// record for each process that the id was published to, so nearly always just one.
+// record for each process that the id was published to and for each further subscriber, so nearly always just one.
 type entry struct {
 	id      string
 	records []*edit // the first record is blank if it is unused
 	// hadDue reports that the store had a due time for the entry before the edit.
 	hadDue bool
+	// whole is set in a view that has only the records of one subscriber.
+	whole *entry
 }
 
 // key names a record in indexes and in the keys of its envelope and log.
@@ -116,6 +118,10 @@ func (n *entry) recordForEvent(u *update, now time.Time) *edit {
 }
 
 func (n *entry) addRecord() *edit {
+	if n.whole != nil {
+		n.records = append(n.records, n.whole.addRecord())
+		return n.records[len(n.records)-1]
+	}
 	e := &edit{}
 	e.ID = n.id
 	e.slot = n.records[len(n.records)-1].slot + 1
@@ -160,5 +166,9 @@ func (n *entry) only(records []*edit) (*edit, error) {
 	case 1:
 		return newest(records), nil
 	}
-	return nil, fmt.Errorf("%w: job %q is in %s; name the process", ErrAmbiguous, n.id, strings.Join(processes, " and "))
+	err := fmt.Errorf("%w: job %q is in %s; name the process", ErrAmbiguous, n.id, strings.Join(processes, " and "))
+	if areOfOneEvent(records) {
+		return nil, subscribersError{err, processes}
+	}
+	return nil, err
 }

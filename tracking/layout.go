@@ -111,7 +111,7 @@ func recordLayout(c *codec.Codec, r *record) {
 	codec.Texts(c, &r.Result, &r.Progress.Data, &r.earlierResult)
 	codec.Times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
 	codec.Times(c, &r.stepAt, &r.due, &r.markerUntil, &r.lockedUntil)
-	codec.Flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs, &r.metaOmitted)
+	codec.Flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs, &r.metaOmitted, &r.isCopy)
 	codec.Ints(c, &r.cancelBelow, &r.reports)
 	codec.Items(c, &r.outstanding, func(c *codec.Codec, revision *int64) { codec.Ints(c, revision) })
 	codec.Items(c, &r.Attempts, func(c *codec.Codec, a *Attempt) {
@@ -131,7 +131,7 @@ func extraLayout(c *codec.Codec, r *record) {
 // publishLayout stores the revision relative to base, and only the fields still in use.
 func publishLayout(c *codec.Codec, p *publish, base int64) {
 	offset := p.revision - base
-	codec.Flags(c, &p.current, &p.finished, &p.cancelled, &p.foreign)
+	codec.Flags(c, &p.current, &p.finished, &p.cancelled, &p.foreign, &p.forAll)
 	codec.Ints(c, &offset, &p.tag)
 	p.revision = base + offset
 	if p.foreign {
@@ -154,11 +154,17 @@ func markerLayout(c *codec.Codec, m *marker) {
 	}
 	codec.Ints(c, &m.floor)
 	codec.Items(c, &m.cancelled, func(c *codec.Codec, p *publish) { publishLayout(c, p, m.cancelBelow) })
-	hasLock := !m.lockedUntil.IsZero()
-	if c.Reading() {
-		hasLock = !c.AtEnd()
+	hasAddress := slices.ContainsFunc(m.cancelled, func(p publish) bool { return p.in.address != "" })
+	if !c.Continues(hasAddress || !m.lockedUntil.IsZero()) {
+		return
 	}
-	if hasLock {
-		codec.Times(c, &m.lockedUntil)
+	codec.Times(c, &m.lockedUntil)
+	if !c.Continues(hasAddress) {
+		return
+	}
+	for i := range m.cancelled {
+		in := &m.cancelled[i].in
+		codec.Texts(c, &in.process, &in.address)
+		codec.Flags(c, &in.hasWorker)
 	}
 }

@@ -95,6 +95,7 @@ func TestPostgresStore(t *testing.T) {
 			for name, test := range map[string]func(*testing.T, database){
 				"AnswersAsTheMemoryStoreDoes":      testAnswersAsTheMemoryStoreDoes,
 				"ShortPathsFollowTheRules":         testShortPathsFollowTheRules,
+				"Subscribers":                      testSubscribersOnPostgres,
 				"FirstRunsReadNoRecord":            testFirstRunsReadNoRecord,
 				"ReadersMissNothingOfManyWriters":  testReadersMissNothingOfManyWriters,
 				"JobsCanBeReadWithSQL":             testJobsCanBeReadWithSQL,

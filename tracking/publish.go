@@ -23,6 +23,10 @@ type publish struct {
 	current   bool // the record shows this one
 	finished  bool // a worker has given it a final outcome
 	cancelled bool
+	// forAll extends the cancellation to the subscribers that have no record of the publish yet.
+	forAll bool
+	// in is the subscriber that has cancelled the publish. Only a marker has it.
+	in subscriber
 
 	// runAt is the end of the latest delay.
 	runAt time.Time
@@ -191,7 +195,8 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 		return
 	}
 	p.finished = true
-	if p.cancelled && (p.foreign || !u.repeatable) {
+	// Another subscriber may be far behind.
+	if p.cancelled && !p.forAll && (p.foreign || !u.repeatable) {
 		p.until = now.Add(min(redeliveryWindow, o.retention(StateInactive)))
 	}
 }
@@ -245,6 +250,10 @@ func (n *entry) marker() *marker {
 		}
 		for _, p := range e.publishes {
 			if p.cancelled {
+				// An earlier release has cancelled for all subscribers, and has stored no address.
+				if e.address != "" {
+					p.in = e.subscriber()
+				}
 				m.cancelled = append(m.cancelled, p)
 			}
 		}
@@ -261,15 +270,28 @@ func (m *marker) cancels(s *subject) (cancelled bool, guess *publish) {
 	if m == nil {
 		return false, nil
 	}
+	others := 0
+	isCancelledForAll, hasOwn := false, false
 	for i := range m.cancelled {
-		if p := &m.cancelled[i]; p.covers(s) {
+		p := &m.cancelled[i]
+		if p.in.excludes(s) {
+			others++
+			isCancelledForAll = isCancelledForAll || p.cancelsForAll(s)
+			continue
+		}
+		if p.covers(s) {
 			if p.foreign && p.owner != s.runID {
 				guess = p
 			}
 			return true, guess
 		}
+		hasOwn = hasOwn || p.matches(&s.identity)
 	}
-	return s.below(m.floor), nil
+	if isCancelledForAll && !hasOwn {
+		return true, nil
+	}
+	isFloorOfOthers := others > 0 && others == len(m.cancelled)
+	return s.below(m.floor) && !isFloorOfOthers, nil
 }
 
 // holdsBack reports whether a delivery must wait, because Republish may be about to cancel it. The replacement

@@ -31,6 +31,9 @@ func (t *Tracker) find(ctx context.Context, id string) (*record, error) {
 	if len(records) == 0 {
 		return nil, notFound(id)
 	}
+	if t.scope == "" {
+		records = withoutCopies(records)
+	}
 	return &newest(records).record, nil
 }
 
@@ -89,7 +92,11 @@ func (t *Tracker) Resolve(ctx context.Context, id string) (Job, error) {
 	if err != nil {
 		return Job{}, err
 	}
-	return t.getKey(ctx, e.key())
+	job, err := t.getKey(ctx, e.key())
+	if err == nil && t.isSharedWith(&e.record, t.scope) {
+		job.Process = t.scope
+	}
+	return job, err
 }
 
 // Get returns a job, or ErrNotFound.

@@ -63,6 +63,8 @@ type record struct {
 
 	// address is where the current publish was last seen. It is empty if an earlier release has written the record.
 	address string
+	// isCopy marks the record of a subscriber that the job was not published to.
+	isCopy bool
 
 	// envelope is stored apart from the record. load fills it, and modify does not.
 	envelope []byte
@@ -157,6 +159,7 @@ type edit struct {
 	forgottenStale []publish
 	goneStale      []storage.StaleMessage
 
+	reach     reach
 	withdrawn bool // This change has cancelled the job while it was waiting.
 }
 

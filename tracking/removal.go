@@ -36,7 +36,9 @@ func (t *Tracker) RefOf(ctx context.Context, id string) (Ref, error) {
 	if err != nil {
 		return Ref{}, err
 	}
-	return refOf(&e.record, false), nil
+	ref := refOf(&e.record, false)
+	ref.forAll = e.reach.forAll
+	return ref, nil
 }
 
 // BeginRemoval cancels the unfinished publishes of selected jobs, and frees their unique keys. It refuses a

@@ -124,11 +124,20 @@ func (w *selector) byID(ctx context.Context, ids []string, skip func(error)) err
 
 // keysOf returns the record key of each id, and an error for each id that has none or several.
 func (w *selector) keysOf(ctx context.Context, ids []string) (keys []string, refused []error, err error) {
+	// Only a cancellation and a removal accept running jobs.
+	coversSubscribers := slices.Contains(w.states, StateActive)
 	err = w.store.modify(ctx, ids, func(n *entry) { // nothing changes, so each id comes once
-		if e, reason := n.only(n.visibleIn(w.query.Process)); reason != nil {
-			refused = append(refused, reason)
-		} else {
+		records := n.visibleIn(w.query.Process)
+		e, reason := n.only(records)
+		switch {
+		case reason == nil:
 			keys = append(keys, e.key())
+		case coversSubscribers && areOfOneEvent(records):
+			for _, each := range records {
+				keys = append(keys, each.key())
+			}
+		default:
+			refused = append(refused, reason)
 		}
 	})
 	return keys, refused, storeError(err)
@@ -175,8 +184,19 @@ func (w *selector) check(r *record) error {
 	return nil
 }
 
+// refTo takes a state and a cause to mean one subscriber, because those differ between the records of an event.
+func (w *selector) refTo(r *record) Ref {
+	q := &w.query
+	ref := refOf(r, q.State != "")
+	ref.forAll = q.Process == "" && q.State == "" && q.Cause == ""
+	if w.isSharedWith(r, q.Process) {
+		ref.Process = q.Process
+	}
+	return ref
+}
+
 func (w *selector) add(r *record) error {
-	w.batch = append(w.batch, refOf(r, w.query.State != ""))
+	w.batch = append(w.batch, w.refTo(r))
 	w.bytes += r.size()
 	if len(w.batch) < selectBatch && w.bytes < selectBatchBytes {
 		return nil

@@ -93,6 +93,8 @@ type Ref struct {
 	key      string
 	identity identity
 	byState  bool // it was selected for its state
+	// forAll is set if the selection means the job in all its subscribers.
+	forAll bool
 	// anyPublish lets a change through although the id has been published again.
 	anyPublish bool
 }
@@ -115,4 +117,12 @@ func refOf(r *record, byState bool) Ref {
 		ref.identity.queue = unique.Make(ref.identity.queue).Value()
 	}
 	return ref
+}
+
+// named returns the only subscriber that a change applies to, or "".
+func (r Ref) named() string {
+	if r.forAll {
+		return ""
+	}
+	return r.Process
 }

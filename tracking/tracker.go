@@ -26,6 +26,8 @@ type Tracker struct {
 	*shared
 	bookHolder
 	scope string // the process that ids refer to; "" = any
+	// actsForAll marks a view whose scope the request has not named.
+	actsForAll bool
 }
 
 // bookHolder keeps the embedded field unexported.
@@ -118,7 +120,10 @@ func (t *Tracker) flushAtExit(ctx context.Context) error {
 
 // In returns a view of t in which a job id refers to the job of one process. Without it, an id
 // that several processes use reads as the newest job, and is ErrAmbiguous for Wait and changes.
-func (t *Tracker) In(process string) *Tracker { return &Tracker{t.shared, t.bookHolder, process} }
+// Of the subscribers of one event, reads and Wait use the one that it was published to, and Cancel and Remove cover all.
+func (t *Tracker) In(process string) *Tracker {
+	return &Tracker{shared: t.shared, bookHolder: t.bookHolder, scope: process}
+}
 
 func (t *Tracker) every(interval time.Duration, task func()) {
 	t.loops.Go(func() {

@@ -89,13 +89,15 @@ func (u *update) awaitsOutcome(now time.Time) bool {
 // finds the publish that the update is about, or adds it. Only an update of the publish that the
 // record shows can change the state. Any other adds at most an attempt and its log lines.
 func (o *Options) apply(n *entry, u *update, now time.Time) {
+	n = n.seenBy(&u.subject)
 	e, p := n.find(u)
+	isNew := p == nil
 	// The record may have forgotten a cancelled publish. Its drop can take two updates, of which the first adds it again.
 	isListedAsCancelled := p != nil && p.cancelled
 	if u.state().Finished() && !isListedAsCancelled {
 		n.noteForgottenGone(&u.subject)
 	}
-	if p == nil {
+	if isNew {
 		outlived := n.outlived(u)
 		if outlived != nil {
 			o.addLateAttempt(outlived, u, now)
@@ -103,6 +105,16 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 		}
 		e = n.recordForNewPublish(u, now)
 		p = o.addPublishOf(e, u, now)
+	}
+	if isNew || u.isPublish() {
+		n.chooseOriginal(e, u)
+	}
+	if isNew {
+		o.inheritCancellation(n, e, p, now)
+	}
+	// The unique key belongs to the process that the job was published to.
+	if isNew && !u.isPublish() && !e.isCopy {
+		e.adoptUniqueKey(p, u)
 	}
 	// The record lists only so many publishes. Its floor covers the cancelled ones that it has forgotten.
 	u.foundCancelled = p.cancelled || u.below(e.floor)
@@ -131,7 +143,7 @@ func (o *Options) addLateAttempt(e *edit, u *update, now time.Time) {
 
 // recordForNewPublish returns the record that a publish joins when no record lists it.
 func (n *entry) recordForNewPublish(u *update, now time.Time) *edit {
-	dead := n.replayedFrom(u)
+	dead := cmp.Or(n.whole, n).replayedFrom(u)
 	switch {
 	case dead != nil:
 		return dead
@@ -148,9 +160,6 @@ func (o *Options) addPublishOf(e *edit, u *update, now time.Time) *publish {
 		e.show(p, u)
 	}
 	p.runAt = u.runAt
-	if !u.isPublish() {
-		e.adoptUniqueKey(p, u)
-	}
 	o.touch(e, now)
 	return p
 }
@@ -172,6 +181,10 @@ func (o *Options) applyRun(e *edit, p *publish, u *update, now time.Time) {
 	// This is read first, because follow may finish the publish.
 	dropped := p.cancelled && !p.finished
 	o.follow(p, u, u.state(), now)
+	// A drop changes no state, but it corrects the address that a producer has assumed.
+	if dropped && p.current && e.address != "" {
+		e.address = u.place.Address
+	}
 	if u.state().Finished() {
 		e.settleOutstanding(p.revision)
 	}

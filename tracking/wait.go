@@ -53,6 +53,10 @@ func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*record,
 	if err != nil {
 		return nil, storeError(err)
 	}
+	// The first record of an event may turn out to be that of another subscriber.
+	if followed := n.at(*key); followed != nil && followed.isCopy {
+		*key = ""
+	}
 	records := slices.DeleteFunc(slices.Clone(n.records), func(e *edit) bool {
 		if *key != "" {
 			return e.key() != *key
@@ -60,11 +64,17 @@ func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*record,
 		isOutOfScope := t.scope != "" && !e.belongsTo(t.scope)
 		return e.Process == "" || isOutOfScope
 	})
+	if len(records) == 0 && t.scope != "" && slices.ContainsFunc(n.records, func(e *edit) bool { return t.isOnItsWay(n, e, t.scope) }) {
+		return &record{Job: Job{State: StateInactive}}, nil
+	}
 	if len(records) == 0 {
 		return &record{}, nil
 	}
 	if len(records) > 1 && slices.ContainsFunc(records, (*edit).visible) {
 		records = slices.DeleteFunc(records, func(e *edit) bool { return e.removed && !e.removeOnComplete })
+	}
+	if t.scope == "" {
+		records = withoutCopies(records)
 	}
 	e, err := n.only(records)
 	if err != nil {

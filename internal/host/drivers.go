@@ -18,7 +18,8 @@ import (
 
 // driverPool holds one driver per endpoint, and the embedded brokers.
 type driverPool struct {
-	pinned sync.Map // endpoints whose driver a feature may hold
+	pinned      sync.Map // endpoints whose driver a feature may hold
+	subscribers subscriberCache
 
 	mu   sync.Mutex
 	open map[processes.Endpoint]core.Driver

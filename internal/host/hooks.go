@@ -3,14 +3,20 @@ package host
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 )
 
-// Hooks holds a Go program's publish middleware and its callbacks for final failures.
+// Hooks holds a Go program's publish middleware, its callbacks for final failures and the handlers of its subscribers.
 type Hooks struct {
 	// The lists are written during the program's setup, and only read afterwards.
 	middleware []PublishMiddleware
 	onFailure  []FailureFunc
 	hasCreated atomic.Bool
+
+	// RegistryOf replaces Options.Registry in a program whose processes have Go handlers of their own.
+	RegistryOf func(*config.Process) (*core.Registry, error)
 
 	// reportSlots has an element for each report in progress.
 	reportSlots chan struct{}

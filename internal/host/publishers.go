@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
 )
@@ -19,6 +20,8 @@ type publisherEntry struct {
 	port      core.PublishPort
 	publisher *core.Publisher
 	err       error
+	// direct is the publisher of ForwardAlone, from its first use on.
+	direct atomic.Pointer[core.Publisher]
 }
 
 // openPublisher returns the open entry of a process. Concurrent callers share one attempt

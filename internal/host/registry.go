@@ -15,9 +15,9 @@ import (
 // registry combines the program's Go handlers with those that cfg has for a process, which register adds.
 // The empty name stands for the processes that have no handlers of their own.
 func (s *Service) registry(cfg *config.Config, process string, register func(*core.Registry, config.Handler) error) (*core.Registry, error) {
-	registry := core.NewRegistry()
-	if s.opts.Registry != nil {
-		registry = s.opts.Registry.Clone()
+	registry, err := s.goHandlers(cfg.Process(process))
+	if err != nil {
+		return nil, err
 	}
 	for _, entry := range cfg.HandlersOf(process) {
 		if err := register(registry, entry); err != nil {
@@ -25,6 +25,17 @@ func (s *Service) registry(cfg *config.Config, process string, register func(*co
 		}
 	}
 	return registry, nil
+}
+
+// goHandlers returns a new registry with the Go handlers of a process, which may be nil.
+func (s *Service) goHandlers(process *config.Process) (*core.Registry, error) {
+	switch {
+	case process != nil && s.Hooks().RegistryOf != nil:
+		return s.Hooks().RegistryOf(process)
+	case s.opts.Registry != nil:
+		return s.opts.Registry.Clone(), nil
+	}
+	return core.NewRegistry(), nil
 }
 
 // needsOwnRegistry reports whether a process has other handlers than the rest, or a place in their order.

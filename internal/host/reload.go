@@ -177,7 +177,7 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 	}
 	setup := processes.Setup{Endpoints: cfg.Transports, Registry: registry, Registries: map[string]*core.Registry{}, Child: h.child(cfg)}
 	for _, process := range picked {
-		if needsOwnRegistry(cfg, process.Name) {
+		if needsOwnRegistry(cfg, process.Name) || h.service.Hooks().RegistryOf != nil {
 			setup.Registries[process.Name], err = h.registryOf(cfg, process.Name, pools)
 			if err != nil {
 				return setup, err

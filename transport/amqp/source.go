@@ -38,7 +38,7 @@ type source struct {
 	delays      *delay.Promoter
 
 	keepAlive    *delay.KeepAlive   // nil unless it runs
-	monitors     sync.WaitGroup     // counts the goroutines that use the management API
+	monitors     sync.WaitGroup     // counts the goroutines that watch the broker's settings
 	stopMonitors context.CancelFunc // nil until startMonitors has run
 	expires      atomic.Int64       // shortest known x-expires of the queues in ns, or 0
 
@@ -189,6 +189,7 @@ func (s *source) onState(p part) func(error) {
 func (s *source) startMonitors() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stopMonitors = cancel
+	s.monitors.Go(func() { s.watchBindings(ctx) })
 	if s.driver.management != nil {
 		s.monitors.Go(func() { s.watchPolicies(ctx) })
 		for _, queue := range s.topology.ReadyQueues() {

@@ -23,6 +23,8 @@ type Set struct {
 	Listeners []core.Listener
 	// AllowUnreachable turns WarnUnreachable off, for a test that runs only one queue.
 	AllowUnreachable bool
+	// CatchAll names the process in which a test runs the jobs of all queues.
+	CatchAll string
 	// Hooks are those of a worker that the command line runs.
 	Hooks host.Hooks
 
@@ -32,25 +34,71 @@ type Set struct {
 	sealed      bool
 	err         error
 	definitions []definition
+	// registrations have turned initial into Registry.
+	registrations []registration
+	initial       *core.Registry
 }
 
 type definition struct{ queue, jobType string }
 
-// Register calls add and keeps its error for Err. It panics after Seal.
-func (s *Set) Register(add func(*core.Registry) error) {
+// registration is one change of a registry. Its definition is zero if it applies to every process.
+type registration struct {
+	definition
+	add func(*core.Registry) error
+}
+
+// Configure calls set and keeps its error for Err. It panics after Seal.
+func (s *Set) Configure(set func() error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sealed {
 		panic("consumer: register handlers and middleware before Worker.Run")
 	}
-	s.err = errors.Join(s.err, add(s.Registry))
+	s.err = errors.Join(s.err, set())
 }
 
-// Expect records that jobs of a handled type are published to queue.
-func (s *Set) Expect(queue, jobType string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.definitions = append(s.definitions, definition{queue, jobType})
+// Register is Configure for a change of the registry. add may be called again with that of a subscriber.
+func (s *Set) Register(add func(*core.Registry) error) {
+	s.Configure(func() error {
+		s.registrations = append(s.registrations, registration{add: add})
+		return add(s.Registry)
+	})
+}
+
+// Define is Register for the handler of a type whose jobs are published to queue. Such a handler serves every
+// process, until one type has handlers in two queues. Those are subscribers, and one must not do the other's work.
+func (s *Set) Define(queue, jobType string, add func(*core.Registry) error) {
+	s.Configure(func() error {
+		d := definition{queue, jobType}
+		hasType := slices.ContainsFunc(s.definitions, func(other definition) bool { return other.jobType == jobType })
+		isSubscriber := hasType && !slices.Contains(s.definitions, d)
+		s.definitions = append(s.definitions, d)
+		s.registrations = append(s.registrations, registration{d, add})
+		if !isSubscriber {
+			return add(s.Registry)
+		}
+		s.Hooks.RegistryOf = s.registryOf
+		return add(core.NewRegistry())
+	})
+}
+
+// registryOf returns the handlers of one process, without the definitions of other queues.
+func (s *Set) registryOf(p *config.Process) (*core.Registry, error) {
+	if p.Name == s.CatchAll {
+		return s.Registry.Clone(), nil
+	}
+	own := p.Queue
+	if slices.ContainsFunc(s.definitions, func(d definition) bool { return d.queue == p.Name }) {
+		own = p.Name
+	}
+	registry := s.initial.Clone()
+	var err error
+	for _, r := range s.registrations {
+		if r.queue == "" || r.queue == own {
+			err = errors.Join(err, r.add(registry))
+		}
+	}
+	return registry, err
 }
 
 // Seal ends registration and reports whether this is the first call.
@@ -125,9 +173,12 @@ type Worker interface{ ref() *Ref }
 
 // Attach gives w a new Set that adds to registry.
 func Attach(w Worker, registry *core.Registry) *Set {
-	w.ref().set = &Set{Registry: registry}
+	w.ref().set = &Set{Registry: registry, initial: registry.Clone()}
 	return Of(w)
 }
 
 // Of returns the Set of w.
 func Of(w Worker) *Set { return w.ref().set }
+
+// Share gives w the Set of another worker.
+func Share(w Worker, s *Set) { w.ref().set = s }

@@ -47,7 +47,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	options.Logger = cmp.Or(options.Logger, s.Logger())
 	tracker = tracking.New(store, options)
 	tracker.NotifyCancelledWith(notifier{service: s})
-	addresses := &book{service: s}
+	addresses := &book{service: s, worked: map[string]bool{}}
 	addressbook.Set(tracker, addresses)
 	a.Value = tracker
 	a.Run = func(ctx context.Context) error {

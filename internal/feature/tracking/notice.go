@@ -31,5 +31,5 @@ func (n notifier) Notify(ctx context.Context, process string, cancelled *core.Jo
 	if string(cancelled.Meta.Get("removeOnComplete")) == "true" {
 		_ = notice.Meta.Set("removeOnComplete", true) // A boolean always encodes.
 	}
-	return errors.Join(n.service.Forward(ctx, process, []core.Outgoing{{Job: notice}})...)
+	return errors.Join(n.service.ForwardAlone(ctx, process, []core.Outgoing{{Job: notice}})...)
 }

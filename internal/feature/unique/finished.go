@@ -49,13 +49,15 @@ func dueChanges(process, origin string, claim state.Claim, delay time.Duration) 
 
 // outcomes frees the keys of the jobs that have finished, and extends those of the jobs that
 // will run again.
-func outcomes(tickets []*core.Ticket, p *config.Process, tracked bool) (claims []state.Claim, changes []change) {
+func outcomes(tickets []*core.Ticket, p *config.Process, subscribers []string, tracked bool) (claims []state.Claim, changes []change) {
 	for _, ticket := range tickets {
 		claim, origin, ok := claimOf(ticket.Job())
 		end := ticket.Completion()
 		switch {
 		case !ok, end.Lost, end.Verdict == core.VerdictRelease && end.Checkpointed == nil:
 			continue
+		case slices.Contains(subscribers, origin):
+			continue // The key follows the copy in the process that the job was published to.
 		case tracked && end.Reason == core.ReasonCancelled:
 			continue // Tracker.Cancel has freed the key, or a replacement of this copy still needs it
 		case end.Next != nil, end.Verdict == core.VerdictRelease:

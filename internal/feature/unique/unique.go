@@ -44,7 +44,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		if s.StateConfig().State != nil {
 			stage = &core.Stage{Applies: hasOwner, Complete: func(ctx context.Context, tickets []*core.Ticket) {
 				if store, err := s.State(); err == nil { // otherwise no key was taken
-					claims, changes := outcomes(tickets, p, tracked)
+					claims, changes := outcomes(tickets, p, s.Subscribers(p.Name), tracked)
 					store.Record(ctx, claims...)
 					_ = w.apply(ctx, changes...) // the changes stay pending if this fails
 				}

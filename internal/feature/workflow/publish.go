@@ -36,7 +36,7 @@ func (w *Workflows) publish(process string, steps []model.Released) {
 		}
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, publishTimeout)
-	errs := w.service.Forward(ctx, process, jobs)
+	errs := w.service.ForwardAlone(ctx, process, jobs)
 	cancel()
 	var cause error
 	for i, job := range sent {

@@ -55,7 +55,7 @@ func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts 
 	if err := d.awaitNamed(ctx, filter); err != nil {
 		return 0, err
 	}
-	trackPurge(ctx, d.service, &opts)
+	trackPurge(ctx, d.service, d.Process.Name, &opts)
 	finished := d.logAction(ctx, "purge_dead_letters", "", filter, opts.DryRun)
 	purged, err := deadletter.Purge(ctx, d.Store, d.Own(filter), opts)
 	finished(purged, 0, err)

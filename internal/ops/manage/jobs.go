@@ -188,11 +188,26 @@ func (j *Jobs) RemoveAndExplain(ctx context.Context, id string) (kept []string, 
 	return e.kept(ctx), err
 }
 
+// subscribersError is tracking.ErrAmbiguous for the records of one event.
+type subscribersError interface {
+	error
+	Subscribers() []string
+}
+
 func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
 	if err := j.recordUnseen(ctx, j.process, id); err != nil {
 		return err
 	}
 	err := j.removeOnce(ctx, id, e)
+	if event, ok := errors.AsType[subscribersError](err); ok && j.process == "" {
+		// The last removal names no process, so that it also covers the subscribers that have no record yet.
+		for _, process := range event.Subscribers()[1:] {
+			if err := j.In(process).remove(ctx, id, e); err != nil {
+				return err
+			}
+		}
+		err = j.removeOnce(ctx, id, e)
+	}
 	if errors.Is(err, tracking.ErrWrongState) { // The job may have died or been published again since it was read.
 		return j.removeOnce(ctx, id, e)
 	}
@@ -269,7 +284,7 @@ func trackReplay(ctx context.Context, s *host.Service, to *config.Process, opts 
 
 // trackPurge makes a purge remove the jobs' records. After a store error the purge goes on
 // without tracking, and the records expire by themselves.
-func trackPurge(ctx context.Context, s *host.Service, opts *deadletter.PurgeOptions) {
+func trackPurge(ctx context.Context, s *host.Service, process string, opts *deadletter.PurgeOptions) {
 	jobs, tracked := host.Lookup[*tracking.Tracker](s)
 	opts.Purged = func(entries []*deadletter.Entry) {
 		if !tracked {
@@ -281,7 +296,7 @@ func trackPurge(ctx context.Context, s *host.Service, opts *deadletter.PurgeOpti
 				purged = append(purged, entry.Record.Job)
 			}
 		}
-		if err := jobs.Purged(ctx, purged); err != nil {
+		if err := jobs.In(process).Purged(ctx, purged); err != nil {
 			tracked = false
 			s.Logger().Warn("tracking.purge_not_recorded", "error", host.Masked(err))
 		}

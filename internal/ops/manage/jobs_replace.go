@@ -7,22 +7,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
-
-// route says where a replacement is published.
-type route struct {
-	process string
-	// revived sends the job to this process only, and not to the other subscribers of its topic.
-	revived bool
-}
-
-func routeOf(current tracking.Job, delay time.Duration) route {
-	return route{current.Process, !current.StartedAt.IsZero() && delay <= 0}
-}
 
 // publish sends one replacement.
 func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job, delay time.Duration) error {
@@ -40,12 +28,12 @@ func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job
 	if err != nil {
 		return err
 	}
-	return j.publishTo(ctx, routeOf(current, delay), []core.Outgoing{{Job: next, Delay: delay}})[0]
+	return j.publishTo(ctx, current.Process, []core.Outgoing{{Job: next, Delay: delay}})[0]
 }
 
 // publishAll sends replacements without a delay, and returns one error for each.
 func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []error {
-	jobs, positions := map[route][]core.Outgoing{}, map[route][]int{}
+	jobs, positions := map[string][]core.Outgoing{}, map[string][]int{}
 	errs := make([]error, len(batch))
 	for i, r := range batch {
 		errs[i] = j.resumeInPlace(ctx, r.Current, r.Next, 0)
@@ -59,7 +47,7 @@ func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []e
 		if errs[i] != nil {
 			continue
 		}
-		to := routeOf(r.Current, 0)
+		to := r.Current.Process
 		jobs[to], positions[to] = append(jobs[to], core.Outgoing{Job: r.Next}), append(positions[to], i)
 	}
 	for to := range jobs {
@@ -71,7 +59,7 @@ func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []e
 }
 
 // publishTo returns one error for each job. A job that is too large does not hold back the others.
-func (j *Jobs) publishTo(ctx context.Context, to route, jobs []core.Outgoing) []error {
+func (j *Jobs) publishTo(ctx context.Context, to string, jobs []core.Outgoing) []error {
 	publisher, err := j.replacer(ctx, to)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(jobs))
@@ -107,8 +95,8 @@ func (j *Jobs) publishTo(ctx context.Context, to route, jobs []core.Outgoing) []
 }
 
 // replacer returns a publisher that skips the other features, to which a replacement is not a new job.
-func (j *Jobs) replacer(ctx context.Context, to route) (*core.Publisher, error) {
-	process, err := j.service.Process(to.process)
+func (j *Jobs) replacer(ctx context.Context, to string) (*core.Publisher, error) {
+	process, err := j.service.Process(to)
 	if err != nil {
 		return nil, err
 	}
@@ -116,18 +104,6 @@ func (j *Jobs) replacer(ctx context.Context, to route) (*core.Publisher, error) 
 	if err != nil {
 		return nil, err
 	}
-	if reviver, ok := port.(deadletter.Reviver); ok && to.revived {
-		port = revivingPort{port, reviver}
-	}
+	port = host.DirectPort(port)
 	return core.NewPublisher(host.LimitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(j.Extension(process.Name))), nil
-}
-
-// revivingPort publishes every job as a replayed one.
-type revivingPort struct {
-	core.PublishPort
-	deadletter.Reviver
-}
-
-func (p revivingPort) Publish(ctx context.Context, msgs []core.Message) []error {
-	return p.PublishRevived(ctx, msgs)
 }

@@ -112,6 +112,9 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	if err != nil {
 		return err
 	}
+	if len(m.service.Subscribers(m.to.Name)) > 0 { // They have had these events, or have them in their own backlogs.
+		port = host.DirectPort(port)
+	}
 	var dead *deadMove
 	if m.opts.Dead { // opened first, so that an unsuitable store fails before anything moves
 		dead, err = m.openDead(ctx)

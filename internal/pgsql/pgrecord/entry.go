@@ -57,7 +57,7 @@ func baseLayout(c *codec.Codec, r *Record) {
 	codec.Texts(c, &r.Result, &r.ProgressData, &r.EarlierResult)
 	codec.Times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
 	codec.Times(c, &r.StepAt, &r.Due, &r.MarkerUntil, &r.LockedUntil)
-	codec.Flags(c, &r.Cancelled, &r.Removed, &r.RemoveOnComplete, &r.HasPayload, &r.HasLogs, &r.MetaOmitted)
+	codec.Flags(c, &r.Cancelled, &r.Removed, &r.RemoveOnComplete, &r.HasPayload, &r.HasLogs, &r.MetaOmitted, &r.IsCopy)
 	codec.Ints(c, &r.CancelBelow, &r.Reports)
 	codec.Items(c, &r.Outstanding, func(c *codec.Codec, revision *int64) { codec.Ints(c, revision) })
 	codec.Items(c, &r.Attempts, func(c *codec.Codec, a *Attempt) {
@@ -72,7 +72,7 @@ func extensionLayout(c *codec.Codec, r *Record) {
 	codec.Ints(c, &r.Floor, &r.ForgottenBelow)
 	codec.Items(c, &r.Publishes, func(c *codec.Codec, p *Publish) {
 		offset := p.Revision - r.Revision
-		codec.Flags(c, &p.Current, &p.Finished, &p.Cancelled, &p.Foreign)
+		codec.Flags(c, &p.Current, &p.Finished, &p.Cancelled, &p.Foreign, &p.ForAll)
 		codec.Ints(c, &offset, &p.Tag)
 		p.Revision = r.Revision + offset
 		if p.Foreign {

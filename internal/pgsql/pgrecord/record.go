@@ -64,6 +64,7 @@ type Control struct {
 	Publisher        string `json:"publisher,omitempty"`
 	EarlierResult    string `json:"earlier_result,omitempty"`
 	RemoveOnComplete bool   `json:"remove_on_complete,omitempty"`
+	IsCopy           bool   `json:"is_copy,omitempty"`
 	Reports          int64  `json:"reports,omitempty"`
 
 	Floor          int64     `json:"floor,omitempty"`
@@ -96,6 +97,7 @@ type Publish struct {
 	Current   bool      `json:"current,omitempty"`
 	Finished  bool      `json:"finished,omitempty"`
 	Cancelled bool      `json:"cancelled,omitempty"`
+	ForAll    bool      `json:"for_all,omitempty"`
 	RunAt     time.Time `json:"run_at,omitzero"`
 	Until     time.Time `json:"until,omitzero"`
 	UniqueKey string    `json:"unique_key,omitempty"`

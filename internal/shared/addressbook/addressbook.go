@@ -11,6 +11,18 @@ type Book interface {
 // Place is where the jobs of a process are.
 type Place struct {
 	Address string
+	// Peers is nil if the broker gives each message to only one queue.
+	Peers Peers
+}
+
+// Peers knows which processes subscribe to the same events.
+type Peers interface {
+	// Subscribers names the other processes that are known to receive the events of a process.
+	Subscribers(process string) []string
+	// AreApart reports whether two processes at different addresses each run their own copy of a message.
+	// Otherwise it has been moved, or first is only a producer's name for the topic. hasWorker means
+	// that first is known to be more than that.
+	AreApart(first, second string, hasWorker bool) bool
 }
 
 // Holder is embedded in tracking.Tracker.

@@ -12,7 +12,7 @@ func combinationMutants() []mutant {
 		},
 		{
 			bug: "combination: a cancellation covers every older job with its id", file: "tracking/publish.go", pkg: pkg, test: test, says: violation,
-			old: "s.below(m.floor), nil", new: "s.revision < m.cancelBelow, nil",
+			old: "s.below(m.floor) && !isFloorOfOthers, nil", new: "s.revision < m.cancelBelow, nil",
 		},
 		{
 			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/limiter.go", pkg: pkg, test: test, says: violation,

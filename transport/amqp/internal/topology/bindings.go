@@ -58,3 +58,12 @@ func (o Object) Awaited() bool { return o.Kind == KindExchange && o.Type == "" }
 func errAwaited(exchange string) error {
 	return fmt.Errorf("exchange %q of amqp.bindings does not exist yet: start its owner, correct the name, or give the binding a type to create it", exchange)
 }
+
+// Subscriptions lists the bindings through which Queue receives from the user's exchanges.
+func (t Topology) Subscriptions() []Object {
+	return slices.DeleteFunc(t.Objects(), func(o Object) bool { return o.Kind != KindBinding || !o.External || o.Name != t.Queue })
+}
+
+// Bind declares one of the Subscriptions. It creates no exchange, because the owner may be about to declare
+// that with other settings.
+func (o Object) Bind(c *broker.Conn) error { return broker.OnChannel(c, o.declare) }

@@ -1,0 +1,108 @@
+package host
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// subscriberCache has the results of Service.Subscribers for one config.
+type subscriberCache struct {
+	mu        sync.Mutex
+	config    *config.Config
+	byProcess map[string][]string
+}
+
+// Broadcaster returns nil unless the broker of a process can give one message to several queues or groups.
+func (s *Service) Broadcaster(process *config.Process) transport.Broadcaster {
+	driver, _ := s.CurrentDriver(process.Transport) // The driver's users report the error.
+	broadcaster, _ := driver.(transport.Broadcaster)
+	return broadcaster
+}
+
+// Subscribers names the processes of the config that can get their own copy of a message that reaches the
+// given one. Those that share its queue are not among them. Do not modify the result.
+func (s *Service) Subscribers(name string) []string {
+	cfg, cache := s.Config(), &s.drivers.subscribers
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if cache.config != cfg {
+		cache.config = cfg
+		cache.byProcess = map[string][]string{}
+	}
+	names, isKnown := cache.byProcess[name]
+	if process := cfg.Process(name); process != nil && !isKnown {
+		names = s.findSubscribers(cfg, process)
+		cache.byProcess[process.Name] = names
+	}
+	return names
+}
+
+func (s *Service) findSubscribers(cfg *config.Config, process *config.Process) (names []string) {
+	broadcaster := s.Broadcaster(process)
+	if broadcaster == nil {
+		return nil
+	}
+	own, server := s.Address(process), s.Locate(process).Server
+	for _, other := range cfg.Processes {
+		// Two transports may lead to one server, with a user for each subscriber.
+		isApart := other.Family == process.Family && s.Locate(other).Server == server && !own.SameQueue(s.Address(other))
+		if isApart && broadcaster.ShareSource(s.Binding(process), s.Binding(other)) {
+			names = append(names, other.Name)
+		}
+	}
+	return names
+}
+
+// ForwardAlone is Forward for jobs that are no events, so that the other Subscribers must not get them.
+func (s *Service) ForwardAlone(ctx context.Context, name string, jobs []core.Outgoing) []error {
+	if len(jobs) == 0 || len(s.Subscribers(name)) == 0 {
+		return s.Forward(ctx, name, jobs)
+	}
+	publisher, err := s.directPublisher(ctx, name)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(jobs))
+	}
+	return publisher.PublishBatch(ctx, jobs)
+}
+
+func (s *Service) directPublisher(ctx context.Context, name string) (*core.Publisher, error) {
+	entry, err := s.openPublisher(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if publisher := entry.direct.Load(); publisher != nil {
+		return publisher, nil
+	}
+	process, err := s.Process(name)
+	if err != nil {
+		return nil, err
+	}
+	listeners := core.WithListeners(process.Name, process.Transport, process.Queue, s.emit)
+	publisher, err := s.PublisherThrough(process, DirectPort(entry.port), s.Extensions(process), listeners)
+	entry.direct.Store(publisher)
+	return publisher, err
+}
+
+// DirectPort returns a port whose jobs pass by the topic or exchange, and so reach no other subscriber.
+func DirectPort(port core.PublishPort) core.PublishPort {
+	if reviver, ok := port.(deadletter.Reviver); ok {
+		return directPort{port, reviver}
+	}
+	return port
+}
+
+type directPort struct {
+	core.PublishPort
+	deadletter.Reviver
+}
+
+// Publish implements core.PublishPort.
+func (p directPort) Publish(ctx context.Context, msgs []core.Message) []error {
+	return p.PublishRevived(ctx, msgs)
+}

@@ -1,0 +1,21 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+)
+
+var _ transport.Broadcaster = (*Driver)(nil)
+
+// ShareSource implements transport.Broadcaster. It assumes that two patterns match a common topic.
+func (d *Driver) ShareSource(a, b core.Binding) bool {
+	first, firstErr := d.configOf(a)
+	second, secondErr := d.configOf(b)
+	if firstErr != nil || secondErr != nil {
+		return false
+	}
+	areBothPatterns := first.Pattern != nil && second.Pattern != nil
+	return areBothPatterns || slices.ContainsFunc(first.Named(), second.IsJobTopic) || slices.ContainsFunc(second.Named(), first.IsJobTopic)
+}
