@@ -22,7 +22,9 @@ type QueueFinder interface {
 // UnservedQueue is a queue whose jobs nobody runs.
 type UnservedQueue struct {
 	Queue string
-	// Jobs counts those that are due.
+	// Group is set if the jobs wait for one consumer group of the queue, which does not exist.
+	Group string
+	// Jobs counts those that are due. With a Group, it counts the delayed ones too.
 	Jobs int64
 	// OldestSeconds is how long the oldest of them has been due, or nil if that is unknown.
 	OldestSeconds *float64

@@ -23,6 +23,7 @@ import (
 type publisher struct {
 	driver *Driver
 	cfg    *queue.Config
+	guard  *groupGuard
 
 	// Most publishers of a host never publish, so the client is created on first use.
 	maxBytes map[string]int32
@@ -58,7 +59,7 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 			risk.Log(b.Logger)
 		}
 	}
-	return &publisher{driver: d, cfg: cfg, maxBytes: info.MaxBytes}, nil
+	return &publisher{driver: d, cfg: cfg, guard: d.guardOf(cfg), maxBytes: info.MaxBytes}, nil
 }
 
 func (p *publisher) open() {
@@ -71,6 +72,11 @@ func (p *publisher) open() {
 // Publish implements core.PublishPort. Jobs go to the due topic if the process only reads its job
 // topics.
 func (p *publisher) Publish(ctx context.Context, msgs []core.Message) []error {
+	if slices.ContainsFunc(msgs, func(m core.Message) bool { return m.Delay > 0 }) {
+		if err := p.guard.check(ctx); err != nil {
+			return refuseDelayed(msgs, err)
+		}
+	}
 	return p.publish(ctx, msgs, func(r *kgo.Record, delay time.Duration) {
 		r.Topic = p.cfg.Inbox()
 		if delay > 0 {
@@ -79,9 +85,22 @@ func (p *publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	})
 }
 
+func refuseDelayed(msgs []core.Message, refusal error) []error {
+	errs := slices.Repeat([]error{core.ErrNotSent}, len(msgs))
+	for i, m := range msgs {
+		if m.Delay > 0 {
+			errs[i] = refusal
+		}
+	}
+	return errs
+}
+
 // PublishRevived implements deadletter.Reviver. Replayed jobs go to the group's due topic,
 // because other groups read the job topic too.
 func (p *publisher) PublishRevived(ctx context.Context, msgs []core.Message) []error {
+	if p.guard.check(ctx) != nil { // Only the job topic leads to the workers.
+		return p.Publish(ctx, msgs)
+	}
 	return p.publish(ctx, msgs, p.routeDelayed)
 }
 

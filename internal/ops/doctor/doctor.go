@@ -112,7 +112,7 @@ func (c *checkup) unservedQueues(ctx context.Context) {
 	}
 	found, searching, err := observe.SearchTransport(ctx, c.service, c.Process, searchPatience)
 	for _, queue := range found {
-		c.Add(check, transport.SeverityWarning, queue.String(), "they do not run", observe.UnservedRemedy)
+		c.Add(check, transport.SeverityWarning, queue.String(), "they do not run", queue.Remedy())
 	}
 	switch {
 	case errors.Is(err, observe.ErrNoQueueSearch):

@@ -13,9 +13,6 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// UnservedRemedy says what to do about an UnservedQueue.
-const UnservedRemedy = "add a process with this queue to the config, then run it, or move or empty its jobs; if a producer has mistyped the name, correct it"
-
 // UnservedQueue has due jobs, but no process in this config and no live worker.
 type UnservedQueue struct {
 	Transport string
@@ -28,7 +25,18 @@ func (q UnservedQueue) String() string {
 	if q.Jobs == 1 {
 		jobs = "1 job waits"
 	}
+	if q.Group != "" {
+		return fmt.Sprintf("%s in queue %q of transport %s for the group %q, which no process has", jobs, q.Queue, q.Transport, q.Group)
+	}
 	return fmt.Sprintf("%s in queue %q of transport %s, which no process has", jobs, q.Queue, q.Transport)
+}
+
+// Remedy says what to do about the queue.
+func (q UnservedQueue) Remedy() string {
+	if q.Group != "" {
+		return "give the producer the group of the workers; to run these jobs, move them from a disabled process that has this queue, this group and kafka.topic_pattern: _"
+	}
+	return "add a process with this queue to the config, then run it, or move or empty its jobs; if a producer has mistyped the name, correct it"
 }
 
 // UnservedQueues looks at the transports of the enabled processes. A call does little work, and on a Redis with
@@ -99,7 +107,7 @@ func SearchTransport(ctx context.Context, s *host.Service, process *config.Proce
 		}
 	}
 	for _, queue := range queues {
-		if !served[queue.Queue] {
+		if queue.Group != "" || !served[queue.Queue] {
 			found = append(found, UnservedQueue{Transport: process.Transport, UnservedQueue: queue})
 		}
 	}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -26,10 +27,10 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: q.Queue,
 			Message: q.String(),
-			Remedy:  observe.UnservedRemedy,
+			Remedy:  q.Remedy(),
 			Page:    page("processes"),
 			Command: command("doctor"),
-			key:     q.Transport + ":" + q.Queue,
+			key:     q.Transport + ":" + path.Join(q.Queue, q.Group),
 		})
 	}
 	return problems, err

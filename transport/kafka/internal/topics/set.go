@@ -43,9 +43,10 @@ type Set struct {
 }
 
 // Prefix starts the names of the process's own topics. It has the queue and the group, so no two processes share it.
-func (t Set) Prefix() string {
-	return transport.OwnName(t.OwnPrefix, t.Topic) + "." + groupInName(t.Group)
-}
+func (t Set) Prefix() string { return t.QueuePrefix() + groupInName(t.Group) }
+
+// QueuePrefix is the part of Prefix that all groups of the queue share.
+func (t Set) QueuePrefix() string { return transport.OwnName(t.OwnPrefix, t.Topic) + "." }
 
 // groupInName returns any group id as one part of a topic's name. A hash keeps different ids apart.
 func groupInName(group string) string {
