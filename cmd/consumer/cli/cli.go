@@ -36,6 +36,10 @@ type Options struct {
 	// each command, also in the children of isolation: os. The command line runs the worker,
 	// whose Client works once a process starts.
 	Handlers func(*consumer.Worker)
+	// Alongside is the program's own work during the run command, such as an HTTP server. It must return
+	// once ctx ends, which it does when the host begins to stop. An error stops the host. The client has
+	// the middleware of Handlers, and works until Alongside has returned.
+	Alongside func(ctx context.Context, client *consumer.Client) error
 	// Registry holds further handlers, for programs that already have a registry. Others use Handlers.
 	Registry *core.Registry
 	// Transports, such as postgres.Transport(), are added to Redis, RabbitMQ and Kafka, and replace a built-in

@@ -1,6 +1,9 @@
 package app
 
 import (
+	"context"
+	"errors"
+
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
@@ -9,7 +12,7 @@ import (
 
 // RegisterHandlers adds Options.Handlers to a copy of Options.Registry.
 func (p *Program) RegisterHandlers() error {
-	if p.Opts.Handlers == nil {
+	if p.Opts.Handlers == nil && p.Opts.Alongside == nil {
 		return nil
 	}
 	registry := core.NewRegistry()
@@ -19,12 +22,38 @@ func (p *Program) RegisterHandlers() error {
 	worker := new(consumer.Worker)
 	p.handlers = handlers.Attach(worker, registry)
 	p.Opts.Registry = registry
-	p.Opts.Handlers(worker)
+	if p.Opts.Handlers != nil {
+		p.Opts.Handlers(worker)
+	}
 	p.handlers.Seal()
 	if err := p.handlers.Err(); err != nil {
 		return &ExitError{ExitConfig, err}
 	}
 	return nil
+}
+
+// StartAlongside starts Options.Alongside, whose error calls stop. wait calls stop too, and returns that error.
+func (p *Program) StartAlongside(ctx context.Context, stop func()) (wait func() error) {
+	if p.Opts.Alongside == nil {
+		return func() error { return nil }
+	}
+	worker := new(consumer.Worker)
+	handlers.Share(worker, p.handlers)
+	result := make(chan error, 1)
+	go func() {
+		err := p.Opts.Alongside(ctx, worker.Client())
+		if errors.Is(err, ctx.Err()) { // It has only reported the shutdown.
+			err = nil
+		}
+		if err != nil {
+			stop()
+		}
+		result <- err
+	}()
+	return func() error {
+		stop()
+		return <-result
+	}
 }
 
 // handlersFeature gives the Worker of Options.Handlers its client.

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"io"
 	"os"
 
@@ -16,6 +17,7 @@ import (
 type Options struct {
 	Name       string
 	Handlers   func(*consumer.Worker)
+	Alongside  func(context.Context, *consumer.Client) error
 	Registry   *core.Registry
 	Transports []transport.Transport
 	Formats    []format.Format

@@ -1,6 +1,7 @@
 package hostcmd
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"os/signal"
@@ -58,7 +59,9 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 		go h.followParent(ctx, applicationEnded, stop, running.Manager().Abort)
 	}
 
+	awaitAlongside := p.StartAlongside(ctx, stop)
 	err = running.Run(ctx)
+	err = cmp.Or(err, awaitAlongside())
 	if p.Halt.Err() != nil {
 		return err // a second signal decides the exit code
 	}
