@@ -6,7 +6,7 @@ transports:
     url: ${REDIS_URL:-redis://127.0.0.1:6379/0}
   rabbit:
     url: ${AMQP_URL:-amqp://guest:guest@127.0.0.1:5672/}
-    management: ${AMQP_MANAGEMENT_URL:-http://127.0.0.1:15672}
+    management: ${AMQP_MANAGEMENT_URL-http://127.0.0.1:15672}
   kafka:
     url: ${KAFKA_URL:-kafka://127.0.0.1:9092}
 

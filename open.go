@@ -22,6 +22,12 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 	if driver == nil {
 		return nil, core.Setupf("the driver is nil")
 	}
+	if recorder, ok := driver.(testdriver.TxRecorder); ok {
+		s.features = append(s.features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: recorder}, nil })
+		if s.testFile != nil {
+			return s.openTestFile(driver, role)
+		}
+	}
 	cfg := &config.Config{Transports: []processes.Endpoint{{Name: driverTransport}}}
 	drivers := map[string]core.Driver{driverTransport: driver}
 	names := slices.AppendSeq(slices.Clone(s.consume), maps.Keys(s.queues))
@@ -35,9 +41,6 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 			drivers[deadLetterTransport(name)] = redis
 			cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: deadLetterTransport(name)})
 		}
-	}
-	if recorder, ok := driver.(testdriver.TxRecorder); ok {
-		s.features = append(s.features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: recorder}, nil })
 	}
 	return s.open(cfg, host.Options{
 		Role:    role,
@@ -55,6 +58,16 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 
 // openFile opens a service on the processes of a config file.
 func (s *settings) openFile(path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
+	// A worker that runs every process must not skip one silently.
+	partial := role == host.RoleClient || len(s.consume) > 0
+	cfg, err := s.loadFile(path, transports, partial)
+	if err != nil {
+		return nil, err
+	}
+	return s.open(cfg, host.Options{Role: role, Transports: transports, Formats: s.formats})
+}
+
+func (s *settings) loadFile(path string, transports []transport.Transport, partial bool) (*config.Config, error) {
 	path = config.FindPath(path, nil)
 	switch {
 	case len(transports) == 0:
@@ -64,13 +77,7 @@ func (s *settings) openFile(path string, transports []transport.Transport, role 
 	case s.recommended:
 		return nil, core.Setupf("consumer.Recommended cannot be combined with a config file: put retry, state and tracking into %s, as consumer init does", path)
 	}
-	// A worker that runs every process must not skip one silently.
-	partial := role == host.RoleClient || len(s.consume) > 0
-	cfg, err := config.Load(path, config.Options{Transports: transports, Formats: s.formats, Partial: partial, Databases: s.databases.Drivers})
-	if err != nil {
-		return nil, err
-	}
-	return s.open(cfg, host.Options{Role: role, Transports: transports, Formats: s.formats})
+	return config.Load(path, config.Options{Transports: transports, Formats: s.formats, Partial: partial, Databases: s.databases.Drivers})
 }
 
 func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service, error) {

@@ -33,6 +33,7 @@ type settings struct {
 	// configure adjusts the config before the features read it.
 	configure []func(*config.Config) error
 
+	testFile    *testFile
 	recommended bool
 	state       *config.State // nil = the default
 	stateDriver core.Driver

@@ -26,6 +26,7 @@ func (*driver) Capabilities() core.Capabilities {
 }
 
 func (d *driver) OpenSource(ctx context.Context, b core.Binding, notices core.Notices) (core.Source, error) {
+	b.Queue = b.Process // The processes of a file may have one queue name on several brokers.
 	inner, err := d.broker.Open().OpenSource(ctx, b, notices)
 	if err != nil {
 		return nil, err
@@ -34,7 +35,7 @@ func (d *driver) OpenSource(ctx context.Context, b core.Binding, notices core.No
 }
 
 func (d *driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishPort, error) {
-	return port{driver: d, queue: b.Queue}, nil
+	return port{driver: d, queue: b.Process}, nil
 }
 
 func (d *driver) RecordTx(ctx context.Context, queue string, jobs []core.Outgoing) []error {

@@ -50,7 +50,7 @@ type Published struct {
 }
 
 // NewClient returns a client that records jobs instead of sending them, and closes it when
-// the test ends. The client checks options as any other does, so pass the
+// the test ends. The client checks options as any other does, so pass [Config], or the
 // consumer.WithQueue options that production uses.
 func NewClient(t testing.TB, options ...consumer.Option) (*consumer.Client, *Recorder) {
 	r := &Recorder{t: t}

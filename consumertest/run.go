@@ -15,7 +15,7 @@ import (
 
 // Run calls register with a new worker, and runs one job on it until the job succeeds, is
 // discarded or becomes a dead letter. Jobs that the handler publishes are recorded and do
-// not run. Pass the consumer.WithQueue options that production uses.
+// not run. Pass [Config], or the consumer.WithQueue options that production uses.
 //
 // Delays, bulk waits, rate limits and concurrency limits are skipped. The clock is real, so the handler
 // may use databases and HTTP servers. To test a timeout without waiting, call Run inside synctest.Test.
@@ -60,6 +60,13 @@ func runJobs[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 		results[i] = &Result{Published: recorder}
 		events.results[id] = results[i]
 	}
+	runToEnd(ctx, t, worker, events)
+	return results
+}
+
+// runToEnd runs the worker until the collector has ended ctx.
+func runToEnd(ctx context.Context, t testing.TB, worker *consumer.Worker, events *collector) {
+	t.Helper()
 	err := worker.Run(ctx)
 	if err != nil {
 		t.Fatalf("consumertest: %v", err)
@@ -68,7 +75,6 @@ func runJobs[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 	if err != nil {
 		t.Fatalf("consumertest: %v", err)
 	}
-	return results
 }
 
 // bulkWait is the wait of a batch that cannot fill, such as one of retried jobs.
@@ -76,8 +82,11 @@ const bulkWait = 100 * time.Millisecond
 
 // skipBulkWaits lets a batch start once it has all the jobs of the test.
 func skipBulkWaits(worker *consumer.Worker, jobs int) {
-	handlers.Of(worker).Registry.AdjustBulk(func(options core.BulkOptions) core.BulkOptions {
-		return core.BulkOptions{Size: min(options.Size, jobs), Wait: bulkWait}
+	handlers.Of(worker).Register(func(r *core.Registry) error {
+		r.AdjustBulk(func(options core.BulkOptions) core.BulkOptions {
+			return core.BulkOptions{Size: min(options.Size, jobs), Wait: bulkWait}
+		})
+		return nil
 	})
 }
 
@@ -106,6 +115,7 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 	t.Cleanup(service.Close)
 	worker.Client().Use(d.recorder.keepOriginals)
 	handlers.Of(worker).AllowUnreachable = true
+	handlers.Of(worker).CatchAll = defaultQueue
 	d.config = service.Config()
 	for _, process := range d.config.Processes { // no engine has started yet
 		process.RateLimit = config.RateLimit{}

@@ -12,10 +12,11 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
 )
 
 // defaultQueue runs the steps of all queues that have no settings.
-const defaultQueue = "consumertest"
+const defaultQueue = testdriver.Queue
 
 // WorkflowResult describes the workflow of a [RunWorkflow].
 type WorkflowResult struct {
@@ -81,7 +82,10 @@ func configuredQueues(t testing.TB, options []consumer.Option) (names []string) 
 		t.Fatalf("consumertest: %v", err)
 	}
 	for _, process := range service.Config().Processes {
-		names = append(names, process.Name)
+		// A process that production could not run either fails only the steps that are published to it.
+		if errs, _ := service.Config().Select([]string{process.Name}); len(errs) == 0 {
+			names = append(names, process.Name)
+		}
 	}
 	return names
 }

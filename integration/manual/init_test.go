@@ -61,6 +61,31 @@ func TestThePrintedStepsGiveAGreenStatusAndAListedJob(t *testing.T) {
 	})
 }
 
+func TestANewProjectRunsOnARabbitMQWithoutAManagementURL(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	p := initProject(t, "--transport=amqp")
+	p.compose("redis", "rabbitmq")
+	p.env = append(p.env, "AMQP_MANAGEMENT_URL=")
+	if values := p.command("consumer config show"); strings.Contains(values, ":15672") {
+		t.Fatalf("the config names the API of another server:\n%s", values)
+	}
+	p.follow("consumer run --all", "consumer publish --type=demo.hello --process=job-amqp")
+	p.awaitJobs("complete", 1)
+	expectEveryReportToWork(p)
+}
+
+func TestTheTestOfANewProjectUsesItsConfigAndNoServer(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	p := initProject(t, "--transport=amqp", "--go")
+	p.follow("go test -vet=off")
+	p.command("sed -i.old s/job-amqp:/job-rabbit:/ consumer.yaml")
+	if output := p.command("! go test -vet=off"); !strings.Contains(output, `no process is named "job-amqp"`) {
+		t.Errorf("the test has printed:\n%s", output)
+	}
+}
+
 func expectEveryReportToWork(p *project) {
 	for _, command := range []string{
 		"stats", "failures", "history", "breakers ls", "dlq ls", "hosts", "limits", "list", "audit", "schedules ls", "workflows ls", "explain",

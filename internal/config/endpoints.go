@@ -20,7 +20,7 @@ func endpointsKey(opts Options) schema.Key {
 	return schema.Key{Name: "transports", Doc: "Named broker endpoints.", Each: &schema.Key{Name: "transport", Keys: []schema.Key{
 		{Name: "url", Type: endpointURL(opts), Doc: "Address of the broker. The scheme selects the transport."},
 		passwordCommandKey(),
-		{Name: "management", Type: httpURL(), Doc: "Base URL of the RabbitMQ management API, for policy checks and statistics."},
+		{Name: "management", Type: managementURL(), Doc: "Base URL of the RabbitMQ management API, for policy checks and statistics. Empty means none."},
 		tlsKey(),
 	}}}
 }
@@ -186,5 +186,15 @@ func httpURL() *schema.Type {
 			return errors.New("must be an http:// or https:// URL with a host")
 		}
 		return nil
+	})
+}
+
+// managementURL may be empty, so that one file also serves a server without that API.
+func managementURL() *schema.Type {
+	return schema.Checked(func(text string) (err error) {
+		if text != "" {
+			_, err = httpURL().Parse(text)
+		}
+		return err
 	})
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
+// Queue is the process in which consumertest runs the steps of queues that have no settings.
+const Queue = "consumertest"
+
 // TxRecorder is a driver that also records the jobs that a client has written to the outbox.
 type TxRecorder interface {
 	RecordTx(ctx context.Context, queue string, jobs []core.Outgoing) []error

@@ -1,0 +1,67 @@
+package consumer
+
+import (
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// testFile is the config file of consumertest.Config.
+type testFile struct {
+	path       string
+	transports []transport.Transport
+}
+
+// UseTestFile is called by consumertest.Config, which cannot name this type.
+func (s *settings) UseTestFile(path string, transports []transport.Transport) {
+	s.testFile = &testFile{path, transports}
+	// The kit's default store would allow what a file without a state section refuses.
+	s.state = nil
+}
+
+// openTestFile is openFile with the kit's driver in place of every broker. Nothing else of the file may reach outside the test.
+func (s *settings) openTestFile(driver core.Driver, role host.Role) (*host.Service, error) {
+	cfg, err := s.loadFile(s.testFile.path, s.testFile.transports, true)
+	if err != nil {
+		return nil, err
+	}
+	drivers := map[string]core.Driver{}
+	for _, endpoint := range cfg.Transports {
+		drivers[endpoint.Name] = driver
+	}
+	defaults := processes.DefaultSpec()
+	for _, process := range cfg.Processes {
+		process.Replicas = 1
+		process.Isolation = defaults.Isolation
+		process.MemoryLimit = 0
+		process.Recycle = defaults.Recycle
+		process.DeadLetter = defaults.DeadLetter
+		process.DeadDatabase = config.Database{}
+	}
+	for i, entry := range cfg.Handlers {
+		cfg.Handlers[i] = config.Handler{Pattern: entry.Pattern, Process: entry.Process, Log: true}
+	}
+	if cfg.State != nil {
+		cfg.State = &config.State{}
+	}
+	if cfg.Tracking != nil {
+		cfg.Tracking.Transport = ""
+		cfg.Tracking.Store = tracking.NewMemoryStore()
+	}
+	cfg.Schedules = nil
+	cfg.NotifyURL = ""
+	cfg.Databases = nil
+	cfg.Outbox = config.Outbox{}
+	if slices.Contains(s.consume, testdriver.Queue) {
+		cfg.Processes = append(cfg.Processes, s.queueProcess(testdriver.Queue, driver))
+		cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: driverTransport})
+		drivers[driverTransport] = driver
+	}
+	return s.open(cfg, host.Options{Role: role, Drivers: drivers})
+}
