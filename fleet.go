@@ -51,6 +51,7 @@ type (
 	//	Process          string
 	//	Transport        string
 	//	Queue            string
+	//	AddressID        string // Identifies the transport, server, queue and Kafka group together.
 	//	State            string // One of starting, running, paused, retrying, stopping, stopped, failed.
 	//	Ready            bool
 	//	Reason           string // Why the process is not ready.

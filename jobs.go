@@ -93,7 +93,8 @@ func (c *Client) Tracker() (*tracking.Tracker, error) {
 }
 
 // Wait blocks until a job has finished, and decodes its result into result unless that is
-// nil. It returns [tracking.ErrFailed] for a dead or discarded job.
+// nil. It returns [tracking.ErrFailed] for a dead or discarded job. If the job is lost, and so may have succeeded, the
+// error is also [tracking.ErrOutcomeUnknown].
 func (c *Client) Wait(ctx context.Context, id string, result any) error {
 	job, err := waitOnService(ctx, c, func(ctx context.Context, service *host.Service) (tracking.Job, error) {
 		jobs, err := manage.JobsOf(service)
@@ -139,6 +140,12 @@ func (c *Client) SetPriority(ctx context.Context, id string, level core.Priority
 // deadline is [tracking.ErrInvalid].
 func (c *Client) Reschedule(ctx context.Context, id string, at time.Time) error {
 	return c.useJobs(func(j *manage.Jobs) error { return j.Reschedule(ctx, id, at) })
+}
+
+// Edit gives a job that blocks its ordering key another payload, and runs it now from its place. The payload must give
+// the same key, and does not pass the publish middleware. It needs a queue on Redis or PostgreSQL.
+func (c *Client) Edit(ctx context.Context, id string, payload json.RawMessage) error {
+	return c.useJobs(func(j *manage.Jobs) error { return j.Edit(ctx, id, payload) })
 }
 
 // Remove cancels a job if it is unfinished, and erases its record, log, checkpoint and dead letter. On Redis

@@ -190,12 +190,13 @@ func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
 //
 // Its fields are:
 //
-//	RepeatCleanup bool   // RepeatCleanup lets the always and failed steps that have run after a failure run again.
-//	Process       string // Process is the new name of OldProcess. Its unfinished steps are published there.
-//	OldProcess    string // OldProcess defaults to the process that the workflow is stalled on.
+//	RepeatCleanup  bool   // RepeatCleanup lets the always and failed steps that have run after a failure run again.
+//	Process        string // Process is the new name of OldProcess. Its unfinished steps are published there.
+//	OldProcess     string // OldProcess defaults to the process that the workflow is stalled on.
+//	KeepCheckpoint bool   // KeepCheckpoint lets the steps continue from the checkpoints in their records or dead letters.
 type WorkflowRetryOptions = workflow.RetryOptions
 
-// RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, or continue under a
+// RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, keep checkpoints, or continue under a
 // new process name.
 func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts WorkflowRetryOptions) error {
 	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, opts) })
@@ -204,7 +205,13 @@ func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts Workflow
 // RemoveWorkflow deletes a workflow with its results, and removes the jobs of its steps.
 // One that is running is tracking.ErrWrongState.
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
-	return c.useService(func(service *host.Service) error { return manage.RemoveWorkflow(ctx, service, id) })
+	return c.useService(func(service *host.Service) error {
+		w, err := workflow.Of(service)
+		if err == nil {
+			_, err = manage.EraseWith(ctx, service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, id) })
+		}
+		return err
+	})
 }
 
 func (c *Client) changeWorkflow(operation func(*workflow.Workflows) error) error {

@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,23 +82,64 @@ func (t *Tracker) cancelOne(ctx context.Context, id string) error {
 		if !e.unfinished() && e.Reason != core.ReasonCancelled {
 			return finishedError{wrongState(&e.record)}
 		}
+		// A repeat frees the keys of a discarded job, but cannot tell whether its notice was sent.
+		if t.notifier != nil && t.notifier.Wants(e.Process) {
+			return t.beginCancel(e, now)
+		}
 		return t.cancel(e, now)
 	})
 	if err != nil {
 		return err
 	}
-	t.announceCancelled(ctx, e)
-	return t.release(ctx, e)
+	errs := []error{nil}
+	return t.finishCancel(ctx, []*edit{e}, errs)
 }
 
 func (t *Tracker) cancel(e *edit, now time.Time) error {
+	err := t.beginCancel(e, now)
+	if err == nil {
+		e.markCancelled(now)
+	}
+	return err
+}
+
+// beginCancel keeps a job from starting, and leaves its state to finishCancel. So after an interruption, the filter
+// that has selected the job finds it again.
+func (t *Tracker) beginCancel(e *edit, now time.Time) error {
 	if err := e.checkUnlocked(now); err != nil || !e.unfinished() {
 		return err
 	}
 	e.reopenIfLost()
 	t.cancelPublishes(e, now)
-	e.markCancelled(now)
+	e.Cancelled = e.Cancelled || !e.State.Finished()
 	return nil
+}
+
+// finishCancel frees what cancelled jobs hold, and then discards those that still look waiting. edits are copies of
+// their records, or nil. It stores the error of each job in errs, and returns one.
+func (t *Tracker) finishCancel(ctx context.Context, edits []*edit, errs []error) error {
+	waiting := map[int]Ref{}
+	for i, e := range edits {
+		if e != nil && e.withdrawn && !e.State.Finished() {
+			waiting[i] = refOf(&e.record, false)
+			e.markCancelled(time.Now())
+		}
+	}
+	t.announceCancelled(ctx, edits...)
+	releaseErr := t.freeAllKeys(ctx, edits, errs)
+	var released []Ref
+	for i, err := range errs {
+		ref, isWaiting := waiting[i]
+		if isWaiting && err == nil {
+			released = append(released, ref)
+		}
+	}
+	// A job that has been removed or published again meanwhile needs nothing more.
+	_, _, err := t.changeAll(ctx, released, func(e *edit, _ Ref, now time.Time) error {
+		e.markCancelled(now)
+		return nil
+	})
+	return cmp.Or(releaseErr, err)
 }
 
 func (t *Tracker) cancelPublishes(e *edit, now time.Time) {

@@ -79,13 +79,12 @@ func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
 		if !e.unfinished() {
 			return wrongState(&e.record)
 		}
-		return t.cancel(e, now)
+		return t.beginCancel(e, now)
 	})
 	if err != nil {
 		return errs, err
 	}
-	t.announceCancelled(ctx, edits...)
-	return errs, t.freeAllKeys(ctx, edits, errs)
+	return errs, t.finishCancel(ctx, edits, errs)
 }
 
 // RemoveAll is Remove for a batch of selected jobs, with the results of CancelAll. It refuses a job

@@ -18,6 +18,8 @@ var (
 	ErrInvalid = errors.New("invalid argument")
 	// ErrFailed is returned by Wait for a job that is dead or was discarded.
 	ErrFailed = errors.New("job did not complete")
+	// ErrOutcomeUnknown comes with ErrFailed for a job that is lost, and so may have succeeded.
+	ErrOutcomeUnknown = errors.New("its outcome is unknown")
 )
 
 func notFound(id string) error { return fmt.Errorf("%w: %q", ErrNotFound, id) }

@@ -161,7 +161,7 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 			return core.ErrCancelled
 		case r == nil:
 			return next(ctx, job)
-		case r.hooks.finishesInTx.Load():
+		case r.hooks.finishesInTx.Load(), !r.promisedTo.IsZero():
 			err := r.confirm(ctx, confirmTimeout)
 			if err != nil {
 				return err
@@ -197,16 +197,21 @@ func (t *Tracker) listen(ev *core.Event) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r := t.runs[ev.Job]; r != nil && r.ctx == nil {
-		r.started = t.uniqueNow()
-		r.pending = nil
-		u := r.updateLocked()
-		if u != nil {
-			u.attempt.Outcome = core.OutcomeReleased
-			u.waiting = true
-			u.reason = ev.Reason
-			// The update is queued now, because the job's outcome would otherwise be written first.
-			t.buffer.queue(u)
-		}
+	// Another reason must not replace a promise before Republish has read it.
+	if r := t.runs[ev.Job]; r != nil && r.ctx == nil && time.Since(r.promisedAt) > promiseWait {
+		r.noteWaitingLocked(ev.Reason)
+	}
+}
+
+func (r *run) noteWaitingLocked(reason string) {
+	r.started = r.tracker.uniqueNow()
+	r.pending = nil
+	u := r.updateLocked()
+	if u != nil {
+		u.attempt.Outcome = core.OutcomeReleased
+		u.waiting = true
+		u.reason = reason
+		// The update is queued now, because the job's outcome would otherwise be written first.
+		r.tracker.buffer.queue(u)
 	}
 }

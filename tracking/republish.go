@@ -11,7 +11,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
@@ -20,9 +19,6 @@ const (
 	republishTimeout = 30 * time.Second
 	// heldRetry is how often a worker looks at a job that a lock holds back.
 	heldRetry = 50 * time.Millisecond
-	// startLag is the time in which the store learns of a run that was admitted just before a lock. The engine
-	// allows 200 ms until the start, whose update then waits for up to twice writeDelay.
-	startLag = 500 * time.Millisecond
 	// maxClockLead is how far the clock of another program may be ahead.
 	maxClockLead = time.Second
 )
@@ -41,14 +37,14 @@ func (r *record) checkUnlocked(now time.Time) error {
 func (t *Tracker) Republish(ctx context.Context, id string, publish func(context.Context, Job, *core.Job) error) error {
 	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
 	defer cancel()
-	old, err := t.change(ctx, id, anyRecord, (*edit).lock)
+	old, err := t.change(ctx, id, anyRecord, t.lock)
 	if err != nil {
 		return err
 	}
 	var next *core.Job
 	loaded, err := t.loadLocked(ctx, []*edit{old})
 	if err == nil {
-		next, err = old.unstartedJob(loaded[old.key()])
+		next, err = loaded.unstartedJob(old)
 	}
 	if err == nil {
 		next, err = t.nextRevision(&old.record, next)
@@ -76,7 +72,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 		if e.State != ref.State {
 			return wrongState(&e.record)
 		}
-		return e.lock(now)
+		return t.lock(e, now)
 	})
 	if err != nil {
 		return errs, err
@@ -91,7 +87,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 		var next *core.Job
 		errs[i] = err
 		if err == nil {
-			next, errs[i] = old.unstartedJob(loaded[old.key()])
+			next, errs[i] = loaded.unstartedJob(old)
 		}
 		if errs[i] == nil {
 			next, errs[i] = t.nextRevision(&old.record, next)
@@ -109,7 +105,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 }
 
 // lock keeps workers and other changes away from a job while it is republished.
-func (e *edit) lock(now time.Time) error {
+func (t *Tracker) lock(e *edit, now time.Time) error {
 	switch {
 	case e.State == StateActive:
 		return wrongState(&e.record)
@@ -120,41 +116,32 @@ func (e *edit) lock(now time.Time) error {
 	if err != nil {
 		return err
 	}
+	t.options.completeRepublish(e, now)
+	// completeRepublish finds the old publish just before the new one.
+	i := slices.IndexFunc(e.publishes, func(p publish) bool { return p.current })
+	if i >= 0 {
+		e.publishes = slices.Concat(e.publishes[:i], e.publishes[i+1:], e.publishes[i:i+1])
+	}
+	now = t.uniqueNow()
 	// The lock holds back the revisions before its start, which must include the current one.
 	lead := min(max(time.UnixMicro(e.revision+1).Sub(now), 0), maxClockLead)
 	e.lockedUntil = now.Add(lead + republishTimeout)
 	return nil
 }
 
-// loadLocked reads the records that are not nil again, once they show every run that their locks came too late for.
-func (t *Tracker) loadLocked(ctx context.Context, olds []*edit) (map[string]*record, error) {
-	var keys []string
-	mayBeStarting := false
-	for _, old := range olds {
-		if old != nil {
-			keys = append(keys, old.key())
-			isDue := !old.isDelayed() || time.Until(old.RunAt) < maxClockLead
-			mayBeStarting = mayBeStarting || (isDue && !old.State.Finished())
-		}
-	}
-	if mayBeStarting && !wait.Sleep(ctx, startLag) {
-		return nil, ctx.Err()
-	}
-	return t.loadKeys(ctx, keys)
-}
+// lockedRevision is the revision of the publish that the record's lock is for.
+func (r *record) lockedRevision() int64 { return r.lockedUntil.Add(-republishTimeout).UnixMicro() }
 
-// unstartedJob is jobFrom, unless the job has started or ended since r was read.
-func (r *record) unstartedJob(loaded *record) (*core.Job, error) {
-	job, err := r.jobFrom(loaded)
-	switch {
-	case err != nil:
-		return nil, err
-	case !loaded.StartedAt.Equal(r.StartedAt):
-		return nil, fmt.Errorf("%w: job %q has just started", ErrWrongState, r.ID)
-	case loaded.State == StateActive, loaded.State.Finished() != r.State.Finished():
-		return nil, wrongState(loaded)
+// completeRepublish cancels the old publish if the record is still locked, but shows the new one already. Its
+// publisher may have died before it could do so.
+func (o *Options) completeRepublish(e *edit, now time.Time) {
+	if e.lockedUntil.IsZero() || e.revision != e.lockedRevision() {
+		return
 	}
-	return job, nil
+	i := slices.IndexFunc(e.publishes, func(p publish) bool { return p.current })
+	if i > 0 && e.publishes[i-1].live() && e.publishes[i-1].revision < e.revision {
+		o.cancelPublish(e, &e.publishes[i-1], now)
+	}
 }
 
 // nextRevision turns the stored envelope of old into its replacement. A finished job gets all
@@ -175,7 +162,7 @@ func (t *Tracker) nextRevision(old *record, job *core.Job) (_ *core.Job, err err
 		}
 	}
 	ResetIdentity(job)
-	setRevision(job, max(old.revision+1, t.uniqueNow().UnixMicro()))
+	setRevision(job, max(old.revision+1, old.lockedRevision()))
 	return job, nil
 }
 

@@ -32,6 +32,9 @@ type run struct {
 	guessed   bool // cancelled because its content equals that of a cancelled foreign job
 	confirmed bool // see confirm
 	finished  bool
+	// promisedTo is the end of the latest lock that the run has answered. It does not change after the start.
+	promisedTo time.Time
+	promisedAt time.Time
 
 	resultError string // why the latest result is not stored
 }

@@ -161,6 +161,13 @@ func (t *Tracker) loadKeys(ctx context.Context, keys []string) (map[string]*reco
 // ErrUnchecked is the reason for which Select skips a job that may or may not meet Selection.Where.
 var ErrUnchecked = errors.New("cannot be compared with the filter, because its payload or meta is not stored")
 
+// uncheckedError lets a caller compare the job's message instead.
+type uncheckedError struct{ ref Ref }
+
+func (e uncheckedError) Error() string { return fmt.Sprintf("job %q %s", e.ref.ID, ErrUnchecked) }
+func (e uncheckedError) Unwrap() error { return ErrUnchecked }
+func (e uncheckedError) Ref() Ref      { return e.ref }
+
 // check returns why a record is not selected, or nil.
 func (w *selector) check(r *record) error {
 	job := r.Job
@@ -179,7 +186,7 @@ func (w *selector) check(r *record) error {
 	case !slices.Contains(w.states, r.State):
 		return wrongState(r)
 	case compared == unchecked:
-		return fmt.Errorf("job %q %w", r.ID, ErrUnchecked)
+		return uncheckedError{refOf(r, w.query.State != "")}
 	}
 	return nil
 }

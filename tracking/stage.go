@@ -76,7 +76,7 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	h.applyMarkers(markers, runs)
 	for _, r := range runs {
 		if markers[r.job.ID].holdsBack(&r.subject) {
-			r.ticket.Wait(core.Wait{Reason: "being changed", Key: r.job.ID, Stay: true, Retry: heldRetry})
+			r.ticket.Wait(core.Wait{Reason: reasonBeingChanged, Key: r.job.ID, Stay: true, Retry: heldRetry})
 		}
 	}
 	return storeError(err)

@@ -56,6 +56,7 @@ func (t *Tracker) expireSurplus(now, activeAt time.Time) {
 	defer t.maintenanceMu.Unlock()
 	if t.surplus == nil {
 		t.surplus = map[string]surplusPass{}
+		t.superseded = map[string]supersededPass{}
 	}
 	// The processes are in random order, so each gets its share of the time.
 	deadline := time.Now().Add(surplusTime)
@@ -76,14 +77,15 @@ func (t *Tracker) expireSurplus(now, activeAt time.Time) {
 			}
 		}
 		t.surplus[process] = pass
+		t.expireSuperseded(process, now, activeAt, deadline)
 	}
 }
 
-func (t *Tracker) countSurplus(process string) (int64, error) {
+func (t *Tracker) countSurplus(process string, state State) (int64, error) {
 	ctx, cancel := context.WithTimeout(t.running, storeTimeout)
 	defer cancel()
-	counts, err := t.store.Counts(ctx, storage.Filter{Process: process, States: []string{string(StateComplete)}})
-	return max(counts[string(StateComplete)]-int64(t.options.MaxComplete), 0), err
+	counts, err := t.store.Counts(ctx, storage.Filter{Process: process, States: []string{string(state)}})
+	return max(counts[string(state)]-int64(t.options.MaxComplete), 0), err
 }
 
 // surplusStep handles one batch. It counts after it has listed, so whatever another host deletes meanwhile makes this
@@ -99,7 +101,7 @@ func (t *Tracker) surplusStep(process string, pass *surplusPass, now time.Time) 
 	if err != nil {
 		return err
 	}
-	surplus, err := t.countSurplus(process)
+	surplus, err := t.countSurplus(process, StateComplete)
 	if err != nil {
 		return err
 	}
@@ -121,7 +123,7 @@ func (o *Options) maxLate() int64 { return int64(o.MaxComplete / lateShare) }
 // beginSurplusPass counts the surplus, and finds out when the oldest records within the limit have ended. It looks at
 // several, because one may be late itself.
 func (t *Tracker) beginSurplusPass(process string, pass *surplusPass) error {
-	surplus, err := t.countSurplus(process)
+	surplus, err := t.countSurplus(process, StateComplete)
 	if err != nil || surplus == 0 {
 		return err
 	}
@@ -154,7 +156,7 @@ func (t *Tracker) beginSurplusPass(process string, pass *surplusPass) error {
 
 // beginLatePass starts again from the oldest record, to delete the late ones that exceed their share.
 func (t *Tracker) beginLatePass(process string, pass *surplusPass, now time.Time) error {
-	surplus, err := t.countSurplus(process)
+	surplus, err := t.countSurplus(process, StateComplete)
 	pass.allowed = t.options.maxLate()
 	pass.left = max(surplus-pass.allowed, 0)
 	pass.after = 0

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state/duplicate"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -154,5 +155,24 @@ func TestLateJobsOutliveThoseThatEndedBeforeThem(t *testing.T) {
 		f.expireSurplusAfter(2 * time.Hour)
 		f.wantGone("late0")
 		equal(t, "records with too many late ones", f.countOf(StateComplete), 55)
+	})
+}
+
+func TestMaxCompleteAlsoBoundsSupersededRecords(t *testing.T) {
+	withRig(t, Options{MaxComplete: 10}, func(t *testing.T, r *rig) {
+		r.mu.Lock()
+		r.hosted["p"] = true
+		r.mu.Unlock()
+		r.finishMany(3, core.OutcomeDiscarded, 1)
+		for i := range 499 {
+			u := r.runUpdate("p", r.newPublish(strconv.Itoa(i)), core.OutcomeDiscarded)
+			u.attempt.Error = duplicate.SupersededBy + "last"
+			testenv.Must(t, r.write(r.ctx, []*update{u}))
+		}
+		time.Sleep(time.Minute)
+		counts, err := r.Counts(r.ctx, "p", "")
+		testenv.Must(t, err)
+		equal(t, "the latest records and the other discarded ones", counts[StateDiscarded], 13)
+		r.wantState("498", StateDiscarded)
 	})
 }

@@ -45,6 +45,7 @@ type shared struct {
 	freeUnique func(ctx context.Context, process, key, jobID string) error
 	onCancel   func(ctx context.Context, jobIDs []string)
 	notifier   CancelNotifier
+	programLink
 
 	running context.Context // ends at Close
 	stop    context.CancelFunc
@@ -67,9 +68,10 @@ type shared struct {
 	// contact follows the rounds of maintenance.
 	contact leasetime.Contact
 
-	maintenanceMu sync.Mutex // guards scans and surplus
+	maintenanceMu sync.Mutex // guards scans, surplus and superseded
 	scans         map[retentionScan]scanState
 	surplus       map[string]surplusPass
+	superseded    map[string]supersededPass
 
 	mu     sync.Mutex // guards the fields below and those of each run
 	buffer buffer
@@ -88,6 +90,7 @@ func New(store Store, options Options) *Tracker {
 	}}
 	t.running, t.stop = context.WithCancel(context.Background())
 	t.startIndexer()
+	t.offerCalls()
 	t.loops.Go(t.writeLoop)
 	t.every(watchInterval, t.watch)
 	t.every(writeRetryDelay, func() { t.writeParked(t.running) })

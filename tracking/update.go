@@ -191,6 +191,9 @@ func (o *Options) applyRun(e *edit, p *publish, u *update, now time.Time) {
 	if !e.removed {
 		e.mergeRun(p, u, dropped, now)
 	}
+	if p.current && u.ran {
+		o.completeRepublish(e, now)
+	}
 	e.inheritResult(u, p.current)
 	o.touch(e, now)
 }

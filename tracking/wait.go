@@ -17,7 +17,7 @@ import (
 const unknownJobGrace = 3 * time.Second
 
 // Wait blocks until a job has finished and returns it. For a dead or discarded job it also
-// returns ErrFailed. It waits through store outages, so give ctx a deadline.
+// returns ErrFailed, and for a lost one ErrOutcomeUnknown too. It waits through store outages, so give ctx a deadline.
 func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 	t.flushForRead(ctx) // an earlier publish's outcome must not end the wait
 	since, key := time.Now(), ""
@@ -35,6 +35,8 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 			since = time.Now()
 		case r.State == StateComplete:
 			return r.job(), nil
+		case r.State.Finished() && r.Reason == ReasonLost:
+			return r.job(), fmt.Errorf("%w: %q is lost, and %w: %s", ErrFailed, id, ErrOutcomeUnknown, r.Error)
 		case r.State.Finished():
 			return r.job(), fmt.Errorf("%w: %q is %s: %s", ErrFailed, id, r.State, cmp.Or(r.Error, r.Reason))
 		case r.removed || (r.State == "" && asked.Sub(since) > unknownJobGrace):

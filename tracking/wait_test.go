@@ -2,9 +2,11 @@ package tracking
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
@@ -46,5 +48,18 @@ func TestWaitRefusesARecordOfALaterFormat(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		r.rewrite("j", func(*entry) []byte { return []byte("\x02later") })
 		wantError(t, errorOf(r.Wait(r.ctx, "j")), codec.ErrUnreadable)
+	})
+}
+
+func TestWaitSaysThatTheOutcomeOfALostJobIsUnknown(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		for _, reason := range []string{ReasonLost, ReasonEmptied} {
+			u := r.runUpdate("p", r.newPublish(reason), core.OutcomeDiscarded)
+			u.reason = reason
+			testenv.Must(t, r.write(r.ctx, []*update{u}))
+			_, err := r.Wait(r.ctx, reason)
+			wantError(t, err, ErrFailed)
+			equal(t, "unknown if "+reason, errors.Is(err, ErrOutcomeUnknown), reason == ReasonLost)
+		}
 	})
 }

@@ -84,6 +84,7 @@ func (t *Tracker) applyMarkers(markers map[string]*marker, runs []*run) {
 			}
 		}
 		if r.ctx == nil {
+			r.promiseLocked(m)
 			continue
 		}
 		switch {

@@ -54,6 +54,17 @@ func (k Keyring) Decrypt(next consumer.Handler) consumer.Handler {
 	}
 }
 
+// DecryptFailure wraps a callback for Worker.OnFinalFailure, which gets the job as it is stored.
+func (k Keyring) DecryptFailure(report func(context.Context, consumer.FinalFailure)) func(context.Context, consumer.FinalFailure) {
+	return func(ctx context.Context, failure consumer.FinalFailure) {
+		plain, err := k.open(failure.Job.Payload)
+		if err == nil { // A job that has failed for its missing key is still reported.
+			failure.Job.Payload = plain
+		}
+		report(ctx, failure)
+	}
+}
+
 func (k Keyring) open(payload []byte) ([]byte, error) {
 	var box sealed
 	if json.Unmarshal(payload, &box) != nil || box.Key == "" {

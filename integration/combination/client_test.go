@@ -173,6 +173,8 @@ func (c *client) perform(ctx context.Context, e *event) {
 		e.err = c.jobsOf(process).Reschedule(ctx, id, time.Now().Add(e.duration))
 	case actRemove:
 		e.err = c.jobsOf(process).Remove(ctx, id)
+	case actErase:
+		e.err = c.erase(ctx, e.job)
 	case actWait:
 		_, e.err = c.jobsOf(process).Wait(ctx, id)
 	case actReplay:

@@ -2,6 +2,7 @@ package combination
 
 import (
 	"context"
+	"errors"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
@@ -30,6 +31,16 @@ func (d observedDriver) ResumeKey(ctx context.Context, b core.Binding, key, jobI
 		return false, nil
 	}
 	return resumer.ResumeKey(ctx, b, key, jobID)
+}
+
+func (d observedDriver) HeldJobs(ctx context.Context, b core.Binding, visit func(transport.StoredJob)) error {
+	holder, knows := d.Driver.(interface {
+		HeldJobs(context.Context, core.Binding, func(transport.StoredJob)) error
+	})
+	if !knows {
+		return errors.ErrUnsupported
+	}
+	return holder.HeldJobs(ctx, b, visit)
 }
 
 func (d observedDriver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {

@@ -28,7 +28,7 @@ func (e *event) mayCancel(p *publish) bool {
 		isGone := slices.ContainsFunc(p.takings, func(taking *event) bool { return !taking.is(actMove) && taking.index <= e.index })
 		return isGone || slices.ContainsFunc(p.holds, isHeld)
 	}
-	return e.is(actCancel, actRemove) && e.follows(p) && !e.refused()
+	return e.is(actCancel, actRemove, actErase) && e.follows(p) && !e.refused()
 }
 
 // takenBy reports whether one of the actions has taken a message of p from its queue by the given time.
@@ -48,7 +48,7 @@ func (m model) mayBeCancelledBefore(p *publish, index int) bool {
 }
 
 func (m model) mayBeRemoved(p *publish) bool {
-	return m.has(func(e *event) bool { return e.is(actRemove) && e.mayCancel(p) })
+	return m.has(func(e *event) bool { return e.is(actRemove, actErase) && e.mayCancel(p) })
 }
 
 // mayBeDiscarded reports whether a job has a reason to end without a result.

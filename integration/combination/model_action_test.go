@@ -44,7 +44,7 @@ func (m model) actionsHaveTheirEffect() {
 		}
 	}
 	for _, e := range m.events {
-		if e.is(actRemove) && e.job != nil && e.err == nil {
+		if e.is(actRemove, actErase) && e.job != nil && e.err == nil {
 			m.removedRecordIsGone(e)
 		}
 	}

@@ -189,6 +189,8 @@ func (m model) serversOf(e *event) []server {
 	switch {
 	case e.is(actOutbox):
 		return nil
+	case e.is(actErase):
+		return []server{broker, trackingStore, stateStore, deadStore}
 	case e.is(actWait):
 		return []server{trackingStore}
 	case e.is(actForeign), e.is(actPublish) && e.job.uniqueKey == "" && e.job.keySpec == keySpec{}:
@@ -198,7 +200,7 @@ func (m model) serversOf(e *event) []server {
 }
 
 func (m model) findsItsJob(e *event) {
-	if !e.is(actCancel, actRetry, actRemove, actReschedule, actWait) {
+	if !e.is(actCancel, actRetry, actRemove, actErase, actReschedule, actWait) {
 		return
 	}
 	for _, p := range m.publishes {

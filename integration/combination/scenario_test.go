@@ -98,6 +98,7 @@ const (
 	actRetry      action = "retry"
 	actReschedule action = "reschedule"
 	actRemove     action = "remove"
+	actErase      action = "erase"
 	actReplay     action = "replay"
 	actWait       action = "wait"
 
@@ -248,6 +249,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.tracked() && (s.variant == crashes || s.variant == outside) {
 		s.addHastyActions()
 	}
+	s.addErasures()
 	if s.variant == stalls {
 		s.addStall(r)
 	}

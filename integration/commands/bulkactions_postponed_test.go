@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -62,8 +63,17 @@ func (b backlog) empty() {
 }
 
 func (b backlog) move() {
-	_, err := move.Run(b.t.Context(), b.client, "p", "other", move.Options{})
+	b.publish(1, time.Hour)
+	port, err := b.client.Port(b.t.Context(), "p")
 	testenv.Must(b.t, err)
+	// Another producer's envelope does not say that it is delayed.
+	foreign := core.Message{Body: fmt.Appendf(nil, `{"jobType":"job","createdAt":%d}`, time.Now().Unix()), Delay: time.Hour}
+	testenv.Must(b.t, errors.Join(port.Publish(b.t.Context(), []core.Message{foreign})...))
+	report, err := move.Run(b.t.Context(), b.client, "p", "other", move.Options{})
+	testenv.Must(b.t, err)
+	if report.Delayed != 2 {
+		b.t.Errorf("%d jobs arrive delayed, want only the 2 that no limit has postponed", report.Delayed)
+	}
 }
 
 func (b backlog) purgeAtTheBroker() { b.broker.Purge("q", 1000) }
@@ -86,6 +96,7 @@ func TestPostponedBacklogThatIsGoneCountsNowhere(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 				sim.SkipToPresent()
+				time.Sleep(time.Millisecond)
 				b := backlog{t: t, broker: w.AddBroker("broker", drivertest.Republishing())}
 				w.Features = []host.Feature{trackingfeature.Feature, concurrency.Feature, waiting.Feature}
 				w.Config = c.sections + "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\nprocesses:\n" +

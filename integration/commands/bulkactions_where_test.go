@@ -54,8 +54,8 @@ func TestWhereSelectsJobsExactly(t *testing.T) {
 	a.call("POST /job-actions/cancel", `{"where":[""],"all":true}`, 400, "not a condition")
 	a.call("POST /job-actions/cancel", `{"where":["meta.tenant=acme"]}`, 200, `"done":1,"skipped":0`)
 	report, err := l.API.RemoveJobs(t.Context(), tracking.Selection{Where: "payload.orderId=4711"}, everything)
-	if err != nil || report.Done != 2 || report.Skipped != 0 || report.Failed != 1 {
-		t.Errorf("got %+v, %v; want 2 done and 1 failed", report, err)
+	if err != nil || report.Done != 3 || report.Skipped != 0 || report.Failed != 0 {
+		t.Errorf("got %+v, %v; want 3 done, with the large job", report, err)
 	}
 
 	l.Edit("[payload.orderId]", "[orderId]")

@@ -44,7 +44,7 @@ func TestDebounceBesideOtherJobsAndFeatures(t *testing.T) {
 	simulateDebounce(t, "a key has no effect at a host without a state store", "", func(t *testing.T, s *debounceSimulation) {
 		job := s.job("a", debounced+`,"debounceSeq":"7"`).Job
 		s.reopenWithout("state: {store: memory}")
-		testenv.Must(t, s.client.JobsRemoved(t.Context(), "p", []*core.Job{job}))
+		testenv.Must(t, sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, job))
 		s.broker.Push("p", job.Append(nil))
 		s.work()
 		s.after(time.Second, "a")
@@ -75,7 +75,7 @@ func TestDebounceBesideOtherJobsAndFeatures(t *testing.T) {
 			testenv.Must(t, err)
 			removed = append(removed, job)
 		}
-		testenv.Must(t, s.client.JobsRemoved(t.Context(), "p", removed))
+		testenv.Must(t, sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, removed...))
 		s.startHost()
 		s.after(500*time.Millisecond, "5", "24")
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -104,7 +105,7 @@ func TestUniqueKeyIsKept(t *testing.T) {
 	simulateDebounce(t, "and extended for a new delay", "", func(t *testing.T, s *debounceSimulation) {
 		job := s.job("a", untilFinished)
 		testenv.Must(t, s.send(job))
-		testenv.Must(t, unique.Rescheduled(t.Context(), s.client, "p", job.Job, 10*time.Hour))
+		testenv.Must(t, sim.Change(t.Context(), s.client, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, 10*time.Hour, job.Job))
 		time.Sleep(30 * time.Hour)
 		s.owner("a")
 	})

@@ -92,9 +92,12 @@ func newPostOffice(t *testing.T, driver core.Driver, keys encryption.Keyring, op
 	p := &postOffice{t: t, Worker: consumer.NewWorker(driver, "orders", append(options, queue, consumer.Recommended(), quiet)...)}
 	p.Client().Use(countPasses, keys.Encrypt)
 	p.Use(keys.Decrypt)
-	p.OnFinalFailure(func(_ context.Context, failure consumer.FinalFailure) {
+	p.OnFinalFailure(keys.DecryptFailure(func(_ context.Context, failure consumer.FinalFailure) {
+		if !strings.Contains(string(failure.Job.Payload), secretAddress) {
+			t.Errorf("the report got %s", failure.Job.Payload)
+		}
 		p.done.Store("report of "+failure.Job.ID, true)
-	})
+	}))
 	sendLetter.Handle(p.Worker, p.handle)
 	return p
 }

@@ -131,20 +131,15 @@ func TestErasureIsFinishedByARepeatAfterAKill(t *testing.T) {
 	}
 }
 
-func TestErasureByAPayloadThatIsNotStoredFails(t *testing.T) {
+func TestErasureByAPayloadThatIsStoredNowhereFails(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	cli := e2e.CLI{Lab: webtest.RedisLab(t, "tracking: {transport: redis, payloads: false}"), Binary: e2e.Stock}
-	cli.Publish("--payload="+webtest.Encode(object{"email": webtest.Customer}), "--meta=customerId=7")
-	code, out, _ := cli.Run(e2e.Stock, "jobs", "rm", webtest.OfCustomer, "--yes")
-	if code != 1 || !strings.Contains(out, "1 failed") {
-		t.Errorf("exit code %d: %s", code, out)
-	}
-	cli.Command("jobs", "rm", "--where=meta.customerId=7", "--yes")
-	ready, _ := cli.Broker.Counts(t, "play")
-	if ready != 0 {
-		t.Error("the message stays")
-	}
+	cli := e2e.CLI{Lab: webtest.RedisLab(t, "tracking: {transport: redis, payloads: false}"), Binary: e2e.Worker}
+	cli.Work()
+	cli.Publish("--payload="+webtest.Encode(object{"email": webtest.Customer}), "--meta=customerId=7", "--wait")
+	cli.Expect("jobs rm --yes "+webtest.OfCustomer, 1, "1 failed")
+	cli.Expect("erase --yes "+webtest.OfCustomer, 1, "1 of the jobs may stay")
+	cli.Expect("erase --yes --where=meta.customerId=7", 0, "erased 1 job,")
 }
 
 func TestErasureSaysUntilWhenACopyStays(t *testing.T) {

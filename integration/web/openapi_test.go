@@ -83,6 +83,7 @@ var walk = []struct{ operation, id, body, want string }{
 	{"retry-jobs", "", `{"type":"none"}`, `{"done":0}`},
 	{"cancel-jobs", "", `{"type":"none"}`, `{"done":0}`},
 	{"remove-jobs", "", `{"type":"none"}`, `{"done":0}`},
+	{"erase", "", `{"where":["payload.customerId=0"]}`, `{"jobs":0}`},
 	{"empty-queue", "", `{"dry_run":true}`, `{"failed":0}`},
 	{"submit-workflow", "", `{"id":"w","steps":{"a":{"type":"sms","payload":{"steps":1}}}}`, `{"id":"w","created":true}`},
 	{"add-workflow-steps", "w", `{"parent":"a","steps":{"b":{"type":"sms"}}}`, `{"counts":{"total":2}}`},
@@ -137,6 +138,7 @@ func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 
 	operations := operationsOf(s.Client)
 	untested := maps.Clone(operations)
+	delete(untested, "edit-job") // It has no response body, and needs the ordered queue of TestHeldJobIsEditedInItsPlace.
 	for _, step := range walk {
 		op, name := operations[step.operation], "play"
 		delete(untested, step.operation)

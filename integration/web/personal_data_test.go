@@ -96,7 +96,7 @@ func followErasureSteps(s *webtest.Site) {
 	guide, err := os.ReadFile("../../docs/guide/personal-data.md")
 	testenv.Must(s.T, err)
 	_, section, _ := strings.Cut(string(guide), "## Erase a customer's data")
-	steps := strings.NewReplacer("user@example.com", webtest.Customer, "=orders", "=play").Replace(strings.Split(section, "```")[1])
+	steps := strings.NewReplacer("user@example.com", webtest.Customer).Replace(strings.Split(section, "```")[1])
 	for line := range strings.Lines(steps) {
 		command, isCommand := strings.CutPrefix(line, "consumer ")
 		if isCommand {
@@ -141,7 +141,13 @@ func TestPersonalDataIsHiddenAndErased(t *testing.T) {
 		s.Expect("GET /api/v1/schedules?where=meta.owner="+webtest.Customer, "", `{"items":[{"name":"yearly"}]}`)
 
 		before := len(findCopies(s))
-		followErasureSteps(s)
+		if s.IsOrdered() { // The commands for single areas find the same data.
+			for _, area := range []string{"schedules", "workflows", "jobs"} {
+				s.CLI().Command(area, "rm", webtest.OfCustomer, "--yes")
+			}
+		} else {
+			followErasureSteps(s)
+		}
 		left := findCopies(s)
 		t.Logf("the dump had %d markers, and has %d", before, len(left))
 		if before < len(ids) || len(left) > 0 {
@@ -162,6 +168,38 @@ func TestPersonalDataIsHiddenAndErased(t *testing.T) {
 		if !s.IsOrdered() {
 			s.PublishAs("debounced", webtest.JobOf(webtest.Customer, "play", nil, object{"meta": object{"debounceKey": webtest.Customer, "debounceMs": 1}}), "complete")
 		}
+	})
+}
+
+func TestPersonalDataIsErasedAfterItsRecordsHaveExpired(t *testing.T) {
+	eachKindOfQueue(t, func(t *testing.T, b e2e.Broker, queues string) {
+		s := webtest.CustomerSite(t, b, queues, "", "tracking: {", "tracking: {retention: 15s, ")
+		for id, action := range map[string]string{"cancelled-reminder": "cancel", "early-reminder": "retry"} {
+			s.PublishAs(id, webtest.JobOf(webtest.Customer, "play", nil, object{"delay_ms": webtest.NinetyDays}), "delayed")
+			s.Call("POST /api/v1/jobs/"+id+"/"+action, "", 204)
+		}
+		// Only the order's first step names the customer, and it leaves no result.
+		s.Call(webtest.SubmitRoute, webtest.Encode(object{"id": "order", "steps": object{
+			"quote":   webtest.JobOf(webtest.Customer, "play", object{"say": ""}, nil),
+			"approve": object{"signal": object{}, "needs": []string{"quote"}},
+			"ship":    webtest.JobOf("warehouse", "play", nil, object{"needs": []string{"approve"}}),
+		}}), 201)
+		s.Await("/api/v1/workflows/order", `{"counts":{"succeeded":1}}`)
+		s.AddCustomer()
+		s.Await("/api/v1/job-counts", `{"complete":0,"dead":0,"discarded":0}`)
+
+		preview := s.CLI().Command("erase", webtest.OfCustomer, "--dry-run")
+		counts, _, _ := strings.Cut(strings.TrimPrefix(preview, "would erase "), "\n")
+		out := s.CLI().Command("erase", webtest.OfCustomer, "--yes")
+		t.Log(out)
+		if !strings.HasPrefix(out, "erased "+counts) || !strings.Contains(counts, "3 workflows, 1 schedule") {
+			t.Errorf("the dry run has printed %q", preview)
+		}
+		left := findCopies(s)
+		if len(left) > 0 {
+			t.Errorf("the dump has %q", left)
+		}
+		s.Call("POST /api/v1/workflows/order/signal", `{"step":"approve"}`, 404)
 	})
 }
 

@@ -163,7 +163,7 @@ func TestATokenForSomeProcessesChangesNoOther(t *testing.T) {
 	before := snapshot()
 	stepID := webtest.Decode[struct{ Steps []object }](t, s.Call("GET /api/v1/workflows/zebra-flow/steps?name=a", "", 200)).Steps[0]["job_id"]
 	operations := operationsOf(s.Client)
-	bodies := map[string]string{}
+	bodies := map[string]string{"edit-job": `{"payload":{}}`}
 	for _, step := range walk {
 		bodies[step.operation] = step.body
 	}

@@ -33,8 +33,11 @@ type Attachment struct {
 	Diagnose func(context.Context, *Checkup)
 	// Stalls returns the feature's stalled work. It changes no data.
 	Stalls func(context.Context) []Stall
-	// Jobs are called when an operator deletes or moves waiting jobs.
-	Jobs JobHooks
+	// Jobs correct the counts of waiting jobs.
+	Jobs CountHooks
+	// Changes returns the feature's answer to a kind of change. It is called once for each operation, so the
+	// functions of an answer can share state between its batches.
+	Changes func(ChangeKind) Answer
 
 	// Start is called before a Host starts its processes, but not in child processes. It may
 	// delay them by a few seconds. stop is called after the last process has stopped.

@@ -2,18 +2,12 @@ package host
 
 import (
 	"context"
-	"errors"
 
 	"github.com/goconsumer/consumer/core"
 )
 
-// JobHooks tell a feature what has happened to waiting jobs outside a worker, so that it can
-// release or move what it holds for them. Every field is optional. A call is safe to repeat.
-type JobHooks struct {
-	// Removed is called before jobs are deleted from the queue of a process.
-	Removed func(ctx context.Context, process string, jobs []*core.Job) error
-	// Moved is called once the queue of another process has the jobs. Delay is what is left of theirs.
-	Moved func(ctx context.Context, from, to string, jobs []core.Outgoing) error
+// CountHooks let a feature correct the counts of a broker. Every field is optional.
+type CountHooks struct {
 	// Recount removes the jobs that the feature has cancelled from the broker's counts of a process.
 	Recount func(ctx context.Context, process string, stats *core.QueueStats)
 	// Waiting adds the jobs that a limit or breaker holds back to the counts, after any Recount.
@@ -25,26 +19,6 @@ type DelayedCounts struct {
 	Recounted int64 // no longer counted as delayed, because they are cancelled or due
 	Promoted  int64 // the part of Recounted that now counts as ready
 	Retrying  int64
-}
-
-// JobsRemoved calls JobHooks.Removed of all features.
-func (s *Service) JobsRemoved(ctx context.Context, process string, jobs []*core.Job) (err error) {
-	for _, a := range s.attachments {
-		if a.Jobs.Removed != nil {
-			err = errors.Join(err, a.Jobs.Removed(ctx, process, jobs))
-		}
-	}
-	return err
-}
-
-// JobsMoved calls JobHooks.Moved of all features.
-func (s *Service) JobsMoved(ctx context.Context, from, to string, jobs []core.Outgoing) (err error) {
-	for _, a := range s.attachments {
-		if a.Jobs.Moved != nil {
-			err = errors.Join(err, a.Jobs.Moved(ctx, from, to, jobs))
-		}
-	}
-	return err
 }
 
 // Stall is stored work that no live host can continue.

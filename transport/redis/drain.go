@@ -33,7 +33,7 @@ const maxDrainDelay = 200 * 365 * 24 * time.Hour
 // Drain implements transport.Drainer. It claims ready jobs like a consumer, so workers
 // may keep running. It also drains the priority lists that b does not read.
 func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) (err error) {
-	q, _, err := d.resolve(b)
+	q, options, err := d.resolve(b)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	}
 	s.startReceiver(claim.Config{}) // a drain never blocks
 	defer func() { err = errors.Join(err, s.Close(context.WithoutCancel(ctx))) }()
-	run := &drain{source: s, store: store, nextPageSize: deadlist.FirstPageSize}
+	run := &drain{source: s, store: store, reservation: options.Lease, nextPageSize: deadlist.FirstPageSize}
 	if err := run.requeueAbandoned(ctx); err != nil {
 		return err
 	}
@@ -82,6 +82,8 @@ type drain struct {
 	nextPageSize int
 	// others counts the first members of the shared delay set, which are jobs of other queues.
 	others int
+	// reservation is how long a delayed job stays out of the workers' reach after the drain has died.
+	reservation time.Duration
 }
 
 // handOver stores a batch, and deletes a library's records of it. The messages leave last, because one without a
@@ -162,10 +164,9 @@ func (d *drain) explain(err error) error {
 	return err
 }
 
-// delayed moves one batch of delayed jobs and returns its size. The jobs stay in the set
-// until they are stored, so a running worker may also run one that falls due meanwhile.
+// delayed moves one batch of delayed jobs and returns its size. The jobs stay in the set until they are stored.
 func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error) {
-	entries, err := d.readDelayed(ctx, set, min(d.nextPageSize, limit))
+	entries, err := d.reserveDelayed(ctx, set, min(d.nextPageSize, limit))
 	if err != nil || len(entries) == 0 {
 		return 0, d.queue.WrapSetup("read "+set, err)
 	}
@@ -181,7 +182,12 @@ func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error)
 		size += len(jobs[i].Body)
 	}
 	d.nextPageSize = min(deadlist.NextPageSize(len(jobs), size), script.MaxBatch)
+	stopRenewing := d.keepReserved(ctx, set, entries)
 	refusal := d.handOver(ctx, jobs)
+	stopRenewing()
+	if refusal != nil {
+		defer d.unreserve(ctx, set, entries)
+	}
 	members = transport.StoredOf(members, refusal)
 	if len(members) == 0 {
 		return 0, refusal

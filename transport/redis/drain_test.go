@@ -74,3 +74,20 @@ func TestDrainTakesOverAnUnfinishedBatch(t *testing.T) {
 		t.Errorf("the second drain got %d jobs, and the first returned %v", len(second), err)
 	}
 }
+
+func TestDelayedJobDoesNotFallDueWhileADrainStoresIt(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	due := float64(time.Now().UnixMilli())
+	w.raw.ZAdd(t.Context(), w.keys.Delay, z(due, job("due")))
+	score := func() float64 { return w.raw.ZScore(t.Context(), w.keys.Delay, job("due")).Val() }
+	err := w.driver(Options{}).Drain(t.Context(), binding(), 0, func(batch []transport.StoredJob) error {
+		if score() <= float64(time.Now().UnixMilli()) || batch[0].Due.After(time.Now().Add(time.Second)) {
+			t.Errorf("workers see the score %f, and the target gets %s", score(), batch[0].Due)
+		}
+		return core.ErrTooLarge
+	})
+	if !errors.Is(err, core.ErrTooLarge) || score() != due {
+		t.Errorf("after %v the score is %f, want %f", err, score(), due)
+	}
+}

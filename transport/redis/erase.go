@@ -75,23 +75,12 @@ func (e *erasure) choose(jobs []transport.StoredJob) (indexes []int, _ error) {
 	return indexes, e.Prepare(matches)
 }
 
-// findHeld reads each processing list at once, because its worker's prefetch bounds it.
 func (e *erasure) findHeld(ctx context.Context) error {
-	keys := e.queue.Keys
-	consumers, err := e.queue.Client().SMembers(ctx, keys.Members).Result()
-	for _, id := range consumers {
-		bodies, err := e.queue.Client().LRange(ctx, keys.Processing+id, 0, -1).Result()
-		if err != nil {
-			return e.wrap(err)
+	return e.wrap(eachHeld(ctx, e.queue, func(job transport.StoredJob) {
+		if e.Matches(job) {
+			e.held = true
 		}
-		for _, body := range bodies {
-			if keyspace.IsKeyedConsumer(id) {
-				body = keyspace.Entry(body).Body()
-			}
-			e.held = e.held || e.Matches(transport.StoredJob{Body: []byte(body)})
-		}
-	}
-	return e.wrap(err)
+	}))
 }
 
 // scan passes the pairs that ZSCAN or HSCAN returns to visit, in pages of a bounded size.

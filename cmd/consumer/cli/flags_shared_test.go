@@ -98,10 +98,11 @@ func TestEveryCommandHasTheFlagsOfItsKind(t *testing.T) {
 			"it concerns hosts or operators":            "hosts, hosts forget, audit",
 			"it takes --from and --to":                  "move, reassign",
 			"a workflow spans processes":                "workflows submit, workflows ls, workflows show, workflows signal, workflows cancel, workflows rm",
+			"a customer spans processes":                "erase",
 			"it names one schedule":                     "schedules show, schedules pause, schedules resume, schedules run, schedules rm",
 		}),
 		"type search where since until limit": append([]string{"jobs ls", "dlq ls", "dlq show", "dlq export", "failures"}, changeByFilter...),
-		"yes dry-run":                         append([]string{"empty", "rewind", "workflows rm"}, changeByFilter...),
+		"yes dry-run":                         append([]string{"empty", "erase", "rewind", "workflows rm"}, changeByFilter...),
 	} {
 		for _, name := range names {
 			for flag := range strings.FieldsSeq(flags) {

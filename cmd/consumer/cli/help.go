@@ -21,7 +21,7 @@ var helpGroups = []helpGroup{
 	{"Schedules and workflows", []string{"schedules", "workflows"}},
 	{"Watch", []string{"serve", "hosts", "history", "limits", "audit"}},
 	{"Control workers", []string{"concurrency", "breakers", "restart", "start", "stop"}},
-	{"Repair queues", []string{"empty", "move", "reassign", "rewind"}},
+	{"Repair queues", []string{"empty", "erase", "move", "reassign", "rewind"}},
 	{"Try and diagnose", []string{"demo", "debug", "peek", "list", "explain", "doctor", "bench"}},
 	{"Set up", []string{"config", "db", "topology", "completion", "version"}},
 }

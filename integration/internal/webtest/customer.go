@@ -40,10 +40,11 @@ const (
 	OrderedQueues = "ordering: key, order_by: payload.email, retry_order: strict"
 )
 
-// CustomerSite starts a site with a support token. Its config has the queue settings and further sections.
-func CustomerSite(t *testing.T, b e2e.Broker, queues, more string) *Site {
+// CustomerSite starts a site with a support token. Its config has the queue settings and further sections, and the edits of Lab.Edit.
+func CustomerSite(t *testing.T, b e2e.Broker, queues, more string, edits ...string) *Site {
 	lab := e2e.NewBareLab(t, b)
 	lab.Configure(fmt.Sprintf(customerConfig, b.URL(), queues, more))
+	lab.Edit(edits...)
 	if strings.Contains(more, "databases") {
 		e2e.CLI{Lab: lab, Binary: e2e.Stock}.Command("db", "migrate")
 	}

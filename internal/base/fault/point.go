@@ -1,4 +1,4 @@
-// Package fault provides failpoints. Each step between receiving and settling a job has a named
+// Package fault provides failpoints. Each step of a delivery or of an operator's change has a named
 // point, at which a test can kill the program, stall it or fail the step. Points are no-ops unless
 // the program is built with the tag faults. CONSUMER_FAULTS then selects the actions; see Parse.
 //
@@ -13,5 +13,5 @@ type Point string
 
 // Points lists every declared point.
 func Points() []Point {
-	return slices.Concat(enginePoints(), redisPoints(), amqpPoints(), kafkaPoints())
+	return slices.Concat(enginePoints(), changePoints(), redisPoints(), amqpPoints(), kafkaPoints())
 }

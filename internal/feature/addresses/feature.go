@@ -40,6 +40,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	b := &book{service: s}
 	a := host.FollowConfig(s, "addresses", func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }, b.run)
 	a.Value = b
+	a.Changes = answerChange
 	a.Extend = b.extend
 	a.Close = func(context.Context) error {
 		b.writes.Wait()

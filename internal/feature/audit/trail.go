@@ -28,7 +28,7 @@ type Trail struct {
 // Feature gives a service its trail. It is always on, and does no work until there is an entry.
 func Feature(s *host.Service) (host.Attachment, error) {
 	t := New(s.Logger(), func() *host.Service { return s })
-	return host.Attachment{Name: "audit", Value: t, Close: func(ctx context.Context) error {
+	return host.Attachment{Name: "audit", Changes: answerChange, Value: t, Close: func(ctx context.Context) error {
 		t.Close(ctx)
 		return nil
 	}}, nil

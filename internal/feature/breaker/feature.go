@@ -27,7 +27,7 @@ import (
 // job that it holds back takes no permit and no token.
 func Feature(s *host.Service) (host.Attachment, error) {
 	b := &Breakers{service: s, loops: wait.NewLoops(), boards: map[boardID]*board{}}
-	return host.Attachment{Name: "circuit_breaker", Value: b, Extend: b.extend, Collectors: b.collectors(), Close: b.loops.Close}, nil
+	return host.Attachment{Name: "circuit_breaker", Value: b, Changes: answers{s}.answer, Extend: b.extend, Collectors: b.collectors(), Close: b.loops.Close}, nil
 }
 
 // Breakers has the breakers of a Service.

@@ -28,7 +28,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return core.Extension{Checkpoints: &processStore{reads: reads, writer: w, process: p.Name, isShared: cfg.Transport != ""}}
 	}
-	return host.Attachment{Name: "checkpoint", Value: reads, Extend: extend, Close: w.close}, nil
+	return host.Attachment{Name: "checkpoint", Value: reads, Changes: reads.answerChange, Extend: extend, Close: w.close}, nil
 }
 
 // Stored returns the checkpoint that the store has for a job of a process, for display. found is false if

@@ -23,7 +23,7 @@ import (
 // so that a job without a permit uses no token.
 func Feature(s *host.Service) (host.Attachment, error) {
 	loops := wait.NewLoops()
-	return host.Attachment{Name: "concurrency_limit", Close: loops.Close, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "concurrency_limit", Changes: answerChange, Close: loops.Close, Extend: func(p *config.Process) core.Extension {
 		if p.ConcurrencyLimit.Limit == 0 {
 			return core.Extension{}
 		}

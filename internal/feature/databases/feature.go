@@ -38,7 +38,7 @@ func Feature(opts Options) host.Feature {
 			s.ReportCredentials("databases."+name, db.Credentials)
 		}
 		return host.Attachment{
-			Name: "databases", Value: pool, DeadLetters: pool.deadLetters, Close: pool.close,
+			Name: "databases", Changes: answerChange, Value: pool, DeadLetters: pool.deadLetters, Close: pool.close,
 			Run:      func(ctx context.Context) error { return checkURLs(ctx, s) },
 			Diagnose: func(ctx context.Context, c *host.Checkup) { diagnoseDeadLetters(ctx, s, c) },
 		}, nil

@@ -23,13 +23,7 @@ import (
 // Feature implements meta.debounceKey. List it after tracking, which records the delays that it
 // sets, and before the limits, so that a superseded job uses none.
 func Feature(s *host.Service) (host.Attachment, error) {
-	removed := func(ctx context.Context, process string, jobs []*core.Job) error {
-		if s.StateConfig().State == nil {
-			return nil
-		}
-		return (&keys{open: s.State, process: process}).removed(ctx, jobs)
-	}
-	return host.Attachment{Name: "debounce", Jobs: host.JobHooks{Removed: removed}, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "debounce", Changes: changes{s}.answer, Extend: func(p *config.Process) core.Extension {
 		extension := (&keys{open: s.State, process: p.Name, defaults: p.Debounce}).extension()
 		if s.StateConfig().State == nil {
 			extension.Stage = nil // the publisher stays open if a reload adds a store

@@ -76,7 +76,7 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 
 type supersededError struct{ latestID string }
 
-func (e supersededError) Error() string { return "superseded by job " + e.latestID }
+func (e supersededError) Error() string { return duplicate.SupersededBy + e.latestID }
 
 // takeClaims removes the leases from tickets.
 func takeClaims(tickets ...*core.Ticket) (claims []state.Claim) {
@@ -146,22 +146,4 @@ func (k *keys) endOf(ticket *core.Ticket, end core.Completion) (_ deliveryEnd, o
 func (k *keys) dropped(job *core.Job) (_ deliveryEnd, ok bool) {
 	sequence := sequenceOf(job)
 	return deliveryEnd{key: k.storeKey(job), sequence: sequence, ending: endDropped}, sequence > 0
-}
-
-// removed lets other jobs take the places of those that are deleted from their queue.
-func (k *keys) removed(ctx context.Context, jobs []*core.Job) error {
-	var ends []deliveryEnd
-	for _, job := range jobs {
-		if end, ok := k.dropped(job); ok {
-			ends = append(ends, end)
-		}
-	}
-	if len(ends) == 0 {
-		return nil
-	}
-	store, err := k.open()
-	if err != nil {
-		return err
-	}
-	return storeOn(store).finish(ctx, ends)
 }

@@ -16,7 +16,7 @@ import (
 
 // Feature makes a host report to the fleet store and follow its overrides.
 func Feature(s *host.Service) (host.Attachment, error) {
-	attachment := host.Attachment{Name: "fleet", Diagnose: func(ctx context.Context, c *host.Checkup) { diagnose(ctx, s, c) }}
+	attachment := host.Attachment{Name: "fleet", Changes: answerChange, Diagnose: func(ctx context.Context, c *host.Checkup) { diagnose(ctx, s, c) }}
 	offerRollCall(s)
 	if s.Role() == host.RoleHost {
 		a := newAgent(s)

@@ -36,7 +36,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				r.counter(e.Process).count(cmp.Or(e.Type, OtherType), e)
 			}
 		},
-		Run:   func(ctx context.Context) error { return sampleBacklogs(ctx, s) },
-		Close: r.close,
+		Run:     func(ctx context.Context) error { return sampleBacklogs(ctx, s) },
+		Close:   r.close,
+		Changes: answerChange,
 	}, nil
 }

@@ -22,7 +22,7 @@ const retryDelay = 100 * time.Millisecond
 // Feature implements the idempotency section of a process.
 func Feature(s *host.Service) (host.Attachment, error) {
 	standIns := newStandIns(s)
-	return host.Attachment{Name: "idempotency", Jobs: standIns.hooks(), Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "idempotency", Changes: standIns.answerChange, Extend: func(p *config.Process) core.Extension {
 		if p.IdempotencyTTL == 0 {
 			return core.Extension{}
 		}

@@ -126,17 +126,6 @@ func (s *standIns) cutShort(ctx context.Context, lease state.Claim) {
 	}
 }
 
-func (s *standIns) hooks() host.JobHooks {
-	moved := func(ctx context.Context, from, _ string, all []core.Outgoing) error {
-		jobs := make([]*core.Job, len(all))
-		for i, out := range all {
-			jobs[i] = out.Job
-		}
-		return s.free(ctx, from, jobs)
-	}
-	return host.JobHooks{Removed: s.free, Moved: moved}
-}
-
 // free ends the leases of jobs that an operator takes from their queue.
 func (s *standIns) free(ctx context.Context, name string, jobs []*core.Job) error {
 	process, err := s.service.Process(name)

@@ -25,14 +25,16 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	hasTables := func(cfg *config.Config) bool {
 		return slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool { return s.InserterOf(p) != nil })
 	}
-	return host.FollowConfig(s, "inserts", hasTables, func(ctx context.Context, needed bool) error {
+	a := host.FollowConfig(s, "inserts", hasTables, func(ctx context.Context, needed bool) error {
 		if needed {
 			tracker, _ := host.Lookup[*tracking.Tracker](s)
 			f := &follower{service: s, tracker: tracker, retries: newRetries(s.Logger())}
 			f.run(ctx)
 		}
 		return nil
-	}), nil
+	})
+	a.Changes = answerChange
+	return a, nil
 }
 
 // follower is owned by the goroutine of run.

@@ -21,7 +21,7 @@ const bypassed = " has no effect on a message that is written directly to this b
 
 // Feature watches the jobs of every process.
 func Feature(s *host.Service) (host.Attachment, error) {
-	return host.Attachment{Name: "keycheck", Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "keycheck", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
 		c := &checker{process: p, log: warn.New(s.Logger().With("process", p.Name)), seed: maphash.MakeSeed()}
 		return core.Extension{Listener: c.listen}
 	}}, nil

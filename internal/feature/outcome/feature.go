@@ -24,7 +24,7 @@ const closeTimeout = time.Second
 // Feature reports the failures of the processes that a host or its child runs.
 func Feature(s *host.Service) (host.Attachment, error) {
 	if s.Role() == host.RoleClient {
-		return host.Attachment{}, nil
+		return host.Attachment{Name: "outcome", Changes: answerChange}, nil
 	}
 	all := &reporters{service: s, loops: wait.NewLoops(), byProcess: map[string]*reporter{}}
 	return host.Attachment{
@@ -32,6 +32,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		Extend:  func(p *config.Process) core.Extension { return core.Extension{Listener: all.of(p.Name).listen} },
 		Relayed: all.listenToChild,
 		Close:   all.close,
+		Changes: answerChange,
 	}, nil
 }
 

@@ -27,7 +27,7 @@ const distantToken = time.Minute - maxJitter
 // Feature implements the rate_limit section of a process. List it after the other features
 // with a stage, so that the jobs they refuse use no token.
 func Feature(s *host.Service) (host.Attachment, error) {
-	return host.Attachment{Name: "rate_limit", Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "rate_limit", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
 		if p.RateLimit.Limit == 0 {
 			return core.Extension{}
 		}

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -20,3 +21,5 @@ func (r *Reconciler) isMoving(ctx context.Context, process string) bool {
 	hasFailed := err != nil && !state.IsDenied(err)
 	return hasFailed || len(moves) > 0
 }
+
+var answerChange = host.Unaffected("it looks at the queues themselves")

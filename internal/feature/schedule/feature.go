@@ -56,6 +56,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	gauges := &metrics{service: s}
 	attachment.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(gauges.collect))}
 	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, s) }
+	attachment.Changes = changes{s}.answer
 	return attachment, nil
 }
 

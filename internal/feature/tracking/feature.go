@@ -50,6 +50,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	addresses := &book{service: s, worked: map[string]bool{}}
 	addressbook.Set(tracker, addresses)
 	a.Value = tracker
+	a.Changes = newChanges(s, tracker).answer
 	a.Run = func(ctx context.Context) error {
 		if cfg.Store != nil {
 			return verifyGivenStore(ctx, tracker)

@@ -6,10 +6,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/recordlink"
 )
-
-// noticeType is the type of the job whose payload is the envelope of a cancelled one.
-const noticeType = "consumer.cancelled"
 
 // notifier implements the process key cancel_notices.
 type notifier struct{ service *host.Service }
@@ -20,10 +18,10 @@ func (n notifier) Wants(name string) bool {
 }
 
 func (n notifier) Notify(ctx context.Context, process string, cancelled *core.Job) error {
-	if cancelled.Type == noticeType {
+	if cancelled.Type == recordlink.NoticeType {
 		return nil
 	}
-	notice, err := core.NewJob(noticeType, cancelled.Append(nil))
+	notice, err := core.NewJob(recordlink.NoticeType, cancelled.Append(nil))
 	if err != nil {
 		return err
 	}

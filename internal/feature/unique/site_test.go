@@ -89,7 +89,7 @@ func TestKeyOfAJobThatHasVanishedIsFreedOnceItsQueueIsIdle(t *testing.T) {
 func TestRemovedJobsFreeTheirKeys(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		jobs := []*core.Job{s.publish("a", "finished", nil), s.publish("b", "window", nil)}
-		s.want(s.watcher.removed(t.Context(), "p", jobs), nil)
+		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, jobs...), nil)
 		s.publish("a", "finished", nil)
 		s.publish("b", "window", nil)
 	})
@@ -98,7 +98,7 @@ func TestRemovedJobsFreeTheirKeys(t *testing.T) {
 func TestKeyOfAMovedJobIsWatchedInItsNewQueue(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		job := s.publish("k", "finished", nil)
-		s.want(s.watcher.moved(t.Context(), "p", "q", []core.Outgoing{{Job: job}}), nil)
+		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), nil)
 		stored := s.State.Snapshot()
 		if stored[watchKey+":due:p"] != "" || stored[watchKey+":due:q"] == "" {
 			t.Errorf("the store has %v", stored)
@@ -110,7 +110,7 @@ func TestChangesThatAnOutageHasKeptAreWrittenLater(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		job := s.publish("k", "finished", nil)
 		s.State.Hangs.Store(true)
-		s.want(s.watcher.moved(t.Context(), "p", "q", []core.Outgoing{{Job: job}}), core.ErrUnavailable)
+		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), core.ErrUnavailable)
 		began := time.Now()
 		s.want(s.watcher.apply(t.Context()), core.ErrUnavailable)
 		if time.Since(began) > 0 {
@@ -131,7 +131,7 @@ func TestTheFirstKeyAfterAnOutageIsListedAtOnce(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		job := s.publish("a", "finished", nil)
 		s.State.Down.Store(true)
-		s.want(s.watcher.moved(t.Context(), "p", "q", []core.Outgoing{{Job: job}}), core.ErrUnavailable)
+		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), core.ErrUnavailable)
 		s.State.Down.Store(false)
 		next := s.publish("b", "finished", nil)
 		listed := s.State.Snapshot()[watchKey+":due:p"]
@@ -148,8 +148,8 @@ func TestKeysHaveNoEffectWithoutAStateStore(t *testing.T) {
 		s.connect()
 		s.publish("k", "window", nil)
 		s.publish("k", "window", nil)
-		s.want(s.watcher.removed(t.Context(), "p", []*core.Job{owned}), nil)
-		s.want(Rescheduled(t.Context(), s.client, "p", owned, time.Hour), nil)
+		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, owned), nil)
+		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, time.Hour, owned), nil)
 		if s.Log.Count("unique.ignored") != 1 {
 			t.Errorf("the log is:\n%s", &s.Log)
 		}

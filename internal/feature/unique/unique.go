@@ -17,27 +17,15 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// Feature implements unique jobs. List it after tracking, so that cancelling a job frees its key.
+// Feature implements unique jobs. List it after tracking.
 func Feature(s *host.Service) (host.Attachment, error) {
-	tracker, tracked := host.Lookup[*tracking.Tracker](s)
-	if tracked {
-		tracker.FreeUniqueKeysWith(func(ctx context.Context, process, key, jobID string) error {
-			if s.Config().State == nil {
-				return nil
-			}
-			store, err := s.State()
-			if err != nil {
-				return err
-			}
-			return store.Forget(ctx, state.Claim{Key: storeKey(process, key), JobID: jobID})
-		})
-	}
+	_, tracked := host.Lookup[*tracking.Tracker](s)
 	var warn sync.Once
 	w := newWatcher(s)
 	reconcile.Join(s, w.asker())
 	a := host.Attachment{Name: "unique"}
 	a.Value = w
-	a.Jobs = host.JobHooks{Removed: w.removed, Moved: w.moved}
+	a.Changes = w.answerChange
 	a.Close = w.close
 	a.Extend = func(p *config.Process) core.Extension {
 		var stage *core.Stage

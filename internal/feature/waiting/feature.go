@@ -26,8 +26,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		r := &reporter{loops: loops, process: p.Name, owner: state.NewOwner(), service: s}
 		return core.Extension{Listener: r.listen}
 	}
-	hooks := host.JobHooks{Waiting: func(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) {
+	hooks := host.CountHooks{Waiting: func(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) {
 		recount(ctx, s, process, stats, counts)
 	}}
-	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Close: loops.Close}, nil
+	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Changes: changes{s}.answer, Close: loops.Close}, nil
 }

@@ -41,7 +41,7 @@ func readFrom(ctx context.Context, store *state.Store, topic state.Topic) ([]rep
 	return all, err
 }
 
-// recount implements JobHooks.Waiting. After a store error, stats.Waiting stays unknown.
+// recount implements CountHooks.Waiting. After a store error, stats.Waiting stays unknown.
 func recount(ctx context.Context, s *host.Service, name string, stats *core.QueueStats, counts host.DelayedCounts) {
 	process, err := s.Process(name)
 	unknownSettings := s.Config().Path == "" && s.Role() == host.RoleClient

@@ -43,7 +43,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return core.Extension{Witness: newWitness(store, p.Name)}
 	}
-	return host.Attachment{Name: "witness", Extend: extend}, nil
+	return host.Attachment{Name: "witness", Changes: answerChange, Extend: extend}, nil
 }
 
 // witness is the core.CrashWitness of one engine. The value of a custody is its claims, by the number of their key.

@@ -23,7 +23,7 @@ func (w *Workflows) Cancel(ctx context.Context, id string, force bool) error {
 	if force {
 		c.Action = model.ActionForce
 	}
-	_, err = w.control(ctx, h, c)
+	_, err = w.control(ctx, h, c, nil)
 	return err
 }
 
@@ -35,6 +35,8 @@ type RetryOptions struct {
 	Process string `json:"process,omitempty" doc:"Publish the unfinished steps of old_process to this process."`
 	// OldProcess defaults to the process that the workflow is stalled on.
 	OldProcess string `json:"old_process,omitempty" doc:"By default, the process that the workflow is stalled on."`
+	// KeepCheckpoint lets the steps continue from the checkpoints in their records or dead letters.
+	KeepCheckpoint bool `json:"keep_checkpoint,omitempty" doc:"Let the steps continue from the checkpoints in their records or dead letters."`
 }
 
 // Retry publishes the failed, cancelled and stalled steps of a workflow again.
@@ -69,8 +71,12 @@ func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions)
 				"workflow %s needs process %s, which the config lacks and no live host runs: retry it with the new name (--process, or process)", model.Quote(id), c.From)
 		}
 	}
+	var kept checkpoints
+	if err == nil && opts.KeepCheckpoint {
+		kept, err = w.readCheckpoints(ctx, h)
+	}
 	if err == nil {
-		_, err = w.control(ctx, h, c)
+		_, err = w.control(ctx, h, c, kept)
 	}
 	return err
 }
@@ -129,7 +135,7 @@ func (w *Workflows) Reassign(ctx context.Context, from, to string) (changed int,
 			return changed, err
 		}
 		for _, h := range headers {
-			steps, err := w.control(ctx, h, model.Command{Action: model.ActionReassign, From: from, To: to})
+			steps, err := w.control(ctx, h, model.Command{Action: model.ActionReassign, From: from, To: to}, nil)
 			hasEnded := errors.Is(err, tracking.ErrWrongState) || errors.Is(err, tracking.ErrNotFound)
 			if err != nil && !hasEnded {
 				return changed, err
@@ -141,7 +147,7 @@ func (w *Workflows) Reassign(ctx context.Context, from, to string) (changed int,
 }
 
 // control returns the number of steps that it has reassigned.
-func (w *Workflows) control(ctx context.Context, h *model.Header, c model.Command) (reassigned int, err error) {
+func (w *Workflows) control(ctx context.Context, h *model.Header, c model.Command, kept checkpoints) (reassigned int, err error) {
 	st, err := w.open()
 	if err != nil {
 		return 0, err
@@ -160,7 +166,10 @@ func (w *Workflows) control(ctx context.Context, h *model.Header, c model.Comman
 	case why != "":
 		return 0, host.Errorf(tracking.ErrWrongState, "workflow %s has already %s", model.Quote(h.ID), why)
 	}
-	w.driveWith(ctx, e, func(next *model.Effects) { reassigned += next.Reassigned })
+	w.driveWith(ctx, e, func(next *model.Effects) {
+		reassigned += next.Reassigned
+		kept.addTo(next)
+	})
 	return reassigned, nil
 }
 

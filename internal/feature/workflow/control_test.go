@@ -103,10 +103,10 @@ func TestOtherJobsNeedNoStateStore(t *testing.T) {
 		r.Config = strings.Replace(rigConfig, "state: {store: memory}", "", 1)
 		r.connect(host.RoleClient)
 		service := r.w.service
-		testenv.Must(t, NewEmptying(service, "p").Fail(r.ctx, []*core.Job{plain}))
-		testenv.Must(t, Replaced(r.ctx, service, []core.Outgoing{{Job: plain}}))
-		testenv.Must(t, r.w.moved(r.ctx, "p", "q", []core.Outgoing{{Job: step}}))
-		wantError(t, NewEmptying(service, "p").Fail(r.ctx, []*core.Job{step}), errors.ErrUnsupported, "need a state store")
+		testenv.Must(t, sim.Change(r.ctx, service, host.Change{Kind: host.Empty, Process: "p"}, 0, plain))
+		testenv.Must(t, sim.Change(r.ctx, service, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, 0, plain))
+		testenv.Must(t, sim.Change(r.ctx, service, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, step))
+		wantError(t, sim.Change(r.ctx, service, host.Change{Kind: host.Empty, Process: "p"}, 0, step), errors.ErrUnsupported, "need a state store")
 
 		r.work(nothing)
 		r.broker.Push("p", step.Append(nil))

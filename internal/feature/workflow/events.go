@@ -4,11 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
-	"strconv"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -50,55 +47,6 @@ func (w *Workflows) recordIfUp(ctx context.Context, process string, events []mod
 // failure returns an event that ends a step outside a worker.
 func failure(job model.JobRef, kind model.EventKind, reason, cause string) model.Event {
 	return model.Event{JobRef: job, Kind: kind, Ended: &model.Attempt{Ended: time.Now(), Reason: reason, Err: cause}}
-}
-
-// recordCancelled fails the steps of cancelled jobs now. After an error their workers do so later.
-func (w *Workflows) recordCancelled(ctx context.Context, jobIDs []string) {
-	var events []model.Event
-	for _, id := range jobIDs {
-		if r, ok := refOf(id); ok {
-			events = append(events, failure(model.JobRef{Ref: r}, model.EventCancelled, core.ReasonCancelled, core.ErrCancelled.Error()))
-		}
-	}
-	_ = w.record(ctx, "", events) // the store logs it
-}
-
-// eventsOf returns an event for each of the jobs that is a step, and is now at the broker.
-func eventsOf(jobs []core.Outgoing, kind model.EventKind, value string) (events []model.Event) {
-	for _, out := range jobs {
-		if isStep(out.Job) {
-			queued := &model.QueuedJob{Delay: out.Delay, Attempt: out.Job.Attempt}
-			events = append(events, model.Event{JobRef: jobRefOf(out.Job), Kind: kind, Queued: queued, Value: value})
-		}
-	}
-	return events
-}
-
-// moved gives the steps of moved jobs their new process.
-func (w *Workflows) moved(ctx context.Context, _, to string, jobs []core.Outgoing) error {
-	if w.service.StateConfig().State == nil {
-		return nil
-	}
-	return w.record(ctx, to, eventsOf(jobs, model.EventMoved, to))
-}
-
-// Replace prepares a job that will take the place of a waiting one, for example at another time.
-func Replace(job *core.Job) {
-	if isStep(job) {
-		_ = job.Meta.Set(revisionMember, strconv.AppendInt(nil, storedRevision(job)+1, 10)) // a number is valid JSON
-	}
-}
-
-// Replaced records that such jobs are published. Cancelling the old jobs then does not fail their steps.
-func Replaced(ctx context.Context, s *host.Service, jobs []core.Outgoing) error {
-	if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return isStep(out.Job) }) {
-		return nil
-	}
-	w, err := Of(s)
-	if err != nil {
-		return err
-	}
-	return w.record(ctx, "", eventsOf(jobs, model.EventReplaced, ""))
 }
 
 // SetResult stores the result of an unfinished step whose handler runs elsewhere. It does nothing

@@ -70,15 +70,13 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.watched.Store(new([]string))
 	w.reconciler = reconcile.Join(s, w.asker())
-	if tracker, ok := host.Lookup[*tracking.Tracker](s); ok {
-		w.tracker = tracker
-		tracker.OnCancel(w.recordCancelled)
-	}
+	w.tracker, _ = host.Lookup[*tracking.Tracker](s)
 	a := host.FollowConfig(s, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
 	a.Value = w
 	a.Close = w.close
 	a.Stalls = w.stalls
-	a.Jobs = host.JobHooks{Moved: w.moved, Recount: w.recount}
+	a.Jobs = host.CountHooks{Recount: w.recount}
+	a.Changes = w.answerChange
 	a.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(w.metrics.collect))}
 	a.Extend = func(p *config.Process) core.Extension {
 		steps := stage{Workflows: w, process: p.Name, idempotencyTTL: p.IdempotencyTTL}

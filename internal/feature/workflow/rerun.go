@@ -13,33 +13,39 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// ReplayCheck returns checkRerun for the dead letters of one replay. It waits only once for a store that is down.
-func ReplayCheck(ctx context.Context, s *host.Service) func(*core.Job) error {
-	var outage error
-	return func(dead *core.Job) error {
-		if !isStep(dead) {
-			return nil
-		}
-		if outage != nil {
-			return outage
-		}
-		job, err := deadletter.Revive(dead, time.Now())
-		if err != nil {
-			return err
-		}
-		err = checkRerun(ctx, s, job)
-		if errors.Is(err, core.ErrUnavailable) {
-			outage = err
-		}
-		return err
-	}
+// rerunCheck refuses the jobs of one operation whose steps would not run. It waits only once for a store that is down.
+type rerunCheck struct {
+	service *host.Service
+	outage  error
 }
 
-// CheckReplacement is checkRerun for a job that is yet to go through Replace.
-func CheckReplacement(ctx context.Context, s *host.Service, job *core.Job) error {
-	replacement := *job
-	Replace(&replacement)
-	return checkRerun(ctx, s, &replacement)
+func (r *rerunCheck) check(ctx context.Context, c *host.Change) error {
+	if c.Place == host.InQueue { // A job that is edited in its place stays the job of its step.
+		return nil
+	}
+	for _, job := range stepsOf(c) {
+		job.Err = r.outage
+		if job.Err == nil {
+			job.Err = r.checkJob(ctx, c.Place, job)
+		}
+		if errors.Is(job.Err, core.ErrUnavailable) {
+			r.outage = job.Err
+		}
+	}
+	return nil
+}
+
+func (r *rerunCheck) checkJob(ctx context.Context, place host.Place, job *host.ChangedJob) error {
+	if place == host.InRecords {
+		replacement := *job.New
+		raiseRevision(&replacement)
+		return checkRerun(ctx, r.service, &replacement)
+	}
+	revived, err := deadletter.Revive(job.Old, time.Now())
+	if err != nil {
+		return err
+	}
+	return checkRerun(ctx, r.service, revived)
 }
 
 // checkRerun is called before an operator publishes a job again, with the envelope that it will have. If

@@ -43,16 +43,16 @@ func (w *Workflows) listWhere(ctx context.Context, q model.Query) (model.Page, e
 	return page, err
 }
 
-// meets reports whether the job of a step meets the conditions, whose text is where. A workflow drops the
-// job of a step that has succeeded without a result, so the tracking record stands in for that. The error is
-// tracking.ErrUnchecked if the workflow has results, such as those of signals, but no job is stored in either place.
+// meets reports whether the job of a step meets the conditions, whose text is where. The tracking record
+// stands in for a job that the workflow has dropped. The error is tracking.ErrUnchecked if that is gone too and the
+// workflow is running, or if it has results but no job is stored in either place.
 func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jobmatch.Condition) (meets bool, _ error) {
 	h, err := w.header(ctx, id)
 	if err != nil {
 		return false, err
 	}
 	var dropped []string
-	var hasCompared, hasResults bool
+	var hasCompared, hasResults, lacksOrdinaryJob, lacksRecord bool
 	err = w.scan(ctx, h.Run, allIndexes(h), model.StepParts{Job: true, Result: true}, func(s model.StoredStep) bool {
 		hasResults = hasResults || len(s.Result) > 0
 		job, missing := core.Decode([]byte(s.Envelope))
@@ -61,6 +61,7 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 			meets = jobmatch.AllHold(conditions, job.Payload, job.Meta.JSON())
 		} else if !s.Signal {
 			dropped = append(dropped, s.JobID)
+			lacksOrdinaryJob = lacksOrdinaryJob || !model.CleansUp(s.When)
 		}
 		return !meets
 	})
@@ -74,9 +75,12 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 		}, func(reason error) {
 			isUnknown := errors.Is(reason, tracking.ErrNotFound) || errors.Is(reason, tracking.ErrUnchecked)
 			hasCompared = hasCompared || !isUnknown
+			lacksRecord = lacksRecord || isUnknown
 		})
 	}
-	if err == nil && !meets && !hasCompared && hasResults && len(dropped) > 0 {
+	mayGoOn := h.State == model.Running && lacksOrdinaryJob && (lacksRecord || w.tracker == nil)
+	mayKeepData := !hasCompared && hasResults && len(dropped) > 0
+	if err == nil && !meets && (mayGoOn || mayKeepData) {
 		return false, tracking.ErrUnchecked
 	}
 	return meets, err

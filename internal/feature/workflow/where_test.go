@@ -7,7 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
-func TestAFilterFindsAResultWithoutTheRecordsOfTheSteps(t *testing.T) {
+func TestAFilterFindsWorkflowsWithoutTheRecordsOfTheSteps(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		for id, result := range map[string]string{"with-result": `"Ann"`, "without": ""} {
 			step := newStep("a")
@@ -19,7 +19,6 @@ func TestAFilterFindsAResultWithoutTheRecordsOfTheSteps(t *testing.T) {
 		page, err := r.w.List(r.ctx, model.Query{State: model.Succeeded, Where: "payload.customer=7"})
 		testenv.Must(t, err)
 		equal(t, "workflows that cannot be compared", page.Unchecked, 0)
-		equal(t, "matches", len(page.Workflows), 1)
-		equal(t, "id", page.Workflows[0].ID, "with-result")
+		equal(t, "matches", len(page.Workflows), 2)
 	})
 }

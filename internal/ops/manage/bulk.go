@@ -62,6 +62,8 @@ type bulk struct {
 	// pending has the other jobs that are selected and not changed yet.
 	pending []tracking.Ref
 	erasure *erasure
+	// search is set for a removal by content.
+	search *contentSearch
 	// withdrawn has the cancelled and replaced jobs that share one pass over their queues.
 	withdrawn *libraryJobs
 }
@@ -90,10 +92,11 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 	}
 	b := &bulk{Jobs: j.DroppingCheckpoint(opts.DropCheckpoint), action: action, opts: opts, erasure: newErasure(j.service)}
 	if opts.DryRun {
-		err = b.count(ctx, s, q)
+		err = b.apply(ctx, s, q)
+		b.report.Kept = b.erasure.kept(ctx)
 	} else {
 		finished := logAction(ctx, j.service, string(action), opts.Limit, selectionAttr(s))
-		err = b.run(ctx, s)
+		err = b.apply(ctx, s, q)
 		b.report.Kept = b.erasure.kept(ctx)
 		finished(b.report, err)
 	}
@@ -101,6 +104,17 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 		_, err = j.service.Process(s.Process) // probably misspelt
 	}
 	return b.report, err
+}
+
+func (b *bulk) apply(ctx context.Context, s tracking.Selection, q tracking.Query) error {
+	switch {
+	case b.action == ActionRemove && s.Where != "":
+		_ = b.erasure.setFilter(s.Where, b.opts.DryRun) // The selection has been checked.
+		return newContentSearch(b, s).run(ctx)
+	case b.opts.DryRun:
+		return b.count(ctx, s, q)
+	}
+	return b.run(ctx, s)
 }
 
 func checkActionLimit(limit int) error {
@@ -115,13 +129,7 @@ func (b *bulk) count(ctx context.Context, s tracking.Selection, q tracking.Query
 	b.report.States = map[tracking.State]int{}
 	counted := tracking.Query{Process: q.Process, Type: q.Type, State: q.State, Limit: q.Limit}
 	if s.IDs != nil || q != counted || b.opts.Limit > 0 {
-		return b.each(ctx, s, func(refs []tracking.Ref) error {
-			for _, ref := range refs {
-				b.report.States[ref.State]++
-			}
-			b.report.Done += len(refs)
-			return nil
-		})
+		return b.countEach(ctx, s)
 	}
 	counts, err := b.Counts(ctx, q.Process, q.Type)
 	for _, state := range b.action.states() {
@@ -133,20 +141,40 @@ func (b *bulk) count(ctx context.Context, s tracking.Selection, q tracking.Query
 	return err
 }
 
+func (b *bulk) countEach(ctx context.Context, s tracking.Selection) error {
+	if b.report.States == nil {
+		b.report.States = map[tracking.State]int{}
+	}
+	return b.each(ctx, s, func(refs []tracking.Ref) error {
+		for _, ref := range refs {
+			b.report.States[ref.State]++
+		}
+		b.report.Done += len(refs)
+		return nil
+	})
+}
+
+// room is how many more jobs the limit allows.
+func (b *bulk) room() int { return max(cmp.Or(b.opts.Limit, math.MaxInt)-b.selected, 0) }
+
 // each visits the selected jobs up to the limit.
-func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]tracking.Ref) error) error {
-	limit := cmp.Or(b.opts.Limit, math.MaxInt)
-	err := b.Select(ctx, s, b.action.states(), func(refs []tracking.Ref) error {
+func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]tracking.Ref) error) (err error) {
+	limited := func(refs []tracking.Ref) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		refs = refs[:min(len(refs), limit-b.selected)]
+		refs = refs[:min(len(refs), b.room())]
 		b.selected += len(refs)
-		if err := visit(refs); err != nil || b.selected < limit {
+		if err := visit(refs); err != nil || b.room() > 0 {
 			return err
 		}
 		return errLimit
-	}, b.skip)
+	}
+	if b.search != nil {
+		err = b.search.selectRecords(ctx, s, limited)
+	} else {
+		err = b.Select(ctx, s, b.action.states(), limited, b.skip)
+	}
 	if errors.Is(err, errLimit) {
 		return nil
 	}
@@ -208,7 +236,10 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 	case ActionRetry:
 		var brokerErr error
 		errs, err = b.RepublishAll(ctx, refs, func(ctx context.Context, batch []tracking.Replacement) []error {
-			errs := b.publishAll(ctx, batch)
+			errs, stepErr := b.publishAll(ctx, host.Retry, batch, 0)
+			if isBrokerError(stepErr) {
+				brokerErr = stepErr
+			}
 			if i := slices.IndexFunc(errs, isBrokerError); i >= 0 {
 				brokerErr = errs[i]
 			}

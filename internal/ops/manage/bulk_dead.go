@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -47,24 +46,25 @@ func (b *bulk) changeDead(ctx context.Context) error {
 // changeLetters replays or purges the dead letters of jobs of one process. It returns the jobs
 // that have none.
 func (b *bulk) changeLetters(ctx context.Context, refs []tracking.Ref) ([]tracking.Ref, error) {
-	letters, err := OpenDeadLetters(ctx, b.service, refs[0].Process)
-	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrUnknownProcess) {
-		return refs, nil
-	} else if err != nil {
-		return nil, err
-	}
 	pass := b.purgeLetters
 	if b.action == ActionRetry {
 		pass = b.replayLetters
 	}
-	if err := cmp.Or(ctx.Err(), letters.awaitLetters(ctx, refs)); err != nil {
-		return nil, err
+	all, unreachable := allDeadLetters(ctx, b.service, refs[0].Process)
+	for _, letters := range all {
+		if err := cmp.Or(ctx.Err(), letters.awaitLetters(ctx, refs)); err != nil {
+			return nil, err
+		}
+		wanted := &wantedLetters{refs: refs, found: make([]bool, len(refs))}
+		if err := pass(ctx, letters, wanted); err != nil {
+			return nil, err
+		}
+		refs = wanted.missing()
+		if len(refs) == 0 {
+			return nil, nil
+		}
 	}
-	wanted := &wantedLetters{refs: refs, found: make([]bool, len(refs))}
-	if err := pass(ctx, letters, wanted); err != nil {
-		return nil, err
-	}
-	return wanted.missing(), nil
+	return refs, unreachable
 }
 
 func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *wantedLetters) error {
@@ -95,7 +95,7 @@ func (b *bulk) purgeLetters(ctx context.Context, letters *DeadLetters, wanted *w
 	purge, stop := context.WithCancel(ctx)
 	defer stop()
 	var storeErr error
-	_, err := deadletter.Purge(purge, letters.Store, letters.Own(wanted.filter()), deadletter.PurgeOptions{Purged: func(entries []*deadletter.Entry) {
+	_, err := letters.purgeRecorded(purge, wanted.filter(), deadletter.PurgeOptions{Purged: func(entries []*deadletter.Entry) {
 		refs := make([]tracking.Ref, len(entries))
 		for i, e := range entries {
 			refs[i] = wanted.refs[wanted.position(e)]

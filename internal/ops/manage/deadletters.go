@@ -10,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -39,6 +38,24 @@ func OpenDeadLetters(ctx context.Context, s *host.Service, name string) (*DeadLe
 	return &DeadLetters{Process: process, Store: store, service: s}, nil
 }
 
+// allDeadLetters opens the dead letters of a process at its present address, and then at its previous ones. A process that
+// is unknown or keeps none has none. An error comes with those that could be opened.
+func allDeadLetters(ctx context.Context, s *host.Service, name string) (all []*DeadLetters, _ error) {
+	queues, failures := s.Queues(ctx, name)
+	if errors.Is(failures, host.ErrUnknownProcess) {
+		return nil, nil
+	}
+	for _, queue := range queues {
+		store, err := s.DeadStore(ctx, queue)
+		if err == nil {
+			all = append(all, &DeadLetters{Process: queue, Store: store, service: s})
+		} else if !errors.Is(err, errors.ErrUnsupported) {
+			failures = errors.Join(failures, err)
+		}
+	}
+	return all, failures
+}
+
 // Count returns the number of dead letters.
 func (d *DeadLetters) Count(ctx context.Context) (int64, error) { return d.Store.Count(ctx) }
 
@@ -55,9 +72,8 @@ func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts 
 	if err := d.awaitNamed(ctx, filter); err != nil {
 		return 0, err
 	}
-	trackPurge(ctx, d.service, d.Process.Name, &opts)
 	finished := d.logAction(ctx, "purge_dead_letters", "", filter, opts.DryRun)
-	purged, err := deadletter.Purge(ctx, d.Store, d.Own(filter), opts)
+	purged, err := d.purge(ctx, purging{isLenient: true}, filter, opts)
 	finished(purged, 0, err)
 	return purged, err
 }
@@ -65,7 +81,7 @@ func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts 
 // Replay publishes the dead letters that match filter to the process named to, or to
 // their own if to is empty. Each is removed once the broker has confirmed it.
 func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.Filter, opts deadletter.ReplayOptions) (deadletter.Report, error) {
-	port, err := d.openTarget(ctx, to, &opts)
+	target, err := d.openTarget(ctx, to)
 	if err != nil {
 		return deadletter.Report{}, err
 	}
@@ -73,7 +89,7 @@ func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.F
 		return deadletter.Report{}, err
 	}
 	finished := d.logAction(ctx, "replay_dead_letters", to, filter, opts.DryRun)
-	report, err := deadletter.Replay(ctx, d.Store, port, d.Own(filter), opts)
+	report, err := target.replay(ctx, d.Own(filter), nil, opts)
 	finished(report.Replayed, report.Skipped(), err)
 	return report, err
 }
@@ -103,7 +119,7 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 		filter.Until = filter.Since.Add(time.Second)
 	}
 	opts := deadletter.ReplayOptions{DropCheckpoint: edit.DropCheckpoint}
-	port, err := d.openTarget(ctx, edit.To, &opts)
+	target, err := d.openTarget(ctx, edit.To)
 	if err != nil {
 		return err
 	}
@@ -111,7 +127,7 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 		return err
 	}
 	finished := d.logAction(ctx, "edit_dead_letter", edit.To, filter, false)
-	report, err := deadletter.ReplayEdited(ctx, d.Store, port, d.Own(filter), edit.Payload, opts)
+	report, err := target.replay(ctx, d.Own(filter), edit.Payload, opts)
 	finished(report.Replayed, 0, err)
 	switch {
 	case errors.Is(err, deadletter.ErrNotFound) && !edit.At.IsZero():
@@ -122,20 +138,6 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 		return fmt.Errorf("job %q was published, but its dead letter may remain: %w", edit.ID, err)
 	}
 	return err
-}
-
-// openTarget opens the process that receives a replay, and adapts opts to it.
-func (d *DeadLetters) openTarget(ctx context.Context, to string, opts *deadletter.ReplayOptions) (deadletter.Target, error) {
-	target, err := d.service.Process(cmp.Or(to, d.Process.Name))
-	if err != nil {
-		return nil, err
-	}
-	trackReplay(ctx, d.service, target, opts)
-	opts.Check = workflow.ReplayCheck(ctx, d.service)
-	opts.Format = cmp.Or(opts.Format, target.Format)
-	opts.Target = target.Parser()
-	opts.MaxSize = cmp.Or(opts.MaxSize, target.MaxSize)
-	return d.service.Port(ctx, target.Name)
 }
 
 // AsDelivered returns a replayed job as a process will run it. That decodes another program's message again.

@@ -4,15 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
-	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/waiting"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -23,8 +18,7 @@ type emptying struct {
 	service *host.Service
 	process *config.Process
 	tracker *tracking.Tracker // nil if tracking is off
-	steps   *workflow.Emptying
-	removal waiting.Removal
+	path    *host.Path
 	opts    tracking.ActionOptions
 	report  tracking.ActionReport
 }
@@ -38,7 +32,7 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 	if err != nil {
 		return tracking.ActionReport{}, err
 	}
-	e := &emptying{service: s, process: process, steps: workflow.NewEmptying(s, name), opts: opts}
+	e := &emptying{service: s, process: process, opts: opts}
 	if jobs, err := JobsOf(s); err == nil {
 		e.tracker = jobs.Tracker
 	} else if s.Config().Tracking != nil {
@@ -58,12 +52,14 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 		return tracking.ActionReport{Done: min(jobs, e.room()), Incomplete: err == nil && !complete}, err
 	}
 	finished := logAction(ctx, s, "empty", opts.Limit, slog.Group("filter", "process", name))
-	err = e.drain(ctx, drainer, stale)
-	e.removal.Store(ctx, s, name)
-	if err == nil && !exclusive {
-		err = e.cancelUnreachable(ctx)
-	}
-	e.steps.Finish(context.WithoutCancel(ctx))
+	err = s.Change(ctx, host.Change{Kind: host.Empty, Process: name}, func(path *host.Path) error {
+		e.path = path
+		err := e.drain(ctx, drainer, stale)
+		if err != nil || exclusive {
+			return err
+		}
+		return e.cancelUnreachable(ctx)
+	})
 	finished(e.report, err)
 	if err == nil {
 		// The count is only a hint, so an error is ignored.
@@ -110,7 +106,8 @@ func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale i
 		err := drainer.Drain(work, e.service.Binding(e.process), asked, func(batch []transport.StoredJob) error {
 			seen += len(batch)
 			deleted = e.report.Done
-			refusal = ctx.Err()
+			// The driver has deleted the previous batch.
+			refusal = cmp.Or(e.path.Commit(work), ctx.Err())
 			if refusal == nil {
 				refusal = e.discard(work, batch)
 			}
@@ -128,50 +125,32 @@ func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale i
 	return nil
 }
 
-// discard frees the keys and updates the records of a batch, before the driver deletes it.
+// discard checks and prepares a batch, before the driver deletes it.
 func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) error {
-	var jobs, live []*core.Job
-	var returns []time.Time
-	malformed := 0
+	var jobs []*host.ChangedJob
 	for _, stored := range batch {
 		job, err := e.process.Parser().Parse(ctx, stored.Delivery())
-		switch {
-		case err != nil:
-			malformed++
-		case !e.steps.Holds(job):
-			jobs = append(jobs, job)
-			returns = append(returns, stored.Due)
+		if err == nil {
+			jobs = append(jobs, &host.ChangedJob{Old: job, Due: stored.Due})
 		}
 	}
-	cancelled, err := make([]bool, len(jobs)), error(nil)
-	if e.tracker != nil {
-		cancelled, err = e.tracker.AreCancelled(ctx, e.process.Name, jobs)
-		if err != nil {
-			return err
+	err := e.path.Check(ctx, jobs)
+	if err != nil {
+		return err
+	}
+	// A drain deletes whole batches, so a feature that has refused a job publishes it again.
+	n := len(batch)
+	for _, job := range jobs {
+		if job.IsStale || job.Err != nil {
+			n--
 		}
 	}
-	for i, job := range jobs {
-		if !cancelled[i] { // the key of a replaced job belongs to its replacement
-			live = append(live, job)
-		}
-	}
-	n := malformed + len(live)
 	if n > e.room() {
 		return errLimit
 	}
-	if err := e.service.JobsRemoved(ctx, e.process.Name, live); err != nil {
-		return fmt.Errorf("free the keys of the jobs: %w", err)
-	}
-	if err := e.steps.Fail(ctx, jobs); err != nil {
-		return fmt.Errorf("fail workflow steps: %w", err)
-	}
-	if e.tracker != nil {
-		if err := e.tracker.Emptied(ctx, e.process.Name, jobs); err != nil {
-			return err
-		}
-	}
-	for i, job := range jobs {
-		e.removal.Add(job, returns[i])
+	err = e.path.Prepare(ctx)
+	if err != nil {
+		return err
 	}
 	e.report.Done += n
 	if e.opts.Progress != nil {

@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,14 +10,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/checkpoint"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
-	"github.com/goconsumer/consumer/internal/feature/waiting"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // dropTime is how long an erasure waits for workers to drop the cancelled jobs that they hold.
@@ -26,16 +19,31 @@ const dropTime = 3 * time.Second
 
 // erasure deletes the copies of jobs, and notes those that it cannot delete.
 type erasure struct {
+	*host.Erasure
 	service *host.Service
 	// processes has the names of those whose jobs were removed.
 	processes map[string]bool
 	// undeletable has the latest due time of each process whose broker cannot delete a message.
 	undeletable map[string]time.Time
-	notes       []string
+	// isForOwner is set while the jobs go together with what they belong to, so that nothing says that this stays.
+	isForOwner bool
+	// owned has the ids of such jobs in a dry run, which must not count them again.
+	owned map[string]bool
 }
 
 func newErasure(s *host.Service) *erasure {
-	return &erasure{service: s, processes: map[string]bool{}, undeletable: map[string]time.Time{}}
+	e := &erasure{service: s, processes: map[string]bool{}, undeletable: map[string]time.Time{}, owned: map[string]bool{}}
+	e.Erasure = &host.Erasure{EraseJobs: e.eraseOwned}
+	return e
+}
+
+// recordedChange is the erasure of jobs whose records go last.
+func (e *erasure) recordedChange(place host.Place, process string) host.Change {
+	change := host.Change{Kind: host.Erase, Place: place, Process: process, KeepsRecords: true}
+	if !e.isForOwner {
+		change.Erasure = e.Erasure
+	}
+	return change
 }
 
 // remove erases tracked jobs, apart from their dead letters. The records go last, because a repeat finds
@@ -59,9 +67,9 @@ func (e *erasure) remove(ctx context.Context, tracker *tracking.Tracker, refs []
 			cleared = append(cleared, process)
 		}
 	}
-	err = removal.EachInterrupted(ctx, func(jobs []tracking.Job) error { return e.eraseTraces(ctx, jobs) })
+	err = e.eraseTraces(ctx, removal, refs)
 	if isOutOfReach(err) {
-		e.note("the state store may keep checkpoints for 7 days: %s", host.Masked(err))
+		e.NoteKept("the state store may keep checkpoints for 7 days: %s", host.Masked(err))
 	} else if err != nil {
 		return failAll(err)
 	}
@@ -90,11 +98,7 @@ func isOutOfReach(err error) bool {
 
 // eraseMessages deletes the messages of cancelled jobs from a queue, and reports whether none is left.
 func (e *erasure) eraseMessages(ctx context.Context, name string, due time.Time, covers func(*core.Job) bool) (isClear bool, _ error) {
-	held := false
-	process, eraser, err := host.DriverAs[transport.Eraser](e.service, name, "erasing")
-	if err == nil {
-		held, err = e.sweep(ctx, process, eraser, covers)
-	}
+	held, err := sweep{service: e.service, change: e.recordedChange(host.InQueue, name), covers: covers}.untilDropped(ctx)
 	switch {
 	case isOutOfReach(err):
 		if !due.Before(e.undeletable[name]) {
@@ -103,50 +107,22 @@ func (e *erasure) eraseMessages(ctx context.Context, name string, due time.Time,
 		if !errors.Is(err, errors.ErrUnsupported) {
 			// The removal of one job in Go or over REST has no report for the note.
 			e.service.Logger().Warn("tracking.message_not_erased", "process", name, "error", host.Masked(err))
-			e.note("the messages of %s cannot be erased: %s", name, host.Masked(err))
+			e.NoteKept("the messages of %s cannot be erased: %s", name, host.Masked(err))
 		}
 		return false, nil
 	case held:
-		e.note("a worker of %s still holds a message, which stays until its handler returns or another worker takes over", name)
+		e.noteHeld(name)
 	}
 	return !held, err
 }
 
-// sweep passes over a queue until no worker holds one of the jobs, or dropTime is over.
-func (e *erasure) sweep(ctx context.Context, process *config.Process, eraser transport.Eraser, covers func(*core.Job) bool) (held bool, err error) {
-	var postponed waiting.Removal
-	defer postponed.Store(ctx, e.service, process.Name)
-	parser := process.Parser()
-	var outage error
-	matches := func(stored transport.StoredJob) bool {
-		if outage != nil {
-			return false
-		}
-		job, err := parser.Parse(ctx, stored.Delivery())
-		if errors.Is(err, core.ErrUnavailable) {
-			outage = err
-		}
-		return err == nil && covers(job)
-	}
-	prepare := func(batch []transport.StoredJob) error {
-		var jobs []*core.Job
-		for _, stored := range batch {
-			job, err := parser.Parse(ctx, stored.Delivery())
-			if err != nil {
-				return err
-			}
-			postponed.Add(job, stored.Due)
-			jobs = append(jobs, job)
-		}
-		return e.release(ctx, process.Name, jobs)
-	}
-
+// untilDropped repeats a sweep until no worker holds one of the jobs, or dropTime is over.
+func (s sweep) untilDropped(ctx context.Context) (held bool, err error) {
 	pauses := backoff.Policy{First: 100 * time.Millisecond, Limit: time.Second}
 	deadline := time.Now().Add(dropTime)
 	for round := 1; ; round++ {
 		isLast := time.Now().After(deadline)
-		held, err = eraser.Erase(ctx, e.service.Binding(process), transport.Erasure{Matches: matches, Prepare: prepare})
-		err = cmp.Or(err, outage)
+		held, err = s.run(ctx)
 		if err != nil || !held || isLast {
 			return held, err
 		}
@@ -156,37 +132,38 @@ func (e *erasure) sweep(ctx context.Context, process *config.Process, eraser tra
 	}
 }
 
-// release does what a worker would do on dropping the jobs.
-func (e *erasure) release(ctx context.Context, process string, jobs []*core.Job) error {
-	for _, job := range jobs {
-		// The cancellation has freed a key without an owner, and a later job with the same id may have it by now.
-		if job.Meta.Get("uniqueOwner") == nil {
-			job.Meta.Delete("uniqueKey")
-		}
+// eraseTraces lets the features delete what they have for some records. Only the jobs that have started without
+// succeeding are read in full.
+func (e *erasure) eraseTraces(ctx context.Context, removal *tracking.Removal, refs []tracking.Ref) error {
+	byProcess := map[string][]*host.ChangedJob{}
+	for _, ref := range refs {
+		byProcess[ref.Process] = append(byProcess[ref.Process], &host.ChangedJob{Old: &core.Job{ID: ref.ID}})
 	}
-	return errors.Join(
-		checkpoint.Erase(ctx, e.service, process, jobs),
-		e.service.JobsRemoved(ctx, process, jobs),
-		workflow.Erased(ctx, e.service, process, jobs),
-	)
+	err := e.announceRecords(ctx, byProcess)
+	if err != nil {
+		return err
+	}
+	return removal.EachInterrupted(ctx, func(records []tracking.Job) error {
+		clear(byProcess)
+		for _, record := range records {
+			envelope, unreadable := envelopeOf(record)
+			if unreadable != nil {
+				continue
+			}
+			job := &host.ChangedJob{Old: envelope, HasLostRun: true}
+			if record.State == tracking.StateDead {
+				job.Failure = record.Error
+			}
+			byProcess[record.Process] = append(byProcess[record.Process], job)
+		}
+		return e.announceRecords(ctx, byProcess)
+	})
 }
 
-// eraseTraces deletes what the runs of jobs have left in the state store.
-func (e *erasure) eraseTraces(ctx context.Context, jobs []tracking.Job) (err error) {
-	byProcess := map[string][]*core.Job{}
-	for _, job := range jobs {
-		envelope, unreadable := envelopeOf(job)
-		if unreadable != nil {
-			continue
-		}
-		byProcess[job.Process] = append(byProcess[job.Process], envelope)
-		name := envelope.Meta.String("schedule")
-		if name != "" && job.State == tracking.StateDead && err == nil {
-			err = scheduling.EraseJobError(ctx, e.service, name, job.Error)
-		}
+func (e *erasure) announceRecords(ctx context.Context, byProcess map[string][]*host.ChangedJob) (failures error) {
+	for process, jobs := range byProcess {
+		err := e.service.Change(ctx, e.recordedChange(host.InRecords, process), func(path *host.Path) error { return path.Begin(ctx, jobs) })
+		failures = errors.Join(failures, err)
 	}
-	for process, envelopes := range byProcess {
-		err = errors.Join(err, checkpoint.Erase(ctx, e.service, process, envelopes))
-	}
-	return err
+	return failures
 }

@@ -6,35 +6,36 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
-const keptByWorkflow = "a workflow keeps the payloads, results and errors of its steps until it expires, or until workflows rm"
-
-func (e *erasure) note(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	if !slices.Contains(e.notes, text) {
-		e.notes = append(e.notes, text)
-	}
+func (e *erasure) noteHeld(process string) {
+	e.NoteKept("a worker of %s still holds a message, which stays until its handler returns or another worker takes over", process)
 }
 
 func (e *erasure) noteRemoved(ref tracking.Ref) {
 	e.processes[ref.Process] = true
-	if workflow.IsStepID(ref.ID) {
-		e.note(keptByWorkflow)
-	}
 	process := e.service.Config().Process(ref.Process)
 	if process != nil && process.CancelNotices && !ref.State.Finished() {
-		e.note("the cancel notices of %s have the payloads until a worker has handled them", ref.Process)
+		e.NoteKept("the cancel notices of %s have the payloads until a worker has handled them", ref.Process)
 	}
 }
 
-// kept describes the copies that stay, and until when.
+// kept describes the copies that stay, and the places that were not searched.
 func (e *erasure) kept(ctx context.Context) []string {
+	e.noteBrokers(ctx)
+	notes := slices.Clone(e.Report.Kept)
+	for _, place := range e.Report.Unsearched {
+		notes = append(notes, "not searched: "+place)
+	}
+	return notes
+}
+
+func (e *erasure) noteBrokers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, ops.CountTimeout)
 	defer cancel()
 	for name, due := range e.undeletable {
@@ -42,18 +43,25 @@ func (e *erasure) kept(ctx context.Context) []string {
 		if due.After(time.Now()) {
 			when = "when they are due, the last at " + due.UTC().Format(time.RFC3339)
 		}
-		e.note("the waiting messages of %s stay at the broker until a worker drops them %s", name, when)
+		e.NoteKept("the waiting messages of %s stay at the broker until a worker drops them %s", name, when)
 	}
 	for name := range e.processes {
-		process, retainer, err := host.DriverAs[transport.Retainer](e.service, name, "retention")
-		if err != nil {
-			continue
+		queues, _ := e.service.Queues(ctx, name) // The erasure has reported an error.
+		for _, queue := range queues {
+			e.noteRetention(ctx, queue)
 		}
-		text, err := retainer.DescribeRetention(ctx, e.service.Binding(process))
-		if err != nil {
-			text = fmt.Sprintf("the broker keeps the messages of %s until their retention ends, which cannot be read: %s", name, host.Masked(err))
-		}
-		e.note("%s", text)
 	}
-	return slices.Sorted(slices.Values(e.notes))
+}
+
+func (e *erasure) noteRetention(ctx context.Context, queue *config.Process) {
+	driver, _ := e.service.CurrentDriver(queue.Transport)
+	retainer, retains := driver.(transport.Retainer)
+	if !retains {
+		return
+	}
+	text, err := retainer.DescribeRetention(ctx, e.service.Binding(queue))
+	if err != nil {
+		text = fmt.Sprintf("the broker keeps the messages of %s until their retention ends, which cannot be read: %s", queue.Name, host.Masked(err))
+	}
+	e.NoteKept("%s", text)
 }

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
-	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking"
@@ -85,11 +82,11 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	if job.State == tracking.StateInactive {
 		return alreadyIn(job)
 	}
-	return j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
+	return j.replace(ctx, host.Retry, id, func(current tracking.Job, next *core.Job) (time.Duration, error) {
 		if current.State != job.State {
-			return alreadyIn(current)
+			return 0, alreadyIn(current)
 		}
-		return j.publish(ctx, current, next, 0)
+		return 0, nil
 	})
 }
 
@@ -120,18 +117,18 @@ func (j *Jobs) checkKeepsPlace(current tracking.Job, next *core.Job, delay time.
 
 // SetPriority changes the priority of a waiting job. It keeps its due time.
 func (j *Jobs) SetPriority(ctx context.Context, id string, priority core.Priority) error {
-	return j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
+	return j.replace(ctx, host.Reschedule, id, func(current tracking.Job, next *core.Job) (time.Duration, error) {
 		if current.State.Finished() {
-			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can change its priority", id, current.State.Label())
+			return 0, host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can change its priority", id, current.State.Label())
 		}
 		process, err := j.service.Process(current.Process)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		if err := errors.Join(next.Meta.Set("priority", priority.String()), host.CheckPriority(process, next)); err != nil {
-			return err
+			return 0, err
 		}
-		return j.publish(ctx, current, next, time.Until(current.RunAt))
+		return max(time.Until(current.RunAt), 0), nil
 	})
 }
 
@@ -143,25 +140,16 @@ func (j *Jobs) Reschedule(ctx context.Context, id string, at time.Time) error {
 	if at.IsZero() || time.Until(at) > maxDelay {
 		return host.Errorf(tracking.ErrInvalid, "the new time must be set and within 100 years, not %s", at.UTC().Format(time.RFC3339))
 	}
-	var keyErr error
-	err := j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
+	return j.replace(ctx, host.Reschedule, id, func(current tracking.Job, next *core.Job) (time.Duration, error) {
 		if current.State.Finished() {
-			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can be rescheduled", id, current.State.Label())
+			return 0, host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can be rescheduled", id, current.State.Label())
 		}
 		delay := max(time.Until(at), 0)
 		if deadline, set := next.Meta.Deadline(); set && time.Until(deadline) <= delay {
-			return host.Errorf(tracking.ErrInvalid, "job %q would miss its deadline, %s", id, deadline.UTC().Format(time.RFC3339))
+			return 0, host.Errorf(tracking.ErrInvalid, "job %q would miss its deadline, %s", id, deadline.UTC().Format(time.RFC3339))
 		}
-		err := j.publish(ctx, current, next, delay)
-		if err == nil {
-			keyErr = unique.Rescheduled(ctx, j.service, current.Process, next, delay)
-		}
-		return err
+		return delay, nil
 	})
-	if err == nil && keyErr != nil {
-		return fmt.Errorf("job %q is rescheduled, but repeat this to extend its unique key: %w", id, keyErr)
-	}
-	return err
 }
 
 // SetState is Retry for StateInactive and Cancel for StateDiscarded. Only a worker can
@@ -226,7 +214,7 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 			if err := letters.awaitNamed(ctx, filter); err != nil {
 				return 0, err
 			}
-			return deadletter.Purge(ctx, letters.Store, letters.Own(filter), deadletter.PurgeOptions{})
+			return letters.purgeRecorded(ctx, filter, deadletter.PurgeOptions{})
 		})
 	}
 	if err != nil {
@@ -239,14 +227,14 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 // withDeadLetter calls use, which returns the number of matches, with a filter for the job's dead
 // letter. It reports false if there is none, or if the dead letters cannot be read.
 func (j *Jobs) withDeadLetter(ctx context.Context, job tracking.Job, use func(*DeadLetters, deadletter.Filter) (int, error)) (bool, error) {
-	letters, err := OpenDeadLetters(ctx, j.service, job.Process)
-	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrUnknownProcess) {
-		return false, nil
-	} else if err != nil {
-		return false, err
+	all, unreachable := allDeadLetters(ctx, j.service, job.Process)
+	for _, letters := range all {
+		n, err := use(letters, deadletter.Filter{ID: job.ID, Where: samePublish{job}, Limit: 1})
+		if n > 0 || err != nil {
+			return n > 0, err
+		}
 	}
-	n, err := use(letters, deadletter.Filter{ID: job.ID, Where: samePublish{job}, Limit: 1})
-	return n > 0, err
+	return false, unreachable
 }
 
 // samePublish skips the dead letters of other jobs with the same id.
@@ -254,51 +242,4 @@ type samePublish struct{ job tracking.Job }
 
 func (s samePublish) Match(e *deadletter.Entry) bool {
 	return e.Record.Job != nil && s.job.Describes(e.Record.Job)
-}
-
-// trackReplay makes a replay update the jobs' records after each batch. If the store fails, the
-// workers record the jobs when they are delivered.
-func trackReplay(ctx context.Context, s *host.Service, to *config.Process, opts *deadletter.ReplayOptions) {
-	tracker, ok := host.Lookup[*tracking.Tracker](s)
-	if !ok {
-		return
-	}
-	replayed, progress := opts.Replayed, opts.Progress
-	opts.Replayed = func(job *core.Job) {
-		if recorded, err := AsDelivered(ctx, to, job); err == nil {
-			tracker.Published(ctx, to.Name, core.Outgoing{Job: recorded})
-		}
-		if replayed != nil {
-			replayed(job)
-		}
-	}
-	opts.Progress = func(report deadletter.Report) {
-		if tracker.Healthy() {
-			_ = tracker.Flush(ctx) // logged, and repeated in the background
-		}
-		if progress != nil {
-			progress(report)
-		}
-	}
-}
-
-// trackPurge makes a purge remove the jobs' records. After a store error the purge goes on
-// without tracking, and the records expire by themselves.
-func trackPurge(ctx context.Context, s *host.Service, process string, opts *deadletter.PurgeOptions) {
-	jobs, tracked := host.Lookup[*tracking.Tracker](s)
-	opts.Purged = func(entries []*deadletter.Entry) {
-		if !tracked {
-			return
-		}
-		var purged []*core.Job
-		for _, entry := range entries {
-			if entry.Record.Job != nil {
-				purged = append(purged, entry.Record.Job)
-			}
-		}
-		if err := jobs.In(process).Purged(ctx, purged); err != nil {
-			tracked = false
-			s.Logger().Warn("tracking.purge_not_recorded", "error", host.Masked(err))
-		}
-	}
 }

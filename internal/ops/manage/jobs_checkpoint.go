@@ -52,23 +52,21 @@ func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) track
 	return job
 }
 
-// restoreCheckpoint gives a replacement the checkpoint that a lost run has left in the state store.
-func (j *Jobs) restoreCheckpoint(ctx context.Context, current tracking.Job, next *core.Job) error {
-	if j.dropsCheckpoint || !mayLackCheckpoint(current) {
-		return nil
+// replacedEnvelope returns the job that next replaces. After a lost run it has the meta of the old publish, by which
+// the state store knows the checkpoint.
+func (j *Jobs) replacedEnvelope(ctx context.Context, current tracking.Job, next *core.Job) (*core.Job, error) {
+	old := *next
+	if !mayLackCheckpoint(current) {
+		return &old, nil
 	}
-	// The store knows the job by the meta of the old publish.
 	recorded, err := j.Tracker.In(current.Process).Get(ctx, current.ID)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	envelope, err := envelopeWithMeta(recorded)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	old := *next
 	old.Meta = envelope.Meta
-	_, err = checkpoint.Restore(ctx, j.service, current.Process, []checkpoint.Waiting{{Job: &old, HasRun: true}})
-	*next = *next.WithCheckpoint(old.Checkpoint())
-	return err
+	return &old, nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -41,22 +40,6 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 		return err
 	}
 	return j.showCancellation(ctx, id)
-}
-
-// Republish is Tracker.Republish.
-func (j *Jobs) Republish(ctx context.Context, id string, publish func(context.Context, tracking.Job, *core.Job) error) error {
-	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
-	replaced := newLibraryJobs(j.service, j.Tracker)
-	err := j.Tracker.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
-		if !current.State.Finished() {
-			replaced.add(tracking.Ref{ID: id, Process: current.Process})
-		}
-		return publish(ctx, current, next)
-	})
-	if err == nil {
-		replaced.eraseStale(ctx)
-	}
-	return unlessResumed(err)
 }
 
 // Logs is Tracker.Logs.

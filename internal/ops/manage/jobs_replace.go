@@ -1,97 +1,100 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// publish sends one replacement.
-func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job, delay time.Duration) error {
-	err := j.resumeInPlace(ctx, current, next, delay)
+// replace gives one job a new publish. adjust may refuse that or change the envelope, and returns its delay.
+func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adjust func(tracking.Job, *core.Job) (time.Duration, error)) error {
+	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	replaced := newLibraryJobs(j.service, j.Tracker)
+	var commitErr error
+	err := j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
+		delay, err := adjust(current, next)
+		if err != nil {
+			return err
+		}
+		if !current.State.Finished() {
+			replaced.add(tracking.Ref{ID: id, Process: current.Process})
+		}
+		var errs []error
+		errs, commitErr = j.publishAll(ctx, kind, []tracking.Replacement{{Current: current, Next: next}}, delay)
+		return errs[0]
+	})
 	if err == nil {
-		err = j.checkKeepsPlace(current, next, delay)
+		replaced.eraseStale(ctx)
 	}
-	if err == nil {
-		err = j.restoreCheckpoint(ctx, current, next)
-	}
-	if err != nil {
-		return err
-	}
-	err = workflow.CheckReplacement(ctx, j.service, next)
-	if err != nil {
-		return err
-	}
-	return j.publishTo(ctx, current.Process, []core.Outgoing{{Job: next, Delay: delay}})[0]
+	return cmp.Or(unlessResumed(err), commitErr)
 }
 
-// publishAll sends replacements without a delay, and returns one error for each.
-func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []error {
-	jobs, positions := map[string][]core.Outgoing{}, map[string][]int{}
-	errs := make([]error, len(batch))
+// publishAll sends replacements. It returns one error for each, and that of a step. After an error of the commit alone,
+// the jobs are replaced.
+func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []tracking.Replacement, delay time.Duration) (errs []error, stepErr error) {
+	jobs := make([]*host.ChangedJob, len(batch))
+	byProcess := map[string][]*host.ChangedJob{}
 	for i, r := range batch {
-		errs[i] = j.resumeInPlace(ctx, r.Current, r.Next, 0)
-		if errs[i] == nil {
-			errs[i] = j.restoreCheckpoint(ctx, r.Current, r.Next)
-		}
-		if errs[i] != nil {
-			continue
-		}
-		errs[i] = workflow.CheckReplacement(ctx, j.service, r.Next)
-		if errs[i] != nil {
-			continue
-		}
-		to := r.Current.Process
-		jobs[to], positions[to] = append(jobs[to], core.Outgoing{Job: r.Next}), append(positions[to], i)
-	}
-	for to := range jobs {
-		for i, err := range j.publishTo(ctx, to, jobs[to]) {
-			errs[positions[to][i]] = err
+		jobs[i] = j.replacementOf(ctx, r, delay)
+		if jobs[i].Err == nil {
+			to := r.Current.Process
+			byProcess[to] = append(byProcess[to], jobs[i])
 		}
 	}
-	return errs
+	for to, own := range byProcess {
+		change := host.Change{Kind: kind, Place: host.InRecords, Process: to, DropsCheckpoint: j.dropsCheckpoint}
+		err := j.service.Change(ctx, change, func(path *host.Path) error {
+			return path.Apply(ctx, own, func(accepted []*host.ChangedJob) error { return j.publishTo(ctx, to, accepted) })
+		})
+		stepErr = cmp.Or(stepErr, err)
+	}
+	for _, job := range jobs {
+		errs = append(errs, job.Err)
+	}
+	return errs, stepErr
 }
 
-// publishTo returns one error for each job. A job that is too large does not hold back the others.
-func (j *Jobs) publishTo(ctx context.Context, to string, jobs []core.Outgoing) []error {
+func (j *Jobs) replacementOf(ctx context.Context, r tracking.Replacement, delay time.Duration) *host.ChangedJob {
+	job := &host.ChangedJob{New: r.Next, Delay: delay, HasLostRun: mayLackCheckpoint(r.Current)}
+	job.Err = j.resumeInPlace(ctx, r.Current, r.Next, delay)
+	if job.Err == nil {
+		job.Err = j.checkKeepsPlace(r.Current, r.Next, delay)
+	}
+	if job.Err == nil {
+		job.Old, job.Err = j.replacedEnvelope(ctx, r.Current, r.Next)
+	}
+	if j.dropsCheckpoint {
+		job.New = job.New.WithCheckpoint(core.Checkpoint{})
+	}
+	return job
+}
+
+// publishTo does not let a job that is too large hold back the others.
+func (j *Jobs) publishTo(ctx context.Context, to string, jobs []*host.ChangedJob) error {
+	if len(jobs) == 0 {
+		return nil
+	}
 	publisher, err := j.replacer(ctx, to)
 	if err != nil {
-		return slices.Repeat([]error{err}, len(jobs))
+		return err
 	}
-	for _, out := range jobs {
-		if j.dropsCheckpoint {
-			*out.Job = *out.Job.WithCheckpoint(core.Checkpoint{})
+	outgoing := make([]core.Outgoing, len(jobs))
+	for i, job := range jobs {
+		outgoing[i] = core.Outgoing{Job: job.New, Delay: job.Delay}
+	}
+	for i, err := range publisher.PublishBatch(ctx, outgoing) {
+		if errors.Is(err, core.ErrNotSent) {
+			err = publisher.PublishAfter(ctx, jobs[i].New, jobs[i].Delay)
 		}
-		workflow.Replace(out.Job)
+		jobs[i].Err = err
 	}
-	errs := publisher.PublishBatch(ctx, jobs)
-	if errs == nil {
-		errs = make([]error, len(jobs))
-	}
-	var published []core.Outgoing
-	for i, out := range jobs {
-		if errors.Is(errs[i], core.ErrNotSent) {
-			errs[i] = publisher.PublishAfter(ctx, out.Job, out.Delay)
-		}
-		if errs[i] == nil {
-			published = append(published, out)
-		}
-	}
-	// Without this record, the old job of a step must not be cancelled. The first of the two then runs.
-	if err := workflow.Replaced(ctx, j.service, published); err != nil {
-		for i, out := range jobs {
-			if errs[i] == nil && workflow.IsStepID(out.Job.ID) {
-				errs[i] = err
-			}
-		}
-	}
-	return errs
+	return nil
 }
 
 // replacer returns a publisher that skips the other features, to which a replacement is not a new job.

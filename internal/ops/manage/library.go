@@ -9,11 +9,8 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/waiting"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // recordKeeper is a driver beside whose queues a library can keep a record of each job. Its drains, publishes and
@@ -117,41 +114,17 @@ func (l *libraryJobs) eraseStale(ctx context.Context) {
 }
 
 func (l *libraryJobs) eraseStaleOf(ctx context.Context, name string) error {
-	process, eraser, err := host.DriverAs[transport.Eraser](l.service, name, "erasing")
-	if err != nil {
-		return err
-	}
-	var postponed waiting.Removal
-	defer postponed.Store(ctx, l.service, name)
-	parser := process.Parser()
 	var outage error
-	matches := func(stored transport.StoredJob) bool {
-		job, err := parser.Parse(ctx, stored.Delivery())
-		if err != nil || outage != nil {
-			return false
-		}
+	stale := sweep{service: l.service, change: host.Change{Kind: host.Empty, Process: name}, covers: func(job *core.Job) bool {
 		_, isChanged := l.refs[name][job.ID]
-		// The worker that drops a step also tells its workflow.
-		if !isChanged || workflow.IsStepID(job.ID) {
+		if !isChanged || outage != nil {
 			return false
 		}
 		var areCancelled []bool
 		areCancelled, outage = l.tracker.AreCancelled(ctx, name, []*core.Job{job})
 		return areCancelled[0]
-	}
-	prepare := func(batch []transport.StoredJob) error {
-		var jobs []*core.Job
-		for _, stored := range batch {
-			job, err := parser.Parse(ctx, stored.Delivery())
-			if err != nil {
-				return err
-			}
-			postponed.Add(job, stored.Due)
-			jobs = append(jobs, job)
-		}
-		return l.tracker.Emptied(ctx, name, jobs)
-	}
-	_, err = eraser.Erase(ctx, l.service.Binding(process), transport.Erasure{Matches: matches, Prepare: prepare})
+	}}
+	_, err := stale.run(ctx)
 	return cmp.Or(err, outage)
 }
 

@@ -9,53 +9,48 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // publish sends a batch to the target. Its error names the jobs that have arrived, so that they leave the source.
-func (m *move) publish(ctx context.Context, port core.PublishPort, batch []transport.StoredJob) error {
-	jobs, err := m.decodeAll(ctx, batch)
-	if err != nil {
-		return err
-	}
-	messages := make([]core.Message, len(batch))
+func (m *move) publish(ctx context.Context, path *host.Path, port core.PublishPort, batch []transport.StoredJob) error {
+	jobs := make([]*host.ChangedJob, len(batch))
+	var decoded []*host.ChangedJob
 	for i, stored := range batch {
-		messages[i] = m.message(stored, jobs[i])
+		job, err := m.decode(ctx, stored)
+		if err != nil {
+			return err
+		}
+		jobs[i] = &host.ChangedJob{Old: job, Due: stored.Due, New: job, Delay: delayUntil(stored.Due), HasLostRun: stored.Returned}
+		if isDecoded(job) {
+			decoded = append(decoded, jobs[i])
+		}
 	}
-	if m.cycle.cycles(idsOf(messages)) {
-		return host.Errorf(host.ErrInvalid, "the same jobs keep returning to %s, so %s seems to use the same queue; no job was lost", m.from.Name, m.to.Name)
-	}
-	result := &transport.PartialError{}
-	result.Stored, result.Err = m.send(ctx, port, messages)
-	err = m.noteArrived(ctx, transport.StoredOf(messages, result), transport.StoredOf(jobs, result))
+	result := &transport.PartialError{Stored: make([]bool, len(batch))}
+	err := path.Apply(ctx, decoded, func([]*host.ChangedJob) error {
+		messages := make([]core.Message, len(batch))
+		for i, stored := range batch {
+			if jobs[i].Err != nil { // The later jobs must not overtake one that a feature has refused.
+				return jobs[i].Err
+			}
+			if jobs[i].Delay == 0 {
+				stored.Due = time.Time{}
+			}
+			messages[i] = m.message(stored, jobs[i].New)
+		}
+		if m.cycle.cycles(idsOf(messages)) {
+			return host.Errorf(host.ErrInvalid, "the same jobs keep returning to %s, so %s seems to use the same queue; no job was lost", m.from.Name, m.to.Name)
+		}
+		result.Stored, result.Err = m.send(ctx, port, messages)
+		m.noteSent(messages, jobs, result)
+		return nil
+	})
 	result.Err = errors.Join(result.Err, err)
 	if result.Err != nil {
 		return result
 	}
 	return nil
-}
-
-// decodeAll returns the result of decode for each message, with the job's latest checkpoint.
-func (m *move) decodeAll(ctx context.Context, batch []transport.StoredJob) ([]*core.Job, error) {
-	jobs := make([]*core.Job, len(batch))
-	var decoded []checkpoint.Waiting
-	for i, stored := range batch {
-		job, err := m.decode(ctx, stored)
-		if err != nil {
-			return nil, err
-		}
-		jobs[i] = job
-		if isDecoded(job) {
-			decoded = append(decoded, checkpoint.Waiting{Job: job, HasRun: stored.Returned})
-		}
-	}
-	restored, err := checkpoint.Restore(ctx, m.service, m.from.Name, decoded)
-	if err != nil {
-		return nil, err
-	}
-	return jobs, checkpoint.Keep(ctx, m.service, m.to.Name, restored)
 }
 
 func isDecoded(job *core.Job) bool { return job != nil && job.Type != core.TypeUndecoded }
@@ -90,27 +85,20 @@ func (m *move) nextPart(messages []core.Message) []core.Message {
 	return messages[:max(larger, 1)]
 }
 
-// noteArrived counts the messages that the target has confirmed, and lets the stores follow their jobs.
-func (m *move) noteArrived(ctx context.Context, messages []core.Message, jobs []*core.Job) error {
-	var moved []core.Outgoing
+// noteSent counts the messages that the target has confirmed, and fails the jobs of the others.
+func (m *move) noteSent(messages []core.Message, jobs []*host.ChangedJob, result *transport.PartialError) {
 	for i, message := range messages {
-		if message.Delay > 0 {
+		jobs[i].Delay = message.Delay
+		switch {
+		case !result.Stored[i]:
+			jobs[i].Err = result.Err
+		case message.Delay > 0:
 			m.report.Delayed++
-		} else {
+		default:
 			m.report.Ready++
 		}
-		if isDecoded(jobs[i]) {
-			moved = append(moved, core.Outgoing{Job: jobs[i], Delay: message.Delay})
-		}
 	}
-	for _, out := range moved {
-		if out.Delay > 0 && !m.isSwitch() {
-			m.removal.Add(out.Job, time.Now().Add(out.Delay))
-		}
-	}
-	m.tellFeatures(ctx, moved)
 	m.progress()
-	return m.track(ctx, idsOf(messages))
 }
 
 func idsOf(messages []core.Message) []string {

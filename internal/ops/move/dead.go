@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ func (m *move) openDead(ctx context.Context) (*deadMove, error) {
 }
 
 // page stores a page of dead letters at the target and removes those that are confirmed.
-func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
+func (m *deadMove) page(ctx context.Context, path *host.Path, page deadletter.Page) error {
 	if m.room() == 0 {
 		return deadletter.ErrEnough
 	}
@@ -51,21 +52,34 @@ func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	var ids []string
+	jobs := make([]*host.ChangedJob, len(entries))
+	for i, entry := range entries {
+		job := cmp.Or(entry.Record.Job, &core.Job{ID: entry.ID})
+		jobs[i] = &host.ChangedJob{Old: job, New: job}
+	}
+	err := path.Begin(ctx, jobs)
+	if err != nil {
+		return err
+	}
 	var failed error
 	errs := m.sink.Store(ctx, records)
 	for i, entry := range entries {
 		if errs == nil || errs[i] == nil {
-			confirmed, ids = append(confirmed, entry), append(ids, entry.ID)
-		} else if failed == nil {
+			confirmed = append(confirmed, entry)
+			continue
+		}
+		jobs[i].Err = errs[i]
+		if failed == nil {
 			m.report.Incomplete = !errors.Is(errs[i], core.ErrDeadLettersFull)
 			failed = fmt.Errorf("store dead letter %q at %s: %w", entry.ID, m.to.Name, errs[i])
 		}
 	}
-	_, err := page.Remove(ctx, confirmed)
+	// The letters leave last, because a repeat finds the jobs by them.
+	commitErr := path.Commit(ctx)
+	_, err = page.Remove(ctx, confirmed)
 	m.report.Dead += len(confirmed)
 	m.progress()
-	return errors.Join(failed, err, m.track(ctx, ids))
+	return errors.Join(failed, err, commitErr)
 }
 
 // record readdresses a dead letter to the target and keeps its time, reason and error.

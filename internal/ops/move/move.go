@@ -5,16 +5,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -53,10 +49,6 @@ type move struct {
 	opts     Options
 	report   Report
 	cycle    *cycleDetector
-	tracker  *tracking.Tracker // nil if tracking is off
-	removal  waiting.Removal
-
-	storeFailed bool
 	// largest is the size of the largest message that the target has confirmed.
 	largest int
 }
@@ -123,9 +115,9 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		}
 	}
 	m.cycle = m.newCycleDetector(ctx)
-	m.tracker, _ = host.Lookup[*tracking.Tracker](m.service)
-	if m.tracker != nil {
-		err = m.tracker.Check(ctx)
+	tracker, isTracked := host.Lookup[*tracking.Tracker](m.service)
+	if isTracked {
+		err = tracker.Check(ctx)
 	}
 	if err != nil {
 		return err
@@ -134,43 +126,22 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	defer abort()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(moveGrace, abort) })()
 	limit := max(m.opts.Limit-m.report.Total(), 0)
-	err = drainer.Drain(finishing, m.service.Binding(m.from), limit, func(batch []transport.StoredJob) error {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		return m.publish(finishing, port, batch)
+	change := host.Change{Kind: host.Move, Process: m.from.Name, Target: m.to.Name}
+	err = m.service.Change(finishing, change, func(path *host.Path) error {
+		return drainer.Drain(finishing, m.service.Binding(m.from), limit, func(batch []transport.StoredJob) error {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			return m.publish(finishing, path, port, batch)
+		})
 	})
-	m.removal.Store(ctx, m.service, m.from.Name)
 	if err != nil || dead == nil {
 		return err
 	}
-	return dead.source.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, page), ctx.Err()) })
-}
-
-// track updates the records of moved jobs, so that jobs retry sends them to the target. It waits through a short outage.
-func (m *move) track(ctx context.Context, ids []string) error {
-	if m.tracker == nil || len(ids) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, moveGrace)
-	defer cancel()
-	err := storehealth.Retry(ctx, func() error { return m.tracker.Moved(ctx, m.from.Name, m.to.Name, ids) }, nil)
-	if err != nil {
-		return fmt.Errorf("the records of the last %d moved jobs still name %s: %w", len(ids), m.from.Name, err)
-	}
-	return nil
-}
-
-// tellFeatures lets workflows and unique keys follow their jobs. After a store error the move
-// continues without that. The jobs then count as lost once the old queue is idle.
-func (m *move) tellFeatures(ctx context.Context, jobs []core.Outgoing) {
-	if m.storeFailed || m.isSwitch() {
-		return
-	}
-	if err := m.service.JobsMoved(ctx, m.from.Name, m.to.Name, jobs); err != nil {
-		m.storeFailed = true
-		m.service.Logger().Warn("state.move_not_recorded", "error", host.Masked(err))
-	}
+	change.Place = host.InDeadLetters
+	return m.service.Change(finishing, change, func(path *host.Path) error {
+		return dead.source.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, path, page), ctx.Err()) })
+	})
 }
 
 func (m *move) count(ctx context.Context) error {

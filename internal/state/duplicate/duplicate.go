@@ -45,3 +45,6 @@ const OwnerMember = "uniqueOwner"
 func UniqueOwner(job *core.Job) (owner, process string, ok bool) {
 	return strings.Cut(job.Meta.String(OwnerMember), "@")
 }
+
+// SupersededBy begins the error of a debounced job that is discarded. The id of the later job follows.
+const SupersededBy = "superseded by job "

@@ -32,7 +32,7 @@ func ruleFaults() []mutant {
 			new: "\t\treturn nil\n\t}\n\th.applyMarkers(markers, runs[:0])\n",
 		},
 		{
-			says: "action", bug: "a reschedule overlooks a start", file: "tracking/republish.go",
+			says: "action", bug: "a reschedule overlooks a start", file: "tracking/republish_start.go",
 			old: "if mayBeStarting && !wait.Sleep(ctx, startLag) {",
 			new: "if mayBeStarting && !wait.Sleep(ctx, 0) {",
 		},

@@ -67,6 +67,7 @@ func (a *API) addBulk() {
 			return jobs.Apply(ctx, action, selection, options)
 		})
 	}
+	handle(a, running.limit(untimed(operation("POST /erase", "erase", "Erase the jobs, outbox rows, workflows and schedules of a customer"))), a.erase)
 	handleAction(a, operation("POST /processes/{name}/empty", "empty-queue", "Delete the ready and delayed jobs of a queue"), running,
 		func(ctx context.Context, in *emptyInput, progress func(tracking.ActionReport)) (tracking.ActionReport, error) {
 			if _, err := a.configured(in.Name); err != nil {

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"time"
 
@@ -68,6 +69,10 @@ type priorityChange struct {
 	Priority priority `json:"priority"`
 }
 
+type payloadChange struct {
+	Payload json.RawMessage `json:"payload" doc:"An object or an array that gives the same ordering key. It replaces the job's payload byte for byte."`
+}
+
 type timeChange struct {
 	At      *time.Time `json:"at,omitempty" doc:"The new time. A past time means now."`
 	DelayMS *int64     `json:"delay_ms,omitempty" minimum:"0" doc:"The new time in milliseconds from now, instead of at."`
@@ -122,6 +127,10 @@ func (a *API) addJobs() {
 			return setPriority(ctx, jobs, in.ID, in.Body.Priority)
 		})
 	changeJob(a, operation("POST /jobs/{id}/reschedule", "reschedule-job", "Move a waiting job to an earlier or later time"), reschedule)
+	changeJob(a, a.carriesJobs(operation("POST /jobs/{id}/edit", "edit-job", "Run a job that blocks its key with another payload")),
+		func(ctx context.Context, jobs *manage.Jobs, in *jobInput[payloadChange]) error {
+			return jobs.Edit(ctx, in.ID, in.Body.Payload)
+		})
 }
 
 // readJobs registers an operation that needs tracking and answers with JSON.

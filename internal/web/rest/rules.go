@@ -64,6 +64,7 @@ var rules = map[string]rule{
 	"POST /api/v1/jobs/{id}/cancel":     {scopes: canceling, limit: byJob},
 	"POST /api/v1/jobs/{id}/retry":      {scopes: operate, limit: byJob},
 	"POST /api/v1/jobs/{id}/reschedule": {scopes: operate, limit: byJob},
+	"POST /api/v1/jobs/{id}/edit":       {scopes: operate, limit: byJob},
 	"PUT /api/v1/jobs/{id}/state":       {scopes: operate, limit: byJob},
 	"PUT /api/v1/jobs/{id}/priority":    {scopes: operate, limit: byJob},
 	"DELETE /api/v1/jobs/{id}":          {scopes: operate, limit: byJob},
@@ -73,6 +74,7 @@ var rules = map[string]rule{
 	"POST /api/v1/job-actions/retry":    {scopes: operate, limit: byInput},
 	"POST /api/v1/job-actions/cancel":   {scopes: operate, limit: byInput},
 	"POST /api/v1/job-actions/remove":   {scopes: operate, limit: byInput},
+	"POST /api/v1/erase":                {scopes: operate},
 
 	"POST /api/v1/workflows":             {scopes: publish, limit: byInput, summed: true},
 	"POST /api/v1/workflows/{id}/steps":  {scopes: publish, limit: byWorkflow, summed: true},

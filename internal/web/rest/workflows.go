@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
 
@@ -131,7 +132,8 @@ func (a *API) deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *Wor
 	if err != nil {
 		return status, err
 	}
-	return status, manage.RemoveWorkflow(ctx, a.service, in.ID)
+	_, err = manage.EraseWith(ctx, a.service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, in.ID) })
+	return status, err
 }
 
 func listSteps(ctx context.Context, w *workflow.Workflows, in *listStepsInput) (model.StepPage, error) {

@@ -393,7 +393,7 @@ type StoredStep struct {
 	NeedIndexes, Added IndexRanges
 	Revision           int64
 	HasFallback        bool // a fallback needs it, or a step that has added it
-	// Envelope is empty once the step has succeeded, unless it is a cleanup step or has returned a result.
+	// Envelope can be empty once the step has succeeded: if it had nothing to clean up, or ran under release 0.6.0 or earlier.
 	Envelope string
 }
 

@@ -72,9 +72,8 @@ func (w *openWorkflow) succeed(s *node, e model.Event) {
 	if e.Value != "" {
 		s.setResult(w.tx, e.Value)
 	}
-	// A retry may repeat a cleanup step. A result stays with its job, by which an erasure finds it.
-	identifiesResult := e.Value != "" && !model.CleansUp(s.Condition)
-	if !s.isCleanup() && !identifiesResult {
+	// An erasure finds a workflow by its jobs. Only a step that could clean up drops its own, so that no retry repeats it.
+	if model.CleansUp(s.Condition) && !s.isCleanup() {
 		s.JobBytes = 0
 		w.spentJobs = append(w.spentJobs, s.jobKey())
 	}

@@ -31,6 +31,7 @@ var (
 
 	MergeList     = goredis.NewScript(Source("merge_list"))
 	PromoteShared = goredis.NewScript(Source("promote_shared"))
+	Rescore       = goredis.NewScript(Source("rescore"))
 
 	// These scripts are for keyed queues.
 	PublishKeys   = goredis.NewScript(Source("keys", "keys_publish"))
@@ -42,6 +43,7 @@ var (
 	ResumeKeys    = goredis.NewScript(Source("keys", "keys_resume"))
 	UnfileKeys    = goredis.NewScript(Source("keys", "keys_unfile"))
 	PeekKeys      = goredis.NewScript(Source("keys", "keys_peek"))
+	RewriteFirst  = goredis.NewScript(Source("keys", "keys_rewrite"))
 	CountKeys     = goredis.NewScript(Source("keys", "keys_count"))
 
 	// These scripts erase single messages.

@@ -16,6 +16,7 @@ func Commands(p *app.Program) []*cobra.Command {
 		failuresCommand(p),
 		peekCommand(p),
 		emptyCommand(p),
+		eraseCommand(p),
 		rewindCommand(p),
 		moveCommand(p),
 	}

@@ -22,6 +22,7 @@ func jobsCommand(p *app.Program) *cobra.Command {
 		jobsChangeCommand(p, jobsChange{"cancel", "Cancel waiting, delayed or running jobs", "Cancel", "cancelled", manage.ActionCancel, (*manage.Jobs).Cancel}),
 		jobsChangeCommand(p, jobsChange{"rm", "Cancel jobs and erase their records, logs, dead letters and messages", "Remove", "removed", manage.ActionRemove, removeJob(p)}),
 		jobsRescheduleCommand(p),
+		jobsEditCommand(p),
 	)
 }
 

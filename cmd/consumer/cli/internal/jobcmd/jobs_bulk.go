@@ -52,6 +52,7 @@ func runAction(p *app.Program, cmd *cobra.Command, flags actionFlags, action bul
 	isUnseen := action.countsAtBroker && flags.yes
 	isLimit := !expected.Incomplete && !isUnseen
 	if expected.Done == 0 && isLimit {
+		defer ExplainKept(p, expected.Kept)
 		p.Change().Report(0, expected.Skipped, expected.Failed, nil)
 		return action.report(cmd, flags, expected, nil)
 	}

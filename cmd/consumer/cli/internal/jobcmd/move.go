@@ -39,7 +39,7 @@ command again: nothing is lost, and at most one batch is duplicated.`,
 		Args:    app.NoArgs,
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.process, "process", "", "the process whose jobs wait at a previous address")
+	app.AddProcessFlag(cmd, &flags.process, "its jobs wait at a previous address")
 	f.BoolVar(&flags.abandon, "abandon", false, "give up the previous addresses of --process, whose jobs then count as lost")
 	app.AddYesFlag(cmd, &flags.yes)
 	f.StringVar(&flags.from, "from", "", "the process that has the jobs")

@@ -104,6 +104,10 @@ func publish(p *app.Program, cmd *cobra.Command, flags PublishFlags) error {
 		return err
 	}
 	printer := newPublishPrinter(cmd.OutOrStdout(), *flags.output, waiter != nil)
+	if waiter != nil {
+		printer.onConfirmed = waiter.results.Add
+		defer waiter.results.Start(ctx)()
+	}
 	err = publishInput(p, cmd, service, process, flags, printer)
 	if err == nil && waiter != nil {
 		err = waiter.wait(ctx, printer.awaited, printer.finished)

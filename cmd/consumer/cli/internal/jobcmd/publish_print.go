@@ -28,6 +28,8 @@ type publishPrinter struct {
 	out   *bufio.Writer
 	array *app.JSONArray // It is nil for text.
 	waits bool
+	// onConfirmed gets the id of each awaited job.
+	onConfirmed func(id string)
 	// awaited has the confirmed jobs whose result is not printed yet.
 	awaited []PublishedJob
 }
@@ -44,6 +46,7 @@ func newPublishPrinter(out io.Writer, output app.OutputFlag, waits bool) *publis
 func (p *publishPrinter) confirmed(job PublishedJob) {
 	if p.waits {
 		p.awaited = append(p.awaited, job)
+		p.onConfirmed(job.ID)
 	}
 	if p.array == nil {
 		fmt.Fprintln(p.out, app.QuoteUnsafe(job.ID))

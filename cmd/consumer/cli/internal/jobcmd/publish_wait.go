@@ -15,7 +15,7 @@ import (
 
 // resultWaiter implements publish --wait.
 type resultWaiter struct {
-	jobs    *manage.Jobs
+	results *manage.Results
 	timeout time.Duration
 }
 
@@ -32,7 +32,7 @@ func newResultWaiter(service *host.Service, process string, flags PublishFlags) 
 	if err != nil {
 		return nil, &app.ExitError{Code: app.ExitConfig, Err: fmt.Errorf("--wait: %w", err)}
 	}
-	return &resultWaiter{jobs: jobs.In(process), timeout: flags.waitTimeout}, nil
+	return &resultWaiter{results: jobs.In(process).NewResults(), timeout: flags.waitTimeout}, nil
 }
 
 // wait passes the record of each job to finished, in order. The record of an unknown job is zero.
@@ -44,7 +44,7 @@ func (w *resultWaiter) wait(ctx context.Context, jobs []PublishedJob, finished f
 	}
 	var failures []error
 	for _, published := range jobs {
-		job, err := w.jobs.Wait(ctx, published.ID)
+		job, err := w.results.Wait(ctx, published.ID)
 		if errors.Is(err, tracking.ErrFailed) || errors.Is(err, tracking.ErrNotFound) {
 			failures = append(failures, errors.New(app.OneLine(err.Error(), math.MaxInt)))
 		} else if err != nil {

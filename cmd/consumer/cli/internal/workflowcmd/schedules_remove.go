@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -56,7 +57,7 @@ func schedulesRemoveCommand(p *app.Program) *cobra.Command {
 }
 
 // removeSchedules goes on after a schedule of the config, and returns an error for it.
-func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool) (removed int, refusals error) {
+func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool) (removed int, _ error) {
 	service, err := p.OpenService()
 	if err != nil {
 		return 0, err
@@ -70,16 +71,8 @@ func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool)
 	if err != nil {
 		return 0, err
 	}
-	for _, status := range page.Schedules {
-		if status.Source == schedule.SourceConfig {
-			refusals = errors.Join(refusals, fmt.Errorf("schedule %q is defined in the config: delete it there", status.Name))
-			continue
-		}
-		err := scheduling.Delete(cmd.Context(), service, status.Name)
-		if err != nil && !errors.Is(err, schedule.ErrUnknown) {
-			return removed, app.BrokerError(err)
-		}
-		removed++
-	}
-	return removed, refusals
+	report, err := manage.EraseWith(cmd.Context(), service, where, false, func(e *host.Erasure) error {
+		return scheduling.Erase(cmd.Context(), service, e)
+	})
+	return report.Schedules, app.BrokerError(err)
 }

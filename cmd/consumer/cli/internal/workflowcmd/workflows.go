@@ -73,6 +73,7 @@ func workflowsRetryCommand(p *app.Program) *cobra.Command {
 	}
 	var opts workflow.RetryOptions
 	f := cmd.Flags()
+	f.BoolVar(&opts.KeepCheckpoint, "keep-checkpoint", false, "let the steps continue from their checkpoints")
 	f.BoolVar(&opts.RepeatCleanup, "repeat-cleanup", false, "also repeat the cleanup steps (when: always or failed) that have already run")
 	app.AddProcessFlag(cmd, &opts.Process, "it gets the unfinished steps of --old-process")
 	f.StringVar(&opts.OldProcess, "old-process", "", "the process that --process replaces (default: the one that the workflow is stalled on)")

@@ -80,7 +80,7 @@ func collectWorkflows(ctx context.Context, workflows *workflow.Workflows, q mode
 }
 
 func uncheckedWorkflows(n int) error {
-	return fmt.Errorf("%s cannot be compared with --where, because results are stored, but no payload of a step: "+
+	return fmt.Errorf("%s cannot be compared with --where, because the payloads of finished steps are not stored: "+
 		"select those by id, or by --state", app.Counted(n, "workflow", "workflows"))
 }
 

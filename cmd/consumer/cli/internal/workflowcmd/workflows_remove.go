@@ -14,7 +14,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 // removal is the report of workflows rm and schedules rm.
@@ -50,18 +49,21 @@ func workflowsRemoveCommand(p *app.Program) *cobra.Command {
 			return err
 		}
 		return withServiceAndWorkflows(p, func(service *host.Service, workflows *workflow.Workflows) (err error) {
-			erased := manage.NewWorkflowRemoval(service, workflows)
+			where, _ := flags.filter.Where() // The flags have been checked.
 			matching := 0
-			switch {
-			case len(ids) > 0:
-				err = erased.Remove(cmd.Context(), ids)
-				err = errors.Join(append(erased.Refusals, err)...)
-			case len(flags.filter.Conditions) > 0:
-				matching, err = removeMatchingWorkflows(p, cmd, workflows, erased, flags)
-			default:
-				matching, err = removeEndedWorkflows(p, cmd, workflows, erased, flags)
-			}
-			report := removal{Removed: erased.Removed, DryRun: flags.dryRun, Kept: erased.Kept(cmd.Context())}
+			erased, err := manage.EraseWith(cmd.Context(), service, where, false, func(e *host.Erasure) (err error) {
+				var refusals []error
+				switch {
+				case len(ids) > 0:
+					refusals, err = workflows.Erase(cmd.Context(), e, ids)
+				case where != "":
+					matching, err = removeMatchingWorkflows(p, cmd, workflows, e, flags)
+				default:
+					matching, err = removeEndedWorkflows(p, cmd, workflows, e, flags)
+				}
+				return errors.Join(append(refusals, err)...)
+			})
+			report := removal{Removed: erased.Workflows, DryRun: flags.dryRun, Kept: erased.Kept}
 			if flags.dryRun {
 				report.Removed = matching
 			}
@@ -98,7 +100,7 @@ func endedWorkflowStates() []model.State {
 }
 
 // removeEndedWorkflows passes over a workflow that has just been retried.
-func removeEndedWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflow.Workflows, erased *manage.WorkflowRemoval, flags workflowRemovalFlags) (matching int, err error) {
+func removeEndedWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflow.Workflows, e *host.Erasure, flags workflowRemovalFlags) (matching int, err error) {
 	ctx, state := cmd.Context(), model.State(flags.state)
 	err = workflows.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
 		matching += len(ids)
@@ -112,14 +114,16 @@ func removeEndedWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflo
 		return 0, err
 	}
 	p.Change().Start()
-	return matching, workflows.EachEnded(ctx, state, flags.olderThan, func(ids []string) error { return erased.Remove(ctx, ids) })
+	return matching, workflows.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
+		_, err := workflows.Erase(ctx, e, ids)
+		return err
+	})
 }
 
 // removeMatchingWorkflows returns an error if it may have left a workflow that meets --where.
-func removeMatchingWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflow.Workflows, erased *manage.WorkflowRemoval, flags workflowRemovalFlags) (matching int, _ error) {
+func removeMatchingWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflow.Workflows, e *host.Erasure, flags workflowRemovalFlags) (matching int, _ error) {
 	ctx := cmd.Context()
-	where, _ := flags.filter.Where() // The flags have been checked.
-	found, _, unchecked, err := collectWorkflows(ctx, workflows, model.Query{State: model.State(flags.state), Where: where}, 0)
+	found, _, unchecked, err := collectWorkflows(ctx, workflows, model.Query{State: model.State(flags.state), Where: e.Where}, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -135,17 +139,7 @@ func removeMatchingWorkflows(p *app.Program, cmd *cobra.Command, workflows *work
 		return 0, err
 	}
 	p.Change().Start()
-	var ids []string
-	for _, status := range found {
-		err := workflows.Cancel(ctx, status.ID, true)
-		hasEnded := errors.Is(err, tracking.ErrWrongState) || errors.Is(err, tracking.ErrNotFound)
-		if err != nil && !hasEnded {
-			return 0, err
-		}
-		ids = append(ids, status.ID)
-	}
-	err = erased.Remove(ctx, ids)
-	return len(found), errors.Join(append(erased.Refusals, err, incomplete)...)
+	return len(found), workflows.EraseMatching(ctx, e, model.State(flags.state))
 }
 
 func printWorkflowRemoval(w io.Writer, r removal) {

@@ -18,9 +18,8 @@ local function succeed(w, s, skipped, result)
       budget = budget - 1
     end
   end
-  -- A retry may repeat a cleanup step. A result stays with its job, by which an erasure finds it.
-  local identifiesResult = result ~= '' and not cleansUp(s)
-  if not isCleanup(s) and not identifiesResult then remove(w, Field.JOB .. s.id) end
+  -- An erasure finds a workflow by its jobs. Only a step that could clean up drops its own, so that no retry repeats it.
+  if cleansUp(s) and not isCleanup(s) then remove(w, Field.JOB .. s.id) end
   remove(w, Field.LEASE .. s.id)
   finish(w, s, State.SUCCEEDED)
 end

@@ -1,0 +1,30 @@
+package web
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/integration/internal/webtest"
+	"github.com/goconsumer/consumer/internal/testenv"
+)
+
+func TestHeldJobIsEditedInItsPlace(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
+		s := webtest.CustomerSite(t, b, strings.Replace(webtest.OrderedQueues, "strict", "hold", 1), "")
+		s.PublishAs("first", webtest.JobOf("bob", "play", object{"fail": "bad payload"}, nil), "failed")
+		s.PublishAs("second", webtest.JobOf("bob", "play", nil, nil), "inactive")
+		s.Await("/api/v1/stats", `{"processes":[{"keys":{"blocked":[{"job_id":"first"}]}},{}]}`)
+		s.Call("POST /api/v1/jobs/second/edit", `{"payload":{"email":"bob"}}`, 409)
+		s.Call("POST /api/v1/jobs/first/edit", `{"payload":{"email":"another key"}}`, 409)
+		s.Call("POST /api/v1/jobs/first/edit", `{"payload":7}`, 400)
+		s.Call("POST /api/v1/jobs/first/edit", `{"payload":{"email":"bob","say":"fixed","steps":1}}`, 204)
+		s.AwaitState("first", "active")
+		s.Expect("GET /api/v1/jobs/second", "", `{"state":"inactive"}`)
+		s.Steps <- struct{}{}
+		s.AwaitState("second", "complete")
+		s.Expect("GET /api/v1/jobs/first", "", `{"state":"complete","result":"fixed","payload":{"say":"fixed"}}`)
+	})
+}

@@ -1,0 +1,26 @@
+package breaker
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+type answers struct{ service *host.Service }
+
+func (a answers) answer(kind host.ChangeKind) host.Answer {
+	if kind != host.Erase {
+		return host.Answer{Unaffected: "a breaker belongs to a key, and any job of that key can be its probe"}
+	}
+	return host.Answer{Search: a.search}
+}
+
+func (a answers) search(_ context.Context, e *host.Erasure) error {
+	for _, process := range a.service.Config().Processes {
+		if process.CircuitBreaker != (config.CircuitBreaker{}) {
+			e.NoteKept("an open circuit breaker keeps its key and its last error until it closes")
+		}
+	}
+	return nil
+}

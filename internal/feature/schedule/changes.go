@@ -1,0 +1,81 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+type changes struct{ service *host.Service }
+
+func (c changes) answer(kind host.ChangeKind) host.Answer {
+	if kind != host.Erase {
+		return host.Answer{Unaffected: "a schedule does not follow the jobs that it has published"}
+	}
+	search := func(ctx context.Context, e *host.Erasure) error { return Erase(ctx, c.service, e) }
+	return host.Answer{Prepare: c.eraseJobErrors, Search: search}
+}
+
+// Erase deletes the run-time schedules that meet the filter. It goes on after a schedule of the config, and returns an
+// error for it.
+func Erase(ctx context.Context, s *host.Service, e *host.Erasure) (refusals error) {
+	for q := (schedule.Query{Where: e.Where}); ; {
+		page, err := listWhere(ctx, s, q)
+		if err != nil {
+			return err
+		}
+		for _, status := range page.Schedules {
+			if status.Source == schedule.SourceConfig {
+				refusals = errors.Join(refusals, host.Errorf(tracking.ErrWrongState, "schedule %q is defined in the config: delete it there", status.Name))
+				continue
+			}
+			if !e.DryRun {
+				err = Delete(ctx, s, status.Name)
+			}
+			if err != nil && !errors.Is(err, schedule.ErrUnknown) {
+				return err
+			}
+			e.Report.Schedules++
+		}
+		if page.Next == "" {
+			return refusals
+		}
+		q.Cursor = page.Next
+	}
+}
+
+func (c changes) eraseJobErrors(ctx context.Context, change *host.Change) error {
+	for _, job := range change.Jobs {
+		name := job.Old.Meta.String("schedule")
+		if name == "" || job.Failure == "" {
+			continue
+		}
+		err := eraseJobError(ctx, c.service, name, job.Failure)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eraseJobError replaces the error of a schedule's latest dead job, if it is that of a job which is being
+// removed. The schedule still counts as failing.
+func eraseJobError(ctx context.Context, s *host.Service, name, errText string) error {
+	c, err := openCatalog(s)
+	if noCatalog(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	status, err := withFailures(ctx, s, schedule.Status{Name: name})
+	if err != nil || status.LastJobError != errtext.Cut(mask.URL(errText), maxFailureBytes) {
+		return err
+	}
+	return c.failures.noteFailures(ctx, deadJobs, []failure{{name: name, cause: "the job has been removed"}})
+}

@@ -1,0 +1,130 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/recordlink"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// moveWait is how long a move waits through an outage to update the records of a batch.
+const moveWait = 10 * time.Second
+
+type changes struct {
+	service *host.Service
+	tracker *tracking.Tracker
+}
+
+// newChanges also leads the tracker's cancellations onto the path, because applications call Tracker.Cancel directly.
+func newChanges(s *host.Service, tracker *tracking.Tracker) changes {
+	c := changes{service: s, tracker: tracker}
+	tracker.OnCancel(c.cancelledWaiting)
+	tracker.FreeUniqueKeysWith(c.cancelledWithKey)
+	recordlink.Of(tracker).HeldIDs = c.heldIDs
+	return c
+}
+
+func (c changes) answer(kind host.ChangeKind) host.Answer {
+	switch kind {
+	case host.Cancel, host.Retry, host.Reschedule:
+		return host.Answer{Unaffected: "the change runs inside a call of the tracker, which marks the record first and completes it last"}
+	case host.Replay:
+		return host.Answer{Commit: c.recordReplays}
+	case host.Edit:
+		return host.Answer{Commit: c.recordEdits}
+	case host.Move:
+		return host.Answer{Check: c.findStale, Commit: c.followMove}
+	case host.Empty:
+		return host.Answer{Check: c.findStale, Prepare: c.discard}
+	case host.Erase:
+		return host.Answer{Check: c.findStale, Prepare: c.erase}
+	}
+	return host.Answer{}
+}
+
+// cancelledWaiting ignores an error, because the workers that drop the jobs make up for it.
+func (c changes) cancelledWaiting(ctx context.Context, ids []string) {
+	jobs := make([]*host.ChangedJob, len(ids))
+	for i, id := range ids {
+		jobs[i] = &host.ChangedJob{Old: &core.Job{ID: id}}
+	}
+	_ = c.cancelled(ctx, "", jobs...)
+}
+
+func (c changes) cancelledWithKey(ctx context.Context, process, key, id string) error {
+	job := &core.Job{ID: id}
+	_ = job.Meta.Set("uniqueKey", key) // A string always encodes.
+	return c.cancelled(ctx, process, &host.ChangedJob{Old: job, MayBeRunning: true})
+}
+
+func (c changes) cancelled(ctx context.Context, process string, jobs ...*host.ChangedJob) error {
+	change := host.Change{Kind: host.Cancel, Place: host.InRecords, Process: process}
+	return c.service.Change(ctx, change, func(path *host.Path) error { return path.Begin(ctx, jobs) })
+}
+
+func (c changes) findStale(ctx context.Context, change *host.Change) error {
+	if change.Place != host.InQueue {
+		return nil
+	}
+	areCancelled, err := c.tracker.AreCancelled(ctx, change.Process, change.Olds())
+	for i, job := range change.Jobs {
+		job.IsStale = job.IsStale || areCancelled[i]
+	}
+	return err
+}
+
+func (c changes) discard(ctx context.Context, change *host.Change) error {
+	return c.tracker.Emptied(ctx, change.Process, change.Olds())
+}
+
+func (c changes) erase(ctx context.Context, change *host.Change) error {
+	switch {
+	case change.KeepsRecords:
+		return nil
+	case change.Place == host.InDeadLetters:
+		return c.tracker.In(change.Process).Purged(ctx, change.Olds())
+	}
+	return c.discard(ctx, change)
+}
+
+// recordReplays returns no error of the store, because the workers record the jobs when they are delivered.
+func (c changes) recordReplays(ctx context.Context, change *host.Change) error {
+	for _, job := range change.Jobs {
+		c.tracker.Published(ctx, change.Target, core.Outgoing{Job: job.New})
+	}
+	if c.tracker.Healthy() {
+		_ = c.tracker.Flush(ctx) // It is logged, and repeated in the background.
+	}
+	return nil
+}
+
+func (c changes) recordEdits(ctx context.Context, change *host.Change) (err error) {
+	if change.Place == host.InDeadLetters {
+		return c.recordReplays(ctx, change)
+	}
+	for _, job := range change.Jobs {
+		err = errors.Join(err, recordlink.Of(c.tracker).Edited(ctx, change.Process, job.Old, job.New))
+	}
+	return err
+}
+
+// followMove makes a later retry send the jobs to the target.
+func (c changes) followMove(ctx context.Context, change *host.Change) error {
+	ids := make([]string, len(change.Jobs))
+	for i, job := range change.Jobs {
+		ids[i] = job.Old.ID
+	}
+	ctx, cancel := context.WithTimeout(ctx, moveWait)
+	defer cancel()
+	err := storehealth.Retry(ctx, func() error { return c.tracker.Moved(ctx, change.Process, change.Target, ids) }, nil)
+	if err != nil {
+		return fmt.Errorf("the records of the last %d moved jobs still name %s: %w", len(ids), change.Process, err)
+	}
+	return nil
+}

@@ -1,0 +1,5 @@
+package witness
+
+import "github.com/goconsumer/consumer/internal/host"
+
+var answerChange = host.Unaffected("it follows only running jobs")

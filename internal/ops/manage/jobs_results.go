@@ -1,0 +1,120 @@
+package manage
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+const (
+	// collectInterval is well within the 10 s for which a record outlasts tracking.max_complete.
+	collectInterval = 2 * time.Second
+	// collectWorkers is how many outcomes are read at once.
+	collectWorkers = 16
+)
+
+// Results waits for many jobs. It collects their outcomes in the background, because a record can expire while the caller
+// still publishes, or waits for an earlier job. It is safe for concurrent use.
+type Results struct {
+	jobs *Jobs
+
+	mu sync.Mutex
+	// open has the ids whose outcomes are missing, oldest first.
+	open      []string
+	collected map[string]outcome
+}
+
+type outcome struct {
+	job tracking.Job
+	err error
+}
+
+// NewResults returns an empty set.
+func (j *Jobs) NewResults() *Results { return &Results{jobs: j, collected: map[string]outcome{}} }
+
+// Add takes a job that has just been published.
+func (r *Results) Add(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.collected, id)
+	r.open = append(r.open, id)
+}
+
+// Wait is Jobs.Wait, but the job may have only its id, state and result.
+func (r *Results) Wait(ctx context.Context, id string) (tracking.Job, error) {
+	r.mu.Lock()
+	o, isCollected := r.collected[id]
+	r.mu.Unlock()
+	if isCollected {
+		return o.job, o.err
+	}
+	return r.await(ctx, id)
+}
+
+func (r *Results) await(ctx context.Context, id string) (tracking.Job, error) {
+	job, err := r.jobs.Wait(ctx, id)
+	if job.State.Finished() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.collected[id] = outcome{tracking.Job{ID: id, State: job.State, Result: job.Result}, err}
+	}
+	return job, err
+}
+
+// Start collects until stop is called.
+func (r *Results) Start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var loop sync.WaitGroup
+	loop.Go(func() {
+		for wait.Sleep(ctx, collectInterval) {
+			for ids := range slices.Chunk(r.openIDs(), tracking.MaxSelectedIDs) {
+				r.collect(ctx, ids)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		loop.Wait()
+	}
+}
+
+func (r *Results) openIDs() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open = slices.DeleteFunc(r.open, func(id string) bool { return r.collected[id].job.State.Finished() })
+	return slices.Clone(r.open)
+}
+
+// collect reads the jobs that are not listed as unfinished, which includes those that have removed their own records.
+// After an error the next round tries again.
+func (r *Results) collect(ctx context.Context, ids []string) {
+	unfinished := map[string]bool{}
+	err := r.jobs.Select(ctx, tracking.Selection{IDs: ids, Process: r.jobs.process}, ActionCancel.states(), func(refs []tracking.Ref) error {
+		for _, ref := range refs {
+			unfinished[ref.ID] = true
+		}
+		return nil
+	}, nil)
+	if err != nil {
+		return
+	}
+	var reads sync.WaitGroup
+	slots := make(chan struct{}, collectWorkers)
+	for _, id := range ids {
+		if unfinished[id] || ctx.Err() != nil {
+			continue
+		}
+		slots <- struct{}{}
+		reads.Go(func() {
+			defer func() { <-slots }()
+			limited, cancel := context.WithTimeout(ctx, collectInterval)
+			defer cancel()
+			_, _ = r.await(limited, id)
+		})
+	}
+	reads.Wait()
+}

@@ -1,0 +1,37 @@
+package tracking
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/recordlink"
+)
+
+// programLink keeps the embedded field unexported.
+type programLink = recordlink.Link
+
+func (t *Tracker) offerCalls() {
+	calls := recordlink.Of(t)
+	calls.Edited = t.edited
+	calls.Processes = func(ctx context.Context) ([]string, error) {
+		names, err := t.store.Processes(ctx)
+		return names, storeError(err)
+	}
+}
+
+func (t *Tracker) edited(ctx context.Context, process string, old, edited *core.Job) error {
+	before, after := t.subjectOf(process, old), t.subjectOf(process, edited)
+	return storeError(t.store.modify(ctx, []string{old.ID}, func(n *entry) {
+		for _, e := range n.visibleIn(process) {
+			p := e.current()
+			if p == nil || !p.matches(&before.identity) {
+				continue
+			}
+			p.tag = after.tag // A foreign job is known by its content.
+			e.envelope = after.storedEnvelope()
+			e.hasPayload = after.hasPayload
+			t.options.touch(e, time.Now())
+		}
+	}))
+}

@@ -1,0 +1,125 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/recordlink"
+)
+
+// A worker records a start in the background, so a record that Republish has locked may belong to a running job. A job
+// that is fetched after the lock is held back at its admission. That leaves those which workers hold already: the broker
+// names them, and each worker then reports the start, or promises to ask the store before it starts the job.
+const (
+	// reasonBeingChanged is the Reason by which a worker makes that promise.
+	reasonBeingChanged = "being changed"
+	// promiseWait is how long Republish waits for it.
+	promiseWait = 8 * watchInterval
+	// startLag stands in if the broker cannot name the jobs. The engine allows 200 ms from an admission to the
+	// start, whose update then waits for up to twice writeDelay.
+	startLag = 500 * time.Millisecond
+)
+
+// lockedRecords are records as they are after their locks, by key.
+type lockedRecords struct {
+	loaded map[string]*record
+	// unanswered has the jobs whose workers have reported neither a start nor a promise.
+	unanswered []*edit
+}
+
+// loadLocked reads the records that are not nil again, once they show every run that their locks came too late for.
+func (t *Tracker) loadLocked(ctx context.Context, olds []*edit) (l lockedRecords, err error) {
+	var keys []string
+	var due []*edit
+	for _, old := range olds {
+		if old == nil {
+			continue
+		}
+		keys = append(keys, old.key())
+		isDue := !old.isDelayed() || time.Until(old.RunAt) < maxClockLead
+		if isDue && !old.State.Finished() {
+			due = append(due, old)
+		}
+	}
+	l.unanswered, err = t.heldByWorkers(ctx, due)
+	for deadline := time.Now().Add(promiseWait); err == nil; {
+		isLast := time.Now().After(deadline)
+		if isLast { // A worker does not answer for a job that it was just returning to the broker.
+			l.unanswered, err = t.heldByWorkers(ctx, l.unanswered)
+		}
+		if err == nil {
+			l.loaded, err = t.loadKeys(ctx, keys)
+		}
+		l.unanswered = slices.DeleteFunc(l.unanswered, l.hasAnswer)
+		if len(l.unanswered) == 0 || isLast || !wait.Sleep(ctx, heldRetry) {
+			break
+		}
+	}
+	return l, err
+}
+
+// heldByWorkers returns those of some jobs that have left their queues. For those of a broker that cannot tell, it waits instead.
+func (t *Tracker) heldByWorkers(ctx context.Context, due []*edit) (held []*edit, _ error) {
+	byProcess := map[string][]*edit{}
+	for _, e := range due {
+		byProcess[e.Process] = append(byProcess[e.Process], e)
+	}
+	heldIDs := recordlink.Of(t).HeldIDs
+	mayBeStarting := false
+	for process, jobs := range byProcess {
+		var ids map[string]bool
+		err := errors.ErrUnsupported
+		if heldIDs != nil {
+			ids, err = heldIDs(ctx, process)
+		}
+		if errors.Is(err, errors.ErrUnsupported) {
+			mayBeStarting = true
+		} else if err != nil {
+			return nil, err
+		}
+		held = append(held, slices.DeleteFunc(jobs, func(e *edit) bool { return !ids[e.ID] })...)
+	}
+	if mayBeStarting && !wait.Sleep(ctx, startLag) {
+		return nil, ctx.Err()
+	}
+	return held, nil
+}
+
+func (l lockedRecords) hasAnswer(old *edit) bool {
+	now := l.loaded[old.key()]
+	if now == nil || now.State.Finished() || !now.StartedAt.Equal(old.StartedAt) {
+		return true
+	}
+	return now.Reason == reasonBeingChanged && !now.stepAt.Equal(old.stepAt)
+}
+
+// unstartedJob returns the envelope of a job, unless it has started or ended since old was read, or may have.
+func (l lockedRecords) unstartedJob(old *edit) (*core.Job, error) {
+	loaded := l.loaded[old.key()]
+	job, err := old.jobFrom(loaded)
+	switch {
+	case err != nil:
+		return nil, err
+	case !loaded.StartedAt.Equal(old.StartedAt):
+		return nil, fmt.Errorf("%w: job %q has just started", ErrWrongState, old.ID)
+	case loaded.State == StateActive, loaded.State.Finished() != old.State.Finished():
+		return nil, wrongState(loaded)
+	case slices.Contains(l.unanswered, old):
+		return nil, fmt.Errorf("%w: a worker has taken job %q, and may have started it", ErrWrongState, old.ID)
+	}
+	return job, nil
+}
+
+// promiseLocked answers a lock once, for a run that has not started.
+func (r *run) promiseLocked(m *marker) {
+	if m.holdsBack(&r.subject) && !r.promisedTo.Equal(m.lockedUntil) {
+		r.promisedTo = m.lockedUntil
+		r.promisedAt = time.Now()
+		r.noteWaitingLocked(reasonBeingChanged)
+	}
+}
