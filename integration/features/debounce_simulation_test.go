@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
@@ -49,7 +50,7 @@ func simulateDebounce(t *testing.T, name, processKeys string, test func(*testing
 			sim.SkipToPresent()
 			s := &debounceSimulation{World: w, broker: w.AddBroker("broker", drivertest.Leased())}
 			w.Config = debounceConfig + cmp.Or(processKeys, "concurrency: 4")
-			w.Features = []host.Feature{trackingfeature.Feature, unique.Feature, debounce.Feature, sim.Extending(s.delayConfirmations)}
+			w.Features = []host.Feature{reconcile.Feature, trackingfeature.Feature, unique.Feature, debounce.Feature, sim.Extending(s.delayConfirmations)}
 			s.client = w.OpenForTest(sim.Program{})
 			var err error
 			s.jobs, err = manage.JobsOf(s.client)
