@@ -42,6 +42,7 @@ type (
 	//	Type         string    // Empty for messages that are not jobs, which cannot be replayed.
 	//	Cause        string    // The error, with <*> in place of numbers, ids and other values.
 	//	Failing      int       // Jobs whose last run has failed, and that wait for a retry or a circuit breaker.
+	//	Due          int       // The failing jobs whose retry is due, including the held ones. Their state is inactive.
 	//	Held         int       // The failing jobs that wait for a circuit breaker. Their state is inactive.
 	//	Dead         int       // Dead letters. As the limit of a replay or purge, it excludes those that arrive later.
 	//	FirstAt      time.Time // Absent if no failure has a time.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/status"
 )
 
 // Types that describe the workers and hosts that share a state store.
@@ -27,7 +28,7 @@ type (
 	//	Name             string // The machine's host name.
 	//	PID              int
 	//	Version          string    // Of the program; empty if unknown.
-	//	Health           string    // One of ok, degraded, stopping, lost. degraded: a process fails to start, is retrying, has failed or has stuck handlers. lost: no heartbeat for 10 s; the other values are then the last known ones.
+	//	Health           string    // One of ok, degraded, stopping, lost. degraded: a process fails to start, is retrying, has failed or has stuck handlers, or a warning of the kind host_failing names the host. lost: no heartbeat for 10 s; the other values are then the last known ones.
 	//	StartedAt        time.Time // On the store's clock.
 	//	SeenAt           time.Time // Time of the heartbeat, on the store's clock.
 	//	UptimeSeconds    float64
@@ -62,7 +63,7 @@ type (
 	//	Stuck            int  // Handlers that ignored their cancellation.
 	//	Restarts         int64
 	//	FailsToStart     bool    // Whether it has been starting for 30 s or more.
-	//	BlockedSeconds   float64 // For how long all slots have been busy while no job has finished, other than by a timeout.
+	//	BlockedSeconds   float64 // For how long all slots have been busy while no job has finished, other than by a timeout. Absent while one of the longest jobs makes progress.
 	//	BlockedBy        string  // The commonest type among the jobs that have held those slots longest.
 	//	Concurrency      int     // Handlers per replica in the host's config.
 	//	FleetPaused      bool    // Whether the host has received a pause for all hosts.
@@ -73,10 +74,11 @@ type (
 	//
 	// Its fields are:
 	//
-	//	ID             string
-	//	Type           string
-	//	Process        string
-	//	RunningSeconds float64
+	//	ID              string
+	//	Type            string
+	//	Process         string
+	//	RunningSeconds  float64
+	//	ProgressSeconds float64 // Time since its checkpoint or progress last changed. Absent before the first change.
 	HostJob = fleet.HostJob
 	// FleetOverride is the instruction for one queue on all hosts, and how far they have followed it.
 	//
@@ -98,10 +100,10 @@ type (
 	//
 	// Its fields are:
 	//
-	//	Kind    string // One of no_worker, config_differs, too_many_hosts, stalled.
+	//	Kind    string // One of no_worker, config_differs, too_many_hosts, stalled, host_failing.
 	//	Message string
 	//	Process string   // With no_worker and stalled.
-	//	HostIDs []string // With config_differs: the hosts that differ from the majority.
+	//	HostIDs []string // With config_differs: the hosts that differ from the majority. With host_failing: that host.
 	FleetWarning = fleet.Warning
 )
 
@@ -110,7 +112,7 @@ type (
 // return errors.ErrUnsupported.
 func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
 	return onService(c, func(service *host.Service) (Fleet, error) {
-		return fleet.Describe(ctx, service)
+		return status.DescribeHosts(ctx, service)
 	})
 }
 

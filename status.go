@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
 )
 
 // Types that describe what needs an operator.
@@ -25,17 +26,19 @@ type (
 	//
 	// Its fields are:
 	//
-	//	ID        string   // The same for as long as the problem lasts, on every host.
-	//	Kind      string   // Such as no_worker. The manual lists the kinds.
-	//	Severity  string   // One of warning, critical. critical: work has stopped.
-	//	Subject   string   // The name of the process, queue, schedule, workflow, host, transport or store.
-	//	Processes []string // Those that it concerns. Absent if it concerns all.
-	//	Message   string
-	//	Remedy    string
-	//	Page      string // The dashboard's page for it, such as #/hosts.
-	//	Command   string // A shell command that fixes it or shows its details.
-	//	Type      string // The job type, if it concerns only one.
-	//	Incident  string // The same for the problems that have one cause.
+	//	ID            string   // The same for as long as the problem lasts, on every host.
+	//	Kind          string   // Such as no_worker. The manual lists the kinds.
+	//	Severity      string   // One of warning, critical. critical: work has stopped.
+	//	Subject       string   // The name of the process, queue, schedule, workflow, host, transport or store.
+	//	Processes     []string // Those that it concerns. Absent if it concerns all.
+	//	Message       string
+	//	Remedy        string
+	//	Page          string    // The dashboard's page for it, such as #/hosts.
+	//	Command       string    // A shell command that fixes it or shows its details.
+	//	Type          string    // The job type, if it concerns only one.
+	//	Incident      string    // The same for the problems that have one cause.
+	//	Since         time.Time // The earliest time at which it is known to have existed.
+	//	SilencedUntil time.Time // Set while an operator has stopped the posts about its incident.
 	Problem = status.Problem
 	// Incident stands for the problems that have one cause.
 	//
@@ -58,7 +61,7 @@ type (
 // result, not an error.
 func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 	return onService(c, func(service *host.Service) (StatusSummary, error) {
-		summary := status.Check(ctx, service, nil)
+		summary := webhook.Annotate(ctx, service, status.Check(ctx, service, nil))
 		return summary, ctx.Err()
 	})
 }
@@ -82,6 +85,32 @@ func WithoutNotifyDetails() Option {
 	return func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {
 			cfg.NotifyOmitsDetails = true
+			return nil
+		})
+	}
+}
+
+// NotifyFormat describes the posts of [WithNotify]. Every field is optional.
+type NotifyFormat struct {
+	// Name is that of the deployment. The default is the first queue.
+	Name string
+	// Dashboard is the URL at which people open the dashboard.
+	Dashboard string
+	// Body replaces the usual JSON. Its strings are templates, as in {"content": "{{.text}}"}.
+	Body string
+}
+
+// WithNotifyFormat sets what the config keys notify.name, notify.dashboard and notify.body set.
+func WithNotifyFormat(format NotifyFormat) Option {
+	return func(s *settings) {
+		s.configure = append(s.configure, func(cfg *config.Config) error {
+			if err := config.CheckNotifyURL(format.Dashboard); err != nil {
+				return core.Setupf("NotifyFormat.Dashboard %s", err)
+			}
+			if err := config.CheckNotifyBody(format.Body); err != nil {
+				return core.Setupf("NotifyFormat.Body %s", err)
+			}
+			cfg.NotifyFormat = config.NotifyFormat(format)
 			return nil
 		})
 	}

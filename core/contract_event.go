@@ -28,6 +28,8 @@ const (
 	EventWaiting                               // a job waits in admission: Job, Reason
 	EventWaiters                               // all jobs that wait in admission, up to ten times a second while there are any: Waiters
 	EventOptionIgnored                         // jobs lack the order or deadline that was asked for, at most once a minute for each Cause: Job, Cause, Reason (the remedy)
+	EventNoProgress                            // a running job saves the same checkpoint again, at most every 10 s: Job, Wait since its last progress (0 once it gets further)
+	EventDataLost                              // the broker has lost data that it had confirmed: Err
 )
 
 // Event describes a step in an engine, driver or publisher. Logs and metrics are derived from

@@ -28,6 +28,9 @@ func WithReporter(ctx context.Context, r Reporter) context.Context {
 // context's Reporter, if it has one.
 func ReportProgress(ctx context.Context, done, total int64, data json.RawMessage) {
 	RestartTimeout(ctx)
+	if t := taskFrom(ctx); t != nil {
+		t.noteSteps(done)
+	}
 	if r, ok := ctx.Value(reporterKey{}).(Reporter); ok {
 		r.Progress(done, total, data)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/internal/flow"
+	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
@@ -218,7 +219,12 @@ func (e *Engine) serve(ctx context.Context) (windDown bool) {
 
 // Status returns the engine's health. It is ready when the source is subscribed and fetching or
 // paused, and jobs can be started and settled.
-func (e *Engine) Status() Status { return e.health.status() }
+func (e *Engine) Status() Status {
+	if e.settler.loop.IsBlocked() || e.fetcher.loop.IsBlocked() {
+		return Status{Reason: loopwatch.Reason}
+	}
+	return e.health.status()
+}
 
 // Pause stops fetching and requeues prefetched jobs. Running jobs finish or yield. A paused engine stays
 // ready.
@@ -266,6 +272,8 @@ func (e *Engine) Finished() int64 { return e.ledger.finished.Load() }
 type RunningJob struct {
 	ID, Type string
 	Started  time.Time
+	// Progressed is when its checkpoint or its number of finished steps last changed. It is zero before that.
+	Progressed time.Time
 }
 
 // LongestRunning returns up to n running jobs, the oldest first.

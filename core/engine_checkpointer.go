@@ -211,6 +211,7 @@ func (c *checkpointer) save(value []byte) error {
 	if err != nil || t == nil {
 		return err
 	}
+	t.noteCheckpoint(value)
 	return t.afterSave()
 }
 
@@ -315,6 +316,7 @@ func (c *checkpointer) saveInTx(ctx context.Context, exec ExecFunc, value []byte
 	if err != nil {
 		return fmt.Errorf("save the checkpoint: %w", err)
 	}
+	t.noteCheckpoint(value)
 	return t.afterSave()
 }
 

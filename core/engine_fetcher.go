@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 )
@@ -23,6 +24,7 @@ type fetcher struct {
 	events   *emitter
 	stages   *stageSet
 	gate     *gateMember
+	loop     loopwatch.Watch
 
 	woken    chan struct{} // capacity 1
 	stalled  atomic.Bool   // the prefetched jobs must be requeued
@@ -94,7 +96,9 @@ func (f *fetcher) run(ctx context.Context, source Source) {
 			f.health.fail(err)
 			return
 		}
+		f.loop.Begin()
 		f.health.report(operationReceive, cmp.Or(err, f.held.err()))
+		f.loop.End()
 		if err == nil {
 			failures = 0
 			f.engine.paceReceives()
@@ -230,6 +234,8 @@ func (f *fetcher) hold() {
 
 // handOver passes a batch on, except for the tasks that were withdrawn meanwhile.
 func (f *fetcher) handOver(ctx context.Context, tasks []*task) {
+	f.loop.Begin()
+	defer f.loop.End()
 	f.handover.Lock()
 	defer f.handover.Unlock()
 	if ctx.Err() != nil { // the shutdown may have interrupted a check

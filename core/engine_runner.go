@@ -160,7 +160,7 @@ func (r *runner) longestRunning(n int) []RunningJob {
 		current := w.current.Load()
 		if current != nil {
 			first := current.tasks[0].job
-			jobs = append(jobs, RunningJob{ID: first.ID, Type: first.Type, Started: current.started})
+			jobs = append(jobs, RunningJob{ID: first.ID, Type: first.Type, Started: current.started, Progressed: current.progressedAt()})
 		}
 	}
 	slices.SortFunc(jobs, func(a, b RunningJob) int { return a.Started.Compare(b.Started) })

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
@@ -21,6 +22,7 @@ type settler struct {
 	settings *settings
 	events   *emitter
 	draining <-chan struct{}
+	loop     loopwatch.Watch
 
 	// Owned by run.
 	source Source
@@ -131,6 +133,8 @@ func (s *settler) dropDisowned(batch []*task) []*task {
 	if len(dropped) == 0 {
 		return batch
 	}
+	s.loop.Begin()
+	defer s.loop.End()
 	for _, t := range dropped {
 		t.closeCheckpoints(false)
 		if !t.replaced {
@@ -255,10 +259,15 @@ func (t *task) deadRecord() *DeadRecord {
 // apply finishes the settled and stale tasks, and schedules a retry of failed settlements. One
 // finished task is enough for the engine to be ready.
 func (s *settler) apply(results []settleResult) {
+	s.loop.Begin()
+	defer s.loop.End()
 	finished := make([]*task, 0, len(results))
 	var failed error
 	for _, result := range results {
 		t, err := result.task, result.err
+		if t.decision.Verdict != VerdictDone { // The listeners of each failure may take a while.
+			s.loop.Begin()
+		}
 		switch {
 		case err == nil:
 			t.closeCheckpoints(true)

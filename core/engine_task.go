@@ -44,6 +44,7 @@ type task struct {
 	runState
 
 	checkpointer atomic.Pointer[checkpointer] // any goroutine may set it, once
+	progress     atomic.Pointer[progress]     // any goroutine may set it, once
 	mustYield    atomic.Bool                  // any goroutine may set it; see ErrYield
 
 	decision      Decision

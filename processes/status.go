@@ -2,8 +2,10 @@ package processes
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/loopwatch"
 )
 
 // State is the lifecycle state of a process.
@@ -28,7 +30,7 @@ type ProcessStatus struct {
 	State        State
 	Ready        bool
 	Reason       string // one sentence, when it is not running
-	NeedsRestart bool   // too many stuck handlers; the OS process must be restarted
+	NeedsRestart bool   // too many stuck handlers, or a blocked engine; the OS process must be restarted
 	Isolation    Isolation
 	Replicas     int
 	PIDs         []int // IDs of the child OS processes
@@ -85,6 +87,7 @@ func (p *process) status() ProcessStatus {
 	case state == StateStarting:
 		s.State, s.Reason = combine(health, tried)
 		s.Ready = s.State == StateRunning || s.State == StatePaused
+		s.NeedsRestart = slices.Contains(health, core.Status{Reason: loopwatch.Reason})
 	default:
 		s.Reason = "it is " + string(state)
 	}

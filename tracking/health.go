@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
@@ -40,10 +41,16 @@ type health struct {
 	storehealth.Status
 }
 
+// troubleOutlet lets a host report the writes that the store refuses.
+type troubleOutlet = trouble.Outlet
+
 // observe records the result of a store call and logs when the status changes.
 func (t *Tracker) observe(h *health, err error, began time.Time) {
 	if t.running.Err() != nil {
 		return
+	}
+	if h == &t.writes {
+		trouble.Tell(t, err)
 	}
 	changed := h.Observe(err, began)
 	switch {

@@ -35,6 +35,8 @@ type bookHolder = addressbook.Holder
 
 // shared is what the views of a Tracker have in common.
 type shared struct {
+	troubleOutlet
+
 	store entryStore
 	// backend is the store without the indexer, for the records that travel with their jobs.
 	backend    storage.Backend

@@ -51,6 +51,8 @@ func (l *logListener) log(e *core.Event) {
 		l.line(slog.LevelWarn, "jobs.redelivered", e, slog.String("cause", e.Cause), slog.Int("jobs", e.N), firstIDs(e))
 	case core.EventDeadOverflow: // log every ID: this is the only record of these jobs
 		l.line(slog.LevelError, "dead_letter.overflow", e, slog.Int("jobs", e.N), slog.Any("ids", e.IDs))
+	case core.EventDataLost:
+		l.line(slog.LevelError, "broker.data_lost", e)
 	case core.EventRisks:
 		l.risks.update(l.logger, e)
 	case core.EventPrefetchRequeued:

@@ -3,6 +3,7 @@ package browser
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -18,6 +19,9 @@ func (b browser) testIncidents(t *testing.T) {
 	lab := e2e.NewRedisAdmin(t)
 	lab.Edit("transports:\n", fmt.Sprintf("state: {transport: state}\ntracking: {transport: redis}\ntransports:\n  state: {url: %q}\n", store.URL()),
 		"lease: 2s", "lease: 5m", "handler_timeout: 2s", "handler_timeout: 1h")
+	chat := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(chat.Close)
+	lab.Append(fmt.Sprintf("notify: {url: %q}\n", chat.URL))
 	cli, address := e2e.CLI{Lab: lab, Binary: e2e.Worker}, e2e.FreeAddress(t)
 	lab.Start(e2e.Worker, nil, "serve", "--listen="+address)
 	host := cli.Work()
@@ -43,6 +47,15 @@ func (b browser) testIncidents(t *testing.T) {
 	p.seeTile("Running", 1)
 	p.seeCount(green, 0)
 	p.press(".problems button", "Show the remedy")
+	p.see(".problems .alert", "Warning since ")
+	p.press(".problems button", "Silence")
+	auditBoth("silence")
+	p.press("dialog button", "Silence")
+	p.see(".problems .alert", "silenced until")
+	auditBoth("silenced")
+	p.press(".problems button", "Lift silence")
+	p.see(".problems button", "Silence")
+	api.Await("/api/v1/audit?q=silence&limit=1", `{"items":[{"action":"silence-incident","outcome":"ok"}]}`)
 	p.press(".problems a", "Show schedules")
 	p.see("td .badge[data-tone=red]", "failing")
 	auditBoth("schedule")
@@ -67,7 +80,7 @@ func (b browser) testIncidents(t *testing.T) {
 
 	p.visit("")
 	store.Kill()
-	p.see(".problems .alert", "The state store is down")
+	p.see(".problems .alert", "cannot reach the state store")
 	p.see(".problems .note", "Not checked: lost hosts")
 	p.seeCount(".alert", 1)
 	auditBoth("outage")

@@ -75,9 +75,12 @@ const (
 	crashes  variant = "crashes"  // see addCrashes
 	resends  variant = "resends"  // the state store runs every third call twice, as after a lost reply on a Cluster
 	stalls   variant = "stalls"   // see addStall
+	partial  variant = "partial"  // see status_partial_test.go
 	rollouts variant = "rollouts" // see rollout_test.go
 	outside  variant = "outside"  // see outside_test.go
 )
+
+func (v variant) watchesStatus() bool { return v == stalls || v == partial }
 
 func (s settings) tracked() bool { return s.onOutage != "" }
 
@@ -302,7 +305,7 @@ func (s settings) config(extra ...string) string {
 	if s.stopsOnOutage {
 		lines = append(lines, "stop_on_outage: true")
 	}
-	if s.variant == stalls {
+	if s.variant.watchesStatus() {
 		lines = append(lines, fmt.Sprint("backlog_warning: ", backlogWarning))
 	}
 	if s.hasPriorities {

@@ -70,7 +70,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		s.variant = v
 		s.hasHooks = seed%7 < 4
 		s.hasWorkflows = s.hasWorkflows || v == outside || (v != ordinary && seed%2 == 0)
-		if v == stalls { // Hosts then share their store.
+		if v.watchesStatus() { // Hosts then share their store.
 			s.hasWorkflows = true
 			s.fleet = true
 		}
@@ -107,7 +107,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		scheme = "keyed"
 	}
 	w.Config = fmt.Sprintf("transports: {redis: {url: '%s://broker'}}\nstate: {store: memory, fleet: %t}\n", scheme, s.fleet)
-	if seed%3 == 0 || v == stalls {
+	if seed%3 == 0 || v.watchesStatus() {
 		w.Config += "notify: {url: 'https://chat.test'}\n"
 	}
 	if s.tracked() {
@@ -124,6 +124,10 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		env.nodes = append(env.nodes, env.start())
 	}
 	time.Sleep(100 * time.Millisecond) // partitions are assigned
+	if v == partial {
+		env.playPartial(partialFaults[seed%len(partialFaults)])
+		return
+	}
 	known := traits{startLag: 2 * admissionTTL, isKeyed: shape.Keyed, hasWitness: s.hasWorkflows}
 	known.keepsDeliveries = shape.CrashCount != core.SupportWeaker
 	if shape.Partitions > 0 {
@@ -164,6 +168,7 @@ type simulation struct {
 	sharedConfig string
 
 	chat    chat
+	victims victims
 	network *network
 	broker  *drivertest.Memory
 	dead    map[string]*sim.DeadLetters
@@ -233,6 +238,10 @@ func (s *simulation) start() *node {
 	}
 	program := s.program(&n.link, n.driver)
 	program.Registry = registry
+	if s.variant == partial {
+		program.Machine = fmt.Sprint("host", n.id)
+		testenv.Must(s.T, registry.Handle(victimType, s.victims.handler(n.id)))
+	}
 	program.Features = append(program.Features, webhook.Feature(&s.chat), observer(n.id, s.reporter(n)))
 	if s.hasHooks {
 		program.Features = append(program.Features, hooks(n.id, s.reporter(n)))

@@ -19,7 +19,9 @@ import (
 type episode struct {
 	from, until int
 	// id starts the id of its posts.
-	id    string
+	id string
+	// grace is the minutes for which it must not be posted.
+	grace int
 	begin func(*day) (end func())
 }
 
@@ -85,7 +87,7 @@ var episodes = []episode{
 			testenv.Must(d.t, err)
 		}
 	}},
-	{from: 800, until: 880, id: "no_worker:spare", begin: func(d *day) func() {
+	{from: 800, until: 880, id: "no_worker:spare", grace: 2, begin: func(d *day) func() {
 		d.publish("spare", "quick", 3)
 		return d.runSpareBriefly
 	}},
@@ -167,7 +169,7 @@ func TestEachIncidentOfADayIsPostedAndNothingElse(t *testing.T) {
 		}
 		others := s.chat.all()
 		for _, e := range episodes {
-			others = checkEpisode(s.t, e.id, at(e.from), at(e.until), others)
+			others = checkEpisode(s.t, e.id, at(e.from+e.grace), at(e.until), others)
 		}
 		for _, m := range others {
 			s.t.Errorf("false alarm in minute %.0f: %s", m.at.Sub(midnight).Minutes(), m.Text)

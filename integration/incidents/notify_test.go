@@ -2,7 +2,6 @@ package incidents
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -117,7 +116,7 @@ func TestEndIsAnnouncedAfterTheStoreHasLostItsData(t *testing.T) {
 
 func TestFullStoreIsOneProblem(t *testing.T) {
 	onEmptySite(t, func(s *site) {
-		s.failStore(errors.New("OOM command not allowed when used memory > 'maxmemory'"))
+		s.failStore(redisError("OOM command not allowed when used memory > 'maxmemory'"))
 		full := incident{id: "store_full:state", shared: true}
 		s.awaitProblem(full)
 		sim.Advance(3 * time.Minute)

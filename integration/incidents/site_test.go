@@ -187,10 +187,15 @@ func (s *site) program(store *sim.Store) sim.Program {
 var errRefused = errors.New("dial tcp 10.0.0.7:6379: connect: connection refused")
 
 func (s *site) start(processes ...string) *node {
+	return s.startEdited(func(*sim.Program) {}, processes...)
+}
+
+func (s *site) startEdited(edit func(*sim.Program), processes ...string) *node {
 	store := s.State.Connect()
 	s.connections = append(s.connections, store)
 	program := s.program(store)
 	program.Processes = processes
+	edit(&program)
 	return &node{s.Start(program), store}
 }
 

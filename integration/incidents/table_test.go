@@ -191,6 +191,7 @@ var incidents = []incident{
 			return func() { s.start("orphan") }
 		},
 		id: "no_worker:orphan", says: []string{"3 jobs and no live worker"},
+		threshold: 2 * time.Minute,
 	},
 	{
 		process: process{name: "paused"}, interval: 5 * time.Second,

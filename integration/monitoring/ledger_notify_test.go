@@ -87,7 +87,7 @@ func TestServePostsWhileNoHostRuns(t *testing.T) {
 	l.Edit("transports:\n", fmt.Sprintf("state: {transport: redis}\nnotify: {url: %q}\ntransports:\n", chat.URL))
 	l.Push("play", "play.job", 0, 3, func(int) string { return `{}` })
 	l.Start(e2e.Worker, nil, "serve", "--listen="+e2e.FreeAddress(t))
-	e2e.Eventually(t, time.Minute, "the chat has a post", func() bool {
+	e2e.Eventually(t, 3*time.Minute, "the chat has a post", func() bool {
 		return strings.Contains(fmt.Sprint(latest.Load()), "3 jobs and no live worker")
 	})
 }

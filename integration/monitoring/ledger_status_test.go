@@ -72,7 +72,7 @@ func TestStatusNamesTheServerThatIsFullOrHangs(t *testing.T) {
 	defer store.Resume()
 	l.Server.Pause()
 	defer l.Server.Resume()
-	expectStatus(l, "", 1, "the state store is down", "; that server also holds the tracking store", "the broker of transport redis is unavailable", "Not checked:")
+	expectStatus(l, "", 1, "cannot reach the state store", "; that server also holds the tracking store", "cannot reach the broker of transport redis", "Not checked:")
 }
 
 func TestServerOfBrokerAndStoresIsOneProblem(t *testing.T) {

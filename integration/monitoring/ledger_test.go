@@ -136,7 +136,7 @@ func TestFiguresMatchTheLedger(t *testing.T) {
 		s.killHosts()
 		s.publish("quick", 5, `{}`)
 		s.compare("after the loss of all hosts")
-		s.compareProblems("host_lost", "host_lost", "jobs_dead mixed", "no_worker later", "no_worker limited", "no_worker quick")
+		s.compareProblems("host_lost", "host_lost", "jobs_dead mixed", "no_worker limited", "no_worker quick")
 
 		s.startHosts(2)
 		s.awaitRuns("quick", float64(flood+5), 0)

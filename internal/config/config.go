@@ -31,6 +31,7 @@ type Config struct {
 
 	// NotifyOmitsDetails is set by notify.details: false.
 	NotifyOmitsDetails bool
+	NotifyFormat       NotifyFormat
 	Tracking           *Tracking // nil: off
 	State              *State    // nil: no state store
 	Workflows          Workflows

@@ -4,19 +4,57 @@ import (
 	"errors"
 	"net/url"
 
+	"github.com/goconsumer/consumer/internal/base/jsontemplate"
 	"github.com/goconsumer/consumer/transport/schema"
 )
+
+// NotifyFormat has the keys of the same names in the notify section.
+type NotifyFormat struct {
+	Name      string
+	Dashboard string
+	Body      string // It may hold a secret.
+}
+
+// NotifyValues are the names that the template of notify.body may use.
+var NotifyValues = []string{
+	"key", "id", "event", "ended", "kind", "severity", "subject", "deployment", "host", "title", "message", "remedy", "command", "link", "opened_at", "text",
+}
 
 func notifyKey() schema.Key {
 	return schema.Key{Name: "notify", Doc: "Post a message when an incident of `consumer status` opens, gets worse or ends.", Keys: []schema.Key{
 		{Name: "url", Type: schema.Checked(CheckNotifyURL), Secret: true, Doc: "Webhook that takes JSON, such as that of Slack or Mattermost. An empty URL turns notifications off."},
 		{Name: "details", Type: schema.Bool(), Default: true, Doc: "With false, a post names the kind of problem, its processes and its job type, but no job id, key or error."},
+		{Name: "name", Type: schema.String(), Doc: "The deployment's name in each post, such as shop-production. The default is the queue of the first process."},
+		{Name: "dashboard", Type: schema.Checked(CheckNotifyURL), Doc: "The URL at which people open the dashboard. Each post then links to the page for its problem."},
+		{Name: "body", Type: schema.Checked(CheckNotifyBody), Secret: true, Doc: "JSON to post in place of the usual body. Its strings are [templates](monitoring.md#the-body-of-a-post)."},
 	}}
 }
 
 func (l *loader) loadNotify() {
 	l.config.NotifyURL = get[string](l.root, "notify.url")
 	l.config.NotifyOmitsDetails = !get[bool](l.root, "notify.details")
+	l.config.NotifyFormat = NotifyFormat{
+		Name:      get[string](l.root, "notify.name"),
+		Dashboard: get[string](l.root, "notify.dashboard"),
+		Body:      get[string](l.root, "notify.body"),
+	}
+}
+
+// CheckNotifyBody accepts a template and the empty text. It tries empty and other values, to reach both sides of a condition.
+func CheckNotifyBody(text string) error {
+	if text == "" {
+		return nil
+	}
+	for _, sample := range []string{"", "sample"} {
+		values := map[string]string{}
+		for _, name := range NotifyValues {
+			values[name] = sample
+		}
+		if _, err := jsontemplate.Render(text, values); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // CheckNotifyURL accepts an HTTP URL and the empty text. Its error does not quote the URL, whose path is a secret.

@@ -65,9 +65,10 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 	}
 	port, err := driver.OpenPublisher(ctx, s.Binding(process))
 	if err != nil {
+		s.notePublish(name, err)
 		return nil, nil, err
 	}
-	publisher, err := s.PublisherThrough(process, port, s.Extensions(process),
+	publisher, err := s.PublisherThrough(process, watchedPort{port, s, name}, s.Extensions(process),
 		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit))
 	if err != nil {
 		closeQuietly(port)

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
@@ -52,6 +54,8 @@ type Options struct {
 	StateBackend state.Backend
 
 	Logger *slog.Logger // default slog.Default()
+	// Machine replaces the host name, for simulated hosts.
+	Machine string
 
 	// In a child process, startupConfig and stateConfig are those of the parent.
 	startupConfig, stateConfig *config.Config
@@ -76,6 +80,7 @@ type Service struct {
 	credentials credentialPool
 	publishers  publisherPool
 	undeclared  sync.Map // results of Options.Undeclared by name
+	troubles    trouble.Journal
 	lifetime    *lifetime
 	closed      atomic.Bool
 }
@@ -100,6 +105,9 @@ func Open(cfg *config.Config, opts Options) (*Service, error) {
 			return nil, err
 		}
 		s.attachments = append(s.attachments, attachment)
+		if store, ok := attachment.Value.(trouble.Source); ok {
+			s.troubles.Watch(store, attachment.Name)
+		}
 	}
 	return s, nil
 }
@@ -109,6 +117,12 @@ func (s *Service) Config() *config.Config { return s.config.Load() }
 
 // Logger returns the program's logger.
 func (s *Service) Logger() *slog.Logger { return s.opts.Logger }
+
+// Machine returns the name by which operators know this host.
+func (s *Service) Machine() string {
+	name, _ := os.Hostname() // Ids and pids still tell hosts apart.
+	return cmp.Or(s.opts.Machine, name)
+}
 
 // Role returns the role that the Service was opened with.
 func (s *Service) Role() Role { return s.opts.Role }

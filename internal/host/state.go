@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -76,6 +75,7 @@ func (s *Service) State() (*state.Store, error) {
 			return nil, err
 		}
 		s.state.store = state.New(backend, s.Logger())
+		s.troubles.Watch(s.state.store, "state")
 	}
 	return s.state.store, nil
 }
@@ -118,7 +118,10 @@ func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 	if store == nil {
 		return s.opts.memory.fleet(), false, nil
 	}
-	s.state.fleet = cmp.Or(s.state.fleet, store.Separate("fleet"))
+	if s.state.fleet == nil {
+		s.state.fleet = store.Separate("fleet")
+		s.troubles.Watch(s.state.fleet, "state")
+	}
 	return s.state.fleet, shared, nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -63,6 +64,7 @@ type Call struct {
 // Store adds health and leases to a Backend. It is safe for concurrent use.
 type Store struct {
 	claimStore
+	trouble.Outlet
 
 	backend Backend
 	scripts ScriptRunner // either this or tables is set
@@ -175,6 +177,7 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 	deadline, limits := ctx.Deadline()
 	if ctx.Err() == nil && (!limits || time.Now().Before(deadline)) {
 		s.observe(status)
+		trouble.Tell(s, status)
 		// Another store may only lack a permission that leases do not need.
 		if s.isRoot || !isErrorReply(status) {
 			s.grace.observe(&s.grace.calls, began, status)

@@ -56,11 +56,11 @@ func serveReady(w http.ResponseWriter, api *rest.API, visible func(process strin
 }
 
 // serveLive fails only if a restart is the sole remedy, because the goroutines of stuck handlers
-// cannot be killed.
+// and of a blocked engine cannot be killed.
 func serveLive(w http.ResponseWriter, status []processes.ProcessStatus, visible func(process string) bool) {
 	for _, s := range status {
 		if s.NeedsRestart {
-			detail := "a process has stuck handlers"
+			detail := "a process has stuck handlers or is blocked"
 			if visible(s.Name) {
 				detail = "process " + s.Name + ": " + s.Reason
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -12,18 +13,20 @@ import (
 
 var _ transport.CapacityChecker = (*Driver)(nil)
 
-const selectWritable = `SELECT pg_is_in_recovery(), current_setting('default_transaction_read_only')::bool`
+const selectWritable = `SELECT pg_is_in_recovery(), current_setting('default_transaction_read_only')::bool, ` + pgsql.LacksStandby
 
 // Full implements transport.CapacityChecker. Only a write shows a full disk, but hosting providers
 // make a database read-only shortly before.
 func (d *Driver) Full(ctx context.Context, _ []core.Binding) (cause string, err error) {
-	var standby, readOnly bool
-	err = broker.Run(ctx, d.db.Work, pgsql.Exec(selectWritable).Into(&standby, &readOnly))
+	var standby, readOnly, lacksStandby bool
+	err = broker.Run(ctx, d.db.Work, pgsql.Exec(selectWritable).Into(&standby, &readOnly, &lacksStandby))
 	switch {
 	case err != nil:
 		return "", d.db.Wrap("check for space", err)
 	case standby:
-		return "", fmt.Errorf("postgres at %s is a standby; connect to the primary", d.db.Address)
+		return "", trouble.Mark(trouble.ReadOnly, fmt.Errorf("postgres at %s is a standby; connect to the primary", d.db.Address))
+	case lacksStandby:
+		return "", pgsql.ErrNoStandby
 	case readOnly:
 		return "default_transaction_read_only is on, which a provider may set when the disk is full", nil
 	}

@@ -56,6 +56,9 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 	if err == nil && b.IsKeyed() {
 		err = d.addKeyStats(ctx, b.Queue, &stats)
 	}
+	if err == nil && stats.OldestSeconds != nil && *stats.OldestSeconds >= minLockSeconds {
+		stats.Blocked = d.describeLocks(ctx, b.Queue)
+	}
 	if pgsql.Code(err) == broker.CodeLockTimeout {
 		text := fmt.Sprintf("postgres at %s answers, but another session has locked the tables of jobs; consumer doctor names it", d.db.Address)
 		return stats, &broker.ServerError{Text: text, Cause: err, Temporary: true}

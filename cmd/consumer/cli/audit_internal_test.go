@@ -13,7 +13,7 @@ import (
 // changing lists the commands that change shared data.
 var changing = []string{
 	"breakers close", "breakers open", "concurrency reset", "concurrency set", "db migrate", "dlq edit", "dlq purge", "dlq replay", "empty", "erase",
-	"hosts forget", "jobs cancel", "jobs edit", "jobs reschedule", "jobs retry", "jobs rm", "move", "pause", "reassign", "restart", "resume", "rewind",
+	"hosts forget", "jobs cancel", "jobs edit", "jobs reschedule", "jobs retry", "jobs rm", "move", "notify silence", "pause", "reassign", "restart", "resume", "rewind",
 	"schedules create", "schedules pause", "schedules resume", "schedules rm", "schedules run", "schedules update",
 	"start", "stop", "topology apply", "workflows cancel", "workflows retry", "workflows rm", "workflows signal",
 }

@@ -44,7 +44,7 @@ func TestAFlagHasOneDefinitionInAllCommands(t *testing.T) {
 		"priority": {2, "a filter, or the priority of a new job"},
 		"all":      {2, "all jobs, or all processes"},
 		"at":       {2, "the new time of a job, or the time of a dead letter"},
-		"for":      {2, "a breaker stays open, or closed"},
+		"for":      {3, "a breaker stays open or closed, or an incident stays silent"},
 		"id":       {2, "a filter, or the id of a new workflow"},
 		"to":       {4, "the process that gets a job, jobs or workflows, or the time of rewind"},
 		"from":     {2, "reassign takes a process that the config no longer has"},
@@ -95,7 +95,7 @@ func TestEveryCommandHasTheFlagsOfItsKind(t *testing.T) {
 		}),
 		"process": allBut(map[string]string{
 			"it concerns the program or the whole file": "init, demo, serve, version, config check, config show, config schema, db migrate",
-			"it concerns hosts or operators":            "hosts, hosts forget, audit",
+			"it concerns hosts or operators":            "hosts, hosts forget, audit, notify test, notify silence",
 			"it takes --from and --to":                  "move, reassign",
 			"a workflow spans processes":                "workflows submit, workflows ls, workflows show, workflows signal, workflows cancel, workflows rm",
 			"a customer spans processes":                "erase",

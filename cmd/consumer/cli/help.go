@@ -19,7 +19,7 @@ type helpGroup struct {
 var helpGroups = []helpGroup{
 	{"Daily use", []string{"init", "run", "status", "stats", "publish", "jobs", "dlq", "failures", "pause", "resume"}},
 	{"Schedules and workflows", []string{"schedules", "workflows"}},
-	{"Watch", []string{"serve", "hosts", "history", "limits", "audit"}},
+	{"Watch", []string{"serve", "hosts", "history", "limits", "notify", "audit"}},
 	{"Control workers", []string{"concurrency", "breakers", "restart", "start", "stop"}},
 	{"Repair queues", []string{"empty", "erase", "move", "reassign", "rewind"}},
 	{"Try and diagnose", []string{"demo", "debug", "peek", "list", "explain", "doctor", "bench"}},

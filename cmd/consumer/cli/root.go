@@ -24,6 +24,7 @@ import (
 
 // run executes the command line, prints any error and returns the exit code.
 func run(ctx context.Context, p *app.Program) int {
+	defer p.FlushLog()
 	results := &app.ResultWriter{W: p.Process.Stdout}
 	root := rootCommand(p, results)
 	root.SetArgs(p.Process.Args)
@@ -47,7 +48,7 @@ func run(ctx context.Context, p *app.Program) int {
 func printError(p *app.Program, err error) {
 	if app.IsConfigError(err) {
 		// Each line already starts with the file name.
-		fmt.Fprintln(p.Process.Stderr, app.LinesOf(host.Masked(err)))
+		fmt.Fprintln(p.Stderr(), app.LinesOf(host.Masked(err)))
 		return
 	}
 	p.Notice("%s", strings.TrimSpace(host.Masked(err)))
@@ -74,6 +75,9 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			if app.KeepsRunning(cmd) {
+				p.BufferLog()
+			}
 			if err := p.OpenLog(); err != nil {
 				return err
 			}

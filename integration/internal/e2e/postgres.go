@@ -235,6 +235,13 @@ func (b *Postgres) FillDisk(t *testing.T) {
 	t.Fatal("the server still writes to a full disk")
 }
 
+// FillDiskExceptLog leaves the server running on the rest of its log segment. Only writes that need a new page fail.
+func (b *Postgres) FillDiskExceptLog(t *testing.T) {
+	t.Helper()
+	b.exec(t, "SELECT pg_switch_wal(), pg_logical_emit_message(true, 'test', '')")
+	b.disk.fill(t)
+}
+
 // FreeDisk also restarts the server, because PostgreSQL exits when it cannot write its log.
 func (b *Postgres) FreeDisk(t *testing.T) {
 	t.Helper()

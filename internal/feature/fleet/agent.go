@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -54,8 +53,7 @@ type agent struct {
 }
 
 func newAgent(s *host.Service) *agent {
-	name, _ := os.Hostname() // the id and the pid still tell hosts apart
-	return &agent{service: s, id: strings.ToLower(rand.Text()[:12]), name: name, started: time.Now(), reloaded: make(chan struct{}, 1)}
+	return &agent{service: s, id: strings.ToLower(rand.Text()[:12]), name: s.Machine(), started: time.Now(), reloaded: make(chan struct{}, 1)}
 }
 
 // start returns once the overrides are applied, or the store has failed to supply them. The agent
@@ -245,4 +243,13 @@ func refreshLocal(ctx context.Context, s *host.Service) {
 		a.poll(ctx)
 		a.report(ctx, true)
 	}
+}
+
+// OwnID returns the HostStatus.ID of this program, or "" if it is no host.
+func OwnID(s *host.Service) string {
+	a, isHost := host.Lookup[*agent](s)
+	if !isHost {
+		return ""
+	}
+	return a.id
 }

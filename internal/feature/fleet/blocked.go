@@ -1,11 +1,13 @@
 package fleet
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -14,6 +16,8 @@ const (
 	slowFailure = 10 * time.Second
 	// refillTime is how long a slot may stay free after a timeout, for example while its worker restarts.
 	refillTime = 5 * time.Second
+	// progressLifetime is how long a job counts as healthy after a new checkpoint or a further step.
+	progressLifetime = config.DefaultBacklogWarning
 )
 
 // blockWatch measures for how long all slots of a process have been busy while no job has finished.
@@ -70,7 +74,10 @@ func (w *blockWatch) observe(s processes.ProcessStatus, now time.Time) {
 
 // describe adds the block to a heartbeat. longest are the jobs that have run longest.
 func (w *blockWatch) describe(p *HostProcess, longest []HostJob) {
-	if w.since.IsZero() {
+	getsFurther := func(job HostJob) bool {
+		return job.ProgressSeconds > 0 && job.ProgressSeconds < progressLifetime.Seconds()
+	}
+	if w.since.IsZero() || slices.ContainsFunc(longest, getsFurther) {
 		return
 	}
 	counts := map[string]int{}

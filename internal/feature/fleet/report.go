@@ -100,7 +100,13 @@ func longestJobs(m *processes.Manager, s processes.ProcessStatus) (jobs []HostJo
 		return nil
 	}
 	for _, job := range m.LongestRunning(s.Name) {
-		jobs = append(jobs, HostJob{errtext.Cut(job.ID, maxTextBytes), errtext.Cut(job.Type, maxTextBytes), s.Name, secondsSince(job.Started)})
+		listed := HostJob{
+			ID: errtext.Cut(job.ID, maxTextBytes), Type: errtext.Cut(job.Type, maxTextBytes), Process: s.Name, RunningSeconds: secondsSince(job.Started),
+		}
+		if !job.Progressed.IsZero() {
+			listed.ProgressSeconds = max(secondsSince(job.Progressed), time.Millisecond.Seconds())
+		}
+		jobs = append(jobs, listed)
 	}
 	return jobs
 }

@@ -30,6 +30,7 @@ const (
 	WarningConfigDiffers = "config_differs"
 	WarningTooManyHosts  = "too_many_hosts"
 	WarningStalled       = "stalled"
+	WarningHostFailing   = "host_failing"
 )
 
 // Overview describes the hosts that share a state store.
@@ -47,7 +48,7 @@ type HostStatus struct {
 	Name          string    `json:"name" doc:"The machine's host name."`
 	PID           int       `json:"pid"`
 	Version       string    `json:"version" doc:"Of the program; empty if unknown."`
-	Health        string    `json:"health" enum:"ok,degraded,stopping,lost" doc:"degraded: a process fails to start, is retrying, has failed or has stuck handlers. lost: no heartbeat for 10 s; the other values are then the last known ones."`
+	Health        string    `json:"health" enum:"ok,degraded,stopping,lost" doc:"degraded: a process fails to start, is retrying, has failed or has stuck handlers, or a warning of the kind host_failing names the host. lost: no heartbeat for 10 s; the other values are then the last known ones."`
 	StartedAt     time.Time `json:"started_at" doc:"On the store's clock."`
 	SeenAt        time.Time `json:"seen_at" doc:"Time of the heartbeat, on the store's clock."`
 	UptimeSeconds float64   `json:"uptime_seconds"`
@@ -85,7 +86,7 @@ type HostProcess struct {
 	Restarts  int64  `json:"restarts"`
 
 	FailsToStart   bool    `json:"fails_to_start,omitempty" doc:"Whether it has been starting for 30 s or more."`
-	BlockedSeconds float64 `json:"blocked_seconds,omitempty" doc:"For how long all slots have been busy while no job has finished, other than by a timeout."`
+	BlockedSeconds float64 `json:"blocked_seconds,omitempty" doc:"For how long all slots have been busy while no job has finished, other than by a timeout. Absent while one of the longest jobs makes progress."`
 	BlockedBy      string  `json:"blocked_by,omitempty" doc:"The commonest type among the jobs that have held those slots longest."`
 
 	Concurrency      int  `json:"concurrency" doc:"Handlers per replica in the host's config."`
@@ -96,10 +97,11 @@ type HostProcess struct {
 
 // HostJob is a running job.
 type HostJob struct {
-	ID             string  `json:"id"`
-	Type           string  `json:"type"`
-	Process        string  `json:"process"`
-	RunningSeconds float64 `json:"running_seconds"`
+	ID              string  `json:"id"`
+	Type            string  `json:"type"`
+	Process         string  `json:"process"`
+	RunningSeconds  float64 `json:"running_seconds"`
+	ProgressSeconds float64 `json:"progress_seconds,omitempty" doc:"Time since its checkpoint or progress last changed. Absent before the first change."`
 }
 
 // Override is the instruction for one process on all hosts, and how far they have followed it.
@@ -120,8 +122,8 @@ type Override struct {
 
 // Warning is a problem that no single host can see.
 type Warning struct {
-	Kind    string   `json:"kind" enum:"no_worker,config_differs,too_many_hosts,stalled"`
+	Kind    string   `json:"kind" enum:"no_worker,config_differs,too_many_hosts,stalled,host_failing"`
 	Message string   `json:"message"`
 	Process string   `json:"process,omitempty" doc:"With no_worker and stalled."`
-	HostIDs []string `json:"host_ids,omitempty" doc:"With config_differs: the hosts that differ from the majority."`
+	HostIDs []string `json:"host_ids,omitempty" doc:"With config_differs: the hosts that differ from the majority. With host_failing: that host."`
 }

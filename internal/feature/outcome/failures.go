@@ -36,6 +36,12 @@ type Failures struct {
 	Repeated []Failure `json:"repeated,omitempty"`
 	// Streaks has up to two for each OS process.
 	Streaks []Streak `json:"streaks,omitempty"`
+	// Tallies covers RetryWindow.
+	Tallies []Tally `json:"tallies,omitempty"`
+	Stalls  []Stall `json:"stalls,omitempty"`
+
+	// undoneAt is when an attempt last failed or expired in this OS process.
+	undoneAt time.Time
 }
 
 // Deaths counts the jobs that died of one cause within one minute.
@@ -88,6 +94,8 @@ func (f *Failures) addDeath(failure Failure) {
 	deaths := f.deathsOf(failure.Cause, failure.At)
 	deaths.Latest = failure.At
 	deaths.Jobs++
+	f.undoneAt = failure.At
+	f.tallyAt(failure.At).Dead++
 	f.Dead = keepExamples(slices.Insert(f.Dead, 0, failure), latestFirst)
 }
 
@@ -112,6 +120,8 @@ func (f *Failures) deathsOf(cause string, at time.Time) *Deaths {
 
 func (f *Failures) addRetry(failure Failure) {
 	f.Retried = append(f.Retried[:0], failure)
+	f.undoneAt = failure.At
+	f.tallyAt(failure.At).Retried++
 	if failure.isRepeated() {
 		f.Repeated = keepExamples(slices.Insert(f.Repeated, 0, failure), furthestRetryFirst)
 	}
@@ -128,6 +138,8 @@ func (f Failure) isRepeated() bool {
 func (f *Failures) merge(other *Failures) {
 	f.Deaths = append(f.Deaths, other.Deaths...)
 	f.Streaks = append(f.Streaks, other.Streaks...)
+	f.Tallies = append(f.Tallies, other.Tallies...)
+	f.Stalls = append(f.Stalls, other.Stalls...)
 	f.Dead = keepExamples(append(f.Dead, other.Dead...), latestFirst)
 	f.Repeated = keepExamples(append(f.Repeated, other.Repeated...), furthestRetryFirst)
 	f.Retried = keepExamples(append(f.Retried, other.Retried...), latestFirst)
@@ -167,6 +179,8 @@ func (f *Failures) expire(now time.Time) (until time.Time) {
 	f.Retried = slices.DeleteFunc(f.Retried, func(job Failure) bool { return hasEnded(job.At.Add(RetryWindow)) })
 	f.Repeated = slices.DeleteFunc(f.Repeated, func(job Failure) bool { return hasEnded(job.RetryAt.Add(lateRetry)) })
 	f.Streaks = slices.DeleteFunc(f.Streaks, func(s Streak) bool { return hasEnded(s.Latest.RetryAt.Add(lateRetry)) })
+	f.Tallies = slices.DeleteFunc(f.Tallies, func(t Tally) bool { return hasEnded(t.Latest.Add(RetryWindow)) })
+	f.Stalls = slices.DeleteFunc(f.Stalls, func(s Stall) bool { return hasEnded(s.At.Add(RetryWindow)) })
 	return until
 }
 
@@ -182,8 +196,15 @@ func (f *Failures) eachFailure(visit func(*Failure)) {
 	}
 }
 
-// shift moves all times from one clock to another.
-func (f *Failures) shift(by time.Duration) {
+// adopt names the host of a stored record, and moves all times from its clock to the reader's.
+func (f *Failures) adopt(writer Host, by time.Duration) {
+	for i := range f.Tallies {
+		f.Tallies[i].Host = writer
+		f.Tallies[i].Latest = f.Tallies[i].Latest.Add(by)
+	}
+	for i, stall := range f.Stalls {
+		f.Stalls[i] = Stall{Host: writer, JobID: stall.JobID, Since: stall.Since.Add(by), At: stall.At.Add(by)}
+	}
 	for i := range f.Deaths {
 		f.Deaths[i].Latest = f.Deaths[i].Latest.Add(by)
 	}
@@ -205,18 +226,13 @@ func (f *Failures) clone() *Failures {
 	copied.Retried = slices.Clone(f.Retried)
 	copied.Repeated = slices.Clone(f.Repeated)
 	copied.Streaks = slices.Clone(f.Streaks)
+	copied.Tallies = slices.Clone(f.Tallies)
+	copied.Stalls = slices.Clone(f.Stalls)
 	return &copied
 }
 
-// isMinor reports whether only single jobs have been retried or deferred.
+// isMinor reports whether only single jobs have been retried or deferred, or have expired.
 func (f *Failures) isMinor() bool {
 	hasLongStreak := slices.ContainsFunc(f.Streaks, func(s Streak) bool { return len(s.Jobs) == StreakJobs })
-	return len(f.Deaths) == 0 && len(f.Repeated) == 0 && !hasLongStreak
-}
-
-func (f *Failures) retriedAt() time.Time {
-	if len(f.Retried) == 0 {
-		return time.Time{}
-	}
-	return f.Retried[0].At
+	return len(f.Deaths) == 0 && len(f.Repeated) == 0 && len(f.Stalls) == 0 && !hasLongStreak && !f.isOftenUndone()
 }

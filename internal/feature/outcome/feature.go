@@ -1,4 +1,4 @@
-// Package outcome reports the recent failures of each job type, for the status check.
+// Package outcome reports the recent failures of each job type, and the failed writes of each program, for the status check.
 //
 // The history counts failures, but has neither their causes nor their jobs. So each OS process keeps
 // a small record for every type that has failed, and stores the records of a process as one report.
@@ -21,14 +21,21 @@ import (
 // closeTimeout leaves time for the features that close later.
 const closeTimeout = time.Second
 
-// Feature reports the failures of the processes that a host or its child runs.
+// Feature reports the failures of the processes that a host or its child runs, and the troubles of any program.
 func Feature(s *host.Service) (host.Attachment, error) {
-	if s.Role() == host.RoleClient {
-		return host.Attachment{Name: "outcome", Changes: answerChange}, nil
-	}
 	all := &reporters{service: s, loops: wait.NewLoops(), byProcess: map[string]*reporter{}}
+	own := all.of("")
+	s.Troubles().OnChange(func() {
+		own.mu.Lock()
+		defer own.mu.Unlock()
+		own.noteChange()
+	})
+	if s.Role() == host.RoleClient {
+		return host.Attachment{Name: "outcome", Value: own, Changes: answerChange, Close: all.close}, nil
+	}
 	return host.Attachment{
 		Name:    "outcome",
+		Value:   own,
 		Extend:  func(p *config.Process) core.Extension { return core.Extension{Listener: all.of(p.Name).listen} },
 		Relayed: all.listenToChild,
 		Close:   all.close,
@@ -57,12 +64,19 @@ func (all *reporters) of(process string) *reporter {
 // listenToChild records the failures of a child process that has no shared store to write to. Its
 // events have the handler's pattern, but no job.
 func (all *reporters) listenToChild(e *core.Event) {
-	if !e.Failed() {
+	hasExpired := e.Kind == core.EventFinished && e.Reason == reasonExpired
+	if !e.Failed() && !hasExpired {
 		return
 	}
 	_, shared, err := all.service.FleetStore()
-	if err == nil && !shared {
-		all.of(e.Process).add(cmp.Or(e.Type, history.OtherType), e)
+	if err != nil || shared {
+		return
+	}
+	jobType := cmp.Or(e.Type, history.OtherType)
+	if hasExpired {
+		all.of(e.Process).addExpiry(jobType)
+	} else {
+		all.of(e.Process).add(jobType, e)
 	}
 }
 

@@ -2,9 +2,10 @@ package outcome
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
-	"slices"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
@@ -32,18 +34,25 @@ var topic = state.Topic{Kind: "outcomes", Name: "all"}
 
 // report is the stored form of a reporter. Its times are on the clock of its host.
 type report struct {
-	At    time.Time   `json:"at"`
-	Types []*Failures `json:"types"`
+	At       time.Time         `json:"at"`
+	Types    []*Failures       `json:"types"`
+	Host     Host              `json:"host"`
+	Troubles []trouble.Trouble `json:"troubles,omitempty"`
+	// Owner lets a program replace its stored report with its current one.
+	Owner string `json:"owner"`
 }
 
-// reporter records the failures of one process. Its loop runs only while some are not stored.
+// reporter records the failures of one process, or without a process the troubles of the program. Its
+// loop runs only while some are not stored.
 type reporter struct {
 	service *host.Service
 	loops   *wait.Loops
 	process string
 	owner   string
-	// hasStreaks saves a success the lock.
-	hasStreaks atomic.Bool
+	// recordsUntil is the Unix time from which there are no records, which saves a success the lock.
+	recordsUntil atomic.Int64
+	// isRefused is set while the latest write has failed.
+	isRefused atomic.Bool
 
 	mu      sync.Mutex
 	types   map[string]*Failures
@@ -59,12 +68,49 @@ func newReporter(s *host.Service, loops *wait.Loops, process string) *reporter {
 
 // listen is a core.Listener.
 func (r *reporter) listen(e *core.Event) {
-	if e.Kind == core.EventFinished && e.Job != nil {
-		r.followStreaks(e)
+	switch e.Kind {
+	case core.EventFinished:
+		if e.Job != nil {
+			r.followEnd(e)
+			r.followYield(e)
+			r.followStreaks(e)
+		}
+		if e.Failed() {
+			r.followFailure(e)
+		}
+	case core.EventNoProgress:
+		r.followProgress(e, e.Wait)
+	case core.EventDataLost:
+		r.service.Troubles().Note(trouble.Keep, r.process, trouble.Mark(trouble.Lost, e.Err))
+	case core.EventSettleError:
+		// Any other cause keeps the process from being ready. So does a database of dead letters, which is not the broker.
+		process := r.service.Config().Process(r.process)
+		if process != nil && process.DeadDatabase.URL == "" && trouble.CauseOf(e.Err) == trouble.DiskFull {
+			r.service.Troubles().Note(trouble.Settle, r.process, e.Err)
+		}
 	}
-	if !e.Failed() {
+}
+
+func (r *reporter) followEnd(e *core.Event) {
+	if e.Reason == reasonExpired {
+		r.addExpiry(e.Job.Type)
+	}
+	if e.Time.Unix() >= r.recordsUntil.Load() {
 		return
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	record := r.findRecord(e.Job.Type)
+	if record == nil {
+		return
+	}
+	r.endStall(record, e.Job.ID)
+	if e.Outcome == core.OutcomeSuccess {
+		r.addSuccess(record, e.Time)
+	}
+}
+
+func (r *reporter) followFailure(e *core.Event) {
 	if e.Job == nil {
 		r.add(history.OtherType, e)
 		return
@@ -92,6 +138,7 @@ func (r *reporter) add(jobType string, e *core.Event) {
 // noteChange has the report written. The caller holds mu.
 func (r *reporter) noteChange() {
 	r.changed = true
+	r.recordsUntil.Store(math.MaxInt64)
 	if !r.running {
 		r.running = true
 		r.loops.Start(r.run)
@@ -140,6 +187,11 @@ func keptText(text string) string {
 	return strings.Clone(text)
 }
 
+// findRecord returns the record that counts a type, or nil. The caller holds mu.
+func (r *reporter) findRecord(jobType string) *Failures {
+	return cmp.Or(r.types[jobType], r.types[history.OtherType])
+}
+
 // recordOf returns the record of a type. The caller holds mu.
 func (r *reporter) recordOf(jobType string) *Failures {
 	record, known := r.types[jobType]
@@ -162,10 +214,10 @@ func (r *reporter) makeRoom() bool {
 	}
 	var oldest *Failures
 	for _, record := range r.types {
-		if !record.isMinor() {
+		if !record.isMinor() || record.Type == history.OtherType {
 			continue
 		}
-		if oldest == nil || record.retriedAt().Before(oldest.retriedAt()) {
+		if oldest == nil || record.undoneAt.Before(oldest.undoneAt) {
 			oldest = record
 		}
 	}
@@ -173,6 +225,18 @@ func (r *reporter) makeRoom() bool {
 		return false
 	}
 	delete(r.types, oldest.Type)
+	// Thousands of types may each fail only once, so the remainder takes over the counts.
+	oldest.expire(time.Now())
+	sum := oldest.Total()
+	if sum.undone() > 0 {
+		others := r.recordOf(history.OtherType)
+		others.undoneAt = time.Now()
+		others.Retried = keepExamples(append(others.Retried, oldest.Retried...), latestFirst)
+		tally := others.tallyAt(others.undoneAt)
+		tally.Succeeded += sum.Succeeded
+		tally.Retried += sum.Retried
+		tally.Expired += sum.Expired
+	}
 	return true
 }
 
@@ -210,7 +274,9 @@ func (r *reporter) write(ctx context.Context) error {
 	for _, record := range next.Types {
 		record.eachFailure(func(f *Failure) { f.Cause = causeOf(f.errText, f.payload) })
 	}
-	return store.WriteReport(ctx, topic, r.owner, lifetime, next)
+	err = store.WriteReport(ctx, topic, r.owner, lifetime, next)
+	r.isRefused.Store(err != nil)
+	return err
 }
 
 // snapshot returns a copy of the records that have not expired, and the time for which it matters.
@@ -218,7 +284,13 @@ func (r *reporter) snapshot() (next report, lifetime time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.changed = false
-	next.At = time.Now()
+	next = report{At: time.Now(), Host: hostOf(r.service), Owner: r.owner}
+	if r.process == "" {
+		next.Troubles = r.service.Troubles().Current()
+	}
+	for _, t := range next.Troubles {
+		lifetime = max(lifetime, t.Until().Sub(next.At))
+	}
 	for jobType, record := range r.types {
 		until := record.expire(next.At)
 		if until.IsZero() {
@@ -228,6 +300,6 @@ func (r *reporter) snapshot() (next report, lifetime time.Duration) {
 		next.Types = append(next.Types, record.clone())
 		lifetime = max(lifetime, until.Sub(next.At))
 	}
-	r.hasStreaks.Store(slices.ContainsFunc(next.Types, func(f *Failures) bool { return len(f.Streaks) > 0 }))
+	r.recordsUntil.Store(next.At.Add(lifetime).Unix())
 	return next, lifetime
 }

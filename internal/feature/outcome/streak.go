@@ -17,36 +17,48 @@ const (
 	minStreakDeferrals = 3
 )
 
-// Streak describes the jobs of a type that an OS process has delayed since the last success of that type. They are
-// not due and seldom fail, so neither a backlog nor a failure rate shows them.
+// Streak describes the jobs of a type that an OS process has delayed. They are not due and seldom fail, so neither
+// a backlog nor a failure rate shows them.
 type Streak struct {
-	// IsDeferred is false if the jobs have failed.
-	IsDeferred bool      `json:"deferred,omitempty"`
-	Since      time.Time `json:"since"`
-	Latest     Failure   `json:"latest"`
+	// IsDeferred is false for jobs that have failed since the last success of their type.
+	IsDeferred bool `json:"deferred,omitempty"`
+	// IsOverdue means that each job has been deferred for longer than backlog_warning. Release 0.6.0 counts younger ones too.
+	IsOverdue bool      `json:"overdue,omitempty"`
+	Since     time.Time `json:"since"`
+	Latest    Failure   `json:"latest"`
 	// Jobs has checksums of their ids.
 	Jobs []uint32 `json:"jobs"`
 }
 
 // extendsStreak expects the EventFinished of a job.
-func extendsStreak(e *core.Event) bool {
+func (r *reporter) extendsStreak(e *core.Event) bool {
 	switch {
 	case e.Reason == core.ReasonReleased:
-		return e.Job.Attempt >= minStreakDeferrals
+		return r.isDeferredTooLong(e, e.Job.Attempt)
 	case e.Reason != "": // A stage has decided, not the handler.
 		return false
 	case e.Outcome == core.OutcomeDeferred:
-		return e.Job.Meta.Deferred()+1 >= minStreakDeferrals
+		return r.isDeferredTooLong(e, e.Job.Meta.Deferred()+1)
 	}
 	return e.Outcome == core.OutcomeRequeued && e.Delay >= minStreakDelay
 }
 
-func (r *reporter) followStreaks(e *core.Event) {
-	if e.Outcome == core.OutcomeSuccess {
-		r.endStreaks(e.Job.Type)
-		return
+func (r *reporter) isDeferredTooLong(e *core.Event, deferrals int) bool {
+	return deferrals >= minStreakDeferrals && r.isOverdue(deferredFor(e, deferrals))
+}
+
+// deferredFor estimates the time since a job's first run, which its envelope does not have. Its age alone
+// would include the delay with which it was published.
+func deferredFor(e *core.Event, deferrals int) time.Duration {
+	length := time.Duration(deferrals) * (e.Wait + e.Cost + e.Delay)
+	if created, ok := e.Job.Created(); ok {
+		length = min(length, time.Since(created))
 	}
-	if !extendsStreak(e) {
+	return length
+}
+
+func (r *reporter) followStreaks(e *core.Event) {
+	if !r.extendsStreak(e) {
 		return
 	}
 	latest := failureOf(e)
@@ -55,20 +67,15 @@ func (r *reporter) followStreaks(e *core.Event) {
 	record := r.recordOf(e.Job.Type)
 	if record.Type == e.Job.Type { // No success would end the streak of the other types.
 		record.extendStreak(latest, !e.Failed())
-		r.hasStreaks.Store(true)
 	}
 	r.noteChange()
 }
 
-func (r *reporter) endStreaks(jobType string) {
-	if !r.hasStreaks.Load() {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	record := r.types[jobType]
-	if record != nil && len(record.Streaks) > 0 {
-		record.Streaks = nil
+// endFailedStreak follows a success, which says nothing about other jobs that are overdue. The caller holds mu.
+func (r *reporter) endFailedStreak(record *Failures) {
+	i := slices.IndexFunc(record.Streaks, func(s Streak) bool { return !s.IsDeferred })
+	if i >= 0 {
+		record.Streaks = slices.Delete(record.Streaks, i, i+1)
 		r.noteChange()
 	}
 }
@@ -79,7 +86,7 @@ func (f *Failures) extendStreak(latest Failure, isDeferred bool) {
 	i := slices.IndexFunc(f.Streaks, func(s Streak) bool { return s.IsDeferred == isDeferred })
 	if i < 0 {
 		i = len(f.Streaks)
-		f.Streaks = append(f.Streaks, Streak{IsDeferred: isDeferred, Since: latest.At})
+		f.Streaks = append(f.Streaks, Streak{IsDeferred: isDeferred, IsOverdue: isDeferred, Since: latest.At})
 	}
 	streak := &f.Streaks[i]
 	streak.Latest = latest

@@ -56,6 +56,7 @@ type FailureGroup struct {
 	Type    string    `json:"type" doc:"Empty for messages that are not jobs, which cannot be replayed."`
 	Cause   string    `json:"cause" doc:"The error, with <*> in place of numbers, ids and other values."`
 	Failing int       `json:"failing" doc:"Jobs whose last run has failed, and that wait for a retry or a circuit breaker."`
+	Due     int       `json:"due,omitempty" doc:"The failing jobs whose retry is due, including the held ones. Their state is inactive."`
 	Held    int       `json:"held,omitempty" doc:"The failing jobs that wait for a circuit breaker. Their state is inactive."`
 	Dead    int       `json:"dead" doc:"Dead letters. As the limit of a replay or purge, it excludes those that arrive later."`
 	FirstAt time.Time `json:"first_at,omitzero" doc:"Absent if no failure has a time."`

@@ -162,27 +162,44 @@ func deadFailure(e *deadletter.Entry) failure {
 	return f
 }
 
-// readFailing reads the newest jobs that wait for a retry, and then those that wait for a breaker.
+// readFailing reads the newest jobs that wait for a retry, and then those whose retry is due.
 func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budget *scanBudget) error {
 	retrying := map[int64]bool{} // A retry that becomes due between the two reads is counted once.
-	err := s.readJobs(ctx, tracking.Query{Process: tally.process.Name, State: tracking.StateFailed}, budget, func(job tracking.Job) {
+	err := s.readJobs(ctx, tracking.Query{Process: tally.process.Name, State: tracking.StateFailed}, budget, func(job tracking.Job) bool {
 		retrying[job.Seq] = true
-		tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
+		if s.isInPeriod(job) {
+			tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
+		}
+		return true
 	})
 	if budget.unchecked > 0 {
 		tally.warnf("%d retrying jobs could not be compared with the conditions, because their payload or meta is not stored", budget.unchecked)
 	}
-	if err != nil || budget.spent || !s.mayHoldFailures(ctx, tally.process) {
+	if err != nil || budget.spent {
 		return err
 	}
-	// A job that a breaker holds is due, so its record is among the ready ones. The oldest have run first.
+	// A retry that is due has its record among the ready ones. The oldest have run first, so a long row of jobs that
+	// have never run ends the search, unless a breaker may have let later ones pass.
+	const maxUnstarted = 5000
+	isHeld := s.mayHoldFailures(ctx, tally.process)
+	unstarted := 0
 	ready := tracking.Query{Process: tally.process.Name, State: tracking.StateInactive, Ascending: true}
-	return s.readJobs(ctx, ready, budget, func(job tracking.Job) {
-		lastRunFailed := !job.FailedAt.IsZero() && !job.FailedAt.Before(job.StartedAt)
-		if lastRunFailed && !retrying[job.Seq] {
-			tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt, held: true})
+	return s.readJobs(ctx, ready, budget, func(job tracking.Job) bool {
+		unstarted++
+		lastRunFailed := !job.FailedAt.IsZero() && !job.FailedAt.Before(job.StartedAt) && job.Error != ""
+		if lastRunFailed {
+			unstarted = 0
 		}
+		if lastRunFailed && !retrying[job.Seq] && s.isInPeriod(job) {
+			tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt, due: true, held: isHeld})
+		}
+		return isHeld || unstarted < maxUnstarted
 	})
+}
+
+func (s *failureScan) isInPeriod(job tracking.Job) bool {
+	isBeforeEnd := s.query.Until.IsZero() || job.FailedAt.Before(s.query.Until)
+	return isBeforeEnd && !job.FailedAt.Before(s.query.Since)
 }
 
 // mayHoldFailures reports whether a process has a breaker that is not known to be closed.
@@ -195,8 +212,8 @@ func (s *failureScan) mayHoldFailures(ctx context.Context, process *config.Proce
 	return err != nil || len(listed) > 0
 }
 
-// readJobs visits the jobs of a query that pass the filters of the scan.
-func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget *scanBudget, visit func(tracking.Job)) error {
+// readJobs visits the jobs of a query whose type and content pass the filters of the scan, until visit returns false.
+func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget *scanBudget, visit func(tracking.Job) bool) error {
 	query.TypePattern = s.query.Type
 	query.Text = s.query.Text
 	query.Where = s.query.Where
@@ -213,9 +230,9 @@ func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget
 			if !budget.take() {
 				return nil
 			}
-			isBeforeEnd := s.query.Until.IsZero() || job.FailedAt.Before(s.query.Until)
-			if isBeforeEnd && !job.FailedAt.Before(s.query.Since) {
-				visit(job)
+			goesOn := visit(job)
+			if !goesOn {
+				return nil
 			}
 		}
 		query.Cursor = page.Next

@@ -20,6 +20,7 @@ type failure struct {
 	id, jobType, err string
 	at               time.Time // zero = unknown
 	dead             bool
+	due              bool
 	held             bool // it is due, and waits for a breaker
 }
 
@@ -80,6 +81,9 @@ func (g *FailureGroup) add(f failure) {
 		g.Dead++
 	} else {
 		g.Failing++
+	}
+	if f.due {
+		g.Due++
 	}
 	if f.held {
 		g.Held++

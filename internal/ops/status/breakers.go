@@ -69,7 +69,7 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 func (f *facts) breakerProblem(open []breaker.Status) Problem {
 	s := open[max(slices.IndexFunc(open, func(s breaker.Status) bool { return s.Cause != breaker.ByOperator }), 0)]
 	problem := Problem{
-		Severity: criticalIf(s.Cause == breaker.ByFailures), Subject: s.Process, Processes: []string{s.Process},
+		Severity: criticalIf(s.Cause == breaker.ByFailures), Subject: s.Process, Processes: []string{s.Process}, Since: s.Since,
 		Remedy: "restore the service that these jobs call; they continue by themselves",
 		Page:   page("processes"), Command: command("breakers", "ls", "--process="+s.Process),
 	}

@@ -2,14 +2,11 @@ package status
 
 import (
 	"cmp"
-	"errors"
-	"io"
-	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -39,33 +36,41 @@ func separate(all []Problem) (listed []Problem, hidden []string) {
 type outage struct {
 	user   string // For example "the state store".
 	server string // It is empty if the address is unknown.
-	cause  string
+	cause  trouble.Cause
 	broker bool
 }
 
 // joinOutages leaves one problem for a server that several stores and brokers share. A broker's
-// problem stands for those of the stores. Two causes on one server stay two problems.
+// problem stands for those of the stores. Two causes on one server stay two problems of one incident.
 func joinOutages(all []Problem) {
 	var outages []*Problem
 	for i := range all {
 		if all[i].outage.server != "" {
+			all[i].Incident = "server:" + digest(all[i].outage.server)
 			outages = append(outages, &all[i])
 		}
 	}
 	rank := func(p *Problem) int {
-		if p.outage.broker {
+		switch {
+		case p.Kind == "broker_full": // Every host that sees a refusal has this one, so they agree on the id.
 			return 0
+		case p.outage.broker:
+			return 1
 		}
-		return 1
+		return 2
 	}
 	slices.SortStableFunc(outages, func(a, b *Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	for i, first := range outages {
 		var others []string
 		for _, other := range outages[i+1:] {
-			if other.hidden || other.outage.server != first.outage.server || other.outage.cause != first.outage.cause {
+			if other.hidden || other.outage.server != first.outage.server || rootCause(other.outage.cause) != rootCause(first.outage.cause) {
 				continue
 			}
 			other.hidden = true
+			first.Since = Earlier(first.Since, other.Since)
+			if other.outage.user == first.outage.user {
+				continue
+			}
 			others = append(others, other.outage.user)
 			if other.Processes == nil || first.Processes == nil {
 				first.Processes = nil
@@ -79,35 +84,16 @@ func joinOutages(all []Problem) {
 	}
 }
 
-// Values of outage.cause, besides the texts of errors.
-const (
-	causeFull        = "full"
-	causeUnreachable = "unreachable"
-)
-
-// rootCause returns what the errors of different clients have in common if they have the same cause.
-func rootCause(err error) string {
-	_, isNetwork := errors.AsType[net.Error](err)
-	if isNetwork || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return causeUnreachable
+// rootCause returns one value for the causes that the users of a server may report for the same outage.
+func rootCause(cause trouble.Cause) trouble.Cause {
+	switch {
+	case cause.RefusesWrites():
+		return trouble.Full
+	case cause == trouble.Unknown, cause == trouble.NoStandby:
+		return trouble.Unreachable
 	}
-	text := host.Masked(err)
-	if code := redisRefusal.FindString(text); code != "" {
-		return code
-	}
-	parts := strings.Split(text, ": ")
-	last := parts[len(parts)-1]
-	if networkError.MatchString(last) {
-		return causeUnreachable
-	}
-	return last
+	return cause
 }
-
-// redisRefusal matches the errors that concern a whole Redis. The rest of their text names a script.
-var redisRefusal = regexp.MustCompile(`\b(READONLY|MISCONF|LOADING|CLUSTERDOWN|MASTERDOWN|NOAUTH|WRONGPASS)\b`)
-
-// networkError matches the errors that a client has passed on only as text.
-var networkError = regexp.MustCompile(`connection (refused|reset)|broken pipe|timeout|deadline exceeded|no (reply|answer)|not answer|no such host|EOF`)
 
 // serverOf returns the address of a transport, or its name if it has none. It is "" for no transport.
 func serverOf(cfg *config.Config, transport string) string {
@@ -131,8 +117,11 @@ func Hidden(s Summary) []string { return s.hidden }
 // false for what a config can never check, such as the hosts without a state store.
 func MayHaveMissed(s Summary, kind string) bool {
 	isDown := slices.ContainsFunc(s.Problems, func(p Problem) bool {
-		return p.Kind == "store_down" || p.Kind == "broker_down" || p.outage.cause == causeFull
+		return p.Kind == "store_down" || p.Kind == "broker_down" || p.outage.cause.RefusesWrites()
 	})
 	isUnchecked := slices.ContainsFunc(s.Unchecked, func(u Unchecked) bool { return slices.Contains(u.Kinds, kind) })
 	return isUnchecked && (isDown || s.timedOut)
 }
+
+// HasTimedOut reports whether the check has used up its time.
+func HasTimedOut(s Summary) bool { return s.timedOut }

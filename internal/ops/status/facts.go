@@ -34,6 +34,8 @@ type facts struct {
 	queues         func() []queue
 	breakers       func() ([]breaker.Status, error) // the open ones, by process
 	schedules      func() (unhealthySchedules, error)
+	reports        func() (outcome.Reports, error)
+	writeProbes    func() map[string]error // It has a result for each transport.
 	failures       func() ([]*outcome.Failures, error)
 	deadJobs       func() ([]Problem, error)
 	blocks         func() ([]block, error)
@@ -59,7 +61,7 @@ func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 		}
 		overview, err := fleet.Read(ctx, s)
 		anyReports := slices.ContainsFunc(overview.Hosts, func(h fleet.HostStatus) bool { return h.Health != fleet.HealthLost })
-		if f.stateStore().full && !anyReports {
+		if !anyReports && f.withTroubles(f.stateStore()).full {
 			return fleet.Overview{}, errStateFull
 		}
 		return overview, err
@@ -67,7 +69,9 @@ func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 	f.queues = wait.Once(func() []queue { return f.readQueues(ctx, sample) })
 	f.breakers = onceOrError(func() ([]breaker.Status, error) { return readBreakers(ctx, f) })
 	f.schedules = onceOrError(func() (unhealthySchedules, error) { return readSchedules(ctx, f) })
-	f.failures = onceOrError(func() ([]*outcome.Failures, error) { return readFailures(ctx, f) })
+	f.reports = onceOrError(func() (outcome.Reports, error) { return readReports(ctx, f) })
+	f.writeProbes = wait.Once(func() map[string]error { return probeWrites(ctx, f) })
+	f.failures = onceOrError(f.ownFailures)
 	f.deadJobs = onceOrError(func() ([]Problem, error) { return deadJobs(ctx, f) })
 	f.blocks = onceOrError(func() ([]block, error) { return readBlocks(ctx, f) })
 	f.rates = onceOrError(func() (map[string]failureRate, error) { return readFailureRates(ctx, f) })

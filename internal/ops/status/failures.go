@@ -25,14 +25,11 @@ const (
 	retryLag = time.Minute
 )
 
-// readFailures leaves out the processes of other applications that share the store.
-func readFailures(ctx context.Context, f *facts) ([]*outcome.Failures, error) {
-	if f.stateStore().down != nil {
-		return nil, errStateDown
-	}
-	all, err := outcome.Read(ctx, f.service)
+// ownFailures leaves out the processes of other applications that share the store.
+func (f *facts) ownFailures() ([]*outcome.Failures, error) {
+	all, err := f.reports()
 	isForeign := func(record *outcome.Failures) bool { return !f.isOwn(record.Process) }
-	return slices.DeleteFunc(all, isForeign), err
+	return slices.DeleteFunc(slices.Clone(all.Types), isForeign), err
 }
 
 // typeKey identifies the problem of one job type.
@@ -63,6 +60,7 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 	share := "the latest"
 	causes := record.DeathsByCause()
 	for _, deaths := range causes {
+		problem.Since = Earlier(problem.Since, deaths.Latest)
 		problem.sizes["deaths of "+incidentOf(record.Type, deaths.Cause)] += deaths.Jobs
 		if len(causes) > 1 && deaths.Jobs >= minFailures && deaths.Cause != "" {
 			share = fmt.Sprint(deaths.Jobs, " of them")
@@ -72,6 +70,7 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 	problem.Incident = incidentOf(record.Type, problem.cause)
 	problem.Message = fmt.Sprintf("%s of type %s died in process %s within %s, %s with: %s",
 		count(record.DeadJobs(), "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow), share, problem.cause)
+	problem.blame(f.culprits(record, rates[key]))
 	if !f.keepsDeadLetters(record.Process) {
 		problem.Remedy = "remove the cause; these jobs are only in the log"
 	} else if latest.JobID != "" && latest.Cause == problem.cause {
@@ -166,8 +165,11 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			Command: command("history", "--process="+record.Process, "--type="+record.Type),
 			key:     typeKey(record.Process, record.Type),
 			hidden:  f.explainsFailures(record, example.Cause),
-			sizes:   map[string]int64{"failed attempts": rate.retried},
 		}
+		if rate.isHigh() { // A size that appears is news, so a job that fails as a routine cannot delay that post.
+			problem.sizes = map[string]int64{"failed attempts": rate.retried}
+		}
+		problem.blame(f.culprits(record, rate))
 		key, _ := f.queueOf(record.Process).blockedKey()
 		if key.Held {
 			problem.Remedy = "remove the cause, then retry the jobs that hold their keys"
@@ -185,12 +187,13 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 // describeFailing returns no message if the retries of a type are harmless.
 func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, rate failureRate) (message string, example outcome.Failure) {
 	subject := fmt.Sprintf("type %s in process %s", strconv.Quote(record.Type), record.Process)
-	if rate.isHigh() && len(record.Retried) > 0 && !f.hasRecovered(ctx, record) {
+	failsOnOneHost := rate.retried >= minFailures && len(f.culprits(record, rate)) > 0
+	if (rate.isHigh() || failsOnOneHost) && len(record.Retried) > 0 && !f.hasRecovered(ctx, record) {
 		return fmt.Sprintf("jobs of %s are failing, in %d of the last %d attempts", subject, rate.failed, rate.attempts), record.Retried[0]
 	}
 	for _, job := range record.Repeated {
 		// Where retries are routine, some jobs fail a few times by chance.
-		mayBeChance := job.Attempt < outcome.ManyAttempts && rate.retried >= minFailures && rate.hasCompleted
+		mayBeChance := job.Attempt < outcome.ManyAttempts && rate.retried >= minFailures && rate.completed > 0
 		if !mayBeChance && f.isStillFailing(ctx, record.Process, job) {
 			return fmt.Sprintf("a job of %s keeps failing, %d times so far", subject, job.Attempt), job
 		}

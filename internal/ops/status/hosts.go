@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -66,7 +67,7 @@ func lostHosts(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if h.Health == fleet.HealthLost {
 			problems = append(problems, Problem{
 				Severity: Warning, Subject: h.Name, Processes: hostedBy(h), Incident: incidentOfHosts,
-				key: h.ID, hasLasted: silent >= minCrashes,
+				key: h.ID, hasLasted: silent >= minCrashes, Since: ago(overview.At.Sub(h.SeenAt)),
 				Message: fmt.Sprintf("host %s (pid %d) has been silent for %s", h.Name, h.PID, span(overview.At.Sub(h.SeenAt))),
 				Remedy:  "restart it, or restore its connection to the state store; if it is gone for good, run: " + command("hosts", "forget", h.ID),
 				Page:    page("hosts", "q", fleet.HealthLost), Command: command("hosts"),
@@ -91,8 +92,9 @@ func troubleOf(p fleet.HostProcess) string {
 
 func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error) {
 	type tally struct {
-		hosts, failing, fetching int
-		transport, example       string
+		hosts, fetching    int
+		failing            []outcome.Host
+		transport, example string
 		// A host in a grace period shows that the state store is back, while others may still report its outage.
 		inGrace bool
 		// A stuck handler or a process that has failed for good needs more than the return of a server.
@@ -111,7 +113,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 				t.fetching++
 			}
 			if trouble := troubleOf(p); trouble != "" {
-				t.failing++
+				t.failing = append(t.failing, hostOf(h))
 				if strings.Contains(trouble, state.GraceReason) {
 					t.inGrace = true
 				}
@@ -128,16 +130,20 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 	}
 	down := map[string]bool{}
 	for _, b := range f.brokers() {
-		down[b.name] = b.isDown()
+		down[b.name] = b.isDown() || f.lacksStandby(b.name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(tallies)) {
 		t := tallies[name]
-		if t.failing == 0 {
+		if len(t.failing) == 0 {
 			continue
+		}
+		where := fmt.Sprintf("%d of %s", len(t.failing), count(int64(t.hosts), "host", "hosts"))
+		if len(t.failing) < t.hosts {
+			where += ", namely " + hostNames(t.failing)
 		}
 		problem := Problem{
 			Severity: criticalIf(t.fetching == 0), Subject: name, Processes: []string{name}, Incident: incidentOf(name, t.example),
-			Message: fmt.Sprintf("process %s is failing on %d of %s: %s", name, t.failing, count(int64(t.hosts), "host", "hosts"), t.example),
+			Message: fmt.Sprintf("process %s is failing on %s: %s", name, where, t.example),
 			Remedy:  "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
 		}
 		if t.inGrace && !t.lasting {
@@ -147,7 +153,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 		}
 		if !t.lasting {
 			problem.hidden = down[t.transport]
-			problem.explainedBy = f.blamedStores(t.example)
+			problem.explainedBy = append(f.storeProblems(name), idOf("broker_full", t.transport))
 		}
 		problems = append(problems, problem)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
@@ -30,6 +31,7 @@ func TestWaitAfterAnOutageIsAWarningUnlessAProcessHasFailed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			problems, err := failingProcesses(t.Context(), &facts{
+				config: &config.Config{},
 				hosts:  func() (fleet.Overview, error) { return fleet.Overview{Hosts: test.hosts}, nil },
 				queues: func() []queue { return nil },
 				stores: func() []storeHealth { return nil },

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 )
@@ -26,8 +27,12 @@ func incidentOf(jobType, cause string) string {
 	if len(jobType) >= 4 { // A shorter name is likely to be part of other words.
 		cause = strings.ReplaceAll(cause, jobType, errtext.Placeholder)
 	}
-	sum := sha256.Sum256([]byte(cause))
-	return "error:" + hex.EncodeToString(sum[:6])
+	return "error:" + digest(cause)
+}
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:6])
 }
 
 // joinEffects gives the problems that follow from a lack of hosts the incident of that lack. Causes come first in all.
@@ -72,6 +77,7 @@ func NewIncident(problems []Problem) Incident {
 	concernsAll := false
 	for _, p := range problems {
 		incident.Problems = append(incident.Problems, p.ID)
+		incident.Since = Earlier(incident.Since, p.Since)
 		processes = append(processes, p.Processes...)
 		concernsAll = concernsAll || p.Processes == nil
 		name := p.nameBeside(incident.Problem)
@@ -122,3 +128,31 @@ func Sizes(problems []Problem) map[string]int64 {
 
 // HasLasted reports whether a problem has outlasted a restart or a reconnect, whoever has watched it so far.
 func HasLasted(p Problem) bool { return p.hasLasted }
+
+// Patience returns for how long a problem may be listed without a post, if it is likely to end by itself.
+func Patience(p Problem) time.Duration { return p.patience }
+
+// Earlier returns the earlier of two times, of which a zero one is unknown.
+func Earlier(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
+}
+
+// Amend returns a copy of the summary after change has seen the problems of each incident.
+func Amend(s Summary, change func(incident []Problem)) Summary {
+	changed := map[string]Problem{}
+	for _, incident := range Group(s.Problems) {
+		change(incident)
+		for _, p := range incident {
+			changed[p.ID] = p
+		}
+	}
+	s.Problems = slices.Clone(s.Problems)
+	for i, p := range s.Problems {
+		s.Problems[i] = changed[p.ID]
+	}
+	s.conclude()
+	return s
+}

@@ -21,7 +21,7 @@ func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
 			continue
 		}
 		problem := Problem{
-			Severity: Warning, Subject: q.Process, Processes: []string{q.Process},
+			Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Since: ago(seconds(key.Seconds)),
 			Message: fmt.Sprintf("key %s of process %s has been blocked for %s by job %s, with %s behind it",
 				strconv.Quote(key.Key), q.Process, span(seconds(key.Seconds)), strconv.Quote(key.JobID), count(key.Behind, "job", "jobs")),
 			Remedy: "remove the cause and run " + idCommand("jobs", "retry", key.JobID) + ", or skip the job with " + idCommand("jobs", "cancel", key.JobID),

@@ -155,6 +155,10 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 				continue
 			}
 		}
+		if problem, isOutrun := f.outrunLimit(ctx, q); isOutrun && !held.isReported {
+			problems = append(problems, problem)
+			continue
+		}
 		if free == 0 {
 			continue
 		}
@@ -162,7 +166,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if !known && orZero(q.Ready) > 0 {
 			ageless = append(ageless, q)
 		}
-		if age > q.config.BacklogWarning {
+		if age > q.config.BacklogWarning && !f.mayHaveBeenRunning(ctx, q) {
 			problems = append(problems, f.backlogProblem(ctx, q, age, isExact))
 		}
 	}
@@ -174,7 +178,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 
 func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, isExact bool) Problem {
 	problem := Problem{
-		Severity: Warning, Subject: q.Process, Processes: []string{q.Process},
+		Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Since: ago(age),
 		Message: fmt.Sprintf("process %s has %s", q.Process, q.backlog()),
 		Remedy:  "add hosts or raise its concurrency; if such waits are normal, raise backlog_warning",
 		Page:    page("processes"), Command: command("stats", "--watch", "--process="+q.Process),
@@ -200,7 +204,7 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 		problem.Remedy = "if that job hangs, cancel it or restart its host, and set a shorter handler_timeout; otherwise " + problem.Remedy
 		problem.Command = command("hosts")
 	case q.Blocked != "":
-		problem.Remedy = "make that producer commit or abort its transaction"
+		problem.Remedy = "make that transaction commit or abort"
 	case q.waitingFor(breaker.Reason).Jobs > 0 && !f.hasOpenBreaker(q.Process):
 		problem.Severity = Warning
 		problem.Remedy = "wait: the breaker has closed, and its jobs return within two minutes"

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
@@ -102,13 +103,18 @@ func (f *facts) withoutWorker() (map[string]bool, error) {
 	return unserved, nil
 }
 
+// coldStart is the time that a platform may take to start the first host for a job.
+const coldStart = 2 * time.Minute
+
 func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ error) {
 	unserved, hostsErr := f.unserved()
 	queues, queuesErr := f.countedQueues()
 	overview, _ := f.hosts()
 	for _, q := range queues {
 		jobs := q.due() + orZero(q.Delayed)
-		if !unserved[q.Process] || jobs == 0 {
+		// A broker that counts late needs a worker or tracking to tell that a delayed job is due.
+		mayBeDue := jobs > 0 && q.config.Traits.LateCounts && f.config.Tracking == nil
+		if !unserved[q.Process] || (q.due() == 0 && !mayBeDue) {
 			continue
 		}
 		problem := Problem{
@@ -121,7 +127,10 @@ func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ err
 			problem.Message = problem.Message + " on this host"
 		}
 		if q.due() == 0 {
-			problem.Message += "; nothing is due yet"
+			problem.Message += "; without tracking, it is unknown whether they are due"
+		}
+		if seconds(orZero(q.OldestSeconds)) < coldStart {
+			problem.patience = coldStart
 		}
 		problems = append(problems, problem)
 	}
@@ -165,8 +174,14 @@ func pausedProcesses(_ context.Context, f *facts) (problems []Problem, _ error) 
 		if overview.Scope == fleet.ScopeHost && !q.isPaused() {
 			scope = "this host"
 		}
+		var since time.Time
+		for _, override := range overview.Overrides {
+			if override.Process == q.Process && override.Paused {
+				since = ago(overview.At.Sub(override.ChangedAt))
+			}
+		}
 		problems = append(problems, Problem{
-			Severity: Warning, Incident: "paused", Subject: q.Process, Processes: []string{q.Process},
+			Severity: Warning, Incident: "paused", Since: since, Subject: q.Process, Processes: []string{q.Process},
 			Message: fmt.Sprintf("process %s is paused on %s, with %s", q.Process, scope, q.backlog()),
 			Remedy:  "resume it when its jobs may run; if the application has paused it, as in maintenance mode, resume it there", Page: page("processes"), Command: resume[q.Process],
 		})

@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
@@ -10,8 +11,8 @@ import (
 
 const (
 	// A failure rate is high if at least this many attempts, and this share of all, have led to a retry.
-	minFailures    = 10
-	minFailedShare = 0.2
+	minFailures    = outcome.MinUndone
+	minFailedShare = outcome.MinUndoneShare
 	// From this share on, the work of a type has stopped.
 	totalFailedShare = 0.9
 
@@ -24,8 +25,10 @@ type failureRate struct {
 	attempts int64
 	// failed includes the attempts after which the job has died, and retried does not.
 	failed, retried int64
-	// hasCompleted is about outcome.RetryWindow, and hasJustCompleted about latestMinutes.
-	hasCompleted, hasJustCompleted bool
+	// completed is about outcome.RetryWindow.
+	completed int64
+	// hasJustCompleted is about latestMinutes.
+	hasJustCompleted bool
 }
 
 func rateOf(minutes []history.Figures) (rate failureRate) {
@@ -54,7 +57,9 @@ func currentRate(minutes []history.Figures) failureRate {
 		rate = rateOf(sinceRecovery(minutes))
 	}
 	hasSuccess := func(m history.Figures) bool { return m.Completed > 0 }
-	rate.hasCompleted = slices.ContainsFunc(minutes, hasSuccess)
+	for _, m := range minutes {
+		rate.completed += m.Completed
+	}
 	rate.hasJustCompleted = slices.ContainsFunc(latest, hasSuccess)
 	return rate
 }
@@ -80,9 +85,10 @@ func sinceRecovery(minutes []history.Figures) []history.Figures {
 func readFailureRates(ctx context.Context, f *facts) (map[string]failureRate, error) {
 	all, _ := f.failures() // The checks report that error themselves.
 	rates := map[string]failureRate{}
+	recorded := map[string]int64{}
 	isRead := map[string]bool{}
 	for _, record := range all {
-		if isRead[record.Process] || len(record.Retried)+len(record.Dead)+len(record.Streaks) == 0 {
+		if isRead[record.Process] || len(record.Retried)+len(record.Dead)+len(record.Streaks)+len(record.Tallies) == 0 {
 			continue
 		}
 		isRead[record.Process] = true
@@ -92,7 +98,31 @@ func readFailureRates(ctx context.Context, f *facts) (map[string]failureRate, er
 		}
 		for jobType, minutes := range types {
 			rates[typeKey(record.Process, jobType)] = currentRate(minutes)
+			recorded[typeKey(record.Process, jobType)] = rateOf(minutes).attempts
+		}
+	}
+	// The history has room for a few types only, and the hosts report those that fare worst.
+	for _, record := range all {
+		key := typeKey(record.Process, record.Type)
+		reported := minutesOf(record.Tallies)
+		if rateOf(reported).attempts > 2*recorded[key] {
+			rates[key] = currentRate(reported)
 		}
 	}
 	return rates, nil
+}
+
+// minutesOf returns tallies in the form of history.Recent.
+func minutesOf(tallies []outcome.Tally) []history.Figures {
+	minutes := make([]history.Figures, outcome.RetryWindow/time.Minute+1)
+	last := int64(len(minutes) - 1)
+	for _, t := range tallies {
+		age := time.Now().Unix()/60 - t.Latest.Unix()/60
+		m := &minutes[last-min(max(age, 0), last)]
+		m.Completed += t.Succeeded
+		m.Discarded += t.Expired
+		m.Dead += t.Dead
+		m.Failed += t.Retried + t.Dead
+	}
+	return minutes
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
 )
@@ -95,7 +96,7 @@ func busySlots(_ context.Context, f *facts) (problems []Problem, _ error) {
 	blocks, err := f.blocks()
 	for _, b := range blocks {
 		problems = append(problems, Problem{
-			Severity: criticalIf(b.blockedHosts == b.hosts), Subject: b.process, Processes: []string{b.process},
+			Severity: criticalIf(b.blockedHosts == b.hosts), Subject: b.process, Processes: []string{b.process}, Since: ago(b.length),
 			Message: fmt.Sprintf("no job of process %s has finished for %s on %d of %s, because jobs of type %s hold all slots",
 				b.process, span(b.length), b.blockedHosts, count(int64(b.hosts), "host", "hosts"), strconv.Quote(b.jobType)),
 			Remedy:  "check the service that these jobs call; a shorter handler_timeout or a process of their own frees the others",
@@ -119,17 +120,27 @@ func (f *facts) longJobs(process string) (jobs []fleet.HostJob) {
 	return jobs
 }
 
-// hungJob returns a job that has run for longer than backlog_warning, and much longer than its type usually does.
+// withoutProgress returns for how long a job has not got further.
+func withoutProgress(job fleet.HostJob) time.Duration {
+	return seconds(cmp.Or(job.ProgressSeconds, job.RunningSeconds))
+}
+
+// judgeRun reports whether a job has made no progress for backlog_warning, and for much longer than its type usually
+// runs. isCertain is false if no job of the type has completed.
+func (f *facts) judgeRun(ctx context.Context, process *config.Process, job fleet.HostJob) (hangs, isCertain bool) {
+	length := withoutProgress(job)
+	if length <= process.BacklogWarning {
+		return false, true
+	}
+	usual, known, err := history.UsualRunTime(ctx, f.service, process.Name, job.Type)
+	// The time limit will end the first job of a type.
+	endsByItself := !known && length < process.HandlerTimeout
+	return err == nil && length > 2*usual && !endsByItself, known
+}
+
 func (f *facts) hungJob(ctx context.Context, q queue) (_ fleet.HostJob, found bool) {
 	for _, job := range f.longJobs(q.Process) {
-		length := seconds(job.RunningSeconds)
-		if length <= q.config.BacklogWarning {
-			continue
-		}
-		usual, known, err := history.UsualRunTime(ctx, f.service, q.Process, job.Type)
-		// The time limit will end the first job of a type.
-		endsByItself := !known && length < q.config.HandlerTimeout
-		if err == nil && length > 2*usual && !endsByItself {
+		if hangs, _ := f.judgeRun(ctx, q.config, job); hangs {
 			return job, true
 		}
 	}

@@ -53,6 +53,9 @@ type Problem struct {
 	Type      string   `json:"job_type,omitempty" doc:"The job type, if it concerns only one."`
 	Incident  string   `json:"incident" doc:"The same for the problems that have one cause."`
 
+	Since         time.Time `json:"since,omitzero" doc:"The earliest time at which it is known to have existed."`
+	SilencedUntil time.Time `json:"silenced_until,omitzero" doc:"Set while an operator has stopped the posts about its incident."`
+
 	// key tells apart the problems of one kind. The default is Subject.
 	key string
 	// A problem is left out if hidden is set, or if a problem in explainedBy exists.
@@ -60,9 +63,10 @@ type Problem struct {
 	explainedBy []string
 	outage      outage
 	cause       string
-	// See Sizes and HasLasted.
+	// See Sizes, HasLasted and Patience.
 	sizes     map[string]int64
 	hasLasted bool
+	patience  time.Duration
 }
 
 // Unchecked names kinds of problems that may exist without being listed.
@@ -71,7 +75,7 @@ type Unchecked struct {
 	Reason string   `json:"reason"`
 }
 
-// check finds the problems of one kind. find returns those that it has found even with an error,
+// check finds problems of one kind. find returns those that it has found even with an error,
 // which says what it could not check.
 type check struct {
 	kind string
@@ -84,9 +88,11 @@ var checks = []check{
 	{"store_full", storesFull},
 	{"store_filling", fillingStore},
 	{"broker_down", brokersDown},
+	{"broker_down", failingPublishes},
 	{"broker_full", brokersFull},
 	{"host_lost", lostHosts},
 	{"process_failing", failingProcesses},
+	{"process_failing", unreadLogs},
 	{"no_worker", queuesWithoutWorker},
 	{"previous_address", previousAddresses},
 	{"unknown_queue", unknownQueues},
@@ -95,8 +101,10 @@ var checks = []check{
 	{"slots_busy", busySlots},
 	{"key_blocked", blockedKeys},
 	{"option_ignored", ignoredOptions},
+	{"jobs_lost", lostData},
 	{"jobs_dead", func(_ context.Context, f *facts) ([]Problem, error) { return f.deadJobs() }},
 	{"jobs_failing", failingJobs},
+	{"jobs_failing", undoneWork},
 	{"jobs_lost", lostJobs},
 	{"old_backlog", oldBacklogs},
 	{"outbox_stalled", stalledOutbox},
@@ -112,7 +120,9 @@ var checks = []check{
 // Kinds lists the values of Problem.Kind.
 func Kinds() (kinds []string) {
 	for _, c := range checks {
-		kinds = append(kinds, c.kind)
+		if !slices.Contains(kinds, c.kind) {
+			kinds = append(kinds, c.kind)
+		}
 	}
 	return kinds
 }
@@ -184,7 +194,9 @@ func (s *Summary) addUnchecked(kind, reason string) {
 		i = len(s.Unchecked)
 		s.Unchecked = append(s.Unchecked, Unchecked{Reason: reason})
 	}
-	s.Unchecked[i].Kinds = append(s.Unchecked[i].Kinds, kind)
+	if !slices.Contains(s.Unchecked[i].Kinds, kind) {
+		s.Unchecked[i].Kinds = append(s.Unchecked[i].Kinds, kind)
+	}
 }
 
 // conclude sets the members that follow from the problems.

@@ -28,7 +28,7 @@ func TestQueueWithJobsNeedsAWorker(t *testing.T) {
 		s.publish("mail", "quick", 1, time.Hour)
 		s.publish("report", "quick", 2, 0)
 		sim.Advance(10 * time.Minute) // the backlog is also old, which is the same problem
-		summary := s.expect("critical no_worker report", "warning no_worker mail")
+		summary := s.expect("critical no_worker report")
 		s.contains(summary.Status, Critical)
 		s.contains(summary.Problems[0].Message, "process report has 2 jobs and no live worker")
 		s.contains(summary.Problems[0].Command, "consumer run --process=report")

@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -33,7 +32,8 @@ type storeHealth struct {
 
 	down    error
 	full    bool
-	onDisk  bool  // its disk is full, not its memory
+	refusal error // why it takes no writes, if an error has told
+	since   time.Time
 	unknown error // why it could not be probed
 }
 
@@ -42,14 +42,15 @@ func (h storeHealth) judge(err error) storeHealth {
 	if err == nil {
 		return h
 	}
+	cause := trouble.CauseOf(err)
+	if cause.RefusesWrites() {
+		h.refusal = err
+	}
 	switch {
 	case errors.Is(err, host.ErrEmbedded):
 		h.unknown = fmt.Errorf("%s is inside a host: use that host's dashboard or REST API", h.title)
-	case strings.Contains(err.Error(), "OOM "):
+	case cause == trouble.Full, cause == trouble.DiskFull:
 		h.full = true
-	case pgsql.Code(err) == pgsql.CodeDiskFull:
-		h.full = true
-		h.onDisk = true
 	default:
 		h.down = err
 	}
@@ -122,7 +123,7 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 	all := make([]storeHealth, len(probes))
 	var group sync.WaitGroup
 	for i, probe := range probes {
-		group.Go(func() { all[i] = probe() })
+		group.Go(func() { all[i] = f.withTroubles(probe()) })
 	}
 	group.Wait()
 	return all
@@ -131,16 +132,20 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown error) {
 	for _, store := range f.stores() {
 		unknown = cmp.Or(unknown, store.unknown)
-		if store.down != nil {
-			problems = append(problems, Problem{
-				Severity: Critical, Subject: store.subject,
-				Message: fmt.Sprintf("%s is down, so %s: %s", store.title, store.effect, describe(store.down)),
-				Remedy:  cmp.Or(pgsql.Remedy(store.down), "start the server, or correct its address or permissions"),
-				Page:    page("processes"), Command: command("doctor"),
-				outage: outage{user: store.title, server: store.server, cause: rootCause(store.down)},
-			})
-			f.nameFullPool(ctx, &problems[len(problems)-1], store.transport, store.down)
+		if store.down == nil {
+			continue
 		}
+		cause := f.diagnose(ctx, store.transport, store.down)
+		event := store.title + " is down"
+		if trouble.CauseOf(cause) == trouble.Unreachable {
+			event = f.cannotReach(store.title)
+		}
+		problems = append(problems, Problem{
+			Severity: Critical, Subject: store.subject, Since: store.since,
+			Message: fmt.Sprintf("%s, so %s: %s", event, store.effect, describe(cause)),
+			Remedy:  remedyOf(cause), Page: page("processes"), Command: command("doctor"),
+			outage: outage{user: store.title, server: store.server, cause: trouble.CauseOf(cause)},
+		})
 	}
 	return problems, unknown
 }
@@ -148,29 +153,34 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 func storesFull(_ context.Context, f *facts) (problems []Problem, unknown error) {
 	for _, store := range f.stores() {
 		unknown = cmp.Or(unknown, store.unknown)
-		if store.full {
-			remedy := "raise maxmemory, or free memory"
-			if store.onDisk {
-				remedy = "free or add disk space"
-			}
-			problems = append(problems, Problem{
-				Severity: Critical, Subject: store.subject, Message: store.title + " is full",
-				Remedy: remedy, Page: page("processes"), Command: command("doctor"),
-				outage: outage{user: store.title, server: store.server, cause: causeFull},
-			})
+		if !store.full {
+			continue
 		}
+		problem := Problem{
+			Severity: Critical, Subject: store.subject, Message: store.title + " is full", Since: store.since,
+			Remedy: "raise maxmemory, or free memory", Page: page("processes"), Command: command("doctor"),
+			outage: outage{user: store.title, server: store.server, cause: trouble.Full},
+		}
+		if store.refusal != nil {
+			problem.Message += ": " + describe(store.refusal)
+			problem.Remedy = remedyOf(store.refusal)
+		}
+		problems = append(problems, problem)
 	}
 	return problems, unknown
 }
 
-// blamedStores returns the ids of the problems of the stores that an error names.
-func (f *facts) blamedStores(text string) (ids []string) {
-	for _, store := range f.stores() {
-		hasTitle := store.title != "" && strings.Contains(text, strings.TrimPrefix(store.title, "the "))
-		hasAddress := strings.Contains(store.server, ":") && strings.Contains(text, store.server)
-		if hasTitle || hasAddress {
-			ids = append(ids, idOf("store_down", store.subject), idOf("store_full", store.subject))
-		}
+// storeProblems returns the ids of the problems of the stores that the jobs of a process may wait for.
+func (f *facts) storeProblems(name string) (ids []string) {
+	subjects := []string{"state"}
+	if f.config.Tracking != nil && f.config.Tracking.OnOutage != tracking.OutageRun {
+		subjects = append(subjects, "tracking")
+	}
+	if process := f.config.Process(name); process != nil && process.DeadDatabase.Name != "" {
+		subjects = append(subjects, process.DeadDatabase.Name)
+	}
+	for _, subject := range subjects {
+		ids = append(ids, idOf("store_down", subject), idOf("store_full", subject))
 	}
 	return ids
 }

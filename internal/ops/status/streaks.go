@@ -20,45 +20,17 @@ func (f *facts) describeStreaks(ctx context.Context, record *outcome.Failures, r
 		return fmt.Sprintf("at least %d jobs of %s have failed in a row, and wait for their retries", outcome.StreakJobs, subject), example
 	}
 	process := f.config.Process(record.Process)
-	if process == nil || process.BacklogWarning == 0 || rate.hasCompleted || f.explainsDeferrals(record) {
+	if process == nil || process.BacklogWarning == 0 || f.explainsDeferrals(record) {
 		return "", outcome.Failure{}
 	}
-	since, latest := deferralPeriod(record.Streaks)
-	if latest.Sub(since) <= process.BacklogWarning {
-		return "", outcome.Failure{}
-	}
-	example, found = f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool {
-		return s.IsDeferred && !s.Since.Before(since)
-	})
+	example, found = f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool { return s.IsOverdue })
 	if !found {
 		return "", outcome.Failure{}
 	}
 	if example.Cause == "" {
 		example.Cause = "the handler gives no reason"
 	}
-	return fmt.Sprintf("at least %d jobs of %s keep being deferred, and none has succeeded for over %s", outcome.StreakJobs, subject, span(process.BacklogWarning)), example
-}
-
-// deferralPeriod returns the first and the latest deferral since the last long gap. It joins the streaks of all hosts,
-// because a deferred job can come back to any of them.
-func deferralPeriod(streaks []outcome.Streak) (since, latest time.Time) {
-	byStart := func(a, b outcome.Streak) int { return a.Since.Compare(b.Since) }
-	var due time.Time
-	for _, streak := range slices.SortedFunc(slices.Values(streaks), byStart) {
-		if !streak.IsDeferred {
-			continue
-		}
-		if streak.Since.Sub(due) > outcome.RetryWindow {
-			since = streak.Since
-		}
-		if streak.Latest.At.After(latest) {
-			latest = streak.Latest.At
-		}
-		if streak.Latest.RetryAt.After(due) {
-			due = streak.Latest.RetryAt
-		}
-	}
-	return since, latest
+	return fmt.Sprintf("at least %d jobs of %s keep being deferred, each for over %s", outcome.StreakJobs, subject, span(process.BacklogWarning)), example
 }
 
 // exampleOfStreaks returns an unfinished job if the selected streaks have enough jobs together.

@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
 const (
-	maxCauseBytes = 200
+	maxCauseBytes = 300
 	// maxNamed limits the processes that one message names.
 	maxNamed = 3
 )
@@ -63,10 +64,12 @@ func namesOf(queues []queue) (names []string) {
 }
 
 // processNames names the first few processes.
-func processNames(queues []queue) string {
-	text := strings.Join(namesOf(queues[:min(len(queues), maxNamed)]), ", ")
-	if len(queues) > maxNamed {
-		text += fmt.Sprintf(" and %d more", len(queues)-maxNamed)
+func processNames(queues []queue) string { return firstFew(namesOf(queues)) }
+
+func firstFew(names []string) string {
+	text := strings.Join(names[:min(len(names), maxNamed)], ", ")
+	if len(names) > maxNamed {
+		text += fmt.Sprintf(" and %d more", len(names)-maxNamed)
 	}
 	return text
 }
@@ -109,3 +112,18 @@ func criticalIf(stopped bool) string {
 }
 
 func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+func ago(d time.Duration) time.Time { return time.Now().Add(-d) }
+
+// hostNames names the first few hosts.
+func hostNames(hosts []outcome.Host) string {
+	var names []string
+	for _, h := range hosts {
+		names = append(names, fmt.Sprintf("%s (pid %d)", h.Name, h.PID))
+	}
+	names = distinct(names)
+	if len(names) == 1 {
+		return "host " + names[0]
+	}
+	return "hosts " + firstFew(names)
+}

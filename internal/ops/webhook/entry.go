@@ -13,9 +13,8 @@ const (
 	sizeGrowth    = 10
 	problemGrowth = 3
 
-	// After a post, news of another kind waits for newsInterval, and mere growth for growthInterval.
-	newsInterval   = time.Minute
-	growthInterval = 5 * time.Minute
+	// newsInterval is the shortest time between two posts about an incident.
+	newsInterval = time.Minute
 	// reminderInterval applies while an incident is critical.
 	reminderInterval = time.Hour
 )
@@ -34,6 +33,8 @@ type entry struct {
 	Members []string `json:"members,omitempty"`
 	// Pending is the event of a further post that is due, or "".
 	Pending string `json:"pending,omitempty"`
+	// AbsentSince is set while all its problems are gone. It is stored, because a sender may live for less than endAfter.
+	AbsentSince time.Time `json:"absent_since,omitzero"`
 
 	// These belong to Problem.
 	DescribedAt time.Time        `json:"described_at,omitzero"`
@@ -50,6 +51,10 @@ func newEntry(problems []status.Problem, since, now time.Time) entry {
 
 func (e *entry) has(problemID string) bool {
 	return e.ID == problemID || slices.Contains(e.Members, problemID)
+}
+
+func (e *entry) hasAny(problems []status.Problem) bool {
+	return slices.ContainsFunc(problems, func(p status.Problem) bool { return e.has(p.ID) })
 }
 
 func (e *entry) describe(problems []status.Problem, now time.Time) {
@@ -91,32 +96,33 @@ func (e *entry) follow(problems []status.Problem, now time.Time) (changed bool) 
 
 // nextEvent returns why the incident should be posted again, or "".
 func (e *entry) nextEvent(problems []status.Problem, now time.Time) string {
-	current := status.NewIncident(problems)
-	isCritical := current.Severity == status.Critical
-	hasSpread := e.Processes != nil && slices.ContainsFunc(current.Processes, func(name string) bool { return !slices.Contains(e.Processes, name) })
-	isNews := hasSpread || (isCritical && e.Severity != status.Critical)
-	hasGrown := len(problems) >= problemGrowth*max(len(e.Problems), 1)
-	for name, size := range status.Sizes(problems) {
-		before, known := e.Sizes[name]
-		if size >= sizeGrowth*max(before, 1) {
-			hasGrown = true
-			isNews = isNews || !known
-		}
-	}
 	quiet := now.Sub(e.DescribedAt)
 	switch {
-	case isNews && quiet >= newsInterval, hasGrown && quiet >= growthInterval:
+	case quiet >= newsInterval && e.isExceededBy(problems):
 		return eventWorse
-	case isCritical && quiet >= reminderInterval:
+	case quiet >= reminderInterval && problems[0].Severity == status.Critical:
 		return eventReminder
 	}
 	return ""
 }
 
+// isExceededBy reports whether the current problems of the incident are clearly worse than its description.
+func (e *entry) isExceededBy(problems []status.Problem) bool {
+	for name, size := range status.Sizes(problems) {
+		if size >= sizeGrowth*max(e.Sizes[name], 1) {
+			return true
+		}
+	}
+	current := status.NewIncident(problems)
+	hasSpread := e.Processes != nil && slices.ContainsFunc(current.Processes, func(name string) bool { return !slices.Contains(e.Processes, name) })
+	isNowCritical := current.Severity == status.Critical && e.Severity != status.Critical
+	return hasSpread || isNowCritical || len(problems) >= problemGrowth*max(len(e.Problems), 1)
+}
+
 // lowerSizes follows an incident that has shrunk, so that one which stays open for routine reasons cannot hide its
 // next peak. It reports whether it has changed anything.
 func (e *entry) lowerSizes(current map[string]int64, now time.Time) (changed bool) {
-	const peakLifetime = 3 * growthInterval
+	const peakLifetime = 15 * time.Minute
 	if now.Sub(e.DescribedAt) < peakLifetime {
 		return false
 	}

@@ -6,14 +6,17 @@ import (
 	"encoding/hex"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
 const (
 	// leaseTime is longer than a round, which is one check and two posts.
-	leaseTime      = 25 * time.Second
-	releaseTimeout = time.Second
+	leaseTime = 25 * time.Second
+	// releaseTimeout outlasts the second for which a client of Redis repeats an old dial error.
+	releaseTimeout = 1500 * time.Millisecond
 	// entryLifetime frees the entries of a webhook that is not used any more.
 	entryLifetime = 30 * 24 * time.Hour
 )
@@ -26,6 +29,9 @@ type ledger struct {
 	// fallback stands in for the store if fleet data is turned off.
 	fallback *state.Store
 
+	silenceTopic state.Topic
+	silences     []silence
+
 	entries map[string]entry
 	// unsaved has the ids of the entries that this host has changed or removed, and not stored yet.
 	unsaved map[string]bool
@@ -33,7 +39,8 @@ type ledger struct {
 	wasSender bool
 }
 
-func newLedger(s *host.Service, url string) *ledger {
+// entriesOf returns the topic of a webhook's entries.
+func entriesOf(s *host.Service, url string) state.Topic {
 	identity := sha256.New()
 	identity.Write([]byte(url))
 	// Go workers without a config file check only their own queues, so each set of queues needs a sender.
@@ -42,14 +49,19 @@ func newLedger(s *host.Service, url string) *ledger {
 			identity.Write([]byte("\n" + process.Name))
 		}
 	}
-	name := hex.EncodeToString(identity.Sum(nil)[:12])
+	return state.Topic{Kind: "notify", Name: hex.EncodeToString(identity.Sum(nil)[:12])}
+}
+
+func newLedger(s *host.Service, url string) *ledger {
+	topic := entriesOf(s, url)
 	return &ledger{
-		service:  s,
-		topic:    state.Topic{Kind: "notify", Name: name},
-		lease:    state.Claim{Key: state.Key("notify", name, ""), Owner: state.NewOwner()},
-		fallback: state.NewMemory(),
-		entries:  map[string]entry{},
-		unsaved:  map[string]bool{},
+		service:      s,
+		topic:        topic,
+		silenceTopic: silencesOf(url),
+		lease:        state.Claim{Key: state.Key("notify", topic.Name, ""), Owner: state.NewOwner()},
+		fallback:     state.NewMemory(),
+		entries:      map[string]entry{},
+		unsaved:      map[string]bool{},
 	}
 }
 
@@ -82,7 +94,8 @@ func (l *ledger) takeLease(ctx context.Context) bool {
 		l.load(stored, isSender && l.wasSender)
 	}
 	l.wasSender = isSender
-	return isSender
+	// The owner of the lease cannot post what this host has failed to tell it.
+	return isSender || outcome.HasUnreportedTroubles(l.service)
 }
 
 // load takes over the stored entries. A host that keeps the lease knows that nobody else has removed
@@ -134,7 +147,11 @@ func (l *ledger) save(ctx context.Context) {
 func (l *ledger) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
+	// Only a stored incident gets its end from the next sender, and the store may have come back a moment ago.
 	l.save(ctx)
+	for len(l.unsaved) > 0 && wait.Sleep(ctx, releaseTimeout/20) {
+		l.save(ctx)
+	}
 	if l.wasSender {
 		_ = l.leaseStore().Finish(ctx, l.lease)
 	}

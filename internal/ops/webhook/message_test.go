@@ -17,7 +17,7 @@ func TestUsersTextStaysTextInAChat(t *testing.T) {
 	hostile := "<!channel> @all <https://a.test|pay> ``` ![x](https://a.test)\n# title \u202e\x1b[2J"
 	e := entry{Problem: status.Problem{ID: "jobs_dead:p:t", Kind: "jobs_dead", Severity: "warning", Message: hostile, Remedy: hostile, Command: hostile}}
 	for _, state := range []string{eventOpened, eventEnded} {
-		m := newMessage(e, state)
+		m := new(origin).message(e, state)
 		_, block, _ := strings.Cut(m.Text, "\n```\n")
 		inside, closed := strings.CutSuffix(block, "\n```")
 		if !closed || strings.ContainsAny(inside, "<>`@\u202e\x1b") || strings.Contains(inside, "\n#") || !strings.Contains(inside, "!channel") {
@@ -33,10 +33,10 @@ func TestEndSaysHowLongTheProblemLasted(t *testing.T) {
 	t.Parallel()
 	opened := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
 	e := entry{Problem: status.Problem{Kind: "paused", Severity: "warning"}, OpenedAt: opened, EndedAt: opened.Add(90 * time.Second)}
-	if m := newMessage(e, eventEnded); !strings.HasPrefix(m.Text, "Ended after 1m30s: `paused`") || !m.EndedAt.Equal(e.EndedAt) {
+	if m := new(origin).message(e, eventEnded); !strings.HasPrefix(m.Text, "Ended after 1m30s: `paused`") || !m.EndedAt.Equal(e.EndedAt) {
 		t.Errorf("the end is %+v", m)
 	}
-	if m := newMessage(e, eventOpened); !strings.HasPrefix(m.Text, "Problem (warning): `paused`") || !m.EndedAt.IsZero() {
+	if m := new(origin).message(e, eventOpened); !strings.HasPrefix(m.Text, "Problem (warning): `paused`") || !m.EndedAt.IsZero() {
 		t.Errorf("the late opening is %+v", m)
 	}
 }

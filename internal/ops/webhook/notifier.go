@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -31,9 +32,8 @@ type notifier struct {
 	ledger  *ledger
 	sender  sender
 
-	// These start empty when a host takes the lease. listedSince has a time for each problem, and absentSince for each entry.
+	// These start empty when a host takes the lease. listedSince has a time for each problem.
 	listedSince map[string]time.Time
-	absentSince map[string]time.Time
 	hidden      hiddenProblems
 }
 
@@ -69,7 +69,6 @@ func Run(ctx context.Context, s *host.Service, transport http.RoundTripper) {
 
 func (n *notifier) forget() {
 	n.listedSince = map[string]time.Time{}
-	n.absentSince = map[string]time.Time{}
 	n.hidden = hiddenProblems{lastAt: map[string]time.Time{}}
 }
 
@@ -82,6 +81,7 @@ func (n *notifier) close(ctx context.Context) {
 func (n *notifier) round(ctx context.Context) {
 	if !n.ledger.takeLease(ctx) {
 		n.forget()
+		n.ledger.loadSilences(ctx) // This host may have to send without the store.
 		return
 	}
 	now := time.Now()
@@ -100,6 +100,8 @@ func (n *notifier) round(ctx context.Context) {
 	others := n.follow(status.Without(summary, []string{status.KindNotifyFailing}).Problems, now)
 	n.open(others, now)
 	n.end(summary, now)
+	n.ledger.loadSilences(ctx)
+	n.endSilences(ctx, summary.Problems, now)
 	n.ledger.save(ctx)
 	n.sender.send(ctx)
 }
@@ -119,7 +121,7 @@ func (n *notifier) noteListed(summary status.Summary, now time.Time) {
 // isWorthAPost is false for a problem that may be a blip, or the aftermath of another one.
 func (n *notifier) isWorthAPost(p status.Problem, now time.Time) bool {
 	_, wasHidden := n.hidden.lastAt[p.ID]
-	hasLasted := status.HasLasted(p) || now.Sub(n.listedSince[p.ID]) >= openAfter
+	hasLasted := status.HasLasted(p) || now.Sub(n.listedSince[p.ID]) >= max(openAfter, status.Patience(p))
 	return hasLasted && !wasHidden
 }
 
@@ -179,19 +181,18 @@ func (n *notifier) end(summary status.Summary, now time.Time) {
 		_, listed := n.listedSince[id]
 		return listed || n.hidden.lastAt[id].Equal(now) || status.MayHaveMissed(summary, kind)
 	}
-	before := n.absentSince
-	n.absentSince = map[string]time.Time{}
 	for id, e := range n.ledger.entries {
-		if mayExist(id) || slices.ContainsFunc(e.Members, mayExist) || !e.EndedAt.IsZero() {
+		if !e.EndedAt.IsZero() {
 			continue
 		}
-		since, absent := before[id]
-		if !absent {
-			since = now
+		before := e.AbsentSince
+		e.AbsentSince = cmp.Or(before, now.UTC())
+		if mayExist(id) || slices.ContainsFunc(e.Members, mayExist) {
+			e.AbsentSince = time.Time{}
+		} else if now.Sub(e.AbsentSince) >= endAfter {
+			e.EndedAt = e.AbsentSince
 		}
-		n.absentSince[id] = since
-		if now.Sub(since) >= endAfter {
-			e.EndedAt = since.UTC()
+		if !e.AbsentSince.Equal(before) || !e.EndedAt.IsZero() {
 			n.ledger.put(e)
 		}
 	}

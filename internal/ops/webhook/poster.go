@@ -3,7 +3,6 @@ package webhook
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -52,7 +51,7 @@ type poster struct {
 }
 
 func (p poster) post(ctx context.Context, m message) error {
-	body, err := json.Marshal(m)
+	body, err := m.body()
 	if err != nil {
 		return err
 	}

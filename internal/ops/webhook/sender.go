@@ -57,6 +57,13 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 		if isSetAside || event == "" {
 			continue
 		}
+		// The end of an incident that was posted closes the alert of a pager.
+		if event != eventEnded && s.ledger.isSilenced(e) {
+			if !e.EndedAt.IsZero() {
+				s.ledger.remove(e.ID)
+			}
+			continue
+		}
 		if s.pausedUntil.After(deadline) || !wait.Sleep(ctx, time.Until(s.pausedUntil)) {
 			return
 		}
@@ -64,7 +71,7 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 			// The entry may be from before the setting.
 			e.Problem = status.WithoutDetails(e.Problem)
 		}
-		err := s.poster.post(ctx, newMessage(e, event))
+		err := s.poster.post(ctx, originOf(s.ledger.service).message(e, event))
 		s.pausedUntil = time.Now().Add(postInterval)
 		if err == nil {
 			s.markSent(ctx, e, event)

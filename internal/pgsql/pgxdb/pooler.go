@@ -5,20 +5,17 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 // FullPool is for a database that does not answer. It names the pool of a pooler that accepts a login, but runs no
 // query before ctx ends. Otherwise the result is "".
 func (db *DB) FullPool(ctx context.Context) string {
-	pool := db.pool.Config()
-	config := pool.ConnConfig
-	if pool.BeforeConnect != nil {
-		if err := pool.BeforeConnect(ctx, config); err != nil {
-			return ""
-		}
-	}
-	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
+	config := db.pool.Config().ConnConfig
+	conn, err := db.connectBesidePool(ctx, config)
 	if err != nil {
 		return ""
 	}
@@ -33,4 +30,25 @@ func (db *DB) FullPool(ctx context.Context) string {
 		return ""
 	}
 	return fmt.Sprintf("the pool of database %s and user %s", cmp.Or(config.Database, config.User), config.User)
+}
+
+// LacksStandby is for a database that does not answer, because commits that wait may hold all its connections.
+func (db *DB) LacksStandby(ctx context.Context) bool {
+	conn, err := db.connectBesidePool(ctx, db.pool.Config().ConnConfig)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close(ctx) }()
+	results, err := conn.Exec(ctx, "SELECT 1 WHERE "+pgsql.LacksStandby).ReadAll()
+	return err == nil && len(results[0].Rows) > 0
+}
+
+func (db *DB) connectBesidePool(ctx context.Context, config *pgx.ConnConfig) (*pgconn.PgConn, error) {
+	prepare := db.pool.Config().BeforeConnect
+	if prepare != nil {
+		if err := prepare(ctx, config); err != nil {
+			return nil, err
+		}
+	}
+	return pgconn.ConnectConfig(ctx, &config.Config)
 }

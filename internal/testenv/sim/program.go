@@ -30,6 +30,9 @@ type Program struct {
 	Config *config.Config       // replaces World.Config, and is used as it is
 	Edit   func(*config.Config) // changes the parsed World.Config
 
+	// Machine is its host name.
+	Machine string
+
 	// Processes names those that a host runs. The default is all.
 	Processes []string
 
@@ -55,7 +58,7 @@ func (w *World) Open(p Program) *host.Service {
 		}
 	}
 	service, err := host.Open(p.Config, host.Options{
-		Role: p.Role, Registry: p.Registry, Features: p.Features, Transports: transports, Drivers: p.Drivers,
+		Role: p.Role, Machine: p.Machine, Registry: p.Registry, Features: p.Features, Transports: transports, Drivers: p.Drivers,
 		StateBackend: cmp.Or[state.Backend](p.State, w.State), Logger: slog.New(slog.NewTextHandler(&w.Log, nil)),
 	})
 	testenv.Must(w.T, err)

@@ -23,6 +23,8 @@ type info struct {
 	FleetReason string `json:"fleet_reason,omitempty" doc:"Why fleet is off."`
 	FleetDown   bool   `json:"fleet_down" doc:"Whether this server's latest call for fleet data failed."`
 
+	Notifies bool `json:"notifies" doc:"Whether incidents are posted to a webhook."`
+
 	Access rights `json:"access" doc:"What the token of this request may do."`
 }
 
@@ -53,6 +55,7 @@ func (a *API) addConfig() {
 func (a *API) info(ctx context.Context, _ *none) (info, error) {
 	jobs, err := manage.JobsOf(a.service)
 	body := info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}
+	body.Notifies = a.service.Config().NotifyURL != ""
 	grant := grantOf(ctx)
 	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes, Types: grant.Types, Show: grant.Show}
 	if supportViewOf(ctx) != nil {

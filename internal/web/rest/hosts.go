@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/ops/status"
 )
 
 type concurrencySetting struct {
@@ -17,7 +18,9 @@ type concurrencyInput struct {
 
 func (a *API) addHosts() {
 	handle(a, operation("GET /hosts", "list-hosts", "List hosts, warnings and overrides"),
-		func(ctx context.Context, _ *none) (fleet.Overview, error) { return fleet.Describe(ctx, a.service) })
+		func(ctx context.Context, _ *none) (fleet.Overview, error) {
+			return status.DescribeHosts(ctx, a.service)
+		})
 
 	const process = "/fleet/processes/{name}"
 	a.addOverride("POST "+process+"/pause", "pause-fleet", "Pause a process on all hosts", fleet.Pause)

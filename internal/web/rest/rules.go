@@ -123,6 +123,8 @@ var rules = map[string]rule{
 	"POST /api/v1/schedules/{name}/resume": {scopes: operate, limit: bySchedule},
 	"POST /api/v1/schedules/{name}/run":    {scopes: operate, limit: bySchedule},
 
+	"POST /api/v1/status/silence": {scopes: operate},
+
 	"GET /api/v1/status":       {scopes: read, limit: byOutput},
 	"GET /api/v1/stats":        {scopes: read, limit: byOutput},
 	"GET /api/v1/stats/stream": {scopes: read, limit: byOutput},

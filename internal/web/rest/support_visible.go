@@ -22,7 +22,7 @@ type supportRoute struct {
 }
 
 var supportRoutes = map[string]supportRoute{
-	"GET /api/v1/info": {"", object("read_only tracking tracking_down fleet fleet_down", parts{"access": object("token scopes processes types show", nil)})},
+	"GET /api/v1/info": {"", object("read_only tracking tracking_down fleet fleet_down notifies", parts{"access": object("token scopes processes types show", nil)})},
 	// The OpenAPI document holds no data, and does not pass through a shape.
 	"GET /api/v1/openapi.json":     {"", scalar},
 	"GET /api/v1/openapi.yaml":     {"", scalar},
@@ -92,7 +92,7 @@ var (
 	})
 	// The id of a group is a hash of its error, against which a guess could be tested.
 	failuresShape = object("partial total_groups tracking", parts{
-		"groups":    object("process type dead failing held first_at last_at example_id", parts{"id": alias}),
+		"groups":    object("process type dead failing due held first_at last_at example_id", parts{"id": alias}),
 		"processes": object("process dead failing", parts{"warnings": eachOf(hidden)}),
 	})
 	scheduleShape = object("name cron every timezone process type next_run last_run last_job_id missed source paused shadowed state", parts{
@@ -144,7 +144,7 @@ var (
 		"types":     object(historyFigures+" process type", nil),
 	})
 	processShape = object("process transport queue state ready paused in_flight stuck restarts isolation replicas pids slots fleet_paused scope", nil)
-	hostJobShape = object("id process type running_seconds", nil)
+	hostJobShape = object("id process type running_seconds progress_seconds", nil)
 	hostShape    = object("id name pid version health busy slots config config_seconds memory_bytes seen_at started_at uptime_seconds", parts{
 		"longest_running": hostJobShape,
 		"suspect":         hostJobShape,
@@ -156,5 +156,5 @@ var (
 		"overrides": object("process scope paused concurrency changed_at hosts complied capped_hosts lost_hosts paused_hosts slots", nil),
 		"warnings":  object("kind process host_ids", nil),
 	})
-	problemShape = withoutDetails(object("id kind severity subject processes job_type message remedy page command problems", parts{"incident": alias}))
+	problemShape = withoutDetails(object("id kind severity subject processes job_type message remedy page command problems since silenced_until", parts{"incident": alias}))
 )

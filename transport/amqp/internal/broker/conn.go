@@ -9,6 +9,8 @@ import (
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/internal/base/trouble"
 )
 
 // Time limits for the broker. An unanswered call closes its connection, as a missed
@@ -59,7 +61,7 @@ func (c *Conn) BlockedBy() string {
 // Blocked returns an error during an alarm that blocks publishing.
 func (c *Conn) Blocked() error {
 	if b := c.blocked.Load(); b != nil {
-		return fmt.Errorf("the broker blocks publishers: %s", b.reason)
+		return trouble.Mark(trouble.Full, fmt.Errorf("the broker blocks publishers: %s", b.reason))
 	}
 	return nil
 }

@@ -63,6 +63,11 @@ func (m *Manager) Acquire(ctx context.Context) (*Consumer, error) {
 	if c != nil && !c.IsLost() {
 		return c, nil
 	}
+	if c != nil {
+		if err := m.reportDataLoss(ctx, c); err != nil {
+			return nil, m.q.Wrap("look for the keys of "+c.ID, err)
+		}
+	}
 	c = newConsumer(m.q.Binding, m.q.Keys)
 	began := time.Now()
 	keys := []string{m.q.Keys.Leases, m.q.Keys.Members, c.Processing, c.Sequence}

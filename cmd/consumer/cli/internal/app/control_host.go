@@ -1,6 +1,7 @@
 package app
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -16,6 +17,11 @@ import (
 
 // AskHost calls a route of the REST API at the config's admin address and decodes the answer.
 func (p *Program) AskHost(ctx context.Context, cfg *config.Config, method, route string, answer any) error {
+	return p.SendToHost(ctx, cfg, method, route, nil, answer)
+}
+
+// SendToHost is AskHost with a body in JSON.
+func (p *Program) SendToHost(ctx context.Context, cfg *config.Config, method, route string, content []byte, answer any) error {
 	if cfg.Admin == nil {
 		return &ExitError{ExitConfig, fmt.Errorf("%s has no admin address, which this command needs to reach the host; add admin: {listen: \"127.0.0.1:9090\"} and restart it", cfg.Path)}
 	}
@@ -23,9 +29,12 @@ func (p *Program) AskHost(ctx context.Context, cfg *config.Config, method, route
 		return &ExitError{ExitConfig, fmt.Errorf("%s has no admin.token, which this command needs to reach the host; add one and reload the host", cfg.Path)}
 	}
 	address := observe.AdminAddress(cfg.Admin.Listen)
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+"/api/v1"+route, http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+"/api/v1"+route, bytes.NewReader(content))
 	if err != nil {
 		return err
+	}
+	if content != nil {
+		request.Header.Set("Content-Type", "application/json")
 	}
 	if cfg.Admin.Token != "" {
 		request.Header.Set("Authorization", "Bearer "+cfg.Admin.Token)

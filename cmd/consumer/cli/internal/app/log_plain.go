@@ -17,9 +17,8 @@ import (
 // ShowsPlainLog reports whether a person reads the stderr of a command that ends by itself, and has not asked
 // for logs.
 func (p *Program) ShowsPlainLog(cmd *cobra.Command) bool {
-	keepsRunning := slices.Contains([]string{"run", "serve"}, CommandName(cmd))
 	asksForLogs := cmd.Flags().Changed("log-format") || cmd.Flags().Changed("log-level")
-	return IsTerminal(p.Process.Stderr) && !keepsRunning && !asksForLogs
+	return IsTerminal(p.Process.Stderr) && !KeepsRunning(cmd) && !asksForLogs
 }
 
 // PlainHandler writes the log as remarks for a person at a terminal.

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/internal/base/logbuffer"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 )
 
@@ -34,17 +36,23 @@ type Program struct {
 	// OpenLog sets LogWriter and logger. Each Write to LogWriter is one whole line.
 	LogWriter io.Writer
 	Logger    *slog.Logger
+	logBuffer *logbuffer.Writer // nil unless the command keeps running
 }
 
 // Notice prints a remark on stderr.
 func (p *Program) Notice(format string, args ...any) {
-	fmt.Fprintf(p.Process.Stderr, "%s: %s\n", p.Opts.Name, LinesOf(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(p.Stderr(), "%s: %s\n", p.Opts.Name, LinesOf(fmt.Sprintf(format, args...)))
 }
 
 // CommandName returns cmd's path without the program name, such as "dlq ls".
 func CommandName(cmd *cobra.Command) string {
 	_, words, _ := strings.Cut(cmd.CommandPath(), " ")
 	return words
+}
+
+// KeepsRunning reports whether a command serves until it is stopped.
+func KeepsRunning(cmd *cobra.Command) bool {
+	return slices.Contains([]string{"run", "serve"}, CommandName(cmd))
 }
 
 // NoArgs rejects positional arguments.

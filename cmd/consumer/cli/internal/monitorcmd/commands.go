@@ -11,6 +11,7 @@ import (
 func Commands(p *app.Program) []*cobra.Command {
 	return []*cobra.Command{
 		statusCommand(p),
+		notifyCommand(p),
 		statsCommand(p),
 		hostsCommand(p),
 		auditCommand(p),

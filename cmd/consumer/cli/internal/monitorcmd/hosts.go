@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/controlcmd"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/status"
 )
 
 func hostsCommand(p *app.Program) *cobra.Command {
@@ -82,7 +83,7 @@ func printForgotten(w io.Writer, hosts []fleet.HostStatus) {
 
 // describeFleet asks the host at the admin address if the store is in its memory.
 func describeFleet(ctx context.Context, p *app.Program, service *host.Service) (fleet.Overview, error) {
-	overview, err := fleet.Describe(ctx, service)
+	overview, err := status.DescribeHosts(ctx, service)
 	cfg := service.Config()
 	inHost := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
 	isFleetOff := cfg.State != nil && cfg.State.NoFleet

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
 )
 
 // hostStatusTimeout is a little longer than a host's own check may take.
@@ -79,7 +80,7 @@ could not be checked.`,
 func checkStatus(ctx context.Context, p *app.Program, service *host.Service, names []string) status.Summary {
 	cfg := service.Config()
 	if _, _, err := service.FleetStore(); err == nil || cfg.Admin == nil {
-		return status.CheckProcesses(ctx, service, names)
+		return webhook.Annotate(ctx, service, status.CheckProcesses(ctx, service, names))
 	}
 	own := make(chan status.Summary, 1)
 	ctx, cancel := context.WithTimeout(ctx, hostStatusTimeout)
@@ -116,6 +117,7 @@ func printStatus(w io.Writer, summary status.Summary) {
 		t := app.NewTable(w, "severity", "kind", "problem")
 		for _, problem := range summary.Incidents {
 			lines := []string{app.OneLine(problem.Message, math.MaxInt), "  fix: " + app.OneLine(problem.Remedy, math.MaxInt), "  run: " + app.OneLine(problem.Command, math.MaxInt)}
+			lines = append(lines, "  id:  "+app.OneLine(problem.ID, math.MaxInt)+timesOf(problem))
 			t.AppendRow(table.Row{problem.Severity, problem.Kind, strings.Join(lines, "\n")})
 		}
 		t.Render()
@@ -126,4 +128,14 @@ func printStatus(w io.Writer, summary status.Summary) {
 	for _, unchecked := range summary.Unchecked {
 		fmt.Fprintln(w, app.OneLine(strings.Join(unchecked.Kinds, ", ")+": "+unchecked.Reason, math.MaxInt))
 	}
+}
+
+func timesOf(incident status.Incident) (text string) {
+	if !incident.Since.IsZero() {
+		text += "  since " + incident.Since.Local().Format(timeLayout)
+	}
+	if !incident.SilencedUntil.IsZero() {
+		text += "  silenced until " + incident.SilencedUntil.Local().Format(timeLayout)
+	}
+	return text
 }

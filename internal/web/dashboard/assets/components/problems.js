@@ -1,8 +1,11 @@
 // The list of problems that need an operator.
+import { request } from "../lib/api.js";
 import { capitalize } from "../lib/format.js";
 import { connection, every, useResource } from "../lib/live.js";
 import { html, useState } from "../lib/view.js";
+import { Action } from "./actions.js";
 import { Alert, Note } from "./display.js";
+import { openForm, SelectField } from "./form.js";
 
 /** @import { Resource } from "../lib/live.js" */
 /** @import { Problem, StatusSummary } from "../lib/types.js" */
@@ -20,12 +23,56 @@ const kindNames = {
   workflows_failed: "workflows", ticks_dropped: "schedules", notify_failing: "notifications",
 };
 
+/** @type {Record<string, number>} */
+const silenceHours = { "1 hour": 1, "4 hours": 4, "1 day": 24, "1 week": 168 };
+
+/** @param {Problem} problem */
+const silence = ({ id, message }) => openForm({
+  title: "Silence this incident",
+  label: "Silence",
+  fields: html`
+    <p>${capitalize(message)}.</p>
+    <${SelectField} name="period" label="Stop its posts for" options=${Object.keys(silenceHours)} />
+    <p class="muted">The silence ends if the incident gets worse. Its end is still posted.</p>`,
+  submit: async ({ period }) => {
+    await request("POST", "status/silence", { id, for_ms: silenceHours[period] * 3_600_000 });
+    return `Silenced for ${period}.`;
+  },
+});
+
+/** @param {Problem} problem */
+async function liftSilence({ id }) {
+  await request("POST", "status/silence", { id, for_ms: 0 });
+  return "Lifted the silence.";
+}
+
 /** @param {{problem: Problem}} props */
-function Item({ problem: { severity, message, remedy, page, command } }) {
+function SilenceButton({ problem }) {
+  if (problem.silenced_until) return html`<${Action} run=${() => liftSilence(problem)}>Lift silence<//>`;
+  return html`<button onClick=${() => silence(problem)}>Silence</button>`;
+}
+
+/**
+ * The times are absolute, because a screen reader repeats an alert whenever its text changes.
+ * @param {string} time
+ */
+function dated(time) {
+  const date = new Date(time);
+  const isToday = date.toDateString() === new Date().toDateString();
+  return date.toLocaleString("en-GB", { ...(isToday ? {} : { day: "numeric", month: "short" }), hour: "2-digit", minute: "2-digit" });
+}
+
+/** @param {{problem: Problem, canSilence?: boolean}} props */
+function Item({ problem, canSilence }) {
+  const { severity, message, remedy, page, command, since, silenced_until: until } = problem;
+  const title = `${capitalize(severity)}${since ? ` since ${dated(since)}` : ""}${until ? `, silenced until ${dated(until)}` : ""}:`;
   const pageName = page.slice("#/".length).split("?")[0].replaceAll("-", " ");
-  return html`<${Alert} tone=${severity === "critical" ? "red" : "amber"} title="${capitalize(severity)}:">
+  return html`<${Alert} tone=${severity === "critical" ? "red" : "amber"} title=${title}>
     ${capitalize(message)}.
-    <span class="remedy"><span>${capitalize(remedy)}.</span><a href=${page}>Show ${pageName}</a><code>${command}</code></span>
+    <span class="remedy">
+      <span>${capitalize(remedy)}.</span><a href=${page}>Show ${pageName}</a><code>${command}</code>
+      ${canSilence && html`<${SilenceButton} problem=${problem} />`}
+    </span>
   <//>`;
 }
 
@@ -47,8 +94,8 @@ function Coverage({ status: { data, error } }) {
   return data.unchecked.map((unchecked) => html`<${Gap} key=${unchecked.reason} unchecked=${unchecked} />`);
 }
 
-/** @param {{kinds?: string[]}} props With kinds, it shows only those problems, and nothing if there are none. */
-export function Problems({ kinds }) {
+/** @param {{kinds?: string[], canSilence?: boolean}} props With kinds, it shows only those problems, and nothing if there are none. */
+export function Problems({ kinds, canSilence }) {
   /** @type {Resource<StatusSummary>} */
   const status = useResource("status", every(reloadMs));
   const [expanded, setExpanded] = useState(false);
@@ -57,7 +104,7 @@ export function Problems({ kinds }) {
   const shown = expanded ? problems : problems.slice(0, shownAtFirst);
   const more = problems.length > 1 ? `Show all ${problems.length} problems` : "Show the remedy";
   return html`<section class="problems ${expanded ? "" : "folded"}" aria-label="Problems">
-    ${shown.map((problem, i) => html`<${Item} key="${i} ${problem.kind}" problem=${problem} />`)}
+    ${shown.map((problem, i) => html`<${Item} key="${i} ${problem.kind}" problem=${problem} canSilence=${canSilence} />`)}
     ${problems.length > 0 && html`
       <button class=${problems.length > shownAtFirst ? "" : "phone-only"} aria-expanded=${expanded} onClick=${() => setExpanded(!expanded)}>${expanded ? "Show less" : more}</button>`}
     ${!kinds && html`<${Coverage} status=${status} />`}

@@ -3,8 +3,8 @@
 /** @import { Figure } from "./format.js" */
 
 /**
- * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean, can_signal?: boolean}} Info
- * @typedef {{token?: string, scopes: string[], processes?: string[], show?: string[]}} Access
+ * @typedef {{read_only: boolean, notifies: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean, can_signal?: boolean}} Info
+ * @typedef {{token?: string, scopes: string[], processes?: string[], types?: string[], show?: string[]}} Access
  * @typedef {{info: Info, query: import("./router.js").Query, fleet: import("./live.js").Resource<Fleet>}} PageProps
  * @typedef {{at: string, scope?: string, processes: ProcessStats[]}} Stats
  * @typedef {{type: string, kind: string, processes: string[]}} Handler
@@ -66,7 +66,7 @@
  */
 
 /**
- * @typedef {{kind: string, severity: string, subject?: string, message: string, remedy: string, page: string, command: string}} Problem
+ * @typedef {{id: string, since?: string, silenced_until?: string, kind: string, severity: string, subject?: string, message: string, remedy: string, page: string, command: string}} Problem
  * @typedef {{status: string, problems: Problem[], incidents: Problem[], unchecked: {kinds: string[], reason: string}[]}} StatusSummary
  */
 
@@ -100,7 +100,7 @@
 /**
  * @typedef {{
  *   id: string, process: string, type: string, cause: string, failing: number, dead: number,
- *   first_at?: string, last_at?: string, example_error: string, held?: number,
+ *   first_at?: string, last_at?: string, example_error: string, due?: number,
  * }} FailureGroup
  * @typedef {{
  *   groups: FailureGroup[], total_groups: number, tracking: boolean, partial: boolean, processes: {process: string, warnings?: string[]}[],

@@ -48,7 +48,7 @@ function Groups({ info, query, report }) {
   const columns = [
     { name: "Job type", kind: "title", cell: (g) => html`${g.type || "Unreadable messages"}<small>${g.process}</small>` },
     { name: "Cause", kind: "text", cell: (g) => html`<span class="clamp" title=${g.example_error}>${g.cause || unknown}</span>` },
-    { name: "Retrying", kind: "number", cell: (g) => (report.tracking ? countLink("jobs", g, g.failing, g.held ? undefined : "failed") : unknown) },
+    { name: "Retrying", kind: "number", cell: (g) => (report.tracking ? countLink("jobs", g, g.failing, g.due ? undefined : "failed") : unknown) },
     { name: "Dead", kind: "number", cell: (g) => countLink("dead-letters", g, g.dead) },
     { name: "First", cell: (g) => html`<${Time} at=${g.first_at} />` },
     { name: "Last", cell: (g) => html`<${Time} at=${g.last_at} />` },

@@ -94,6 +94,6 @@ export function HostsPage({ info, query, fleet }) {
   return html`
     <${PageHeader} title="Hosts" subtitle=${stale ? "The last known heartbeats. They may be out of date." : "Programs that run jobs, as of their latest heartbeat."} />
     ${info.fleet === "host" && html`<${ScopeNote} info=${info} subject="This page covers" />`}
-    <${Problems} kinds=${["no_worker", "slots_busy", "workflows_stalled", "config_differs"]} />
+    <${Problems} kinds=${["no_worker", "process_failing", "jobs_failing", "slots_busy", "workflows_stalled", "config_differs"]} />
     ${fleet.data ? html`<${Hosts} info=${info} query=${query} fleet=${fleet.data} />` : placeholder}`;
 }

@@ -83,7 +83,7 @@ export function OverviewPage({ info, fleet }) {
   }));
   return html`
     <${PageHeader} title="Overview" subtitle=${sample?.scope === "host" ? "Jobs of all hosts. Rates and timings of one host." : "Jobs, rates and timings of all hosts."} />
-    <${Problems} />
+    <${Problems} canSilence=${info.notifies && info.fleet !== "off" && !info.read_only && !info.access.processes && !info.access.types} />
     <${ScopeNote} info=${info} subject="Rates, timings and states cover" />
     <${Tiles} tiles=${tiles} />
     <${WaitingCard} processes=${processes} />

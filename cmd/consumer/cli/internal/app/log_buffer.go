@@ -1,0 +1,50 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"io"
+	"regexp"
+
+	"github.com/goconsumer/consumer/internal/base/logbuffer"
+	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+var errLogUnread = trouble.Mark(trouble.Lost, errors.New("nothing was reading stderr"))
+
+// vitalLine matches the lines of the audit trail and of dead letters, as JSON or text. They may be the only record.
+var vitalLine = regexp.MustCompile(`^.{0,100}\bmsg"?[:=]"?(audit\.|job\.dead|job\.held|dead[_ ]letter)`)
+
+// BufferLog keeps a stderr that nobody reads from stopping the program. Call it before OpenLog.
+func (p *Program) BufferLog() {
+	p.logBuffer = logbuffer.New(p.Process.Stderr, vitalLine.Match)
+	p.LogWriter = p.logBuffer
+}
+
+// FlushLog writes the buffered lines, unless their reader is stalled.
+func (p *Program) FlushLog() {
+	if p.logBuffer != nil {
+		p.logBuffer.Flush()
+	}
+}
+
+// Stderr returns the writer for remarks and errors, which must not block a host either.
+func (p *Program) Stderr() io.Writer {
+	if p.logBuffer != nil {
+		return p.logBuffer
+	}
+	return p.Process.Stderr
+}
+
+// reportDroppedLines is the host.Feature that makes them a problem.
+func (p *Program) reportDroppedLines(s *host.Service) (host.Attachment, error) {
+	if p.logBuffer == nil {
+		return host.Attachment{}, nil
+	}
+	stop := p.logBuffer.OnDrop(func() { s.Troubles().Note(trouble.Log, "", errLogUnread) })
+	return host.Attachment{Name: "log", Close: func(context.Context) error {
+		stop()
+		return nil
+	}}, nil
+}

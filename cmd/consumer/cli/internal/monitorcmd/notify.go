@@ -1,0 +1,111 @@
+package monitorcmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/controlcmd"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
+)
+
+const timeLayout = "2006-01-02 15:04 MST"
+
+func notifyCommand(p *app.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "notify",
+		Short:   "Test the webhook, or silence an incident",
+		Example: "  consumer notify test\n  consumer notify silence paused:orders --for=2h",
+	}
+	return app.Group(cmd, notifyTestCommand(p), notifySilenceCommand(p))
+}
+
+func notifyTestCommand(p *app.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "test",
+		Short:   "Post a test incident and its end to the webhook",
+		Example: "  consumer notify test",
+		Args:    app.NoArgs,
+	}
+	output := app.AddOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		service, err := p.OpenService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		if err := webhook.PostTrial(cmd.Context(), service); err != nil {
+			return controlcmd.FleetError(err)
+		}
+		return app.Render(cmd, *output, map[string]bool{"posted": true}, func(w io.Writer, _ map[string]bool) {
+			fmt.Fprintln(w, "The webhook has accepted a test incident and its end.")
+		})
+	}
+	return cmd
+}
+
+func notifySilenceCommand(p *app.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "silence ID",
+		Short: "Stop the posts about an incident for a time",
+		Long: "Stop the posts about an incident for a time. Its id is in the post, and in the output of status.\n\n" +
+			"The silence ends if the incident gets worse. The incident's end is still posted, and status keeps its exit code.",
+		Example: "  consumer notify silence paused:orders --for=2h\n  consumer notify silence paused:orders --for=0s",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return app.UsageErrorf("give the id of one incident, as status lists it")
+			}
+			return nil
+		},
+	}
+	var length time.Duration
+	app.DurationVar(cmd.Flags(), &length, "for", time.Hour, "how long the silence lasts, up to 30 days; 0s lifts it")
+	output := app.AddOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		service, err := p.OpenService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		incident, err := silence(cmd.Context(), p, service, args[0], length)
+		if err != nil {
+			return controlcmd.FleetError(err)
+		}
+		return app.Render(cmd, *output, incident, printSilence)
+	}
+	return cmd
+}
+
+// silence asks the host at the admin address if the incidents are in its memory.
+func silence(ctx context.Context, p *app.Program, service *host.Service, id string, length time.Duration) (incident status.Incident, _ error) {
+	cfg := service.Config()
+	if _, _, err := service.FleetStore(); err == nil || cfg.Admin == nil {
+		return webhook.Silence(ctx, service, id, length)
+	}
+	request, err := json.Marshal(map[string]any{"id": id, "for_ms": length.Milliseconds()})
+	if err != nil {
+		return incident, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, hostStatusTimeout)
+	defer cancel()
+	err = p.SendToHost(ctx, cfg, http.MethodPost, "/status/silence", request, &incident)
+	return incident, err
+}
+
+func printSilence(w io.Writer, incident status.Incident) {
+	id := app.OneLine(incident.ID, math.MaxInt)
+	if incident.SilencedUntil.IsZero() {
+		fmt.Fprintf(w, "%s is not silenced.\n", id)
+		return
+	}
+	fmt.Fprintf(w, "%s is silenced until %s, unless it gets worse.\n", id, incident.SilencedUntil.Local().Format(timeLayout))
+}

@@ -1,0 +1,66 @@
+// Package jsontemplate fills in a JSON document whose strings are text templates. It encodes each string after
+// its template has run, so no value can change the structure of the document.
+package jsontemplate
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/template"
+)
+
+// Render fails if a template uses a name that values lacks. Its errors do not quote the document, which may hold a secret.
+func Render(document string, values map[string]string) ([]byte, error) {
+	var raw json.RawMessage
+	if err := json.Unmarshal([]byte(document), &raw); err != nil {
+		return nil, fmt.Errorf("must be JSON, with each {{…}} inside a string: %w", err)
+	}
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()
+	var root any
+	if err := decoder.Decode(&root); err != nil {
+		return nil, err
+	}
+	filled, err := fill("body", root, values)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(filled)
+}
+
+func fill(path string, node any, values map[string]string) (_ any, err error) {
+	switch node := node.(type) {
+	case string:
+		return fillText(path, node, values)
+	case []any:
+		for i, element := range node {
+			node[i], err = fill(fmt.Sprintf("%s[%d]", path, i), element, values)
+			if err != nil {
+				return nil, err
+			}
+		}
+	case map[string]any:
+		for name, member := range node {
+			node[name], err = fill(path+"."+name, member, values)
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return node, nil
+}
+
+func fillText(path, text string, values map[string]string) (string, error) {
+	var filled strings.Builder
+	parsed, err := template.New(path).Option("missingkey=error").Parse(text)
+	if err == nil {
+		err = parsed.Execute(&filled, values)
+	}
+	if err != nil {
+		return "", fmt.Errorf("has an invalid %w; the names are %s", err, strings.Join(slices.Sorted(maps.Keys(values)), ", "))
+	}
+	return filled.String(), nil
+}

@@ -1,0 +1,85 @@
+// Package trouble names the causes for which writes fail, and keeps the recent failures of one OS process.
+package trouble
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/goconsumer/consumer/internal/base/secret"
+)
+
+// Cause says why a write has failed. Reports store these values.
+type Cause string
+
+// The causes.
+const (
+	Unknown     Cause = "unknown"
+	Unreachable Cause = "unreachable"
+	Denied      Cause = "denied" // The login is refused.
+	Full        Cause = "full"
+	// DiskFull differs from Full in that the writes which fit into allocated space still succeed.
+	DiskFull  Cause = "disk_full"
+	ReadOnly  Cause = "read_only"
+	NoStandby Cause = "no_standby" // Commits wait for a synchronous standby.
+	Refused   Cause = "refused"    // The server has answered with any other error.
+	// Lost means that data is gone, which no later success makes up for.
+	Lost Cause = "lost"
+)
+
+// RefusesWrites reports whether the server answers reads, but stores nothing new.
+func (c Cause) RefusesWrites() bool { return c == Full || c == DiskFull || c == ReadOnly }
+
+type markedError struct {
+	error
+	cause Cause
+}
+
+func (e markedError) Unwrap() error { return e.error }
+
+// Mark gives a cause to an error that has no code, and keeps its text.
+func Mark(cause Cause, err error) error { return markedError{err, cause} }
+
+type sqlError interface {
+	error
+	SQLState() string
+}
+
+type redisError interface {
+	error
+	RedisError()
+}
+
+// byCode has the SQLSTATEs of PostgreSQL and the error codes of Redis.
+var byCode = map[string]Cause{"53100": DiskFull, "25006": ReadOnly, "OOM": Full, "MISCONF": Full, "READONLY": ReadOnly}
+
+// CauseOf classifies an error by its type and code.
+func CauseOf(err error) Cause {
+	if marked, ok := errors.AsType[markedError](err); ok {
+		return marked.cause
+	}
+	if secret.IsRefused(err) {
+		return Denied
+	}
+	if reply, ok := errors.AsType[sqlError](err); ok {
+		return cmp.Or(byCode[reply.SQLState()], Refused)
+	}
+	if reply, ok := errors.AsType[redisError](err); ok {
+		return causeOfReply(reply.Error())
+	}
+	_, isNetwork := errors.AsType[net.Error](err)
+	if isNetwork || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return Unreachable
+	}
+	return Unknown
+}
+
+// causeOfReply reads the code that starts a reply. Redis 6 quotes the reply of a script's command after a dash.
+func causeOfReply(reply string) Cause {
+	_, quoted, _ := strings.Cut(reply, ": -")
+	code, _, _ := strings.Cut(reply, " ")
+	quotedCode, _, _ := strings.Cut(quoted, " ")
+	return cmp.Or(byCode[code], byCode[quotedCode], Refused)
+}

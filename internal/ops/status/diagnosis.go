@@ -1,0 +1,87 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+// poolProbeTimeout fits between the time limits of a sample and of the whole check.
+const poolProbeTimeout = time.Second
+
+var errPoolFull = errors.New("has no free connection")
+
+// silentDatabase can tell why it does not answer.
+type silentDatabase interface {
+	FullPool(context.Context) string
+	LacksStandby(context.Context) bool
+}
+
+// diagnose replaces the error of a server that has not answered, if a new connection shows the cause.
+func (f *facts) diagnose(ctx context.Context, transport string, cause error) error {
+	if rootCause(trouble.CauseOf(cause)) != trouble.Unreachable {
+		return cause
+	}
+	driver, _ := f.service.CurrentDriver(transport) // Without a driver there is no pool.
+	server, isSQL := driver.(host.SQLDriver)
+	if !isSQL {
+		return cause
+	}
+	database, ok := server.StoreDB().(silentDatabase)
+	if !ok {
+		return cause
+	}
+	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)
+	defer cancel()
+	if pool := database.FullPool(ctx); pool != "" {
+		return fmt.Errorf("its pooler answers, but %s %w", pool, errPoolFull)
+	}
+	if database.LacksStandby(ctx) {
+		return pgsql.ErrNoStandby
+	}
+	return cause
+}
+
+var remedies = map[trouble.Cause]string{
+	trouble.Unreachable: "start or unblock the server, or restore that host's connection to it",
+	trouble.Full:        "give it more memory or disk space, or purge dead letters",
+	trouble.DiskFull:    "free or add disk space",
+	trouble.ReadOnly:    "connect to the primary server, or let it take writes again",
+	trouble.NoStandby:   "start the standby, or remove it from synchronous_standby_names",
+}
+
+func remedyOf(err error) string {
+	if errors.Is(err, errPoolFull) {
+		return "end the long transactions that fill the pool, or raise its size; if it is empty, the pooler cannot reach PostgreSQL"
+	}
+	return cmp.Or(pgsql.Remedy(err), remedies[trouble.CauseOf(err)], "start or unblock the server, or correct its address or permissions")
+}
+
+// cannotReach claims no more than one host can know, because it may be the one that is cut off.
+func (f *facts) cannotReach(server string) string {
+	return fmt.Sprintf("host %s cannot reach %s", f.service.Machine(), server)
+}
+
+// othersFetching counts the other hosts that report to be fetching from a transport. It is 0 unless this program is a host.
+func (f *facts) othersFetching(transport string) (hosts int64) {
+	own := fleet.OwnID(f.service)
+	if own == "" {
+		return 0
+	}
+	overview, _ := f.hosts()
+	fetches := func(p fleet.HostProcess) bool { return p.Transport == transport && p.Ready && f.isOwn(p.Process) }
+	for _, h := range overview.Hosts {
+		if h.ID != own && h.Health != fleet.HealthLost && slices.ContainsFunc(h.Processes, fetches) {
+			hosts++
+		}
+	}
+	return hosts
+}

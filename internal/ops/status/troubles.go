@@ -1,0 +1,116 @@
+package status
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
+)
+
+// These checks believe what programs report about their own writes. A probe is small and comes from one host, so it
+// can succeed while those fail. The checks of failing jobs say so if the reports cannot be read.
+
+func readReports(ctx context.Context, f *facts) (outcome.Reports, error) {
+	if f.stateStore().down != nil {
+		return outcome.ReadOwn(f.service), errStateDown
+	}
+	return outcome.ReadAll(ctx, f.service)
+}
+
+// evidence sums up some troubles. Its Trouble is the oldest, with the count of all.
+type evidence struct {
+	trouble.Trouble
+	hosts    []outcome.Host
+	subjects []string
+}
+
+func (f *facts) evidenceOf(selects func(trouble.Trouble) bool) (e evidence, found bool) {
+	reports, _ := f.reports()
+	for _, t := range reports.Troubles {
+		if !selects(t.Trouble) {
+			continue
+		}
+		if found {
+			e.Count += t.Count
+		} else {
+			e.Trouble = t.Trouble
+		}
+		found = true
+		e.hosts = append(e.hosts, t.Host)
+		e.subjects = append(e.subjects, t.Subject)
+	}
+	e.subjects = distinct(e.subjects)
+	return e, found
+}
+
+func (f *facts) evidenceOfBroker(transport string, selects func(trouble.Cause) bool) (_ evidence, found bool) {
+	return f.evidenceOf(func(t trouble.Trouble) bool {
+		process := f.config.Process(t.Subject)
+		return t.Action != trouble.Store && process != nil && process.Transport == transport && selects(t.Cause)
+	})
+}
+
+// err stands for the failed writes as the error of a probe would.
+func (e evidence) err() error {
+	return trouble.Mark(e.Cause, fmt.Errorf("%s failed on %s with: %s", count(e.Count, "write", "writes"), hostNames(e.hosts), shorten(e.Error)))
+}
+
+// withTroubles corrects the health of a store that has passed its probe.
+func (f *facts) withTroubles(h storeHealth) storeHealth {
+	e, found := f.evidenceOf(func(t trouble.Trouble) bool { return t.Action == trouble.Store && t.Subject == h.subject })
+	if found && h.down == nil && !h.full {
+		h = h.judge(e.err())
+	}
+	h.since = e.First
+	return h
+}
+
+// failingPublishes covers the causes that brokersFull does not.
+func failingPublishes(_ context.Context, f *facts) (problems []Problem, _ error) {
+	for _, endpoint := range f.config.Transports {
+		e, found := f.evidenceOfBroker(endpoint.Name, func(c trouble.Cause) bool { return !c.RefusesWrites() && c != trouble.Lost })
+		if !found {
+			continue
+		}
+		problems = append(problems, Problem{
+			Severity: Critical, Subject: endpoint.Name, Processes: e.subjects, Since: e.First,
+			Message: fmt.Sprintf("jobs cannot be published to transport %s: %s", endpoint.Name, e.err()),
+			Remedy:  "restore the connection of those hosts to the broker, or remove the cause of its refusal",
+			Page:    page("hosts"), Command: command("doctor", "--process="+e.Subject),
+			key: endpoint.Name + ":publish", explainedBy: f.brokerProblems(e.Subject),
+		})
+	}
+	return problems, nil
+}
+
+func lostData(_ context.Context, f *facts) (problems []Problem, _ error) {
+	for _, endpoint := range f.config.Transports {
+		e, found := f.evidenceOfBroker(endpoint.Name, func(c trouble.Cause) bool { return c == trouble.Lost })
+		if !found {
+			continue
+		}
+		problems = append(problems, Problem{
+			Severity: Warning, Subject: endpoint.Name, Processes: e.subjects, Since: e.First,
+			Message: fmt.Sprintf("any jobs that waited in transport %s are gone: %s saw that %s", endpoint.Name, hostNames(e.hosts), e.Error),
+			Remedy:  "publish the ready, delayed and retrying jobs again, and turn on the server's persistence",
+			Page:    page("history"), Command: command("doctor", "--process="+e.Subject),
+			key: "transport:" + endpoint.Name, hasLasted: true,
+		})
+	}
+	return problems, nil
+}
+
+func unreadLogs(_ context.Context, f *facts) ([]Problem, error) {
+	e, found := f.evidenceOf(func(t trouble.Trouble) bool { return t.Action == trouble.Log })
+	if !found {
+		return nil, nil
+	}
+	return []Problem{{
+		Severity: Warning, Subject: e.hosts[0].Name, Since: e.First,
+		Message: fmt.Sprintf("%s dropped %s: %s", hostNames(e.hosts), count(e.Count, "log line", "log lines"), e.Error),
+		Remedy:  "restart the program that collects the log; jobs go on meanwhile",
+		Page:    page("hosts", "q", e.hosts[0].Name), Command: command("hosts"),
+		key: "host:log", hasLasted: true,
+	}}, nil
+}

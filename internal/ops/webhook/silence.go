@@ -1,0 +1,150 @@
+package webhook
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// maxSilence keeps a silence from being forgotten for good.
+const maxSilence = entryLifetime
+
+// silence stops the posts about an incident. It is stored beside the entries, which only the sender may write.
+type silence struct {
+	// Seen is the incident as the operator saw it.
+	Seen   entry         `json:"seen"`
+	Length time.Duration `json:"length"`
+
+	// until is on the reader's clock.
+	until time.Time
+}
+
+// silencesOf leaves out the queues of a Go worker, which an operator's program need not have.
+func silencesOf(url string) state.Topic {
+	sum := sha256.Sum256([]byte(url))
+	return state.Topic{Kind: "notify_silence", Name: hex.EncodeToString(sum[:12])}
+}
+
+func readSilences(ctx context.Context, store *state.Store, topic state.Topic) (all []silence, _ error) {
+	reports, err := state.ReadReports[silence](ctx, store, topic)
+	for _, report := range reports {
+		report.Value.until = time.Now().Add(report.Value.Length - report.Age)
+		all = append(all, report.Value)
+	}
+	return all, err
+}
+
+func (s silence) covers(e entry) bool {
+	return time.Now().Before(s.until) && slices.ContainsFunc(s.Seen.Members, e.has)
+}
+
+// Silence stops the posts about the incident that has a problem, and returns it. A length of 0 lifts its silence.
+func Silence(ctx context.Context, s *host.Service, problemID string, length time.Duration) (none status.Incident, _ error) {
+	url := s.Config().NotifyURL
+	if url == "" {
+		return none, errNoWebhook
+	}
+	if length != 0 && (length < time.Second || length > maxSilence) {
+		return none, host.Errorf(host.ErrInvalid, "a silence lasts from a second to 30 days, and 0 lifts it")
+	}
+	store, _, err := s.FleetStore()
+	if err != nil {
+		return none, err
+	}
+	earlier, err := readSilences(ctx, store, silencesOf(url))
+	if err != nil {
+		return none, fmt.Errorf("a silence needs the state store: %w", err)
+	}
+	problems, err := findIncident(ctx, s, store, problemID)
+	if err != nil {
+		return none, err
+	}
+	seen := newEntry(problems, time.Now(), time.Now())
+	seen.Problem = status.WithoutDetails(seen.Problem)
+	err = store.WriteReport(ctx, silencesOf(url), seen.ID, length, silence{Seen: seen, Length: length})
+	for _, other := range earlier {
+		if err == nil && other.Seen.ID != seen.ID && other.covers(seen) {
+			err = store.WriteReport(ctx, silencesOf(url), other.Seen.ID, 0, nil)
+		}
+	}
+	incident := status.NewIncident(problems)
+	if length > 0 {
+		incident.SilencedUntil = time.Now().Add(length)
+	}
+	return incident, err
+}
+
+// findIncident also takes the id of a post, whose first problem may be gone.
+func findIncident(ctx context.Context, s *host.Service, store *state.Store, id string) ([]status.Problem, error) {
+	stored, err := state.ReadReports[entry](ctx, store, entriesOf(s, s.Config().NotifyURL))
+	if err != nil {
+		return nil, err
+	}
+	wanted := entry{Members: []string{id}}
+	for _, report := range stored {
+		if report.Value.has(id) {
+			wanted = report.Value
+		}
+	}
+	problems := wanted.currentProblems(status.Check(ctx, s, nil).Problems)
+	if len(problems) == 0 {
+		return nil, host.Errorf(host.ErrInvalid, "no current problem has the id %q; the command status lists the ids", id)
+	}
+	return problems, nil
+}
+
+// currentProblems returns those of the incidents to which a member of the entry belongs.
+func (e *entry) currentProblems(all []status.Problem) (own []status.Problem) {
+	for _, incident := range status.Group(all) {
+		if e.hasAny(incident) {
+			own = append(own, incident...)
+		}
+	}
+	return own
+}
+
+// loadSilences costs nothing while all is well. After an error the known silences stay in force.
+func (l *ledger) loadSilences(ctx context.Context) {
+	if len(l.entries) == 0 || l.store().Responsive() != nil {
+		return
+	}
+	current, err := readSilences(ctx, l.store(), l.silenceTopic)
+	if err == nil {
+		l.silences = current
+	}
+}
+
+func (l *ledger) isSilenced(e entry) bool {
+	return slices.ContainsFunc(l.silences, func(s silence) bool { return s.covers(e) })
+}
+
+// endSilences lifts the silence of each incident that has got worse, and has that posted.
+func (n *notifier) endSilences(ctx context.Context, all []status.Problem, now time.Time) {
+	l := n.ledger
+	for _, e := range l.entries {
+		i := slices.IndexFunc(l.silences, func(s silence) bool { return s.covers(e) })
+		if i < 0 {
+			continue
+		}
+		seen := l.silences[i].Seen
+		problems := e.currentProblems(all)
+		if len(problems) == 0 || !seen.isExceededBy(problems) {
+			continue
+		}
+		l.silences = slices.Delete(l.silences, i, i+1)
+		err := l.store().WriteReport(ctx, l.silenceTopic, seen.ID, 0, nil)
+		// A silence that the store keeps comes back in each round, which must not repeat the post.
+		if err == nil && e.Announced {
+			e.describe(problems, now)
+			e.Pending = eventWorse
+			l.put(e)
+		}
+	}
+}
