@@ -295,3 +295,18 @@ func TestAJobThatVanishesFromABusyQueueIsLost(t *testing.T) {
 		}
 	}, "Redis", "PostgreSQL")
 }
+
+func TestAMoveToAnotherProcessLeavesOutWhatASubscriberHasCancelled(t *testing.T) {
+	t.Parallel()
+	store, from := e2e.Open(t, "Redis"), e2e.Open(t, "RabbitMQ")
+	l := e2e.NewBareLab(t, store)
+	l.Configure(switchConfig("play", store, from) + "  other: {transport: redis, queue: other}\n")
+	switchTo(l, store, from)
+	p := e2e.NewProducer(t, l.Connect(all.Transports()))
+	p.Publish("cancelled", "{}")
+	p.Publish("kept", "{}")
+	testenv.Must(t, p.API.In("play").Cancel(t.Context(), "cancelled"))
+	l.Expect("move --from=play --to=other", 0, "moved 1 job ")
+	e2e.SameIDs(t, "moved", l.Contents("other").Ready, []string{"kept"})
+	l.Expect("move --from=play --to=other", 0, "moved 0 jobs")
+}

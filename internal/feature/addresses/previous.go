@@ -54,8 +54,7 @@ func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous
 		// Another program may know this queue's transport and server by other names.
 		mayBeCurrent := e.Address.SameQueue(current) && (old.IsServed || !e.ByHost)
 		switch {
-		case e.Mark == abandoned:
-		case name != "":
+		case name != "" && e.Mark != abandoned:
 			old.reach(p, name)
 		case e.Mark == unmarked && !mayBeCurrent:
 			old.Unreachable = fmt.Errorf("jobs of process %s may wait in %s, which the config lacks", p.Name, e.Address.Describe())

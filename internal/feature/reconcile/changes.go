@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -23,3 +24,40 @@ func (r *Reconciler) isMoving(ctx context.Context, process string) bool {
 }
 
 var answerChange = host.Unaffected("it looks at the queues themselves")
+
+func (r *Reconciler) answerChange(kind host.ChangeKind) host.Answer {
+	if kind != host.Move {
+		return host.Answer{Unaffected: "a survey keeps nothing for a job, and the features skip the jobs that have changed during it"}
+	}
+	a := &announcement{service: r.service, owner: state.NewOwner()}
+	return host.Answer{Prepare: a.renew, Finish: a.end}
+}
+
+// announcement is that of one move.
+type announcement struct {
+	service   *host.Service
+	owner     string
+	renewedAt time.Time
+}
+
+func (a *announcement) renew(ctx context.Context, c *host.Change) error {
+	if time.Since(a.renewedAt) > Interval {
+		a.renewedAt = time.Now()
+		a.write(ctx, c.Process, longRest)
+	}
+	return nil
+}
+
+func (a *announcement) end(ctx context.Context, c *host.Change) {
+	if !a.renewedAt.IsZero() {
+		a.write(ctx, c.Process, 0)
+	}
+}
+
+func (a *announcement) write(ctx context.Context, process string, lifetime time.Duration) {
+	store, err := a.service.HostsState("moves")
+	if err == nil {
+		// A store that is down allows no survey either.
+		_ = store.Quiet().WriteReport(ctx, movingTopic(process), a.owner, lifetime, true)
+	}
+}

@@ -66,7 +66,7 @@ type Reconciler struct {
 func Feature(s *host.Service) (host.Attachment, error) {
 	r := &Reconciler{service: s, woken: make(chan struct{}, 1), looking: make(chan struct{}, maxLooks), stopChild: func() {}}
 	return host.Attachment{
-		Name: "reconcile", Value: r, Run: r.run, Close: r.close, Changes: answerChange,
+		Name: "reconcile", Value: r, Run: r.run, Close: r.close, Changes: r.answerChange,
 		Extend: func(p *config.Process) core.Extension { return core.Extension{Listener: r.starts.listener(p.Name)} },
 	}, nil
 }

@@ -229,3 +229,21 @@ func TestOneHostAtATimeSurveysAProcess(t *testing.T) {
 		}
 	})
 }
+
+func TestNoJobIsGoneWhileAMoveHoldsABatch(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) {
+		s.start()
+		job := Job{ID: "0"}
+		operator := s.OpenForTest(sim.Program{})
+		err := operator.Change(t.Context(), host.Change{Kind: host.Move, Process: "p"}, func(path *host.Path) error {
+			return path.Apply(t.Context(), []*host.ChangedJob{{Old: &core.Job{ID: job.ID}}}, func([]*host.ChangedJob) error {
+				surveys := s.during()
+				if surveys[0].Verdict(job) != Unknown || surveys[len(surveys)-1].Verdict(job) != Gone {
+					t.Error("want no verdict until the move has been silent for a minute")
+				}
+				return nil
+			})
+		})
+		testenv.Must(t, err)
+	})
+}

@@ -132,7 +132,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return m.publish(finishing, path, port, batch)
+			return m.publishUncancelled(finishing, path, port, batch)
 		})
 	})
 	if err != nil || dead == nil {

@@ -51,9 +51,11 @@ func (m *move) bring(ctx context.Context, old addresses.Previous) error {
 }
 
 func (m *move) noteLeft(old addresses.Previous, counts addresses.Counts) {
+	if m.opts.Note == nil || m.room() == 0 {
+		return
+	}
 	place := old.Address.Describe()
 	switch {
-	case m.opts.Note == nil, m.room() == 0:
 	case counts.HidesDelayed:
 		m.opts.Note("the delayed jobs of " + place + " cannot be read: move again when they are due")
 	case counts.Waiting > 0:
