@@ -23,8 +23,6 @@ func (r *Reconciler) isMoving(ctx context.Context, process string) bool {
 	return hasFailed || len(moves) > 0
 }
 
-var answerChange = host.Unaffected("it looks at the queues themselves")
-
 func (r *Reconciler) answerChange(kind host.ChangeKind) host.Answer {
 	if kind != host.Move {
 		return host.Answer{Unaffected: "a survey keeps nothing for a job, and the features skip the jobs that have changed during it"}
