@@ -88,6 +88,16 @@ func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ er
 	return distinct(lost), nil
 }
 
+// reopenIfSentAgain follows a sender that repeats a lost publish, as a workflow does with its step.
+func (o *Options) reopenIfSentAgain(e *edit, p *publish, u *update, now time.Time) {
+	isLost := e.visible() && e.Reason == ReasonLost
+	if isLost && p.current && !p.cancelled && !u.at.Before(e.FinishedAt) {
+		e.reopenIfLost()
+		e.address = u.place.Address
+		o.touch(e, now)
+	}
+}
+
 // reopenIfLost takes back MarkLost.
 func (e *edit) reopenIfLost() {
 	if e.State != StateDiscarded || e.Reason != ReasonLost {

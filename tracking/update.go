@@ -125,6 +125,7 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 	}
 	if u.isPublish() {
 		e.notePublisher(p, u)
+		o.reopenIfSentAgain(e, p, u, now)
 	} else {
 		o.applyRun(e, p, u, now)
 	}

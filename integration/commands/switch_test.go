@@ -310,3 +310,28 @@ func TestAMoveToAnotherProcessLeavesOutWhatASubscriberHasCancelled(t *testing.T)
 	e2e.SameIDs(t, "moved", l.Contents("other").Ready, []string{"kept"})
 	l.Expect("move --from=play --to=other", 0, "moved 0 jobs")
 }
+
+func TestAMoveRepeatsNoEventOfARenamedQueueThatIsStillBound(t *testing.T) {
+	t.Parallel()
+	store, rabbit := e2e.Open(t, "Redis"), e2e.Open(t, "RabbitMQ")
+	l := e2e.NewBareLab(t, rabbit)
+	l.Configure(switchConfig("old", store, rabbit) + "    amqp: {exchange: events, routing_key: paid}\n")
+	switchTo(l, store, rabbit)
+	l.Expect("publish --process=play --type=play.job", 0)
+	l.Edit("queue: old", "queue: new")
+	l.Expect("move --process=play", 2, "remove its bindings")
+	l.Append("  old: {transport: rabbit, queue: old}\n")
+	l.Expect("move --from=old --to=play", 0, "moved 1 job ")
+	l.Expect("move --process=play", 0, "moved 0 jobs")
+}
+
+func TestErasureNeedsNoBrokerOfAProcessThatWasNeverUsed(t *testing.T) {
+	t.Parallel()
+	store := e2e.Open(t, "Redis")
+	l := e2e.NewBareLab(t, store)
+	l.Configure(switchConfig("play", store) + "  spare: {transport: down, queue: spare, enabled: false}\n")
+	l.Edit("transports:\n", "transports:\n  down: {url: 'amqp://"+e2e.FreeAddress(t)+"'}\n")
+	l.Expect("erase --where=payload.id=7 --yes", 0, "dead letters of spare")
+	l.Edit(", enabled: false", "")
+	l.Expect("erase --where=payload.id=7 --yes", 69)
+}

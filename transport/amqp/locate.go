@@ -15,6 +15,9 @@ var _ address.Locator = (*Driver)(nil)
 // storedLayout has the options that decide where a queue's jobs are. The state store keeps it, so its names must stay.
 type storedLayout struct {
 	QueueType  QueueType
+	Exchange   string
+	RoutingKey string
+	Bindings   []Binding
 	OwnPrefix  string
 	DeadQueue  string
 	Delay      DelayMode
@@ -27,6 +30,9 @@ func (d *Driver) Locate(b core.Binding) address.Location {
 	o, _ := d.optionsOf(b) // The users of the binding report an error.
 	layout := storedLayout{
 		QueueType:  o.QueueType,
+		Exchange:   o.Exchange,
+		RoutingKey: o.RoutingKey,
+		Bindings:   o.Bindings,
 		OwnPrefix:  o.OwnPrefix,
 		DeadQueue:  o.DeadQueue,
 		Delay:      o.Delay,
@@ -46,6 +52,9 @@ func (d *Driver) OptionsAt(b core.Binding, stored json.RawMessage, _ bool) (any,
 	var layout storedLayout
 	err = json.Unmarshal(stored, &layout)
 	o.QueueType = layout.QueueType
+	o.Exchange = layout.Exchange
+	o.RoutingKey = layout.RoutingKey
+	o.Bindings = layout.Bindings
 	o.OwnPrefix = layout.OwnPrefix
 	o.DeadQueue = layout.DeadQueue
 	o.Delay = layout.Delay

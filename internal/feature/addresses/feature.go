@@ -136,3 +136,13 @@ func (b *book) PreviousQueues(ctx context.Context, p *config.Process) (queues []
 	}
 	return queues, err
 }
+
+// WasNeverUsed reports whether the store shows that a process has had no address.
+func (b *book) WasNeverUsed(ctx context.Context, process string) bool {
+	store := openStore(b.service)
+	if store == nil {
+		return false
+	}
+	stored, err := state.ReadReports[entry](ctx, store, topicOf(process))
+	return err == nil && len(stored) == 0
+}

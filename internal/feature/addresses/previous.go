@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // Previous is an address of a process other than the one in this program's config.
@@ -26,12 +27,18 @@ type Previous struct {
 	IsServed bool
 	// SharesDeadLetters means that the process still keeps its dead letters where it did, or keeps none.
 	SharesDeadLetters bool
+	// GetsCopies means that the old queue had a binding of the new one, so both may have the same jobs.
+	GetsCopies bool
 
 	service *host.Service
 	process string
 	entry   entry
 	aliases []entry
 }
+
+// CopiesRemedy says what to do about Previous.GetsCopies.
+const CopiesRemedy = "the old queue has a binding of the new one, so it gets copies of jobs that may have run: remove its bindings at the broker; " +
+	"then delete it, or accept repeats and move its jobs from a process of its own with --from and --to"
 
 // Of returns the previous addresses of a process, the oldest first.
 func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous, _ error) {
@@ -154,6 +161,9 @@ func (p *Previous) reach(current *config.Process, transportName string) {
 		return
 	}
 	p.Queue = &old
+	broadcaster, canCopy := driver.(transport.Broadcaster)
+	isNeighbour := canCopy && transportName == current.Transport && !kind.Traits.BacklogPerProcess
+	p.GetsCopies = isNeighbour && broadcaster.ShareSource(p.service.Binding(&old), p.service.Binding(current))
 	p.SharesDeadLetters = p.sharesDeadLetters(current)
 }
 

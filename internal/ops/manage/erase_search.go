@@ -53,8 +53,8 @@ func (c *contentSearch) run(ctx context.Context) error {
 	failures = cmp.Or(failures, err)
 	for _, name := range names {
 		c.processes[name] = true
-		failures = errors.Join(failures, c.explain("messages", name, c.removeMessages(ctx, name)))
-		failures = errors.Join(failures, c.explain("dead letters", name, c.removeLetters(ctx, name)))
+		failures = errors.Join(failures, c.explain(ctx, "messages", name, c.removeMessages(ctx, name)))
+		failures = errors.Join(failures, c.explain(ctx, "dead letters", name, c.removeLetters(ctx, name)))
 	}
 	// A job is skipped if it has died or was published again just as its turn came.
 	report := &c.bulk.report
@@ -93,15 +93,28 @@ func (c *contentSearch) processNames(ctx context.Context) (names []string, err e
 }
 
 // explain turns an error that a repeat would meet again into a note.
-func (c *contentSearch) explain(place, process string, err error) error {
+func (c *contentSearch) explain(ctx context.Context, place, process string, err error) error {
 	isImpossible := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrUnknownProcess)
 	isExcused := isOutOfReach(err) && !c.needsAccess
-	if isImpossible || isExcused {
+	isUnused := err != nil && c.selection.Process == "" && c.isUnused(ctx, process)
+	if isImpossible || isExcused || isUnused {
 		c.NoteUnsearched("the %s of %s that have no record: %s", place, process, host.Masked(err))
 	} else if err != nil {
 		return fmt.Errorf("%s of %s: %w", place, process, err)
 	}
 	return nil
+}
+
+// addressBook is the feature that knows which processes have had a host or a tracked producer.
+type addressBook interface {
+	WasNeverUsed(ctx context.Context, process string) bool
+}
+
+// isUnused reports whether a process is only in the config, as the alternatives that init writes are.
+func (c *contentSearch) isUnused(ctx context.Context, name string) bool {
+	process := c.service.Config().Process(name)
+	book, remembers := host.Lookup[addressBook](c.service)
+	return process != nil && !process.Enabled && remembers && book.WasNeverUsed(ctx, name)
 }
 
 func (c *contentSearch) matches(job *core.Job) bool {

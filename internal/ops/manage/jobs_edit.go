@@ -65,7 +65,7 @@ func (j *Jobs) rewrite(ctx context.Context, path *host.Path, edited tracking.Job
 		return job.New.Append(nil), cmp.Or(err, job.Err)
 	})
 	if err == nil && !isRewritten {
-		return host.Errorf(tracking.ErrWrongState, "job %q does not wait at the front of its key: the new payload must keep the key, and the job must not be running", edited.ID)
+		return host.Errorf(tracking.ErrWrongState, "job %q cannot be edited: the new payload must keep the key, and the job must wait at the front of its key", edited.ID)
 	}
 	return err
 }

@@ -57,7 +57,7 @@ type move struct {
 // after the target has confirmed it, so a crash duplicates at most one batch and loses
 // nothing. Publish hooks do not run, because the jobs are not new.
 func Run(ctx context.Context, s *host.Service, from, to string, opts Options) (Report, error) {
-	source, err := s.Process(from)
+	source, _, err := host.DriverAs[transport.Drainer](s, from, "move")
 	if err != nil {
 		return Report{}, err
 	}
@@ -92,6 +92,15 @@ func (m *move) countOrRun(ctx context.Context) error {
 	return m.run(ctx, drainer)
 }
 
+// bypassesSubscribers keeps the jobs from other subscribers, which have had them or have them in their own backlogs.
+// On a log that costs the order, so it is done there only for subscribers that the config has.
+func (m *move) bypassesSubscribers() bool {
+	driver, _ := m.service.CurrentDriver(m.to.Transport) // Its publisher is open.
+	_, canCopy := driver.(transport.Broadcaster)
+	hasOwnQueue := canCopy && !m.to.Traits.BacklogPerProcess
+	return hasOwnQueue || len(m.service.Subscribers(m.to.Name)) > 0
+}
+
 // isSwitch reports whether the jobs stay with their process, which has a new address.
 func (m *move) isSwitch() bool { return m.from.Name == m.to.Name }
 
@@ -104,7 +113,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	if err != nil {
 		return err
 	}
-	if len(m.service.Subscribers(m.to.Name)) > 0 { // They have had these events, or have them in their own backlogs.
+	if m.bypassesSubscribers() {
 		port = host.DirectPort(port)
 	}
 	var dead *deadMove

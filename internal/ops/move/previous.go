@@ -36,6 +36,9 @@ func (m *move) bring(ctx context.Context, old addresses.Previous) error {
 	m.from = old.Queue
 	m.opts.Dead = !old.SharesDeadLetters
 	counts, err := old.Count(ctx)
+	if old.GetsCopies && counts.Waiting > 0 {
+		return host.Errorf(host.ErrInvalid, "%s is not moved: %s", old.Address.Describe(), addresses.CopiesRemedy)
+	}
 	// An empty address may have no queue that could be drained.
 	if err == nil && counts != (addresses.Counts{}) {
 		err = m.countOrRun(ctx)
@@ -67,6 +70,9 @@ func (m *move) noteLeft(old addresses.Previous, counts addresses.Counts) {
 func Abandon(ctx context.Context, s *host.Service, name string, dryRun bool) (given []address.Address, _ error) {
 	_, all, err := previousOf(ctx, s, name)
 	for _, old := range all {
+		if old.GetsCopies && !dryRun {
+			s.Logger().Warn("address.still_bound", "queue", old.Address.Queue, "detail", "the queue keeps filling until you remove its bindings or delete it")
+		}
 		given = append(given, old.Address)
 		if !dryRun {
 			err = errors.Join(err, old.Abandon(ctx))

@@ -73,10 +73,14 @@ func describePrevious(ctx context.Context, process string, old addresses.Previou
 	case err != nil, counts.Waiting+counts.Dead == 0:
 		return Problem{}
 	}
+	remedy := "point every producer at the new address and move the jobs" + giveUp
+	if old.GetsCopies && counts.Waiting > 0 {
+		remedy = addresses.CopiesRemedy
+	}
 	return Problem{
 		Message: fmt.Sprintf("process %s has %s and %s at its previous address, %s", process,
 			count(counts.Waiting, "waiting job", "waiting jobs"), count(counts.Dead, "dead letter", "dead letters"), old.Address.Describe()),
-		Remedy: "point every producer at the new address and move the jobs" + giveUp,
+		Remedy: remedy,
 	}
 }
 

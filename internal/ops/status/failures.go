@@ -127,7 +127,7 @@ func (f *facts) trackedState(ctx context.Context, process, id string) (state tra
 	if !tracked || id == "" || f.trackingStore().down != nil {
 		return "", false
 	}
-	job, err := tracker.Get(ctx, id)
+	job, err := tracker.In(process).Get(ctx, id)
 	if err != nil || job.Process != process {
 		return "", errors.Is(err, tracking.ErrNotFound)
 	}

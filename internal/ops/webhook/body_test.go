@@ -79,3 +79,13 @@ func TestConfigAcceptsExactlyTheValuesOfAPost(t *testing.T) {
 		t.Errorf("a post has %v", got)
 	}
 }
+
+func TestAnIncidentKeepsItsKeyWhenTheDeploymentIsRenamed(t *testing.T) {
+	keyOf := func(name string, e entry) string {
+		return origin{format: config.NotifyFormat{Name: name}}.message(e, eventEnded).values()["key"]
+	}
+	before := keyOf("old", entry{})
+	if keyOf("new", entry{OpenedAs: new("old")}) != before || keyOf("new", entry{}) == before {
+		t.Error("want the key of the name under which an incident has opened")
+	}
+}

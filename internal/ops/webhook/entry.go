@@ -31,6 +31,8 @@ type entry struct {
 
 	// Members has the ids of the problems that have been part of it. It ends when all of them are gone.
 	Members []string `json:"members,omitempty"`
+	// OpenedAs is the notify.name under which it has opened, so that its end has the same key after a rename.
+	OpenedAs *string `json:"opened_as,omitempty"`
 	// Pending is the event of a further post that is due, or "".
 	Pending string `json:"pending,omitempty"`
 	// AbsentSince is set while all its problems are gone. It is stored, because a sender may live for less than endAfter.

@@ -78,6 +78,9 @@ func (o origin) message(e entry, event string) message {
 		Processes: e.Processes, Message: e.Message, Remedy: e.Remedy, Command: e.Command, OpenedAt: e.OpenedAt,
 		Host: o.machine, Deployment: o.deployment, format: o.format,
 	}
+	if e.OpenedAs != nil {
+		m.format.Name = *e.OpenedAs
+	}
 	if o.format.Dashboard != "" {
 		address, _, _ := strings.Cut(o.format.Dashboard, "#")
 		m.Link = strings.TrimSuffix(address, "/") + "/" + shortPage(e.Page)

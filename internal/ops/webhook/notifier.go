@@ -169,7 +169,9 @@ func (n *notifier) open(problems []status.Problem, now time.Time) {
 		i := slices.IndexFunc(group, func(p status.Problem) bool { return n.isWorthAPost(p, now) })
 		_, isEnding := n.ledger.entries[group[0].ID]
 		if i >= 0 && !isEnding && len(n.ledger.entries) < maxOpen {
-			n.ledger.put(newEntry(group, n.listedSince[group[i].ID], now))
+			e := newEntry(group, n.listedSince[group[i].ID], now)
+			e.OpenedAs = new(n.service.Config().NotifyFormat.Name)
+			n.ledger.put(e)
 		}
 	}
 }

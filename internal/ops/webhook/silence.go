@@ -135,6 +135,10 @@ func (n *notifier) endSilences(ctx context.Context, all []status.Problem, now ti
 		}
 		seen := l.silences[i].Seen
 		problems := e.currentProblems(all)
+		if len(problems) > 0 && !e.Announced { // The post that follows the silence needs current figures.
+			e.describe(problems, now)
+			l.put(e)
+		}
 		if len(problems) == 0 || !seen.isExceededBy(problems) {
 			continue
 		}
