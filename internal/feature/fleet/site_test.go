@@ -210,6 +210,7 @@ func TestWorkersAreCountedOnce(t *testing.T) {
 		s.start()
 		workers, seesAll := ReadWorkers(s.ctx, h.Service)
 		worker := Worker{Process: "p", Transport: "broker", Queue: "p", Fetching: true}
+		worker.AddressID = h.Service.AddressID(h.Service.Config().Process("p"))
 		s.equal("workers", workers, []Worker{worker, worker})
 		s.equal("sees all", seesAll, true)
 

@@ -183,7 +183,7 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "workflow cancel", bug: "a cancellation is not stored", file: "internal/feature/workflow/control.go",
-			old: "\t_, err = w.control(ctx, h, c)\n\treturn err\n}",
+			old: "\t_, err = w.control(ctx, h, c, nil)\n\treturn err\n}",
 			new: "\t_ = h\n\treturn err\n}",
 		},
 		{

@@ -71,7 +71,7 @@ func workflowMutants() []mutant {
 			old: "r.repeatChoice(ctx, choice.JobID)", new: "r.repeatChoice(ctx, choice.JobID[:0])",
 		},
 		{
-			bug: "workflow: a rescheduled job cancels its step", file: dir + "events.go", pkg: simulation, test: "TestEveryWorkflowEnds",
+			bug: "workflow: a rescheduled job cancels its step", file: dir + "changes.go", pkg: simulation, test: "TestEveryWorkflowEnds",
 			old: "storedRevision(job)+1", new: "storedRevision(job)",
 		},
 	}
