@@ -75,6 +75,7 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 	// Simulated hosts share a worker name, so a record merges their simultaneous starts.
 	starts, most := map[int64]bool{}, 0
 	for _, p := range publishes {
+		most += len(filter(p.holds, (*hold).hasLeftItsCall))
 		for _, r := range p.runs {
 			most++
 			if !m.mayBeRemoved(p) && m.mayDieWithHost(r.hold) == "" {
@@ -95,4 +96,10 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 	const kept = 25
 	latest, n := publishes[len(publishes)-1], len(record.Attempts)
 	m.expect(latest, n >= min(len(starts), kept) && n <= most, "%s has %d recorded attempts, want %d to %d", latest, n, len(starts), most)
+}
+
+// hasLeftItsCall reports whether a job was cancelled between its middleware, which records the start, and the bulk call.
+func (h *hold) hasLeftItsCall() bool {
+	hasRun := slices.ContainsFunc(h.publish.runs, func(r *run) bool { return r.hold == h })
+	return h.publish.jobType == "bulk" && !h.started.IsZero() && !hasRun && h.reason == core.ReasonCancelled
 }

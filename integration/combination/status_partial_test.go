@@ -49,6 +49,7 @@ type victims struct {
 	// brokenHost is the first that gets such a job, because a broker need not spread them.
 	brokenHost         atomic.Int64
 	succeededElsewhere atomic.Bool
+	failures           atomic.Int64
 }
 
 func (v *victims) handler(hostID int) core.Handler {
@@ -57,6 +58,7 @@ func (v *victims) handler(hostID int) core.Handler {
 		if fault == brokenHost {
 			v.brokenHost.CompareAndSwap(0, int64(hostID))
 			if v.brokenHost.Load() == int64(hostID) {
+				v.failures.Add(1)
 				return core.Fail(errors.New("a variable is missing"))
 			}
 			v.succeededElsewhere.Store(true)
@@ -101,6 +103,8 @@ func (s *simulation) playPartial(fault partialFault) {
 		others = noFault
 	}
 	var summary status.Summary
+	// Only the failures of the last minute are sure to count against a host.
+	time.AfterFunc(time.Until(began.Add(time.Minute)), func() { s.victims.failures.Store(0) })
 	for i := 0; time.Since(began) < 2*time.Minute; i++ {
 		if fault != longRun || !holdsOthers {
 			publish(s.types[i%len(s.types)], noFault)
@@ -117,8 +121,11 @@ func (s *simulation) playPartial(fault partialFault) {
 	}
 	summary = status.Check(ctx, operator, nil)
 	culprit := fmt.Sprintf("on host host%d ", s.victims.brokenHost.Load())
+	// The broker may have given that host too few jobs to blame it. Its latest failures may not be reported yet.
+	const enoughFailures = 12
+	hasCulprit := s.victims.succeededElsewhere.Load() && s.victims.failures.Load() >= enoughFailures
 	isNamed := slices.ContainsFunc(summary.Problems, func(p status.Problem) bool {
-		return p.Type == victimType && (!s.victims.succeededElsewhere.Load() || strings.Contains(p.Message, culprit))
+		return p.Type == victimType && (!hasCulprit || strings.Contains(p.Message, culprit))
 	})
 	isPosted := s.chat.hasPostBetween(began, time.Now())
 	if isNamed == isHealthy || isPosted == isHealthy {

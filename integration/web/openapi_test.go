@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -45,6 +46,7 @@ func operationsOf(c webtest.Client) map[string]operation {
 
 // walk calls every operation once. want is JSON that the response must include.
 var walk = []struct{ operation, id, body, want string }{
+	{"silence-incident", "", `{"id":"jobs_dead:play:mail","for_ms":60000}`, `{"kind":"jobs_dead"}`},
 	{"create-job", "", `{"id":"new","type":"sms","delay_ms":3600000}`, `{"id":"new","process":"play"}`},
 	{"set-job-priority", "new", `{"priority":-15}`, ""},
 	{"reschedule-job", "new", `{"delay_ms":7200000}`, ""},
@@ -126,10 +128,14 @@ func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	t.Parallel()
 	lab := webtest.RedisLab(t, webtest.WithTracking+webtest.WithSchedule)
 	lab.Edit("queue: play", "queue: play, circuit_breaker: {by: type, failures: 100}")
+	chat := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(chat.Close)
+	lab.Append("\nnotify: {url: '" + chat.URL + "'}\n")
 	s := webtest.StartSite(t, lab, admin.HandlerOptions{})
 	events := s.Events("/api/v1/events")
 	s.RunToDeadLetter("a")
 	s.RunToDeadLetter("b")
+	s.Await("/api/v1/status", `{"status":"warning"}`)
 	firstEvent := events()["id"]
 	s.Expect(openAPIRoute, "", `{"servers":[{"url":"`+webtest.Prefix+`"}]}`)
 	schemas := jsonschema.NewCompiler()
