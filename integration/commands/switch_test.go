@@ -311,7 +311,7 @@ func TestAMoveToAnotherProcessLeavesOutWhatASubscriberHasCancelled(t *testing.T)
 	l.Expect("move --from=play --to=other", 0, "moved 0 jobs")
 }
 
-func TestAMoveRepeatsNoEventOfARenamedQueueThatIsStillBound(t *testing.T) {
+func TestAMoveFromARenamedQueueThatIsStillBoundNeedsConsent(t *testing.T) {
 	t.Parallel()
 	store, rabbit := e2e.Open(t, "Redis"), e2e.Open(t, "RabbitMQ")
 	l := e2e.NewBareLab(t, rabbit)
@@ -320,8 +320,7 @@ func TestAMoveRepeatsNoEventOfARenamedQueueThatIsStillBound(t *testing.T) {
 	l.Expect("publish --process=play --type=play.job", 0)
 	l.Edit("queue: old", "queue: new")
 	l.Expect("move --process=play", 2, "remove its bindings")
-	l.Append("  old: {transport: rabbit, queue: old}\n")
-	l.Expect("move --from=old --to=play", 0, "moved 1 job ")
+	l.Expect("move --process=play --yes", 0, "moved 1 job ")
 	l.Expect("move --process=play", 0, "moved 0 jobs")
 }
 

@@ -7,9 +7,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
+	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/admin"
@@ -135,7 +137,11 @@ func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	events := s.Events("/api/v1/events")
 	s.RunToDeadLetter("a")
 	s.RunToDeadLetter("b")
-	s.Await("/api/v1/status", `{"status":"warning"}`)
+	// A request for the status would leave its sample of the queues in the server's cache.
+	e2e.Eventually(t, time.Minute, "the deaths are reported", func() bool {
+		_, stdout, _ := lab.Run(e2e.Stock, "status")
+		return strings.Contains(stdout, "died")
+	})
 	firstEvent := events()["id"]
 	s.Expect(openAPIRoute, "", `{"servers":[{"url":"`+webtest.Prefix+`"}]}`)
 	schemas := jsonschema.NewCompiler()

@@ -37,8 +37,8 @@ type Previous struct {
 }
 
 // CopiesRemedy says what to do about Previous.GetsCopies.
-const CopiesRemedy = "the old queue has a binding of the new one, so it gets copies of jobs that may have run: remove its bindings at the broker; " +
-	"then delete it, or accept repeats and move its jobs from a process of its own with --from and --to"
+const CopiesRemedy = "the old queue was bound like the new one: remove its bindings at the broker if it still has them, then move with --yes; " +
+	"its backlog then runs, and the jobs that both queues have received run twice"
 
 // Of returns the previous addresses of a process, the oldest first.
 func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous, _ error) {

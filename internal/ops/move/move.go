@@ -26,6 +26,8 @@ type Options struct {
 	Dead     bool
 	DryRun   bool         // report the broker's counts and move nothing
 	Progress func(Report) // called after each batch; may be nil
+	// AcceptRepeats allows a previous address that has got copies of the current one's jobs.
+	AcceptRepeats bool
 	// Note gets a sentence for each previous address at which jobs may be left. It may be nil.
 	Note func(string)
 }

@@ -36,7 +36,7 @@ func (m *move) bring(ctx context.Context, old addresses.Previous) error {
 	m.from = old.Queue
 	m.opts.Dead = !old.SharesDeadLetters
 	counts, err := old.Count(ctx)
-	if old.GetsCopies && counts.Waiting > 0 {
+	if old.GetsCopies && counts.Waiting > 0 && !m.opts.AcceptRepeats && !m.opts.DryRun {
 		return host.Errorf(host.ErrInvalid, "%s is not moved: %s", old.Address.Describe(), addresses.CopiesRemedy)
 	}
 	// An empty address may have no queue that could be drained.
@@ -71,7 +71,7 @@ func Abandon(ctx context.Context, s *host.Service, name string, dryRun bool) (gi
 	_, all, err := previousOf(ctx, s, name)
 	for _, old := range all {
 		if old.GetsCopies && !dryRun {
-			s.Logger().Warn("address.still_bound", "queue", old.Address.Queue, "detail", "the queue keeps filling until you remove its bindings or delete it")
+			s.Logger().Warn("address.still_bound", "queue", old.Address.Queue, "detail", "the queue keeps filling if it still has its bindings")
 		}
 		given = append(given, old.Address)
 		if !dryRun {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -71,6 +72,9 @@ func describeLost(job tracking.Job) Problem {
 		Message: fmt.Sprintf("job %q of process %s has left its queue without a recorded outcome, as after a purge or an outage of the tracking store", job.ID, job.Process),
 		Remedy:  "look in the hosts' logs whether it has run; then publish it again, or end its record with " + idCommand("jobs", "cancel", job.ID),
 		Page:    page("job", "id", job.ID, "process", job.Process), Command: showCommand("jobs", job.ID),
+	}
+	if workflow.IsStepID(job.ID) {
+		problem.Remedy = "find out what takes jobs from the queue; a running workflow publishes its step again by itself"
 	}
 	if !job.State.Finished() {
 		problem.Message = fmt.Sprintf("job %q of process %s is overdue and does not seem to be in its queue", job.ID, job.Process)
