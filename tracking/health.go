@@ -42,7 +42,7 @@ type health struct {
 }
 
 // troubleOutlet lets a host report the writes that the store refuses.
-type troubleOutlet = trouble.Outlet
+type troubleOutlet = trouble.Outlet //nolint:unused // Another package calls its promoted method.
 
 // observe records the result of a store call and logs when the status changes.
 func (t *Tracker) observe(h *health, err error, began time.Time) {

@@ -9,7 +9,7 @@ import (
 )
 
 // programLink keeps the embedded field unexported.
-type programLink = recordlink.Link
+type programLink = recordlink.Link //nolint:unused // Another package calls its promoted method.
 
 func (t *Tracker) offerCalls() {
 	calls := recordlink.Of(t)

@@ -35,19 +35,19 @@ type bookHolder = addressbook.Holder
 
 // shared is what the views of a Tracker have in common.
 type shared struct {
-	troubleOutlet
+	troubleOutlet //nolint:unused // Another package calls its promoted method.
 
 	store entryStore
 	// backend is the store without the indexer, for the records that travel with their jobs.
-	backend    storage.Backend
-	tables     tableCheck
-	options    Options
-	worker     string
-	indexer    *indexer // nil if no field is indexed
-	freeUnique func(ctx context.Context, process, key, jobID string) error
-	onCancel   func(ctx context.Context, jobIDs []string)
-	notifier   CancelNotifier
-	programLink
+	backend     storage.Backend
+	tables      tableCheck
+	options     Options
+	worker      string
+	indexer     *indexer // nil if no field is indexed
+	freeUnique  func(ctx context.Context, process, key, jobID string) error
+	onCancel    func(ctx context.Context, jobIDs []string)
+	notifier    CancelNotifier
+	programLink //nolint:unused // Another package calls its promoted method.
 
 	running context.Context // ends at Close
 	stop    context.CancelFunc

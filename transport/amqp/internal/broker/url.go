@@ -91,4 +91,4 @@ func hostPort(host string, secure bool) (string, error) {
 }
 
 // Server names the nodes and the virtual host.
-func (e *Endpoint) Server() string { return strings.Join(e.hosts, ",") + "/" + e.Vhost }
+func (a *Endpoint) Server() string { return strings.Join(a.hosts, ",") + "/" + a.Vhost }
