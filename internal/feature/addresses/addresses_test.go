@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -175,4 +178,52 @@ func TestATransportIsKnownByItsServerAndElseByItsName(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNoAddressIsKnownWithoutAccessToAStateStore(t *testing.T) {
+	onOldBroker(t, func(t *testing.T, w *sim.World, _ *drivertest.Memory) {
+		denied := w.State.Connect()
+		denied.Intercept(func(context.Context, []state.Call, func() error) error {
+			return errors.New("NOPERM no access to this key")
+		})
+		for name, program := range map[string]sim.Program{"denied": {State: denied}, "no store": {Edit: func(cfg *config.Config) { cfg.State = nil }}} {
+			s := w.OpenForTest(program)
+			queues, err := s.Queues(t.Context(), "p")
+			b, _ := host.Lookup[*book](s)
+			if err != nil || len(queues) != 1 || b.WasNeverUsed(t.Context(), "p") {
+				t.Errorf("%s: the queues are %v: %v", name, queues, err)
+			}
+		}
+	})
+}
+
+func TestAProducerWithoutTrackingLeavesTheStoreAlone(t *testing.T) {
+	onOldBroker(t, func(t *testing.T, w *sim.World, _ *drivertest.Memory) {
+		w.Config = strings.Replace(w.Config, "tracking: {store: memory}", "", 1)
+		publish(w)
+		b, _ := host.Lookup[*book](w.OpenForTest(sim.Program{}))
+		if !b.WasNeverUsed(t.Context(), "p") {
+			t.Error("its address is stored")
+		}
+	})
+}
+
+func TestEachAddressThatTheConfigLacksIsNamed(t *testing.T) {
+	onOldBroker(t, func(t *testing.T, w *sim.World, _ *drivertest.Memory) {
+		publish(w)
+		configure(w, both, "transport: a, queue: second")
+		publish(w)
+		configure(w, onlyNew, "transport: b, queue: third")
+		_, err := w.OpenForTest(sim.Program{}).Queues(t.Context(), "p")
+		if strings.Count(fmt.Sprint(err), "which the config lacks") != 2 {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}
+
+func TestAHostOfAnEarlierReleaseServesTheAddressWithItsNames(t *testing.T) {
+	e := entry{ID: "id", Address: address.Parse("a/redis/q")}
+	if !e.isServedBy(fleet.Worker{Transport: "a", Queue: "q"}) || e.isServedBy(fleet.Worker{Transport: "b", Queue: "q"}) {
+		t.Error("want only the worker on the same transport")
+	}
 }

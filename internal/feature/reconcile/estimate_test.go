@@ -2,8 +2,10 @@ package reconcile
 
 import (
 	"testing"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 )
 
 func TestEvidenceNeedsEveryPlaceOfAJobToBeSeen(t *testing.T) {
@@ -35,5 +37,17 @@ func TestEvidenceNeedsEveryPlaceOfAJobToBeSeen(t *testing.T) {
 		if empty != c.empty || idle != c.idle {
 			t.Errorf("%s: empty is %t and idle is %t", name, empty, idle)
 		}
+	}
+}
+
+func TestTheLatestStartStandsInForTheAgeOfTheCurrentQueue(t *testing.T) {
+	var r Reconciler
+	now := time.Now().Truncate(time.Second)
+	r.starts.listener("")(&core.Event{Kind: core.EventStarted, Time: now, Wait: time.Minute})
+	backlog := core.QueueStats{Ready: new(int64(1))}
+	current := r.headDue(&config.Process{}, backlog, workers{fetching: true}, now)
+	previous := r.headDue(&config.Process{}, backlog, workers{fetching: true, isPrevious: true}, now)
+	if now.Sub(current) != time.Minute || !previous.IsZero() {
+		t.Errorf("the oldest job was due at %s, and at a previous address at %s", current, previous)
 	}
 }

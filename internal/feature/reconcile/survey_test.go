@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -245,5 +246,25 @@ func TestNoJobIsGoneWhileAMoveHoldsABatch(t *testing.T) {
 			})
 		})
 		testenv.Must(t, err)
+	})
+}
+
+func TestAHostWithoutAStateStoreSurveysAndRests(t *testing.T) {
+	onSite(t, true, func(t *testing.T, s *site) {
+		s.Config = strings.Replace(siteConfig, "state: {store: memory}", "", 1)
+		s.push(2)
+		s.start()
+		s.want(Job{ID: "missing"}, Gone)
+		if n := len(s.during()); n > int(2*time.Minute/busyRest) {
+			t.Errorf("%d surveys in two minutes", n)
+		}
+	})
+}
+
+func TestADelayedMessageWithoutARecordMayBeTheJobOfAReadyOne(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) {
+		delayed := core.Outgoing{Job: &core.Job{V: 1, ID: "0", Type: "t", Attempt: 1, Payload: []byte("{}")}, Delay: time.Hour}
+		testenv.Must(t, errors.Join(s.start().Service.Publish(t.Context(), "p", []core.Outgoing{delayed})...))
+		s.want(Job{ID: "0", Address: new(address.Parse("a/keyed/q"))}, Unknown)
 	})
 }
