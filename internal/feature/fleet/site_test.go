@@ -215,7 +215,7 @@ func TestWorkersAreCountedOnce(t *testing.T) {
 		s.equal("sees all", seesAll, true)
 
 		outdated := appendWorker(nil, HostProcess{Busy: 3})
-		s.equal("worker without a count of held jobs", outdated, []Worker{{Held: 3, Outdated: true}})
+		s.equal("worker without a count of held jobs", outdated, []Worker{{Held: 3, Running: 3, Outdated: true}})
 		s.equal("stopped workers", appendWorker(nil, HostProcess{State: "stopped"}), []Worker(nil))
 	})
 }
