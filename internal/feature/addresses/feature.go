@@ -33,6 +33,8 @@ type book struct {
 	// published is the set of each *config.Process for which a publisher has opened.
 	published sync.Map
 	writes    sync.WaitGroup
+	// locks has a channel of capacity 1 for each process.
+	locks sync.Map
 }
 
 // Feature is on wherever there is a state store.
@@ -67,7 +69,20 @@ func (b *book) rememberProducer(p *config.Process) {
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
 	// After an error, the records of the jobs still have the address, so they are not taken for lost.
-	_ = remember(ctx, b.service, p.Name, entryOf(b.service, p))
+	_ = b.remember(ctx, p.Name, entryOf(b.service, p))
+}
+
+// remember takes turns, because a host's own publisher would otherwise overwrite the entry that the host has just stored.
+func (b *book) remember(ctx context.Context, process string, e entry) error {
+	stored, _ := b.locks.LoadOrStore(process, make(chan struct{}, 1))
+	lock := stored.(chan struct{})
+	select {
+	case lock <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-lock }()
+	return remember(ctx, b.service, process, e)
 }
 
 // isLasting is false for an embedded broker, which ends with its host.
@@ -85,7 +100,7 @@ func (b *book) run(ctx context.Context, _ time.Time) error {
 		for _, p := range b.hosted() {
 			e := entryOf(b.service, p)
 			e.ByHost = true
-			_ = remember(ctx, b.service, p.Name, e)
+			_ = b.remember(ctx, p.Name, e)
 		}
 		if !wait.Sleep(ctx, checkInterval) {
 			return nil
