@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// lifetime outlasts the delayed jobs and dead letters at an address that is no longer used.
+	// lifetime outlasts the delayed jobs and dead letters at an unused address.
 	lifetime = 400 * 24 * time.Hour
 	// emptyLifetime is how long an empty address is watched for a producer that still uses it.
 	emptyLifetime = 30 * 24 * time.Hour

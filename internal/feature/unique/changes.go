@@ -30,7 +30,7 @@ func (w *watcher) answerChange(kind host.ChangeKind) host.Answer {
 	case host.Retry, host.Edit:
 		return host.Answer{Unaffected: "a waiting job keeps a key that outlasts its old time, and a finished one takes none"}
 	case host.Replay:
-		return host.Answer{Unaffected: "an operator wants the job to run, whoever has its key"}
+		return host.Answer{Unaffected: "an operator wants the job to run, even if another job has its key"}
 	}
 	return host.Answer{}
 }

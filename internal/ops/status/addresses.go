@@ -12,7 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// previousAddresses finds the jobs that wait where their process no longer consumes.
+// previousAddresses finds the jobs that wait at a previous address of their process.
 func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unknown error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
