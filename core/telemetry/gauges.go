@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/asof"
 )
 
 const (
@@ -59,7 +60,7 @@ func (m *Metrics) UnwatchQueue(process string) {
 type gauges struct {
 	up, restarts, inflight, stuck             *prometheus.Desc
 	ready, delayed, dead, oldest, lag, queued *prometheus.Desc
-	waiting, waitingOldest                    *prometheus.Desc
+	waiting, waitingOldest, age               *prometheus.Desc
 
 	mu        sync.Mutex
 	processes func() []ProcessSample
@@ -85,6 +86,7 @@ func newGauges() *gauges {
 		delayed:  desc("queue_delayed", "Jobs waiting to become due."),
 		dead:     desc("queue_dead", "Dead letters."),
 		oldest:   desc("queue_oldest_seconds", "Time since the oldest ready job became due."),
+		age:      desc("queue_sample_age_seconds", "Time since the jobs of the queue were counted."),
 		lag:      desc("kafka_lag", "Records behind the end of the topic."),
 		queued:   desc("queue_in_flight", "Jobs taken by consumers and not settled, as reported by the broker."),
 	}
@@ -127,10 +129,11 @@ func (g *gauges) collectQueues(queues []*queue, out chan<- prometheus.Metric) {
 		q.refresh()
 	}
 	for _, q := range queues {
-		stats, ok := q.read(scrape.Done())
-		if !ok {
+		stats, age := q.read(scrape.Done())
+		if age >= staleAfter {
 			continue
 		}
+		out <- prometheus.MustNewConstMetric(g.age, prometheus.GaugeValue, age.Seconds(), q.process)
 		for desc, value := range map[*prometheus.Desc]*int64{
 			g.ready: stats.Ready, g.delayed: stats.Delayed, g.queued: stats.InFlight, g.dead: stats.Dead, g.lag: stats.Lag,
 		} {
@@ -175,18 +178,18 @@ func (q *queue) refresh() {
 	q.pending = done
 	go func() { // bounded by inspectTimeout
 		defer close(done)
-		stats, ok := q.inspectOnce()
+		stats, at, ok := q.inspectOnce()
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.pending = nil
 		if ok {
 			q.stats = stats
-			q.updatedAt = time.Now()
+			q.updatedAt = at
 		}
 	}()
 }
 
-func (q *queue) inspectOnce() (stats core.QueueStats, ok bool) {
+func (q *queue) inspectOnce() (stats core.QueueStats, at time.Time, ok bool) {
 	defer func() {
 		if recover() != nil {
 			ok = false
@@ -194,13 +197,13 @@ func (q *queue) inspectOnce() (stats core.QueueStats, ok bool) {
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
 	defer cancel()
-	stats, err := q.inspect(ctx)
-	return stats, err == nil
+	stats, err := q.inspect(asof.Into(ctx, &at))
+	return stats, cmp.Or(at, time.Now()), err == nil
 }
 
 // read waits until deadline for a running inspection. It returns the cached statistics and
-// whether they are fresh enough to export.
-func (q *queue) read(deadline <-chan struct{}) (core.QueueStats, bool) {
+// their age, which is very high if there are none.
+func (q *queue) read(deadline <-chan struct{}) (core.QueueStats, time.Duration) {
 	q.mu.Lock()
 	pending := q.pending
 	q.mu.Unlock()
@@ -212,5 +215,5 @@ func (q *queue) read(deadline <-chan struct{}) (core.QueueStats, bool) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.stats, !q.updatedAt.IsZero() && time.Since(q.updatedAt) < staleAfter
+	return q.stats, time.Since(q.updatedAt)
 }

@@ -80,7 +80,7 @@ func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, err
 	}
 	h.metrics.WatchProcesses(h.samples)
 	for _, process := range picked {
-		h.watchQueue(process.Name)
+		s.WatchQueue(h.metrics, process.Name)
 	}
 	s.host.Store(h)
 	return h, nil
@@ -174,12 +174,6 @@ func (s *Service) emit(event *core.Event) {
 			listen(event)
 		}
 	}
-}
-
-func (h *Host) watchQueue(name string) {
-	h.metrics.WatchQueue(name, func(ctx context.Context) (core.QueueStats, error) {
-		return h.service.Stats(ctx, name)
-	})
 }
 
 func (h *Host) logsSuccess(name string) bool {

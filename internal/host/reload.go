@@ -69,7 +69,7 @@ func (r *Reload) Apply() (processes.Changes, error) {
 	h.pools = r.pools
 	s.drivers.keep(cfg.Transports)
 	for _, name := range changes.Started {
-		h.watchQueue(name)
+		h.service.WatchQueue(h.metrics, name)
 	}
 	for _, name := range changes.Stopped {
 		h.metrics.UnwatchQueue(name)

@@ -16,11 +16,8 @@ const recountTimeout = time.Second
 
 // Stats counts the jobs of a process: BrokerStats without the messages that will not run.
 func (s *Service) Stats(ctx context.Context, name string) (core.QueueStats, error) {
-	stats, err := s.BrokerStats(ctx, name)
-	if err == nil {
-		s.Recount(ctx, name, &stats)
-	}
-	return stats, err
+	sample := s.TakeSample(ctx, name)
+	return sample.Stats, sample.Err
 }
 
 // BrokerStats is Inspect with the dead letters counted wherever the process keeps them.

@@ -34,6 +34,9 @@ const (
 
 	countDelayedJobs = `SELECT count(*) FROM (SELECT FROM ` + jobtable.EachLevel + `, LATERAL (
 		SELECT FROM {schema}.consumer_jobs WHERE queue = $1 AND priority = level AND due_at > now() OFFSET 0) job LIMIT $2) jobs`
+
+	countJobs = `SELECT due.*, (` + countDelayedJobs + `), (` + deadtable.SelectCount + `), (` + jobtable.SelectPaused + `)
+		FROM (` + countDueJobs + `) due`
 )
 
 // estimateStatement estimates the rows of queue $1 that meet a condition, from $3 pages of the table, whose
@@ -71,10 +74,7 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 	var oldest *float64
 	var paused, manyReady bool
 	err := broker.RunUnlessLocked(ctx, d.db.Work, limitCountWait,
-		pgsql.Exec(countDueJobs, queue, exact+1).Into(&ready, &inFlight, &manyReady, &oldest),
-		pgsql.Exec(countDelayedJobs, queue, exact+1).Into(&delayed),
-		pgsql.Exec(deadtable.SelectCount, queue, exact+1).Into(&dead),
-		pgsql.Exec(jobtable.SelectPaused, queue).Into(&paused))
+		pgsql.Exec(countJobs, queue, exact+1).Into(&ready, &inFlight, &manyReady, &oldest, &delayed, &dead, &paused))
 	if err != nil {
 		return core.QueueStats{}, err
 	}

@@ -128,7 +128,8 @@ func countPostponed(ctx context.Context, s *host.Service, p *config.Process, key
 	}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	stats, err := s.Stats(ctx, p.Name)
+	sample := s.Samples().Recent(ctx, p.Name)[0]
+	stats, err := sample.Stats, sample.Err
 	if err == nil && stats.Waiting != nil {
 		held = stats.Waiting
 	}

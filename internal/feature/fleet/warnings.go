@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
@@ -48,11 +47,9 @@ func workerWarnings(ctx context.Context, s *host.Service, overview Overview) []W
 		return nil
 	}
 	jobs := make([]int64, len(names))
-	var group sync.WaitGroup
-	for i, name := range names {
-		group.Go(func() { jobs[i] = countJobs(ctx, s, name) })
+	for i, sample := range s.Samples().Recent(ctx, names...) {
+		jobs[i] = countJobs(sample)
 	}
-	group.Wait()
 	var all []Warning
 	for i, name := range names {
 		if jobs[i] == 0 {
@@ -103,10 +100,10 @@ func WithoutWorker(s *host.Service, overview Overview) (names []string, certain 
 }
 
 // countJobs returns 0 if the broker does not tell. Statistics report its errors.
-func countJobs(ctx context.Context, s *host.Service, name string) (jobs int64) {
-	stats, err := s.Inspect(ctx, name)
+func countJobs(sample host.QueueSample) (jobs int64) {
+	stats := sample.Stats
 	for _, n := range []*int64{stats.Ready, stats.Delayed, stats.InFlight} {
-		if err == nil && n != nil {
+		if sample.Err == nil && n != nil {
 			jobs += *n
 		}
 	}

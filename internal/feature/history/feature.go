@@ -2,12 +2,14 @@
 //
 // Each OS process counts its finished jobs and adds the counts to time buckets in the fleet
 // store once a second. Counts and histograms are sums, so readers merge any buckets, job types
-// and processes. The backlog is a sample that one host at a time takes from the broker.
+// and processes. The backlog is a sample that one host at a time takes from the broker,
+// and that metrics and dashboards read too.
 package history
 
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -16,12 +18,14 @@ import (
 
 // Feature records the history of the processes that a host or its child runs.
 func Feature(s *host.Service) (host.Attachment, error) {
+	samples := newSampler(s)
 	if s.Role() == host.RoleClient {
-		return host.Attachment{}, nil
+		return host.Attachment{Name: "history", Value: samples, Close: samples.close, Changes: answerChange}, nil
 	}
 	r := newRecorder(func() (store, bool, error) { return openStore(s) }, s.Logger())
 	return host.Attachment{
-		Name: "history",
+		Name:  "history",
+		Value: samples,
 		Extend: func(p *config.Process) core.Extension {
 			if _, _, err := s.FleetStore(); err != nil {
 				return core.Extension{}
@@ -36,8 +40,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				r.counter(e.Process).count(cmp.Or(e.Type, OtherType), e)
 			}
 		},
-		Run:     func(ctx context.Context) error { return sampleBacklogs(ctx, s) },
-		Close:   r.close,
+		Run:     samples.run,
+		Close:   func(ctx context.Context) error { return errors.Join(samples.close(ctx), r.close(ctx)) },
 		Changes: answerChange,
 	}, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 )
@@ -60,10 +61,10 @@ func TestWritersAreMergedOnEveryBackend(t *testing.T) {
 				b.confirm()
 			}
 		}
-		s := sampler{inspect: func(context.Context, string) (core.QueueStats, error) {
-			return core.QueueStats{Ready: new(int64(7)), Dead: new(int64(0))}, nil
-		}}
-		s.sample(t.Context(), storeOn(store), []string{process, "idle"})
+		sample := Backlog{Ready: new(int64(7)), DeadLetters: new(int64(0))}
+		_, unclaimed := storeOn(store).claimSamples(t.Context(), []string{process, "idle"})
+		testenv.Must(t, unclaimed)
+		testenv.Must(t, storeOn(store).addSamples(t.Context(), map[string]Backlog{process: sample, "idle": sample}))
 		for i := range resolutions {
 			got := readRange(t, store, i, Query{ByType: true}, process, "idle")
 			var byType int64
@@ -210,30 +211,18 @@ func TestStorageIsBoundedAndExpires(t *testing.T) {
 	})
 }
 
-func TestOneHostSamplesTheBacklog(t *testing.T) {
+func TestBacklogIsThePeakOfItsStep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, store := newStore()
-		var samples int64
-		hosts := make([]sampler, 4)
-		for i := range hosts {
-			hosts[i].inspect = func(context.Context, string) (core.QueueStats, error) {
-				if i == 0 {
-					return core.QueueStats{}, errors.New("unreachable")
-				}
-				samples++
-				return core.QueueStats{Ready: new(100 - samples)}, nil
-			}
-		}
-		for range 6 {
-			for i := range hosts {
-				hosts[i].sample(t.Context(), storeOn(store), []string{"p"})
-			}
+		for _, ready := range []int64{98, 99, 97} {
+			time.Sleep(sampleInterval)
+			testenv.Must(t, storeOn(store).addSamples(t.Context(), map[string]Backlog{"p": {Ready: &ready}}))
 			time.Sleep(sampleInterval)
 		}
 		hour, minutes := readRange(t, store, 1, Query{}, "p").Points, readRange(t, store, 0, Query{}, "p").Points
-		if peak, last := *hour[len(hour)-2].Ready, *minutes[len(minutes)-1].Ready; samples != 3 || peak != 99 || last != 97 {
-			t.Errorf("%d samples with a peak of %d, the last is %d", samples, peak, last)
+		if peak, last := *hour[len(hour)-2].Ready, *minutes[len(minutes)-1].Ready; peak != 99 || last != 97 {
+			t.Errorf("the peak is %d, and the last sample %d", peak, last)
 		}
 		time.Sleep(time.Minute)
 		if points := readRange(t, store, 0, Query{}, "p").Points; points[len(points)-1].Ready != nil {

@@ -24,9 +24,12 @@ func newPeriod(process string, step, index int64) period {
 	return period{process: process, step: time.Duration(step) * time.Second, startsAt: time.Unix(index*step, 0)}
 }
 
+// lifetime is the time from the start of a bucket to its expiry, in seconds.
+func (r resolution) lifetime() int64 { return 2*r.step + r.span }
+
 func (r resolution) periodAt(process string, at time.Time) period {
 	p := newPeriod(process, r.step, at.Unix()/r.step)
-	p.expiresAt = p.startsAt.Add(time.Duration(2*r.step+r.span) * time.Second)
+	p.expiresAt = p.startsAt.Add(time.Duration(r.lifetime()) * time.Second)
 	return p
 }
 

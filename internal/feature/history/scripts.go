@@ -76,9 +76,15 @@ func (s scripts) claimSamples(ctx context.Context, processes []string) ([]bool, 
 	return claimed, err
 }
 
-func (s scripts) addSample(ctx context.Context, process string, sample Backlog) error {
-	_, err := s.Run(ctx, sampleScript, callAt(process, time.Now(), sample.encode()))
-	return err
+// addSamples sends one call at a time, because only a single call can ask for other buckets.
+func (s scripts) addSamples(ctx context.Context, samples map[string]Backlog) error {
+	for process, sample := range samples {
+		_, err := s.Run(ctx, sampleScript, callAt(process, time.Now(), sample.encode()))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s scripts) seed(ctx context.Context, process string, values []seeded) error {

@@ -14,8 +14,8 @@ type store interface {
 	add(ctx context.Context, process, writer string, w write) error
 	// claimSamples reports for which of the processes it is the caller's turn to sample the backlog.
 	claimSamples(ctx context.Context, processes []string) ([]bool, error)
-	// addSample raises the backlog of the current buckets to a sample.
-	addSample(ctx context.Context, process string, sample Backlog) error
+	// addSamples raises the backlog of the current buckets to the sample of each process.
+	addSamples(ctx context.Context, samples map[string]Backlog) error
 	// seed overwrites series of buckets.
 	seed(ctx context.Context, process string, values []seeded) error
 

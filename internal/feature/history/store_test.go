@@ -35,7 +35,7 @@ func TestTablesAnswerAsTheScriptsDo(t *testing.T) {
 				return "claim", claimed, err
 			case 4:
 				count := func() *int64 { return teststate.Pick(r, nil, new(r.Int64N(5))) }
-				return "sample", nil, store.addSample(ctx, process, Backlog{Ready: count(), Running: count(), Delayed: count(), DeadLetters: count()})
+				return "sample", nil, store.addSamples(ctx, map[string]Backlog{process: {Ready: count(), Running: count(), Delayed: count(), DeadLetters: count()}})
 			case 5:
 				value := seeded{step: res.step, index: now, series: teststate.Pick(r, totalField, backlogField, "type:1"), encoded: "0:4,3:1,"}
 				value.lifetime = time.Until(res.periodAt(process, time.Now()).expiresAt)

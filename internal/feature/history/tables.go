@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -111,11 +112,12 @@ func (s tables) claimSamples(ctx context.Context, processes []string) ([]bool, e
 	}
 	return state.Query(ctx, s.Store, func(tx *table.Tx) []bool {
 		tx.CommitAsync()
-		samplerRows.Lock(tx, processes...)
-		for _, process := range processes {
-			samplerRows.Load(tx, samplerRow{Process: process})
-		}
 		claimed := make([]bool, len(processes))
+		if tx.HasSQL() {
+			tx.Queue(claimStatement(processes, claimed))
+			return claimed
+		}
+		samplerRows.Lock(tx, processes...)
 		for i, process := range processes {
 			last, found := samplerRows.Get(tx, samplerRow{Process: process})
 			claimed[i] = !found || tx.Now().Sub(last.ClaimedAt).Abs() >= claimInterval
@@ -127,19 +129,24 @@ func (s tables) claimSamples(ctx context.Context, processes []string) ([]bool, e
 	})
 }
 
-func (s tables) addSample(ctx context.Context, process string, sample Backlog) error {
+func (s tables) addSamples(ctx context.Context, samples map[string]Backlog) error {
+	if len(samples) == 0 {
+		return nil
+	}
 	return s.Update(ctx, func(tx *table.Tx) {
 		tx.CommitAsync()
-		backlogRows.Lock(tx, process)
-		periods := periodsAt(process, tx.Now(), tx.Now())
-		for _, p := range periods {
-			backlogRows.Load(tx, p.backlog())
+		if tx.HasSQL() {
+			tx.Queue(raiseStatement(samples))
+			return
 		}
-		for _, p := range periods {
-			old, _ := backlogRows.Get(tx, p.backlog())
-			peak := old.raisedTo(sample)
-			if peak != old {
-				backlogRows.Put(tx, peak)
+		backlogRows.Lock(tx, slices.Collect(maps.Keys(samples))...)
+		for process, sample := range samples {
+			for _, p := range periodsAt(process, tx.Now(), tx.Now()) {
+				old, _ := backlogRows.Get(tx, p.backlog())
+				peak := old.raisedTo(sample)
+				if peak != old {
+					backlogRows.Put(tx, peak)
+				}
 			}
 		}
 	})

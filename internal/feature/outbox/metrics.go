@@ -3,12 +3,15 @@ package outbox
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -71,45 +74,72 @@ func (r *Relay) sampleLoop(ctx context.Context) {
 }
 
 func (r *Relay) sample(ctx context.Context) ([]prometheus.Metric, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	var rejected float64
-	var backlogs map[string]backlog
-	err := r.db.Read(ctx, func(tx *sqldb.Tx) (err error) {
-		backlogs, err = r.backlogs(ctx, tx)
-		if err != nil {
-			return err
-		}
-		return tx.Get(ctx, &rejected, "SELECT count(*) FROM "+rejectedTable)
-	})
+	counted, err := r.count(ctx)
 	if err != nil {
 		return nil, err
 	}
-	sample := []prometheus.Metric{prometheus.MustNewConstMetric(r.metrics.rejected, prometheus.GaugeValue, rejected)}
-	for name, b := range backlogs {
+	sample := []prometheus.Metric{prometheus.MustNewConstMetric(r.metrics.rejected, prometheus.GaugeValue, counted.Rejected)}
+	for name, b := range counted.Backlogs {
 		sample = append(sample,
-			prometheus.MustNewConstMetric(r.metrics.backlog, prometheus.GaugeValue, b.rows, name),
-			prometheus.MustNewConstMetric(r.metrics.oldest, prometheus.GaugeValue, b.seconds, name))
+			prometheus.MustNewConstMetric(r.metrics.backlog, prometheus.GaugeValue, b.Rows, name),
+			prometheus.MustNewConstMetric(r.metrics.oldest, prometheus.GaugeValue, b.Seconds, name))
 	}
 	return sample, nil
 }
 
-type backlog struct{ rows, seconds float64 }
+// counts are what the hosts of a fleet share.
+type counts struct {
+	Backlogs map[string]backlog `json:"backlogs"`
+	Rejected float64            `json:"rejected"`
+}
 
-// backlogs counts rows by process. Names that the target does not list count as "other".
-func (r *Relay) backlogs(ctx context.Context, tx *sqldb.Tx) (map[string]backlog, error) {
+type backlog struct {
+	Rows    float64 `json:"rows"`
+	Seconds float64 `json:"seconds"`
+}
+
+// byProcess counts the rows of any other process as "other".
+func (c counts) byProcess(processes []string) map[string]backlog {
 	all := map[string]backlog{}
-	for _, name := range r.target.Processes() {
+	for _, name := range processes {
 		all[name] = backlog{}
 	}
-	return all, tx.Each(ctx, r.queries.backlog, nil, func(rows *sql.Rows) (bool, error) {
-		var name string
-		var b backlog
-		err := rows.Scan(&name, &b.rows, &b.seconds)
+	for name, b := range c.Backlogs {
 		if _, known := all[name]; !known {
 			name = "other"
 		}
-		all[name] = backlog{all[name].rows + b.rows, max(all[name].seconds, b.seconds)}
-		return true, err
+		all[name] = backlog{all[name].Rows + b.Rows, max(all[name].Seconds, b.Seconds)}
+	}
+	return all
+}
+
+func (r *Relay) count(ctx context.Context) (counts, error) {
+	target, isHosted := r.target.(outboxTarget)
+	if !isHosted {
+		return r.countRows(ctx)
+	}
+	database := target.Config().Outbox.Database
+	name := fmt.Sprintln("outbox", database.Name, mask.URL(database.URL), target.Processes())
+	return history.CountOnce(ctx, target.Service, name, func() (counts, error) { return r.countRows(ctx) })
+}
+
+func (r *Relay) countRows(ctx context.Context) (counts, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	counted := counts{Backlogs: map[string]backlog{}}
+	err := r.db.Read(ctx, func(tx *sqldb.Tx) error {
+		err := tx.Each(ctx, r.queries.backlog, nil, func(rows *sql.Rows) (bool, error) {
+			var name string
+			var b backlog
+			err := rows.Scan(&name, &b.Rows, &b.Seconds)
+			counted.Backlogs[name] = b
+			return true, err
+		})
+		if err != nil {
+			return err
+		}
+		return tx.Get(ctx, &counted.Rejected, "SELECT count(*) FROM "+rejectedTable)
 	})
+	counted.Backlogs = counted.byProcess(r.target.Processes())
+	return counted, err
 }

@@ -32,6 +32,8 @@ type ProcessStats struct {
 	Rate   *float64 `json:"rate" doc:"Completed, discarded and dead jobs per second."`
 	Paused *bool    `json:"paused"`
 
+	SampleAgeSeconds *float64 `json:"sample_age_seconds" doc:"Time since the jobs were counted."`
+
 	Err     error `json:"-"` // why the broker query failed
 	Missing bool  `json:"-"` // there is no such queue
 }
@@ -39,11 +41,6 @@ type ProcessStats struct {
 // Stats is Service.Stats for an operator, to whom a missing count is not an error.
 func Stats(ctx context.Context, s *host.Service, name string) (core.QueueStats, error) {
 	return orUnknown(s.Stats(ctx, name))
-}
-
-// BrokerStats is Stats with the messages that will not run.
-func BrokerStats(ctx context.Context, s *host.Service, name string) (core.QueueStats, error) {
-	return orUnknown(s.BrokerStats(ctx, name))
 }
 
 // orUnknown makes all numbers nil if the driver cannot count, or if the broker is embedded in
@@ -71,7 +68,7 @@ func Overview(ctx context.Context, s *host.Service, names []string) (all []Proce
 	if len(picked) == 0 && s.Config().Path == "" {
 		return nil, host.Errorf(host.ErrInvalid, "name a queue, because a client without a config file knows none")
 	}
-	all = NewObserver(s, picked).SampleWithRate(ctx)
+	all = NewObserver(s, s.FreshSamples(), picked).SampleWithRate(ctx)
 	for _, stats := range all {
 		if stats.Err != nil {
 			err = errors.Join(err, fmt.Errorf("count the jobs of %s: %w", stats.Process, stats.Err))

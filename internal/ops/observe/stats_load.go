@@ -11,6 +11,9 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
+// currentSeconds is the age up to which a sample is taken to be newer than the heartbeats.
+const currentSeconds = 2
+
 // addLoad adds what only hosts know: s.Running, and a pause in broker.Paused. To a broker, a job is
 // in flight also while it waits in a host, or after that host has died.
 func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config.Process, reports hostReports, broker *core.QueueStats) {
@@ -34,7 +37,8 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 		broker.InFlight = new(local + elsewhere)
 	}
 	countsAllHosts := broker.InFlight != nil && !broker.InFlightIsLocal && !process.Traits.LateCounts && !process.Traits.ReadyIncludesInFlight
-	if !countsAllHosts {
+	isCurrent := s.SampleAgeSeconds != nil && *s.SampleAgeSeconds <= currentSeconds
+	if !countsAllHosts || !isCurrent {
 		return
 	}
 	switch {

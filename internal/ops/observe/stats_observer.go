@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// statsTimeout limits the wait for a broker's answer.
-	statsTimeout = 5 * time.Second
+	// statsTimeout limits the wait for the reports of hosts.
+	statsTimeout = host.SampleTimeout
 	// rateSpan is the time between the two samples of SampleWithRate.
 	rateSpan = 500 * time.Millisecond
 )
@@ -27,6 +27,7 @@ const (
 // write, or else from the metrics of one host. It is not safe for concurrent use.
 type Observer struct {
 	service  *host.Service
+	samples  host.Samples
 	picked   []*config.Process
 	host     *hostScraper // nil if no host is known
 	last     []reading
@@ -42,12 +43,12 @@ type reading struct {
 }
 
 // NewObserver returns an Observer of the given processes. It needs no closing.
-func NewObserver(s *host.Service, picked []*config.Process) *Observer {
+func NewObserver(s *host.Service, samples host.Samples, picked []*config.Process) *Observer {
 	host := newHostScraper(s.Config().Admin)
 	if h := s.Host(); h != nil && h.Metrics() != nil {
 		host = &hostScraper{local: h.Metrics().Registry()}
 	}
-	return &Observer{service: s, picked: picked, host: host}
+	return &Observer{service: s, samples: samples, picked: picked, host: host}
 }
 
 // FleetErr returns why the last sample could not read the rates of all hosts, or nil.
@@ -70,23 +71,23 @@ func (o *Observer) SampleWithRate(ctx context.Context) []ProcessStats {
 	return all
 }
 
-// Sample queries all brokers concurrently. Rates from one host refer to the previous sample.
+// Sample joins the counts of the queues with the reports of hosts. Rates from one host refer to the previous sample.
 func (o *Observer) Sample(ctx context.Context) []ProcessStats {
-	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
-	defer cancel()
 	all := make([]ProcessStats, len(o.picked))
 	readings := make([]reading, len(o.picked))
 	reports := wait.Once(func() hostReports { return o.readReports(ctx) })
 	var wg sync.WaitGroup
 	wg.Go(func() { reports() })
+	samples := o.samples.Recent(ctx, o.names()...)
 	for i, process := range o.picked {
 		wg.Go(func() {
-			stats, err := BrokerStats(ctx, o.service, process.Name)
-			readings[i] = reading{at: time.Now(), waiting: unfinished(stats)}
+			stats, err := orUnknown(samples[i].Stats, samples[i].Err)
+			readings[i] = reading{at: samples[i].At, waiting: unfinished(stats)}
 			s := ProcessStats{Process: process.Name, Transport: process.Transport, Queue: process.Queue, Err: err}
 			s.Missing = err == nil && process.Traits.NoCountIfMissing && stats.Ready == nil
 			if err == nil {
-				s.Retrying = o.service.Recount(ctx, process.Name, &stats)
+				s.Retrying = samples[i].Retrying
+				s.SampleAgeSeconds = new(time.Since(samples[i].At).Round(time.Second / 10).Seconds())
 			}
 			if view := reports().metrics[process.Name]; view != nil {
 				readings[i].at = reports().at
@@ -130,6 +131,14 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 	return all
 }
 
+func (o *Observer) names() []string {
+	names := make([]string, len(o.picked))
+	for i, process := range o.picked {
+		names[i] = process.Name
+	}
+	return names
+}
+
 // hostReports are the numbers that come from hosts, by process.
 type hostReports struct {
 	fleet    map[string]history.Figures
@@ -143,11 +152,9 @@ type hostReports struct {
 
 // readReports scrapes a host only for rates that the fleet lacks, or counts that a broker lacks.
 func (o *Observer) readReports(ctx context.Context) (r hostReports) {
-	names := make([]string, len(o.picked))
-	for i, process := range o.picked {
-		names[i] = process.Name
-	}
-	r.fleet, r.fleetErr = history.Live(ctx, o.service, names)
+	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
+	defer cancel()
+	r.fleet, r.fleetErr = history.Live(ctx, o.service, o.names())
 	if r.fleetErr == nil {
 		r.load = fleet.ReadLoad(ctx, o.service)
 	}

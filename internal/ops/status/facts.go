@@ -113,6 +113,7 @@ func (f *facts) queueOf(process string) queue {
 
 // readQueues covers the enabled processes, and the others that a listed host runs.
 func (f *facts) readQueues(ctx context.Context, sample Sampler) (queues []queue) {
+	samples := f.service.FreshSamples()
 	sampled := map[string]bool{}
 	add := func(all []observe.ProcessStats) {
 		for _, stats := range all {
@@ -122,26 +123,34 @@ func (f *facts) readQueues(ctx context.Context, sample Sampler) (queues []queue)
 		}
 	}
 	if len(f.onlyProcesses) > 0 {
-		add(f.sample(ctx, f.covers))
+		add(observeQueues(ctx, f.service, samples, f.covers))
 		return queues
 	}
 	if sample != nil {
+		samples = f.service.Samples()
 		add(sample(ctx))
 	} else {
-		add(f.sample(ctx, f.covers))
+		add(observeQueues(ctx, f.service, samples, f.covers))
 	}
 	overview, _ := f.hosts() // the checks of hosts report an error
 	hosted := hostedBy(overview.Hosts...)
-	add(f.sample(ctx, func(p *config.Process) bool { return !sampled[p.Name] && slices.Contains(hosted, p.Name) }))
+	add(observeQueues(ctx, f.service, samples, func(p *config.Process) bool { return !sampled[p.Name] && slices.Contains(hosted, p.Name) }))
 	return queues
 }
 
-func (f *facts) sample(ctx context.Context, wanted func(*config.Process) bool) []observe.ProcessStats {
-	picked := slices.DeleteFunc(slices.Clone(f.config.Processes), func(p *config.Process) bool { return !wanted(p) })
+// SharedSampler reads the samples of the fleet, for a caller that checks again and again.
+func SharedSampler(s *host.Service) Sampler {
+	return func(ctx context.Context) []observe.ProcessStats {
+		return observeQueues(ctx, s, s.Samples(), func(p *config.Process) bool { return p.Enabled })
+	}
+}
+
+func observeQueues(ctx context.Context, s *host.Service, samples host.Samples, wanted func(*config.Process) bool) []observe.ProcessStats {
+	picked := slices.DeleteFunc(slices.Clone(s.Config().Processes), func(p *config.Process) bool { return !wanted(p) })
 	if len(picked) == 0 {
 		return nil
 	}
-	return observe.NewObserver(f.service, picked).Sample(ctx)
+	return observe.NewObserver(s, samples, picked).Sample(ctx)
 }
 
 func onceOrError[T any](read func() (T, error)) func() (T, error) {

@@ -85,7 +85,7 @@ func (n *notifier) round(ctx context.Context) {
 		return
 	}
 	now := time.Now()
-	summary := status.Check(ctx, n.service, nil)
+	summary := status.Check(ctx, n.service, status.SharedSampler(n.service))
 	if ctx.Err() != nil {
 		return
 	}

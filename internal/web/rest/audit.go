@@ -55,6 +55,10 @@ func (a *API) audited(w http.ResponseWriter, r *http.Request, route string, chan
 	}()
 	serve(response, r.WithContext(audit.With(r.Context(), change)))
 	err = response.err()
+	isOperator := grantOf(r.Context()).Has(access.Operate) && !rules[route].summed
+	if changes && isOperator {
+		a.expireSamples()
+	}
 }
 
 func (a *API) beginChange(r *http.Request, route string) (change *audit.Change) {

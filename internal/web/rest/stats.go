@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
@@ -30,8 +31,8 @@ type queueStats struct {
 	Error string `json:"error,omitempty" doc:"Why the broker's numbers are missing."`
 }
 
-// sampler shares one sample per interval between all clients, so that the load on the
-// brokers does not grow with the number of open dashboards.
+// sampler shares one answer per interval between all clients, so that the load on the
+// stores does not grow with the number of open dashboards.
 type sampler struct {
 	mu       sync.Mutex
 	observed []*config.Process
@@ -39,6 +40,8 @@ type sampler struct {
 	hosted   bool // whether the observer was made after the host
 	last     stats
 	status   statusCache
+	// isOutdated is set by an action of an operator.
+	isOutdated atomic.Bool
 }
 
 func (a *API) addStats() {
@@ -69,7 +72,8 @@ func (a *API) sample(ctx context.Context) stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	age := time.Since(s.last.At)
-	if age < sampleInterval {
+	isOutdated := s.isOutdated.Swap(false)
+	if age < sampleInterval && !isOutdated {
 		return s.last
 	}
 	states := map[string]string{}
@@ -80,7 +84,7 @@ func (a *API) sample(ctx context.Context) stats {
 		return !p.Enabled && states[p.Name] == ""
 	})
 	if hosted := len(states) > 0; age > maxRateSpan || hosted != s.hosted || !slices.Equal(shown, s.observed) {
-		s.observer = observe.NewObserver(a.service, shown)
+		s.observer = observe.NewObserver(a.service, a.service.Samples(), shown)
 		s.observed = shown
 		s.hosted = hosted
 	}
@@ -97,6 +101,14 @@ func (a *API) sample(ctx context.Context) stats {
 		s.last = sample
 	}
 	return sample
+}
+
+// expireSamples lets operators see the effect of their action at once. One that fails may have had some.
+func (a *API) expireSamples() {
+	if a.service != nil {
+		a.service.Samples().Expire()
+		a.sampler.isOutdated.Store(true)
+	}
 }
 
 func newQueueStats(numbers observe.ProcessStats, state string) queueStats {

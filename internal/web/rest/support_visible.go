@@ -128,7 +128,7 @@ var (
 	keyShape   = object("jobs oldest_seconds running waiting postponed job_id behind seconds held", parts{"key": alias})
 	statsShape = object("at scope", parts{"processes": queueShape})
 	queueShape = object("process transport queue scope state paused ready delayed retrying in_flight running dead lag "+
-		"oldest_seconds rate failure_rate dead_rate run_seconds wait_seconds", parts{
+		"sample_age_seconds oldest_seconds rate failure_rate dead_rate run_seconds wait_seconds", parts{
 		"keys":    object("blocked_keys", parts{"blocked": keyShape, "largest": keyShape, "oldest": keyShape}),
 		"waiting": object("jobs oldest_seconds", parts{"reasons": object("jobs oldest_seconds postponed", parts{"reason": reasonShape, "keys": keyShape})}),
 	})

@@ -1,7 +1,6 @@
 package hostcmd
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -21,7 +19,7 @@ func queueMetrics(service *host.Service) http.Handler {
 	metrics := telemetry.NewMetrics()
 	for _, process := range service.Config().Processes {
 		if process.Enabled {
-			metrics.WatchQueue(process.Name, func(ctx context.Context) (core.QueueStats, error) { return service.Stats(ctx, process.Name) })
+			service.WatchQueue(metrics, process.Name)
 		}
 	}
 	gauges := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {

@@ -48,11 +48,10 @@ Below the table are the Redis and PostgreSQL queues that have jobs but no proces
 			return err
 		}
 		defer service.Close()
-		o := observe.NewObserver(service, picked)
 		if watch {
-			return watchStats(p, cmd, o, *output, interval)
+			return watchStats(p, cmd, observe.NewObserver(service, service.Samples(), picked), *output, interval)
 		}
-		all := o.SampleWithRate(cmd.Context())
+		all := observe.NewObserver(service, service.FreshSamples(), picked).SampleWithRate(cmd.Context())
 		printAll := func(w io.Writer, all []observe.ProcessStats) {
 			printStats(w, all)
 			for _, line := range waitingLines(all) {

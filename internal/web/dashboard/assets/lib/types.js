@@ -24,7 +24,7 @@
  *   ready: Figure, delayed: Figure, retrying: Figure, running: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
  *   waiting?: {jobs: number, oldest_seconds: number, reasons: WaitingReason[]},
  *   keys?: {largest: KeyBacklog[], oldest: KeyBacklog[], blocked: BlockedKey[], blocked_keys: number},
- *   rate: Figure, dead_rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
+ *   rate: Figure, dead_rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure, sample_age_seconds: Figure,
  * }} ProcessStats
  * @typedef {{key: string, jobs: number, oldest_seconds: number}} KeyBacklog
  * @typedef {{key: string, job_id: string, behind: number, seconds: number}} BlockedKey

@@ -69,6 +69,18 @@ function ProcessTable({ info, fleet, samples, counts }) {
   ]);
 }
 
+/**
+ * Describes the oldest count.
+ * @param {ProcessStats[]} processes
+ * @returns {string}
+ */
+function sampleAge(processes) {
+  const ages = processes.flatMap((p) => p.sample_age_seconds ?? []);
+  if (ages.length === 0) return "";
+  const seconds = Math.round(Math.max(...ages));
+  return seconds <= 1 ? "Counted just now." : `Counted ${seconds} s ago.`;
+}
+
 /** @param {PageProps} props */
 export function OverviewPage({ info, fleet }) {
   const samples = useRecentSamples(info.fleet !== "off");
@@ -76,13 +88,14 @@ export function OverviewPage({ info, fleet }) {
   const processes = sample?.processes ?? [];
   const counts = info.tracking ? trackedCounts : brokerCounts;
   const hasRates = samples.some((s) => s.processes.some((p) => p.state || p.rate != null)); // only a worker measures them
+  const scope = sample?.scope === "host" ? "Jobs of all hosts. Rates and timings of one host." : "Jobs, rates and timings of all hosts.";
   const byProcess = processes.map(jobCounts);
   const tiles = counts.map(({ field, state, label, hint }) => ({
     label, hint, tone: state, value: number(sum(byProcess.map((c) => c[field]))),
     href: field === "dead" ? link("failures") : info.tracking ? link("jobs", { state }) : undefined,
   }));
   return html`
-    <${PageHeader} title="Overview" subtitle=${sample?.scope === "host" ? "Jobs of all hosts. Rates and timings of one host." : "Jobs, rates and timings of all hosts."} />
+    <${PageHeader} title="Overview" subtitle=${`${scope} ${sampleAge(processes)}`} />
     <${Problems} canSilence=${info.notifies && info.fleet !== "off" && !info.read_only && !info.access.processes && !info.access.types} />
     <${ScopeNote} info=${info} subject="Rates, timings and states cover" />
     <${Tiles} tiles=${tiles} />

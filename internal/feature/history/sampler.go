@@ -1,0 +1,244 @@
+package history
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+const (
+	sampleInterval = 10 * time.Second
+	// sampleLifetime is the age of its latest sample at which a process counts as having no host.
+	sampleLifetime = 3 * sampleInterval
+	// emptyRecountInterval applies to an empty queue. Features cannot change its counts, but they
+	// learn from them that cancelled messages are gone.
+	emptyRecountInterval = time.Minute
+	// turnPatience is how long the counts of a turn may wait for each other, so that they need only one connection.
+	turnPatience = sampleInterval / 5
+)
+
+// sampler counts queues for the history, metrics, dashboards and status checks. The hosts of a process take turns, and
+// pass each sample to the others through the fleet store.
+type sampler struct {
+	service *host.Service
+	// isScraped means that metrics need samples, even if the store cannot say whose turn it is.
+	isScraped atomic.Bool
+
+	// A refresh serves several readers, so it has this context and not that of the first one.
+	lifetime context.Context
+	end      context.CancelFunc
+
+	mu        sync.Mutex
+	queues    map[string]*queue // The key is queue.id.
+	expiredAt time.Time
+}
+
+// queue is a process at one address. Hosts that differ in the address share no sample.
+type queue struct {
+	id      string
+	process string
+	// isShared is false if only the host that holds a job can count it, so that no other host's sample will do.
+	isShared bool
+
+	// sampler.mu guards the other fields.
+	latest      host.QueueSample
+	sharedAt    time.Time // It is the time of the newest sample that was found in the store.
+	recountedAt time.Time
+	// skipsTurn follows a failed turn, so that a host that can reach the broker may take the next one.
+	skipsTurn bool
+	// refreshed is closed when a refresh ends. It is nil between them.
+	refreshed chan struct{}
+}
+
+func newSampler(s *host.Service) *sampler {
+	lifetime, end := context.WithCancel(context.Background())
+	return &sampler{service: s, lifetime: lifetime, end: end, queues: map[string]*queue{}}
+}
+
+// close does not wait for a refresh, which a silent broker could hold up.
+func (s *sampler) close(context.Context) error {
+	s.end()
+	return nil
+}
+
+func (s *sampler) queuesOf(processes ...string) []*queue {
+	all := make([]*queue, len(processes))
+	for i, name := range processes {
+		all[i] = s.queueOf(name)
+	}
+	return all
+}
+
+func (s *sampler) queueOf(name string) *queue {
+	process, err := s.service.Process(name)
+	if err != nil {
+		return &queue{id: name, process: name} // Its count reports the error.
+	}
+	id := name + "@" + s.service.AddressID(process)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.queues[id] == nil {
+		isShared := !process.Traits.LateCounts && !process.Traits.ReadyIncludesInFlight
+		s.queues[id] = &queue{id: id, process: name, isShared: isShared}
+	}
+	return s.queues[id]
+}
+
+// exported returns the processes that this program has metrics for: those that it runs, or without a host the enabled ones.
+func (s *sampler) exported() (names []string) {
+	if h := s.service.Host(); h != nil {
+		for _, status := range h.Manager().Status() {
+			names = append(names, status.Name)
+		}
+		return names
+	}
+	for _, process := range s.service.Config().Processes {
+		if process.Enabled {
+			names = append(names, process.Name)
+		}
+	}
+	return names
+}
+
+// run takes this host's turns until ctx ends.
+func (s *sampler) run(ctx context.Context) error {
+	next := time.Now().Add(time.Second)
+	for wait.Sleep(ctx, time.Until(next)) {
+		next = time.Now().Add(sampleInterval)
+		s.takeTurn(ctx)
+	}
+	return nil
+}
+
+// takeTurn samples the queues that no other host has just claimed. Errors leave a gap in the history.
+// Engines and the store log their own outages.
+func (s *sampler) takeTurn(ctx context.Context) {
+	queues := s.queuesOf(s.exported()...)
+	var claimed []*queue
+	store, _, err := openStore(s.service)
+	if err == nil {
+		claimed, err = s.claim(ctx, store, queues)
+	}
+	if err != nil {
+		if s.isScraped.Load() {
+			s.countInTurn(ctx, queues)
+		}
+		return
+	}
+	s.countInTurn(ctx, claimed)
+	s.share(ctx, claimed)
+	_ = store.addSamples(ctx, s.endTurn(claimed))
+}
+
+func (s *sampler) claim(ctx context.Context, store store, queues []*queue) (claimed []*queue, _ error) {
+	var wanted []*queue
+	var ids, processes []string
+	s.mu.Lock()
+	for _, q := range queues {
+		if !q.skipsTurn {
+			wanted = append(wanted, q)
+			ids = append(ids, q.id)
+			processes = append(processes, q.process)
+		}
+		q.skipsTurn = false
+	}
+	s.mu.Unlock()
+	// The claim of a bare name shows that the process has a host. It decides nothing, because hosts
+	// up to 0.6.0 take it too, and they share no sample.
+	granted, err := store.claimSamples(ctx, slices.Concat(ids, processes))
+	if err != nil {
+		return nil, err
+	}
+	for i, q := range wanted {
+		if granted[i] {
+			claimed = append(claimed, q)
+		}
+	}
+	return claimed, nil
+}
+
+// endTurn returns the backlogs by process.
+func (s *sampler) endTurn(queues []*queue) map[string]Backlog {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	backlogs := map[string]Backlog{}
+	for _, q := range queues {
+		q.skipsTurn = q.latest.Err != nil
+		if !q.skipsTurn {
+			stats := q.latest.Stats
+			backlogs[q.process] = Backlog{stats.Ready, stats.InFlight, stats.Delayed, stats.Dead}
+		}
+	}
+	return backlogs
+}
+
+func (s *sampler) countInTurn(ctx context.Context, queues []*queue) {
+	inSequence(queues, turnPatience, func(q *queue) { s.count(ctx, q) })
+}
+
+// inSequence visits one queue after the other. A visit that outlasts its share of patience continues beside the next.
+func inSequence(queues []*queue, patience time.Duration, visit func(*queue)) {
+	var visits sync.WaitGroup
+	defer visits.Wait()
+	for _, q := range queues {
+		done := make(chan struct{})
+		visits.Go(func() {
+			defer close(done)
+			visit(q)
+		})
+		select {
+		case <-done:
+		case <-time.After(patience / time.Duration(len(queues))):
+		}
+	}
+}
+
+// count is Service.TakeSample with fewer calls to the stores. It keeps the result.
+func (s *sampler) count(ctx context.Context, q *queue) {
+	ctx, cancel := context.WithTimeout(ctx, host.SampleTimeout)
+	defer cancel()
+	s.mu.Lock()
+	previous, recountedAt := q.latest, q.recountedAt
+	s.mu.Unlock()
+
+	next := host.QueueSample{At: time.Now()}
+	next.Stats, next.Err = s.service.BrokerStats(ctx, q.process)
+	switch {
+	case next.Err != nil:
+		// Readers would find a timeout too old if it were dated from its start.
+		next.At = time.Now()
+	case isEmpty(next) && isEmpty(previous) && time.Since(recountedAt) < emptyRecountInterval:
+		next.Retrying = previous.Retrying
+		next.Stats.Waiting = previous.Stats.Waiting
+	default:
+		recountedAt = next.At
+		next.Retrying = s.service.Recount(ctx, q.process, &next.Stats)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !next.At.Before(q.latest.At) {
+		q.latest = next
+		q.recountedAt = recountedAt
+	}
+}
+
+func isEmpty(sample host.QueueSample) bool {
+	stats := sample.Stats
+	holdsBack := stats.Waiting != nil && stats.Waiting.Jobs > 0
+	return sample.Err == nil && !holdsBack && sumOf(stats.Ready, stats.InFlight, stats.Delayed, sample.Retrying) == 0
+}
+
+func sumOf(counts ...*int64) (sum int64) {
+	for _, n := range counts {
+		if n != nil {
+			sum += *n
+		}
+	}
+	return sum
+}

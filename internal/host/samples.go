@@ -1,0 +1,84 @@
+package host
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/base/asof"
+)
+
+// QueueSample is the result of Stats at some time. Readers share it, so they change nothing that it points to.
+type QueueSample struct {
+	Stats    core.QueueStats
+	Retrying *int64 // See Recount.
+	// At is on the clock of this program, whichever host has counted.
+	At  time.Time
+	Err error
+}
+
+// TakeSample counts the jobs of a process now. Whatever counts again and again uses Samples instead.
+func (s *Service) TakeSample(ctx context.Context, process string) QueueSample {
+	sample := QueueSample{At: time.Now()}
+	sample.Stats, sample.Err = s.BrokerStats(ctx, process)
+	if sample.Err == nil {
+		sample.Retrying = s.Recount(ctx, process, &sample.Stats)
+	}
+	return sample
+}
+
+// Samples gives out the samples that the hosts of a fleet share.
+type Samples interface {
+	// Recent returns a sample of each process for somebody who is watching, within a few seconds.
+	Recent(ctx context.Context, processes ...string) []QueueSample
+	// Latest returns a sample for metrics. It counts only if no host has done so for a while.
+	Latest(ctx context.Context, process string) QueueSample
+	// Expire makes this program do without the samples so far, after an operator has changed something.
+	Expire()
+}
+
+// Samples returns the samples of the feature that shares them, or else FreshSamples.
+func (s *Service) Samples() Samples {
+	shared, found := Lookup[Samples](s)
+	if !found {
+		return s.FreshSamples()
+	}
+	return shared
+}
+
+// FreshSamples counts for each call, as suits a command that runs once.
+func (s *Service) FreshSamples() Samples { return freshSamples{s} }
+
+// SampleTimeout limits the wait for a broker's counts.
+const SampleTimeout = 5 * time.Second
+
+type freshSamples struct{ service *Service }
+
+func (f freshSamples) Recent(ctx context.Context, processes ...string) []QueueSample {
+	all := make([]QueueSample, len(processes))
+	var counting sync.WaitGroup
+	for i, process := range processes {
+		counting.Go(func() { all[i] = f.Latest(ctx, process) })
+	}
+	counting.Wait()
+	return all
+}
+
+func (f freshSamples) Latest(ctx context.Context, process string) QueueSample {
+	ctx, cancel := context.WithTimeout(ctx, SampleTimeout)
+	defer cancel()
+	return f.service.TakeSample(ctx, process)
+}
+
+func (freshSamples) Expire() {}
+
+// WatchQueue exports the latest sample of a process.
+func (s *Service) WatchQueue(metrics *telemetry.Metrics, process string) {
+	metrics.WatchQueue(process, func(ctx context.Context) (core.QueueStats, error) {
+		sample := s.Samples().Latest(ctx, process)
+		asof.Set(ctx, sample.At)
+		return sample.Stats, sample.Err
+	})
+}
