@@ -30,6 +30,7 @@ func Open(url string) (*database.DB, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], "consumer")
 	var db *database.DB
 	// The caller may replace the credentials until the first connection.
 	hook := sync.OnceValue(func() func(context.Context, *pgx.ConnConfig) error {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/ops/observe"
 )
 
 // Under retry_order: hold, a job fails for good once, and succeeds when an operator retries it. The model takes that
@@ -44,7 +43,7 @@ func deferralsOf(job *core.Job) int {
 func (c *client) retryHeldJobs(ctx context.Context) {
 	for wait.Sleep(ctx, 2*time.Second) {
 		for _, process := range c.processes {
-			stats, err := observe.BrokerStats(ctx, c.service, process)
+			stats, err := c.service.BrokerStats(ctx, process)
 			if err != nil {
 				continue
 			}

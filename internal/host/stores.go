@@ -115,7 +115,7 @@ func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreChec
 			// That severity is reserved for the loss of jobs.
 			f.Severity = transport.SeverityWarning
 		}
-		if f.Check != "memory" && !hasTables {
+		if f.Check != "memory" && f.Check != "connections" && !hasTables {
 			f.Consequence = "if Redis loses keys, " + store.Loss
 		}
 		if f.Severity != transport.SeverityOK {

@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/transport"
@@ -26,6 +27,7 @@ type credentialsHolder = secret.Holder
 // for its blocking wait. It is safe for concurrent use.
 type Driver struct {
 	credentialsHolder
+	connectionGauge
 	options Options
 	pool    *broker.Pool
 	idle    *idleQueues
@@ -67,12 +69,14 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	return &Driver{
+	d := &Driver{
 		credentialsHolder: secret.Hold(options.Credentials),
 		options:           options, pool: broker.NewPool(e, options.Pool, options.TLS),
 		idle: &idleQueues{countsByIdentity: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
 		finders: new(sync.Map),
-	}, nil
+	}
+	d.connectionGauge = connlimit.NewGauge(connectionMeter{d})
+	return d, nil
 }
 
 // CheckURL validates a transport URL. The error, such as "has no host", completes a

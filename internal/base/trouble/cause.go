@@ -25,6 +25,8 @@ const (
 	ReadOnly  Cause = "read_only"
 	NoStandby Cause = "no_standby" // Commits wait for a synchronous standby.
 	Refused   Cause = "refused"    // The server has answered with any other error.
+	// NoConnections means that the server has reached a limit of connections.
+	NoConnections Cause = "no_connections"
 	// Lost means that data is gone, which no later success makes up for.
 	Lost Cause = "lost"
 )
@@ -53,7 +55,10 @@ type redisError interface {
 }
 
 // byCode has the SQLSTATEs of PostgreSQL and the error codes of Redis.
-var byCode = map[string]Cause{"53100": DiskFull, "25006": ReadOnly, "OOM": Full, "MISCONF": Full, "READONLY": ReadOnly}
+var byCode = map[string]Cause{"53100": DiskFull, "53300": NoConnections, "25006": ReadOnly, "OOM": Full, "MISCONF": Full, "READONLY": ReadOnly}
+
+// MaxClientsReply starts the error of a Redis that has reached maxclients, which has no code of its own.
+const MaxClientsReply = "ERR max number of clients"
 
 // CauseOf classifies an error by its type and code.
 func CauseOf(err error) Cause {
@@ -78,6 +83,9 @@ func CauseOf(err error) Cause {
 
 // causeOfReply reads the code that starts a reply. Redis 6 quotes the reply of a script's command after a dash.
 func causeOfReply(reply string) Cause {
+	if strings.HasPrefix(reply, MaxClientsReply) {
+		return NoConnections
+	}
 	_, quoted, _ := strings.Cut(reply, ": -")
 	code, _, _ := strings.Cut(reply, " ")
 	quotedCode, _, _ := strings.Cut(quoted, " ")

@@ -72,7 +72,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	if a.stopping.Load() {
 		h.Health = HealthStopping
 	}
-	return heartbeat{HostStatus: h, ConfigParts: a.parts}
+	return heartbeat{HostStatus: h, ConfigParts: a.parts, Connections: a.connections(statuses)}
 }
 
 // suspect is a job for which the host has stopped its other work.

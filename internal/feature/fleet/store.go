@@ -75,6 +75,8 @@ func tooManySettings() error {
 type heartbeat struct {
 	HostStatus
 	ConfigParts map[string]string `json:"config_parts"`
+	// Connections counts the open ones by transport, without those of child processes.
+	Connections map[string]int `json:"connections,omitempty"`
 
 	silence time.Duration // see roster.markLost
 }

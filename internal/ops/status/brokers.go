@@ -68,6 +68,9 @@ func (f *facts) brokerOutage(b broker, err error) Problem {
 	if cause == trouble.Unreachable {
 		problem.Message = f.cannotReach(title)
 	}
+	if cause == trouble.NoConnections {
+		problem.Message = title + noConnectionLeft
+	}
 	others := f.othersFetching(b.name)
 	if others > 0 && (cause == trouble.Unreachable || cause == trouble.Unknown) {
 		problem.Severity = Warning

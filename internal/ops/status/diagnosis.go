@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
@@ -16,6 +18,8 @@ import (
 
 // poolProbeTimeout fits between the time limits of a sample and of the whole check.
 const poolProbeTimeout = time.Second
+
+const noConnectionLeft = " has no connection left"
 
 var errPoolFull = errors.New("has no free connection")
 
@@ -31,6 +35,12 @@ func (f *facts) diagnose(ctx context.Context, transport string, cause error) err
 		return cause
 	}
 	driver, _ := f.service.CurrentDriver(transport) // Without a driver there is no pool.
+	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)
+	defer cancel()
+	// A refusal closes the connection, so a timeout has another cause.
+	if meter := connlimit.MeterOf(driver); meter != nil && !errors.Is(cause, context.DeadlineExceeded) && !errors.Is(cause, os.ErrDeadlineExceeded) {
+		return cmp.Or(meter.Refusal(ctx), cause)
+	}
 	server, isSQL := driver.(host.SQLDriver)
 	if !isSQL {
 		return cause
@@ -39,8 +49,6 @@ func (f *facts) diagnose(ctx context.Context, transport string, cause error) err
 	if !ok {
 		return cause
 	}
-	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)
-	defer cancel()
 	if pool := database.FullPool(ctx); pool != "" {
 		return fmt.Errorf("its pooler answers, but %s %w", pool, errPoolFull)
 	}
@@ -51,11 +59,12 @@ func (f *facts) diagnose(ctx context.Context, transport string, cause error) err
 }
 
 var remedies = map[trouble.Cause]string{
-	trouble.Unreachable: "start or unblock the server, or restore that host's connection to it",
-	trouble.Full:        "give it more memory or disk space, or purge dead letters",
-	trouble.DiskFull:    "free or add disk space",
-	trouble.ReadOnly:    "connect to the primary server, or let it take writes again",
-	trouble.NoStandby:   "start the standby, or remove it from synchronous_standby_names",
+	trouble.Unreachable:   "start or unblock the server, or restore that host's connection to it",
+	trouble.NoConnections: redisRemedy,
+	trouble.Full:          "give it more memory or disk space, or purge dead letters",
+	trouble.DiskFull:      "free or add disk space",
+	trouble.ReadOnly:      "connect to the primary server, or let it take writes again",
+	trouble.NoStandby:     "start the standby, or remove it from synchronous_standby_names",
 }
 
 func remedyOf(err error) string {

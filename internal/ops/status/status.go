@@ -90,6 +90,7 @@ var checks = []check{
 	{"broker_down", brokersDown},
 	{"broker_down", failingPublishes},
 	{"broker_full", brokersFull},
+	{"connections_low", scarceConnections},
 	{"host_lost", lostHosts},
 	{"process_failing", failingProcesses},
 	{"process_failing", unreadLogs},

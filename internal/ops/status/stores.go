@@ -108,17 +108,24 @@ func probeDatabase(ctx context.Context, s *host.Service, entry config.Database) 
 	return health.judge(db.Pool.PingContext(ctx))
 }
 
-func probeStores(ctx context.Context, f *facts) []storeHealth {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	probes := []func() storeHealth{f.stateStore, f.trackingStore}
+func (f *facts) databasesInUse() (used []config.Database) {
 	for _, entry := range f.config.Databases {
 		holdsDead := slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool {
 			return p.DeadDatabase == entry && (len(f.onlyProcesses) == 0 || f.covers(p))
 		})
 		if holdsDead || f.config.Outbox.Database == entry {
-			probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service, entry) })
+			used = append(used, entry)
 		}
+	}
+	return used
+}
+
+func probeStores(ctx context.Context, f *facts) []storeHealth {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	probes := []func() storeHealth{f.stateStore, f.trackingStore}
+	for _, entry := range f.databasesInUse() {
+		probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service, entry) })
 	}
 	all := make([]storeHealth, len(probes))
 	var group sync.WaitGroup
@@ -139,6 +146,9 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 		event := store.title + " is down"
 		if trouble.CauseOf(cause) == trouble.Unreachable {
 			event = f.cannotReach(store.title)
+		}
+		if trouble.CauseOf(cause) == trouble.NoConnections {
+			event = store.title + noConnectionLeft
 		}
 		problems = append(problems, Problem{
 			Severity: Critical, Subject: store.subject, Since: store.since,

@@ -2,9 +2,9 @@ package doctor
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 
+	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/transport"
@@ -35,20 +35,16 @@ func (c *diagnosis) silentSessions(ctx context.Context) error {
 	return nil
 }
 
-//go:embed sql/connection_limit.sql
-var selectConnectionLimit string
-
 // connectionLimit asks for room for two hosts, as in a rolling deploy, for a command and for one other client.
 func (c *diagnosis) connectionLimit(ctx context.Context) error {
-	var setting string
-	var limit, used int
-	err := c.read(ctx, pgsql.Exec(selectConnectionLimit).Into(&setting, &limit, &used))
+	var usage connlimit.Usage
+	err := c.read(ctx, pgsql.ConnectionUsage(&usage))
 	if err != nil {
 		return err
 	}
 	budget := c.db.Work.Size()
-	message := fmt.Sprintf("%s allows %d connections, %d are open, and a host takes up to %d", setting, limit, used, budget)
-	if limit > 3*budget && limit-used >= budget {
+	message := fmt.Sprintf("%s, and a host takes up to %d", usage, budget)
+	if usage.Allowed > 3*budget && usage.Allowed-usage.Used >= budget && !usage.IsScarce() {
 		c.pass("connections", message)
 		return nil
 	}

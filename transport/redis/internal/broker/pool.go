@@ -148,7 +148,7 @@ func (e *Endpoint) universal() *goredis.UniversalOptions {
 }
 
 func (e *Endpoint) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: e.Options.DialTimeout}
+	plain := &net.Dialer{Timeout: e.Options.DialTimeout, Control: e.sockets.Add}
 	settings := e.Options.TLSConfig
 	if settings == nil {
 		return plain.DialContext(ctx, network, address)

@@ -12,6 +12,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/secret"
 )
 
@@ -37,6 +38,8 @@ type Endpoint struct {
 	// These are nil unless Follow was called. Only the logins of latest are used.
 	credentials *secret.Credentials
 	latest      *secret.Source[*Endpoint]
+
+	sockets connlimit.Sockets
 }
 
 // String describes the endpoint without credentials.

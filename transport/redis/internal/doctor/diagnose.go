@@ -33,6 +33,7 @@ func Diagnose(ctx context.Context, q *broker.Queue, objects []transport.Object) 
 		c.version()
 		c.eviction()
 		c.persistence(ctx)
+		c.connections()
 		c.denials()
 	}
 	c.replication(ctx)
@@ -54,17 +55,18 @@ func DiagnoseServer(ctx context.Context, q *broker.Queue) []transport.Finding {
 		c.eviction()
 		c.persistence(ctx)
 		c.memory()
+		c.connections()
 		c.denials()
 	}
 	return c.findings
 }
 
 // readInfo returns nothing if the user may not run INFO.
-func readInfo(ctx context.Context, q *broker.Queue) (map[string]string, error) {
+func readInfo(ctx context.Context, q *broker.Queue, sections ...string) (map[string]string, error) {
 	if !Permits(ctx, q, "INFO") {
 		return nil, nil
 	}
-	return q.Info(ctx)
+	return q.Info(ctx, sections...)
 }
 
 // diagnosis collects the findings for one queue.

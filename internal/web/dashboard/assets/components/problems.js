@@ -20,7 +20,7 @@ const kindNames = {
   schedule_overdue: "schedules", schedule_failing: "schedules", config_differs: "the hosts' configs",
   unknown_queue: "other queues", breaker_open: "circuit breakers", slots_busy: "slots", key_blocked: "keys", jobs_dead: "failures", jobs_failing: "failures",
   jobs_lost: "failures", previous_address: "previous addresses", outbox_stalled: "the outbox", store_filling: "the stores' memory",
-  workflows_failed: "workflows", ticks_dropped: "schedules", notify_failing: "notifications",
+  workflows_failed: "workflows", ticks_dropped: "schedules", notify_failing: "notifications", connections_low: "connections",
 };
 
 /** @type {Record<string, number>} */

@@ -1,0 +1,30 @@
+package broker
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/goconsumer/consumer/internal/base/trouble"
+)
+
+// OpenConnections counts those of this pool and its clients. It misses the ones that an application's dialer has opened.
+func (p *Pool) OpenConnections() int { return p.Endpoint.sockets.Open() }
+
+// Refusal returns the error with which a server at maxclients greets a new connection, or nil. go-redis takes it for
+// the reply to HELLO, and then reports only that the connection has closed.
+func (q *Queue) Refusal(ctx context.Context) error {
+	conn, _, err := q.dial(ctx, q.Keys.Slot)
+	if err != nil {
+		return nil //nolint:nilerr // The caller knows that the server does not answer.
+	}
+	defer func() { _ = conn.Close() }()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stop()
+	greeting, _, _ := bufio.NewReader(conn).ReadLine()
+	if !bytes.HasPrefix(greeting, []byte("-"+trouble.MaxClientsReply)) {
+		return nil
+	}
+	return trouble.Mark(trouble.NoConnections, fmt.Errorf("redis at %s answered: %s", q.Endpoint, greeting[1:]))
+}
