@@ -96,6 +96,18 @@ func TestJobsThatAreNormallyLongAreNoProblem(t *testing.T) {
 	})
 }
 
+func TestFewJobsThatHangArePostedAfterTheirSecondTimeout(t *testing.T) {
+	t.Parallel()
+	prepare := func(s *site) { s.handlers["crm.sync"] = sleepFor(time.Hour) }
+	jobs := process{name: "jobs", keys: "shutdown_timeout: 1s, handler_timeout: 1m, retry: {max_attempts: 25, base_delay: 1s}"}
+	onSite(t, onTables, []process{jobs}, prepare, func(s *site) {
+		s.publish("jobs", "crm.sync", 3)
+		s.expectHealthyFor(100 * time.Second)
+		sim.Advance(time.Minute)
+		s.expectPosts("opened warning", "keeps failing, 2 times")
+	})
+}
+
 func TestHangOfANewTypeIsAProblemOnlyIfOthersWait(t *testing.T) {
 	t.Parallel()
 	prepare := func(s *site) { s.handlers["crm.sync"] = sleepFor(time.Hour) }

@@ -130,7 +130,7 @@ func (f *Failures) addRetry(failure Failure) {
 // isRepeated reports whether a job has failed too often for chance. With long runs or delays, the fifth
 // attempt would come too late.
 func (f Failure) isRepeated() bool {
-	repeatsSlowly := f.Attempt >= 2 && f.ranFor+f.RetryAt.Sub(f.At) >= 2*time.Minute
+	repeatsSlowly := f.Attempt >= 2 && time.Duration(f.Attempt)*f.ranFor+f.RetryAt.Sub(f.At) >= 2*time.Minute
 	return f.Attempt >= ManyAttempts || repeatsSlowly
 }
 
