@@ -84,29 +84,30 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 //
 // Its fields are:
 //
-//	Process       string
-//	Transport     string
-//	Queue         string
-//	Ready         *int64
-//	Delayed       *int64 // Includes retrying.
-//	Retrying      *int64 // Delayed jobs that wait after a failed attempt. Null without tracking.
-//	Running       *int64 // Handlers that run on live hosts. Null if no host tells.
-//	InFlight      *int64 // Held by a worker: running, prefetched or waiting for a limit.
-//	Dead          *int64
-//	OldestSeconds *float64
-//	Lag           *int64
-//	Blocked       string         // Why no worker can receive some of the ready jobs, if the broker is the cause.
-//	Waiting       *core.Waiting  // The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown.
-//	Keys          *core.KeyStats // Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis, or a strict order on Kafka.
-//	Scope         string         // One of fleet, host. Whose jobs the rates and times cover. Absent if no host reports them.
-//	FailureRate   *float64       // Failed attempts per second.
-//	WaitSeconds   *float64       // Mean time from due to start.
-//	RunSeconds    *float64       // Mean run time of the handler.
-//	DeadRate      *float64       // The part of rate that is dead jobs.
-//	Rate          *float64       // Completed, discarded and dead jobs per second.
-//	Paused        *bool
-//	Err           error // why the broker query failed
-//	Missing       bool  // there is no such queue
+//	Process          string
+//	Transport        string
+//	Queue            string
+//	Ready            *int64
+//	Delayed          *int64 // Includes retrying.
+//	Retrying         *int64 // Delayed jobs that wait after a failed attempt. Null without tracking.
+//	Running          *int64 // Handlers that run on live hosts. Null if no host tells.
+//	InFlight         *int64 // Held by a worker: running, prefetched or waiting for a limit.
+//	Dead             *int64
+//	OldestSeconds    *float64
+//	Lag              *int64
+//	Blocked          string         // Why no worker can receive some of the ready jobs, if the broker is the cause.
+//	Waiting          *core.Waiting  // The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown.
+//	Keys             *core.KeyStats // Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis, or a strict order on Kafka.
+//	Scope            string         // One of fleet, host. Whose jobs the rates and times cover. Absent if no host reports them.
+//	FailureRate      *float64       // Failed attempts per second.
+//	WaitSeconds      *float64       // Mean time from due to start.
+//	RunSeconds       *float64       // Mean run time of the handler.
+//	DeadRate         *float64       // The part of rate that is dead jobs.
+//	Rate             *float64       // Completed, discarded and dead jobs per second.
+//	Paused           *bool
+//	SampleAgeSeconds *float64 // Time since the jobs were counted.
+//	Err              error    // why the broker query failed
+//	Missing          bool     // there is no such queue
 type QueueOverview = observe.ProcessStats
 
 // Overview returns the sizes, current rates and mean times of queues, by default of the config
