@@ -3,7 +3,10 @@
 // Package pgxdb connects it to pgx.
 package pgsql
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // SchemaPrefix precedes every table name in a statement. A Conn replaces it with the quoted schema and
 // a dot, because a transaction pooler keeps no search_path.
@@ -23,6 +26,8 @@ type DB interface {
 type Conn interface {
 	// Send runs statements in one round trip, and stops at the first error.
 	Send(ctx context.Context, statements []Statement) error
+	// IsTuned reports whether the session has the settings of TuneSession.
+	IsTuned() bool
 	// Release rolls back an open transaction and returns the connection to its pool.
 	Release()
 }
@@ -38,6 +43,9 @@ type Statement struct {
 	// Once keeps the connection from preparing the statement. Set it unless the program has only a
 	// bounded number of such texts.
 	Once bool
+
+	// lockWait is set by LimitLockWait.
+	lockWait time.Duration
 }
 
 // Row is the current row of a result.

@@ -53,5 +53,5 @@ func SilentSessions(ctx context.Context, db DB) (sessions []SilentSession, err e
 func EndSilentSessions(ctx context.Context, db DB) error {
 	// OFFSET 0 keeps the server from ending a session before it has checked all conditions.
 	sql := "SELECT pg_terminate_backend(pid) FROM (" + selectSilent + " OFFSET 0) silent WHERE can_end AND " + mayBeSilent
-	return RunAlone(ctx, db, Exec(sql, markPrefix))
+	return RunBare(ctx, db, Exec(sql, markPrefix))
 }

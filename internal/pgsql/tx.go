@@ -3,13 +3,14 @@ package pgsql
 import (
 	"cmp"
 	"context"
-	_ "embed"
-	"strconv"
+	"slices"
 	"time"
 )
 
-//go:embed sql/settings.sql
-var settings string
+var (
+	begin  = Exec("BEGIN ISOLATION LEVEL READ COMMITTED")
+	commit = Exec("COMMIT")
+)
 
 const (
 	// timeoutMargin lets the caller's deadline pass first, which gives the better error.
@@ -25,6 +26,7 @@ const (
 type Tx struct {
 	db      DB
 	conn    Conn // It is nil until the first batch.
+	isOpen  bool // The server has got BEGIN.
 	queued  []Statement
 	async   bool
 	silence time.Duration
@@ -42,8 +44,35 @@ func Run(ctx context.Context, db DB, statements ...Statement) error {
 	return tx.Commit(ctx, statements...)
 }
 
-// RunAlone runs a statement outside a transaction, and without the settings that spoil the plans of system views.
-func RunAlone(ctx context.Context, db DB, statement Statement) error {
+// Read is Run for queries that change no row, and take no lock or setting. A tuned session gets only the queries.
+func Read(ctx context.Context, db DB, queries ...Statement) error {
+	tx := Begin(db)
+	defer tx.Close()
+	err := tx.connect(ctx)
+	if err != nil {
+		return err
+	}
+	if tx.conn.IsTuned() {
+		return tx.Read(ctx, queries...)
+	}
+	return tx.Commit(ctx, queries...)
+}
+
+// RunAlone runs a query without the settings that spoil the plans of system views.
+func RunAlone(ctx context.Context, db DB, query Statement) error {
+	conn, err := db.Acquire(ctx)
+	if err != nil {
+		return Explain(err)
+	}
+	defer conn.Release()
+	if conn.IsTuned() {
+		return Explain(conn.Send(ctx, []Statement{Exec(untuneTransaction), query}))
+	}
+	return Explain(conn.Send(ctx, []Statement{query}))
+}
+
+// RunBare sends nothing but the statement, which may be one that no transaction can contain.
+func RunBare(ctx context.Context, db DB, statement Statement) error {
 	conn, err := db.Acquire(ctx)
 	if err != nil {
 		return Explain(err)
@@ -73,39 +102,85 @@ func (tx *Tx) Queue(statements ...Statement) { tx.queued = append(tx.queued, sta
 // Send runs the queued statements and then the given ones. The deadline of the first call's context
 // bounds each statement of the transaction.
 func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
-	batch := append(tx.queued, statements...)
-	tx.queued = nil
-	if tx.conn == nil {
-		conn, err := tx.db.Acquire(ctx)
-		if err != nil {
-			return Explain(err)
-		}
-		tx.conn = conn
-		batch = append(tx.opening(ctx), batch...)
+	err := tx.connect(ctx)
+	if err != nil {
+		return err
 	}
+	tx.Queue(statements...)
+	if !tx.isOpen {
+		tx.prependSettings(ctx)
+		tx.queued = slices.Insert(tx.queued, 0, begin)
+		tx.isOpen = true
+	}
+	return tx.flush(ctx)
+}
+
+// Read is Send for queries that change no row, and take no lock or setting. Each has a snapshot of its own in any
+// case, so a tuned session opens no transaction for them.
+func (tx *Tx) Read(ctx context.Context, queries ...Statement) error {
+	err := tx.connect(ctx)
+	if err != nil {
+		return err
+	}
+	if len(tx.queued) > 0 || !tx.conn.IsTuned() {
+		return tx.Send(ctx, queries...)
+	}
+	return Explain(tx.conn.Send(ctx, queries))
+}
+
+// Commit is Send that also commits. After an error the transaction may have been committed.
+func (tx *Tx) Commit(ctx context.Context, statements ...Statement) error {
+	tx.Queue(statements...)
+	if !tx.isOpen && len(tx.queued) == 0 {
+		return nil
+	}
+	err := tx.connect(ctx)
+	if err != nil {
+		return err
+	}
+	if tx.isOpen || !tx.conn.IsTuned() {
+		return tx.Send(ctx, commit)
+	}
+	// The server makes one transaction of a batch, and this session has the right isolation level.
+	tx.prependSettings(ctx)
+	return tx.flush(ctx)
+}
+
+func (tx *Tx) connect(ctx context.Context) error {
+	if tx.conn != nil {
+		return nil
+	}
+	conn, err := tx.db.Acquire(ctx)
+	if err == nil {
+		tx.conn = conn
+	}
+	return Explain(err)
+}
+
+func (tx *Tx) flush(ctx context.Context) error {
+	batch := tx.queued
+	tx.queued = nil
 	return Explain(tx.conn.Send(ctx, batch))
 }
 
-func (tx *Tx) opening(ctx context.Context) []Statement {
+func (tx *Tx) prependSettings(ctx context.Context) {
 	timeout := timeoutOf(ctx)
 	silence := cmp.Or(tx.silence, min(timeout, defaultSilence))
 	idle := silence
 	if tx.yields {
 		idle = min(timeout, defaultSilence)
 	}
-	return []Statement{
-		Exec("BEGIN ISOLATION LEVEL READ COMMITTED"),
-		Exec(settings, milliseconds(timeout), milliseconds(idle), tx.async, markOf(silence)),
+	var lockWait time.Duration
+	if len(tx.queued) > 0 && tx.queued[0].lockWait > 0 {
+		lockWait = tx.queued[0].lockWait
+		tx.queued = tx.queued[1:]
 	}
-}
-
-// Commit is Send that also commits. After an error the transaction may have been committed.
-func (tx *Tx) Commit(ctx context.Context, statements ...Statement) error {
-	tx.Queue(statements...)
-	if tx.conn == nil && len(tx.queued) == 0 {
-		return nil
+	sql := tuneTransaction
+	if tx.conn.IsTuned() {
+		sql = limitTransaction
 	}
-	return tx.Send(ctx, Exec("COMMIT"))
+	settings := Exec(sql, milliseconds(timeout), milliseconds(idle), tx.async, markOf(silence), milliseconds(lockWait))
+	tx.queued = slices.Insert(tx.queued, 0, settings)
 }
 
 // Close rolls back unless the transaction is committed, and frees its connection.
@@ -113,12 +188,8 @@ func (tx *Tx) Close() {
 	if tx.conn != nil {
 		tx.conn.Release()
 		tx.conn = nil
+		tx.isOpen = false
 	}
-}
-
-// LimitLockWait returns a statement after which a wait for a lock ends with CodeLockTimeout.
-func LimitLockWait(limit time.Duration) Statement {
-	return Exec("SELECT set_config('lock_timeout', $1, true)", milliseconds(limit))
 }
 
 func timeoutOf(ctx context.Context) time.Duration {
@@ -128,5 +199,3 @@ func timeoutOf(ctx context.Context) time.Duration {
 	}
 	return min(max(time.Until(deadline), 0), 24*time.Hour) + timeoutMargin
 }
-
-func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

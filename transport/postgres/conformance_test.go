@@ -97,7 +97,7 @@ func (p proxied) loseReply(text string) {
 		if done || c.Connection != marked || c.Direction != testproxy.ToClient {
 			return testproxy.Pass
 		}
-		if !bytes.Contains(c.Bytes, []byte("COMMIT\x00")) {
+		if !bytes.Contains(c.Bytes, []byte("Z\x00\x00\x00\x05I")) { // The server is ready, and in no transaction.
 			return testproxy.Drop
 		}
 		done = true

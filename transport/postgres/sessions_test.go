@@ -79,7 +79,7 @@ func TestARequestThatIsCutShortLosesItsLocks(t *testing.T) {
 			tx := pgsql.Begin(db)
 			defer tx.Close()
 			tx.AllowSilence(time.Second)
-			return tx.Commit(ctx, pgsql.Exec("SELECT pg_advisory_xact_lock(7), $1::text", name))
+			return tx.Commit(ctx, pgsql.Exec("SELECT pg_advisory_xact_lock(7), $1::text", name), pgsql.Exec("SELECT 'never runs'"))
 		}
 		silent := f.openSilent(f.url, steady)
 		testenv.Must(t, lock(t.Context(), silent.db.Stores, "prepare"))
@@ -93,6 +93,21 @@ func TestARequestThatIsCutShortLosesItsLocks(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 		defer cancel()
 		testenv.Must(t, lock(ctx, f.open(steady).db.Stores, "another host"))
+	})
+}
+
+func TestAReadThatIsCutShortLosesItsSnapshot(t *testing.T) {
+	testenv.Full(t)
+	onDirectServers(t, func(t *testing.T, f *fixture) {
+		silent := f.openSilent(f.url, steady)
+		silent.vanishAt(testproxy.ToServer, "the last request")
+		inBackground(t, func(ctx context.Context) {
+			_ = pgsql.Read(ctx, silent.db.Work, pgsql.Exec("SELECT $1::text AS cut_short", "the last request"))
+		})
+		const holdsSnapshot = "pid <> pg_backend_pid() AND query LIKE '%AS cut_short' AND backend_xmin IS NOT NULL"
+		await(t, "the network is gone", silent.proxy.HasVanished)
+		await(t, "the session holds a snapshot", func() bool { return f.countSessions(holdsSnapshot) == 1 })
+		await(t, "it is ended", func() bool { return f.countSessions(holdsSnapshot) == 0 })
 	})
 }
 
@@ -217,13 +232,16 @@ func TestAHostStaysWithinItsBudgetAndGivesConnectionsBack(t *testing.T) {
 		sessions := func() int64 { return f.number("SELECT count(*) FROM pg_stat_activity WHERE usename = $1", user) }
 		d := openURL(t, url, steady)
 		f.worker(d)
-		keepBusy(t, d)
-		if n := sessions(); n < 5 || n > 8 {
-			t.Errorf("a busy host has %d connections, want 5 to 8", n)
+		await(t, "a busy host has at least 7 connections", func() bool {
+			keepBusy(t, d)
+			return sessions() >= 7
+		})
+		if n := sessions(); n > 8 {
+			t.Errorf("a busy host has %d connections, want at most 8", n)
 		}
 		checkLines(t, f.diagnose(d), "allows 40 connections")
 		testenv.Full(t)
-		await(t, "an idle host has at most 4", func() bool { return sessions() <= 4 })
+		await(t, "an idle host has at most 3", func() bool { return sessions() <= 3 })
 	})
 }
 

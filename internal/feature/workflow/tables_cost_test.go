@@ -107,7 +107,9 @@ func testRoundTrips(t *testing.T, pool pgsql.DB) {
 		equal(t, "rows", storedRows(t, db), 0)
 		db.all = 0
 		testenv.Must(t, errorOf(st.Poll(t.Context())))
-		equal(t, "round trips of an idle poll", db.all, 2)
+		if db.all > 2 { // Only a pooler needs the second, for the commit.
+			t.Errorf("an idle poll takes %d round trips", db.all)
+		}
 	}
 }
 

@@ -74,9 +74,9 @@ func (m *migrator) buildIndex(ctx context.Context, i index) error {
 		err = tx.Commit(ctx, once("DROP INDEX "+drop), once(i.create("")))
 	} else {
 		m.report("building the index of " + i.of)
-		err = pgsql.RunAlone(ctx, m.db, once("DROP INDEX CONCURRENTLY "+drop))
+		err = pgsql.RunBare(ctx, m.db, once("DROP INDEX CONCURRENTLY "+drop))
 		if err == nil {
-			err = pgsql.RunAlone(ctx, m.db, once(i.create("CONCURRENTLY ")))
+			err = pgsql.RunBare(ctx, m.db, once(i.create("CONCURRENTLY ")))
 		}
 	}
 	if err == nil {

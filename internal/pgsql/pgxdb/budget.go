@@ -2,7 +2,6 @@ package pgxdb
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -22,7 +21,7 @@ const (
 // refusalMemory is how long a budget opens no further connection after the server has refused one.
 const refusalMemory = 10 * time.Second
 
-// budget makes callers wait for their turn at a pool. A nil budget lets everybody pass.
+// budget makes callers wait for their turn at a pool.
 type budget struct {
 	mu      sync.Mutex
 	size    int
@@ -41,9 +40,6 @@ type waiter struct {
 
 // take waits until the caller may acquire a connection. The caller then calls give.
 func (b *budget) take(ctx context.Context, use Use) error {
-	if b == nil {
-		return nil
-	}
 	w := b.enter(use)
 	if w == nil {
 		return nil
@@ -53,7 +49,7 @@ func (b *budget) take(ctx context.Context, use Use) error {
 		return nil
 	case <-ctx.Done():
 		b.leave(w)
-		return fmt.Errorf("wait for a free connection: %w", ctx.Err())
+		return ctx.Err()
 	}
 }
 
@@ -85,11 +81,7 @@ func (b *budget) leave(w *waiter) {
 	})
 }
 
-func (b *budget) give(use Use) {
-	if b != nil {
-		b.change(func() { b.inUse[use]-- })
-	}
-}
+func (b *budget) give(use Use) { b.change(func() { b.inUse[use]-- }) }
 
 // change runs apply under the lock, and then admits the waiters that fit.
 func (b *budget) change(apply func()) {

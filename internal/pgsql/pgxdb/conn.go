@@ -1,6 +1,7 @@
 package pgxdb
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -16,61 +17,72 @@ const rollbackTimeout = time.Second
 type conn struct {
 	db       *DB
 	pooled   *pgxpool.Conn
-	prepares bool
+	session  *session
 	readOnly bool // the server has refused a write
+	// late is the request whose caller has timed out, or nil.
+	late *request
 }
 
+func (c *conn) IsTuned() bool { return c.session.isTuned }
+
 func (c *conn) Send(ctx context.Context, statements []pgsql.Statement) error {
-	defer c.db.watchdog.watch()()
-	batch := &pgx.Batch{QueuedQueries: make([]*pgx.QueuedQuery, 0, len(statements))}
-	for _, statement := range statements {
-		sql, err := c.prepare(ctx, statement)
-		if err != nil {
-			return err
-		}
-		readResult(batch.Queue(sql, statement.Args...), statement)
+	if c.late != nil {
+		return errLate
 	}
-	err := c.pooled.SendBatch(ctx, batch).Close()
+	defer c.db.watchdog.watch()()
+	err := c.prepare(ctx, statements)
+	if err != nil {
+		return err
+	}
+	err = c.call(ctx, func(r *request) func() error {
+		batch := &pgx.Batch{QueuedQueries: make([]*pgx.QueuedQuery, 0, len(statements))}
+		for _, statement := range statements {
+			readResult(r, batch.Queue(c.db.textOf(statement), statement.Args...), statement)
+		}
+		return c.pooled.SendBatch(r.ctx, batch).Close
+	})
 	c.readOnly = c.readOnly || pgsql.Code(err) == pgsql.CodeReadOnly
 	return err
 }
 
-// prepare returns the text to send. pgx uses the prepared statement that has this text as its name.
-func (c *conn) prepare(ctx context.Context, statement pgsql.Statement) (sql string, err error) {
-	if statement.Once {
-		return c.db.Qualify(statement.SQL), nil
-	}
-	sql = c.db.qualifyCached(statement.SQL)
-	if c.prepares {
-		_, err = c.pooled.Conn().Prepare(ctx, sql, sql)
-	}
-	return sql, err
-}
-
-func readResult(query *pgx.QueuedQuery, statement pgsql.Statement) {
+func readResult(r *request, query *pgx.QueuedQuery, statement pgsql.Statement) {
 	switch {
 	case statement.Each != nil:
-		query.Query(func(rows pgx.Rows) error {
-			for rows.Next() {
-				err := statement.Each(rows)
-				if err != nil {
-					return err
-				}
+		query.Query(func(rows pgx.Rows) (err error) {
+			for err == nil && rows.Next() {
+				r.deliver(func() { err = statement.Each(rows) })
 			}
-			return rows.Err()
+			return cmp.Or(err, rows.Err())
 		})
 	case statement.Affected != nil:
 		query.Exec(func(tag pgconn.CommandTag) error {
-			*statement.Affected = tag.RowsAffected()
+			r.deliver(func() { *statement.Affected = tag.RowsAffected() })
 			return nil
 		})
 	}
 }
 
-// Release leaves a connection that it cannot reset to the pool, which closes it.
+// Release keeps a connection in the budget while a late reply may come, so a slow server gets no further work.
 func (c *conn) Release() {
-	defer c.db.budget.give(c.db.use)
-	defer c.pooled.Release()
+	if c.late == nil {
+		c.reset()
+	}
+	if c.late != nil { // It may be the rollback.
+		go c.releaseAfterReply()
+		return
+	}
+	c.pooled.Release()
+	c.db.endTurn()
+}
+
+func (c *conn) releaseAfterReply() {
+	c.late.awaitLateReply(c.db.open)
+	c.late = nil
+	c.Release()
+}
+
+// reset ends an open transaction. If it fails, the pool closes the connection.
+func (c *conn) reset() {
 	session := c.pooled.Conn().PgConn()
 	if session.IsClosed() || (session.TxStatus() == txIdle && !c.readOnly) {
 		return
@@ -82,5 +94,5 @@ func (c *conn) Release() {
 		_ = session.Close(ctx)
 		return
 	}
-	_ = session.Exec(ctx, "ROLLBACK").Close()
+	_ = c.call(ctx, func(r *request) func() error { return session.Exec(r.ctx, "ROLLBACK").Close })
 }

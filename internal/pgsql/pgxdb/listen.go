@@ -50,7 +50,7 @@ func (db *DB) detach(ctx context.Context, stop context.CancelFunc) (*pgx.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	if !c.prepares {
+	if !c.session.isDirect {
 		c.Release()
 		return nil, ErrPooler
 	}
@@ -58,7 +58,7 @@ func (db *DB) detach(ctx context.Context, stop context.CancelFunc) (*pgx.Conn, e
 		c.Release()
 		return nil, errNoConnectionToSpare
 	}
-	defer db.budget.give(db.use)
+	defer db.endTurn()
 	return c.pooled.Hijack(), nil
 }
 

@@ -14,15 +14,13 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/goconsumer/consumer/internal/base/elastic"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 // DefaultPoolSize applies unless a URL has a parameter such as pool_max_conns.
 const DefaultPoolSize = 8
-
-// idleTime is how long a connection stays open without work.
-const idleTime = 6 * time.Second
 
 // DB is a pgsql.DB.
 type DB struct {
@@ -39,8 +37,12 @@ type source struct {
 
 	// These are nil on an application's pool. servers is also nil for a single server.
 	budget   *budget
+	gate     *elastic.Gate
 	servers  *serverList
 	watchdog *watchdog
+	// open ends with Close.
+	open  context.Context
+	close context.CancelFunc
 
 	needsShare atomic.Bool
 	// direct is the latest result of IsDirect.
@@ -85,8 +87,8 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 	config = config.Copy()
 	config.MinConns = 0
 	config.MinIdleConns = 0
-	config.MaxConnIdleTime = idleTime
-	config.HealthCheckPeriod = idleTime / 2
+	config.MaxConnIdleTime = time.Hour // The gate decides when a connection is spare.
+	config.HealthCheckPeriod = time.Hour
 	config.ConnConfig.OnNotification = nil // An application's callback would take our notifications.
 	if config.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && config.ConnConfig.DescriptionCacheCapacity > 0 {
 		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // Named statements collide behind a pooler.
@@ -103,6 +105,8 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.open, s.close = context.WithCancel(context.Background())
+	s.gate = elastic.NewGate(patience, s.closeSpare)
 	s.watchdog = newWatchdog(&DB{source: s, use: Urgent})
 	return &DB{source: s}, nil
 }
@@ -115,7 +119,8 @@ func (db *DB) Close() {
 	if db.budget == nil {
 		return
 	}
-	db.watchdog.close()
+	db.close()
+	db.gate.Close()
 	db.servers.close()
 	db.pool.Close()
 }
@@ -137,8 +142,12 @@ func (db *DB) Qualify(sql string) string {
 	return pgsql.InSchema(db.schema, sql)
 }
 
-// qualifyCached is Qualify for a text that recurs.
-func (db *DB) qualifyCached(sql string) string {
+// textOf is Qualify that remembers the texts which recur.
+func (db *DB) textOf(statement pgsql.Statement) string {
+	sql := statement.SQL
+	if statement.Once {
+		return db.Qualify(sql)
+	}
 	text, known := db.qualified.Load(sql)
 	if !known {
 		text = db.Qualify(sql)
@@ -157,23 +166,23 @@ func (db *DB) WithConn(ctx context.Context, use func(conn *pgx.Conn, direct bool
 		return err
 	}
 	defer c.Release()
-	use(c.pooled.Conn(), c.prepares)
+	use(c.pooled.Conn(), c.session.isDirect)
 	return nil
 }
 
 func (db *DB) acquire(ctx context.Context) (*conn, error) {
 	defer db.watchdog.watch()()
 	for {
-		err := db.budget.take(ctx, db.use)
+		err := db.awaitTurn(ctx)
 		if err != nil {
 			return nil, err
 		}
-		c, err := db.connect(ctx)
+		pooled, err := db.pool.Acquire(ctx)
 		if err == nil {
-			return c, nil
+			return db.wrap(ctx, pooled)
 		}
 		tryAgain := ctx.Err() == nil && db.recoverFrom(ctx, err)
-		db.budget.give(db.use)
+		db.endTurn()
 		if !tryAgain {
 			return nil, err
 		}
@@ -192,18 +201,13 @@ func (db *DB) recoverFrom(ctx context.Context, err error) bool {
 	return db.servers.findAnother(ctx, err)
 }
 
-func (db *DB) connect(ctx context.Context) (*conn, error) {
-	pooled, err := db.pool.Acquire(ctx)
+func (db *DB) wrap(ctx context.Context, pooled *pgxpool.Conn) (*conn, error) {
+	c := &conn{db: db, pooled: pooled}
+	err := c.loadSession(ctx)
 	if err != nil {
+		c.Release()
 		return nil, err
 	}
-	direct, err := IsDirect(ctx, pooled.Conn())
-	if err != nil {
-		pooled.Release()
-		return nil, err
-	}
-	db.direct.Store(direct)
-	c := &conn{db: db, pooled: pooled, prepares: direct}
 	db.learnShare(ctx, c)
 	return c, nil
 }

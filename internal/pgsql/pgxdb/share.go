@@ -28,7 +28,7 @@ func (s *source) learnShare(ctx context.Context, c *conn) {
 		return
 	}
 	share := DefaultPoolSize
-	if c.prepares { // A pooler waits for a connection of its own instead of refusing one.
+	if c.session.isDirect { // A pooler waits for a connection of its own instead of refusing one.
 		err := c.pooled.QueryRow(ctx, selectShare, pgx.QueryExecModeExec, share).Scan(&share)
 		s.needsShare.Store(err != nil && c.pooled.Conn().IsClosed())
 	}

@@ -23,9 +23,7 @@ const (
 // replaced, and the silent session of another host. It runs only while its pool is in use. A nil
 // watchdog does nothing.
 type watchdog struct {
-	db    *DB
-	ctx   context.Context
-	close context.CancelFunc
+	db *DB
 
 	patrolling  atomic.Bool
 	patrolledAt atomic.Pointer[time.Time]
@@ -33,7 +31,6 @@ type watchdog struct {
 
 func newWatchdog(db *DB) *watchdog {
 	w := &watchdog{db: db}
-	w.ctx, w.close = context.WithCancel(context.Background())
 	w.patrolledAt.Store(new(time.Now()))
 	return w
 }
@@ -67,7 +64,7 @@ func (w *watchdog) assist(ended <-chan struct{}) {
 		case <-time.After(assistInterval):
 		case <-ended:
 			return
-		case <-w.ctx.Done():
+		case <-w.db.open.Done():
 			return
 		}
 	}
@@ -81,7 +78,7 @@ func (w *watchdog) patrolAfter(interval time.Duration) {
 	w.patrolledAt.Store(new(time.Now()))
 	go func() {
 		defer w.patrolling.Store(false)
-		ctx, cancel := context.WithTimeout(w.ctx, patrolTimeout)
+		ctx, cancel := context.WithTimeout(w.db.open, patrolTimeout)
 		defer cancel()
 		_ = pgsql.EndSilentSessions(ctx, w.db) // Other calls report an outage, and doctor names what is left.
 	}()

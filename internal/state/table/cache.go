@@ -3,6 +3,7 @@ package table
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
@@ -52,20 +53,18 @@ func (c *cache) forgetReads() {
 	maps.DeleteFunc(c.known, func(position string, _ any) bool { return c.changed[position] == nil })
 }
 
-func (c *cache) queueLoads(tx *pgsql.Tx) {
-	if len(c.wanted) == 0 {
-		return
-	}
+// load returns the query for the announced rows. It sets the clock as clockedRow does.
+func (c *cache) load(clock *time.Time) pgsql.Statement {
 	keys := make([]any, 0, len(c.wanted))
 	for position, key := range c.wanted {
 		c.known[position] = nil
 		keys = append(keys, key)
 	}
 	clear(c.wanted)
-	tx.Queue(pgsql.Statement{SQL: c.table.sql.get, Args: arrays(c.table.key, keys), Each: func(result pgsql.Row) error {
-		_, err := c.read(result)
+	return pgsql.Statement{SQL: c.table.sql.get, Args: arrays(c.table.key, keys), Each: func(result pgsql.Row) error {
+		_, err := c.read(clockedRow{Row: result, clock: clock})
 		return err
-	}})
+	}}
 }
 
 func (c *cache) queueWrites(tx *pgsql.Tx) {

@@ -17,6 +17,7 @@
 // On PostgreSQL, locks, loads and writes wait for the next read that needs the server, and travel with
 // it. Lock, Load, Get and Put on any number of rows therefore take two round trips, with the commit. Where
 // one statement does better than that, rules can ask [Tx.HasSQL] and send their own.
+// Locks and rows bring the time with them, so [Tx.Now] costs nothing after one of those.
 //
 // # Columns
 //

@@ -54,6 +54,8 @@ type postgresSession struct {
 	tx     *pgsql.Tx
 	caches map[*definition]*cache
 	clock  time.Time // zero until it is read after the latest lock
+	// hasLock means that a statement which locks was queued. Each of those reads the clock.
+	hasLock bool
 }
 
 func (s *postgresSession) cacheOf(t *definition) *cache {
@@ -74,23 +76,48 @@ func (s *postgresSession) queueWrites() {
 	}
 }
 
-// send is one round trip. It also reads the announced rows and the clock.
-func (s *postgresSession) send(statements ...pgsql.Statement) {
+// clockColumn ends the columns of a query, and saves a statement that reads the clock.
+const clockColumn = ", statement_timestamp()"
+
+// clockedRow is a row with clockColumn, which sets the clock unless that is known.
+type clockedRow struct {
+	pgsql.Row
+	clock *time.Time
+}
+
+func (r clockedRow) Scan(dest ...any) error {
+	if r.clock.IsZero() {
+		return r.Row.Scan(append(dest, r.clock)...)
+	}
+	return r.Row.Scan(append(dest, nil)...)
+}
+
+// send is one round trip for the queued statements, the announced rows and some queries.
+func (s *postgresSession) send(queries ...pgsql.Statement) {
+	var loads []pgsql.Statement
 	for _, c := range s.cachesInOrder() {
-		c.queueLoads(s.tx)
+		if len(c.wanted) > 0 {
+			loads = append(loads, c.load(&s.clock))
+		}
 	}
-	if s.clock.IsZero() {
-		s.tx.Queue(pgsql.Exec("SELECT clock_timestamp()").Into(&s.clock))
-	}
-	err := s.tx.Send(s.ctx, statements...)
+	err := s.tx.Read(s.ctx, append(loads, queries...)...)
 	if err != nil {
 		panic(failure{err})
 	}
 }
 
+// sendWithClock is send after which the clock is known.
+func (s *postgresSession) sendWithClock() {
+	if s.hasLock || !s.clock.IsZero() {
+		s.send()
+		return
+	}
+	s.send(pgsql.Exec("SELECT clock_timestamp()").Into(&s.clock))
+}
+
 func (s *postgresSession) now() time.Time {
 	if s.clock.IsZero() {
-		s.send()
+		s.sendWithClock()
 	}
 	return cutTime(s.clock)
 }
@@ -103,11 +130,11 @@ func (s *postgresSession) lock(t *definition, names []string) {
 		hashes[i] = lockNumber(name)
 	}
 	slices.Sort(hashes)
-	s.queueLock(pgsql.Exec(t.sql.lock, pgsql.Qualify(s.schema, t.name), slices.Compact(hashes)))
+	s.queueLock(pgsql.Exec(t.sql.lock, pgsql.Qualify(s.schema, t.name), slices.Compact(hashes)), nil)
 }
 
 func (s *postgresSession) tryLock(t *definition, name string) (locked bool) {
-	s.queueLock(pgsql.Exec(t.sql.tryLock, pgsql.Qualify(s.schema, t.name), lockNumber(name)).Into(&locked))
+	s.queueLock(pgsql.Exec(t.sql.tryLock, pgsql.Qualify(s.schema, t.name), lockNumber(name)), &locked)
 	s.send()
 	return locked
 }
@@ -123,15 +150,16 @@ func (s *postgresSession) lockRows(t *definition, keys []any) {
 	for _, position := range slices.Sorted(maps.Keys(byPosition)) {
 		ordered = append(ordered, byPosition[position])
 	}
-	s.queueLock(pgsql.Exec(t.sql.lockRows, arrays(t.key, ordered)...))
+	s.queueLock(pgsql.Exec(t.sql.lockRows, arrays(t.key, ordered)...), nil)
 	for position, key := range byPosition {
 		s.cacheOf(t).want(position, key)
 	}
 }
 
 // queueLock also drops what was read before, since it may change until the lock is granted.
-func (s *postgresSession) queueLock(statement pgsql.Statement) {
-	s.tx.Queue(statement)
+func (s *postgresSession) queueLock(statement pgsql.Statement, result any) {
+	s.tx.Queue(statement.Into(result, &s.clock))
+	s.hasLock = true
 	s.clock = time.Time{}
 	for _, c := range s.caches {
 		c.forgetReads()
@@ -158,11 +186,11 @@ func (s *postgresSession) scan(i *index, ranges []Range) [][]any {
 	c.queueWrites(s.tx)
 	found := make([][]any, len(ranges))
 	statements := make([]pgsql.Statement, len(ranges))
-	columns := names(i.table.columns, "")
+	columns := names(i.table.columns, "") + clockColumn
 	for n, r := range ranges {
 		sql, args := i.selectRange(columns, r)
 		statements[n] = pgsql.Statement{SQL: sql, Args: args, Each: func(result pgsql.Row) error {
-			row, err := c.read(result)
+			row, err := c.read(clockedRow{Row: result, clock: &s.clock})
 			found[n] = append(found[n], row)
 			return err
 		}}
@@ -174,7 +202,9 @@ func (s *postgresSession) scan(i *index, ranges []Range) [][]any {
 func (s *postgresSession) count(i *index, r Range) (n int) {
 	s.cacheOf(i.table).queueWrites(s.tx)
 	sql, args := i.selectRange("1", r)
-	s.send(pgsql.Exec("SELECT count(*) FROM ("+sql+") selected", args...).Into(&n))
+	s.send(pgsql.Statement{SQL: "SELECT count(*)" + clockColumn + " FROM (" + sql + ") selected", Args: args, Each: func(result pgsql.Row) error {
+		return clockedRow{Row: result, clock: &s.clock}.Scan(&n)
+	}})
 	return n
 }
 
@@ -183,7 +213,8 @@ func (s *postgresSession) clear(i *index, r Range) int {
 	c.queueWrites(s.tx)
 	sql, args := i.selectRange("ctid", r)
 	var n int64
-	s.send(pgsql.Statement{SQL: "DELETE FROM " + pgsql.SchemaPrefix + i.table.name + " WHERE ctid = ANY (ARRAY(" + sql + "))", Args: args, Affected: &n})
+	s.tx.Queue(pgsql.Statement{SQL: "DELETE FROM " + pgsql.SchemaPrefix + i.table.name + " WHERE ctid = ANY (ARRAY(" + sql + "))", Args: args, Affected: &n})
+	s.send()
 	c.forgetReads()
 	return int(n)
 }

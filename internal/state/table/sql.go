@@ -8,7 +8,8 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
-// rowStatements take an array for each column of the key, or of the table.
+// rowStatements take an array for each column of the key, or of the table. Those that lock return the time
+// after their wait, which an aggregate completes before the clock is read.
 type rowStatements struct{ lock, tryLock, lockRows, get, put, remove string }
 
 func newRowStatements(t *definition) rowStatements {
@@ -36,10 +37,10 @@ func newRowStatements(t *definition) rowStatements {
 		lockRows = lockOrInsertRows(t)
 	}
 	return rowStatements{
-		lock:     "SELECT count(pg_advisory_xact_lock($1::text::regclass::oid::int, hash)) FROM unnest($2::int[]) hash",
-		tryLock:  "SELECT pg_try_advisory_xact_lock($1::text::regclass::oid::int, $2::int)",
-		lockRows: lockRows,
-		get:      lookup(names(t.columns, ""), ""),
+		lock:     "SELECT count(pg_advisory_xact_lock($1::text::regclass::oid::int, hash)), clock_timestamp() FROM unnest($2::int[]) hash",
+		tryLock:  "SELECT pg_try_advisory_xact_lock($1::text::regclass::oid::int, $2::int), clock_timestamp()",
+		lockRows: "WITH locked AS (" + lockRows + ") SELECT count(*), clock_timestamp() FROM locked",
+		get:      lookup(names(t.columns, "")+clockColumn, ""),
 		remove:   "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(" + lookup("ctid", "") + "))",
 		put: fmt.Sprintf("INSERT INTO %s (%s) SELECT * FROM %s ON CONFLICT (%s) DO %s",
 			name, names(t.columns, ""), unnest(t.columns), names(t.key, ""), onConflict),
@@ -56,7 +57,7 @@ func lockOrInsertRows(t *definition) string {
 			values[i] = pgsql.Quote(c.name)
 		}
 	}
-	return fmt.Sprintf("INSERT INTO %s (%s) SELECT %s FROM %s k(%s) ON CONFLICT (%[5]s) DO UPDATE SET %s = excluded.%[6]s WHERE false",
+	return fmt.Sprintf("INSERT INTO %s (%s) SELECT %s FROM %s k(%s) ON CONFLICT (%[5]s) DO UPDATE SET %s = excluded.%[6]s WHERE false RETURNING 1",
 		pgsql.SchemaPrefix+t.name, names(t.columns, ""), strings.Join(values, ", "), unnest(t.key), names(t.key, ""), expiryColumn)
 }
 

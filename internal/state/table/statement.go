@@ -23,7 +23,7 @@ func (tx *Tx) Queue(statements ...pgsql.Statement) {
 // Send is Queue that waits for the results.
 func (tx *Tx) Send(statements ...pgsql.Statement) {
 	tx.Queue(statements...)
-	tx.session.(*postgresSession).send()
+	tx.session.(*postgresSession).sendWithClock()
 }
 
 // Change sends a statement that changes this table, after the writes so far. It returns the rows of the
@@ -40,6 +40,6 @@ func (t Table[R]) Change(tx *Tx, sql string, args ...any) (rows []R) {
 		rows = append(rows, row.(R))
 		return err
 	}})
-	s.send()
+	s.sendWithClock()
 	return rows
 }

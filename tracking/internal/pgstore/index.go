@@ -29,7 +29,7 @@ func (s *Store) Counts(ctx context.Context, f storage.Filter) (map[string]int64,
 	var state string
 	var jobs int64
 	query := pgsql.Exec("SELECT state, sum(jobs)::bigint FROM "+selectedCounts+" GROUP BY state", s.filterArguments(f)...)
-	err := pgsql.Run(ctx, s.db, eachRow(query, []any{&state, &jobs}, func() { counts[state] = jobs }))
+	err := pgsql.Read(ctx, s.db, eachRow(query, []any{&state, &jobs}, func() { counts[state] = jobs }))
 	return counts, err
 }
 
@@ -41,7 +41,7 @@ func (s *Store) Types(ctx context.Context) ([]string, error) { return s.distinct
 
 func (s *Store) distinct(ctx context.Context, column string) ([]string, error) {
 	names := []string{}
-	err := pgsql.Run(ctx, s.db, pgsql.Column(&names, "SELECT DISTINCT "+column+" FROM "+currentCounts, s.log.get().xidText()))
+	err := pgsql.Read(ctx, s.db, pgsql.Column(&names, "SELECT DISTINCT "+column+" FROM "+currentCounts, s.log.get().xidText()))
 	return fromTexts(names), err
 }
 
@@ -51,7 +51,7 @@ const selectWorkTime = `SELECT coalesce((SELECT total_worked_micros FROM ` + las
 // WorkTime implements storage.Backend.
 func (s *Store) WorkTime(ctx context.Context) (time.Duration, error) {
 	var micros int64
-	err := pgsql.Run(ctx, s.db, pgsql.Exec(selectWorkTime, s.log.get().xidText()).Into(&micros))
+	err := pgsql.Read(ctx, s.db, pgsql.Exec(selectWorkTime, s.log.get().xidText()).Into(&micros))
 	return time.Duration(micros) * time.Microsecond, err
 }
 
@@ -66,7 +66,7 @@ func (s *Store) Scan(ctx context.Context, r storage.Range) (found []storage.List
 	var id string
 	var slot int32
 	var seq int64
-	err = pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(sql, q.args...), []any{&id, &slot, &seq}, func() {
+	err = pgsql.Read(ctx, s.db, eachRow(pgsql.Exec(sql, q.args...), []any{&id, &slot, &seq}, func() {
 		found = append(found, storage.Listed{Key: keyOf(id, slot), Seq: seq})
 	}))
 	return found, err

@@ -75,7 +75,7 @@ func (c *staleChanges) statements() []pgsql.Statement {
 
 // CountStale implements storage.Backend.
 func (s *Store) CountStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error) {
-	err = pgsql.Run(ctx, s.db, pgsql.Exec(countStale, pgrecord.Name(process), now).Into(&due, &delayed))
+	err = pgsql.Read(ctx, s.db, pgsql.Exec(countStale, pgrecord.Name(process), now).Into(&due, &delayed))
 	return due, delayed, err
 }
 

@@ -1,0 +1,50 @@
+package pgxdb
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// patience is how long callers wait for an open connection before the pool opens another.
+const patience = 100 * time.Millisecond
+
+// awaitTurn waits until the caller may take a connection from the pool. The budget sets the most connections, and the
+// gate keeps the pool below that while it has little to do. The caller then calls endTurn.
+func (db *DB) awaitTurn(ctx context.Context) error {
+	if db.budget == nil {
+		return nil
+	}
+	err := db.budget.take(ctx, db.use)
+	if err == nil {
+		err = db.gate.Enter(ctx, db.use == Urgent)
+		if err == nil {
+			return nil
+		}
+		db.budget.give(db.use)
+	}
+	return fmt.Errorf("wait for a free connection: %w", err)
+}
+
+func (db *DB) endTurn() {
+	if db.budget != nil {
+		db.gate.Leave()
+		db.budget.give(db.use)
+	}
+}
+
+// closeSpare closes idle connections until the pool has no more than it needs.
+func (s *source) closeSpare(needed int) {
+	spare := int(s.pool.Stat().TotalConns()) - needed
+	if spare <= 0 {
+		return
+	}
+	idle := s.pool.AcquireAllIdle(s.open)
+	kept := max(len(idle)-spare, 0)
+	for i, pooled := range idle {
+		if i >= kept {
+			closeSession(pooled.Conn())
+		}
+		pooled.Release()
+	}
+}

@@ -1,0 +1,56 @@
+package pgsql
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// planSettings hold every statement to its index. A queue's tables go from empty to millions of rows between two
+// runs of ANALYZE, and a plan that was made for an empty table would scan or sort all of them. The cost that
+// this adds to an unavoidable sort would turn on the JIT compiler.
+var planSettings = []struct{ name, value string }{
+	{"enable_seqscan", "off"}, {"enable_bitmapscan", "off"}, {"enable_sort", "off"}, {"jit", "off"}, {"plan_cache_mode", "force_generic_plan"},
+}
+
+// limitTransaction lasts for one transaction, so it is safe behind a pooler and on an application's pool.
+// Its shared lock blocks nobody, and marks the transaction for silent_sessions.sql.
+const limitTransaction = `SELECT set_config('statement_timeout', $1, true), set_config('idle_in_transaction_session_timeout', $2, true),
+	CASE WHEN $3 THEN set_config('synchronous_commit', 'off', true)
+		WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'on', true) END,
+	pg_try_advisory_xact_lock_shared($4::int, (date_part('epoch', now())::bigint % 2147483647)::int),
+	CASE WHEN $5::text <> '0' THEN set_config('lock_timeout', $5, true) END`
+
+var (
+	// tuneTransaction is limitTransaction for a session that is not tuned.
+	tuneTransaction = limitTransaction + eachPlanSetting(", set_config('%s', '%s', true)")
+	// untuneTransaction returns to the server's settings for one transaction.
+	untuneTransaction = "SELECT set_config('statement_timeout', NULL, true)" + eachPlanSetting(", set_config('%[1]s', NULL, true)")
+
+	tuneSession = `SELECT set_config('default_transaction_isolation', 'read committed', false), set_config('statement_timeout', '0', false),
+		pg_try_advisory_lock_shared($2::int, 0)` + eachPlanSetting(", set_config('%s', '%s', false)") + " WHERE pg_backend_pid() = $1::bigint"
+)
+
+func eachPlanSetting(format string) string {
+	var list strings.Builder
+	for _, setting := range planSettings {
+		fmt.Fprintf(&list, format, setting.name, setting.value)
+	}
+	return list.String()
+}
+
+// TuneSession returns the statement that gives a session what all transactions have in common, and marks it for
+// silent_sessions.sql. pid is the process id from the login. A pooler makes that up and shares its sessions, so
+// there the statement changes nothing and returns no row.
+func TuneSession(pid uint32) Statement { return Exec(tuneSession, int64(pid), markOf(defaultSilence)) }
+
+// LimitLockWait returns a statement after which a wait for a lock ends with CodeLockTimeout. As the first of a
+// transaction, it becomes part of that one's settings.
+func LimitLockWait(limit time.Duration) Statement {
+	statement := Exec("SELECT set_config('lock_timeout', $1, true)", milliseconds(limit))
+	statement.lockWait = limit
+	return statement
+}
+
+func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
