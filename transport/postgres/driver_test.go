@@ -209,7 +209,7 @@ func TestManyQueuesShareAFewConnectionsAndOnePoll(t *testing.T) {
 		if taker != queues-1 || d.proxy.Connections() > pool+2 {
 			t.Errorf("worker %d has the job, and %d connections were opened; want %d and at most %d", taker, d.proxy.Connections(), queues-1, pool+2)
 		}
-		pages := f.pagesRead(d.Driver, pgsql.Exec(consume.SelectNextDue, names, 1000))
+		pages := f.pagesRead(d.Driver, pgsql.Exec(consume.PollFromFront, []string{}, []string{}, names, names, 1000))
 		if pages > queues+20 {
 			t.Errorf("a poll of %d queues reads %d pages", queues, pages)
 		}

@@ -144,7 +144,7 @@ func TestAClaimWhoseReplyIsLostStrandsNothing(t *testing.T) {
 		w := f.worker(d)
 		f.insert("now()", "running", "a", "b", "c")
 		running := w.receive(1)
-		d.loseReply("UPDATE 3\x00")
+		d.loseReply("SELECT 4\x00") // The last row has the times.
 		_, err := w.Receive(t.Context(), 3)
 		if !errors.Is(err, core.ErrUnavailable) {
 			t.Fatalf("Receive returned %v, want ErrUnavailable", err)

@@ -7,8 +7,8 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
-// Claims of other workers lock a row for a moment. A handler's transaction may do so for long.
-const LimitLockWait = `SELECT set_config('lock_timeout', '250ms', true)`
+// ShortLockWait outlasts the claim of another worker, which locks a row for a moment. A handler's transaction may do so for long.
+var ShortLockWait = pgsql.LimitLockWait(250 * time.Millisecond)
 
 const (
 	// CommandTimeout bounds a transaction whose caller sets no earlier deadline.
@@ -24,6 +24,13 @@ func Run(ctx context.Context, db pgsql.DB, statements ...pgsql.Statement) error 
 	ctx, cancel := context.WithTimeout(ctx, CommandTimeout)
 	defer cancel()
 	return pgsql.Run(ctx, db, statements...)
+}
+
+// Read is Run for the queries that pgsql.Read takes.
+func Read(ctx context.Context, db pgsql.DB, queries ...pgsql.Statement) error {
+	ctx, cancel := context.WithTimeout(ctx, CommandTimeout)
+	defer cancel()
+	return pgsql.Read(ctx, db, queries...)
 }
 
 // RunUnlessLocked is run, but fails with CodeLockTimeout if another session keeps a table locked.

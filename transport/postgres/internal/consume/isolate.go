@@ -24,7 +24,7 @@ func (s *Source) Isolate(ctx context.Context, d *core.Delivery, body []byte) (*c
 	}
 	r := lease.RowOf(d)
 	var changed int64
-	statements := []pgsql.Statement{pgsql.Exec(broker.LimitLockWait), broker.Counted(&changed, ReplaceBody, r.ID, r.Claim, body)}
+	statements := []pgsql.Statement{broker.ShortLockWait, broker.Counted(&changed, ReplaceBody, r.ID, r.Claim, body)}
 	if r.IsOrdered() {
 		statements = append(statements, pgsql.Exec(freeKeyWithoutJob, r.Key, r.Claim))
 	}

@@ -23,12 +23,20 @@ const (
 )
 
 const (
-	renewLeases = `UPDATE {schema}.consumer_leases SET expires_at = clock_timestamp() + duration
-		WHERE id = ANY ($1) AND NOT closed RETURNING id`
+	// renewLeases returns the time, whether a lease of another worker has expired, and those of the leases $1 that still
+	// exist. For each it also returns the number of live leases of its queue before it, and in all.
+	renewLeases = `WITH renewed AS (
+			UPDATE {schema}.consumer_leases SET expires_at = clock_timestamp() + duration WHERE id = ANY ($1) AND NOT closed RETURNING id, queue),
+		live AS MATERIALIZED (
+			SELECT queue, array_agg(id ORDER BY id) AS ids FROM {schema}.consumer_leases
+			WHERE id > 0 AND NOT closed AND (expires_at > now() OR id = ANY ($1)) GROUP BY queue)
+		SELECT now(), EXISTS (SELECT FROM {schema}.consumer_leases WHERE expires_at < now() AND id <> ALL ($1)),
+			array_agg(id), array_agg(coalesce(array_position(ids, id) - 1, 0)), array_agg(coalesce(cardinality(ids), 0))
+		FROM renewed LEFT JOIN live USING (queue)`
 
 	reportLostClaims = `UPDATE {schema}.consumer_leases SET lost_claims = $2 WHERE id = $1`
 
-	selectExpiry = `SELECT now(), EXISTS (SELECT FROM {schema}.consumer_leases WHERE expires_at < now())`
+	limitConfirmWait = `SELECT set_config('lock_timeout', '250ms', true)`
 
 	SelectClaims = `SELECT id, coalesce(claim, 0) FROM {schema}.consumer_jobs WHERE id = ANY ($1)`
 )
@@ -119,7 +127,8 @@ func (k *keeper) Renew(ctx context.Context, sources []*Source, interval time.Dur
 	tx := pgsql.Begin(k.db.Leases)
 	defer tx.Close()
 	var renewals []renewal
-	var leaseIDs, rowIDs []int64
+	var rowIDs []int64
+	leaseIDs := []int64{} // A nil slice would be NULL.
 	for _, s := range sources {
 		l := s.CurrentLease()
 		if l == nil {
@@ -136,20 +145,23 @@ func (k *keeper) Renew(ctx context.Context, sources []*Source, interval time.Dur
 		leaseIDs = append(leaseIDs, l.ID)
 	}
 	var renewed []int64
+	var places, workers []int
 	var serverTime time.Time
 	var hasExpired bool
 	k.contact.Try()
 	began := time.Now()
-	err := tx.Commit(ctx,
-		pgsql.Column(&renewed, renewLeases, leaseIDs),
-		pgsql.Exec(selectExpiry).Into(&serverTime, &hasExpired))
+	err := tx.Commit(ctx, pgsql.Exec(renewLeases, leaseIDs).Into(&serverTime, &hasExpired, &renewed, &places, &workers))
 	if err != nil {
 		return err
 	}
 	maxGap := interval + interval/2
 	k.contact.Succeed(maxGap)
 	for _, r := range renewals {
-		r.finish(began, slices.Contains(renewed, r.lease.ID))
+		i := slices.Index(renewed, r.lease.ID)
+		r.finish(began, i >= 0)
+		if i >= 0 {
+			r.source.rota.Set(places[i], workers[i], serverTime)
+		}
 	}
 	tx.Close()
 	if k.GraceEnds.IsZero() {
@@ -196,7 +208,7 @@ func (k *keeper) readClaims(ctx context.Context, ids []int64) (map[int64]int64, 
 		return nil, nil
 	}
 	claims := map[int64]int64{}
-	err := broker.RunUnlessLocked(ctx, k.db.Leases, broker.LimitLockWait, broker.Query(func(row pgsql.Row) error {
+	err := broker.RunUnlessLocked(ctx, k.db.Leases, limitConfirmWait, broker.Query(func(row pgsql.Row) error {
 		var id, claim int64
 		err := row.Scan(&id, &claim)
 		claims[id] = claim

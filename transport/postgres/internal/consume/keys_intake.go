@@ -98,7 +98,7 @@ func (s *Source) fileNext(ctx context.Context, start jobtable.Position) (batch i
 	defer cancel()
 	b := &s.Binding
 	var rows []jobtable.Row
-	err = broker.Run(ctx, s.db.Work, jobtable.ReadRows(&rows, keytable.SelectUnfiled, b.Queue, s.Keys.isOrdered, broker.MaxBatch, broker.MaxBatchBytes, start.Due), batch.clock.Read())
+	err = broker.Read(ctx, s.db.Work, jobtable.ReadRows(&rows, keytable.SelectUnfiled, b.Queue, s.Keys.isOrdered, broker.MaxBatch, broker.MaxBatchBytes, start.Due), batch.clock.Read())
 	batch.read = len(rows)
 	if err != nil || len(rows) == 0 {
 		return batch, err
@@ -111,7 +111,7 @@ func (s *Source) fileNext(ctx context.Context, start jobtable.Position) (batch i
 	tx := pgsql.Begin(s.db.Work)
 	defer tx.Close()
 	tx.CommitAsync()
-	err = tx.Commit(ctx, pgsql.Exec(broker.LimitLockWait), file.Into(&batch.filed), s.db.Notification(b.Queue))
+	err = tx.Commit(ctx, broker.ShortLockWait, file.Into(&batch.filed), s.db.Notification(b.Queue))
 	if err == nil && batch.filed > 0 {
 		s.group.watcher.announce(b.Queue)
 	}

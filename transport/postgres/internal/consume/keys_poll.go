@@ -42,24 +42,15 @@ func (p *keyPoll) statements(horizon time.Duration, isFullScan bool, scannedTo t
 	return append(k.Floor.Search(queue), poll.Into(&p.unfiledIn, &p.turnIn))
 }
 
-// apply wakes the intake and the receiver, and returns the time until either has more to do.
-func (p *keyPoll) apply(isPaused bool) time.Duration {
-	s, next := p.source, lease.Forever
-	isDue := func(seconds *float64) bool {
-		if seconds != nil && *seconds > 0 {
-			next = min(next, time.Duration(*seconds*float64(time.Second)))
-		}
-		return seconds != nil && *seconds <= 0
+// wakeIntake does so if it has a job now. Otherwise it returns the time until it has one.
+func (p *keyPoll) wakeIntake() time.Duration {
+	left := durationOf(p.unfiledIn)
+	if left > 0 {
+		return left
 	}
-	if isDue(p.unfiledIn) {
-		if p.isFullScan {
-			s.Keys.rewindsIntake.Store(true)
-		}
-		s.wakeIntake()
+	if p.isFullScan {
+		p.source.Keys.rewindsIntake.Store(true)
 	}
-	if !isPaused && s.Idle.Load() && isDue(p.turnIn) {
-		s.Cursor.Rewind()
-		s.wake()
-	}
-	return next
+	p.source.wakeIntake()
+	return lease.Forever
 }

@@ -26,7 +26,7 @@ func (s *Source) HeldRetries() (held []*core.Delivery) {
 	if s.Keys == nil {
 		return nil
 	}
-	err := broker.Run(s.fetching, s.db.Work, broker.Query(func(row pgsql.Row) error {
+	err := broker.Read(s.fetching, s.db.Work, broker.Query(func(row pgsql.Row) error {
 		var key restingKey
 		var millis int64
 		var body []byte

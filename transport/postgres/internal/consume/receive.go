@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -19,12 +21,14 @@ import (
 // connection.
 const claimGrace = time.Second
 
+// claimStatement ends its result with a row that has only the times at which the claim has begun and ended.
 func claimStatement(order string) string {
-	return `UPDATE {schema}.consumer_jobs SET owner = $6, claim = $7
+	return `WITH claimed AS (UPDATE {schema}.consumer_jobs SET owner = $6, claim = $7
 		WHERE ctid = ANY (` + jobtable.NextRows(`due_at <= now() AND owner IS NULL`, order) + `)
 			AND EXISTS (SELECT FROM {schema}.consumer_leases WHERE id = $6 AND NOT closed)
 			AND NOT EXISTS (SELECT FROM {schema}.consumer_paused_queues WHERE queue = $1)
-		RETURNING ` + jobtable.RowColumns
+		RETURNING ` + jobtable.RowColumns + `)
+		SELECT *, NULL AS ended_at FROM claimed UNION ALL SELECT 0, now(), 0::smallint, false, false, 0, NULL, clock_timestamp()`
 }
 
 // These statements claim the jobs of a queue without keys.
@@ -38,6 +42,10 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 	s.receiving.Lock()
 	defer s.receiving.Unlock()
 	defer s.Idle.Store(false)
+	// In a fleet, the next job is for the workers on duty, so a further claim would most likely be empty.
+	if s.hasEmptied && len(s.Woken) == 0 && s.rota.HasReserves() && s.group.watcher.isListening.Load() {
+		s.awaitJobs(ctx, true)
+	}
 	for ctx.Err() == nil && s.fetching.Err() == nil {
 		if s.Keys != nil && !s.awaitTurn(ctx) {
 			break
@@ -49,6 +57,9 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		default:
 		}
 		deliveries, isRescan, err := s.Claim(ctx, min(limit, broker.MaxBatch))
+		s.rota.NoteClaim(len(deliveries) > 0)
+		isFull := fillsClaim(deliveries, limit)
+		s.hasEmptied = s.Keys == nil && isRescan && len(deliveries) > 0 && !isFull
 		failedBefore := s.failing
 		s.failing = err != nil
 		switch {
@@ -57,7 +68,7 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		case err != nil:
 			return nil, s.db.Wrap("claim from "+s.Binding.Queue, err)
 		case len(deliveries) > 0:
-			s.active.Store(true)
+			s.noteActive(isFull)
 			return deliveries, nil
 		case failedBefore: // the engine is not ready until a Receive succeeds
 			return nil, nil
@@ -69,6 +80,15 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		}
 	}
 	return nil, nil
+}
+
+// fillsClaim reports whether a claim has stopped at one of its limits.
+func fillsClaim(deliveries []*core.Delivery, limit int) bool {
+	size := 0
+	for _, d := range deliveries {
+		size += len(d.Body)
+	}
+	return len(deliveries) == min(limit, broker.MaxBatch) || size >= broker.MaxBatchBytes
 }
 
 // awaitJobs waits after an empty claim. Only an empty rescan shows that the queue has no job.
@@ -87,7 +107,22 @@ func (s *Source) awaitJobs(ctx context.Context, isRescan bool) {
 	}
 }
 
+// noteActive follows a claim that has found jobs. The first full one may have met a burst, of which only the
+// workers on duty know.
+func (s *Source) noteActive(isFull bool) {
+	s.active.Store(true)
+	if !isFull || !s.rota.HasReserves() {
+		return
+	}
+	wasKnown := s.knowsOfBurst.Swap(true)
+	if !wasKnown {
+		s.mayNeedHelp.Store(true)
+		s.group.watcher.pollWithin(0)
+	}
+}
+
 func (s *Source) noteIdle() {
+	s.knowsOfBurst.Store(false)
 	s.Idle.Store(true)
 	wasActive := s.active.Swap(false)
 	if wasActive {
@@ -152,7 +187,20 @@ func (s *Source) claimRows(ctx context.Context, l *lease.Lease, token int64, aft
 		sql = ClaimByPriority
 	}
 	dues, ids := after.Columns()
-	err = tx.Commit(ctx, jobtable.ReadRows(&rows, sql, s.Binding.Queue, dues, ids, limit, broker.MaxBatchBytes, l.ID, token), clock.Read())
+	var r jobtable.Row
+	var endedAt pgtype.Timestamptz
+	columns := append(r.Columns(), &endedAt)
+	read := func(result pgsql.Row) error {
+		r.Body = nil
+		err := result.Scan(columns...)
+		if endedAt.Valid {
+			clock = scan.ServerTime{Began: r.Due.Time, Ended: endedAt.Time}
+		} else {
+			rows = append(rows, r)
+		}
+		return err
+	}
+	err = tx.Commit(ctx, broker.Query(read, sql, s.Binding.Queue, dues, ids, limit, broker.MaxBatchBytes, l.ID, token))
 	return rows, clock, err
 }
 

@@ -151,7 +151,7 @@ func (s *Source) apply(ctx context.Context, items []*settlement, skipLocked bool
 	if err != nil {
 		return err
 	}
-	tx.Queue(pgsql.Exec(broker.LimitLockWait))
+	tx.Queue(broker.ShortLockWait)
 	var finished []*settlement
 	requeued := false
 	for _, item := range items {

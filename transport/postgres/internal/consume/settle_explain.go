@@ -39,7 +39,7 @@ func (s *Source) explain(ctx context.Context, items []*settlement) {
 		leases[i] = item.row.Lease.ID
 	}
 	var fates []fate
-	err := broker.Run(ctx, s.db.Work, broker.Query(func(row pgsql.Row) error {
+	err := broker.Read(ctx, s.db.Work, broker.Query(func(row pgsql.Row) error {
 		var f fate
 		err := row.Scan(&f.exists, &f.claim, &f.owned, &f.deadClaim, &f.leased)
 		fates = append(fates, f)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/rota"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
@@ -33,9 +34,15 @@ type Source struct {
 	Idle         atomic.Bool   // Receive waits for the watcher
 	// active reports that there have been jobs since the source was last idle.
 	active atomic.Bool
+	rota   rota.Rota
+	// mayNeedHelp asks the next poll to call all workers if the queue still has jobs.
+	mayNeedHelp atomic.Bool
+	// knowsOfBurst is set from a full claim or a call for help until the source is idle.
+	knowsOfBurst atomic.Bool
 
-	receiving sync.Mutex // held during Receive, and guards the next two
-	failing   bool       // the latest claim has failed
+	receiving  sync.Mutex // held during Receive, and guards the next two
+	failing    bool       // the latest claim has failed
+	hasEmptied bool       // the latest claim has taken all jobs of a queue without keys
 
 	open  context.Context // ends when Close gives up on the settlements
 	abort context.CancelFunc

@@ -31,7 +31,7 @@ func (r *ClaimedRow) CommittedBody(ctx context.Context, wait bool) (body []byte,
 		sql += " FOR SHARE"
 	}
 	read := broker.Query(func(row pgsql.Row) error { return row.Scan(&body) }, sql, r.ID, r.Claim)
-	err = broker.Run(ctx, r.DB.Work, pgsql.Exec(broker.LimitLockWait), read)
+	err = broker.Run(ctx, r.DB.Work, broker.ShortLockWait, read)
 	return body, r.DB.Wrap("read a job of "+r.Lease.Queue, err)
 }
 

@@ -20,14 +20,19 @@ const (
 	searchInterest = 5 * time.Second
 )
 
-const SelectUnreviewed = `SELECT name FROM (SELECT unnest($1::text[]) AS name, $2::boolean AS is_held) selection,
-	LATERAL (SELECT ` + unreviewedRows + ` LIMIT 1) job`
+// Columns search the queues $1 for held jobs and the queues $2 for others. They are part of a select list, whose
+// elements the server evaluates in their order, so the times between them tell what each search has cost.
+const Columns = `clock_timestamp(), ARRAY(SELECT name FROM (SELECT unnest($1::text[]) AS name, true AS is_held) ` + withJob + `), clock_timestamp(),
+	clock_timestamp(), ARRAY(SELECT name FROM (SELECT unnest($2::text[]) AS name, false AS is_held) ` + withJob + `), clock_timestamp()`
+
+const withJob = `selection, LATERAL (SELECT ` + unreviewedRows + ` LIMIT 1) job`
 
 // Find returns the positions of the selections that have unreviewed jobs.
 func (s *Search) Find(ctx context.Context, db *broker.Database, selections []transport.Selection) (positions []int, err error) {
 	if s.want(selections) {
 		search := s.Next()
-		err = broker.Run(ctx, db.Work, search.Statements()...)
+		args, targets := search.Bind()
+		err = broker.Read(ctx, db.Work, pgsql.Exec("SELECT "+Columns, args...).Into(targets...))
 		search.Finish(err)
 	}
 	if err != nil {
@@ -139,16 +144,18 @@ func (s *Search) Next() searchRound {
 	return round
 }
 
-func (r searchRound) Statements() (statements []pgsql.Statement) {
-	const readClock = "SELECT clock_timestamp()"
-	for i := range r.parts {
-		part := &r.parts[i]
-		statements = append(statements,
-			pgsql.Exec(readClock).Into(&part.clock.Began),
-			pgsql.Column(&part.found, SelectUnreviewed, part.queues, part.held),
-			pgsql.Exec(readClock).Into(&part.clock.Ended))
+// Bind returns the arguments of Columns, and the targets for their values.
+func (r searchRound) Bind() (args, targets []any) {
+	for _, held := range []bool{true, false} {
+		part := &searchPart{}
+		i := slices.IndexFunc(r.parts, func(p searchPart) bool { return p.held == held })
+		if i >= 0 {
+			part = &r.parts[i]
+		}
+		args = append(args, part.queues)
+		targets = append(targets, &part.clock.Began, &part.found, &part.clock.Ended)
 	}
-	return statements
+	return args, targets
 }
 
 // Finish takes the error of the transaction.
