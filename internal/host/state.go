@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
@@ -154,7 +155,8 @@ func (s *Service) openStateBackend() (state.Backend, error) {
 		_, given := s.opts.Drivers[p.Transport].(RedisDriver)
 		return given || p.Traits.HostsStores
 	})
-	return state.NewRedis(server.(RedisDriver).NewClient(), cfg.State.Prefix, mayHoldQueue), nil
+	client, release := lend.Client(server.(RedisDriver))
+	return state.BorrowRedis(client, release, cfg.State.Prefix, mayHoldQueue), nil
 }
 
 // WithState builds an extension on the state store. If a reload has added a store that cannot be

@@ -28,6 +28,7 @@ const FenceSuffix = ":fence"
 // Redis is a Backend that hosts share.
 type Redis struct {
 	client    redis.UniversalClient
+	release   func() error
 	prefix    string
 	overdraft bool
 	sharded   atomic.Bool // a script may touch only one slot
@@ -41,7 +42,12 @@ type Redis struct {
 // With overdraft, scripts also write to a server that has reached maxmemory. A server that
 // holds a queue needs this, because only running its jobs frees the memory.
 func NewRedis(client redis.UniversalClient, prefix string, overdraft bool) *Redis {
-	r := &Redis{client: client, prefix: RedisKey(prefix, ""), overdraft: overdraft}
+	return BorrowRedis(client, client.Close, prefix, overdraft)
+}
+
+// BorrowRedis is NewRedis for a client that Close gives back with release.
+func BorrowRedis(client redis.UniversalClient, release func() error, prefix string, overdraft bool) *Redis {
+	r := &Redis{client: client, release: release, prefix: RedisKey(prefix, ""), overdraft: overdraft}
 	_, clustered := client.(*redis.ClusterClient)
 	r.sharded.Store(clustered)
 	return r
@@ -123,7 +129,7 @@ func appendPointers(args []any, values []string) []any {
 }
 
 // Close implements Backend.
-func (r *Redis) Close() error { return r.client.Close() }
+func (r *Redis) Close() error { return r.release() }
 
 // denied matches the replies of Redis versions to a command that the ACL lacks.
 var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)

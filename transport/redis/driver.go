@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
+	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
@@ -19,8 +20,11 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/publish"
 )
 
-// credentialsHolder keeps the embedded field unexported.
-type credentialsHolder = secret.Holder
+// These keep the embedded fields unexported.
+type (
+	credentialsHolder = secret.Holder
+	lender            = lend.Lender
+)
 
 // Driver is a Redis endpoint. Its sources and publishers share one connection pool per
 // node, and one connection on which the node reports changes. Each source also has a connection
@@ -28,6 +32,7 @@ type credentialsHolder = secret.Holder
 type Driver struct {
 	credentialsHolder
 	connectionGauge
+	lender
 	options Options
 	pool    *broker.Pool
 	idle    *idleQueues
@@ -69,9 +74,10 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
+	pool := broker.NewPool(e, options.Pool, options.TLS)
 	d := &Driver{
 		credentialsHolder: secret.Hold(options.Credentials),
-		options:           options, pool: broker.NewPool(e, options.Pool, options.TLS),
+		options:           options, pool: pool, lender: lend.From(pool),
 		idle: &idleQueues{countsByIdentity: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
 		finders: new(sync.Map),
 	}

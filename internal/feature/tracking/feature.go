@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
@@ -86,8 +87,8 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 	if ok {
 		return tracking.NewPostgresStore(database), keepOpen, nil
 	}
-	client := server.(host.RedisDriver).NewClient()
-	return tracking.NewRedisStore(client, cfg.Prefix), client.Close, nil
+	client, release := lend.Client(server.(host.RedisDriver))
+	return tracking.NewRedisStore(client, cfg.Prefix), release, nil
 }
 
 // verifyGivenStore is VerifyTables for a store from Go code. It tries once, because the store may be of any kind.

@@ -7,8 +7,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// A pool never closes an idle connection. If all sources of a host started or reclaimed at once, they
-// would fill it on every node. So commands that no job waits for take turns on a few connections.
+// If all sources of a host started or reclaimed at once, that would look like load, and the pool
+// would grow on every node. So commands that no job waits for take turns on a few connections.
 const (
 	backgroundConns = 2
 	// Patience is the usual wait for one of them. A slow server then gets the whole pool.
@@ -22,7 +22,7 @@ func InBackground(ctx context.Context, patience time.Duration) context.Context {
 	return context.WithValue(ctx, patienceKey{}, patience)
 }
 
-// limitBackground returns the hook of one node. It must be the innermost, so that a redirected
+// limitBackground returns the hook of one node. It must follow the hooks that resend, so that a redirected
 // command has left the semaphore of the first node.
 func limitBackground() hook {
 	semaphore := make(chan struct{}, backgroundConns)

@@ -26,7 +26,8 @@ const (
 type Pool struct {
 	Router
 	Endpoint *Endpoint
-	blocking sync.Map // set of open *BlockingConn
+	master   *nodePool // nil on a Cluster
+	blocking sync.Map  // set of open *BlockingConn
 	watches  watchSet
 	recent   recentReplies
 }
@@ -80,7 +81,7 @@ func NewPool(e *Endpoint, size int, tlsConfig *tls.Config) *Pool {
 	case Sentinel:
 		p.Router = newSentinel(p)
 	default:
-		p.Router = standalone{e.newMasterClient()}
+		p.Router = p.newStandalone()
 	}
 	return p
 }
@@ -101,7 +102,21 @@ func (p *Pool) NewClient() goredis.UniversalClient {
 		client.OnNewNode(func(node *goredis.Client) { node.AddHook(p.Endpoint.askSeedsToo(node.Options().Addr)) })
 		return client
 	}
-	return p.Endpoint.newMasterClient()
+	client := p.Endpoint.newMasterClient(p.Endpoint.Options.PoolSize)
+	client.AddHook(hook(retryReadOnly))
+	return client
+}
+
+// Lend returns a client for a store, which calls release in place of the client's Close. It uses the driver's
+// connections, except on a Cluster, where it needs go-redis's routing.
+func (p *Pool) Lend() (client goredis.UniversalClient, release func() error) {
+	size := p.Endpoint.Options.PoolSize
+	if p.master != nil {
+		return p.master.newUser(size), func() error { return nil }
+	}
+	cluster := p.NewClient().(*goredis.ClusterClient)
+	cluster.OnNewNode(func(node *goredis.Client) { node.AddHook(newNodePool(node).limit(size)) })
+	return cluster, cluster.Close
 }
 
 // rerouteBlocking disconnects the blocking connections to former masters, where no job
@@ -117,16 +132,23 @@ func (p *Pool) rerouteBlocking(master func(slot int) string) {
 	p.watches.invalidate(func(w *Watch) bool { return w.conn.node != master(w.slot) })
 }
 
-// newMasterClient returns a standalone or Sentinel client.
-func (e *Endpoint) newMasterClient() (client *goredis.Client) {
+// newMasterClient returns a standalone or Sentinel client without hooks.
+func (e *Endpoint) newMasterClient(size int) *goredis.Client {
 	if e.Mode == Sentinel {
-		client = e.newFailoverClient()
-	} else {
-		client = goredis.NewClient(new(e.Options))
+		return e.newFailoverClient(size)
 	}
-	client.AddHook(hook(retryReadOnly))
-	client.AddHook(limitBackground())
-	return client
+	o := e.Options
+	o.PoolSize = size
+	return goredis.NewClient(&o)
+}
+
+// newStandalone opens the pool that the driver shares with the stores.
+func (p *Pool) newStandalone() standalone {
+	size := p.Endpoint.Options.PoolSize
+	client := p.Endpoint.newMasterClient(poolUsers * size)
+	p.master = newNodePool(client)
+	p.master.addHooks(client, size)
+	return standalone{client}
 }
 
 // universal returns the endpoint's settings in the form that go-redis converts to

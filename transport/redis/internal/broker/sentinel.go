@@ -22,7 +22,7 @@ type sentinel struct {
 var errUnknownMaster = errors.New("the sentinels know no master")
 
 func newSentinel(p *Pool) *sentinel {
-	s := &sentinel{standalone: standalone{p.Endpoint.newMasterClient()}, pool: p}
+	s := &sentinel{standalone: p.newStandalone(), pool: p}
 	s.client.AddHook(s)
 	return s
 }

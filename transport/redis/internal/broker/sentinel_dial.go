@@ -13,8 +13,9 @@ import (
 )
 
 // newFailoverClient returns a client of the master, which one silent sentinel cannot stop.
-func (e *Endpoint) newFailoverClient() *goredis.Client {
+func (e *Endpoint) newFailoverClient(size int) *goredis.Client {
 	options := e.universal().Failover()
+	options.PoolSize = size
 	options.Dialer = e.dialSentinelOrMaster
 	if e.latest != nil {
 		options.SentinelUsername = ""

@@ -94,7 +94,7 @@ func (m *Manager) KeepAlive(ctx context.Context) {
 			timer.Reset(m.interval() + m.grace())
 		case <-timer.C:
 			next := m.interval()
-			if m.Renew(broker.InBackground(ctx, m.grace())) != nil {
+			if m.Renew(broker.Urgent(broker.InBackground(ctx, m.grace()))) != nil {
 				next = min(next/4, 500*time.Millisecond)
 			}
 			timer.Reset(next)

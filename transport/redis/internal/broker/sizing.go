@@ -1,0 +1,115 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/base/elastic"
+)
+
+const (
+	// growthPatience is how long commands wait for an open connection before the pool opens another.
+	growthPatience = 50 * time.Millisecond
+	// poolUsers are the driver, the state store and the tracking store.
+	poolUsers = 3
+)
+
+type (
+	urgentKey   struct{}
+	admittedKey struct{}
+)
+
+// Urgent returns a context whose commands go before the others that wait for a connection.
+func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx, urgentKey{}, true) }
+
+// nodePool is the connections to one server. Their number follows the load.
+type nodePool struct {
+	// bare has none of the hooks that limit commands.
+	bare *goredis.Client
+	gate *elastic.Gate
+}
+
+// newNodePool must precede the client's hooks. Its timer ends by itself once the client is unused.
+func newNodePool(client *goredis.Client) *nodePool {
+	n := &nodePool{bare: client.WithTimeout(CommandTimeout)}
+	n.gate = elastic.NewGate(growthPatience, n.closeSpare)
+	return n
+}
+
+// newUser returns a client that has up to size connections of the pool, whatever its other users do. Closing it
+// closes the pool.
+func (n *nodePool) newUser(size int) *goredis.Client {
+	client := n.bare.WithTimeout(CommandTimeout)
+	n.addHooks(client, size)
+	return client
+}
+
+func (n *nodePool) addHooks(client *goredis.Client, size int) {
+	client.AddHook(hook(retryReadOnly))
+	client.AddHook(limitBackground())
+	client.AddHook(n.limit(size))
+}
+
+// limit returns the innermost hook of one user.
+func (n *nodePool) limit(size int) hook {
+	places := make(chan struct{}, size)
+	return func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
+		if ctx.Value(admittedKey{}) == n { // This is the handshake of a new connection.
+			return send(ctx, cmds)
+		}
+		err := takePlace(ctx, places)
+		if err != nil {
+			return failAll(cmds, err)
+		}
+		defer func() { <-places }()
+		err = n.gate.Enter(ctx, ctx.Value(urgentKey{}) != nil)
+		if err != nil {
+			return failAll(cmds, err)
+		}
+		defer n.gate.Leave()
+		return send(context.WithValue(ctx, admittedKey{}, n), cmds)
+	}
+}
+
+func takePlace(ctx context.Context, places chan struct{}) error {
+	select {
+	case places <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case places <- struct{}{}:
+		return nil
+	case <-time.After(CommandTimeout):
+		return goredis.ErrPoolTimeout
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func failAll(cmds []goredis.Cmder, err error) error {
+	for _, cmd := range cmds {
+		cmd.SetErr(err)
+	}
+	return err
+}
+
+// closeSpare closes idle connections until the pool has no more than it needs. An idle worker can go without a
+// pooled command for longer than the gate waits, so the pool is never emptied.
+//
+// go-redis has no call for this, but drops a connection that fails. The server closes it at the first QUIT, which
+// every user may send, and so the second one fails.
+func (n *nodePool) closeSpare(needed int) {
+	ctx, cancel := context.WithTimeout(context.Background(), CommandTimeout)
+	defer cancel()
+	stats := n.bare.PoolStats()
+	spare := int(stats.TotalConns) - max(needed, elastic.MinWidth)
+	for range min(spare, int(stats.IdleConns)) {
+		pipe := n.bare.Pipeline()
+		pipe.Do(ctx, "QUIT")
+		pipe.Do(ctx, "QUIT")
+		_, _ = pipe.Exec(ctx)
+	}
+}

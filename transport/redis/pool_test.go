@@ -1,0 +1,56 @@
+package redis
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/lend"
+	"github.com/goconsumer/consumer/internal/testenv"
+)
+
+func TestStoresUseTheDriversConnections(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	d := w.driver(Options{})
+	own, err := d.pool.ForSlot(0).ClientID(t.Context()).Result()
+	testenv.Must(t, err)
+	for range 2 {
+		client, release := lend.Client(d)
+		id, err := client.ClientID(t.Context()).Result()
+		if id != own || err != nil {
+			t.Errorf("a store has connection %d, and the driver %d: %v", id, own, err)
+		}
+		testenv.Must(t, release())
+	}
+}
+
+func TestAPoolGrowsToEachUsersLimitAndShrinksAgain(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.url += "?client_name=pooled"
+	const size = 4
+	d := w.driver(Options{Pool: size})
+	connections := func() int { return strings.Count(w.raw.ClientList(t.Context()).Val(), "name=pooled") }
+	store, _ := lend.Client(d)
+	var calls sync.WaitGroup
+	for range 3 * size {
+		calls.Go(func() { store.BLPop(t.Context(), time.Minute, "stalled") })
+	}
+	w.blocked(size)
+	testenv.Must(t, d.pool.ForSlot(0).Ping(t.Context()).Err())
+	if n := connections(); n != size+1 {
+		t.Errorf("a stalled store and one command have %d connections, want %d", n, size+1)
+	}
+	for range 3 * size {
+		w.raw.LPush(t.Context(), "stalled", "go on")
+	}
+	calls.Wait()
+
+	testenv.Full(t)
+	w.eventually("two connections are left", func() bool { return connections() == 2 })
+	for range size {
+		testenv.Must(t, store.Ping(t.Context()).Err())
+	}
+}
