@@ -37,9 +37,10 @@ type admitter struct {
 	stages         *stageSet
 	poolsByPattern map[string]*poolWaiter
 
-	woken    chan struct{} // capacity 1
-	admitted atomic.Int64  // tasks that have passed the stages and are not decided
-	starved  atomic.Bool   // run has no capacity and waits for admitted to fall
+	woken     chan struct{} // capacity 1
+	admitted  atomic.Int64  // tasks that have passed the stages and are not decided
+	starved   atomic.Bool   // run has no capacity and waits for admitted to fall
+	roundTrip flow.RoundTrip
 	// load is the wait list's load at the last recheck. run writes it, and the budget reads it without a lock.
 	load atomic.Pointer[flow.WaitLoad]
 

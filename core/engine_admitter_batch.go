@@ -63,6 +63,7 @@ func (a *admitter) markAdmitted(tasks []*task, began time.Time) {
 	took := at.Sub(began)
 	hasStalled := took > 2*a.lastBatchTime
 	a.lastBatchTime = took
+	a.roundTrip.Add(took)
 	a.slowBatches++
 	if took <= admissionTTL {
 		a.slowBatches = 0

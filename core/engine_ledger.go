@@ -19,6 +19,8 @@ type ledger struct {
 	undecided atomic.Int64 // tasks that have not reached the settler
 	requeuing atomic.Int64 // ordered tasks that are on their way back to the broker
 	finished  atomic.Int64
+	// overlapping counts the tasks that have ended, and in whose place others may be fetched.
+	overlapping atomic.Int64
 
 	mu        sync.Mutex // taken before the gate's
 	tasks     []*task    // unordered
@@ -29,10 +31,11 @@ type ledger struct {
 
 // ledgerEntry is the part of a task that belongs to the ledger.
 type ledgerEntry struct {
-	index      int  // position in ledger.tasks
-	bodySize   int  // counted in ledger.bytes
-	gateExempt bool // see exemptFromGate
-	requeuing  bool // counted in ledger.requeuing
+	index       int  // position in ledger.tasks
+	bodySize    int  // counted in ledger.bytes
+	gateExempt  bool // see exemptFromGate
+	requeuing   bool // counted in ledger.requeuing
+	overlapping bool // counted in ledger.overlapping
 }
 
 func newLedger(gate *gateMember) *ledger { return &ledger{gate: gate, drained: make(chan struct{}, 1)} }
@@ -81,6 +84,9 @@ func (l *ledger) remove(tasks []*task) {
 		if t.requeuing {
 			l.requeuing.Add(-1)
 		}
+		if t.overlapping {
+			l.overlapping.Add(-1)
+		}
 		if !t.gateExempt {
 			gated++
 		}
@@ -110,6 +116,14 @@ func (l *ledger) markRequeuing(t *task) {
 	defer l.mu.Unlock()
 	t.requeuing = true
 	l.requeuing.Add(1)
+}
+
+// markOverlapping counts a task as overlapping until it is removed.
+func (l *ledger) markOverlapping(t *task) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t.overlapping = true
+	l.overlapping.Add(1)
 }
 
 // exemptFromGate stops the gate from counting a task whose outcome cannot be stored. Its handler

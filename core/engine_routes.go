@@ -169,7 +169,23 @@ func (e *Engine) endRun(t *task, d Decision) {
 			d = t.spare(waiting(t.job, wait, wait.Retry))
 		}
 	}
+	e.overlap(t, d)
 	e.decide(t, d)
+}
+
+// overlap lets the fetcher refill the slot of a task while its outcome is being stored. A job that is requeued must
+// be back first, to keep its place. A batch would start with too few jobs.
+func (e *Engine) overlap(t *task, d Decision) {
+	if d.Verdict == VerdictRelease || t.batch != nil || !flow.Overlaps(t.cost, e.distance()) {
+		return
+	}
+	e.ledger.markOverlapping(t)
+	e.fetcher.wake()
+}
+
+// distance is Load.Distance. A Receive also waits for jobs to arrive, so a settlement stands for the call to the broker.
+func (e *Engine) distance() time.Duration {
+	return e.settler.roundTrip.Average() + e.admitter.roundTrip.Average()
 }
 
 // spare replaces the decision about a failed run with d, which uses no attempt. It keeps the error.
@@ -301,6 +317,8 @@ func (e *Engine) load() flow.Load {
 		BodySize:    int(e.fetcher.bodySize.Load()),
 		Requeuing:   e.isRequeuing(),
 		InFlight:    int(e.ledger.size.Load()),
+		Overlapping: int(e.ledger.overlapping.Load()), // In this order, a task that leaves meanwhile adds no false room.
+		Distance:    e.distance(),
 		HeldSize:    int(e.ledger.meanSize.Load()),
 		Lanes:       int(e.lanes.count.Load()),
 		Queued:      int(e.runner.queue.length.Load()),

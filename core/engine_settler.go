@@ -23,6 +23,8 @@ type settler struct {
 	events   *emitter
 	draining <-chan struct{}
 	loop     loopwatch.Watch
+	// roundTrip stays 0 with lanes, whose source reads ahead and delays its commits.
+	roundTrip flow.RoundTrip
 
 	// Owned by run.
 	source Source
@@ -161,6 +163,7 @@ func (s *settler) flush(batch []*task, each bool) {
 	}
 	s.open++
 	left := len(batch)
+	began := time.Now()
 	done := func(i int, err error) {
 		if err == nil {
 			err = fault.At(fault.EngineSettled)
@@ -173,6 +176,9 @@ func (s *settler) flush(batch []*task, each bool) {
 			s.closed++
 		}
 		s.resultsMu.Unlock()
+		if last && !s.caps.Lanes {
+			s.roundTrip.Add(time.Since(began))
+		}
 		if last || each {
 			notify.Wake(s.resultsAdded)
 		}

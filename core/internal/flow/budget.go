@@ -4,8 +4,8 @@ package flow
 import "time"
 
 // The window limits the deliveries in flight: one per slot, plus as many as the slots finish
-// within prefetchLead, up to basePrefetch. Slow jobs are therefore not prefetched, and fast ones
-// arrive in batches.
+// within prefetchLead and distanceLead, up to basePrefetch. Slow jobs are therefore not prefetched,
+// and fast ones arrive in batches.
 //
 // Jobs that take microseconds need hundreds in flight for fetching, running and settling to
 // overlap. They may exceed basePrefetch, up to fastLead of work and fastBytes of bodies, so a job
@@ -61,6 +61,8 @@ type Limits struct {
 type Load struct {
 	Slots       int
 	Cost        time.Duration // average handler run time; 0 = unknown
+	Distance    time.Duration // a call to the broker and one to the stages
+	Overlapping int           // unsettled jobs that have ended; see Overlaps
 	BodySize    int           // usual bytes per delivery
 	InFlight    int           // unsettled deliveries
 	HeldSize    int           // mean size of the unsettled deliveries, in bytes
@@ -142,10 +144,11 @@ func PlanFetch(limits Limits, load Load) Budget {
 	b.PushAheadLimit = min(max(basePrefetch(load.Slots), load.fastJobs()), prefetch)
 	if limits.prefetches(load.Cost) {
 		fast := min(load.jobsWithin(fastLead), load.fastJobs())
-		usual := min(load.jobsWithin(prefetchLead), basePrefetch(load.Slots))
+		lead := limits.distanceLead(load.Distance)
+		usual := min(load.jobsWithin(prefetchLead+lead), basePrefetch(load.Slots))
 		ahead = min(max(usual, fast), prefetch)
 		// Half a tick covers the time from an acknowledgement to the next delivery.
-		b.PushAhead = min(load.jobsWithin(limits.Tick/2), b.PushAheadLimit)
+		b.PushAhead = min(load.jobsWithin(limits.Tick/2+lead), b.PushAheadLimit)
 	}
 
 	// Beside other handlers a batch may only double with each fetch, because the fetched jobs may
@@ -175,7 +178,8 @@ func PlanFetch(limits Limits, load Load) Budget {
 	b.Waiting = mostWaiting
 	b.PushWaiting = roundUp(replaced, usualWaiting, mostWaiting+setAside)
 
-	b.Room = load.Waits.limitRoom(limits.room(load, b.Window, replaced))
+	overlapping := min(load.Overlapping, load.Slots, prefetch-ahead)
+	b.Room = load.Waits.limitRoom(limits.room(load, b.Window, replaced+overlapping))
 	return b
 }
 
