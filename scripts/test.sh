@@ -87,28 +87,50 @@ clean_up() { [ -z "$scratch" ] || rm -rf "$scratch"; }
 
 # Of these packages, the part default runs only quick_tests, and the part integration all others.
 server_packages='/consumer/(integration(/.*)?|transport/(redis|amqp|kafka|postgres))$'
-quick_tests='^Test(Conformance|WorkersKilledAtRandomMomentsLoseNothing|ARetriedJobKeepsItsBytesAndCountsItsAttempts|RealBrokers)$'
+quick_tests='^Test(Conformance|WorkersKilledAtRandomMomentsLoseNothing|ARetriedJobKeepsItsBytesAndCountsItsAttempts)$'
+quick_tests+='|^TestRealBrokers$/^(PostgreSQL|Redis)$'
+
+# In the other packages, it leaves out only these: the suites of the stores on PostgreSQL, and long simulations of whole hosts.
+long_tests='^Test(TablesAnswer.*|.*OnPostgres|Postgres(Store|AnswersLikeMemory)?'
+long_tests+='|.*RandomGraph.*|WorkflowsObeyTheirAuthorsRules|LargeWorkflow.*|Races|SignalSteps|Branches'
+long_tests+='|ManyKeysShareThreeHosts|BacklogKeepsItsKeyBusy|RateLimitPacesJobsWithoutSpendingAttempts'
+long_tests+='|NewJobsPassALargeBurstOfBadOnes|NoJobDiesWhileOthersHaveAttemptsLeft|OutageLeavesNoDeadLetter|OutageWithoutAUsableStore)$'
+
+# beside PACKAGES PATTERN ARGUMENT... is go_test, while the tests of the pattern run in other packages.
+beside() {
+	local others status=0
+	read -ra others <<<"$1"
+	{
+		test_events -p "$packages_at_once" -run "$2" "${others[@]}" >"$events/beside.json" &
+		test_events -p "$packages_at_once" "${@:3}" || status=1
+		wait $! || status=1
+		cat "$events/beside.json"
+		exit "$status"
+	} | report
+}
+
+# packages_with_long_tests spares the part integration from linking all others.
+packages_with_long_tests() {
+	local package directory names=${long_tests#^}
+	packages_except "$server_packages"
+	go list -f '{{.ImportPath}} {{.Dir}}' "${packages[@]}" | while read -r package directory; do
+		if grep -Eq "^func ${names%$}\(" "$directory"/*_test.go; then echo "$package"; fi
+	done
+}
 
 part_default() {
 	packages_except "$server_packages"
 	trade_memory_for_cpu
 	# Both runs below would otherwise compile the dependencies.
 	go build "$tools" ./cmd/consumer/cli
-	{
-		local status=0
-		test_events -p "$packages_at_once" -run "$quick_tests" ./integration/{combination,delivery} ./transport/{kafka,postgres,redis,amqp} >"$events/quick.json" &
-		test_events -p "$packages_at_once" "${packages[@]}" || status=1
-		wait $! || status=1
-		cat "$events/quick.json"
-		exit "$status"
-	} | report
+	beside "$(echo ./integration/{combination,delivery} ./transport/{kafka,postgres,redis,amqp})" "$quick_tests" -skip "$long_tests" "${packages[@]}"
 }
 
 part_integration() {
 	packages_except "$full_only"
 	read -ra packages < <(printf '%s\n' "${packages[@]}" | grep -E "$server_packages" | xargs)
 	trade_memory_for_cpu
-	go_test -p "$packages_at_once" -skip "$quick_tests" "${packages[@]}"
+	beside "$(packages_with_long_tests | xargs)" "$long_tests" -skip "$quick_tests" "${packages[@]}"
 	fault_points
 }
 
