@@ -168,9 +168,6 @@ type Delivery struct {
 	Route      string
 	Timestamp  time.Time
 	Properties []Header
-	// Foreign means that another program wrote the message, so that a Decoder gets it even if it looks
-	// like an envelope.
-	Foreign bool
 
 	// Found is the number of times the message was recovered from a crashed worker, including
 	// this delivery.
@@ -190,6 +187,9 @@ type Delivery struct {
 	// connection or a settlement with KeepPosition. A store may then have a later checkpoint than its body.
 	// It must stay set until the body is replaced.
 	Returned bool
+	// Foreign means that another program wrote the message, so that a Decoder gets it even if it looks
+	// like an envelope.
+	Foreign bool
 	// Lost is closed when the source loses ownership. Deliveries of one lease or lane share
 	// the channel. It is nil if an open source cannot lose ownership.
 	Lost <-chan struct{}

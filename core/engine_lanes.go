@@ -70,8 +70,12 @@ func (c *laneControl) add(tasks []*task) {
 	defer c.pausing.Unlock()
 	var full []Lane
 	c.mu.Lock()
+	var latest *lane
 	for _, t := range tasks {
-		t.lane = c.laneLocked(t.delivery.Lane)
+		if latest == nil || latest.name != t.delivery.Lane {
+			latest = c.laneLocked(t.delivery.Lane)
+		}
+		t.lane = latest
 	}
 	c.resizeLocked()
 	for _, t := range tasks {

@@ -35,12 +35,17 @@ func newLossGroups(parent context.Context, reportLosses func()) *lossGroups {
 func (g *lossGroups) join(tasks []*task) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	var group *lossGroup // Most deliveries share it with the one before.
 	for _, t := range tasks {
 		owned := ownership{lost: t.delivery.Lost, lapsed: t.delivery.Lapsed}
-		if owned != (ownership{}) {
-			t.loss = g.groupLocked(owned)
-			t.loss.users++
+		if owned == (ownership{}) {
+			continue
 		}
+		if group == nil || group.ownership != owned {
+			group = g.groupLocked(owned)
+		}
+		t.loss = group
+		group.users++
 	}
 }
 

@@ -10,10 +10,14 @@ import (
 )
 
 // task is the engine's state for one delivery. It has one owner at a time, which its phase names.
-// Unless a field says otherwise, only the owner uses it.
+// Unless a field says otherwise, only the owner uses it. The flags stand together to save padding.
 type task struct {
 	settings     *settings
 	currentPhase atomic.Int32
+	isNew        bool // a decoder has made the job of another program's message
+	keyed        bool // the broker has filed it under a key
+	ordered      bool // later jobs must not overtake it
+	staged       bool // a stage applies to it
 
 	// Set by the fetcher.
 	delivery  *Delivery // the isolator may replace it, under the ledger's lock
@@ -21,7 +25,6 @@ type task struct {
 	lane      *lane     // nil if the source has no lanes
 	loss      *lossGroup
 	job       *Job // nil until it is decoded, and for a malformed body
-	isNew     bool // a decoder has made the job of another program's message
 	malformed error
 	handler   Handler
 	pattern   string // metric label: the pattern that matched
@@ -29,12 +32,9 @@ type task struct {
 	ledgerEntry // guarded by the ledger's lock
 	crashState
 
-	keyed    bool      // the broker has filed it under a key
-	ordered  bool      // later jobs must not overtake it
 	sequence *sequence // set while the later jobs of its key wait for it, or it waits for earlier ones
 
-	staged          bool // a stage applies to it
-	*admissionState      // nil unless it is staged or uses a reserving pool
+	*admissionState // nil unless it is staged or uses a reserving pool
 
 	bulk *bulkType // nil unless it runs in a batch
 	// bulkStart is the latest start of its batch. It applies only to an ordered task.
@@ -46,21 +46,21 @@ type task struct {
 	checkpointer atomic.Pointer[checkpointer] // any goroutine may set it, once
 	progress     atomic.Pointer[progress]     // any goroutine may set it, once
 	mustYield    atomic.Bool                  // any goroutine may set it; see ErrYield
+	quiet        bool                         // it is requeued as a surplus, which has no EventFinished
+	inDeadSink   bool
 
 	decision      Decision
-	quiet         bool // it is requeued as a surplus, which has no EventFinished
 	failedSettles int
-	inDeadSink    bool
 }
 
 // crashState is the part of a task that concerns the detection of poison jobs.
 type crashState struct {
 	found            int    // the part of Delivery.Found that counts against the job
 	deliveredCrashes int    // meta.crashes of the delivered envelope
-	forgivable       bool   // any progress clears found; see maxForgiven
 	recoveries       int    // meta.crashRecoveries of the delivered envelope
-	suspect          bool   // it must run alone
 	restoreBody      []byte // the body without the crash that was counted in advance
+	forgivable       bool   // any progress clears found; see maxForgiven
+	suspect          bool   // it must run alone
 	replaced         bool   // Isolate has stored a copy, so the delivery needs no settlement
 	stale            bool   // the source has returned ErrStale
 
