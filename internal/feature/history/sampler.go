@@ -28,6 +28,8 @@ type sampler struct {
 	service *host.Service
 	// isScraped means that metrics need samples, even if the store cannot say whose turn it is.
 	isScraped atomic.Bool
+	// scrapeMu lets only the first call of a scrape look at all queues. It is taken before mu.
+	scrapeMu sync.Mutex
 
 	// A refresh serves several readers, so it has this context and not that of the first one.
 	lifetime context.Context
@@ -208,11 +210,13 @@ func (s *sampler) count(ctx context.Context, q *queue) {
 
 	next := host.QueueSample{At: time.Now()}
 	next.Stats, next.Err = s.service.BrokerStats(ctx, q.process)
+	hasRecountFailed := previous.Retrying == nil && s.service.StartupConfig().Tracking != nil
+	isRecountDue := hasRecountFailed || time.Since(recountedAt) >= emptyRecountInterval
 	switch {
 	case next.Err != nil:
 		// Readers would find a timeout too old if it were dated from its start.
 		next.At = time.Now()
-	case isEmpty(next) && isEmpty(previous) && time.Since(recountedAt) < emptyRecountInterval:
+	case isEmpty(next) && isEmpty(previous) && !isRecountDue:
 		next.Retrying = previous.Retrying
 		next.Stats.Waiting = previous.Stats.Waiting
 	default:

@@ -79,17 +79,11 @@ func (s *sampler) Recent(ctx context.Context, processes ...string) []host.QueueS
 // Latest implements host.Samples. The calls of one scrape share a refresh.
 func (s *sampler) Latest(ctx context.Context, process string) host.QueueSample {
 	q := s.queueOf(process)
-	if !q.isShared {
-		return s.Recent(ctx, process)[0]
-	}
 	s.isScraped.Store(true)
-	wanted := scrapingHost
-	if s.service.Host() == nil {
-		wanted = scrapingServer
-	}
-	if len(s.outdatedAt(time.Now(), []*queue{q}, wanted.readAfter)) > 0 {
-		others := slices.DeleteFunc(s.queuesOf(s.exported()...), func(other *queue) bool { return !other.isShared })
-		s.startRefresh(append(others, q), wanted)
+	if q.isShared {
+		s.refreshForScrape(q)
+	} else {
+		s.startRefresh([]*queue{q}, watching)
 	}
 	if time.Since(s.latestOf(q).At) < sampleLifetime {
 		limited, cancel := context.WithTimeout(ctx, scrapePatience)
@@ -98,6 +92,26 @@ func (s *sampler) Latest(ctx context.Context, process string) host.QueueSample {
 	}
 	s.await(ctx, q)
 	return s.latestOf(q)
+}
+
+func (s *sampler) refreshForScrape(q *queue) {
+	wanted := scrapingHost
+	if s.service.Host() == nil {
+		wanted = scrapingServer
+	}
+	s.scrapeMu.Lock()
+	defer s.scrapeMu.Unlock()
+	if s.refreshOf(q) != nil || len(s.outdatedAt(time.Now(), []*queue{q}, wanted.readAfter)) == 0 {
+		return
+	}
+	others := slices.DeleteFunc(s.queuesOf(s.exported()...), func(other *queue) bool { return !other.isShared })
+	s.startRefresh(append(others, q), wanted)
+}
+
+func (s *sampler) refreshOf(q *queue) <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return q.refreshed
 }
 
 // Expire implements host.Samples.
@@ -175,9 +189,7 @@ func (s *sampler) endRefresh(q *queue) {
 
 func (s *sampler) await(ctx context.Context, queues ...*queue) {
 	for _, q := range queues {
-		s.mu.Lock()
-		refreshed := q.refreshed
-		s.mu.Unlock()
+		refreshed := s.refreshOf(q)
 		if refreshed == nil {
 			continue
 		}

@@ -291,6 +291,28 @@ func TestEmptyQueueIsRecountedOnceAMinute(t *testing.T) {
 	})
 }
 
+// records stands for a tracking store.
+type records struct{ isUp atomic.Bool }
+
+func (r *records) Healthy() bool { return r.isUp.Load() }
+
+func (*records) Reconcile(context.Context, string, *core.QueueStats) (int64, error) { return 0, nil }
+
+func TestFailedRecountOfAnEmptyQueueIsRepeated(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		var tracker records
+		f.ready.Store(0)
+		f.Config += "tracking: {store: memory}\n"
+		f.Features = append(f.Features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: &tracker}, nil })
+		m := f.start(1, sim.Program{})[0]
+		tracker.isUp.Store(true)
+		sim.Advance(time.Second)
+		if m.watch().Retrying == nil {
+			t.Error("the number of retries is still unknown")
+		}
+	})
+}
+
 func TestHostsTakeTurnsAtAnotherCount(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		members := f.start(2, sim.Program{})
