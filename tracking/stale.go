@@ -77,7 +77,7 @@ func staleOnlyIn(list, other []staleMessage) (only []storage.StaleMessage) {
 func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error) {
 	now := time.Now()
 	// A command ends before its first round of maintenance. Unless a host runs, its due jobs would still be recorded as delayed.
-	if !t.hasHandledDue.Load() {
+	if !t.hasHandledDue.Swap(true) {
 		_, _ = t.handleDueBatch(ctx, now)
 	}
 	due, notDue, err := t.store.CountStale(ctx, process, now)

@@ -74,9 +74,9 @@ func (m Migration) Statements() []string {
 func MissingMigrations(ctx context.Context, tx *Tx) ([]Migration, error) {
 	var exists, secured bool
 	var applied []string
-	err := tx.Send(ctx, TableExists(&exists, tx.db.Schema(), VersionTable))
+	err := tx.Read(ctx, TableExists(&exists, tx.db.Schema(), VersionTable))
 	if err == nil && exists {
-		err = tx.Send(ctx, Column(&applied, "SELECT name FROM {schema}."+VersionTable),
+		err = tx.Read(ctx, Column(&applied, "SELECT name FROM {schema}."+VersionTable),
 			Exec("SELECT row_security_active($1::text)", Qualify(tx.db.Schema(), VersionTable)).Into(&secured))
 	}
 	if err != nil {

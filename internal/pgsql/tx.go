@@ -46,6 +46,9 @@ func Run(ctx context.Context, db DB, statements ...Statement) error {
 
 // Read is Run for queries that change no row, and take no lock or setting. A tuned session gets only the queries.
 func Read(ctx context.Context, db DB, queries ...Statement) error {
+	if isDone, err := ReadGathered(ctx, db, queries); isDone {
+		return err
+	}
 	tx := Begin(db)
 	defer tx.Close()
 	err := tx.connect(ctx)
@@ -118,6 +121,11 @@ func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
 // Read is Send for queries that change no row, and take no lock or setting. Each has a snapshot of its own in any
 // case, so a tuned session opens no transaction for them.
 func (tx *Tx) Read(ctx context.Context, queries ...Statement) error {
+	if tx.conn == nil && len(tx.queued) == 0 {
+		if isDone, err := ReadGathered(ctx, tx.db, queries); isDone {
+			return err
+		}
+	}
 	err := tx.connect(ctx)
 	if err != nil {
 		return err

@@ -53,7 +53,7 @@ func findProblem(ctx context.Context, db DB, part Part) (string, error) {
 	if part == Keys {
 		tx.Queue(UsableIndexes(&indexes, db.Schema(), "consumer_jobs"))
 	}
-	err = tx.Commit(ctx, Column(&found, obstacles, Qualify(db.Schema(), ""), part.Tables()))
+	err = tx.Read(ctx, Column(&found, obstacles, Qualify(db.Schema(), ""), part.Tables()))
 	if err == nil && part == Keys && !slices.Contains(indexes, KeyIndex) {
 		found = append(found, "consumer_jobs lacks the index "+KeyIndex+": run consumer db migrate")
 	}

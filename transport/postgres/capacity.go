@@ -19,7 +19,7 @@ const selectWritable = `SELECT pg_is_in_recovery(), current_setting('default_tra
 // make a database read-only shortly before.
 func (d *Driver) Full(ctx context.Context, _ []core.Binding) (cause string, err error) {
 	var standby, readOnly, lacksStandby bool
-	err = broker.Run(ctx, d.db.Work, pgsql.Exec(selectWritable).Into(&standby, &readOnly, &lacksStandby))
+	err = broker.Read(ctx, d.db.Work, pgsql.Exec(selectWritable).Into(&standby, &readOnly, &lacksStandby))
 	switch {
 	case err != nil:
 		return "", d.db.Wrap("check for space", err)

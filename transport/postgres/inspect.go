@@ -73,7 +73,7 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 	var ready, inFlight, delayed, dead int64
 	var oldest *float64
 	var paused, manyReady bool
-	err := broker.RunUnlessLocked(ctx, d.db.Work, limitCountWait,
+	err := d.readCounts(ctx,
 		pgsql.Exec(countJobs, queue, exact+1).Into(&ready, &inFlight, &manyReady, &oldest, &delayed, &dead, &paused))
 	if err != nil {
 		return core.QueueStats{}, err
@@ -100,7 +100,9 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 	if dead > exact {
 		estimate(&dead, "consumer_dead_jobs", "true")
 	}
-	err = broker.Run(ctx, d.db.Work, estimates...)
+	if len(estimates) > 0 {
+		err = broker.Read(ctx, d.db.Work, estimates...)
+	}
 	if err != nil {
 		return core.QueueStats{}, err
 	}
@@ -108,4 +110,12 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 		*oldest = math.Min(*oldest, jobtable.MaxWait.Seconds())
 	}
 	return core.QueueStats{Ready: &ready, Delayed: &delayed, InFlight: &inFlight, Dead: &dead, OldestSeconds: oldest, Paused: &paused, Counted: counted}, nil
+}
+
+// readCounts fails with CodeLockTimeout if another session keeps a table locked.
+func (d *Driver) readCounts(ctx context.Context, queries ...pgsql.Statement) error {
+	if isDone, err := pgsql.ReadGathered(ctx, d.db.Work, queries); isDone {
+		return err
+	}
+	return broker.RunUnlessLocked(ctx, d.db.Work, limitCountWait, queries...)
 }

@@ -34,7 +34,7 @@ func (d *Driver) addKeyStats(ctx context.Context, queue string, stats *core.Queu
 		blocked = append(blocked, b)
 		return err
 	}
-	err := broker.RunUnlessLocked(ctx, d.db.Work, limitCountWait,
+	err := d.readCounts(ctx,
 		pgsql.Exec(keytable.CountKeys, queue, exactCounts).Into(&running, &resting, &blockedKeys),
 		broker.Query(readBacklog, keytable.SelectBacklogs, queue, keyqueue.Listed, exactKeyCounts, pgsql.Qualify(d.options.Schema, jobsTable), samplePages),
 		broker.Query(readBlocked, keytable.SelectBlocked, queue, keyqueue.Listed, exactKeyCounts+1, keyqueue.Examined))

@@ -6,7 +6,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
-	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
 )
 
@@ -35,7 +34,7 @@ func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (foun
 		own = append(own, b.Queue)
 	}
 	var queues []string
-	err = broker.RunUnlessLocked(ctx, d.db.Work, limitCountWait, pgsql.Column(&queues, selectUnservedQueues, own, transport.MaxUnservedQueues))
+	err = d.readCounts(ctx, pgsql.Column(&queues, selectUnservedQueues, own, transport.MaxUnservedQueues))
 	if err != nil {
 		return nil, false, d.db.WrapSetup(op, err)
 	}

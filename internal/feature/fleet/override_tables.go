@@ -54,6 +54,11 @@ type settingKey struct{ process, name string }
 // lockSettings returns all settings.
 func lockSettings(tx *table.Tx) map[settingKey]settingRow {
 	settingRows.Lock(tx, onlyRow)
+	return readSettings(tx)
+}
+
+// readSettings needs no lock. It reads the revision first, so a change in between only leads to a further read.
+func readSettings(tx *table.Tx) map[settingKey]settingRow {
 	revisionRows.Load(tx, revisionRow{Name: onlyRow})
 	stored := map[settingKey]settingRow{}
 	for _, row := range settingRows.Scan(tx, table.Range{}) {
@@ -70,7 +75,10 @@ func (s tables) readInstructions(ctx context.Context, known []setting) (_ instru
 	var stored map[settingKey]settingRow
 	var revision string
 	err := s.Update(ctx, func(tx *table.Tx) {
-		stored = lockSettings(tx)
+		if len(known) > 0 {
+			settingRows.Lock(tx, onlyRow)
+		}
+		stored = readSettings(tx)
 		restored = restoreSettings(tx, stored, known)
 		revision = revisionIn(tx)
 	})

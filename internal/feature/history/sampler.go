@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 const (
@@ -18,8 +19,8 @@ const (
 	// emptyRecountInterval applies to an empty queue. Features cannot change its counts, but they
 	// learn from them that cancelled messages are gone.
 	emptyRecountInterval = time.Minute
-	// turnPatience is how long the counts of a turn may wait for each other, so that they need only one connection.
-	turnPatience = sampleInterval / 5
+	// turnTime is how long readers allow for the counts of a turn.
+	turnTime = sampleInterval / 5
 )
 
 // sampler counts queues for the history, metrics, dashboards and status checks. The hosts of a process take turns, and
@@ -128,12 +129,11 @@ func (s *sampler) takeTurn(ctx context.Context) {
 	}
 	if err != nil {
 		if s.isScraped.Load() {
-			s.countInTurn(ctx, queues)
+			s.countAll(ctx, slices.DeleteFunc(queues, func(q *queue) bool { return !q.isShared }), func(*queue) {})
 		}
 		return
 	}
 	s.countInTurn(ctx, claimed)
-	s.share(ctx, claimed)
 	_ = store.addSamples(ctx, s.endTurn(claimed))
 }
 
@@ -179,24 +179,36 @@ func (s *sampler) endTurn(queues []*queue) map[string]Backlog {
 	return backlogs
 }
 
-func (s *sampler) countInTurn(ctx context.Context, queues []*queue) {
-	inSequence(queues, turnPatience, func(q *queue) { s.count(ctx, q) })
+// countAll calls counted as soon as a queue has its sample.
+func (s *sampler) countAll(ctx context.Context, queues []*queue, counted func(*queue)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ctx = pgsql.GatherReads(ctx)
+	var counting sync.WaitGroup
+	for _, q := range queues {
+		counting.Go(func() {
+			s.count(ctx, q)
+			counted(q)
+		})
+	}
+	counting.Wait()
 }
 
-// inSequence visits one queue after the other. A visit that outlasts its share of patience continues beside the next.
-func inSequence(queues []*queue, patience time.Duration, visit func(*queue)) {
-	var visits sync.WaitGroup
-	defer visits.Wait()
+// countInTurn takes only a few unshared queues at once, because RabbitMQ and Kafka open a connection for each.
+func (s *sampler) countInTurn(ctx context.Context, queues []*queue) {
+	const maxConnections = 4
+	var shared, unshared []*queue
 	for _, q := range queues {
-		done := make(chan struct{})
-		visits.Go(func() {
-			defer close(done)
-			visit(q)
-		})
-		select {
-		case <-done:
-		case <-time.After(patience / time.Duration(len(queues))):
+		if q.isShared {
+			shared = append(shared, q)
+		} else {
+			unshared = append(unshared, q)
 		}
+	}
+	s.countAll(ctx, shared, func(*queue) {})
+	s.share(ctx, shared)
+	for some := range slices.Chunk(unshared, maxConnections) {
+		s.countAll(ctx, some, func(*queue) {})
 	}
 }
 

@@ -14,9 +14,9 @@ const (
 	// looks live, and a large one is left to the hosts' turns.
 	agePerJob     = 100 * time.Microsecond
 	minWatchedAge = time.Second
-	maxWatchedAge = sampleInterval + turnPatience
+	maxWatchedAge = sampleInterval + turnTime
 	// overdueAge leaves time for the next host's turn after a sampler has died.
-	overdueAge = 2*sampleInterval + turnPatience
+	overdueAge = 2*sampleInterval + turnTime
 	// scrapePatience is less than the second for which a scrape waits.
 	scrapePatience = 800 * time.Millisecond
 )
@@ -25,7 +25,6 @@ const (
 type demand struct {
 	// From the age readAfter on, the store is asked for a newer sample. From countAfter on, this program counts.
 	readAfter, countAfter func(*queue) time.Duration
-	patience              time.Duration // See inSequence.
 }
 
 var (
@@ -33,7 +32,6 @@ var (
 	scrapingHost = demand{
 		readAfter:  func(*queue) time.Duration { return sampleInterval },
 		countAfter: func(*queue) time.Duration { return overdueAge },
-		patience:   scrapePatience / 2,
 	}
 	// While no host shares samples, an autoscaler waits for these to start the first one.
 	scrapingServer = demand{readAfter: watchedAge, countAfter: servedAge}
@@ -173,10 +171,7 @@ func (s *sampler) refresh(queues []*queue, wanted demand) {
 			s.endRefresh(q)
 		}
 	}
-	inSequence(uncounted, wanted.patience, func(q *queue) {
-		s.count(ctx, q)
-		s.endRefresh(q)
-	})
+	s.countAll(ctx, uncounted, s.endRefresh)
 	s.share(s.lifetime, uncounted)
 }
 

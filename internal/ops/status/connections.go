@@ -83,7 +83,7 @@ func (f *facts) limitedTransports(ctx context.Context) (servers []limitedServer)
 		case isSQL:
 			server.remedy = postgresRemedy
 			server.read = func() (usage connlimit.Usage, _ error) {
-				err := pgsql.Run(ctx, database.StoreDB(), pgsql.ConnectionUsage(&usage))
+				err := pgsql.Read(ctx, database.StoreDB(), pgsql.ConnectionUsage(&usage))
 				return usage, err
 			}
 		case meter != nil:

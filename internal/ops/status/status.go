@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 // timeout bounds Check. It leaves time for a sample whose broker does not answer.
@@ -146,6 +147,7 @@ func CheckProcesses(ctx context.Context, s *host.Service, names []string) Summar
 func checkAll(ctx context.Context, s *host.Service, sample Sampler, onlyProcesses []string) Summary {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("there was no answer within %s", timeout))
 	defer cancel()
+	ctx = pgsql.GatherReads(ctx)
 	type result struct {
 		problems []Problem
 		err      error

@@ -30,6 +30,9 @@ func (c *conn) Send(ctx context.Context, statements []pgsql.Statement) error {
 		return errLate
 	}
 	defer c.db.watchdog.watch()()
+	if pgsql.SkipsPreparing(ctx, statements) {
+		return c.sendUnprepared(ctx, statements)
+	}
 	err := c.prepare(ctx, statements)
 	if err != nil {
 		return err
