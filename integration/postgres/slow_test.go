@@ -58,8 +58,9 @@ func TestAFleetRecoversFromADatabaseThatWasSlowForAMinute(t *testing.T) {
 		time.Sleep(time.Second)
 	}
 	opened := proxy.Connections() - before
-	if opened > hosts*pgxdb.DefaultPoolSize {
-		t.Errorf("the hosts have opened %d connections to the slow server, which is more than their pools hold", opened)
+	// The pools fill up. Until a host has seen a late reply it can lose each connection, which costs a cancellation and a login.
+	if opened > 3*hosts*pgxdb.DefaultPoolSize {
+		t.Errorf("the hosts have opened %d connections to the slow server, so they keep replacing them", opened)
 	}
 	cost.Store(int64(2 * time.Millisecond)) // The server has little capacity to spare.
 	ended := time.Now()

@@ -79,7 +79,7 @@ func (c *conn) Release() {
 }
 
 func (c *conn) releaseAfterReply() {
-	c.late.awaitLateReply(c.db.open)
+	c.awaitLateReply()
 	c.late = nil
 	c.Release()
 }

@@ -47,6 +47,8 @@ type source struct {
 	needsShare atomic.Bool
 	// direct is the latest result of IsDirect.
 	direct atomic.Bool
+	// lateReplyAt is when a reply last came after its deadline, or nil.
+	lateReplyAt atomic.Pointer[time.Time]
 }
 
 var _ pgsql.DB = (*DB)(nil)
@@ -97,6 +99,9 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 	if config.MaxConns == DefaultPoolSize {
 		s.budget.size = minListeningSize
 		s.needsShare.Store(true)
+	}
+	if config.ShouldPing == nil {
+		config.ShouldPing = s.shouldPing
 	}
 	drainBeforeClose(&config.ConnConfig.Config, &s.direct)
 	s.servers = newServerList(config, func() { s.pool.Reset() })

@@ -6,10 +6,15 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
 )
 
 // lateReplyTime is how long a connection waits for the reply to a request that has timed out.
 const lateReplyTime = 5 * time.Second
+
+// slowReplyTime replaces lateReplyTime while other late replies show that the server is alive.
+const slowReplyTime = 3 * lateReplyTime
 
 var errLate = fmt.Errorf("timeout: %w", context.DeadlineExceeded)
 
@@ -79,9 +84,31 @@ func (r *request) abandon() {
 }
 
 // awaitLateReply returns once the connection is idle or closed.
-func (r *request) awaitLateReply(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, lateReplyTime)
+func (c *conn) awaitLateReply() {
+	r := c.late
+	ctx, cancel := context.WithTimeout(c.db.open, slowReplyTime)
 	defer cancel()
 	context.AfterFunc(ctx, r.cancel)
+	silence := time.AfterFunc(lateReplyTime, func() {
+		if !c.db.isSlow() {
+			cancel()
+		}
+	})
+	defer silence.Stop()
 	_ = <-r.result // The caller has its own error.
+	if !c.pooled.Conn().IsClosed() {
+		c.db.lateReplyAt.Store(new(time.Now()))
+	}
+}
+
+// isSlow reports whether the server has recently answered too late. The pool then avoids the round trips that pgx
+// makes by itself, because a timeout in one of those closes the connection.
+func (s *source) isSlow() bool {
+	at := s.lateReplyAt.Load()
+	return at != nil && time.Since(*at) < slowReplyTime
+}
+
+// shouldPing is the rule of pgx, except for a slow server.
+func (s *source) shouldPing(_ context.Context, params pgxpool.ShouldPingParams) bool {
+	return params.IdleDuration > time.Second && !s.isSlow()
 }

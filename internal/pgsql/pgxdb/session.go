@@ -95,7 +95,7 @@ func (c *conn) textsToPrepare(statements []pgsql.Statement) (texts []string) {
 		}
 	}
 	switch {
-	case len(texts) <= 1 || !c.session.describes:
+	case len(texts) <= 1 || !c.session.describes || c.db.isSlow():
 		return texts
 	case hasNew:
 		return nil
