@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -13,10 +14,15 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 // sharedState opens the state store on first use and keeps it until the Service closes.
 type sharedState struct {
+	writer *writer.Writer
+	// latestTurn is closed when the next poll may begin.
+	latestTurn atomic.Pointer[<-chan struct{}]
+
 	mu    sync.Mutex
 	store *state.Store
 	fleet *state.Store // see FleetStore
@@ -34,6 +40,7 @@ func newMemoryState() *memoryState {
 
 // attachState is the first attachment of every Service, so it is closed after the features.
 func attachState(s *Service) (Attachment, error) {
+	s.state.writer = writer.New()
 	if s.Role() != RoleClient && s.StateConfig().State != nil {
 		if _, err := s.State(); err != nil {
 			return Attachment{}, err
@@ -51,14 +58,23 @@ func attachState(s *Service) (Attachment, error) {
 	})
 	return Attachment{
 		Name: "state", Run: s.maintainState, Diagnose: s.diagnoseState, Collectors: []prometheus.Collector{s.WithHostLabel(collect)},
-		Close: func(ctx context.Context) error {
-			if store := s.state.opened(); store != nil {
-				return store.Close(ctx)
-			}
-			return nil
-		},
+		Close: s.state.close,
 	}, nil
 }
+
+func (s *sharedState) close(ctx context.Context) error {
+	var err error
+	if s.opened() == nil {
+		err = s.writer.Close(ctx) // A last write may open the store.
+	}
+	if store := s.opened(); store != nil {
+		return store.Close(ctx)
+	}
+	return err
+}
+
+// Writer returns the writer of the state store, or of what stands in for it. It is closed after the features.
+func (s *Service) Writer() *writer.Writer { return s.state.writer }
 
 func (s *sharedState) opened() *state.Store {
 	s.mu.Lock()
@@ -75,7 +91,7 @@ func (s *Service) State() (*state.Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.state.store = state.New(backend, s.Logger())
+		s.state.store = state.NewWithWriter(backend, s.state.writer, s.Logger())
 		s.troubles.Watch(s.state.store, "state")
 	}
 	return s.state.store, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -86,14 +87,15 @@ func (s *Service) maintainState(ctx context.Context) error {
 			return err
 		}
 	}
-	for ctx.Err() == nil {
-		s.expireState(ctx)
-		wait.Sleep(ctx, expireInterval)
-	}
+	owner := state.NewOwner()
+	s.Poll(ctx, 0, nil, func() time.Duration {
+		s.expireState(ctx, owner)
+		return expireInterval
+	})
 	return nil
 }
 
-func (s *Service) expireState(ctx context.Context) {
+func (s *Service) expireState(ctx context.Context, owner string) {
 	cfg := s.StateConfig() // a reload can add the store
 	if cfg.State == nil {
 		return
@@ -102,7 +104,11 @@ func (s *Service) expireState(ctx context.Context) {
 	if db == nil {
 		return
 	}
-	err := table.Expire(ctx, db)
+	store, err := s.State()
+	if err != nil || !store.TakeTurn(ctx, "expiry", owner, expireInterval) {
+		return
+	}
+	err = table.Expire(ctx, db)
 	if err != nil && ctx.Err() == nil {
 		s.Logger().Warn(expireFailedEvent, "error", Masked(err))
 	}

@@ -57,3 +57,10 @@ func (s *Store) Forget(ctx context.Context, claims ...Claim) error {
 	}
 	return s.forget(ctx, claims...)
 }
+
+// TakeTurn reports whether this host is to do some upkeep for the fleet, which the others then leave alone for a time.
+// Hosts that cannot have the lease work side by side, because upkeep may be what frees a full store.
+func (s *Store) TakeTurn(ctx context.Context, upkeep, owner string, length time.Duration) bool {
+	statuses, err := s.Quiet().Acquire(ctx, length, Claim{Key: Key("upkeep", upkeep, ""), Owner: owner})
+	return err != nil || statuses[0].Acquired
+}

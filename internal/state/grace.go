@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
@@ -15,14 +17,14 @@ import (
 // It ends as soon as the hosts from before the outage have had time to renew.
 const (
 	// leaseMargin is what is left of a lease when its renewal is due. It is the longest grace period.
-	leaseMargin = LeaseTime - renewalInterval
+	leaseMargin = LeaseTime - RenewalInterval
 	// noticeTime is how long an outage can last before a host makes a call.
 	noticeTime = 3 * time.Second
 	// unknownOutage is the assumed age of an outage during which a host starts.
 	unknownOutage = 5 * time.Minute
 	// renewalTime is how long a host needs to renew its leases once it can reach the store: a call from the
 	// outage times out, and is repeated.
-	renewalTime = callTimeout + renewalRetry
+	renewalTime = callTimeout + keeper.Retry
 )
 
 // GraceReason is in the error of a call that a grace period refuses, and so in the reason why a process is not ready.
@@ -38,8 +40,9 @@ type Hosts interface {
 	LatestGap(ctx context.Context) (gap Gap, found bool)
 }
 
-// grace is shared by the stores on one backend.
+// grace is the outage clock of a backend.
 type grace struct {
+	keeper  *keeper.Keeper
 	ctx     context.Context // ends at close
 	cancel  context.CancelFunc
 	calling sync.WaitGroup
@@ -52,17 +55,14 @@ type grace struct {
 	hosts Hosts // nil if there is no list of hosts
 	// calls follows all calls. grants follows those for new leases, which can fail while others succeed, as when
 	// one node of a Cluster is down.
-	calls, grants failures
+	calls, grants leasetime.Failures
 	hasSucceeded  bool
 	// No new lease is granted between these times.
 	from, until time.Time
 }
 
-// failures are the calls that have failed since the latest success.
-type failures struct{ firstBegan, lastEnded time.Time }
-
-func newGrace() *grace {
-	g := &grace{created: time.Now(), joining: make(chan struct{}, 1)}
+func newGrace(k *keeper.Keeper) *grace {
+	g := &grace{keeper: k, created: time.Now(), joining: make(chan struct{}, 1)}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g
 }
@@ -100,23 +100,15 @@ func (s *Store) Grant(call func() error) error {
 }
 
 // observe records the result of a call, and begins a grace period if that ends a long outage.
-func (g *grace) observe(series *failures, began time.Time, err error) {
+func (g *grace) observe(series *leasetime.Failures, began time.Time, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now := time.Now()
-	if now.Sub(series.lastEnded) > leaseMargin { // they say nothing about the present
-		*series = failures{}
-	}
-	outageBegan := series.firstBegan
+	outageBegan, length := series.Observe(began, err, leaseMargin)
 	if err != nil {
-		if outageBegan.IsZero() {
-			series.firstBegan = began
-		}
-		series.lastEnded = now
 		return
 	}
-	isLong := series.lastEnded.Sub(outageBegan) >= storehealth.Patience
-	*series = failures{}
+	now := time.Now()
+	isLong := length >= storehealth.Patience
 	isFirst := !g.hasSucceeded
 	g.hasSucceeded = true
 	switch {
@@ -128,7 +120,8 @@ func (g *grace) observe(series *failures, began time.Time, err error) {
 }
 
 func (g *grace) beginLocked(outageBegan, until time.Time) {
-	g.grants = failures{}
+	g.keeper.RenewAll()
+	g.grants = leasetime.Failures{}
 	now := time.Now()
 	if now.After(g.until) {
 		g.from = outageBegan.Add(leaseMargin)
@@ -146,7 +139,7 @@ func (g *grace) shorten(hosts Hosts, outageBegan, until time.Time) {
 	ctx, cancel := context.WithDeadline(g.ctx, until.Add(-renewalTime))
 	defer cancel()
 	for !hosts.AreBack(ctx, time.Since(outageBegan)) {
-		if !wait.Sleep(ctx, renewalRetry) {
+		if !wait.Sleep(ctx, keeper.Retry) {
 			return
 		}
 	}

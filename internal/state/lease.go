@@ -3,40 +3,48 @@ package state
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 const (
 	// LeaseTime is how long a key stays blocked after its owner has crashed.
-	LeaseTime       = 15 * time.Second
-	renewalInterval = LeaseTime / 3
-	// renewalRetry is the time until a renewal or a delayed outcome is tried again.
-	renewalRetry = 250 * time.Millisecond
+	LeaseTime = 15 * time.Second
+	// RenewalInterval leaves two thirds of a lease for an outage.
+	RenewalInterval = LeaseTime / 3
 	// maxDelayed bounds the outcomes that Record and FinishSoon keep through an outage.
 	maxDelayed = 20_000
 )
 
-// leases are the keys that this OS process holds. One goroutine renews them in a batch.
+// leases are the keys that this OS process holds.
 type leases struct {
-	flushing chan struct{} // capacity 1; full during Flush. Taken before mu.
+	renewal *keeper.Renewal
+	// delayed holds outcomes that could not be written. Hold fails until they are, which
+	// bounds their number.
+	delayed *writer.Queue[Claim]
 
 	mu          sync.Mutex
 	heldByOwner map[string]Claim
-	// delayed holds outcomes that could not be written. Hold fails until they are, which
-	// bounds their number.
-	delayed []Claim
 	// renewing is set while a renewal is under way. It takes free keys again, in case the store has lost them.
 	renewing bool
 	// retaken has the keys that were freed beside a renewal. They are freed once more after it.
 	retaken []Claim
-	// These are nil until the first use. added has capacity 1, and tells of delayed outcomes.
-	stop  func()
-	added chan struct{}
+}
+
+func (s *Store) initLeases() {
+	l := &s.leases
+	l.heldByOwner = map[string]Claim{}
+	l.renewal = s.Renewal(RenewalInterval, s.renewKeys)
+	// A command must not wait at its exit only to free leases.
+	hasSuccess := func() bool { return slices.ContainsFunc(l.delayed.Pending(), func(c Claim) bool { return c.TTL > 0 }) }
+	finish := func(ctx context.Context, claims []Claim) error { return s.Finish(ctx, claims...) }
+	l.delayed = writer.NewQueue(s.writer, writer.Policy{MustArrive: hasSuccess}, writer.Bounds{Pending: maxDelayed, Batch: maxDelayed / 10}, finish)
 }
 
 // NewOwner returns a Claim.Owner. Use a new one for each call of Hold.
@@ -73,11 +81,10 @@ func (s *Store) hold(ctx context.Context, claims []Claim, acquire func() ([]Stat
 	l := &s.leases
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.startRenewalsLocked()
+	l.renewal.Start()
 	for i, c := range claims {
 		if err != nil { // the reply may have been lost
-			l.delayed = append(l.delayed, Claim{Key: c.Key, Owner: c.Owner})
-			notify.Wake(l.added)
+			l.delayed.Add(Claim{Key: c.Key, Owner: c.Owner})
 		} else if statuses[i].Acquired {
 			l.heldByOwner[c.Owner] = c
 		}
@@ -106,7 +113,11 @@ func (s *Store) stopRenewing(claims []Claim) (atRisk []Claim) {
 func (s *Store) freeAgain(claims []Claim) {
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
-	s.leases.retaken = append(s.leases.retaken, claims...)
+	if s.leases.renewing {
+		s.leases.retaken = append(s.leases.retaken, claims...)
+	} else {
+		s.FinishLater(claims...)
+	}
 }
 
 // Release is Finish for held leases. If the store fails, it is repeated in the background.
@@ -147,43 +158,16 @@ func (s *Store) Record(ctx context.Context, claims ...Claim) {
 }
 
 // FinishSoon is FinishLater for outcomes that may be dropped during a long outage.
-func (s *Store) FinishSoon(claims ...Claim) {
-	l := &s.leases
-	l.mu.Lock()
-	s.startRenewalsLocked()
-	room := max(maxDelayed-len(l.delayed), 0)
-	l.mu.Unlock()
-	s.FinishLater(claims[:min(room, len(claims))]...)
-}
+func (s *Store) FinishSoon(claims ...Claim) { s.leases.delayed.Offer(claims...) }
 
 // FinishLater queues outcomes, which are written in the background, or before the next Hold.
-func (s *Store) FinishLater(claims ...Claim) {
-	s.leases.mu.Lock()
-	defer s.leases.mu.Unlock()
-	s.leases.delayed = append(s.leases.delayed, claims...)
-	notify.Wake(s.leases.added)
-}
+func (s *Store) FinishLater(claims ...Claim) { s.leases.delayed.Add(claims...) }
 
 // Flush writes the delayed outcomes, or waits for the call that does.
 func (s *Store) Flush(ctx context.Context) error {
-	l := &s.leases
-	select {
-	case l.flushing <- struct{}{}:
-		defer func() { <-l.flushing }()
-	case <-ctx.Done():
+	err := s.leases.delayed.Flush(ctx)
+	if err != nil && ctx.Err() != nil {
 		return storeError{ctx.Err()}
-	}
-	l.mu.Lock()
-	claims := l.delayed
-	l.delayed = nil
-	if !l.renewing {
-		claims = append(claims, l.retaken...)
-		l.retaken = nil
-	}
-	l.mu.Unlock()
-	err := s.Finish(ctx, claims...)
-	if err != nil {
-		s.FinishLater(claims...)
 	}
 	return err
 }

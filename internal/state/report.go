@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
@@ -44,6 +45,11 @@ type reportRow struct {
 
 var reportRows = table.New[reportRow]("consumer_reports")
 
+// upsertReport spares a read of the clock, and the round trip for it.
+const upsertReport = `INSERT INTO {schema}.consumer_reports (kind, name, owner, report, written_at, expires_at)
+	VALUES ($1, $2, $3, $4, now(), now() + $5::interval)
+	ON CONFLICT (kind, name, owner) DO UPDATE SET report = excluded.report, written_at = excluded.written_at, expires_at = excluded.expires_at`
+
 // WriteReport replaces the report of an owner. A lifetime of 0 deletes it.
 func (s *Store) WriteReport(ctx context.Context, topic Topic, owner string, lifetime time.Duration, value any) error {
 	text, err := json.Marshal(value)
@@ -58,6 +64,10 @@ func (s *Store) WriteReport(ctx context.Context, topic Topic, owner string, life
 	// The write needs no lock, because it does not depend on the old row.
 	return s.Update(ctx, func(tx *table.Tx) {
 		tx.CommitAsync()
+		if tx.HasSQL() {
+			tx.Queue(pgsql.Exec(upsertReport, pgsql.Text(topic.Kind), pgsql.Text(topic.Name), pgsql.Text(owner), pgsql.Text(string(text)), lifetime))
+			return
+		}
 		now := tx.Now()
 		reportRows.Put(tx, reportRow{Kind: topic.Kind, Name: topic.Name, Owner: owner, Report: string(text), WrittenAt: now, ExpiresAt: now.Add(lifetime)})
 	})

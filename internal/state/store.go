@@ -17,8 +17,10 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/table"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 // callTimeout bounds one batch.
@@ -65,15 +67,13 @@ type Call struct {
 type Store struct {
 	claimStore
 	trouble.Outlet
-
-	backend Backend
+	*common
 	scripts ScriptRunner // either this or tables is set
 	tables  table.DB
 	name    string // prefix of its log events
 	isRoot  bool   // it is not from Separate or Quiet
 	log     *slog.Logger
 	leases  leases
-	grace   *grace
 	check   *Script // tells whether a server that refused a call has recovered
 
 	health   storehealth.Status
@@ -85,20 +85,33 @@ type Store struct {
 	timedOutAt time.Time // zero unless the last call timed out
 }
 
+// common is shared by the stores on one backend.
+type common struct {
+	backend Backend
+	keeper  *keeper.Keeper
+	grace   *grace
+	writer  *writer.Writer
+	empty   emptyTables
+}
+
 // New takes over a backend. It does not contact the server.
-func New(backend Backend, log *slog.Logger) *Store {
-	s := newStore(backend, "state", log, checkScript, newGrace())
+func New(backend Backend, log *slog.Logger) *Store { return NewWithWriter(backend, writer.New(), log) }
+
+// NewWithWriter also takes over a writer, for features that need that before the store is open.
+func NewWithWriter(backend Backend, w *writer.Writer, log *slog.Logger) *Store {
+	k := keeper.New(ForRenewal(context.Background()))
+	s := newStore(&common{backend: backend, keeper: k, grace: newGrace(k), writer: w}, "state", log, checkScript)
 	s.isRoot = true
 	return s
 }
 
-func newStore(backend Backend, name string, log *slog.Logger, check *Script, g *grace) *Store {
-	s := &Store{backend: backend, tables: backend.Tables(), name: name, log: log, check: check, grace: g}
-	s.leases.flushing = make(chan struct{}, 1)
+func newStore(c *common, name string, log *slog.Logger, check *Script) *Store {
+	s := &Store{common: c, tables: c.backend.Tables(), name: name, log: log, check: check}
+	s.initLeases()
 	if s.HasTables() {
 		s.claimStore = claimTables{s}
 	} else {
-		s.scripts = backend.(ScriptRunner)
+		s.scripts = c.backend.(ScriptRunner)
 		s.claimStore = claimScripts{s}
 	}
 	return s
@@ -107,12 +120,12 @@ func newStore(backend Backend, name string, log *slog.Logger, check *Script, g *
 // Separate returns a store on the same backend that has its own health, so that its errors
 // never delay a job. It logs outages as NAME.unavailable and needs no closing.
 func (s *Store) Separate(name string) *Store {
-	return newStore(s.backend, name, s.log, checkCollectionsScript, s.grace)
+	return newStore(s.common, name, s.log, checkCollectionsScript)
 }
 
 // Quiet is Separate for calls whose errors are not worth a log line.
 func (s *Store) Quiet() *Store {
-	return newStore(s.backend, "state", slog.New(slog.DiscardHandler), checkScript, s.grace)
+	return newStore(s.common, "state", slog.New(slog.DiscardHandler), checkScript)
 }
 
 // NewMemoryBackend returns an empty backend for one OS process.
@@ -168,6 +181,9 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 	defer cancel()
 	began := time.Now()
 	err := request(limited)
+	if hasMetLock(ctx, err) {
+		return storeError{err}
+	}
 	status := err
 	if err == nil && s.refusing.Load() {
 		// A full, read-only or restricted server still accepts calls that store nothing.
@@ -282,10 +298,13 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	return time.UnixMicro(parseInt(replies[0])), nil
 }
 
-// Close writes the lease outcomes that an outage has delayed, and closes the backend.
+// Close ends the renewals, makes the last writes, and closes the backend.
 func (s *Store) Close(ctx context.Context) error {
 	s.grace.close()
-	return errors.Join(s.closeLeases(ctx), s.backend.Close())
+	defer context.AfterFunc(ctx, s.keeper.Close)()
+	s.leases.renewal.End()
+	s.keeper.Close()
+	return errors.Join(s.writer.Close(ctx), s.backend.Close())
 }
 
 // parseInt returns 0 for the empty value of a missing key.

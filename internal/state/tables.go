@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
@@ -22,7 +23,14 @@ func (s *Store) HasTables() bool { return s.tables != nil }
 // Update applies rules in one transaction. Errors match core.ErrUnavailable. After an error, the
 // transaction may have been committed.
 func (s *Store) Update(ctx context.Context, rules func(*table.Tx)) error {
-	return s.call(ctx, func(ctx context.Context) error { return s.tables.Transact(ctx, rules) })
+	return s.call(ctx, func(ctx context.Context) error {
+		return s.tables.Transact(ctx, func(tx *table.Tx) {
+			if tx.HasSQL() && isImpatient(ctx) {
+				tx.Queue(pgsql.LimitLockWait(lockPatience))
+			}
+			rules(tx)
+		})
+	})
 }
 
 // Query is Update for rules with a result, which is zero after an error.

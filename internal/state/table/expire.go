@@ -2,6 +2,8 @@ package table
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -25,18 +27,22 @@ func Expire(ctx context.Context, db pgsql.DB) error {
 	return err
 }
 
+const deleteExpired = `deleted%d AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(
+	SELECT ctid FROM %[2]s WHERE ` + expiryColumn + ` <= now() LIMIT $1 FOR UPDATE SKIP LOCKED)) RETURNING 1)`
+
 // expireBatch returns the tables that may have further expired rows. It waits for no row, so it cannot
 // deadlock with the rules.
 func expireBatch(ctx context.Context, db pgsql.DB, tables []string) (unfinished []string, err error) {
 	deleted := make([]int64, len(tables))
-	statements := make([]pgsql.Statement, len(tables))
+	var deletions, counts []string
+	var results []any
 	for i, name := range tables {
-		name = pgsql.SchemaPrefix + name
-		sql := "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(SELECT ctid FROM " + name +
-			" WHERE " + expiryColumn + " <= now() LIMIT $1 FOR UPDATE SKIP LOCKED))"
-		statements[i] = pgsql.Statement{SQL: sql, Args: []any{expireRows}, Affected: &deleted[i]}
+		deletions = append(deletions, fmt.Sprintf(deleteExpired, i, pgsql.SchemaPrefix+name))
+		counts = append(counts, fmt.Sprintf("(SELECT count(*) FROM deleted%d)", i))
+		results = append(results, &deleted[i])
 	}
-	err = runLimited(ctx, db, statements...)
+	sql := "WITH " + strings.Join(deletions, ", ") + " SELECT " + strings.Join(counts, ", ")
+	err = runLimited(ctx, db, pgsql.Exec(sql, expireRows).Into(results...))
 	for i, name := range tables {
 		if deleted[i] == expireRows {
 			unfinished = append(unfinished, name)

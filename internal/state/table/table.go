@@ -47,6 +47,9 @@ func New[R any](name string) Table[R] {
 	return Table[R]{Index[R]{define(name, reflect.TypeFor[R]()).indexes[0]}}
 }
 
+// Name returns the name that New was given.
+func (t Table[R]) Name() string { return t.index.table.name }
+
 // By declares an index on some columns, followed by the rest of the key. It leaves out the rows with a
 // zero time in one of them. The migration must create the same index, with WHERE COLUMN IS NOT NULL for
 // each time that is not part of the key. Like New, it is meant for package variables.

@@ -1,0 +1,60 @@
+// Package writer makes the background writes of a store. A feature says what to write. The writer
+// decides when, repeats a write that fails, and makes the last one at exit.
+//
+// A feature whose changes merge, such as counts, keeps them itself and has a [Stream]. Any other has a [Queue].
+// Streams never wait for each other, and one without changes has no goroutine.
+package writer
+
+import (
+	"context"
+	"errors"
+	"sync"
+)
+
+// Writer owns the streams of one store. It is safe for concurrent use.
+type Writer struct {
+	calls   context.Context
+	abort   context.CancelFunc
+	closing chan struct{}
+	running sync.WaitGroup
+
+	// mu also orders the start and end of each stream's goroutine with Close.
+	mu   sync.Mutex
+	lost error
+}
+
+// New returns a writer without streams.
+func New() *Writer {
+	w := &Writer{closing: make(chan struct{})}
+	w.calls, w.abort = context.WithCancel(context.Background())
+	return w
+}
+
+// Close makes the last writes of all streams side by side, and the end of ctx interrupts them.
+// It returns the errors of those that must arrive.
+func (w *Writer) Close(ctx context.Context) error {
+	defer w.abort()
+	defer context.AfterFunc(ctx, w.abort)()
+	w.mu.Lock()
+	if !w.isClosing() {
+		close(w.closing)
+	}
+	w.mu.Unlock()
+	w.running.Wait()
+	return w.lost
+}
+
+func (w *Writer) isClosing() bool {
+	select {
+	case <-w.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+func (w *Writer) noteLoss(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lost = errors.Join(w.lost, err)
+}
