@@ -10,24 +10,24 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 // Feature reports the waiting jobs of the processes that have a limit, idempotency or a breaker.
 func Feature(s *host.Service) (host.Attachment, error) {
-	loops := wait.NewLoops()
 	extend := func(p *config.Process) core.Extension {
 		if !p.HoldsJobs() {
 			return core.Extension{}
 		}
-		r := &reporter{loops: loops, process: p.Name, owner: state.NewOwner(), service: s}
+		r := &reporter{process: p.Name, owner: state.NewOwner(), service: s, tally: tally{}}
+		r.stream = s.Writer().Stream(writer.Policy{Delay: reportInterval}, r.write)
 		return core.Extension{Listener: r.listen}
 	}
 	hooks := host.CountHooks{Waiting: func(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) {
 		recount(ctx, s, process, stats, counts)
 	}}
-	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Changes: changes{s}.answer, Close: loops.Close}, nil
+	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Changes: changes{s}.answer}, nil
 }

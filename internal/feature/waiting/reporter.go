@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 const (
@@ -18,14 +18,14 @@ const (
 	listLifetime = time.Second
 )
 
-// reporter stores the reports of one engine. Its loop runs only while jobs wait.
+// reporter stores the reports of one engine. It writes only while jobs wait.
 type reporter struct {
-	loops          *wait.Loops
+	stream         *writer.Stream
 	process, owner string
 	service        *host.Service
 
 	mu       sync.Mutex
-	tally    tally // nil unless the loop runs
+	tally    tally
 	waiters  []core.Waiter
 	listedAt time.Time
 }
@@ -36,10 +36,7 @@ func (r *reporter) listen(ev *core.Event) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.tally == nil {
-		r.tally = tally{}
-		r.loops.Start(r.run)
-	}
+	r.stream.Wake()
 	if ev.Kind == core.EventWaiters {
 		r.waiters = ev.Waiters
 		r.listedAt = ev.Time
@@ -48,23 +45,17 @@ func (r *reporter) listen(ev *core.Event) {
 	r.tally.add(ev.Waiters[0], ev.Time.Add(ev.Delay))
 }
 
-func (r *reporter) run(ctx context.Context, closing <-chan struct{}) {
-	ticker := time.NewTicker(reportInterval)
-	defer ticker.Stop()
-	for closed := false; !closed; {
-		select {
-		case <-ticker.C:
-		case <-closing:
-			closed = true
-		}
-		next := r.next(closed)
-		if store, _, err := r.service.FleetStore(); err == nil {
-			_ = store.WriteReport(ctx, topicOf(r.process), r.owner, next.lifetime(), next) // the store logs errors, and the next report replaces this one
-		}
-		if len(next.Groups) == 0 && r.stop() {
-			return
-		}
+func (r *reporter) write(ctx context.Context) error {
+	next := r.next(r.stream.IsClosing())
+	if len(next.Groups) > 0 {
+		r.stream.Wake()
 	}
+	store, _, err := r.service.FleetStore()
+	if err == nil {
+		// The store logs errors. The next report replaces this one, and the last one expires.
+		_ = store.WriteReport(ctx, topicOf(r.process), r.owner, next.lifetime(), next)
+	}
+	return nil
 }
 
 func (r *reporter) next(closed bool) report {
@@ -75,15 +66,4 @@ func (r *reporter) next(closed bool) report {
 		r.waiters = nil
 	}
 	return r.tally.report(r.waiters, now)
-}
-
-// stop reports whether the loop may end, because no job has begun to wait since the last report.
-func (r *reporter) stop() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.tally) > 0 || len(r.waiters) > 0 {
-		return false
-	}
-	r.tally = nil
-	return true
 }

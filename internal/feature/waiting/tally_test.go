@@ -1,11 +1,13 @@
 package waiting
 
 import (
+	"context"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 func TestTallyCountsFurtherKeysWithoutTheirNames(t *testing.T) {
@@ -27,10 +29,10 @@ func TestTallyCountsFurtherKeysWithoutTheirNames(t *testing.T) {
 func TestReporterTellsJobsInAWorkerFromPostponedOnes(t *testing.T) {
 	now := time.Now()
 	waiter := core.Waiter{Reason: "limit", Label: "a", Due: now}
-	r := &reporter{tally: tally{}} // as while its loop runs
+	r := &reporter{tally: tally{}, stream: writer.New().Stream(writer.Policy{}, func(context.Context) error { return nil })}
 	r.listen(&core.Event{Kind: core.EventWaiters, Time: now, Waiters: []core.Waiter{waiter, waiter}})
-	if r.stop() {
-		t.Fatal("the loop may end although jobs wait")
+	if len(r.tally.report(r.waiters, now).Groups) == 0 {
+		t.Fatal("the reports may end although jobs wait")
 	}
 	r.listen(&core.Event{Kind: core.EventFinished, Time: now, Delay: time.Hour, Waiters: []core.Waiter{waiter}})
 	got := merge([]report{r.tally.report(r.waiters, now)}, 1)
