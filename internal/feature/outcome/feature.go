@@ -7,23 +7,17 @@ package outcome
 
 import (
 	"cmp"
-	"context"
 	"sync"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// closeTimeout leaves time for the features that close later.
-const closeTimeout = time.Second
-
 // Feature reports the failures of the processes that a host or its child runs, and the troubles of any program.
 func Feature(s *host.Service) (host.Attachment, error) {
-	all := &reporters{service: s, loops: wait.NewLoops(), byProcess: map[string]*reporter{}}
+	all := &reporters{service: s, byProcess: map[string]*reporter{}}
 	own := all.of("")
 	s.Troubles().OnChange(func() {
 		own.mu.Lock()
@@ -31,14 +25,13 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		own.noteChange()
 	})
 	if s.Role() == host.RoleClient {
-		return host.Attachment{Name: "outcome", Value: own, Changes: answerChange, Close: all.close}, nil
+		return host.Attachment{Name: "outcome", Value: own, Changes: answerChange}, nil
 	}
 	return host.Attachment{
 		Name:    "outcome",
 		Value:   own,
 		Extend:  func(p *config.Process) core.Extension { return core.Extension{Listener: all.of(p.Name).listen} },
 		Relayed: all.listenToChild,
-		Close:   all.close,
 		Changes: answerChange,
 	}, nil
 }
@@ -46,7 +39,6 @@ func Feature(s *host.Service) (host.Attachment, error) {
 // reporters has one reporter for each process, which its engines share.
 type reporters struct {
 	service *host.Service
-	loops   *wait.Loops
 
 	mu        sync.Mutex
 	byProcess map[string]*reporter
@@ -56,7 +48,7 @@ func (all *reporters) of(process string) *reporter {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byProcess[process] == nil {
-		all.byProcess[process] = newReporter(all.service, all.loops, process)
+		all.byProcess[process] = newReporter(all.service, process)
 	}
 	return all.byProcess[process]
 }
@@ -78,10 +70,4 @@ func (all *reporters) listenToChild(e *core.Event) {
 	} else {
 		all.of(e.Process).add(jobType, e)
 	}
-}
-
-func (all *reporters) close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
-	defer cancel()
-	return all.loops.Close(ctx)
 }

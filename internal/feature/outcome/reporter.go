@@ -14,11 +14,11 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/trouble"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 const (
@@ -42,11 +42,11 @@ type report struct {
 	Owner string `json:"owner"`
 }
 
-// reporter records the failures of one process, or without a process the troubles of the program. Its
-// loop runs only while some are not stored.
+// reporter records the failures of one process, or without a process the troubles of the program. It
+// writes only while some are not stored.
 type reporter struct {
 	service *host.Service
-	loops   *wait.Loops
+	stream  *writer.Stream
 	process string
 	owner   string
 	// recordsUntil is the Unix time from which there are no records, which saves a success the lock.
@@ -54,16 +54,16 @@ type reporter struct {
 	// isRefused is set while the latest write has failed.
 	isRefused atomic.Bool
 
-	mu      sync.Mutex
-	types   map[string]*Failures
-	changed bool // A failure has arrived since the last snapshot.
-	running bool
+	mu    sync.Mutex
+	types map[string]*Failures
 	// lastDeath saves searching the payload of each job when thousands die with one error.
 	lastDeath struct{ pattern, cause string }
 }
 
-func newReporter(s *host.Service, loops *wait.Loops, process string) *reporter {
-	return &reporter{service: s, loops: loops, process: process, owner: state.NewOwner(), types: map[string]*Failures{}}
+func newReporter(s *host.Service, process string) *reporter {
+	r := &reporter{service: s, process: process, owner: state.NewOwner(), types: map[string]*Failures{}}
+	r.stream = s.Writer().Stream(writer.Policy{Rest: writeInterval}, r.write)
+	return r
 }
 
 // listen is a core.Listener.
@@ -137,12 +137,8 @@ func (r *reporter) add(jobType string, e *core.Event) {
 
 // noteChange has the report written. The caller holds mu.
 func (r *reporter) noteChange() {
-	r.changed = true
 	r.recordsUntil.Store(math.MaxInt64)
-	if !r.running {
-		r.running = true
-		r.loops.Start(r.run)
-	}
+	r.stream.Wake()
 }
 
 // causeOfDeath is causeOf. The caller holds mu.
@@ -240,34 +236,12 @@ func (r *reporter) makeRoom() bool {
 	return true
 }
 
-// run writes at once, and then after each interval until the store has every failure.
-func (r *reporter) run(ctx context.Context, closing <-chan struct{}) {
-	for {
-		err := r.write(ctx)
-		select {
-		case <-time.After(writeInterval):
-		case <-closing:
-			_ = r.write(ctx) // The store logs its outages.
-			return
-		}
-		// Without fleet data there is no store to wait for.
-		settled := err == nil || errors.Is(err, errors.ErrUnsupported)
-		if settled && r.stopIfUnchanged() {
-			return
-		}
-	}
-}
-
-func (r *reporter) stopIfUnchanged() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.running = r.changed
-	return !r.running
-}
-
 func (r *reporter) write(ctx context.Context) error {
 	next, lifetime := r.snapshot()
 	store, _, err := r.service.FleetStore()
+	if errors.Is(err, errors.ErrUnsupported) { // Without fleet data there is no store to wait for.
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -283,7 +257,6 @@ func (r *reporter) write(ctx context.Context) error {
 func (r *reporter) snapshot() (next report, lifetime time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.changed = false
 	next = report{At: time.Now(), Host: hostOf(r.service), Owner: r.owner}
 	if r.process == "" {
 		next.Troubles = r.service.Troubles().Current()
