@@ -8,8 +8,6 @@ package history
 
 import (
 	"cmp"
-	"context"
-	"errors"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -22,7 +20,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	if s.Role() == host.RoleClient {
 		return host.Attachment{Name: "history", Value: samples, Close: samples.close, Changes: answerChange}, nil
 	}
-	r := newRecorder(func() (store, bool, error) { return openStore(s) }, s.Logger())
+	r := newRecorder(s.Writer(), func() (store, bool, error) { return openStore(s) }, s.Logger())
 	return host.Attachment{
 		Name:  "history",
 		Value: samples,
@@ -41,7 +39,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			}
 		},
 		Run:     samples.run,
-		Close:   func(ctx context.Context) error { return errors.Join(samples.close(ctx), r.close(ctx)) },
+		Close:   samples.close,
 		Changes: answerChange,
 	}, nil
 }

@@ -72,7 +72,7 @@ func TestHostWithoutAStateStoreKeepsItsOwnHistoryAndThatOfItsChildren(t *testing
 		parent, _ := Feature(service)
 		parent.Relayed(&core.Event{Kind: core.EventFinished, Process: "p", Outcome: core.OutcomeSuccess})
 		parent.Relayed(&core.Event{Kind: core.EventStuckReturned, Process: "p", Outcome: core.OutcomeSuccess})
-		_ = parent.Close(t.Context()) // writes its counts
+		sim.Advance(flushInterval)
 		got, err := Read(t.Context(), service, Query{})
 		if err != nil || got.Scope != ScopeHost || got.Total.Completed != 4 {
 			t.Errorf("got %+v of the scope %s: %v", got.Total, got.Scope, err)

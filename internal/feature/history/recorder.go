@@ -9,24 +9,20 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-const (
-	flushInterval = time.Second
-	closeTimeout  = 1500 * time.Millisecond // leaves time for the features that close later
-)
+const flushInterval = time.Second
 
 // storeFunc is openStore for one Service.
 type storeFunc func() (_ store, shared bool, _ error)
 
-// recorder moves the counts of one OS process to the store. It has its own goroutine from the
-// first job on, because Attachment.Run ends before the last job and does not run in children.
+// recorder moves the counts of one OS process to the store. It writes while jobs end.
 type recorder struct {
-	id      string
-	store   storeFunc
-	log     *slog.Logger
-	started sync.Once
-	stop    func() // ends the goroutine and waits for it
+	id     string
+	store  storeFunc
+	log    *slog.Logger
+	stream *writer.Stream
 
 	mu        sync.Mutex
 	processes []*recorded // entries are appended and never removed
@@ -36,11 +32,13 @@ type recorder struct {
 type recorded struct {
 	name    string
 	counter counter
-	buffer  buffer // belongs to the goroutine, and then to close
+	buffer  buffer // It belongs to the stream.
 }
 
-func newRecorder(store storeFunc, log *slog.Logger) *recorder {
-	return &recorder{id: rand.Text(), store: store, log: log, stop: func() {}, byName: map[string]*recorded{}}
+func newRecorder(w *writer.Writer, store storeFunc, log *slog.Logger) *recorder {
+	r := &recorder{id: rand.Text(), store: store, log: log, byName: map[string]*recorded{}}
+	r.stream = w.Stream(writer.Policy{Delay: flushInterval, Dropped: r.logLoss}, r.flush)
+	return r
 }
 
 // counter returns the counter that the engines of a process share.
@@ -50,31 +48,10 @@ func (r *recorder) counter(process string) *counter {
 	if p, ok := r.byName[process]; ok {
 		return &p.counter
 	}
-	p := &recorded{name: process, counter: counter{types: map[string]*tally{}, onNewType: func() { r.started.Do(r.start) }}}
+	p := &recorded{name: process, counter: counter{types: map[string]*tally{}, onNewType: r.stream.Wake}}
 	r.processes = append(r.processes, p)
 	r.byName[process] = p
 	return &p.counter
-}
-
-func (r *recorder) start() {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	r.stop = func() {
-		cancel()
-		running.Wait()
-	}
-	running.Go(func() {
-		tick := time.NewTicker(flushInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				_ = r.flush(ctx, flushInterval) // the store logs its outages
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
 }
 
 func (r *recorder) all() []*recorded {
@@ -84,14 +61,25 @@ func (r *recorder) all() []*recorded {
 }
 
 // flush empties the counters into the buffers, and writes those in rounds until they are empty, a
-// write fails or a round ends after the time limit.
-func (r *recorder) flush(ctx context.Context, limit time.Duration) error {
+// write fails or the next flush is due.
+func (r *recorder) flush(ctx context.Context) error {
 	processes, now := r.all(), time.Now()
 	for _, p := range processes {
-		p.buffer.push(now, p.counter.take())
+		taken := p.counter.take()
+		p.buffer.push(now, taken)
+		if len(taken) > 0 { // The counter keeps these types, so it does not tell of their next jobs.
+			r.stream.Wake()
+		}
 	}
 	store, _, err := r.store()
-	for more := true; more && err == nil && time.Since(now) < limit; {
+	if errors.Is(err, errors.ErrUnsupported) { // A reload has turned the history off.
+		return nil
+	}
+	for more := true; more && err == nil; {
+		if time.Since(now) >= flushInterval && !r.stream.IsClosing() {
+			r.stream.Hurry()
+			return nil
+		}
 		more = false
 		for _, p := range processes {
 			w, ok := p.buffer.next()
@@ -109,23 +97,10 @@ func (r *recorder) flush(ctx context.Context, limit time.Duration) error {
 	return err
 }
 
-// close writes the remaining counts, or logs their loss.
-func (r *recorder) close(ctx context.Context) error {
-	r.started.Do(func() {})
-	r.stop()
-	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
-	defer cancel()
-	err := r.flush(ctx, closeTimeout)
-	if errors.Is(err, errors.ErrUnsupported) { // a reload has turned the history off
-		return nil
-	} else if err == nil {
-		// If counts are left without an error, flush has run out of time.
-		err = context.DeadlineExceeded
-	}
+func (r *recorder) logLoss(err error) {
 	for _, p := range r.all() {
 		if n := p.buffer.attempts(); n > 0 {
 			r.log.Warn("history.dropped", "process", p.name, "count", n, "error", host.Masked(err))
 		}
 	}
-	return nil
 }

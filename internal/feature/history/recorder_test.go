@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
@@ -19,10 +20,15 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-func recorderOn(t *testing.T, shared *state.Store) *recorder {
-	r := newRecorder(func() (store, bool, error) { return storeOn(shared), true, nil }, discard)
-	t.Cleanup(func() { r.close(context.Background()) })
-	return r
+type closableRecorder struct {
+	*recorder
+	close func(context.Context) error
+}
+
+func recorderOn(t *testing.T, shared *state.Store) closableRecorder {
+	w := writer.New()
+	t.Cleanup(func() { w.Close(context.Background()) })
+	return closableRecorder{newRecorder(w, func() (store, bool, error) { return storeOn(shared), true, nil }, discard), w.Close}
 }
 
 func readRange(t *testing.T, store *state.Store, resolution int, q Query, processes ...string) Timeline {
@@ -98,7 +104,7 @@ func TestLiveRateCoversAllHosts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		backend, store := newStore()
-		hosts := []*recorder{recorderOn(t, store), recorderOn(t, store)}
+		hosts := []closableRecorder{recorderOn(t, store), recorderOn(t, store)}
 		for i := range 100 {
 			for _, r := range hosts {
 				r.counter("p").listen(finished("a", core.OutcomeSuccess))

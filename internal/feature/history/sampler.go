@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
@@ -110,11 +109,11 @@ func (s *sampler) exported() (names []string) {
 
 // run takes this host's turns until ctx ends.
 func (s *sampler) run(ctx context.Context) error {
-	next := time.Now().Add(time.Second)
-	for wait.Sleep(ctx, time.Until(next)) {
-		next = time.Now().Add(sampleInterval)
+	s.service.Poll(ctx, time.Second, nil, func() time.Duration {
+		next := time.Now().Add(sampleInterval)
 		s.takeTurn(ctx)
-	}
+		return time.Until(next)
+	})
 	return nil
 }
 
