@@ -15,14 +15,14 @@ var (
 
 // entry is one run's checkpoint. It implements core.CheckpointEntry.
 type entry struct {
-	writer  *writer
+	saver   *saver
 	key     string
 	created int64
 	owner   string
 	started time.Time
 	lost    <-chan struct{}
 
-	// The writer's lock guards the other fields.
+	// The saver's lock guards the other fields.
 	latest core.StoredCheckpoint
 	// storedSaves is the count of the latest checkpoint that the store has confirmed.
 	storedSaves int64
@@ -36,7 +36,7 @@ type entry struct {
 
 // Put implements core.CheckpointEntry.
 func (e *entry) Put(c core.StoredCheckpoint) {
-	w := e.writer
+	w := e.saver
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e.latest = c
@@ -47,7 +47,7 @@ func (e *entry) Put(c core.StoredCheckpoint) {
 
 // Flush implements core.CheckpointEntry.
 func (e *entry) Flush(ctx context.Context) error {
-	w := e.writer
+	w := e.saver
 	w.mu.Lock()
 	wanted := e.latest.Saves
 	isDone := e.refused || e.storedSaves >= wanted
@@ -71,7 +71,7 @@ func (e *entry) Flush(ctx context.Context) error {
 
 // Close implements core.CheckpointEntry.
 func (e *entry) Close(end core.CheckpointEnd) {
-	w := e.writer
+	w := e.saver
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e.closed = true

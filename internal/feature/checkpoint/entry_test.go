@@ -9,11 +9,10 @@ import (
 )
 
 func TestADelayedWriteDoesNotFollowTheRemovalOfItsJob(t *testing.T) {
-	w := newWriter(nil, slog.New(slog.DiscardHandler))
-	w.stop() // the test takes the place of the loop
+	w := newSaver(closedWriter(t), nil, slog.New(slog.DiscardHandler))
 	now := time.Now()
 	run := func(key string, start time.Duration, end core.CheckpointEnd) *entry {
-		e := &entry{writer: w, key: key, started: now.Add(start), mayExist: true}
+		e := &entry{saver: w, key: key, started: now.Add(start), mayExist: true}
 		e.Put(core.StoredCheckpoint{Checkpoint: core.Checkpoint{Saves: 1}})
 		e.Close(end)
 		return e

@@ -1,7 +1,7 @@
 // Package checkpoint keeps the checkpoints of unfinished jobs in the state store, so that they survive a
 // crash. At any other end of a run, the engine puts the checkpoint into the job's envelope.
 //
-// A save only replaces a value in memory. The writer stores the latest values of all runs once a second,
+// A save only replaces a value in memory. The saver stores the latest values of all runs once a second,
 // and deletes those of the jobs that have ended.
 package checkpoint
 
@@ -20,15 +20,15 @@ import (
 func Feature(s *host.Service) (host.Attachment, error) {
 	// Reads have their own health. Jobs return right after an outage, when a write may just have timed out.
 	reads, writes := &sharedStore{service: s}, &sharedStore{service: s}
-	w := newWriter(writes.open, s.Logger())
+	w := newSaver(s.Writer(), writes.open, s.Logger())
 	extend := func(p *config.Process) core.Extension {
 		cfg := s.StateConfig().State
 		if cfg == nil {
 			return core.Extension{}
 		}
-		return core.Extension{Checkpoints: &processStore{reads: reads, writer: w, process: p.Name, isShared: cfg.Transport != ""}}
+		return core.Extension{Checkpoints: &processStore{reads: reads, saver: w, process: p.Name, isShared: cfg.Transport != ""}}
 	}
-	return host.Attachment{Name: "checkpoint", Value: reads, Changes: reads.answerChange, Extend: extend, Close: w.close}, nil
+	return host.Attachment{Name: "checkpoint", Value: reads, Changes: reads.answerChange, Extend: extend}, nil
 }
 
 // Stored returns the checkpoint that the store has for a job of a process, for display. found is false if
@@ -84,7 +84,7 @@ func read(ctx context.Context, open func() (store, error), keys []string) ([]rec
 // processStore is the store as one process sees it.
 type processStore struct {
 	reads    *sharedStore
-	writer   *writer
+	saver    *saver
 	process  string
 	isShared bool
 }
@@ -101,7 +101,7 @@ func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool
 		keys[i] = keyOf(p.process, job)
 	}
 	records, err := read(ctx, p.reads.open, keys)
-	p.writer.observe(ctx, err)
+	p.saver.observe(ctx, err)
 	checkpoints := make([]core.StoredCheckpoint, len(jobs))
 	for i, r := range records {
 		if belongsTo(r, jobs[i], returned) {
@@ -114,7 +114,7 @@ func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool
 // Open implements core.CheckpointStore.
 func (p *processStore) Open(run core.CheckpointRun) core.CheckpointEntry {
 	return &entry{
-		writer: p.writer, key: keyOf(p.process, run.Job), created: createdOf(run.Job),
+		saver: p.saver, key: keyOf(p.process, run.Job), created: createdOf(run.Job),
 		owner: state.NewOwner(), started: run.Started, lost: run.Lost, mayExist: run.Resumed,
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 const (
@@ -23,59 +23,33 @@ const (
 	entryOverhead = 256
 )
 
-// writer stores the changed entries of all processes in batches. Its goroutine runs only while there are any.
-type writer struct {
+// saver stores the changed entries of all processes in batches.
+type saver struct {
 	open func() (store, error)
 	log  *slog.Logger
 
-	running context.Context // ends with close
-	stop    context.CancelFunc
-	loops   sync.WaitGroup
+	stream  *writer.Stream
 	failing atomic.Bool // the latest call has failed
 
-	mu        sync.Mutex
-	pending   map[*entry]struct{}
-	isLooping bool
+	mu      sync.Mutex
+	pending map[*entry]struct{}
 }
 
-func newWriter(open func() (store, error), log *slog.Logger) *writer {
-	w := &writer{open: open, log: log, pending: map[*entry]struct{}{}}
-	w.running, w.stop = context.WithCancel(context.Background())
+func newSaver(background *writer.Writer, open func() (store, error), log *slog.Logger) *saver {
+	w := &saver{open: open, log: log, pending: map[*entry]struct{}{}}
+	w.stream = background.Stream(writer.Policy{Delay: writeInterval, MustArrive: writer.Always}, w.flush)
 	return w
 }
 
-func (w *writer) queueLocked(e *entry) {
+func (w *saver) queueLocked(e *entry) {
 	w.pending[e] = struct{}{}
-	if !w.isLooping && w.running.Err() == nil {
-		w.isLooping = true
-		w.loops.Go(w.loop)
-	}
-}
-
-func (w *writer) loop() {
-	for hasWork := true; hasWork && wait.Sleep(w.running, writeInterval); {
-		w.flush(w.running)
-		w.mu.Lock()
-		hasWork = len(w.pending) > 0
-		w.isLooping = hasWork
-		w.mu.Unlock()
-	}
-}
-
-// close makes a last try to store the pending changes.
-func (w *writer) close(ctx context.Context) error {
-	w.mu.Lock()
-	w.stop()
-	w.mu.Unlock()
-	w.loops.Wait()
-	w.flush(ctx)
-	return nil
+	w.stream.Wake()
 }
 
 // flush stores the pending changes. Those that the store still lacks afterwards stay pending.
 //
 // Removals come first. A job whose message equals that of an ended one has the same key.
-func (w *writer) flush(ctx context.Context) {
+func (w *saver) flush(ctx context.Context) error {
 	ended, changed := w.takePending()
 	var err error
 	for len(ended) > 0 && err == nil {
@@ -91,9 +65,10 @@ func (w *writer) flush(ctx context.Context) {
 		rest = rest[n:]
 	}
 	w.requeue(append(ended, changed...))
+	return err
 }
 
-func (w *writer) takePending() (ended, changed []*entry) {
+func (w *saver) takePending() (ended, changed []*entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for e := range w.pending {
@@ -120,7 +95,7 @@ func withoutEarlierRuns(changed, ended []*entry) []*entry {
 }
 
 // fitting returns how many of the first entries fit into one call.
-func (w *writer) fitting(entries []*entry) (n int) {
+func (w *saver) fitting(entries []*entry) (n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for size := 0; n < len(entries) && size < maxCallBytes; n++ {
@@ -131,7 +106,7 @@ func (w *writer) fitting(entries []*entry) (n int) {
 
 // requeue keeps the entries whose changes the store lacks. Beyond maxDelayedBytes it drops those of ended
 // runs: most have their checkpoint in the envelope, and a record that stays expires.
-func (w *writer) requeue(entries []*entry) {
+func (w *saver) requeue(entries []*entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delayed := 0
@@ -143,13 +118,13 @@ func (w *writer) requeue(entries []*entry) {
 			delayed += entryOverhead + len(e.latest.Value)
 		}
 		if !e.closed || delayed <= maxDelayedBytes {
-			w.pending[e] = struct{}{}
+			w.queueLocked(e)
 		}
 	}
 }
 
 // write stores the latest checkpoints of entries in one call.
-func (w *writer) write(ctx context.Context, entries []*entry) error {
+func (w *saver) write(ctx context.Context, entries []*entry) error {
 	st, err := w.open()
 	if err != nil {
 		w.observe(ctx, err)
@@ -175,7 +150,7 @@ func (w *writer) write(ctx context.Context, entries []*entry) error {
 	return err
 }
 
-func (w *writer) remove(ctx context.Context, entries []*entry) error {
+func (w *saver) remove(ctx context.Context, entries []*entry) error {
 	keys := make([]string, len(entries))
 	for i, e := range entries {
 		keys[i] = e.key
@@ -189,7 +164,7 @@ func (w *writer) remove(ctx context.Context, entries []*entry) error {
 }
 
 // observe logs the start and the end of an outage.
-func (w *writer) observe(ctx context.Context, err error) {
+func (w *saver) observe(ctx context.Context, err error) {
 	if err != nil && ctx.Err() != nil {
 		return
 	}

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/goconsumer/consumer/internal/state/writer"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -19,7 +21,7 @@ func TestOutageKeepsEveryRunningCheckpointAndABoundedShareOfTheOthers(t *testing
 		e.latest.Saves = 1
 		entries = append(entries, e)
 	}
-	w := newWriter(nil, nil)
+	w := newSaver(closedWriter(t), nil, nil)
 	w.requeue(entries)
 	byClosed := map[bool]int{}
 	for e := range w.pending {
@@ -33,11 +35,18 @@ func TestOutageKeepsEveryRunningCheckpointAndABoundedShareOfTheOthers(t *testing
 func TestACancelledCallIsNotLoggedAsAnOutage(t *testing.T) {
 	t.Parallel()
 	var log sim.Log
-	w := newWriter(func() (store, error) { return nil, context.Canceled }, slog.New(slog.NewTextHandler(&log, nil)))
+	w := newSaver(closedWriter(t), func() (store, error) { return nil, context.Canceled }, slog.New(slog.NewTextHandler(&log, nil)))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	err := w.remove(ctx, nil)
 	if err == nil || log.Count("checkpoint.unavailable") != 0 {
 		t.Errorf("the error is %v, and the log is:\n%s", err, &log)
 	}
+}
+
+// closedWriter leaves the writes to the test.
+func closedWriter(t *testing.T) *writer.Writer {
+	w := writer.New()
+	testenv.Must(t, w.Close(t.Context()))
+	return w
 }
