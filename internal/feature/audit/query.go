@@ -70,9 +70,9 @@ func (t *Trail) List(ctx context.Context, q Query) (Page, error) {
 func (t *Trail) read(ctx context.Context, from []list) (byPosition map[string]Entry, shared bool, err error) {
 	var pending, stored []Entry
 	for _, l := range from {
-		pending = append(pending, valuesOf(t.writer.queued(l))...)
+		pending = append(pending, t.queues[l].Pending()...)
 	}
-	st, shared, err := t.writer.open()
+	st, shared, err := t.open()
 	if err == nil {
 		stored, err = st.read(ctx, from)
 	}

@@ -13,15 +13,24 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// closeTimeout limits how long a slow store delays the exit of a program.
-const closeTimeout = 2 * time.Second
+const (
+	// closeTimeout limits how long a slow store delays the exit of a program.
+	closeTimeout  = 2 * time.Second
+	retryInterval = 5 * time.Second
+	writeBatch    = 100
+)
 
 // Trail logs and stores entries. It is safe for concurrent use.
 type Trail struct {
-	log    *slog.Logger
-	writer *writer
+	log  *slog.Logger
+	open opener
+	// writer is not that of a service, because a trail can begin before its service, or have none.
+	writer *writer.Writer
+	// During an outage, each queue keeps as many entries as its list holds.
+	queues map[list]*writer.Queue[Entry]
 	sums   sums
 }
 
@@ -52,7 +61,18 @@ func New(log *slog.Logger, service func() *host.Service) *Trail {
 }
 
 func newTrail(log *slog.Logger, open opener) *Trail {
-	return &Trail{log: log, writer: newWriter(log, open)}
+	t := &Trail{log: log, open: open, writer: writer.New(), queues: map[list]*writer.Queue[Entry]{}}
+	policy := writer.Policy{MaxRetry: retryInterval, Failed: func(err error) { log.Warn("audit.not_stored", "error", host.Masked(err)) }}
+	for _, to := range lists {
+		t.queues[to] = writer.NewQueue(t.writer, policy, writer.Bounds{Pending: to.limit, Batch: writeBatch}, func(ctx context.Context, batch []Entry) error {
+			st, _, err := open()
+			if err != nil {
+				return err
+			}
+			return st.write(ctx, to, batch)
+		})
+	}
+	return t
 }
 
 func newID() string { return rand.Text() }
@@ -67,7 +87,7 @@ func (t *Trail) record(e Entry) {
 		level = slog.LevelInfo
 	}
 	t.log.LogAttrs(context.Background(), level, "audit."+string(e.Kind), e.attrs()...)
-	t.writer.add(e)
+	t.queues[listOf(e)].Offer(e)
 }
 
 // Close records the open sums, and waits briefly for the store.
@@ -75,5 +95,5 @@ func (t *Trail) Close(ctx context.Context) {
 	t.recordSums()
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
-	t.writer.close(ctx)
+	_ = t.writer.Close(ctx) // The entries are in the log, and so is the failure.
 }

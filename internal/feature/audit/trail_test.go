@@ -236,7 +236,7 @@ func TestEntriesAreLoggedDuringAnOutageAndStoredAfterIt(t *testing.T) {
 			r.setFault(nil)
 			<-time.After(retryInterval)
 			page = r.list(Query{Limit: maxPageSize})
-			if r.stored(changes) != changes.limit || page.Items[changes.limit-1].Action != fmt.Sprint(outage, "-1") || r.writer.hasWork() {
+			if r.stored(changes) != changes.limit || page.Items[changes.limit-1].Action != fmt.Sprint(outage, "-1") || r.queues[changes].Len() > 0 {
 				t.Errorf("%d are stored, from %v", r.stored(changes), page.Items[changes.limit-1])
 			}
 		}
