@@ -57,6 +57,9 @@ func (s tables) apply(ctx context.Context, process string, changes []change) err
 }
 
 func (s tables) processes(ctx context.Context) ([]string, error) {
+	if _, wasEmpty := s.WasEmpty(watchedRows.Name()); wasEmpty {
+		return nil, nil
+	}
 	return state.Query(ctx, s.Store, func(tx *table.Tx) (overdue []string) {
 		earliest, found := watchedByDue.First(tx, table.Range{})
 		for found {

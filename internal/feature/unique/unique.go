@@ -26,7 +26,6 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a := host.Attachment{Name: "unique"}
 	a.Value = w
 	a.Changes = w.answerChange
-	a.Close = w.close
 	a.Extend = func(p *config.Process) core.Extension {
 		var stage *core.Stage
 		if s.StateConfig().State != nil {

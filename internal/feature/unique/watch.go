@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 const (
-	// retryInterval is the time between two tries to write pending changes.
+	// retryInterval is the longest time between two tries to write pending changes.
 	retryInterval = 10 * time.Second
 	// maxPending bounds the changes that wait through an outage.
 	maxPending = 20_000
@@ -21,16 +21,20 @@ const (
 // watcher frees the keys of jobs that have left their queue without a worker that would do so.
 type watcher struct {
 	service *host.Service
+	// pending has the changes that the store has missed.
+	pending *writer.Queue[change]
 	// expiredAt belongs to the loop of the reconciler.
 	expiredAt time.Time
 
-	mu          sync.Mutex
-	store       store    // nil until the first use
-	pending     []change // the changes that the store has missed, oldest first
-	stopRetries func()   // nil until the first failure or close
+	mu    sync.Mutex
+	store store // nil until the first use
 }
 
-func newWatcher(s *host.Service) *watcher { return &watcher{service: s} }
+func newWatcher(s *host.Service) *watcher {
+	w := &watcher{service: s}
+	w.pending = writer.NewQueue(s.Writer(), writer.Policy{MaxRetry: retryInterval}, writer.Bounds{Pending: maxPending, Batch: maxPending / 10}, w.write)
+	return w
+}
 
 // open returns a store with its own health, since an account may use keys without being able to list them.
 func (w *watcher) open() (store, error) {
@@ -49,20 +53,12 @@ func (w *watcher) open() (store, error) {
 // apply writes changes after those that are pending. Changes that the store misses become pending.
 // If they are lost too, a key expires by itself or is freed early.
 func (w *watcher) apply(ctx context.Context, changes ...change) error {
-	w.mu.Lock()
-	changes = append(w.pending, changes...)
-	w.pending = nil
-	w.mu.Unlock()
-	if len(changes) == 0 {
-		return nil
+	err := w.pending.Flush(ctx)
+	if err == nil && len(changes) > 0 {
+		err = w.write(ctx, changes)
 	}
-	err := w.write(ctx, changes)
 	if err != nil {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		changes = append(changes, w.pending...)
-		w.pending = changes[max(len(changes)-maxPending, 0):]
-		w.startRetriesLocked()
+		w.pending.Offer(changes...)
 	}
 	return err
 }
@@ -79,28 +75,6 @@ func (w *watcher) list(ctx context.Context, changes ...change) error {
 		return nil
 	}
 	return err
-}
-
-// startRetriesLocked writes pending changes in the background, because a publisher may make no
-// further call.
-func (w *watcher) startRetriesLocked() {
-	if w.stopRetries == nil {
-		ctx := context.Background()
-		w.stopRetries = wait.Every(ctx, retryInterval, func() { _ = w.apply(ctx) }) // the store logs its outage
-	}
-}
-
-// close makes a last try to write the pending changes.
-func (w *watcher) close(ctx context.Context) error {
-	w.mu.Lock()
-	stop := w.stopRetries
-	w.stopRetries = func() {}
-	w.mu.Unlock()
-	if stop != nil {
-		stop()
-	}
-	_ = w.apply(ctx) // the store has logged its outage
-	return nil
 }
 
 func (w *watcher) write(ctx context.Context, changes []change) error {
