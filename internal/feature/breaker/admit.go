@@ -82,7 +82,7 @@ func (b *board) admit(ctx context.Context, tickets []*core.Ticket) error {
 	return nil
 }
 
-// awaitRecords starts the loop after an idle time, and waits for its first call.
+// awaitRecords starts the stream after an idle time, and waits for its first call.
 func (b *board) awaitRecords(ctx context.Context) {
 	if b.current.Load() {
 		return

@@ -7,27 +7,28 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/notify"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 // maxEntries bounds the keys that a board remembers. Half of them may merely count failures.
 const maxEntries = 100_000
 
 // board has the breakers of one process in one OS process. Jobs use only this copy of the records.
-// A change applies to it at once, and the loop in sync.go exchanges changes with the store.
+// A change applies to it at once, and the stream in sync.go exchanges changes with the store.
 type board struct {
-	store store
-	loops *wait.Loops
-	log   *slog.Logger
-	by    string
-	id    string        // names this board in leases
-	kick  chan struct{} // capacity 1; asks for a sync now
+	store  store
+	stream *writer.Stream
+	log    *slog.Logger
+	by     string
+	id     string // names this board in leases
+
+	// These belong to the stream.
+	usedAt, reloadedAt time.Time
 
 	// These let a job pass without the lock.
-	current     atomic.Bool // the loop runs and has tried the store
-	used        atomic.Bool // a job has passed since the loop last looked
+	current     atomic.Bool // the stream runs and has tried the store
+	used        atomic.Bool // a job has passed since the stream last looked
 	restricting atomic.Int64
 	counting    atomic.Int64
 	probing     atomic.Int64 // len(probes)
@@ -36,7 +37,7 @@ type board struct {
 	settings config.CircuitBreaker
 	entries  map[string]*entry
 	probes   map[*core.Job]*probe
-	running  bool          // the loop is running
+	running  bool          // the stream is running
 	loaded   chan struct{} // closed once current is set
 	// clockOffset is how far the store's clock is ahead of this host's. Each reply of the store updates it.
 	clockOffset time.Duration
@@ -81,11 +82,13 @@ type probe struct {
 	began  time.Time
 }
 
-func newBoard(s store, loops *wait.Loops, log *slog.Logger, id string, settings config.CircuitBreaker) *board {
-	return &board{
-		store: s, loops: loops, log: log, by: settings.By, id: id, kick: make(chan struct{}, 1), settings: settings,
+func newBoard(s store, w *writer.Writer, log *slog.Logger, id string, settings config.CircuitBreaker) *board {
+	b := &board{
+		store: s, log: log, by: settings.By, id: id, settings: settings,
 		entries: map[string]*entry{}, probes: map[*core.Job]*probe{},
 	}
+	b.stream = w.Stream(writer.Policy{Rest: syncInterval}, b.round)
+	return b
 }
 
 func (b *board) configure(settings config.CircuitBreaker) {
@@ -128,7 +131,7 @@ func (b *board) applyLocked(key string, step func(r record, now instant) record)
 	b.showLocked(key, e, after)
 	b.startLocked()
 	if after.State == Open || before.State == Open {
-		notify.Wake(b.kick)
+		b.stream.Hurry()
 	}
 }
 

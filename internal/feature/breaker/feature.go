@@ -16,7 +16,6 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -26,14 +25,13 @@ import (
 // Feature implements the circuit_breaker section of a process. List it before the limits, so that a
 // job that it holds back takes no permit and no token.
 func Feature(s *host.Service) (host.Attachment, error) {
-	b := &Breakers{service: s, loops: wait.NewLoops(), boards: map[boardID]*board{}}
-	return host.Attachment{Name: "circuit_breaker", Value: b, Changes: answers{s}.answer, Extend: b.extend, Collectors: b.collectors(), Close: b.loops.Close}, nil
+	b := &Breakers{service: s, boards: map[boardID]*board{}}
+	return host.Attachment{Name: "circuit_breaker", Value: b, Changes: answers{s}.answer, Extend: b.extend, Collectors: b.collectors()}, nil
 }
 
 // Breakers has the breakers of a Service.
 type Breakers struct {
 	service *host.Service
-	loops   *wait.Loops
 
 	mu     sync.Mutex
 	boards map[boardID]*board // the replicas of a process share one, and it outlives their restarts
@@ -56,7 +54,7 @@ func (b *Breakers) extend(p *config.Process) core.Extension {
 	defer b.mu.Unlock()
 	if b.boards[id] == nil {
 		log := b.service.Logger().With("process", p.Name)
-		b.boards[id] = newBoard(storeOn(store, p.Name, id.by), b.loops, log, state.NewOwner(), p.CircuitBreaker)
+		b.boards[id] = newBoard(storeOn(store, p.Name, id.by), b.service.Writer(), log, state.NewOwner(), p.CircuitBreaker)
 	}
 	b.boards[id].configure(p.CircuitBreaker)
 	return core.Extension{Stage: b.boards[id].stage()}

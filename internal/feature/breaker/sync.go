@@ -9,7 +9,7 @@ import (
 
 const (
 	syncInterval = 250 * time.Millisecond
-	// idleAfter is how long the loop goes on without a job.
+	// idleAfter is how long the stream goes on without a job.
 	idleAfter = 5 * time.Second
 	// reloadInterval is how often all records are read. That shows a loss which hasLostWritesLocked has missed.
 	reloadInterval = 10 * time.Second
@@ -19,46 +19,45 @@ const (
 	longestProbe = 2 * time.Minute
 )
 
-// startLocked makes sure that the loop runs.
+// startLocked makes sure that the stream runs.
 func (b *board) startLocked() {
 	if b.running {
 		return
 	}
 	b.running = true
 	b.loaded = make(chan struct{})
-	b.loops.Start(b.run)
+	b.used.Store(true)
+	b.stream.Hurry()
 }
 
-// run keeps the board current while jobs use it.
-func (b *board) run(ctx context.Context, closing <-chan struct{}) {
-	ticker := time.NewTicker(syncInterval)
-	defer ticker.Stop()
-	usedAt := time.Now()
-	var reloadedAt time.Time
-	for {
-		reload := time.Since(reloadedAt) > reloadInterval
-		if b.sync(ctx, reload) != nil {
-			reloadedAt = time.Time{}
-		} else if reload {
-			reloadedAt = time.Now()
-		}
-		if b.used.Swap(false) {
-			usedAt = time.Now()
-		}
-		if time.Since(usedAt) > idleAfter && b.stop() {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-b.kick:
-		case <-closing:
-			b.flush(ctx)
-			return
-		}
+// round keeps the board current while jobs use it. It repeats a failed call only for that long.
+func (b *board) round(ctx context.Context) error {
+	b.mu.RLock()
+	isRunning := b.running
+	b.mu.RUnlock()
+	if !isRunning { // The last round has stored the change that asked for this one.
+		return nil
 	}
+	if b.stream.IsClosing() {
+		b.flush(ctx)
+		return nil
+	}
+	reload := time.Since(b.reloadedAt) > reloadInterval || !b.current.Load()
+	if b.sync(ctx, reload) != nil {
+		b.reloadedAt = time.Time{}
+	} else if reload {
+		b.reloadedAt = time.Now()
+	}
+	if b.used.Swap(false) {
+		b.usedAt = time.Now()
+	}
+	if time.Since(b.usedAt) <= idleAfter || !b.stop() {
+		b.stream.Wake()
+	}
+	return nil
 }
 
-// stop reports whether the loop may end, because nothing is left to store.
+// stop reports whether the stream may end, because nothing is left to store.
 func (b *board) stop() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

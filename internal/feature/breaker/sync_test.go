@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -32,7 +33,9 @@ func (s *oneRecord) sync(_ context.Context, cursor int64, writes []write) (chang
 // loadedBoard returns a board that has read all records.
 func loadedBoard(t *testing.T, shared store) *board {
 	t.Helper()
-	b := newBoard(shared, nil, slog.New(slog.DiscardHandler), "host", settings)
+	closed := writer.New()
+	testenv.Must(t, closed.Close(t.Context()))
+	b := newBoard(shared, closed, slog.New(slog.DiscardHandler), "host", settings)
 	b.running = true // the test takes the place of the loop
 	b.loaded = make(chan struct{})
 	testenv.Must(t, b.sync(t.Context(), true))
