@@ -43,20 +43,21 @@ type KeyUsage struct {
 }
 
 // report offers the limiter's busiest keys to the list, at most once per reportInterval.
-func (l *limiter) report(ctx context.Context) {
+func (l *limiter) report(ctx context.Context) error {
 	keys := l.busiest()
-	if len(keys) > 0 {
-		_ = l.store.offerBusiest(ctx, l.process, keys) // the store logs errors
+	if len(keys) == 0 || l.reports.IsClosing() {
+		return nil
 	}
+	l.reports.Wake()
+	return l.store.offerBusiest(ctx, l.process, keys)
 }
 
 func (l *limiter) busiest() (listed []listedKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.By == "" || time.Since(l.reportedAt) < reportInterval {
+	if l.By == "" {
 		return nil
 	}
-	l.reportedAt = time.Now()
 	keys := slices.SortedFunc(maps.Values(l.keys), func(a, b *key) int { return cmp.Compare(b.load(), a.load()) })
 	for _, k := range keys[:min(len(keys), maxListed)] {
 		listed = append(listed, listedKey{name: k.name, value: core.CutText(k.value, maxValueBytes), load: k.load()})

@@ -5,7 +5,7 @@
 //
 //	Admit ──────────► asks for permits ─┐
 //	Release, Complete ► count down ─────┼─► one call at a time, with absolute counts ─► store
-//	background loop ──► frees, renews ──┘
+//	writer, keeper ───► free, renew ────┘
 //
 // Only the reply to a call lets a job start, so a limiter that cannot reach the store starts none.
 // A lost call or reply is repaired by the next one.
@@ -13,7 +13,6 @@ package concurrency
 
 import (
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -22,13 +21,12 @@ import (
 // Feature implements the concurrency_limit section of a process. List it before the rate limit,
 // so that a job without a permit uses no token.
 func Feature(s *host.Service) (host.Attachment, error) {
-	loops := wait.NewLoops()
-	return host.Attachment{Name: "concurrency_limit", Changes: answerChange, Close: loops.Close, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "concurrency_limit", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
 		if p.ConcurrencyLimit.Limit == 0 {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			return newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, loops).extension()
+			return newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, s.Writer()).extension()
 		})
 	}}, nil
 }

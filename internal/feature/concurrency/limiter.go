@@ -5,19 +5,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/notify"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/keeper"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 const (
 	// flushDelay lets the next admission carry freed permits to the store, which saves a call.
 	flushDelay = 4 * time.Millisecond
-	// tick is how often leases are checked and failed calls are repeated.
-	tick = 250 * time.Millisecond
-	// renewAfter leaves two thirds of a lease for an outage.
-	renewAfter = state.LeaseTime / 3
 	// firstGuess is the run time that is assumed before a job of the key has ended, unless the
 	// limiter's other jobs were quicker or the key's have already run longer.
 	firstGuess = 25 * time.Millisecond
@@ -28,20 +24,20 @@ type limiter struct {
 	config.ConcurrencyLimit
 	store       store
 	process, id string
-	loops       *wait.Loops
-	wake        func(key string) // wakes the jobs that wait in the engine
-	created     time.Time
-	calling     chan struct{} // capacity 1; full during a call. Taken before mu.
-	changed     chan struct{} // capacity 1; wakes the loop
+	renewal     *keeper.Renewal
+	// changes writes the dirty keys, and reports the list of the busiest.
+	changes, reports *writer.Stream
+	wake             func(key string) // wakes the jobs that wait in the engine
+	created          time.Time
+	calling          chan struct{} // capacity 1; full during a call. Taken before mu.
 
 	// mu guards the fields below, those of each key and permit, and the Value of each ticket.
-	mu                   sync.Mutex
-	keys                 map[string]*key
-	dirty                []*key // the store's entry may differ from these
-	sequence             int
-	looping              bool
-	cost                 time.Duration // moving average over all keys
-	syncedAt, reportedAt time.Time
+	mu       sync.Mutex
+	keys     map[string]*key
+	dirty    []*key // the store's entry may differ from these
+	sequence int
+	cost     time.Duration // moving average over all keys
+	syncedAt time.Time
 }
 
 // key is a limiter's part of one limit. It exists while it has jobs, or the store may have its entry.
@@ -76,11 +72,15 @@ type request struct {
 	answer   answer
 }
 
-func newLimiter(store store, process string, limit config.ConcurrencyLimit, loops *wait.Loops) *limiter {
-	return &limiter{
-		ConcurrencyLimit: limit, store: store, process: process, id: state.NewOwner(), loops: loops, created: time.Now(), cost: firstGuess,
-		calling: make(chan struct{}, 1), changed: make(chan struct{}, 1), keys: map[string]*key{},
+func newLimiter(store store, process string, limit config.ConcurrencyLimit, w *writer.Writer) *limiter {
+	l := &limiter{
+		ConcurrencyLimit: limit, store: store, process: process, id: state.NewOwner(), created: time.Now(), cost: firstGuess,
+		calling: make(chan struct{}, 1), keys: map[string]*key{},
 	}
+	l.renewal = store.Renewal(state.RenewalInterval, l.renew)
+	l.changes = w.Stream(writer.Policy{Delay: flushDelay}, l.flush)
+	l.reports = w.Stream(writer.Policy{Delay: reportInterval / 4, Rest: reportInterval * 3 / 4}, l.report)
+	return l
 }
 
 // keyName does not contain the limit, so that a new limit counts the jobs that already run.
@@ -91,9 +91,9 @@ func (l *limiter) keyLocked(value string) *key {
 	if k == nil {
 		k = &key{value: value, name: keyName(l.process, value)}
 		l.keys[value] = k
-		if !l.looping {
-			l.looping = true
-			l.loops.Start(l.loop)
+		if len(l.keys) == 1 {
+			l.renewal.Start()
+			l.reports.Wake()
 		}
 	}
 	return k
@@ -103,6 +103,7 @@ func (l *limiter) markLocked(k *key) {
 	if !k.dirty {
 		k.dirty = true
 		l.dirty = append(l.dirty, k)
+		l.changes.Wake()
 	}
 }
 
@@ -119,14 +120,23 @@ func (l *limiter) forgetIfIdleLocked(k *key) {
 // hand those permits out again. After a failed call the key stays dirty, so the next call corrects
 // whatever the store has applied.
 func (l *limiter) sync(ctx context.Context, requests []*request) error {
+	return l.inTurn(ctx, func() error { return l.call(ctx, requests, nil) })
+}
+
+func (l *limiter) inTurn(ctx context.Context, calls func() error) error {
 	select {
 	case l.calling <- struct{}{}:
 		defer func() { <-l.calling }()
+		return calls()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// call sends either the keys to renew, or the requests and the changed keys.
+func (l *limiter) call(ctx context.Context, requests []*request, renewed []*key) error {
 	began := time.Now()
-	keys, updates, frees, sequence := l.beginCall(requests, began)
+	keys, updates, frees, sequence := l.beginCall(requests, renewed, began)
 	answers, err := l.store.sync(ctx, l.id, sequence, l.Limit, updates)
 
 	l.mu.Lock()
@@ -154,7 +164,7 @@ func (l *limiter) sync(ctx context.Context, requests []*request) error {
 }
 
 // beginCall takes the state of the keys to send. Those of the requests come first.
-func (l *limiter) beginCall(requests []*request, now time.Time) (keys []*key, updates []update, frees []int, sequence int) {
+func (l *limiter) beginCall(requests []*request, renewed []*key, now time.Time) (keys []*key, updates []update, frees []int, sequence int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := len(requests) + len(l.dirty)
@@ -179,13 +189,18 @@ func (l *limiter) beginCall(requests []*request, now time.Time) (keys []*key, up
 	for _, r := range requests {
 		add(r.key, len(r.want), r.postpone)
 	}
-	for _, k := range l.dirty {
-		k.dirty = false
-		if !k.inCall {
-			add(k, 0, 0)
-		}
+	for _, k := range renewed {
+		add(k, 0, 0)
 	}
-	l.dirty = nil
+	if renewed == nil {
+		for _, k := range l.dirty {
+			k.dirty = false
+			if !k.inCall {
+				add(k, 0, 0)
+			}
+		}
+		l.dirty = nil
+	}
 	l.sequence++
 	return keys, updates, frees, l.sequence
 }
@@ -213,63 +228,39 @@ func (l *limiter) answerLocked(r *request, a answer, freedMeanwhile bool) {
 	}
 }
 
-// loop frees and renews permits while the limiter has keys.
-func (l *limiter) loop(ctx context.Context, closing <-chan struct{}) {
-	timer, ticker := time.NewTimer(flushDelay), time.NewTicker(tick)
-	defer ticker.Stop()
-	for failed := false; ; {
-		changed := l.changed
-		if failed {
-			changed = nil
-		}
-		select {
-		case <-closing:
-			_ = l.sync(ctx, nil) // the store logs errors, and the leases expire
-			return
-		case <-changed:
-			timer.Reset(flushDelay)
-			<-timer.C
-			if l.justSynced() {
-				continue
-			}
-		case <-ticker.C:
-			if !l.markForRenewal() {
-				return
-			}
-			if !failed {
-				l.report(ctx)
-			}
-		}
-		failed = l.hasChanges() && l.sync(ctx, nil) != nil
+// flush sends the changed keys, unless admissions are carrying them.
+func (l *limiter) flush(ctx context.Context) error {
+	l.mu.Lock()
+	hasChanges := len(l.dirty) > 0
+	justSynced := time.Since(l.syncedAt) < flushDelay
+	l.mu.Unlock()
+	switch {
+	case !hasChanges:
+		return nil
+	case justSynced && !l.changes.IsClosing():
+		l.changes.Wake()
+		return nil
 	}
+	return l.sync(ctx, nil)
 }
 
-func (l *limiter) hasChanges() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.dirty) > 0
+func (l *limiter) renew(ctx context.Context) error {
+	return l.inTurn(ctx, func() error {
+		return state.RenewBatch(ctx, l.leased(), func(ctx context.Context, keys []*key) error { return l.call(ctx, nil, keys) })
+	})
 }
 
-// justSynced reports whether admissions are carrying the changes. If so, the loop checks again.
-func (l *limiter) justSynced() bool {
+// leased returns the keys with permits. It stops the renewals of a limiter without keys.
+func (l *limiter) leased() (keys []*key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.dirty) == 0 || time.Since(l.syncedAt) >= flushDelay {
-		return false
+	if len(l.keys) == 0 {
+		l.renewal.Stop()
 	}
-	notify.Wake(l.changed)
-	return true
-}
-
-// markForRenewal reports false if there are no keys, in which case the loop must end.
-func (l *limiter) markForRenewal() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	for _, k := range l.keys {
-		if k.running > 0 && time.Since(k.renewedAt) >= renewAfter {
-			l.markLocked(k)
+		if k.running > 0 {
+			keys = append(keys, k)
 		}
 	}
-	l.looping = len(l.keys) > 0
-	return l.looping
+	return keys
 }

@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/keeper"
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -129,13 +130,16 @@ func TestHostIsNotReadyUntilTheStoreIsBack(t *testing.T) {
 	})
 }
 
+// tick is the time after which a failed call is repeated.
+const tick = keeper.Retry
+
 // withLimiter gives test a limiter without an engine that has one permit of the key k.
 func withLimiter(t *testing.T, test func(t *testing.T, l *limiter, k *key, store *sim.Store)) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T, w *sim.World) {
-		loops := wait.NewLoops()
-		defer loops.Close(t.Context())
-		l := newLimiter(storeOn(state.New(w.State, slog.New(slog.DiscardHandler))), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, loops)
+		background := writer.New()
+		defer background.Close(t.Context())
+		l := newLimiter(storeOn(state.New(w.State, slog.New(slog.DiscardHandler))), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, background)
 		l.wake = func(string) {}
 		l.mu.Lock()
 		k := l.keyLocked("a")

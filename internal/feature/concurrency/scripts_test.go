@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 )
@@ -84,7 +84,7 @@ func TestIndexIsBoundedAndKeepsValuesAsText(t *testing.T) {
 // synctest fails the test if the limiter's loop is still running at its end.
 func TestIdleKeyLeavesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLimiter(storeOn(state.NewMemory()), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, wait.NewLoops())
+		l := newLimiter(storeOn(state.NewMemory()), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, writer.New())
 		l.mu.Lock()
 		k := l.keyLocked("a")
 		k.waiting = 2
@@ -95,10 +95,11 @@ func TestIdleKeyLeavesMemory(t *testing.T) {
 		l.freeLocked(k)
 		l.mu.Unlock()
 		time.Sleep(2 * tick)
+		defer time.Sleep(state.RenewalInterval) // The test fails if a goroutine is left then.
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if len(l.keys) > 0 || l.looping {
-			t.Errorf("%d keys are left; the loop runs: %t", len(l.keys), l.looping)
+		if len(l.keys) > 0 {
+			t.Errorf("%d keys are left", len(l.keys))
 		}
 	})
 }

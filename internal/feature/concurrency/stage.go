@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -211,7 +210,6 @@ func (l *limiter) freeLocked(k *key) {
 	k.frees = k.frees + 1
 	k.retryAt = time.Time{}
 	l.markLocked(k)
-	notify.Wake(l.changed)
 	if k.waiting > 0 {
 		l.wake(l.waitKey(k))
 	}
@@ -222,7 +220,6 @@ func (l *limiter) stopWaitingLocked(k *key) {
 	if k.waiting == 0 { // no permit must be kept for this limiter
 		k.waitingSince = time.Time{}
 		l.markLocked(k)
-		notify.Wake(l.changed)
 	}
 }
 
@@ -238,7 +235,7 @@ func (l *limiter) recheck(_ context.Context, tickets []*core.Ticket) (err error)
 			continue
 		}
 		k := p.key
-		if time.Since(k.renewedAt) > 2*renewAfter || (k.last.running > l.Limit && time.Since(k.lapsedAt) < state.LeaseTime) {
+		if time.Since(k.renewedAt) > 2*state.RenewalInterval || (k.last.running > l.Limit && time.Since(k.lapsedAt) < state.LeaseTime) {
 			l.markLocked(k)
 			err = errLapsed
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 )
 
 // store keeps an entry for each key and owner, and a list of the busiest keys of each process. An owner is a limiter.
@@ -17,6 +18,7 @@ type store interface {
 	busiest(ctx context.Context, process string) ([]listedKey, error)
 	Probe(ctx context.Context) error
 	Grant(call func() error) error
+	Renewal(interval time.Duration, renew func(context.Context) error) *keeper.Renewal
 }
 
 func storeOn(shared *state.Store) store {

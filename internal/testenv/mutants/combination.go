@@ -16,7 +16,7 @@ func combinationMutants() []mutant {
 		},
 		{
 			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/limiter.go", pkg: pkg, test: test, says: violation,
-			old: "if k.running > 0 && time.Since(k.renewedAt) >= renewAfter {", new: "if k.running < 0 {",
+			old: "if k.running > 0 {", new: "if k.running < 0 {",
 		},
 		{
 			bug: "combination: a plain workflow cancel spares ordinary steps", file: "internal/feature/workflow/redisstore/lua/graph.lua", pkg: pkg, test: test, says: violation,
