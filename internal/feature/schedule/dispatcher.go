@@ -6,12 +6,14 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -26,14 +28,15 @@ const (
 
 // dispatcher publishes the due ticks of one shard. One goroutine uses it at a time.
 type dispatcher struct {
-	catalog  catalog
-	shard    string
-	publish  core.PublishFunc
-	shadowed func(name string) bool
-	log      *slog.Logger
-	failures *failureWriter
-	logged   map[string]time.Time // the time at which each event was last logged
-	outage   failure              // the poller's latest error from the store
+	catalog   catalog
+	shard     string
+	publish   core.PublishFunc
+	shadowed  func(name string) bool
+	log       *slog.Logger
+	failures  *failureWriter
+	isRunning atomic.Bool
+	logged    map[string]time.Time // the time at which each event was last logged
+	outage    failure              // the poller's latest error from the store
 }
 
 // attempt is the work on one leased schedule. It updates the record's position and last run.
@@ -71,9 +74,9 @@ func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	for i := range leased {
 		names = append(names, leased[i].name)
 	}
-	defer wait.Every(ctx, leaseTime/3, func() {
-		_ = d.catalog.store.renew(ctx, held, names) // the next renewal is still in time
-	})()
+	renewal := d.catalog.store.Renewal(leaseTime/3, func(context.Context) error { return d.catalog.store.renew(state.ForRenewal(ctx), held, names) })
+	renewal.Start()
+	defer renewal.End()
 
 	batch := d.plan(leased, now)
 	d.send(ctx, batch)

@@ -5,22 +5,20 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
 const (
 	maxPendingNotes = 10_000
 	maxNameBytes    = 120
 	noteRetryDelay  = 5 * time.Second
-	maxNoteTries    = 12
-	noteCloseWait   = time.Second
 )
 
 // failureList names a stored list of schedules, each with the cause of its latest failure.
@@ -39,21 +37,16 @@ var (
 )
 
 // failureWriter writes to a failureList in the background, so that a slow store delays no job and
-// no tick. It has a goroutine only while notes are pending. A nil writer drops all notes.
+// no tick. A nil writer drops all notes.
 type failureWriter struct {
 	service *host.Service
 	list    failureList
-	ctx     context.Context // ends at close
-	stop    context.CancelFunc
-
-	mu      sync.Mutex
-	pending map[string]string // cause by name; empty removes the failure
-	flushed chan struct{}     // closed when the goroutine ends; nil without one
+	notes   *writer.Queue[failure]
 }
 
 func newFailureWriter(s *host.Service, list failureList) *failureWriter {
-	w := &failureWriter{service: s, list: list, pending: map[string]string{}}
-	w.ctx, w.stop = context.WithCancel(context.Background())
+	w := &failureWriter{service: s, list: list}
+	w.notes = writer.NewQueue(s.Writer(), writer.Policy{MaxRetry: noteRetryDelay}, writer.Bounds{Pending: maxPendingNotes, Batch: chunkSize}, w.write)
 	return w
 }
 
@@ -78,75 +71,21 @@ func (w *failureWriter) note(name, cause string) {
 	if w == nil {
 		return
 	}
-	cause = errtext.Cut(mask.URL(cause), maxFailureBytes)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if _, replaces := w.pending[name]; !replaces && len(w.pending) >= maxPendingNotes {
-		return
-	}
-	w.pending[name] = cause
-	if w.flushed == nil {
-		w.flushed = make(chan struct{})
-		go w.flush()
-	}
+	w.notes.Offer(failure{name: name, cause: errtext.Cut(mask.URL(cause), maxFailureBytes)})
 }
 
-func (w *failureWriter) flush() {
-	for notes := w.take(); notes != nil; notes = w.take() {
-		c, err := openCatalog(w.service)
-		if err != nil {
-			continue // this program has no store for them
-		}
-		for try := 1; w.write(c.failures, notes) != nil && try < maxNoteTries; try++ {
-			if !wait.Sleep(w.ctx, noteRetryDelay) {
-				break
-			}
-		}
+func (w *failureWriter) write(ctx context.Context, notes []failure) error {
+	c, err := openCatalog(w.service)
+	if err != nil {
+		return nil //nolint:nilerr // This program has no store for them.
 	}
-}
-
-// take returns the pending notes. If there are none, it returns nil, and the goroutine must end.
-func (w *failureWriter) take() map[string]string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.pending) == 0 {
-		close(w.flushed)
-		w.flushed = nil
+	latest := map[string]failure{}
+	for _, note := range notes {
+		latest[note.name] = note
+	}
+	err = c.failures.noteFailures(ctx, w.list, slices.Collect(maps.Values(latest)))
+	if state.IsDenied(err) { // An account may run schedules without this list.
 		return nil
 	}
-	notes := w.pending
-	w.pending = map[string]string{}
-	return notes
-}
-
-// write removes the notes that it has stored.
-func (w *failureWriter) write(store failureStore, notes map[string]string) error {
-	for names := range slices.Chunk(slices.Collect(maps.Keys(notes)), chunkSize) {
-		chunk := make([]failure, len(names))
-		for i, name := range names {
-			chunk[i] = failure{name: name, cause: notes[name]}
-		}
-		if err := store.noteFailures(w.ctx, w.list, chunk); err != nil {
-			return err
-		}
-		for _, name := range names {
-			delete(notes, name)
-		}
-	}
-	return nil
-}
-
-// close gives the pending notes a moment to be written.
-func (w *failureWriter) close() {
-	defer w.stop()
-	w.mu.Lock()
-	flushed := w.flushed
-	w.mu.Unlock()
-	if flushed == nil {
-		return
-	}
-	select {
-	case <-flushed:
-	case <-time.After(noteCloseWait):
-	}
+	return err
 }

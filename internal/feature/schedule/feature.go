@@ -48,11 +48,6 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return core.Extension{Listener: jobs.listen}
 	}
-	attachment.Close = func(context.Context) error {
-		jobs.close()
-		ticks.close()
-		return nil
-	}
 	gauges := &metrics{service: s}
 	attachment.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(gauges.collect))}
 	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, s) }

@@ -117,7 +117,6 @@ func TestScheduleFailsFromADeadJobUntilASuccessOrItsDeletion(t *testing.T) {
 		s.save(entry)
 		operator := s.open()
 		writer := newFailureWriter(operator, deadJobs)
-		defer writer.close()
 		job, err := entry.Job(time.Now())
 		testenv.Must(t, err)
 		finish := func(outcome core.Outcome) {

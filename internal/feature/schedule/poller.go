@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -25,7 +26,7 @@ type poller struct {
 	inMemory bool
 
 	// Only the goroutine of run uses these.
-	// dispatchers has the dispatcher of each shard. The entry is nil while that dispatcher runs.
+	// dispatchers has the dispatcher of each shard.
 	dispatchers map[string]*dispatcher
 	// stalled has the shards that were stalled at the latest poll.
 	stalled map[string]bool
@@ -34,15 +35,14 @@ type poller struct {
 	// empty is set if the latest poll found no schedule.
 	empty bool
 	// outage describes the latest poll that failed.
-	outage   failure
-	running  sync.WaitGroup
-	finished chan *dispatcher
+	outage  failure
+	running sync.WaitGroup
 }
 
 func newPoller(s *host.Service, c catalog) *poller {
 	return &poller{
 		service: s, catalog: c, failures: failedTicksOf(s), inMemory: s.StateConfig().State.Transport == "",
-		dispatchers: map[string]*dispatcher{}, finished: make(chan *dispatcher),
+		dispatchers: map[string]*dispatcher{},
 	}
 }
 
@@ -50,24 +50,18 @@ func (p *poller) run(ctx context.Context) {
 	defer p.running.Wait()
 	p.watch = p.service.WatchState(catalogKey)
 	defer p.watch.Close()
-	for ctx.Err() == nil {
-		var timer <-chan time.Time
+	var dueAt time.Time
+	p.service.Poll(ctx, 0, p.catalog.changed, func() time.Duration {
+		if time.Now().Before(dueAt) { // A change has woken it, and the server's report may still be on its way.
+			p.empty = false
+		}
 		sleep := p.poll(ctx)
-		if sleep > 0 {
-			timer = time.After(sleep)
-		}
-		select {
-		case d := <-p.finished:
-			p.dispatchers[d.shard] = d
-		case <-p.catalog.changed:
-			p.empty = false // the server's report may still be on its way
-		case <-timer:
-		case <-ctx.Done():
-		}
-	}
+		dueAt = time.Now().Add(sleep)
+		return sleep
+	})
 }
 
-// poll starts the dispatchers of due shards. It returns the time until the next poll, or 0 for none.
+// poll starts the dispatchers of due shards. It returns the time until the next poll.
 func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	horizon, sleep := pollInterval, pollInterval
 	if p.inMemory {
@@ -76,6 +70,10 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	if p.watch.Unchanged(ctx) && p.empty {
 		return sleep
 	}
+	age, wasEmpty := p.service.WasEmpty(catalogRows.Name())
+	if wasEmpty && p.empty {
+		return sleep - age
+	}
 	due, err := p.catalog.store.poll(ctx, horizon)
 	p.empty = due == nil && err == nil
 	switch {
@@ -83,7 +81,7 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 		p.outage = failure{cause: err.Error(), at: time.Now()}
 		return pollInterval
 	case due == nil && p.inMemory:
-		return 0
+		return host.UntilWoken
 	case due == nil:
 		return sleep
 	case due.clockBack > clockTolerance:
@@ -117,7 +115,7 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 
 func (p *poller) start(ctx context.Context, shard, process string) {
 	d, known := p.dispatchers[shard]
-	if known && d == nil {
+	if known && d.isRunning.Load() {
 		return
 	}
 	if !known {
@@ -129,12 +127,11 @@ func (p *poller) start(ctx context.Context, shard, process string) {
 	d.outage = p.outage
 	d.log = p.service.Logger().With("process", process)
 	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return p.service.Forward(ctx, process, jobs) }
-	p.dispatchers[shard] = nil
+	p.dispatchers[shard] = d
+	d.isRunning.Store(true)
 	p.running.Go(func() {
 		d.drain(ctx)
-		select {
-		case p.finished <- d:
-		case <-ctx.Done():
-		}
+		d.isRunning.Store(false)
+		notify.Wake(p.catalog.changed)
 	})
 }

@@ -99,9 +99,12 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		return errBusy
 	}
 	defer func() { _ = r.store.Finish(ctx, claim) }() // the lease expires if this fails
-	defer wait.Every(ctx, leaseTime/3, func() {
-		_, _ = r.store.Acquire(ctx, leaseTime, claim) // the next renewal is still in time
-	})()
+	renewal := r.store.Renewal(leaseTime/3, func(context.Context) error {
+		_, err := r.store.Acquire(state.ForRenewal(ctx), leaseTime, claim)
+		return err
+	})
+	renewal.Start()
+	defer renewal.End()
 
 	stored, err := r.storedPosition(ctx)
 	if err == nil && r.lastHeartbeat.IsZero() {

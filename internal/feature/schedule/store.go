@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 )
 
 // clockTolerance is how far a clock or a stored time may be ahead of the store's clock.
@@ -36,6 +37,7 @@ type positionStore interface {
 
 	Acquire(ctx context.Context, lease time.Duration, claims ...state.Claim) ([]state.Status, error)
 	Finish(ctx context.Context, claims ...state.Claim) error
+	Renewal(interval time.Duration, renew func(context.Context) error) *keeper.Renewal
 }
 
 // reading is a stored time, and the store's clock when it was read.
@@ -72,6 +74,7 @@ type catalogStore interface {
 	// lease takes the first due schedules of a shard, and returns them with the store's time.
 	lease(ctx context.Context, l lease, limit int) ([]record, time.Time, error)
 	renew(ctx context.Context, l lease, names []string) error
+	Renewal(interval time.Duration, renew func(context.Context) error) *keeper.Renewal
 	// finish records what was published, and ends the leases that the owner still holds.
 	finish(ctx context.Context, l lease, outcomes []outcome) error
 
