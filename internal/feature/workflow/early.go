@@ -35,10 +35,8 @@ func (w *Workflows) recordAndAdmit(ctx context.Context, st model.Store, process 
 	owner := state.NewOwner()
 	effects, err := st.Record(ctx, process, []model.Event{e}, owner)
 	if effects.Early != nil {
-		isOnlyOne := w.early.add(*effects.Early, earlyAdmission{process: process, owner: owner, asked: effects.Began})
-		if isOnlyOne {
-			w.spawn(w.reportEarly)
-		}
+		w.early.add(*effects.Early, earlyAdmission{process: process, owner: owner, asked: effects.Began})
+		w.earlyReports.Wake()
 	}
 	w.driveLater(effects)
 	return err
@@ -46,24 +44,22 @@ func (w *Workflows) recordAndAdmit(ctx context.Context, st model.Store, process 
 
 // reportEarly runs while there are early admissions. If the store misses a report, its step counts
 // as running until it is delivered or its lease expires.
-func (w *Workflows) reportEarly() {
-	for more := true; more; {
-		time.Sleep(earlyWait)
-		var events []model.Event
-		events, more = w.early.takeDecided()
-		w.recordIfUp(w.ctx, "", events)
+func (w *Workflows) reportEarly(ctx context.Context) error {
+	events, more := w.early.takeDecided(w.earlyReports.IsClosing())
+	if more {
+		w.earlyReports.Wake()
 	}
+	w.recordIfUp(ctx, "", events)
+	return nil
 }
 
-// add reports whether there was no other admission.
-func (a *earlyAdmissions) add(job model.JobRef, admission earlyAdmission) bool {
+func (a *earlyAdmissions) add(job model.JobRef, admission earlyAdmission) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.byJob == nil {
 		a.byJob = map[model.JobRef]earlyAdmission{}
 	}
 	a.byJob[job] = admission
-	return len(a.byJob) == 1
 }
 
 // use returns the owner name with which a delivery may start without a call. Each admission serves
@@ -81,14 +77,14 @@ func (a *earlyAdmissions) use(process string, job model.JobRef) (owner string, o
 }
 
 // takeDecided removes the admissions that are used or have expired, and reports whether any are left.
-func (a *earlyAdmissions) takeDecided() (events []model.Event, more bool) {
+func (a *earlyAdmissions) takeDecided(isClosing bool) (events []model.Event, more bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for job, admission := range a.byJob {
 		switch {
 		case admission.used:
 			events = append(events, model.Event{JobRef: job, Owner: admission.owner, Kind: model.EventStarted})
-		case admission.expired():
+		case isClosing || admission.expired():
 			events = append(events, model.Event{JobRef: job, Owner: admission.owner, Kind: model.EventUnstarted})
 		default:
 			continue

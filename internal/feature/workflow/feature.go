@@ -21,6 +21,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -32,7 +33,10 @@ type Workflows struct {
 	service *host.Service
 	tracker *tracking.Tracker // nil if tracking is off
 	changed chan struct{}     // wakes an idle poller
+	inUse   atomic.Bool       // A workflow may be stored, so the poller needs no waking.
 	metrics metrics
+	// confirmed has the published steps that the store has not been told of.
+	confirmed *writer.Queue[publishedSteps]
 
 	// ctx is the context of the background work. Close ends it.
 	ctx        context.Context
@@ -44,15 +48,14 @@ type Workflows struct {
 	closed bool
 	// failedAt has the time of the latest failed publish of each process. A successful publish removes it.
 	failedAt map[string]time.Time
-	// confirmed has, for each process, the published steps that the store has not been told of.
-	confirmed map[string][]model.JobRef
 	// dead caches the latest search of each process's dead letters.
 	dead          map[string]deadSteps
 	evictLoggedAt time.Time
 
-	warnings *warn.Log
-	runs     runs
-	early    earlyAdmissions
+	warnings     *warn.Log
+	runs         runs
+	early        earlyAdmissions
+	earlyReports *writer.Stream
 
 	reconciler *reconcile.Reconciler
 	watched    atomic.Pointer[[]string]
@@ -65,9 +68,11 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	w := &Workflows{
 		warnings: warn.New(s.Logger()),
 		service:  s, changed: make(chan struct{}, 1),
-		failedAt: map[string]time.Time{}, confirmed: map[string][]model.JobRef{}, dead: map[string]deadSteps{},
+		failedAt: map[string]time.Time{}, dead: map[string]deadSteps{},
 	}
 	w.ctx, w.stop = context.WithCancel(context.Background())
+	w.confirmed = writer.NewQueue(s.Writer(), writer.Policy{Delay: confirmDelay}, writer.Bounds{Pending: maxUnconfirmed, Batch: maxUnconfirmed}, w.confirmAll)
+	w.earlyReports = s.Writer().Stream(writer.Policy{Delay: earlyWait}, w.reportEarly)
 	w.watched.Store(new([]string))
 	w.reconciler = reconcile.Join(s, w.asker())
 	w.tracker, _ = host.Lookup[*tracking.Tracker](s)

@@ -4,7 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
+	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 const (
@@ -26,40 +29,51 @@ func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 		return nil //nolint:nilerr // submitting and running steps report it
 	}
 
-	// An account that lacks the permissions must not log errors until it uses workflows.
-	quiet, inMemory := st.Quietly(), w.service.StateConfig().State.Transport == ""
-	for inUse := false; ctx.Err() == nil; {
-		polled := quiet
-		if inUse {
-			polled = st
+	w.service.Poll(ctx, 0, w.changed, func() time.Duration { return w.pollOnce(ctx, st) })
+	return nil
+}
+
+// noteUse wakes an idle poller.
+func (w *Workflows) noteUse() {
+	if !w.inUse.Swap(true) {
+		notify.Wake(w.changed)
+	}
+}
+
+// pollOnce returns the time until the next poll.
+func (w *Workflows) pollOnce(ctx context.Context, st model.Store) time.Duration {
+	polled := st
+	// A submit during the call must wake the poller, because the reply may lack its workflow.
+	wasInUse := w.inUse.Swap(false)
+	if !wasInUse {
+		if age, wasEmpty := w.service.WasEmpty(tablestore.UsageTable()); wasEmpty {
+			return idlePollInterval - age
 		}
-		a, err := polled.Poll(ctx)
-		if err == nil {
-			inUse = a != nil
-		}
-		var timer <-chan time.Time
-		changed := w.changed
-		switch {
-		case a != nil:
-			w.watchQueues(ctx, st, a.Watched)
-			timer, changed = time.After(w.maintain(ctx, st, a)), nil
-		case inUse:
-			timer, changed = time.After(pollInterval), nil
-		default:
-			w.watchQueues(ctx, st, nil)
-			w.metrics.latest.Store(nil)
-			if !inMemory { // otherwise only this program can store a workflow
-				timer = time.After(idlePollInterval)
-			}
-		}
+		// An account that lacks the permissions must not log errors until it uses workflows.
+		polled = st.Quietly()
+	}
+	a, err := polled.Poll(ctx)
+	staysInUse := err != nil && wasInUse
+	if a != nil || staysInUse {
+		w.inUse.Store(true)
 		select {
-		case <-timer:
-		case <-changed:
-			inUse = true
-		case <-ctx.Done():
+		case <-w.changed: // The next poll comes soon anyway.
+		default:
 		}
 	}
-	return nil
+	switch {
+	case a != nil:
+		w.watchQueues(ctx, st, a.Watched)
+		return w.maintain(ctx, st, a)
+	case staysInUse:
+		return pollInterval
+	}
+	w.watchQueues(ctx, st, nil)
+	w.metrics.latest.Store(nil)
+	if w.service.StateConfig().State.Transport == "" { // Only this program can store a workflow.
+		return host.UntilWoken
+	}
+	return idlePollInterval
 }
 
 // maintain works through an agenda, and returns the time until the next poll. The store logs its

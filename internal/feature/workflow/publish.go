@@ -21,6 +21,8 @@ const (
 	publishRetry = time.Second
 	// confirmDelay is how long confirmations are collected for one store call.
 	confirmDelay = 10 * time.Millisecond
+	// maxUnconfirmed bounds the publishes that wait for that call.
+	maxUnconfirmed = 20_000
 )
 
 // publish sends steps to their broker and ends their leases.
@@ -54,32 +56,31 @@ func (w *Workflows) publish(process string, steps []model.Released) {
 	}
 	w.notePublish(process, cause)
 	// After an error of these calls, the leases expire and the steps are published again.
-	w.confirmSoon(process, confirmed)
-	w.confirm(process, failed, publishRetry)
+	w.confirmed.Offer(publishedSteps{process: process, jobs: confirmed})
+	w.confirm(w.ctx, process, failed, publishRetry)
 	_ = w.record(w.ctx, process, refused)
 }
 
-// confirmSoon collects confirmations, which saves a call for each step of a chain.
-func (w *Workflows) confirmSoon(process string, jobs []model.JobRef) {
-	flush := func() {
-		w.mu.Lock()
-		all := w.confirmed[process]
-		delete(w.confirmed, process)
-		w.mu.Unlock()
-		w.confirm(process, all, 0)
-	}
-	w.mu.Lock()
-	earlier, scheduled := w.confirmed[process]
-	w.confirmed[process] = append(earlier, jobs...)
-	w.mu.Unlock()
-	if !scheduled && !w.spawn(func() { time.Sleep(confirmDelay); flush() }) {
-		flush()
-	}
+type publishedSteps struct {
+	process string
+	jobs    []model.JobRef
 }
 
-func (w *Workflows) confirm(process string, jobs []model.JobRef, retryAfter time.Duration) {
+// confirmAll joins confirmations, which saves a call for each step of a chain.
+func (w *Workflows) confirmAll(ctx context.Context, published []publishedSteps) error {
+	byProcess := map[string][]model.JobRef{}
+	for _, p := range published {
+		byProcess[p.process] = append(byProcess[p.process], p.jobs...)
+	}
+	for process, jobs := range byProcess {
+		w.confirm(ctx, process, jobs, 0)
+	}
+	return nil
+}
+
+func (w *Workflows) confirm(ctx context.Context, process string, jobs []model.JobRef, retryAfter time.Duration) {
 	if st, err := w.open(); err == nil {
-		_ = st.Confirm(w.ctx, process, jobs, retryAfter)
+		_ = st.Confirm(ctx, process, jobs, retryAfter)
 	}
 }
 

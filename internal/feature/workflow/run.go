@@ -49,8 +49,6 @@ type Run struct {
 	hasRepeatedChoice bool
 	choiceError       error
 
-	leasedAt time.Time // guarded by runs.mu
-
 	mu      sync.Mutex
 	ctx     context.Context // the handler's, as outer middleware made it; nil until it starts
 	started time.Time

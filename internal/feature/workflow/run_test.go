@@ -100,15 +100,12 @@ func TestRunningStepKeepsItsLeaseWithFewRenewalsAndIsInterruptedByACancel(t *tes
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a"))
 		var starts atomic.Int64
-		h := r.work(func(ctx context.Context, _ *core.Job) error {
+		r.work(func(ctx context.Context, _ *core.Job) error {
 			starts.Add(1)
 			<-ctx.Done()
 			return ctx.Err()
 		})
 		sim.Advance(state.LeaseTime + 1100*time.Millisecond)
-		worker, _ := host.Lookup[*Workflows](h.Service)
-		_, deliveries := worker.admitted()
-		equal(t, "owner between renewals", deliveries[0].Owner, "")
 
 		r.broker.Push("p", r.broker.Held("p").InFlight[0])
 		sim.Advance(time.Second)

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -9,34 +10,37 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 )
 
-const (
-	// watchInterval is how often admitted steps are checked for the cancellation of their workflow.
-	watchInterval = 500 * time.Millisecond
-	// renewAfter leaves two thirds of a lease for an outage.
-	renewAfter = state.LeaseTime / 3
-)
+// watchInterval is how often admitted steps are checked for the cancellation of their workflow.
+const watchInterval = 500 * time.Millisecond
 
 // runs are the admitted steps of this OS process.
 type runs struct {
-	// mu guards the fields below, and the leasedAt of each Run.
-	mu       sync.Mutex
-	byJob    map[*core.Job]*Run
-	watching bool // a call of watch is due
+	mu      sync.Mutex
+	byJob   map[*core.Job]*Run
+	renewal *keeper.Renewal
+	// stopWatching is nil unless the steps are being watched and renewed.
+	stopWatching context.CancelFunc
 }
 
-func (w *Workflows) register(admitted []*Run, leasedAt time.Time) {
+func (w *Workflows) register(st model.Store, admitted []*Run) {
 	w.runs.mu.Lock()
 	defer w.runs.mu.Unlock()
 	if w.runs.byJob == nil {
 		w.runs.byJob = map[*core.Job]*Run{}
+		w.runs.renewal = st.Renewal(state.RenewalInterval, w.renew)
 	}
 	for _, r := range admitted {
-		r.leasedAt = leasedAt
 		w.runs.byJob[r.job] = r
 	}
-	w.watchSoonLocked()
+	if w.runs.stopWatching == nil && len(admitted) > 0 {
+		ctx, stop := context.WithCancel(w.ctx)
+		w.runs.stopWatching = stop
+		w.runs.renewal.Start()
+		go w.service.Poll(ctx, watchInterval, nil, func() time.Duration { return w.watch(ctx) })
+	}
 }
 
 func (w *Workflows) unregister(tickets []*core.Ticket) {
@@ -70,20 +74,15 @@ func (w *Workflows) workflowIDOf(run string) string {
 	return ""
 }
 
-func (w *Workflows) watchSoonLocked() {
-	if !w.runs.watching && len(w.runs.byJob) > 0 {
-		w.runs.watching = true
-		time.AfterFunc(watchInterval, func() { w.spawn(w.watch) })
+// watch cancels the admitted steps whose workflows are cancelled, and returns the time until the next look.
+func (w *Workflows) watch(ctx context.Context) time.Duration {
+	all := w.admitted()
+	deliveries := make([]model.Delivery, len(all))
+	for i, r := range all {
+		deliveries[i].JobRef = r.JobRef
 	}
-}
-
-// watch renews the leases of the admitted steps, and cancels those whose workflows are cancelled.
-func (w *Workflows) watch() {
-	began := time.Now()
-	all, deliveries := w.admitted()
 	var cancelled []*Run
-	err := w.renew(w.ctx, deliveries, func(position int) { cancelled = append(cancelled, all[position]) })
-
+	_ = w.check(ctx, deliveries, func(position int) { cancelled = append(cancelled, all[position]) }) // The store logs its errors.
 	w.runs.mu.Lock()
 	defer w.runs.mu.Unlock()
 	for _, r := range cancelled {
@@ -91,31 +90,35 @@ func (w *Workflows) watch() {
 			r.cancel()
 		}
 	}
-	for i, r := range all {
-		if err == nil && deliveries[i].Owner != "" {
-			r.leasedAt = began
-		}
+	if len(w.runs.byJob) == 0 {
+		w.runs.renewal.Stop()
+		w.runs.stopWatching()
+		w.runs.stopWatching = nil
 	}
-	w.runs.watching = false
-	w.watchSoonLocked()
+	return watchInterval
 }
 
-// admitted returns the registered runs. The delivery of one has an owner if its lease is due for renewal.
-func (w *Workflows) admitted() (all []*Run, deliveries []model.Delivery) {
+func (w *Workflows) admitted() []*Run {
 	w.runs.mu.Lock()
 	defer w.runs.mu.Unlock()
-	for _, r := range w.runs.byJob {
-		d := model.Delivery{JobRef: r.JobRef}
-		if time.Since(r.leasedAt) >= renewAfter {
-			d.Owner = r.owner
-		}
-		all, deliveries = append(all, r), append(deliveries, d)
-	}
-	return all, deliveries
+	return slices.Collect(maps.Values(w.runs.byJob))
 }
 
-// renew calls cancelled with the position of each delivery that is cancelled.
-func (w *Workflows) renew(ctx context.Context, deliveries []model.Delivery, cancelled func(position int)) error {
+// renew keeps the steps of one workflow together, because they share a lock.
+func (w *Workflows) renew(ctx context.Context) error {
+	byWorkflow := map[string][]model.Delivery{}
+	w.runs.mu.Lock()
+	for _, r := range w.runs.byJob {
+		byWorkflow[r.Run] = append(byWorkflow[r.Run], model.Delivery{JobRef: r.JobRef, Owner: r.owner})
+	}
+	w.runs.mu.Unlock()
+	return state.RenewBatch(ctx, slices.Collect(maps.Values(byWorkflow)), func(ctx context.Context, part [][]model.Delivery) error {
+		return w.check(ctx, slices.Concat(part...), func(int) {})
+	})
+}
+
+// check calls cancelled with the position of each delivery that is cancelled, and renews those with an owner.
+func (w *Workflows) check(ctx context.Context, deliveries []model.Delivery, cancelled func(position int)) error {
 	st, err := w.open()
 	if err != nil {
 		return err

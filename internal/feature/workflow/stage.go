@@ -10,7 +10,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
-	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -55,14 +54,14 @@ func (s stage) runOf(ticket *core.Ticket) *Run {
 // stop the jobs that are no steps.
 func (s stage) admit(ctx context.Context, tickets []*core.Ticket) error {
 	st, openErr := s.open()
-	notify.Wake(s.changed)
+	s.noteUse()
 	var others []*Run
 	for _, ticket := range tickets {
 		r := s.runOf(ticket)
 		if owner, ok := s.early.use(s.process, r.JobRef); ok {
 			r.owner = owner
 			r.mayOwn = true
-			s.register([]*Run{r}, time.Now())
+			s.register(st, []*Run{r})
 		} else {
 			others = append(others, r)
 		}
@@ -98,7 +97,7 @@ func (s stage) admitPart(ctx context.Context, st model.Store, runs []*Run) error
 	for _, refused := range e.Refusals {
 		runs[refused.Position].refuse(refused)
 	}
-	s.register(slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.mayOwn }), e.Began)
+	s.register(st, slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.mayOwn }))
 	s.driveLater(e)
 	return nil
 }
@@ -167,7 +166,7 @@ func (s stage) areCancelled(ctx context.Context, tickets []*core.Ticket) ([]bool
 	for i, ticket := range tickets {
 		deliveries[i].JobRef = jobRefOf(ticket.Job())
 	}
-	err := s.renew(ctx, deliveries, func(position int) { cancelled[position] = true })
+	err := s.check(ctx, deliveries, func(position int) { cancelled[position] = true })
 	return cancelled, err
 }
 

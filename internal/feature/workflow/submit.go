@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -59,7 +58,7 @@ func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id stri
 	}
 	w.logWarnings(id, Warnings(d.Steps))
 	e, err := w.submit(ctx, h, steps, model.Submission{ID: id, Info: model.Info{Name: d.Name, Trace: trace}, Timeout: h.Timeout, Retention: retention})
-	notify.Wake(w.changed)
+	w.noteUse()
 	switch {
 	case err != nil:
 		return id, false, err

@@ -71,6 +71,7 @@ func TestPublishThatEndsDuringCloseIsStillConfirmed(t *testing.T) {
 		r.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Stall: closeWait / 2})
 		r.end(model.EventSucceeded, "")
 		testenv.Must(t, r.w.close(r.ctx))
+		testenv.Must(t, r.w.service.Writer().Close(r.ctx))
 		unpublished, err := r.w.store.Unpublished(r.ctx, map[string]int{"p": 1})
 		testenv.Must(t, err)
 		equal(t, "unconfirmed", unpublished["p"].Size, 0)

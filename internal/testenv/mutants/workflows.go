@@ -36,7 +36,7 @@ func workflowMutants() []mutant {
 		},
 		{
 			bug: "workflow: a failed publish is confirmed", file: dir + "publish.go", pkg: simulation, test: "TestFaults",
-			old: "w.confirm(process, failed, publishRetry)", new: "w.confirm(process, failed, 0)",
+			old: "w.confirm(w.ctx, process, failed, publishRetry)", new: "w.confirm(w.ctx, process, failed, 0)",
 		},
 		{
 			bug: "workflow: two copies of a step run at once", file: dir + "redisstore/lua/admit.lua", pkg: simulation, test: "TestAStepHasOneOwner",

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/state/keeper"
 )
 
 // One change has at most this many steps and about this many bytes, so that it stays short.
@@ -24,6 +26,7 @@ type Store interface {
 	Up(ctx context.Context) bool
 	// InGrace reports whether steps must wait for new leases, while running ones renew theirs after an outage.
 	InGrace() bool
+	Renewal(interval time.Duration, renew func(context.Context) error) *keeper.Renewal
 	// Quietly returns the same store, without a log of its outages.
 	Quietly() Store
 }

@@ -18,6 +18,9 @@ const (
 	dueRuns = 50
 )
 
+// UsageTable names a table that is empty while no workflow is stored.
+func UsageTable() string { return totalsRows.Name() }
+
 // Poll reads first and writes in a second transaction, so that a full server still replies.
 func (t *tables) Poll(ctx context.Context) (*model.Agenda, error) {
 	var a *model.Agenda
