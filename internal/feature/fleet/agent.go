@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -35,21 +36,28 @@ type agent struct {
 	ignored  ignoredOptions
 	suspect  atomic.Pointer[suspect]
 
-	mu       sync.Mutex // held during calls to the store
-	store    store
-	watch    host.StateWatch // tells whether the overrides in store have changed
-	known    instructions
-	polledAt time.Time
-	beatAt   time.Time                 // zero if a heartbeat is due
+	// beaten is the latest heartbeat, until the next poll has tidied the list of hosts.
+	beaten atomic.Pointer[HostStatus]
+
+	// polling is held during the calls of a poll. No heartbeat waits for it.
+	polling               sync.Mutex
+	store                 store
+	watch                 host.StateWatch // tells whether the overrides in store have changed
+	heartbeats            *keeper.Renewal // nil unless hosts share store
+	known                 instructions
+	polledAt              time.Time
+	predecessorsForgotten bool
+	tidiedAt              time.Time // see forgetReplaced
+
+	// mu guards what a heartbeat is made of.
+	mu       sync.Mutex
 	reported []processes.ProcessStatus // the statuses in the latest heartbeat
 	config   *config.Config            // the config that parts describes
 	parts    map[string]string
 
 	// startingSince has the processes that have not been ready yet.
-	startingSince         map[string]time.Time
-	partsSince            time.Time
-	predecessorsForgotten bool
-	tidiedAt              time.Time // see forgetReplaced
+	startingSince map[string]time.Time
+	partsSince    time.Time
 }
 
 func newAgent(s *host.Service) *agent {
@@ -60,16 +68,17 @@ func newAgent(s *host.Service) *agent {
 // outlives hostCtx, because a host that drains is still alive.
 func (a *agent) start(hostCtx context.Context) (stop func()) {
 	calls, cancel := context.WithCancel(context.WithoutCancel(hostCtx))
-	polled, quit, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	running, quit := context.WithCancel(calls)
+	polled, done := make(chan struct{}), make(chan struct{})
 	unwatch := context.AfterFunc(hostCtx, func() { a.stopping.Store(true) })
 	go func() {
 		defer close(done)
-		defer a.closeWatch()
 		if a.inBackground() {
 			a.poll(calls)
 		}
 		close(polled)
-		a.run(calls, quit)
+		a.run(calls, running)
+		a.leave(calls)
 	}()
 	select {
 	case <-polled:
@@ -79,7 +88,7 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 	return func() {
 		defer cancel()
 		unwatch()
-		close(quit)
+		quit()
 		if a.failing.Load() {
 			return
 		}
@@ -93,43 +102,29 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 // inBackground is false if the agent has nothing to do until an operator asks this host.
 func (a *agent) inBackground() bool { return a.service.InFleet() }
 
-func (a *agent) run(ctx context.Context, quit <-chan struct{}) {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for !a.inBackground() {
-		select {
-		case <-quit:
-			return
-		case <-tick.C:
-			a.mu.Lock()
-			a.observe()
-			a.mu.Unlock()
-		case <-a.reloaded:
-			a.poll(ctx) // the reload may have replaced the store
-		}
-	}
-	for {
-		a.report(ctx, false)
-		select {
-		case <-quit:
-			a.leave(ctx)
-			return
-		case <-tick.C:
+// run polls until running ends. The keeper writes the heartbeats.
+func (a *agent) run(ctx, running context.Context) {
+	known := a.service.Config()
+	a.service.Poll(running, pollInterval, a.reloaded, func() time.Duration {
+		cfg := a.service.Config()
+		if a.inBackground() || cfg != known { // A reload may have replaced the store.
+			known = cfg
 			a.poll(ctx)
 		}
-	}
+		a.follow(ctx)
+		return pollInterval
+	})
 }
 
 // poll applies the overrides if they have changed. After an error the last ones stay in force.
 // The store logs its outages.
 func (a *agent) poll(ctx context.Context) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.polling.Lock()
+	defer a.polling.Unlock()
 	store, _, _ := openStore(a.service) // store is nil after an error
 	if store != a.store {               // this host's own overrides must not reach all hosts
+		a.disconnect()
 		a.store = store
-		a.beatAt = time.Time{}
-		a.watch.Close()
 		a.watch = a.service.WatchState(overridesKey)
 		a.apply(instructions{})
 	}
@@ -143,17 +138,28 @@ func (a *agent) poll(ctx context.Context) {
 	if err == nil && revision != a.known.revision {
 		err = a.synchronize(ctx)
 	}
-	if a.failing.Store(err != nil); err != nil {
-		a.beatAt = time.Time{}
-	} else {
-		a.polledAt = time.Now()
+	wasFailing := a.failing.Swap(err != nil)
+	if err != nil {
+		return
+	}
+	a.polledAt = time.Now()
+	if a.heartbeats == nil && a.inBackground() {
+		a.heartbeats = store.Renewal(heartbeatInterval, func(ctx context.Context) error { return a.beat(ctx, store) })
+		a.heartbeats.Start()
+		a.heartbeats.Hurry()
+	} else if a.heartbeats != nil && wasFailing {
+		a.heartbeats.Hurry()
 	}
 }
 
-func (a *agent) closeWatch() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// disconnect ends the use of the store. The caller holds polling.
+func (a *agent) disconnect() {
 	a.watch.Close()
+	a.watch = host.StateWatch{}
+	if a.heartbeats != nil {
+		a.heartbeats.End()
+		a.heartbeats = nil
+	}
 }
 
 func (a *agent) synchronize(ctx context.Context) error {
@@ -187,27 +193,40 @@ func (a *agent) apply(next instructions) {
 	}
 }
 
-// report writes a heartbeat if one is due or a process has changed its state.
-func (a *agent) report(ctx context.Context, force bool) {
+// follow asks for a heartbeat if a process has changed its state, and tidies the list of hosts after one.
+func (a *agent) follow(ctx context.Context) {
+	a.polling.Lock()
+	defer a.polling.Unlock()
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	statuses := a.observe()
-	if a.store == nil || a.failing.Load() {
+	isReported := slices.EqualFunc(a.observe(), a.reported, sameState) && a.config == a.service.Config()
+	a.mu.Unlock()
+	if a.heartbeats == nil || a.failing.Load() {
 		return
 	}
-	due := time.Since(a.beatAt) > heartbeatInterval-pollInterval/2
-	if !force && !due && a.config == a.service.Config() && slices.EqualFunc(statuses, a.reported, sameState) {
-		return
+	if !isReported {
+		a.heartbeats.Hurry()
 	}
-	a.beatAt = time.Now()
-	a.reported = statuses
-	beat := a.describe(statuses)
-	if err := a.store.writeHeartbeat(ctx, beat); err != nil {
-		a.beatAt = time.Time{}
-		return
+	own := a.beaten.Swap(nil)
+	if own != nil {
+		a.forgetPredecessors(ctx, *own)
+		a.forgetReplaced(ctx)
 	}
-	a.forgetPredecessors(ctx, beat.HostStatus)
-	a.forgetReplaced(ctx)
+}
+
+// beat writes a heartbeat, unless the host cannot read its overrides.
+func (a *agent) beat(ctx context.Context, to store) error {
+	if a.failing.Load() {
+		return nil
+	}
+	a.mu.Lock()
+	a.reported = a.observe()
+	beat := a.describe(a.reported)
+	a.mu.Unlock()
+	err := to.writeHeartbeat(ctx, beat)
+	if err == nil {
+		a.beaten.Store(&beat.HostStatus)
+	}
+	return err
 }
 
 // observe returns the statuses of the processes, and samples their slots. The caller holds mu.
@@ -230,9 +249,11 @@ func sameState(a, b processes.ProcessStatus) bool {
 }
 
 func (a *agent) leave(ctx context.Context) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.store != nil && !a.failing.Load() {
+	a.polling.Lock()
+	defer a.polling.Unlock()
+	isListed := a.heartbeats != nil
+	a.disconnect()
+	if isListed && !a.failing.Load() {
 		_, _ = a.store.removeHeartbeat(ctx, a.id) // the host is listed as lost if this fails
 	}
 }
@@ -241,7 +262,11 @@ func (a *agent) leave(ctx context.Context) {
 func refreshLocal(ctx context.Context, s *host.Service) {
 	if a, ok := host.Lookup[*agent](s); ok && s.Host() != nil && !a.inBackground() {
 		a.poll(ctx)
-		a.report(ctx, true)
+		a.polling.Lock()
+		defer a.polling.Unlock()
+		if a.store != nil {
+			_ = a.beat(ctx, a.store) // The store is in memory.
+		}
 	}
 }
 

@@ -28,6 +28,12 @@ func TestTablesAnswerAsTheScriptsDo(t *testing.T) {
 				return "leave " + id, nil, err
 			case 3, 4:
 				listed, err := store.readRoster(ctx)
+				silence, _ := store.longestSilence(ctx)
+				for _, h := range listed.hosts {
+					if listed.at.Sub(h.SeenAt) > silence {
+						t.Errorf("%s has been silent for longer than %s", h.ID, silence)
+					}
+				}
 				return "roster", fmt.Sprint(listed.at, listed.gapFrom, listed.gapTo, listed.hosts), err
 			case 5:
 				s := randomSetting(r)

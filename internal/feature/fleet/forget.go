@@ -43,9 +43,16 @@ func Forget(ctx context.Context, s *host.Service, nameOrID string) (forgotten []
 
 // forgetPredecessors removes the hosts that this one has replaced after their crash. It tries again
 // at later heartbeats until each host that could be one has either reported or stayed silent.
-// The caller holds mu.
+// The caller holds polling.
 func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
-	if a.predecessorsForgotten || !a.inBackground() {
+	if a.predecessorsForgotten {
+		return
+	}
+	// If each new host read all heartbeats, the cost of a deploy would grow with the square of the hosts.
+	uptime := time.Since(a.started)
+	silence, err := a.store.longestSilence(ctx)
+	if err != nil || silence < goneAfter {
+		a.predecessorsForgotten = err == nil && silence < uptime
 		return
 	}
 	r, err := a.store.readRoster(ctx)
@@ -95,9 +102,17 @@ func (r roster) isReplaced() func(heartbeat) bool {
 	}
 }
 
-// forgetReplaced deletes such hosts now and then. Readers already leave them out. The caller holds mu.
+// forgetReplaced deletes such hosts now and then. Readers already leave them out. The caller holds polling.
 func (a *agent) forgetReplaced(ctx context.Context) {
-	if time.Since(a.tidiedAt) < lostRetention || !a.inBackground() {
+	if time.Since(a.tidiedAt) < lostRetention {
+		return
+	}
+	silence, err := a.store.longestSilence(ctx)
+	if err != nil {
+		return
+	}
+	if silence <= lostRetention || !a.store.TakeTurn(ctx, "hosts", a.id, lostRetention) {
+		a.tidiedAt = time.Now()
 		return
 	}
 	r, err := a.store.readRoster(ctx)
@@ -110,7 +125,7 @@ func (a *agent) forgetReplaced(ctx context.Context) {
 		a.tidiedAt = time.Now()
 		return
 	}
-	// One deletion for each heartbeat keeps the heartbeats on time. The next one repeats it after an error.
+	// One deletion for each heartbeat keeps the polls on time. The next one repeats it after an error.
 	_, _ = a.store.removeHeartbeat(ctx, r.hosts[i].ID)
 }
 

@@ -2,9 +2,11 @@ package fleet
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -46,11 +48,29 @@ type tables struct{ *state.Store }
 
 func (s tables) quiet() store { return tables{s.Quiet()} }
 
+//go:embed sql/beat.sql
+var beatOfKnownHost string
+
+// hostLifetime includes the end of the retention.
+const hostLifetime = hostRetention + time.Millisecond
+
 // writeHeartbeat takes no lock for a known host, which alone writes its row.
 func (s tables) writeHeartbeat(ctx context.Context, beat heartbeat) error {
 	body, err := json.Marshal(beat)
 	if err != nil {
 		return err
+	}
+	if s.HasSQL() {
+		var changed int64
+		update := pgsql.Exec(beatOfKnownHost, pgsql.Text(beat.ID), pgsql.Text(beat.Name), pgsql.Text(string(body)), hostLifetime, onlyRow, contactRetention, maxGap)
+		update.Affected = &changed
+		err = s.Update(ctx, func(tx *table.Tx) {
+			tx.CommitAsync()
+			tx.Queue(update)
+		})
+		if err != nil || changed > 0 {
+			return err
+		}
 	}
 	return s.Update(ctx, func(tx *table.Tx) {
 		tx.CommitAsync()
@@ -63,7 +83,7 @@ func (s tables) writeHeartbeat(ctx context.Context, beat heartbeat) error {
 		row.Name = beat.Name
 		row.Heartbeat = string(body)
 		row.SeenAt = contact.CalledAt
-		row.ExpiresAt = row.SeenAt.Add(hostRetention + time.Millisecond) // the retention includes its end
+		row.ExpiresAt = row.SeenAt.Add(hostLifetime)
 		hostRows.Put(tx, row)
 		contactRows.Put(tx, contact)
 	})
@@ -141,4 +161,14 @@ func (s tables) readRoster(ctx context.Context) (roster, error) {
 	r.markLost()
 	r.sortHosts()
 	return r, nil
+}
+
+func (s tables) longestSilence(ctx context.Context) (time.Duration, error) {
+	return state.Query(ctx, s.Store, func(tx *table.Tx) time.Duration {
+		oldest, found := hostsByExpiry.First(tx, table.Range{})
+		if !found {
+			return 0
+		}
+		return tx.Now().Sub(oldest.SeenAt).Truncate(time.Millisecond)
+	})
 }

@@ -68,7 +68,15 @@ func readSettings(tx *table.Tx) map[settingKey]settingRow {
 }
 
 func (s tables) readRevision(ctx context.Context) (string, error) {
-	return state.Query(ctx, s.Store, revisionIn)
+	if !s.HasSQL() {
+		return state.Query(ctx, s.Store, revisionIn)
+	}
+	var changedAt *time.Time
+	err := s.PollValue(ctx, "SELECT changed_at FROM {schema}.consumer_override_revision WHERE name = '"+onlyRow+"'", &changedAt)
+	if err != nil || changedAt == nil {
+		return "", err
+	}
+	return strconv.FormatInt(changedAt.UnixMicro(), 10), nil
 }
 
 func (s tables) readInstructions(ctx context.Context, known []setting) (_ instructions, restored int, _ error) {

@@ -26,6 +26,7 @@ var (
 	beatScript     = state.LoadScript(sources, "beat")
 	leaveScript    = state.LoadScript(sources, "leave")
 	hostsScript    = state.LoadScript(sources, "hosts")
+	silenceScript  = state.LoadScript(sources, "silence")
 	revisionScript = state.LoadScript(sources, "revision")
 	setScript      = state.LoadScript(sources, "set")
 	mergeScript    = state.LoadScript(sources, "merge")
@@ -68,6 +69,14 @@ func (s scripts) readRoster(ctx context.Context) (roster, error) {
 	r.markLost()
 	r.sortHosts()
 	return r, nil
+}
+
+func (s scripts) longestSilence(ctx context.Context) (time.Duration, error) {
+	replies, err := s.Run(ctx, silenceScript, state.Call{Key: hostsKey})
+	if err != nil {
+		return 0, err
+	}
+	return time.ParseDuration(replies[0] + "ms")
 }
 
 func parseHeartbeat(stored string, now time.Time) (beat heartbeat, ok bool) {

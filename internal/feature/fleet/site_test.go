@@ -122,10 +122,40 @@ func TestSilentHostIsLostAndLaterForgotten(t *testing.T) {
 func TestIdleHostWritesOnlyItsHeartbeats(t *testing.T) {
 	onSite(t, func(_ *testing.T, s *site) {
 		_, connection := s.start()
+		sim.Advance(heartbeatInterval) // The search for a predecessor ends.
 		connection.Calls.Store(0)
 		sim.Advance(4 * heartbeatInterval)
 		s.equal("calls", connection.Calls.Load(), int64(4*heartbeatInterval/pollInterval+4))
 	})
+}
+
+func TestHostsReadNoHeartbeatsWhileNoneIsSilent(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.start()
+		h, _ := s.start()
+		a, _ := host.Lookup[*agent](h.Service)
+		sim.Advance(2 * heartbeatInterval)
+		fresh := newAgent(h.Service)
+		counted := &rosterCounter{store: a.store}
+		fresh.store = counted
+		for range 3 {
+			fresh.forgetPredecessors(s.ctx, HostStatus{})
+			fresh.forgetReplaced(s.ctx)
+			sim.Advance(heartbeatInterval)
+		}
+		s.equal("reads of the list", counted.reads, 0)
+		s.equal("the search has ended", fresh.predecessorsForgotten, true)
+	})
+}
+
+type rosterCounter struct {
+	store
+	reads int
+}
+
+func (c *rosterCounter) readRoster(ctx context.Context) (roster, error) {
+	c.reads++
+	return c.store.readRoster(ctx)
 }
 
 func TestOverridesReachRunningAndLaterHosts(t *testing.T) {

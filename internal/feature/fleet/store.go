@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -39,6 +40,8 @@ type store interface {
 	// removeHeartbeat returns true to only one of several hosts that remove the same heartbeat.
 	removeHeartbeat(ctx context.Context, id string) (removed bool, _ error)
 	readRoster(ctx context.Context) (roster, error)
+	// longestSilence returns the age of the oldest heartbeat. Its cost does not grow with the hosts.
+	longestSilence(ctx context.Context) (time.Duration, error)
 
 	// readRevision returns a value that differs after each change of a setting.
 	readRevision(ctx context.Context) (string, error)
@@ -47,6 +50,8 @@ type store interface {
 	writeSetting(ctx context.Context, name, process string, value int) error
 
 	Responsive() error
+	Renewal(interval time.Duration, renew func(context.Context) error) *keeper.Renewal
+	TakeTurn(ctx context.Context, upkeep, owner string, length time.Duration) bool
 	// quiet returns the same store, without a log of its outages.
 	quiet() store
 }
