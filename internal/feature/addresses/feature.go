@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -96,18 +95,22 @@ func (b *book) run(ctx context.Context, _ time.Time) error {
 	if openStore(b.service) == nil {
 		return nil
 	}
-	for {
-		for _, p := range b.hosted() {
-			e := entryOf(b.service, p)
-			e.ByHost = true
-			_ = b.remember(ctx, p.Name, e)
-		}
-		if !wait.Sleep(ctx, checkInterval) {
-			return nil
-		}
+	b.rememberHosted(ctx)
+	b.service.Poll(ctx, checkInterval, nil, func() time.Duration {
 		for _, p := range b.hosted() {
 			b.markPrevious(ctx, p)
 		}
+		b.rememberHosted(ctx)
+		return checkInterval
+	})
+	return nil
+}
+
+func (b *book) rememberHosted(ctx context.Context) {
+	for _, p := range b.hosted() {
+		e := entryOf(b.service, p)
+		e.ByHost = true
+		_ = b.remember(ctx, p.Name, e)
 	}
 }
 

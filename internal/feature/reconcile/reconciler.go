@@ -110,9 +110,12 @@ func (r *Reconciler) close(context.Context) error {
 func (r *Reconciler) run(ctx context.Context) error {
 	var surveys sync.WaitGroup
 	defer surveys.Wait()
-	for isAsked := false; r.pause(ctx, isAsked); {
+	var restUntil time.Time
+	r.service.Poll(ctx, pollInterval, r.woken, func() time.Duration {
+		if rest := time.Until(restUntil); rest > 0 { // Wake is only for an idle reconciler.
+			return rest
+		}
 		asked := r.collect(ctx)
-		isAsked = len(asked) > 0
 		for t, askers := range asked {
 			_, isTaken := r.inProgress.LoadOrStore(t, true)
 			if isTaken {
@@ -123,21 +126,13 @@ func (r *Reconciler) run(ctx context.Context) error {
 				wait.Sleep(ctx, r.takeTurn(ctx, t, askers))
 			})
 		}
-	}
+		if len(asked) == 0 {
+			return pollInterval
+		}
+		restUntil = time.Now().Add(pollInterval / 2)
+		return pollInterval / 2
+	})
 	return nil
-}
-
-// pause reports false once ctx has ended.
-func (r *Reconciler) pause(ctx context.Context, isAsked bool) bool {
-	if isAsked {
-		return wait.Sleep(ctx, pollInterval/2)
-	}
-	select {
-	case <-r.woken:
-	case <-time.After(pollInterval):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // turn is what one host at a time may survey.
