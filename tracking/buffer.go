@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/notify"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -37,13 +35,15 @@ const (
 type buffer struct {
 	// An update is queued by its job's completion, by Flush, or after writeDelay in ageing.
 
-	// open has the updates that were added since writeLoop last woke.
+	// open has the updates that were added since writeAged last ended.
 	open []*update
-	// ageing has the updates that were added before writeLoop last woke.
+	// ageing has the updates that were added before writeAged last ended.
 	ageing  []*update
 	updates []*update // queued for writing, oldest first
 	bytes   int
 	written int // updates stored so far
+	// writtenAtRound is the value of written when writeAged last ended.
+	writtenAtRound int
 	// parked has the updates of the records that were locked. They must not hold up the others.
 	parked []*update
 	// writing is closed at the end of the write in progress, and nil without one. One write at a time
@@ -59,10 +59,7 @@ func (t *Tracker) openLocked(u *update) bool {
 	}
 	t.buffer.open = append(t.buffer.open, u)
 	if len(t.buffer.open) == 1 {
-		select {
-		case t.wake <- struct{}{}:
-		default:
-		}
+		t.bufferStream.Wake()
 	}
 	return true
 }
@@ -124,34 +121,31 @@ func (t *Tracker) flushIfHealthy(ctx context.Context) bool {
 	return false
 }
 
-func (t *Tracker) writeLoop() {
-	for {
-		select {
-		case <-t.wake:
-		case <-t.running.Done():
-			return
-		}
-		t.mu.Lock()
-		t.buffer.ageing = t.buffer.open
-		t.buffer.open = nil
-		writtenBefore := t.buffer.written
-		t.mu.Unlock()
-		wait.Sleep(t.running, writeDelay)
-		t.mu.Lock()
-		t.queueAgedLocked()
-		othersWrite := t.buffer.written > writtenBefore
-		t.mu.Unlock()
-		if othersWrite {
-			// The next write of outcomes carries the queued starts too. If there is none, the next round writes them.
-			notify.Wake(t.wake)
-			continue
-		}
-		for t.flushQueued(t.running) != nil {
-			if !wait.Sleep(t.running, writeRetryDelay) {
-				return
-			}
+// writeAged writes the updates that were open at its previous call.
+func (t *Tracker) writeAged(context.Context) error {
+	if t.running.Err() != nil {
+		return nil
+	}
+	b := &t.buffer
+	t.mu.Lock()
+	t.queueAgedLocked()
+	// The next write of outcomes carries the queued starts too. If there is none, the next round writes them.
+	othersWrite := b.written > b.writtenAtRound
+	t.mu.Unlock()
+	if !othersWrite {
+		if err := t.flushQueued(t.running); err != nil {
+			return err
 		}
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	b.ageing = b.open
+	b.open = nil
+	b.writtenAtRound = b.written
+	if len(b.ageing)+len(b.updates) > 0 {
+		t.bufferStream.Wake()
+	}
+	return nil
 }
 
 // queueAgedLocked queues the updates that have waited for writeDelay. While the store is behind, it keeps
@@ -162,7 +156,6 @@ func (t *Tracker) queueAgedLocked() {
 	for _, u := range b.ageing {
 		if canMerge && !u.queued && u.awaitsOutcome(now) {
 			b.open = append(b.open, u)
-			notify.Wake(t.wake)
 		} else {
 			b.queue(u)
 		}

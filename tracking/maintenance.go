@@ -14,6 +14,8 @@ const (
 	idleMaintenanceInterval = 2 * maintenanceInterval
 	// It then looks for new processes, and at least so often for free memory.
 	idleCheckInterval = 8 * time.Second
+	// activeListInterval is how often a tracker that writes looks for new processes.
+	activeListInterval = idleCheckInterval / 4
 	// fillRate is the assumed speed at which other programs fill the store, in bytes a second.
 	fillRate = 8 << 20
 )
@@ -49,7 +51,11 @@ func (t *Tracker) maintain(s *maintenanceTimes) {
 	if err == nil {
 		t.skipCheck(now)
 	}
-	if err == nil && (active || scanDue || now.Sub(s.listedAt) >= idleCheckInterval) {
+	listInterval := idleCheckInterval
+	if active {
+		listInterval = min(activeListInterval, t.options.retention(StateComplete))
+	}
+	if err == nil && (scanDue || now.Sub(s.listedAt) >= listInterval) {
 		s.listedAt = now
 		t.expireRecords(now)
 	}

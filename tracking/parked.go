@@ -15,8 +15,16 @@ func (t *Tracker) park(updates []*update) {
 		parked.size = 0
 		if t.reserveLocked(&parked, u.size) {
 			t.buffer.parked = append(t.buffer.parked, &parked)
+			t.parkedStream.Wake()
 		}
 	}
+}
+
+func (t *Tracker) retryParked(context.Context) error {
+	if t.running.Err() == nil && !t.writeParked(t.running) {
+		t.parkedStream.Wake()
+	}
+	return nil
 }
 
 // writeParked tries the oldest parked updates again, beside the other writes. It reports whether it has

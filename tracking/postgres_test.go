@@ -80,6 +80,7 @@ func withoutLoops(t *testing.T, store Store, options Options) *fixture {
 	f := newFixture(t, store, options)
 	f.stop()
 	f.loops.Wait()
+	testenv.Must(t, f.writer.Close(t.Context()))
 	f.running = t.Context()
 	return f
 }

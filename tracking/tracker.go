@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -52,7 +53,9 @@ type shared struct {
 	running context.Context // ends at Close
 	stop    context.CancelFunc
 	loops   sync.WaitGroup
-	wake    chan struct{} // capacity 1: the buffer has updates
+	writer  *writer.Writer
+	// bufferStream writes the updates that no caller waits for.
+	bufferStream, parkedStream *writer.Stream
 
 	clock   atomic.Int64
 	dropped atomic.Int64
@@ -87,15 +90,15 @@ func New(store Store, options Options) *Tracker {
 	host, _ := os.Hostname()
 	t := &Tracker{shared: &shared{
 		store: entryStore{store.backend()}, backend: store.backend(), options: options.withDefaults(), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
-		wake: make(chan struct{}, 1), runs: map[*core.Job]*run{},
+		writer: writer.New(), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
 	t.running, t.stop = context.WithCancel(context.Background())
+	t.bufferStream = t.writer.Stream(writer.Policy{Rest: writeDelay, MaxRetry: writeRetryDelay}, t.writeAged)
+	t.parkedStream = t.writer.Stream(writer.Policy{Delay: writeRetryDelay}, t.retryParked)
 	t.startIndexer()
 	t.offerCalls()
-	t.loops.Go(t.writeLoop)
 	t.every(watchInterval, t.watch)
-	t.every(writeRetryDelay, func() { t.writeParked(t.running) })
 	times := &maintenanceTimes{activeAt: time.Now()}
 	t.every(maintenanceInterval, func() { t.maintain(times) })
 	return t
@@ -105,6 +108,7 @@ func New(store Store, options Options) *Tracker {
 func (t *Tracker) Close(ctx context.Context) error {
 	t.stop()
 	t.loops.Wait()
+	_ = t.writer.Close(ctx) // The last writes follow here, because they have an order and their errors go to the caller.
 	err := t.flushAtExit(ctx)
 	if err == nil && !t.writeParked(ctx) {
 		return storeError(errors.New("open transactions have locked some records, so their latest updates are lost"))

@@ -148,6 +148,10 @@ const claimDue = `UPDATE {schema}.consumer_tracking_records SET sweep_at = $3 WH
 // Due postpones the ids that it returns, so that several hosts share the work. Every tracker
 // calls it regularly, so it also collects the changes.
 func (s *Store) Due(ctx context.Context, now time.Time, limit int) (ids []string, err error) {
+	hasWork, err := s.hasUpkeep(ctx, now)
+	if err != nil || !hasWork {
+		return nil, err
+	}
 	hasMore, err := s.collect(ctx, pgsql.Column(&ids, claimDue, now, int64(limit), now.Add(claimTime)))
 	if err != nil {
 		return nil, err
@@ -156,4 +160,19 @@ func (s *Store) Due(ctx context.Context, now time.Time, limit int) (ids []string
 		hasMore, _ = s.collect(ctx) // The next call makes up for it.
 	}
 	return fromTexts(ids), nil
+}
+
+// selectUpkeep is also true if the server has lost transactions, which collect must find out.
+const selectUpkeep = `SELECT (SELECT xid FROM {schema}.consumer_tracking_changes WHERE xid >= $1::text::xid8 ORDER BY xid LIMIT 1) IS NOT NULL
+	OR (SELECT sweep_at FROM {schema}.consumer_tracking_records WHERE sweep_at <= $2 ORDER BY sweep_at LIMIT 1) IS NOT NULL
+	OR pg_snapshot_xmin(pg_current_snapshot()) < $1::text::xid8`
+
+// hasUpkeep costs a host one read if there is nothing to do, or if another host has done it.
+func (s *Store) hasUpkeep(ctx context.Context, now time.Time) (hasWork bool, err error) {
+	from := s.log.get()
+	if from.xid == 0 || s.needsTrim.Load() {
+		return true, nil
+	}
+	err = pgsql.Run(ctx, s.db, pgsql.Exec(selectUpkeep, from.xidText(), now).Into(&hasWork))
+	return hasWork, err
 }
