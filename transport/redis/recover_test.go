@@ -382,6 +382,34 @@ func TestOrphanScanResumesFromItsCursor(t *testing.T) {
 	w.settleAll(s, core.VerdictDone, w.receive(s, orphans)...)
 }
 
+func TestRenewedLeasesAreNotListedAgainButAMissingOneIsNoticed(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	w := newFixture(t)
+	renew := func(id string, lease time.Duration) {
+		w.raw.ZAdd(t.Context(), w.keys.Leases, goredis.Z{Member: id, Score: float64(time.Now().Add(lease).UnixMilli())})
+	}
+	w.raw.SAdd(t.Context(), w.keys.Members, "forgotten")
+	w.raw.LPush(t.Context(), w.keys.Processing+"forgotten", jobs(1)...)
+	renew("forgotten", time.Hour)
+	renew("renewing", time.Second)
+	s, _ := w.open(quick)
+	lists, listedAt := 0, time.Now()
+	w.eventually("two leases pass without a list of the consumers", func() bool {
+		renew("renewing", time.Second)
+		if n := calls(t, w.raw, "smembers"); n != lists {
+			lists, listedAt = n, time.Now()
+		}
+		return time.Since(listedAt) > 2*time.Second
+	})
+	w.raw.ZRem(t.Context(), w.keys.Leases, "forgotten")
+	w.eventually("its jobs are requeued", func() bool {
+		renew("renewing", time.Second)
+		return w.raw.Exists(t.Context(), w.keys.Processing+"forgotten").Val() == 0
+	})
+	w.settleAll(s, core.VerdictDone, w.receive(s, 1)...)
+}
+
 // calls is how often the server ran a command since its statistics were reset.
 func calls(t *testing.T, raw *goredis.Client, command string) (n int) {
 	t.Helper()

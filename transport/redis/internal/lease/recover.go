@@ -43,19 +43,23 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 	watch := m.q.NewWatch(k.Slot)
 	defer watch.Close()
 	var cursor Cursor
-	var firstExpiry int64
+	var firstExpiry, leases int64
 	began := time.Now()
 	grace := leasetime.Grace(m.ttl)
 	for ctx.Err() == nil {
 		var err, mergeErr error
 		if !watch.Quiet() {
 			firstExpiry = 0
+			leases = 0
 			// If Arm fails, the watch is not quiet, so the next round reads the leases again.
 			_, _ = watch.Arm(ctx, append(k.Unread(), k.Members, k.Recovered, k.Groups.Turns)...)
 			mergeErr = m.mergeUnread(ctx)
 			if mergeErr != nil {
 				watch.Forget()
 			}
+		}
+		if firstExpiry > 0 && m.Clock.Millis() >= firstExpiry && !m.hasSpared {
+			firstExpiry, leases = m.peek(ctx, leases)
 		}
 		if m.Clock.Millis() >= firstExpiry || m.scanAsked.Load() != nil {
 			inGrace := time.Since(began) < grace
@@ -75,6 +79,19 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 		}
 		wait.Sleep(ctx, pause)
 	}
+}
+
+// peek returns when the first lease ends, and the number of leases. If each worker read them all instead, the traffic would
+// grow with the square of the workers. The time is 0 unless the number is as expected, because one may be missing.
+func (m *Manager) peek(ctx context.Context, expected int64) (firstExpiry, leases int64) {
+	pipe := m.q.Client().Pipeline()
+	first := pipe.ZRangeWithScores(ctx, m.q.Keys.Leases, 0, 0)
+	count := pipe.ZCount(ctx, m.q.Keys.Leases, "-inf", "+inf")
+	_, err := pipe.Exec(ctx)
+	if err != nil || len(first.Val()) == 0 || count.Val() != expected {
+		return 0, count.Val()
+	}
+	return int64(first.Val()[0].Score), expected
 }
 
 // ReclaimSpared follows a RunRecovery that has ended; see leasetime.Grace.
