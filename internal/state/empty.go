@@ -42,7 +42,7 @@ func (s *Store) WasEmpty(tableName string) (age time.Duration, wasEmpty bool) {
 	return age, age < emptyFor
 }
 
-// PollValue runs an SQL query for one value, which is NULL without a row. It also updates WasEmpty.
+// PollValue runs an SQL query for one value, which is NULL without a row. It also updates WasEmpty. It needs HasSQL.
 func (s *Store) PollValue(ctx context.Context, query string, value any) error {
 	return s.call(ctx, func(ctx context.Context) error {
 		names := s.empty.asked()
@@ -64,7 +64,7 @@ func (s *Store) pollWith(ctx context.Context, query string, value any, names []s
 		results = append(results, &hasRows[i])
 	}
 	began := time.Now()
-	err := s.tables.Transact(ctx, func(tx *table.Tx) { tx.Queue(pgsql.Exec(sql).Into(results...)) })
+	err := pgsql.Read(ctx, s.tables.(table.Postgres).DB, pgsql.Exec(sql).Into(results...))
 	s.empty.mu.Lock()
 	defer s.empty.mu.Unlock()
 	for i, name := range names {

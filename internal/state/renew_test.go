@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/table"
@@ -95,6 +96,23 @@ func TestARenewalDoesNotQueueBehindWrites(t *testing.T) {
 			t.Errorf("another host gets %+v, %v", statuses, err)
 		}
 	})
+}
+
+func TestARenewalTakesTheLastConnectionOfThePool(t *testing.T) {
+	t.Parallel()
+	config, schema, err := pgxdb.PoolConfig(testsql.Start(t, testsql.PostgresKinds[0]).TransportURL(t))
+	testenv.Must(t, err)
+	config.MaxConns = 2
+	db, err := pgxdb.OpenConfig(config, schema)
+	testenv.Must(t, err)
+	defer db.Close()
+	bulkWrite, err := db.Acquire(t.Context())
+	testenv.Must(t, err)
+	defer bulkWrite.Release()
+
+	store := state.New(state.OnTables(table.Postgres{DB: db}), slog.New(slog.DiscardHandler))
+	_, err = store.Acquire(state.ForRenewal(state.WithExtraTime(t.Context(), time.Minute)), time.Hour, state.Claim{Key: "k", Owner: "o"})
+	testenv.Must(t, err)
 }
 
 func TestOneHostAtATimeHasTheTurn(t *testing.T) {

@@ -176,6 +176,9 @@ func (db *DB) WithConn(ctx context.Context, use func(conn *pgx.Conn, direct bool
 }
 
 func (db *DB) acquire(ctx context.Context) (*conn, error) {
+	if pgsql.IsUrgent(ctx) {
+		db = db.For(Urgent)
+	}
 	defer db.watchdog.watch()()
 	for {
 		err := db.awaitTurn(ctx)

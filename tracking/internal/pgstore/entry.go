@@ -135,7 +135,7 @@ func (s *Store) Markers(ctx context.Context, ids []string) ([]string, error) {
 	markers := make([]string, len(ids))
 	var n int64
 	var marker []byte
-	err := pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectMarkers, pgrecord.Names(ids)), []any{&n, &marker}, func() {
+	err := pgsql.Read(ctx, s.db, eachRow(pgsql.Exec(selectMarkers, pgrecord.Names(ids)), []any{&n, &marker}, func() {
 		markers[n-1] = string(marker)
 	}))
 	return markers, err
@@ -173,6 +173,6 @@ func (s *Store) hasUpkeep(ctx context.Context, now time.Time) (hasWork bool, err
 	if from.xid == 0 || s.needsTrim.Load() {
 		return true, nil
 	}
-	err = pgsql.Run(ctx, s.db, pgsql.Exec(selectUpkeep, from.xidText(), now).Into(&hasWork))
+	err = pgsql.Read(ctx, s.db, pgsql.Exec(selectUpkeep, from.xidText(), now).Into(&hasWork))
 	return hasWork, err
 }
