@@ -6,6 +6,7 @@ package elastic
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -54,6 +55,13 @@ type Gate struct {
 // how many connections the pool needs, which is 0 if nobody has used it. The caller closes it.
 func NewGate(patience time.Duration, closeSpare func(needed int)) *Gate {
 	return &Gate{patience: patience, closeSpare: closeSpare, width: MinWidth}
+}
+
+// StartWide lets all calls pass until the first period has ended. It suits a server whose connections are cheap, and
+// precedes the first call.
+func (g *Gate) StartWide() {
+	g.width = math.MaxInt32
+	g.served = startCalls
 }
 
 // Enter waits for a place, which the caller frees with Leave. An urgent caller goes first, and waits for no longer

@@ -182,3 +182,28 @@ func TestAStalledStartOpensAFurtherConnection(t *testing.T) {
 		p.want(t, 3, 3)
 	})
 }
+
+func TestAGateThatStartsWideDelaysNoBurstAndThenShrinks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		needed := make(chan int, 1)
+		gate := NewGate(patience, func(n int) { needed <- n })
+		defer gate.Close()
+		gate.StartWide()
+		began := time.Now()
+		const burst = 20
+		for range burst {
+			if err := gate.Enter(t.Context(), false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		waited := time.Since(began)
+		for range burst {
+			gate.Leave()
+		}
+		kept := <-needed
+		if waited != 0 || kept != MinWidth {
+			t.Errorf("the burst waited %s and left %d connections, want no wait and %d", waited, kept, MinWidth)
+		}
+	})
+}

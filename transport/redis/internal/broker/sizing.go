@@ -35,6 +35,7 @@ type nodePool struct {
 func newNodePool(client *goredis.Client) *nodePool {
 	n := &nodePool{bare: client.WithTimeout(CommandTimeout)}
 	n.gate = elastic.NewGate(growthPatience, n.closeSpare)
+	n.gate.StartWide() // A command such as status makes all its calls at once, and has little time.
 	return n
 }
 
