@@ -96,19 +96,6 @@ long_tests+='|.*RandomGraph.*|WorkflowsObeyTheirAuthorsRules|LargeWorkflow.*|Rac
 long_tests+='|ManyKeysShareThreeHosts|BacklogKeepsItsKeyBusy|RateLimitPacesJobsWithoutSpendingAttempts'
 long_tests+='|NewJobsPassALargeBurstOfBadOnes|NoJobDiesWhileOthersHaveAttemptsLeft|OutageLeavesNoDeadLetter|OutageWithoutAUsableStore)$'
 
-# beside PACKAGES PATTERN ARGUMENT... is go_test, while the tests of the pattern run in other packages.
-beside() {
-	local others status=0
-	read -ra others <<<"$1"
-	{
-		test_events -p "$packages_at_once" -run "$2" "${others[@]}" >"$events/beside.json" &
-		test_events -p "$packages_at_once" "${@:3}" || status=1
-		wait $! || status=1
-		cat "$events/beside.json"
-		exit "$status"
-	} | report
-}
-
 # packages_with_long_tests spares the part integration from linking all others.
 packages_with_long_tests() {
 	local package directory names=${long_tests#^}
@@ -123,14 +110,23 @@ part_default() {
 	trade_memory_for_cpu
 	# Both runs below would otherwise compile the dependencies.
 	go build "$tools" ./cmd/consumer/cli
-	beside "$(echo ./integration/{combination,delivery} ./transport/{kafka,postgres,redis,amqp})" "$quick_tests" -skip "$long_tests" "${packages[@]}"
+	{
+		local status=0
+		test_events -p "$packages_at_once" -run "$quick_tests" ./integration/{combination,delivery} ./transport/{kafka,postgres,redis,amqp} >"$events/quick.json" &
+		test_events -p "$packages_at_once" -skip "$long_tests" "${packages[@]}" || status=1
+		wait $! || status=1
+		cat "$events/quick.json"
+		exit "$status"
+	} | report
 }
 
 part_integration() {
 	packages_except "$full_only"
 	read -ra packages < <(printf '%s\n' "${packages[@]}" | grep -E "$server_packages" | xargs)
 	trade_memory_for_cpu
-	beside "$(packages_with_long_tests | xargs)" "$long_tests" -skip "$quick_tests" "${packages[@]}"
+	go_test -p "$packages_at_once" -skip "$quick_tests" "${packages[@]}"
+	read -ra packages < <(packages_with_long_tests | xargs)
+	go_test -p "$packages_at_once" -run "$long_tests" "${packages[@]}"
 	fault_points
 }
 
