@@ -63,7 +63,7 @@ func TestWatchedStatsAreLinesWithoutATerminal(t *testing.T) {
 	l := e2e.NewRedisPlay(t, "1")
 	l.Push("play", "play.job", 0, 42, func(int) string { return `{}` })
 	line := regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ process=play transport=redis queue=play ready=42 delayed=0 in_flight=0 dead=0 oldest_seconds=\d+\.\d lag=- rate=- paused=false$`)
-	object := regexp.MustCompile(`^\[\{"process":"play","transport":"redis","queue":"play","ready":42,.*"rate":null,"paused":false\}\]$`)
+	object := regexp.MustCompile(`^\[\{"process":"play","transport":"redis","queue":"play","ready":42,.*"rate":null,"paused":false,"sample_age_seconds":[\d.]+\}\]$`)
 	for _, c := range []struct {
 		args []string
 		want *regexp.Regexp
