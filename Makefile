@@ -9,7 +9,7 @@ BIN    := bin/consumer
 BUILD  := .build
 PARTS  ?= full
 RESUME ?= 1
-FAMILIES ?= $(basename $(notdir $(wildcard integration/bench/results/*.json)))
+FAMILIES ?= $(shell sed -n '/bench: end/d; s/^<!-- bench: \(.*\) -->$$/\1/p' docs/benchmarks.md)
 
 # Add no flag that changes the compiled code, here or in scripts/: make would compile every dependency again.
 export MAKE_TARGET = $@
@@ -91,18 +91,21 @@ smoke: build ## run the binary's demo in an empty environment and check its tota
 
 .PHONY: bench
 bench: ## compare with raw client loops; ARGS='-broker amqp', kafka or postgres replaces Redis, ARGS=-h lists the flags
-	@dir=$$(scripts/brokers.sh $(or $(if $(findstring amqp,$(ARGS)),rabbitmq),$(findstring kafka,$(ARGS)),$(findstring postgres,$(ARGS)),redis)) && export PATH="$$dir:$$PATH" && \
-	cd integration/bench && $(GO) run . $(ARGS)
+	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && cd integration/bench && $(GO) run . $(ARGS)
+
+.PHONY: bench-release
+bench-release: ## alternate with the last release, or RELEASE=COMMIT, for up to 15 minutes; fails if a figure is worse
+	@source=$$(scripts/baseline.sh $(RELEASE) | tail -1) && $(MAKE) bench ARGS="-against $$source $(ARGS)"
 
 .PHONY: bench-docs
 bench-docs: ## write the tables of integration/bench/results into docs/benchmarks.md and README.md
 	cd integration/bench && $(GO) run . -docs
 
 # The drains of features take under a second, so a median of three can be 30 % off.
-repetitions = $(if $(filter features,$(1)),11,3)
+repetitions = $(if $(filter features,$(1)),5,3)
 
 .PHONY: bench-all
-bench-all: ## measure every generated table at full size and write the documents; narrow it with FAMILIES='redis workflows'
+bench-all: ## measure every generated table at full size and write the documents; narrow it with FAMILIES='readme-redis workflows'
 	@$(foreach family,$(FAMILIES),$(MAKE) bench ARGS='-broker $(family) -summary -reps $(call repetitions,$(family)) -out results/$(family).json';)
 	@$(MAKE) bench-docs
 
@@ -115,7 +118,8 @@ bench-smoke: ## check that the benchmark runs on all brokers; too small to measu
 	$(GO) run . -broker kafka -reps 1 -scale 0.01 -rows 'noop c64|one partition|latency|retry|enqueue 64' && \
 	$(GO) run . -broker kafka-formats -reps 1 -scale 0.01 && \
 	$(GO) run . -broker postgres -reps 1 -scale 0.01 && \
-	$(GO) run . -broker idle-redis -reps 1 -scale 0.01 -rows '^10 processes|state'
+	$(GO) run . -broker idle-redis -reps 1 -scale 0.01 -rows '^10 processes' && \
+	$(GO) run . -broker fleet-postgres -reps 1 -scale 0.01
 
 .PHONY: bench-once
 bench-once: ## run every Go benchmark once to check that it works

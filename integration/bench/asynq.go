@@ -50,7 +50,7 @@ func consumeAsynq(ctx context.Context, addr string, w worker) (func() error, err
 	server := asynq.NewServer(asynqRedis(addr, w.concurrency+ownLoops), asynq.Config{
 		BaseContext:    func() context.Context { return ctx },
 		Concurrency:    w.concurrency,
-		Queues:         map[string]int{queue: 1},
+		Queues:         forEachQueue(w, queue, 1),
 		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return w.retryDelay },
 		LogLevel:       asynq.FatalLevel,
 	})

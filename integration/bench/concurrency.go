@@ -42,15 +42,6 @@ func concurrencyFamily() family {
 			{trial{Row: few, Kind: "drain", Jobs: 10_000, Concurrency: 64}, []string{manyKeys}},
 			{trial{Row: many, Kind: "drain", Jobs: 100_000, Concurrency: 64}, []string{manyKeys}},
 		},
-		summary: []headline{
-			{label: "no-op jobs, relative rate", row: noop, value: rate, relative: true},
-			{label: "with 1 ms added to each store round trip, relative rate", row: distant, value: rate, relative: true},
-			{label: "2,000 jobs of 50 ms on one key, time / ideal", row: busy, value: "time_over_ideal"},
-			{label: "broker writes per job", row: busy, value: "writes_per_job"},
-			{label: "wait of another key's jobs, p95, ms", row: busy, value: "p95_ms"},
-			{label: "peak memory with 10,000 keys, MiB", row: few, value: memory},
-			{label: "peak memory with 100,000 keys, MiB", row: many, value: memory},
-		},
 	}
 }
 

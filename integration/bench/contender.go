@@ -38,9 +38,23 @@ type worker struct {
 	// storeCalls counts the round trips to a feature's store, if it is set.
 	storeCalls  *atomic.Int64
 	concurrency int
+	// queues replaces the one queue of river or asynq.
+	queues []string
 	// jobs is the total number of jobs.
 	jobs int
 	// retryDelay is the wait before a failed job is tried again.
 	retryDelay time.Duration
 	handle     func(ctx context.Context, p orderPaid) error
+}
+
+// forEachQueue gives the worker's queues the same setting.
+func forEachQueue[T any](w worker, usual string, setting T) map[string]T {
+	if w.queues == nil {
+		return map[string]T{usual: setting}
+	}
+	settings := map[string]T{}
+	for _, name := range w.queues {
+		settings[name] = setting
+	}
+	return settings
 }

@@ -65,80 +65,12 @@ func documents() (map[string][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		text, err = replaceBetween(text, "<!-- bench: steady -->\n", endMarker, readme.steadyCosts(reports))
-		if err == nil {
-			texts[readme.path], err = replaceBetween(text, "<!-- bench: headlines -->\n", endMarker, readme.headlines(reports))
-		}
+		texts[readme.path], err = replaceBetween(text, "<!-- bench: headlines -->\n", endMarker, readme.headlines(reports))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", readme.path, err)
 		}
 	}
 	return texts, nil
-}
-
-// readme is one translation of the README, with the words of its table.
-type readme struct {
-	path   string
-	header table.Row
-	labels map[string]string // The key is the name of a row.
-}
-
-func readmes() []readme {
-	return []readme{{
-		path:   "../../README.md",
-		header: table.Row{"Broker", "Jobs per second", "Without tracking", "With tracking", "Peer"},
-		labels: map[string]string{
-			sampleDrain: "run", sampleMedium: "run, 64 slots", sampleHosts: "run, four hosts of 64 slots", sampleWide: "run, 2,000 slots",
-			samplePublish: "published", sampleCallers: "published by 32 callers",
-		},
-	}, {
-		path:   "../../README.zh-CN.md",
-		header: table.Row{"消息中间件", "每秒任务数", "不开启跟踪", "开启跟踪", "同类项目"},
-		labels: map[string]string{
-			sampleDrain: "执行", sampleMedium: "执行，并发 64", sampleHosts: "执行，四台主机各并发 64", sampleWide: "执行，并发 2,000",
-			samplePublish: "发布", sampleCallers: "32 个调用方发布",
-		},
-	}}
-}
-
-// headlines is the README's table. It has every row of the README's families, and a peer is in bold
-// where it beats the tracked worker.
-func (r readme) headlines(reports map[string]*report) string {
-	t := newTable(r.header)
-	for _, f := range readmeFamilies() {
-		for _, row := range f.rows {
-			rate := func(who string) float64 { return median(reports[f.name].series(row.Row, who, "jobs_per_s")) }
-			peer := f.limit + ": " + number(rate(f.limit))
-			if rate(f.limit) > rate(trackedWorker) {
-				peer = "**" + peer + "**"
-			}
-			t.AppendRow(table.Row{brokerOf(f), r.labels[row.Row], number(rate(plainWorker)), number(rate(trackedWorker)), peer})
-		}
-	}
-	return t.RenderMarkdown()
-}
-
-// steadyCosts is the README's table of ordinary rates. A peer is in bold where it takes less CPU time than the tracked worker.
-func (r readme) steadyCosts(reports map[string]*report) string {
-	t := newTable(r.header)
-	for _, f := range steadyFamilies() {
-		for _, row := range f.rows {
-			figure := func(who, value string) float64 { return median(reports[f.name].series(row.Row, who, value)) }
-			cpu := func(who string) float64 { return figure(who, "cpu_us_per_job") }
-			cell := func(who string) string { return fmt.Sprintf("%.0f µs, %.0f ms", cpu(who), figure(who, "p99_ms")) }
-			peer := f.limit + ": " + cell(f.limit)
-			if cpu(f.limit) < cpu(trackedWorker) {
-				peer = "**" + peer + "**"
-			}
-			t.AppendRow(table.Row{brokerOf(f), row.Rate, cell(plainWorker), cell(trackedWorker), peer})
-		}
-	}
-	return t.RenderMarkdown()
-}
-
-func brokerOf(f family) string {
-	_, transport, _ := strings.Cut(f.name, "-")
-	return map[string]string{"redis": "Redis", "postgres": "PostgreSQL", "amqp": "RabbitMQ", "kafka": "Kafka"}[transport]
 }
 
 func replaceBetween(text []byte, begin, end, inner string) ([]byte, error) {

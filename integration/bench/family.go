@@ -22,7 +22,7 @@ type family struct {
 	limit       string // the contender that others are divided by
 	contenders  []contender
 	rows        []row
-	// summary has the figures that docs/benchmarks.md shows.
+	// summary has the figures that docs/benchmarks.md shows. A family without any is for profiling.
 	summary []headline
 }
 
@@ -78,10 +78,11 @@ type usage struct {
 func families() []family {
 	all := []family{
 		redisFamily(), rabbitFamily(), kafkaFamily(), postgresFamily(), formatsFamily(), featuresFamily(), trackingFamily(),
-		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(), workflowsFamily(),
-		idleRedisFamily(), idleRabbitFamily(), idleKafkaFamily(), keysOnRedis(), keysOnPostgres(),
+		concurrencyFamily(), fleetOnPostgres(), fleetOnRedis(), workflowsFamily(),
+		idleFamily("idle-redis", startRedis), idleFamily("idle-amqp", startRabbit), idleFamily("idle-kafka", startKafka),
+		keysOnRedis(), keysOnPostgres(),
 	}
-	return slices.Concat(all, readmeFamilies(), steadyFamilies())
+	return slices.Concat(all, readmeFamilies(), steadyFamilies(), distanceFamilies())
 }
 
 func familyOf(name string) (family, error) {

@@ -57,16 +57,9 @@ func featuresFamily() family {
 		summary: []headline{
 			{label: "no-op jobs, jobs/s", row: noop, value: rate, only: []string{plainWorker}},
 			{label: "no-op jobs, relative rate", row: noop, value: rate, relative: true},
-			{label: "with 1 ms added to each store round trip, relative rate", row: distant, value: rate, relative: true},
 			{label: "peak memory, MiB", row: noop, value: "peak_rss_mib"},
 			{label: "Redis memory per job, bytes", row: noop, value: "store_bytes_per_job"},
-			{label: "wait behind 100,000 jobs of another tenant, ms", row: behind, value: "wait_ms"},
 			{label: "publish one at a time, jobs/s", row: single, value: rate},
-			{label: "the same from 32 goroutines, jobs/s", row: concurrent, value: rate},
-			{label: "publish 100 at a time, jobs/s", row: batched, value: rate},
-			{label: "a checkpoint after each of 100,000 items, store calls/s", row: saving, value: "store_calls_per_s"},
-			{label: "time of each save, µs", row: saving, value: "us_per_save"},
-			{label: "the same if it waits for the store, µs", row: waiting, value: "us_per_save"},
 		},
 	}
 }

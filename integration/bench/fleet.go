@@ -4,69 +4,112 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"slices"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"time"
-
-	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/core/drivertest"
 )
 
-const simulatedHost = "simulated hosts"
-
-// fleetFamily measures how the overview of hosts grows with their number. Concurrency is that number.
-func fleetFamily() family {
-	const few, many, took = "overview of 20 hosts", "overview of 200 hosts", "overview_ms"
-	return family{
-		name: "fleet", start: startRedis, probe: probeRedis, limit: simulatedHost,
-		contenders: []contender{{name: simulatedHost, about: "idle workers in one OS process that report to one Redis", consume: startSimulatedHost}},
-		rows: []row{
-			{trial{Row: few, Kind: "hosts", Concurrency: 20}, []string{simulatedHost}},
-			{trial{Row: many, Kind: "hosts", Concurrency: 200}, []string{simulatedHost}},
-		},
-		summary: []headline{{label: "overview of 20 hosts, ms", row: few, value: took}, {label: "overview of 200 hosts, ms", row: many, value: took}},
+// loadCounted gives our hosts on PostgreSQL t.Jobs to count, which are due tomorrow.
+func loadCounted(ctx context.Context, addr string, t trial, c contender) error {
+	if t.Jobs == 0 || c.name != stockHost {
+		return nil
 	}
+	return execute(ctx, urlOf(addr), insertDelayed(hostQueue(0), t.Jobs), "VACUUM ANALYZE")
 }
 
-// startSimulatedHost runs a worker on a broker in its own memory, with Redis as the state store.
-func startSimulatedHost(ctx context.Context, addr string, w worker) (func() error, error) {
-	store, err := redisDriver(addr)
+// watchFleet measures the load that t.Hosts put on their server, while they get t.Rate jobs a second.
+func watchFleet(ctx context.Context, env environment, t trial, c contender) (v values, err error) {
+	warmUp := t.Over / 2
+	untimed := int(warmUp.Seconds() * float64(t.Rate))
+	t.Jobs = int(t.Over.Seconds() * float64(t.Rate))
+	waits := newDurations(t.Jobs)
+	stop, err := c.start(ctx, env.addr, t, func(_ context.Context, p orderPaid) error {
+		if p.OrderID >= untimed {
+			waits.add(time.Since(time.Unix(0, p.At)))
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	host := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), queue,
-		consumer.WithState(store, ""), consumer.WithLogger(slog.New(slog.DiscardHandler)))
-	consumer.Handle(host, jobType, w.handle)
-	return background(ctx, host.Run, func() error { return store.Close(ctx) }), nil
-}
-
-// hostsOverview takes the median time of Client.Hosts once all hosts report.
-func hostsOverview(ctx context.Context, env environment, t trial, c contender) (v values, err error) {
-	for range t.Concurrency {
-		stop, startErr := c.start(ctx, env.addr, t, func(context.Context, orderPaid) error { return nil })
-		if startErr != nil {
-			return nil, startErr
-		}
-		defer func() { err = errors.Join(err, stop()) }()
+	defer func() { err = errors.Join(err, stop()) }()
+	server := env.probe.(fleetProbe)
+	if t.Rate == 0 {
+		return watchIdleFleet(ctx, env, t)
 	}
-	driver, err := redisDriver(env.addr)
+	put, err := c.publisher(ctx, env.addr)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, driver.Close(ctx)) }()
-	client := consumer.NewClient(driver)
-	defer client.Close()
-	var millis []float64
-	for len(millis) < 300 {
-		begin := time.Now()
-		fleet, err := client.Hosts(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("list %d hosts: %w", t.Concurrency, err)
-		}
-		if len(fleet.Hosts) == t.Concurrency {
-			millis = append(millis, time.Since(begin).Seconds()*1000)
-		}
+	if err := publishSteadily(put, orders(0, untimed), t.Rate); err != nil {
+		return nil, err
 	}
-	slices.Sort(millis)
-	return values{"overview_ms": millis[len(millis)/2]}, nil
+	v, took, err := loadDuring(ctx, server, func() error { return publishSteadily(put, orders(untimed, untimed+t.Jobs), t.Rate) })
+	if err != nil {
+		return nil, err
+	}
+	if err := await(ctx, waits.done, waits.count, t); err != nil {
+		return nil, err
+	}
+	maps.Copy(v, waits.values())
+	v["jobs_per_s"] = float64(t.Jobs) / took.Seconds()
+	if claims, ok := v["claims_per_s"]; ok {
+		v["claims_per_job"] = claims / v["jobs_per_s"]
+	}
+	return v, nil
+}
+
+func watchIdleFleet(ctx context.Context, env environment, t trial) (values, error) {
+	if err := sleep(ctx, min(t.Over, scrapeInterval)); err != nil {
+		return nil, err
+	}
+	v, _, err := loadDuring(ctx, env.probe.(fleetProbe), func() error { return sleep(ctx, t.Over) })
+	if err != nil || t.Contender != stockHost || t.Hosts > 1 {
+		return v, err
+	}
+	const distance = 50 * time.Millisecond
+	near, nearErr := timeStatus(ctx, env.addr, 0)
+	far, farErr := timeStatus(ctx, env.addr, distance)
+	v["status_round_trips"] = float64(far-near) / float64(distance)
+	return v, errors.Join(nearErr, farErr)
+}
+
+// loadDuring returns the server's totals for each second of work, and its connections at the end.
+func loadDuring(ctx context.Context, server fleetProbe, work func() error) (v values, took time.Duration, err error) {
+	before, err := server.totals(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	began := time.Now()
+	workErr := work()
+	took = time.Since(began)
+	after, totalsErr := server.totals(ctx)
+	connections, err := server.connections(ctx)
+	v = values{"connections": float64(connections)}
+	for name, total := range after {
+		v[name+"_per_s"] = (total - before[name]) / took.Seconds()
+	}
+	return v, took, errors.Join(workErr, totalsErr, err)
+}
+
+// timeStatus runs consumer status, whose connections are new, at a distance.
+func timeStatus(ctx context.Context, addr string, distance time.Duration) (time.Duration, error) {
+	toServer, url, err := startRelay(ctx, urlOf(addr), distance)
+	if err != nil {
+		return 0, err
+	}
+	defer toServer.close()
+	file := filepath.Join(filepath.Dir(binaryOf(addr)), "status.yaml")
+	config := idleConfig(url, "127.0.0.1:0", fleetProcesses) + logHandler + initSettings
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	output, err := exec.CommandContext(ctx, binaryOf(addr), "status", "--config", file).CombinedOutput()
+	if err != nil {
+		return 0, fmt.Errorf("consumer status: %w\n%s", err, output)
+	}
+	return time.Since(began), nil
 }

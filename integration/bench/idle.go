@@ -17,39 +17,34 @@ import (
 func createQueues(ctx context.Context, addr string, t trial, _ contender) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*trialLimit)
 	defer cancel()
-	h, err := startHost(addr, t.Concurrency, "")
+	h, err := startHost(addr, t.Concurrency, logHandler)
 	if err != nil {
 		return err
 	}
 	return h.stop(h.awaitReady(ctx))
 }
 
-// idleHost measures a host without jobs from outside, through /proc. Its config ends with more.
-func idleHost(more string) func(context.Context, environment, trial, contender) (values, error) {
-	return func(ctx context.Context, env environment, t trial, _ contender) (v values, err error) {
-		begin := time.Now()
-		h, err := startHost(env.addr, t.Concurrency, more)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { err = h.stop(err) }()
-		if err := h.awaitReady(ctx); err != nil {
-			return nil, err
-		}
-		ready := time.Since(begin)
-		v, err = watchIdle(ctx, env, h.cmd.Process.Pid, t.Over)
-		if err != nil {
-			return nil, err
-		}
-		if !h.ready(ctx) {
-			return nil, errors.New("the host did not stay ready")
-		}
-		v["ready_s"] = ready.Seconds()
-		for _, value := range linearValues {
-			v[perProcess(value)] = v[value] / float64(t.Concurrency)
-		}
-		return v, nil
+// idleHost measures a host without jobs from outside, through /proc.
+func idleHost(ctx context.Context, env environment, t trial, _ contender) (v values, err error) {
+	begin := time.Now()
+	h, err := startHost(env.addr, t.Concurrency, logHandler)
+	if err != nil {
+		return nil, err
 	}
+	defer func() { err = h.stop(err) }()
+	if err := h.awaitReady(ctx); err != nil {
+		return nil, err
+	}
+	ready := time.Since(begin)
+	v, err = watchIdle(ctx, env, h.cmd.Process.Pid, t.Over)
+	if err != nil {
+		return nil, err
+	}
+	if !h.ready(ctx) {
+		return nil, errors.New("the host did not stay ready")
+	}
+	v["ready_s"] = ready.Seconds()
+	return v, nil
 }
 
 // watchIdle lets an OS process settle and then measures it for the length of window.
@@ -83,10 +78,6 @@ func watchIdle(ctx context.Context, env environment, pid int, window time.Durati
 		"idle_kib_per_s":    float64(after.bytes-before.bytes) / 1024 / seconds,
 		"idle_cpu_ms_per_s": ms(after.cpu-before.cpu) / seconds,
 		"peak_rss_mib":      float64(status.VmHWM) / (1 << 20),
-	}
-	commands, counted := commandsBetween(before.reading, after.reading)
-	if counted {
-		v["commands_per_s"] = commands / seconds
 	}
 	return v, nil
 }

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// idleStores are the sections that put state and tracking on the host's Redis.
-const idleStores = "state: {transport: broker}\ntracking: {transport: broker}\n"
+// logHandler is the config of a host that gets no jobs.
+const logHandler = `handlers: {"*": {log: {}}}`
 
 // runningHost is the stock binary in an OS process of its own.
 type runningHost struct {
@@ -58,12 +58,14 @@ func startHost(addr string, processes int, more string) (*runningHost, error) {
 func idleConfig(url, admin string, processes int) string {
 	var config strings.Builder
 	fmt.Fprintf(&config, "transports:\n  broker: {url: %q}\nadmin: {listen: %q}\n", url, admin)
-	config.WriteString("handlers:\n  \"*\": {log: {}}\nprocesses:\n")
+	config.WriteString("processes:\n")
 	for i := range processes {
-		fmt.Fprintf(&config, "  idle-%d: {transport: broker, queue: idle-%[1]d}\n", i)
+		fmt.Fprintf(&config, "  %s: {transport: broker, queue: %[1]s}\n", hostQueue(i))
 	}
 	return config.String()
 }
+
+func hostQueue(process int) string { return fmt.Sprintf("queue-%d", process) }
 
 // awaitReady polls /readyz. The interval grows with the wait, which limits both the load and the error to a small share.
 func (h *runningHost) awaitReady(ctx context.Context) error {
@@ -80,8 +82,10 @@ func (h *runningHost) awaitReady(ctx context.Context) error {
 	return nil
 }
 
-func (h *runningHost) ready(ctx context.Context) bool {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.admin+"/readyz", nil)
+func (h *runningHost) ready(ctx context.Context) bool { return h.answers(ctx, "/readyz") }
+
+func (h *runningHost) answers(ctx context.Context, path string) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.admin+path, nil)
 	if err != nil {
 		return false
 	}

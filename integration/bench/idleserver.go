@@ -1,13 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 )
 
 type startBroker = func(ctx context.Context) (broker, error)
@@ -21,7 +21,7 @@ type idleServer struct {
 
 func binaryOf(addr string) string { return partOf(addr, 1) }
 
-// withStockBinary builds the binary before it starts the broker.
+// withStockBinary builds the binary before it starts the broker. BENCH_SOURCE may name the source of a release.
 func withStockBinary(start startBroker) startBroker {
 	return func(ctx context.Context) (broker, error) {
 		dir, err := os.MkdirTemp("", "bench-idle-*")
@@ -30,7 +30,7 @@ func withStockBinary(start startBroker) startBroker {
 		}
 		s := &idleServer{dir: dir}
 		build := exec.CommandContext(ctx, "go", "build", "-o", s.binary(), "./cmd/consumer")
-		build.Dir = filepath.Join("..", "..")
+		build.Dir = cmp.Or(os.Getenv("BENCH_SOURCE"), filepath.Join("..", ".."))
 		output, err := build.CombinedOutput()
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("build the stock binary: %w\n%s", err, output), os.RemoveAll(dir))
@@ -45,11 +45,14 @@ func withStockBinary(start startBroker) startBroker {
 
 func (s *idleServer) binary() string { return filepath.Join(s.dir, "consumer") }
 
-// prepare keeps the queues of earlier trials. They hold no jobs, and hundreds of them are slow to create.
-func (s *idleServer) prepare(context.Context, trial) (addr string, err error) {
+// prepare keeps the queues of earlier trials on RabbitMQ and Kafka. They hold no jobs, and hundreds of them are slow to create.
+func (s *idleServer) prepare(ctx context.Context, t trial) (addr string, err error) {
 	var url string
 	switch server := s.broker.(type) {
+	case *postgresServer:
+		url, err = server.prepare(ctx, t)
 	case *redisServer:
+		_, err = server.prepare(ctx, t)
 		url = "redis://" + server.address
 	case *rabbitServer:
 		url = server.URL()
@@ -58,14 +61,10 @@ func (s *idleServer) prepare(context.Context, trial) (addr string, err error) {
 	default:
 		return "", fmt.Errorf("no URL for a %T", server)
 	}
-	return url + "#" + s.binary(), nil
+	return url + "#" + s.binary(), err
 }
 
 func (s *idleServer) stop() error { return errors.Join(s.broker.stop(), os.RemoveAll(s.dir)) }
-
-func probeIdleRedis(ctx context.Context, addr string) (probe, error) {
-	return probeRedis(ctx, strings.TrimPrefix(urlOf(addr), "redis://"))
-}
 
 // noProbe stands for a broker that counts no commands.
 type noProbe struct{}

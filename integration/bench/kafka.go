@@ -19,7 +19,6 @@ func kafkaFamily() family {
 		limit:      rawKafka,
 		contenders: []contender{kafkaRaw(), kafkaOurs(), watermillKafka(), sleepers()},
 		rows:       kafkaRows(),
-		summary:    kafkaSummary(),
 	}
 }
 

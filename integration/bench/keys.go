@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -131,17 +129,12 @@ func behindFlood(ctx context.Context, env environment, t trial, c contender) (va
 
 // roundTrips counts those of a whole drain, through a relay.
 func roundTrips(ctx context.Context, env environment, t trial, c contender) (values, error) {
-	server := env.addr
-	parsed, err := url.Parse(env.addr)
-	if err == nil && parsed.Host != "" {
-		server = parsed.Host
-	}
-	relay, err := startRelay(ctx, server)
+	relay, addr, err := startRelay(ctx, env.addr, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer relay.close()
-	env.addr = strings.Replace(env.addr, server, relay.addr(), 1)
+	env.addr = addr
 	v, err := drain(ctx, env, t, c)
 	if err != nil {
 		return nil, err

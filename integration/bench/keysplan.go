@@ -62,11 +62,7 @@ func withKeyRows(f family, open openDriver, held func(context.Context, probe) (i
 	f.summary = []headline{
 		{label: "no-op jobs over 1,000 keys, jobs/s", row: overKeys, value: rate},
 		{label: "broker CPU per job, µs", row: overKeys, value: cpu},
-		{label: "the same among 100,000 keys of one job", row: fewerKeys, value: cpu},
-		{label: "the same among 1,000,000", row: moreKeys, value: cpu},
-		{label: "enqueued in batches of 64, jobs/s", row: keysPublished, value: rate},
 		{label: "wait behind 1,000 jobs of another tenant, p50, ms", row: smallFlood, value: "p50_ms"},
-		{label: "the same behind 1,000,000", row: largeFlood, value: "p50_ms"},
 		{label: "one key, jobs/s", row: singleKey, value: rate},
 		{label: "one key, round trips per job", row: singleKey, value: "round_trips_per_job"},
 	}

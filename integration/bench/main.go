@@ -24,6 +24,7 @@ type options struct {
 	scale    float64
 	out      string
 	from     string
+	against  string
 	docs     bool
 	summary  bool
 	markdown bool
@@ -44,8 +45,9 @@ func main() {
 	flag.StringVar(&o.who, "who", "", "only contenders whose name matches this regular expression; ratios need the limit")
 	flag.BoolVar(&o.summary, "summary", false, "only the rows that docs/benchmarks.md shows")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on all sizes")
-	flag.StringVar(&o.out, "out", "", "write the machine and every sample to this JSON file; a broken guard is then no error")
+	flag.StringVar(&o.out, "out", "", "write the machine and every sample to this JSON file")
 	flag.StringVar(&o.from, "from", "", "measure nothing, print the tables of this JSON file")
+	flag.StringVar(&o.against, "against", "", "compare with the release whose source is in this directory; -rows selects families")
 	flag.BoolVar(&o.docs, "docs", false, "measure nothing, write the tables of results/ into the documents")
 	flag.BoolVar(&o.markdown, "markdown", false, "print the tables as Markdown")
 	flag.StringVar(&o.profiles, "profiles", "", "write a CPU profile of each trial into this directory")
@@ -65,6 +67,8 @@ func run(ctx context.Context, o options) error {
 	switch {
 	case o.child != "":
 		return runChild(ctx, o)
+	case o.against != "":
+		return compareWithRelease(ctx, o)
 	case o.docs:
 		return updateDocuments()
 	case o.from != "":
@@ -121,13 +125,8 @@ func measure(ctx context.Context, o options) (err error) {
 	// A run that was interrupted keeps what it measured.
 	r.Machine.LoadAtEnd = loadAverage()
 	r.print(os.Stdout, f, o.markdown)
-	worse, unreadable := r.printGuards(os.Stdout, f, o.markdown)
-	err = errors.Join(err, unreadable)
 	if o.out != "" {
 		return errors.Join(err, r.write(o.out))
-	}
-	if err == nil && worse > 0 {
-		return fmt.Errorf("%d figures are worse than the published ones and their noise", worse)
 	}
 	return err
 }

@@ -22,13 +22,18 @@ func loadTable(ctx context.Context, addr string, t trial, c contender) error {
 
 // loadBehindDelayed first stores ten jobs that are due tomorrow for each one that is ready.
 func loadBehindDelayed(ctx context.Context, addr string, t trial, c contender) error {
-	err := execute(ctx, addr, fmt.Sprintf(`INSERT INTO consumer_jobs (queue, body, due_at)
-		SELECT '%s', '\x%x', now() + interval '1 day' + n * interval '1 millisecond' FROM generate_series(1, %d) n`,
-		queue, encodeJob(newOrder(0)), 10*t.Jobs))
+	err := execute(ctx, addr, insertDelayed(queue, 10*t.Jobs))
 	if err != nil {
 		return err
 	}
 	return loadTable(ctx, addr, t, c)
+}
+
+// insertDelayed marks its jobs as a publisher does, so that no host has to review them.
+func insertDelayed(queue string, jobs int) string {
+	return fmt.Sprintf(`INSERT INTO consumer_jobs (queue, body, due_at, direct, reviewed)
+		SELECT '%s', '\x%x', now() + interval '1 day' + n * interval '1 millisecond', false, true FROM generate_series(1, %d) n`,
+		queue, encodeJob(newOrder(0)), jobs)
 }
 
 // drainTable is drain that also counts the contender's connections. While the time runs, only the newest
@@ -49,7 +54,7 @@ func drainTable(ctx context.Context, env environment, t trial, c contender) (val
 		stop, err := consume(ctx, addr, w)
 		return func() (err error) { // a pool keeps its connections for longer than a trial takes
 			counted.Do(func() {
-				connections, err = p.count(ctx, "SELECT count(*) "+contenderSessions, probeApplication, feederApplication)
+				connections, err = p.connections(ctx)
 			})
 			return errors.Join(err, stop())
 		}, err

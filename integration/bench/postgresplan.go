@@ -12,7 +12,6 @@ func postgresFamily() family {
 		snapshot, delayed = "held snapshot", "1M delayed"
 		commit, enqueued  = "commit to start", "enqueue 64"
 		four, six         = "four hosts c64", "six hosts c64"
-		quiet             = "idle with stores"
 		rate              = "jobs_per_s"
 	)
 	both := []string{riverName, bare}
@@ -21,13 +20,12 @@ func postgresFamily() family {
 		name: "postgres", start: startPostgres, probe: probePostgres, limit: riverName,
 		contenders: append([]contender{riverQueue(), postgresEngine(), postgresTracked(), postgresTrackedWithKeys()}, postgresFeatures()...),
 		rows: []row{
-			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWithKeys, withIdempotency, withConcurrencyKey, withFinish}},
-			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, []string{riverName, trackedWithKeys}},
-			{trial{Row: four, Kind: "table", Jobs: 100_000, Concurrency: 64, Hosts: 4}, []string{riverName, trackedWithKeys}},
+			{trial{Row: noop, Kind: "table", Jobs: 50_000, Concurrency: 64}, []string{riverName, bare, trackedWithKeys, withIdempotency, withConcurrencyKey, withFinish}},
+			{trial{Row: wide, Kind: "table", Jobs: 50_000, Concurrency: 2000}, []string{riverName, trackedWithKeys}},
+			{trial{Row: four, Kind: "table", Jobs: 50_000, Concurrency: 64, Hosts: 4}, []string{riverName, trackedWithKeys}},
 			{trial{Row: six, Kind: "lock waits", Jobs: 50_000, Concurrency: 64, Hosts: 6}, tracked},
-			{trial{Row: quiet, Kind: "idle tables", Jobs: 1000, Concurrency: 64, Over: 20 * time.Second, Most: 1}, []string{trackedWithKeys}},
 			{trial{Row: io5, Kind: "table", Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, both},
-			{trial{Row: snapshot, Kind: "snapshot", Jobs: 100_000, Concurrency: 64}, both},
+			{trial{Row: snapshot, Kind: "snapshot", Jobs: 30_000, Concurrency: 64}, both},
 			{trial{Row: delayed, Kind: "behind delayed", Jobs: 100_000, Concurrency: 64}, []string{bare}},
 			{trial{Row: commit, Kind: "commit", Jobs: 800, Concurrency: 10}, both},
 			{trial{Row: enqueued, Kind: "enqueue", Jobs: 64_000, Batch: 64}, both},
@@ -36,19 +34,11 @@ func postgresFamily() family {
 		summary: []headline{
 			{label: "no-op jobs, 64 slots, jobs/s", row: noop, value: rate},
 			{label: "no-op jobs, 2,000 slots, jobs/s", row: wide, value: rate},
-			{label: "no-op jobs, four hosts of 64 slots, jobs/s", row: four, value: rate},
-			{label: "jobs of 5 ms, 64 slots, jobs/s", row: io5, value: rate},
 			{label: "with a snapshot held open, jobs/s", row: snapshot, value: rate},
-			{label: "beside 1,000,000 delayed jobs, jobs/s", row: delayed, value: rate},
 			{label: "own CPU per no-op job, µs", row: noop, value: "own_cpu_us_per_job"},
 			{label: "PostgreSQL CPU per no-op job, µs", row: noop, value: "broker_cpu_us_per_job"},
 			{label: "peak memory, MiB", row: noop, value: "peak_rss_mib"},
-			{label: "the same with 2,000 slots", row: wide, value: "peak_rss_mib"},
 			{label: "connections", row: noop, value: "connections"},
-			{label: "the same when idle", row: quiet, value: "connections"},
-			{label: "six hosts: working sessions that wait for a lock, %", row: six, value: "lock_waits_percent"},
-			{label: "commit to start, p50, ms", row: commit, value: "p50_ms"},
-			{label: "enqueued in batches of 64, jobs/s", row: enqueued, value: rate},
 		},
 	}
 }

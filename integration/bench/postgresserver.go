@@ -26,8 +26,10 @@ type postgresServer struct {
 	admin  *pgx.Conn
 }
 
-func startPostgres(ctx context.Context) (broker, error) {
-	server, err := testsql.Run(testsql.Postgres)
+func startPostgres(ctx context.Context) (broker, error) { return startPostgresWith(ctx) }
+
+func startPostgresWith(ctx context.Context, args ...string) (broker, error) {
+	server, err := testsql.Run(testsql.Postgres, args...)
 	if err != nil {
 		return nil, fmt.Errorf("start PostgreSQL (make bench provides one): %w", err)
 	}

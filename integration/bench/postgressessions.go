@@ -50,28 +50,3 @@ func drainAndSampleLocks(ctx context.Context, env environment, t trial, c conten
 	v["lock_waits_percent"] = 100 * float64(waiting) / float64(working)
 	return v, nil
 }
-
-// idleOnTables counts the transactions and connections of a consumer that has run a few jobs, and has had
-// none for a while.
-func idleOnTables(ctx context.Context, env environment, t trial, c contender) (values, error) {
-	// An idle session reports its transactions up to 10 s late.
-	const settleTime = 30 * time.Second
-	p := env.probe.(*postgresProbe)
-	count := newCounter(t)
-	err := loadReady(ctx, env.addr, t, c)
-	if err != nil {
-		return nil, err
-	}
-	stop, err := c.start(ctx, env.addr, t, count.handle)
-	if err != nil {
-		return nil, err
-	}
-	err = errors.Join(await(ctx, count.all, count.n.Load, t), sleep(ctx, min(settleTime, 3*t.Over)))
-	const transactions = "SELECT xact_commit + xact_rollback FROM pg_stat_database WHERE datname = current_database()"
-	before, beforeErr := p.count(ctx, transactions)
-	err = errors.Join(err, beforeErr, sleep(ctx, t.Over))
-	after, afterErr := p.count(ctx, transactions)
-	connections, connectionsErr := p.count(ctx, "SELECT count(*) "+contenderSessions, probeApplication, feederApplication)
-	v := values{"transactions_per_s": float64(after-before) / t.Over.Seconds(), "connections": float64(connections)}
-	return v, errors.Join(err, afterErr, connectionsErr, stop())
-}

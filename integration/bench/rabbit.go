@@ -23,8 +23,7 @@ func rabbitFamily() family {
 			rabbitRaw(rawChannels, "amqp091-go with a channel per slot, prefetch 2 and single acks", consumePerChannel),
 			rabbitOurs(bare, 0), rabbitOurs(wide, rawPrefetch), watermillRabbit(),
 		},
-		rows:    rabbitRows(),
-		summary: rabbitSummary(),
+		rows: rabbitRows(),
 	}
 }
 

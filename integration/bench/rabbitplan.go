@@ -31,21 +31,3 @@ func rabbitRows() []row {
 		{trial{Row: "enqueue 1", Kind: "enqueue", Queue: quorum, Jobs: 2_000, Batch: 1}, plain},
 	}
 }
-
-func rabbitSummary() []headline {
-	const busy = "quorum noop c64"
-	return []headline{
-		{label: "no-op jobs, 10 slots, jobs/s", row: "quorum noop c10", value: "jobs_per_s"},
-		{label: "no-op jobs, 64 slots, jobs/s", row: busy, value: "jobs_per_s"},
-		{label: "the same on a classic queue, jobs/s", row: "classic noop c64", value: "jobs_per_s"},
-		{label: "jobs of 5 ms, 64 slots, jobs/s", row: "quorum io5ms c64", value: "jobs_per_s"},
-		{label: "jobs of 0 to 200 ms, 2,000 slots, jobs/s", row: manySlots, value: "jobs_per_s"},
-		{label: "own CPU per no-op job, µs", row: busy, value: "own_cpu_us_per_job"},
-		{label: "RabbitMQ CPU per no-op job, µs", row: busy, value: "broker_cpu_us_per_job"},
-		{label: "peak memory, MiB", row: busy, value: "peak_rss_mib"},
-		{label: "published to started, p50, ms", row: "latency", value: "p50_ms"},
-		{label: "a retry due in 100 ms is late by, p50, ms", row: "retry 100ms", value: "p50_ms"},
-		{label: "enqueued one by one, jobs/s", row: "enqueue 1", value: "jobs_per_s", only: []string{rawAMQP, bare}},
-		{label: "enqueued in batches of 64, jobs/s", row: "enqueue 64", value: "jobs_per_s"},
-	}
-}

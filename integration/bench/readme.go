@@ -16,8 +16,8 @@ import (
 
 // Rows of the families that measure the README's sample.
 const (
-	sampleDrain, sampleMedium, sampleWide, sampleHosts = "drain", "drain c64", "drain c2000", "four hosts c64"
-	samplePublish, sampleCallers                       = "enqueue 1", "enqueue 32 callers"
+	sampleDrain, sampleWide      = "drain", "drain c2000"
+	samplePublish, sampleCallers = "enqueue 1", "enqueue 32 callers"
 )
 
 // sampleSlots is the default concurrency, which the sample keeps.
@@ -39,15 +39,11 @@ func readmeFamilies() []family {
 	onPostgres := readmeFamily(postgresFamily(), riverQueue(), postgresDriver, heldInTable, trial{Kind: "table", Jobs: 30_000}, 2000)
 	onPostgres.awaitRecords(heldOrNotRecordedInTable)
 	wide := trial{Row: sampleWide, Kind: "table", Jobs: 50_000, Concurrency: 2000}
-	medium := trial{Row: sampleMedium, Kind: "table", Jobs: 100_000, Concurrency: 64}
-	hosts := trial{Row: sampleHosts, Kind: "table", Jobs: 100_000, Concurrency: 64, Hosts: 4}
 	callers := trial{Row: sampleCallers, Kind: "enqueue", Jobs: 6400, Batch: 1, Callers: 32}
 	everyone := onPostgres.rows[0].contenders
-	onPostgres.rows = append(onPostgres.rows, row{callers, everyone}, row{medium, everyone}, row{hosts, everyone}, row{wide, everyone})
+	onPostgres.rows = append(onPostgres.rows, row{callers, everyone}, row{wide, everyone})
 	onPostgres.summary = append(onPostgres.summary,
 		headline{label: "the same by 32 callers, jobs/s", row: sampleCallers, value: "jobs_per_s"},
-		headline{label: "no-op jobs, 64 slots, jobs/s", row: sampleMedium, value: "jobs_per_s"},
-		headline{label: "no-op jobs, four hosts of 64 slots, jobs/s", row: sampleHosts, value: "jobs_per_s"},
 		headline{label: "no-op jobs, 2,000 slots, jobs/s", row: sampleWide, value: "jobs_per_s"},
 		headline{label: "peak memory with 2,000 slots, MiB", row: sampleWide, value: "peak_rss_mib"})
 

@@ -15,7 +15,6 @@ func redisFamily() family {
 		limit:      rawLimit,
 		contenders: []contender{rawBatch(), rawMove(), oursBare(), oursFull(), watermillStream(), asynqQueue()},
 		rows:       redisRows(),
-		summary:    redisSummary(),
 	}
 }
 

@@ -25,21 +25,3 @@ func redisRows() []row {
 		{trial{Row: "10k due in 10s", Kind: "lateness", Jobs: 10_000, Concurrency: 64, Over: 10 * time.Second}, []string{bare}},
 	}
 }
-
-func redisSummary() []headline {
-	const busy = "drain noop c64"
-	return []headline{
-		{label: "no-op jobs, 10 slots, jobs/s", row: "drain noop c10", value: "jobs_per_s"},
-		{label: "no-op jobs, 64 slots, jobs/s", row: busy, value: "jobs_per_s"},
-		{label: "jobs of 5 ms, 64 slots, jobs/s", row: "drain io5ms c64", value: "jobs_per_s"},
-		{label: "own CPU per no-op job, µs", row: busy, value: "own_cpu_us_per_job"},
-		{label: "Redis CPU per no-op job, µs", row: busy, value: "broker_cpu_us_per_job"},
-		{label: "Redis CPU per 64 KiB job, µs", row: "drain 64KiB c64", value: "broker_cpu_us_per_job"},
-		{label: "Redis commands per no-op job", row: busy, value: "commands_per_job"},
-		{label: "peak memory, MiB", row: busy, value: "peak_rss_mib"},
-		{label: "published to started, p50, ms", row: "latency", value: "p50_ms"},
-		{label: "a retry due in 100 ms is late by, p50, ms", row: "retry 100ms", value: "p50_ms"},
-		{label: "enqueued one by one, jobs/s", row: "enqueue 1", value: "jobs_per_s", only: []string{rawLimit, bare, watermillName}},
-		{label: "enqueued in batches of 64, jobs/s", row: "enqueue 64", value: "jobs_per_s"},
-	}
-}

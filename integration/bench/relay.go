@@ -1,64 +1,102 @@
 package main
 
 import (
+	"bytes"
 	"context"
-	"io"
+	"encoding/binary"
 	"net"
+	"net/netip"
+	"regexp"
+	"strings"
 	"sync/atomic"
+	"time"
 )
 
-// relay passes connections on to a server, and counts their round trips.
+// relay passes connections on to a server. It counts their round trips, and makes each longer.
 type relay struct {
 	listener net.Listener
+	server   string
+	delay    time.Duration
 	// requests counts the times that a client has written for the first time, or after a reply.
 	requests atomic.Int64
 }
 
-func startRelay(ctx context.Context, server string) (*relay, error) {
+var loopbackAddress = regexp.MustCompile(`127\.0\.0\.1:\d+`)
+
+// startRelay returns a relay to the server of a trial's address, and that address through the relay.
+func startRelay(ctx context.Context, addr string, delay time.Duration) (*relay, string, error) {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	r := &relay{listener: listener}
+	r := &relay{listener: listener, server: loopbackAddress.FindString(addr), delay: delay}
 	go func() {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			go r.serve(ctx, client, server)
+			go r.serve(ctx, client)
 		}
 	}()
-	return r, nil
+	return r, strings.Replace(addr, r.server, listener.Addr().String(), 1), nil
 }
-
-func (r *relay) addr() string { return r.listener.Addr().String() }
 
 func (r *relay) close() { _ = r.listener.Close() } // The trial's process ends next.
 
-func (r *relay) serve(ctx context.Context, client net.Conn, server string) {
+// reply is a part of what a server has sent.
+type reply struct {
+	data []byte
+	due  time.Time
+}
+
+// serve delays only the replies, because each timer is a little late.
+func (r *relay) serve(ctx context.Context, client net.Conn) {
 	defer client.Close()
-	upstream, err := new(net.Dialer).DialContext(ctx, "tcp", server)
+	upstream, err := new(net.Dialer).DialContext(ctx, "tcp", r.server)
 	if err != nil {
 		return
 	}
-	defer upstream.Close()
 	var isAsking atomic.Bool
-	go func() { _, _ = io.Copy(notingWriter{Writer: client, note: func() { isAsking.Store(false) }}, upstream) }()
-	_, _ = io.Copy(notingWriter{Writer: upstream, note: func() {
-		if !isAsking.Swap(true) {
-			r.requests.Add(1)
+	go func() {
+		defer upstream.Close()
+		readParts(client, func(data []byte) {
+			if !isAsking.Swap(true) {
+				r.requests.Add(1)
+			}
+			_, _ = upstream.Write(data) // Its reader notices a failure.
+		})
+	}()
+	replies := make(chan reply, 1024)
+	go func() {
+		defer close(replies)
+		server := advertised(r.server)
+		own := advertised(r.listener.Addr().String())
+		readParts(upstream, func(data []byte) {
+			replies <- reply{data: bytes.ReplaceAll(data, server, own), due: time.Now().Add(r.delay)}
+		})
+	}()
+	for next := range replies {
+		time.Sleep(time.Until(next.due))
+		isAsking.Store(false)
+		_, _ = client.Write(next.data) // Its reader notices a failure.
+	}
+}
+
+// advertised is an address as Kafka names it to its clients, which would bypass the relay.
+func advertised(address string) []byte {
+	parsed := netip.MustParseAddrPort(address)
+	return binary.BigEndian.AppendUint32([]byte(parsed.Addr().String()), uint32(parsed.Port()))
+}
+
+// readParts reads until the connection ends. A part is valid only during the call of use.
+func readParts(conn net.Conn, use func([]byte)) {
+	buffer := make([]byte, 64<<10)
+	for {
+		n, err := conn.Read(buffer)
+		if err != nil {
+			return
 		}
-	}}, client)
-}
-
-// notingWriter calls note before each write.
-type notingWriter struct {
-	io.Writer
-	note func()
-}
-
-func (w notingWriter) Write(p []byte) (int, error) {
-	w.note()
-	return w.Writer.Write(p)
+		use(buffer[:n])
+	}
 }

@@ -35,25 +35,25 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-func TestAGuardAllowsTheNoiseAndNoMore(t *testing.T) {
+func TestALossAgainstTheReleaseMustStandOutFromTheNoise(t *testing.T) {
 	t.Parallel()
-	run := func(value string, peer float64, ours ...float64) *report {
-		r := &report{}
-		for i, figure := range ours {
-			r.Samples = append(r.Samples, sample{i + 1, "row", riverName, values{value: peer}}, sample{i + 1, "row", bare, values{value: figure}})
-		}
-		return r
-	}
-	// The published ratio is 2, with a noise of 0.5. The later runs are on a machine that is half as fast.
+	// The machine changes its speed between the pairs.
+	before := []float64{100, 50, 200, 100}
 	for _, c := range []struct {
 		value string
-		ours  float64
-		holds bool
-	}{{"jobs_per_s", 76, true}, {"jobs_per_s", 74, false}, {"jobs_per_s", 500, true}, {"p99_ms", 124, true}, {"p99_ms", 126, false}} {
-		f := family{limit: riverName, contenders: []contender{{name: riverName}, {name: bare}}, summary: []headline{{row: "row", value: c.value}}}
-		guards := run(c.value, 50, c.ours).guards(f, run(c.value, 100, 190, 200, 250))
-		if len(guards) != 1 || guards[0].holds != c.holds {
-			t.Errorf("%s of %v: got %+v, want one guard with holds = %v", c.value, c.ours, guards, c.holds)
+		after []float64
+		want  string
+	}{
+		{"jobs_per_s", []float64{92, 45, 186, 91}, verdictWorse},
+		{"jobs_per_s", []float64{97, 49, 194, 96}, verdictSame},
+		{"jobs_per_s", []float64{70, 60, 170, 95}, verdictUnclear},
+		{"p50_ms", []float64{92, 45, 186, 91}, verdictSame},
+		{"p50_ms", []float64{110, 54, 222, 109}, verdictWorse},
+		{"p50_ms", nil, verdictMissing},
+	} {
+		got := change{value: c.value, before: before, after: c.after}.verdict()
+		if got != c.want {
+			t.Errorf("%s of %v: got %q, want %q", c.value, c.after, got, c.want)
 		}
 	}
 }
@@ -74,19 +74,21 @@ func TestScaleKeepsSizesThatMeanSomething(t *testing.T) {
 	}
 }
 
-func TestEveryPublishedLineHasAGuard(t *testing.T) {
+func TestEveryPublishedLineIsPlannedAndMeasured(t *testing.T) {
 	t.Parallel()
 	for _, f := range families() {
+		if !hasResults(f) {
+			continue
+		}
 		published, err := readReport(resultsOf(f))
 		if err != nil {
 			t.Fatal(err)
 		}
-		guards := published.guards(f, published)
 		for _, h := range f.summary {
 			isPlanned := slices.ContainsFunc(f.rows, func(r row) bool { return r.Row == h.row })
-			isGuarded := slices.ContainsFunc(guards, func(g guard) bool { return g.label == h.label && g.holds })
-			if !isPlanned || !isGuarded {
-				t.Errorf("%s, %s: planned %v, guarded %v", f.name, h.label, isPlanned, isGuarded)
+			isMeasured := slices.Contains(published.valueNames(h.row), h.value)
+			if !isPlanned || !isMeasured {
+				t.Errorf("%s, %s: planned %v, measured %v", f.name, h.label, isPlanned, isMeasured)
 			}
 		}
 	}

@@ -77,7 +77,7 @@ func (r riverIntervals) consume(ctx context.Context, addr string, w worker) (fun
 		return nil, err
 	}
 	config := r.config()
-	config.Queues = map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: w.concurrency}}
+	config.Queues = forEachQueue(w, river.QueueDefault, river.QueueConfig{MaxWorkers: w.concurrency})
 	config.Workers = river.NewWorkers()
 	river.AddWorker(config.Workers, river.WorkFunc(func(ctx context.Context, job *river.Job[riverOrder]) error {
 		return w.handle(ctx, orderPaid(job.Args))

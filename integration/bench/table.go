@@ -74,28 +74,6 @@ func (r *report) cell(f family, row, contender, value string) string {
 	return text
 }
 
-// printGuards compares a run with the family's published results, and counts the figures that have become worse.
-func (r *report) printGuards(w io.Writer, f family, markdown bool) (worse int, err error) {
-	if !hasResults(f) {
-		return 0, nil
-	}
-	published, err := readReport(resultsOf(f))
-	if err != nil {
-		return 0, err
-	}
-	t := newTable(table.Row{"figure", "contender", "published", "bound", "measured", "holds"})
-	for _, g := range r.guards(f, published) {
-		verdict := "yes"
-		if !g.holds {
-			verdict = "NO"
-			worse++
-		}
-		t.AppendRow(table.Row{g.label, g.contender, number(g.published), number(g.bound), number(g.measured), verdict})
-	}
-	printTable(w, t, markdown)
-	return worse, nil
-}
-
 func newTable(header table.Row) table.Writer {
 	t := table.NewWriter()
 	t.AppendHeader(header)

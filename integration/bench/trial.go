@@ -38,6 +38,8 @@ type trial struct {
 	// Over is the period over which the times of the jobs are spread, or the idle time.
 	Over         time.Duration `json:"over,omitempty"`
 	StoreLatency time.Duration `json:"store_latency,omitempty"` // added to each round trip to a feature's store
+	// Distance is added to each round trip to the broker and the store.
+	Distance time.Duration `json:"distance,omitempty"`
 	// Most limits the repetitions of the trial's row. 0 means as many as are asked for.
 	Most int `json:"-"`
 }
@@ -62,32 +64,29 @@ type environment struct {
 
 func measurements() map[string]measurement {
 	return map[string]measurement{
-		"drain":      {load: loadReady, run: drain},
-		"weigh":      {load: loadReady, run: drainAndWeigh},
-		"behind":     {load: loadReady, run: behindBacklog},
-		"page":       {load: loadReady, run: page},
-		"steady":     {run: steady},
-		"latency":    {run: latency},
-		"retry":      {load: loadReady, run: retry},
-		"idle":       {run: idle},
-		"enqueue":    {run: enqueue},
-		"promote":    {load: loadDue, run: promote},
-		"hosts":      {run: hostsOverview},
-		"ticks":      {run: ticks},
-		"full key":   {load: loadReady, run: fullKey},
-		"bulk retry": {load: loadFailed, run: bulkRetry},
-		"workflow":   {run: timeWorkflow},
-		"awaiting":   {run: waitingWorkflows},
-		"life":       {run: workflowLife},
-		"lateness":   {load: loadSpread, run: lateness},
-		"idle host":  {load: createQueues, run: idleHost("")},
-		"stores":     {run: idleHost(idleStores)},
+		"drain":     {load: loadReady, run: drain},
+		"weigh":     {load: loadReady, run: drainAndWeigh},
+		"behind":    {load: loadReady, run: behindBacklog},
+		"page":      {load: loadReady, run: page},
+		"steady":    {run: steady},
+		"latency":   {run: latency},
+		"retry":     {load: loadReady, run: retry},
+		"idle":      {run: idle},
+		"enqueue":   {run: enqueue},
+		"promote":   {load: loadDue, run: promote},
+		"distance":  {load: loadReady, run: busySlots},
+		"fleet":     {load: loadCounted, run: watchFleet},
+		"full key":  {load: loadReady, run: fullKey},
+		"workflow":  {run: timeWorkflow},
+		"awaiting":  {run: waitingWorkflows},
+		"life":      {run: workflowLife},
+		"lateness":  {load: loadSpread, run: lateness},
+		"idle host": {load: createQueues, run: idleHost},
 
 		"save":          {run: saveEachItem(consumer.SaveCheckpoint)},
 		"save and wait": {run: saveEachItem(consumer.SaveCheckpointAndWait)},
 
 		"lock waits":     {load: loadTable, run: drainAndSampleLocks},
-		"idle tables":    {run: idleOnTables},
 		"table":          {load: loadTable, run: drainTable},
 		"snapshot":       {load: loadTable, run: drainUnderSnapshot},
 		"behind delayed": {load: loadBehindDelayed, run: drainTable},
@@ -122,19 +121,20 @@ func runTrial(ctx context.Context, f family, addr string, t trial) (v values, er
 // start begins to consume.
 func (c contender) start(ctx context.Context, addr string, t trial, handle func(context.Context, orderPaid) error) (stop func() error, err error) {
 	var stops []func() error
-	for range max(t.Hosts, 1) {
-		stop, err := c.consume(ctx, addr, worker{concurrency: t.Concurrency, jobs: t.Jobs, retryDelay: retryDelay, storeLatency: t.StoreLatency, handle: handle})
-		if err != nil {
-			return nil, err
-		}
-		stops = append(stops, stop)
-	}
-	return func() (err error) {
+	stopAll := func() (err error) {
 		for _, stop := range stops {
 			err = errors.Join(err, stop())
 		}
 		return err
-	}, nil
+	}
+	for range max(t.Hosts, 1) {
+		stop, err := c.consume(ctx, addr, worker{concurrency: t.Concurrency, jobs: t.Jobs, retryDelay: retryDelay, storeLatency: t.StoreLatency, handle: handle})
+		if err != nil {
+			return nil, errors.Join(err, stopAll())
+		}
+		stops = append(stops, stop)
+	}
+	return stopAll, nil
 }
 
 // await waits for done, or says how far the trial came.

@@ -15,7 +15,7 @@ func workflowsFamily() family {
 	const small, large, chained = "fan-in 10k", "fan-in 100k", "chain 200"
 	const waiting = "waiting 100k"
 	both := []string{bullMQ, bare}
-	f := family{
+	return family{
 		name: "workflows", start: startRedisWithBullMQ, probe: probeRedis, limit: bullMQ,
 		contenders: []contender{
 			{name: bullMQ, about: "a FlowProducer and a Worker in one Node.js process"},
@@ -30,23 +30,8 @@ func workflowsFamily() family {
 		summary: []headline{
 			{label: "10,000 children and one parent, steps/s", row: small, value: "steps_per_s"},
 			{label: "a chain of 200, ms per step", row: chained, value: "ms_per_step"},
-			{label: "100,000 children and one parent, steps/s", row: large, value: "steps_per_s"},
 		},
 	}
-	for _, phase := range []struct{ label, value string }{
-		{"it runs", "longest_run_ms"},
-		{"its graph is read", "longest_graph_ms"},
-		{"it is cancelled and retried", "longest_retry_ms"},
-		{"it is deleted", "longest_delete_ms"},
-	} {
-		what := "longest Redis command while " + phase.label + ", ms"
-		f.summary = append(f.summary, headline{label: what, row: large, value: phase.value})
-	}
-	f.summary = append(f.summary,
-		headline{label: "an idle worker, Redis commands/s", row: waiting, value: "commands_per_s_before"},
-		headline{label: "the same while 100,000 workflows wait for a signal", row: waiting, value: "commands_per_s"},
-	)
-	return f
 }
 
 // steps is the size of the trial's workflow.
