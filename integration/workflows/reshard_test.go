@@ -119,7 +119,7 @@ func TestTheManualsACLDeniesNothingOnACluster(t *testing.T) {
 	t.Parallel()
 	nodes := testredis.StartCluster(t, false)
 	rules := []any{"ACL", "SETUSER", "app", "+asking", "+cluster|slots"}
-	rules = append(rules, "+client|id", "+client|unblock", "+scan", "+script|load", "+info") // the manual lists these as optional
+	rules = append(rules, "+client|id", "+client|unblock", "+scan", "+hscan", "+zscan", "+script|load", "+info") // the manual lists these as optional
 	for _, rule := range slices.Concat(manualACL(t, "reference/redis.md", "consumer"), manualACL(t, "reference/redis.md", "state"), manualACL(t, "reference/redis.md", "tracking")) {
 		rules = append(rules, strings.ReplaceAll(rule, "{orders}", "{play}"))
 	}
