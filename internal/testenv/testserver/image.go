@@ -40,6 +40,11 @@ func (i Image) start(out io.Writer, env, args []string) (*Process, error) {
 		fmt.Sprintf("--user=%d:%d", os.Getuid(), os.Getgid()), "--entrypoint=" + args[0],
 		"--volume=/etc/passwd:/etc/passwd:ro", // PostgreSQL needs a name for its user.
 	}
+	// The shared servers can have another temporary directory, and their tools need its files.
+	shared := os.Getenv(SharedVariable)
+	if shared != "" {
+		create = append(create, "--volume="+shared+":"+shared)
+	}
 	for _, entry := range env {
 		create = append(create, "--env="+entry)
 	}
