@@ -366,6 +366,7 @@ python_with() {
 	local python packages list=scripts/python/$3
 	python=$("$2" -c 'import sys; print(sys.executable)') || return 1
 	packages=$cache/python-$({ "$python" -VV && cat "$list"; } | cksum | cut -d' ' -f1)
+	[ -d "$packages" ] || say "installing the Python packages of $list into $packages"
 	once "$packages" "$python" -m pip install --quiet --disable-pip-version-check --requirement "$list" --target >/dev/null || return 1
 	program "$1" "env PYTHONPATH='$packages' '$python'"
 	echo "$PWD/.build/bin"
