@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/ops/move"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // A rollout changes the config in the middle of a scenario. The hosts and the client get it one after another, between
@@ -156,7 +157,8 @@ func (m model) mayEndWithoutIdempotency(key string) excuse {
 	}
 	afterwards := m.forRule("idempotency").runs
 	return firstExcuse(m.runs, func(r *run) excuse {
-		hasWaited := r.Saved > 0 && r.state() == "" && !slices.Contains(afterwards, r)
+		keepsCheckpoint := r.state() == "" || r.state() == tracking.StateDead // A replay continues from it.
+		hasWaited := r.Saved > 0 && keepsCheckpoint && !slices.Contains(afterwards, r)
 		return excuseIf(hasWaited && r.hold.idempotencyScope() == key, "a host without idempotency ended its job")
 	})
 }
