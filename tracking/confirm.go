@@ -40,15 +40,9 @@ func (r *run) ConfirmRun(ctx context.Context) error {
 // Either Republish comes later and refuses an active job, or the record shows its lock or its cancellation.
 func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 	t := r.tracker
-	n, err := r.readAfterStart(ctx, timeout)
-	if err != nil && r.hooks.required {
-		return core.Postpone(unconfirmedDelay, err)
-	}
-	if err == nil {
-		t.applyMarkers(map[string]*marker{r.job.ID: n.marker()}, []*run{r})
-		if n.isLocked(time.Now()) {
-			return core.Postpone(unconfirmedDelay, errBeingReplaced)
-		}
+	err := r.askStore(ctx, timeout)
+	if err != nil {
+		return err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +53,22 @@ func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-func (r *run) readAfterStart(ctx context.Context, timeout time.Duration) (*entry, error) {
+// askStore applies the record's cancellation to the run. Its error postpones the job.
+func (r *run) askStore(ctx context.Context, timeout time.Duration) error {
+	n, err := r.readAfterFlush(ctx, timeout)
+	if err != nil && r.hooks.required {
+		return core.Postpone(unconfirmedDelay, err)
+	}
+	if err == nil {
+		r.tracker.applyMarkers(map[string]*marker{r.job.ID: n.marker()}, []*run{r})
+		if n.isLocked(time.Now()) {
+			return core.Postpone(unconfirmedDelay, errBeingReplaced)
+		}
+	}
+	return nil
+}
+
+func (r *run) readAfterFlush(ctx context.Context, timeout time.Duration) (*entry, error) {
 	t := r.tracker
 	if !r.hooks.required && !t.Healthy() { // each job would wait for its timeout
 		return nil, core.ErrUnavailable

@@ -3,6 +3,7 @@ package tracking
 import (
 	"bytes"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -154,15 +155,23 @@ func (t *Tracker) published(ctx context.Context, process string, out core.Outgoi
 
 func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
-		r, cancelled := t.start(ctx)
+		r, err := t.start(ctx)
+		for errors.Is(err, errPromised) {
+			err = r.askStore(ctx, confirmTimeout)
+			if err == nil {
+				r, err = t.start(ctx)
+			}
+		}
 		switch {
-		case cancelled:
+		case errors.Is(err, core.ErrCancelled):
 			core.Cancel(ctx)
-			return core.ErrCancelled
+			return err
+		case err != nil:
+			return err
 		case r == nil:
 			return next(ctx, job)
-		case r.hooks.finishesInTx.Load(), !r.promisedTo.IsZero():
-			err := r.confirm(ctx, confirmTimeout)
+		case r.hooks.finishesInTx.Load():
+			err = r.confirm(ctx, confirmTimeout)
 			if err != nil {
 				return err
 			}
@@ -171,23 +180,28 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 	}
 }
 
-// start records the start of a handler, unless its job was cancelled just before.
-func (t *Tracker) start(ctx context.Context) (r *run, cancelled bool) {
+// start records the start of a handler, unless its job was cancelled just before. It returns errPromised once for each promise.
+func (t *Tracker) start(ctx context.Context) (*run, error) {
 	job, now := core.DeliveredJob(ctx), t.uniqueNow()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r = t.runs[job]
-	if r == nil {
-		return nil, false
-	}
-	if !r.cancelled {
+	r := t.runs[job]
+	switch {
+	case r == nil:
+		// The job runs without a record.
+	case r.cancelled:
+		return r, core.ErrCancelled
+	case r.mustAsk:
+		r.mustAsk = false
+		return r, errPromised
+	default:
 		r.ctx = ctx
 		r.started = now
 		r.renewed = now
 		r.pending = nil
 		r.updateLocked()
 	}
-	return r, r.cancelled
+	return r, nil
 }
 
 // listen records why a job waits.

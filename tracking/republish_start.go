@@ -25,6 +25,8 @@ const (
 	startLag = 500 * time.Millisecond
 )
 
+var errPromised = errors.New("the store must be asked before the job starts")
+
 // lockedRecords are records as they are after their locks, by key.
 type lockedRecords struct {
 	loaded map[string]*record
@@ -120,6 +122,7 @@ func (r *run) promiseLocked(m *marker) {
 	if m.holdsBack(&r.subject) && !r.promisedTo.Equal(m.lockedUntil) {
 		r.promisedTo = m.lockedUntil
 		r.promisedAt = time.Now()
+		r.mustAsk = true
 		r.noteWaitingLocked(reasonBeingChanged)
 	}
 }

@@ -86,3 +86,21 @@ func (r *rig) delayLoads(d time.Duration) {
 		return nil
 	})
 }
+
+func TestAJobThatIsReplacedInAWorkersHandsRecordsNoAttempt(t *testing.T) {
+	// The engine repeats three slow admissions, and starts the job after the fourth.
+	slow := core.Extension{Stage: &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+		time.Sleep(time.Duration(len(tickets)) * time.Second)
+		return nil
+	}}}
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(3200*time.Millisecond, "j", StateInactive)
+		testenv.Must(t, s.Republish(s.ctx, "j", func(ctx context.Context, current Job, next *core.Job) error {
+			equal(t, "reason", s.after(time.Second, "j", StateInactive).Reason, reasonBeingChanged)
+			return s.republish(ctx, current, next)
+		}))
+		equal(t, "outcomes", outcomes(s.after(time.Minute, "j", StateComplete)), []core.Outcome{core.OutcomeSuccess})
+		equal(t, "handler calls", s.calls.Load(), 1)
+	}, slow)
+}

@@ -32,7 +32,8 @@ type run struct {
 	guessed   bool // cancelled because its content equals that of a cancelled foreign job
 	confirmed bool // see confirm
 	finished  bool
-	// promisedTo is the end of the latest lock that the run has answered. It does not change after the start.
+	mustAsk   bool // it has promised to ask the store before it starts
+	// promisedTo is the end of the latest lock that the run has answered.
 	promisedTo time.Time
 	promisedAt time.Time
 

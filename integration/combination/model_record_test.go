@@ -75,7 +75,7 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 	// Simulated hosts share a worker name, so a record merges their simultaneous starts.
 	starts, most := map[int64]bool{}, 0
 	for _, p := range publishes {
-		most += len(filter(p.holds, func(h *hold) bool { return h.hasLeftItsCall() || m.wasStoppedAtItsCheck(h) }))
+		most += len(filter(p.holds, (*hold).hasLeftItsCall))
 		for _, r := range p.runs {
 			most++
 			if !m.mayBeRemoved(p) && m.mayDieWithHost(r.hold) == "" {
@@ -96,16 +96,6 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 	const kept = 25
 	latest, n := publishes[len(publishes)-1], len(record.Attempts)
 	m.expect(latest, n >= min(len(starts), kept) && n <= most, "%s has %d recorded attempts, want %d to %d: %+v", latest, n, len(starts), most, record.Attempts)
-}
-
-// wasStoppedAtItsCheck reports whether a job ended between its recorded start and its handler, where a worker asks the store
-// about a job that an operator has tried to change in its hands.
-func (m model) wasStoppedAtItsCheck(h *hold) bool {
-	hasRun := slices.ContainsFunc(h.publish.runs, func(r *run) bool { return r.hold == h })
-	wasChanged := m.has(func(e *event) bool {
-		return e.is(actRetry, actReschedule) && e.job.id == h.publish.id && e.begin.Before(h.until) && e.end.After(h.from)
-	})
-	return wasChanged && !h.started.IsZero() && !hasRun
 }
 
 // hasLeftItsCall reports whether a job was cancelled between its middleware, which records the start, and the bulk call.
