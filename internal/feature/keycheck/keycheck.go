@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
@@ -16,6 +18,9 @@ import (
 
 // recentKeys is how many keys a replica remembers at most. A mistake in a program recurs, so a sample finds it.
 const recentKeys = 1024
+
+// checksPerSecond bounds the cost for a replica that drains a backlog of jobs with keys.
+const checksPerSecond = 2 * recentKeys
 
 const bypassed = " has no effect on a message that is written directly to this broker: publish through a client, the REST API or the outbox"
 
@@ -31,6 +36,7 @@ type checker struct {
 	process *config.Process
 	log     *warn.Log
 	seed    maphash.Seed
+	checks  atomic.Int64 // They are counted from the end of the latest rest.
 
 	mu     sync.Mutex
 	recent []keyUse // It is nil until the first key, and indexed by the key's hash.
@@ -40,11 +46,17 @@ type checker struct {
 type keyUse struct{ key, jobType uint64 }
 
 func (c *checker) listen(e *core.Event) {
-	// Nearly all jobs have no key, and a search is faster than parsing.
-	if e.Kind != core.EventFinished || e.Job == nil || !bytes.Contains(e.Job.Meta.JSON(), []byte(`Key"`)) {
+	if e.Kind != core.EventFinished || e.Job == nil || c.checks.Load() >= checksPerSecond {
 		return
 	}
 	job := e.Job
+	// Nearly all jobs have no key, and a search is faster than parsing.
+	if !bytes.Contains(job.Meta.JSON(), []byte(`Key"`)) {
+		return
+	}
+	if c.checks.Add(1) == checksPerSecond {
+		time.AfterFunc(time.Second, func() { c.checks.Store(0) })
+	}
 	c.checkIdempotency(job)
 	// An operator's replay or retry is neither debounced nor unique.
 	if job.Meta.Replayed() > 0 {

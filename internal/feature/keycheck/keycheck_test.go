@@ -6,11 +6,13 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 func TestKeysThatDoNothingOrTooMuchAreLogged(t *testing.T) {
@@ -44,4 +46,26 @@ func TestKeysThatDoNothingOrTooMuchAreLogged(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+func TestABacklogIsOnlySampled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lines strings.Builder
+		check := &checker{process: &config.Process{}, log: warn.New(slog.New(slog.NewTextHandler(&lines, nil)))}
+		finish := func(meta string) {
+			job, err := core.Decode(fmt.Appendf(nil, `{"jobType":"a","meta":{%s}}`, meta))
+			testenv.Must(t, err)
+			check.listen(&core.Event{Kind: core.EventFinished, Job: job})
+		}
+		for range checksPerSecond {
+			finish(`"uniqueKey":7`)
+		}
+		for _, isChecked := range []bool{false, true} {
+			finish(`"debounceKey":7`)
+			if (lines.Len() > 0) != isChecked {
+				t.Errorf("the log is %q, want a warning: %t", lines.String(), isChecked)
+			}
+			time.Sleep(2 * time.Second)
+		}
+	})
 }
