@@ -4,7 +4,6 @@
 package codec
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -74,8 +73,12 @@ func (c *Codec) Corrupt() bool { return c.corrupt }
 
 // Length writes n, or reads a length that the remaining input can hold.
 func (c *Codec) Length(n int) int {
-	Ints(c, &n)
-	if c.reading && (n < 0 || n > len(c.in)-c.pos) {
+	if !c.reading {
+		c.writeVarint(int64(n))
+		return n
+	}
+	n = int(c.readVarint())
+	if n < 0 || n > len(c.in)-c.pos {
 		c.corrupt = true
 		return 0
 	}
@@ -88,9 +91,18 @@ func Ints[T ~int | ~int64](c *Codec, fields ...*T) {
 		if c.reading {
 			*field = T(c.readVarint())
 		} else {
-			c.out = binary.AppendVarint(c.out, int64(*field))
+			c.writeVarint(int64(*field))
 		}
 	}
+}
+
+// writeVarint is binary.AppendVarint on the output, without a write barrier for its result.
+func (c *Codec) writeVarint(value int64) {
+	n := uint64(value<<1 ^ value>>63)
+	for ; n >= 0x80; n >>= 7 {
+		c.out = append(c.out, byte(n)|0x80)
+	}
+	c.out = append(c.out, byte(n))
 }
 
 // readVarint is binary.Varint on the input, without a copy of it.
@@ -129,13 +141,16 @@ func Texts[T ~string | json.RawMessage](c *Codec, fields ...*T) {
 // Times are Unix microseconds, with 0 for the zero time.
 func Times(c *Codec, fields ...*time.Time) {
 	for _, field := range fields {
-		var micros int64
-		if !field.IsZero() {
-			micros = field.UnixMicro()
-		}
-		Ints(c, &micros)
-		if c.reading && micros != 0 {
-			*field = time.UnixMicro(micros).UTC()
+		switch {
+		case c.reading:
+			micros := c.readVarint()
+			if micros != 0 {
+				*field = time.UnixMicro(micros).UTC()
+			}
+		case field.IsZero():
+			c.writeVarint(0)
+		default:
+			c.writeVarint(field.UnixMicro())
 		}
 	}
 }

@@ -6,8 +6,10 @@
 package pgrecord
 
 import (
+	"strconv"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -47,13 +49,39 @@ type Attempt struct {
 	Version    int       `json:"version"`
 }
 
-// Column returns the column attempts of a record that has only this attempt.
+// Column returns the column attempts of a record that has only this attempt. Nearly every job needs one, so it
+// avoids reflection.
 func (a Attempt) Column() string {
-	a.Worker = pgsql.Text(a.Worker)
-	a.Error = pgsql.Text(a.Error)
-	a.StartedAt = a.StartedAt.Truncate(time.Microsecond).UTC()
-	a.FinishedAt = a.FinishedAt.Truncate(time.Microsecond).UTC()
-	return encode([]Attempt{a})
+	const usualBytes = 256
+	text := append(make([]byte, 0, usualBytes), `[{"number":`...)
+	text = strconv.AppendInt(text, int64(a.Number), 10)
+	text = appendText(text, `,"worker":`, a.Worker)
+	text = appendTime(text, `,"started_at":`, a.StartedAt)
+	if !a.FinishedAt.IsZero() {
+		text = appendTime(text, `,"finished_at":`, a.FinishedAt)
+	}
+	if a.Outcome != "" {
+		text = appendText(text, `,"outcome":`, a.Outcome)
+	}
+	if a.Error != "" {
+		text = appendText(text, `,"error":`, a.Error)
+	}
+	text = append(text, `,"version":`...)
+	text = strconv.AppendInt(text, int64(a.Version), 10)
+	text = append(text, "}]"...)
+	return string(text)
+}
+
+func appendText(text []byte, prefix, value string) []byte {
+	text = append(text, prefix...)
+	return rawjson.AppendString(text, pgsql.Text(value))
+}
+
+func appendTime(text []byte, prefix string, at time.Time) []byte {
+	text = append(text, prefix...)
+	text = append(text, '"')
+	text = at.Truncate(time.Microsecond).UTC().AppendFormat(text, time.RFC3339Nano)
+	return append(text, '"')
 }
 
 // Control is the column control. It has only the address for a job that was published once and never cancelled.
@@ -87,7 +115,8 @@ func AddressColumn(address string) string {
 	if address == "" {
 		return ""
 	}
-	return `{"address":` + encode(pgsql.Text(address)) + "}"
+	const usualBytes = 64
+	return string(appendText(make([]byte, 0, usualBytes), `{"address":`, address)) + "}"
 }
 
 // Publish is one sending of a job id.

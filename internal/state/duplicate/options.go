@@ -22,7 +22,7 @@ func HasOptions(job *core.Job) bool {
 
 // DebounceKey returns meta.debounceKey, or "".
 func DebounceKey(job *core.Job) string {
-	if !bytes.Contains(job.Meta.JSON(), []byte(`"debounceKey"`)) { // avoids parsing
+	if !bytes.Contains(job.Meta.JSON(), []byte("debounceKey")) { // avoids parsing
 		return ""
 	}
 	return job.Meta.Text("debounceKey")
