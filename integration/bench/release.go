@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -145,39 +143,6 @@ func printChanges(all []*comparison, markdown bool) error {
 	printTable(os.Stdout, t, markdown)
 	if failed > 0 {
 		return fmt.Errorf("%d figures are worse than the release's, or missing", failed)
-	}
-	return nil
-}
-
-// benchProgram is this benchmark at one commit.
-type benchProgram struct{ source, path string }
-
-func (p benchProgram) build(ctx context.Context) error {
-	return p.run(ctx, "go", "build", "-buildvcs=false", "-o", p.path, ".")
-}
-
-func (p benchProgram) measure(ctx context.Context, c *comparison, into *report) error {
-	anyOf := func(names []string) string { return "^(" + strings.Join(names, "|") + ")$" }
-	file := p.path + ".json"
-	err := p.run(ctx, p.path, "-broker", c.family, "-rows", anyOf(c.rows), "-who", anyOf(c.contenders), "-reps", "1", "-out", file)
-	if err != nil {
-		return err
-	}
-	measured, err := readReport(file)
-	if err != nil {
-		return err
-	}
-	into.Samples = append(into.Samples, measured.Samples...)
-	return nil
-}
-
-func (p benchProgram) run(ctx context.Context, program string, args ...string) error {
-	command := exec.CommandContext(ctx, program, args...)
-	command.Dir = p.source
-	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) } // It then stops its server.
-	output, err := command.CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", command, err, output)
 	}
 	return nil
 }
