@@ -27,7 +27,7 @@ func probeFleetOnPostgres(ctx context.Context, addr string) (probe, error) {
 // statementTotals counts BEGIN, COMMIT and settings too.
 const statementTotals = `SELECT sum(calls)::float8 AS statements,
 	sum(calls) FILTER (WHERE query ~ 'UPDATE\s+\S*consumer_jobs SET owner = \$\d+, claim|locked_jobs')::float8 AS claims,
-	sum(shared_blks_hit + shared_blks_read) FILTER (WHERE query ~ 'count\(' AND query ~ 'consumer_jobs')::float8 AS count_pages,
+	sum(shared_blks_hit + shared_blks_read) FILTER (WHERE query ~ 'FILTER \(WHERE waits\)|TABLESAMPLE')::float8 AS count_pages,
 	(pg_current_wal_insert_lsn() - '0/0')::float8 / 1024 AS wal_kib
 	FROM pg_stat_statements`
 
