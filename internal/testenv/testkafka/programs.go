@@ -15,7 +15,7 @@ type commands struct {
 	image           testserver.Image
 }
 
-var errMissing = fmt.Errorf("kafka-server-start: %w: run make test, which provides it, or put the output of scripts/brokers.sh kafka in front of PATH", exec.ErrNotFound)
+var errMissing = fmt.Errorf("kafka-server-start: %w: put the output of scripts/brokers.sh kafka in front of PATH", exec.ErrNotFound)
 
 // requireKafka skips the test if Kafka is not installed, or fails it if CONSUMER_REQUIRE_BROKERS
 // lists kafka.

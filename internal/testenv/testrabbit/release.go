@@ -60,5 +60,5 @@ func (r Release) lookPath() (commands, error) {
 			return c, nil
 		}
 	}
-	return commands{}, fmt.Errorf("%s: %w: run make test, which provides it, or put the output of scripts/brokers.sh %s in front of PATH", candidates[len(candidates)-1].server, exec.ErrNotFound, target)
+	return commands{}, fmt.Errorf("%s: %w: put the output of scripts/brokers.sh %s in front of PATH", candidates[len(candidates)-1].server, exec.ErrNotFound, target)
 }

@@ -116,7 +116,7 @@ func (k Kind) find(t testing.TB) program {
 	}
 	name := string(k) + "-server"
 	if _, err := exec.LookPath(name); err != nil {
-		testserver.Missing(t, string(k), name+" is not in PATH: run make test, which provides it where it can be had (scripts/brokers.sh "+string(k)+")")
+		testserver.Missing(t, string(k), name+" is not in PATH: add the output of scripts/brokers.sh "+string(k))
 	}
 	return program{name: name}
 }
