@@ -166,6 +166,8 @@ func TestLargeCountsAreEstimated(t *testing.T) {
 
 func TestASearchForHeldJobsReadsFewPagesBesideUnreviewedOnes(t *testing.T) {
 	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		// The server may plan a statement again at any time, which reads up to half of these. A scan would read hundreds.
+		const most = 24
 		w := f.measured()
 		check := func(statistics string) {
 			for name, statement := range map[string]pgsql.Statement{
@@ -174,10 +176,9 @@ func TestASearchForHeldJobsReadsFewPagesBesideUnreviewedOnes(t *testing.T) {
 				"read":          pgsql.Exec(review.ReadUnreviewed, f.binding.Queue, true, review.MaxReviewed, broker.MaxBatchBytes),
 				"read by id":    pgsql.Exec(review.ReadNamed, f.binding.Queue, true, review.MaxReviewed, broker.MaxBatchBytes, []byte("id")),
 			} {
-				f.pagesRead(w.driver, statement) // Planning reads a page of each index for each search.
 				pages := f.pagesRead(w.driver, statement)
-				if pages > 10 {
-					t.Errorf("%s reads %d pages with %s statistics, want at most 10", name, pages, statistics)
+				if pages > most {
+					t.Errorf("%s reads %d pages with %s statistics, want at most %d", name, pages, statistics, most)
 				}
 			}
 		}
