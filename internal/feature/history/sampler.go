@@ -49,7 +49,8 @@ type queue struct {
 
 	// sampler.mu guards the other fields.
 	latest      host.QueueSample
-	sharedAt    time.Time // It is the time of the newest sample that was found in the store.
+	keyless     host.QueueSample // It is the newest shared sample that lacks its keys.
+	sharedAt    time.Time        // It is the time of the newest sample that was found in the store.
 	recountedAt time.Time
 	// skipsTurn follows a failed turn, so that a host that can reach the broker may take the next one.
 	skipsTurn bool

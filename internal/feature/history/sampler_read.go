@@ -21,27 +21,42 @@ const (
 	scrapePatience = 800 * time.Millisecond
 )
 
+// view picks one of a queue's samples, under sampler.mu.
+type view func(*queue) host.QueueSample
+
+func whole(q *queue) host.QueueSample { return q.latest }
+
+// newest may lack the keys.
+func newest(q *queue) host.QueueSample {
+	if q.keyless.At.After(q.latest.At) && q.latest.Err == nil {
+		return q.keyless
+	}
+	return q.latest
+}
+
 // demand says how old a reader's samples may be. Its functions are called under sampler.mu.
 type demand struct {
+	view view
 	// From the age readAfter on, the store is asked for a newer sample. From countAfter on, this program counts.
 	readAfter, countAfter func(*queue) time.Duration
 }
 
 var (
-	watching     = demand{readAfter: watchedAge, countAfter: watchedAge}
+	watching     = demand{view: whole, readAfter: watchedAge, countAfter: watchedAge}
 	scrapingHost = demand{
+		view:       newest,
 		readAfter:  func(*queue) time.Duration { return sampleInterval },
 		countAfter: func(*queue) time.Duration { return overdueAge },
 	}
 	// While no host shares samples, an autoscaler waits for these to start the first one.
-	scrapingServer = demand{readAfter: watchedAge, countAfter: servedAge}
+	scrapingServer = demand{view: newest, readAfter: watchedAge, countAfter: servedAge}
 )
 
 func watchedAge(q *queue) time.Duration {
 	if !q.isShared {
 		return minWatchedAge
 	}
-	stats := q.latest.Stats
+	stats := newest(q).Stats
 	jobs := sumOf(stats.Ready, stats.InFlight, stats.Delayed, stats.Dead)
 	return min(max(time.Duration(jobs)*agePerJob, minWatchedAge), maxWatchedAge)
 }
@@ -60,13 +75,13 @@ func (s *sampler) Recent(ctx context.Context, processes ...string) []host.QueueS
 	s.startRefresh(queues, watching)
 	s.await(ctx, queues...)
 	// A refresh that was under way may have been for a scrape, or from before an operator's action.
-	s.startRefresh(s.outdatedAt(began, queues, watchedAge), watching)
+	s.startRefresh(s.outdatedAt(began, queues, whole, watchedAge), watching)
 	s.await(ctx, queues...)
 
 	all := make([]host.QueueSample, len(queues))
-	outdated := s.outdatedAt(began, queues, watchedAge)
+	outdated := s.outdatedAt(began, queues, whole, watchedAge)
 	for i, q := range queues {
-		all[i] = s.latestOf(q)
+		all[i] = s.sampleOf(q, whole)
 		if ctx.Err() != nil && slices.Contains(outdated, q) {
 			all[i] = host.QueueSample{Err: ctx.Err()}
 		}
@@ -83,13 +98,13 @@ func (s *sampler) Latest(ctx context.Context, process string) host.QueueSample {
 	} else {
 		s.startRefresh([]*queue{q}, watching)
 	}
-	if time.Since(s.latestOf(q).At) < sampleLifetime {
+	if time.Since(s.sampleOf(q, newest).At) < sampleLifetime {
 		limited, cancel := context.WithTimeout(ctx, scrapePatience)
 		defer cancel()
 		ctx = limited
 	}
 	s.await(ctx, q)
-	return s.latestOf(q)
+	return s.sampleOf(q, newest)
 }
 
 func (s *sampler) refreshForScrape(q *queue) {
@@ -99,7 +114,7 @@ func (s *sampler) refreshForScrape(q *queue) {
 	}
 	s.scrapeMu.Lock()
 	defer s.scrapeMu.Unlock()
-	if s.refreshOf(q) != nil || len(s.outdatedAt(time.Now(), []*queue{q}, wanted.readAfter)) == 0 {
+	if s.refreshOf(q) != nil || len(s.outdatedAt(time.Now(), []*queue{q}, wanted.view, wanted.readAfter)) == 0 {
 		return
 	}
 	others := slices.DeleteFunc(s.queuesOf(s.exported()...), func(other *queue) bool { return !other.isShared })
@@ -119,17 +134,17 @@ func (s *sampler) Expire() {
 	s.expiredAt = time.Now()
 }
 
-func (s *sampler) latestOf(q *queue) host.QueueSample {
+func (s *sampler) sampleOf(q *queue, pick view) host.QueueSample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if q.latest.At.IsZero() {
+	if pick(q).At.IsZero() {
 		return host.QueueSample{Err: errors.New("the jobs have not been counted yet")}
 	}
-	return q.latest
+	return pick(q)
 }
 
 // outdatedAt returns the queues whose samples would not have done at a time.
-func (s *sampler) outdatedAt(at time.Time, queues []*queue, maxAge func(*queue) time.Duration) (outdated []*queue) {
+func (s *sampler) outdatedAt(at time.Time, queues []*queue, pick view, maxAge func(*queue) time.Duration) (outdated []*queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, q := range queues {
@@ -137,7 +152,8 @@ func (s *sampler) outdatedAt(at time.Time, queues []*queue, maxAge func(*queue) 
 		if q.latest.Err != nil {
 			limit = min(limit, sampleInterval)
 		}
-		if at.Sub(q.latest.At) >= limit || q.latest.At.Before(s.expiredAt) {
+		countedAt := pick(q).At
+		if at.Sub(countedAt) >= limit || countedAt.Before(s.expiredAt) {
 			outdated = append(outdated, q)
 		}
 	}
@@ -146,7 +162,7 @@ func (s *sampler) outdatedAt(at time.Time, queues []*queue, maxAge func(*queue) 
 
 // startRefresh passes over the queues whose samples will do, or are being refreshed.
 func (s *sampler) startRefresh(queues []*queue, wanted demand) {
-	outdated := s.outdatedAt(time.Now(), queues, wanted.readAfter)
+	outdated := s.outdatedAt(time.Now(), queues, wanted.view, wanted.readAfter)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var own []*queue
@@ -165,7 +181,7 @@ func (s *sampler) refresh(queues []*queue, wanted demand) {
 	ctx, cancel := context.WithTimeout(s.lifetime, host.SampleTimeout)
 	defer cancel()
 	s.adoptShared(ctx, queues)
-	uncounted := s.outdatedAt(time.Now(), queues, wanted.countAfter)
+	uncounted := s.outdatedAt(time.Now(), queues, wanted.view, wanted.countAfter)
 	for _, q := range queues {
 		if !slices.Contains(uncounted, q) {
 			s.endRefresh(q)

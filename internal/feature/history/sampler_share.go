@@ -23,6 +23,31 @@ type sharedSample struct {
 	Retrying *int64          `json:"retrying"`
 	// Age is that at the time of the write, so the clocks of hosts need not agree.
 	Age time.Duration `json:"age"`
+	// LacksKeys means that the sample will do only for metrics.
+	LacksKeys bool `json:"lacks_keys,omitempty"`
+}
+
+// withoutKeys leaves out the keys of jobs. They can be personal data, of which an erasure must leave no copy.
+func withoutKeys(sample host.QueueSample) sharedSample {
+	shared := sharedSample{Stats: sample.Stats, Retrying: sample.Retrying, Age: time.Since(sample.At)}
+	keys := sample.Stats.Keys
+	if keys != nil && len(keys.Largest)+len(keys.Oldest)+len(keys.Blocked) > 0 {
+		shared.Stats.Keys = nil
+		shared.LacksKeys = true
+	}
+	if sample.Stats.Waiting == nil {
+		return shared
+	}
+	waiting := *sample.Stats.Waiting
+	waiting.Reasons = slices.Clone(waiting.Reasons)
+	for i, reason := range waiting.Reasons {
+		if len(reason.Keys) > 0 {
+			waiting.Reasons[i].Keys = nil
+			shared.LacksKeys = true
+		}
+	}
+	shared.Stats.Waiting = &waiting
+	return shared
 }
 
 // sharedStore returns nil if hosts share no store, or if it has just failed to answer.
@@ -43,9 +68,9 @@ func (s *sampler) share(ctx context.Context, queues []*queue) {
 	report := sampleReport{}
 	owner := sha256.New()
 	for _, q := range queues {
-		sample := s.latestOf(q)
+		sample := s.sampleOf(q, whole)
 		if q.isShared && sample.Err == nil {
-			report[q.id] = sharedSample{Stats: sample.Stats, Retrying: sample.Retrying, Age: time.Since(sample.At)}
+			report[q.id] = withoutKeys(sample)
 			owner.Write([]byte(q.id))
 		}
 	}
@@ -69,19 +94,24 @@ func (s *sampler) adoptShared(ctx context.Context, queues []*queue) {
 		for _, q := range queues {
 			shared, found := report.Value[q.id]
 			if found {
-				q.adopt(host.QueueSample{Stats: shared.Stats, Retrying: shared.Retrying, At: askedAt.Add(-report.Age - shared.Age)})
+				q.adopt(shared, askedAt.Add(-report.Age))
 			}
 		}
 	}
 }
 
 // adopt keeps an error, because another host's success says nothing about this program's connection to the broker.
-func (q *queue) adopt(sample host.QueueSample) {
+func (q *queue) adopt(shared sharedSample, writtenAt time.Time) {
+	sample := host.QueueSample{Stats: shared.Stats, Retrying: shared.Retrying, At: writtenAt.Add(-shared.Age)}
 	if sample.At.After(q.sharedAt) {
 		q.sharedAt = sample.At
 	}
-	if sample.At.After(q.latest.At) && q.latest.Err == nil {
-		q.latest = sample
+	kept := &q.latest
+	if shared.LacksKeys {
+		kept = &q.keyless
+	}
+	if sample.At.After(kept.At) && q.latest.Err == nil {
+		*kept = sample
 	}
 }
 

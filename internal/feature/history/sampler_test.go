@@ -1,8 +1,11 @@
 package history
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"sync/atomic"
@@ -270,6 +273,40 @@ func TestHostCountsForItselfIfOnlyItKnowsItsJobs(t *testing.T) {
 			t.Errorf("120 scrapes have made %d counts", counts)
 		}
 	})
+}
+
+func TestSharedSamplesHaveNoKeysOfJobs(t *testing.T) {
+	const key = "somebody@example.com"
+	for name, addKey := range map[string]func(*core.QueueStats){
+		"keyed queue": func(stats *core.QueueStats) { stats.Keys = &core.KeyStats{Blocked: []core.BlockedKey{{Key: key}}} },
+		"limit": func(stats *core.QueueStats) {
+			stats.Waiting = &core.Waiting{Reasons: []core.WaitingReason{{Keys: []core.WaitingKey{{Key: key}}}}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				recount := func(_ context.Context, _ string, stats *core.QueueStats) { addKey(stats) }
+				f.Features = append(f.Features, func(*host.Service) (host.Attachment, error) {
+					return host.Attachment{Jobs: host.CountHooks{Recount: recount}}, nil
+				})
+				members := f.start(4, sim.Program{})
+				counts := f.scrapeForAMinute(members, sampleInterval+turnTime)
+				if counts > 7 {
+					t.Errorf("the scrapes of a minute have made %d counts", counts)
+				}
+				for _, m := range members {
+					shown, err := json.Marshal(m.watch())
+					if err != nil || !bytes.Contains(shown, []byte(key)) {
+						t.Errorf("a dashboard gets %s, without the key: %v", shown, err)
+					}
+				}
+				stored, err := state.ReadReports[any](t.Context(), sharedStore(members[0].host.Service), sampleTopic)
+				if err != nil || len(stored) == 0 || strings.Contains(fmt.Sprint(stored), key) {
+					t.Errorf("the store has %v: %v", stored, err)
+				}
+			})
+		})
+	}
 }
 
 func TestEmptyQueueIsRecountedOnceAMinute(t *testing.T) {
