@@ -3,6 +3,7 @@ package monitoring
 import (
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -89,6 +90,16 @@ func TestStatusWarnsBeforeRedisRunsOutOfConnections(t *testing.T) {
 	if _, stdout, _ := cli.Run(e2e.Worker, "doctor"); !strings.Contains(stdout, "maxclients allows 200") {
 		t.Errorf("doctor says:\n%s", stdout)
 	}
-	testenv.Must(t, server.Client().ConfigSet(t.Context(), "maxclients", "100").Err())
+	admin := server.Client()
+	for free := range 6 {
+		open, err := strconv.Atoi(admin.InfoMap(t.Context(), "clients").Item("Clients", "connected_clients"))
+		testenv.Must(t, err)
+		testenv.Must(t, admin.ConfigSet(t.Context(), "maxclients", strconv.Itoa(open+free)).Err())
+		_, stdout, _ := cli.Run(e2e.Worker, "status")
+		if !strings.Contains(stdout, "raise maxclients") || strings.Contains(stdout, "start or unblock") {
+			t.Errorf("with %d free connections, status says:\n%s", free, stdout)
+		}
+	}
+	testenv.Must(t, admin.ConfigSet(t.Context(), "maxclients", "100").Err())
 	expectStatus(cli.Lab, "", 1, "critical", "has no connection left", "also holds the state store", "raise maxclients")
 }

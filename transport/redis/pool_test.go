@@ -54,3 +54,24 @@ func TestAPoolGrowsToEachUsersLimitAndShrinksAgain(t *testing.T) {
 		testenv.Must(t, store.Ping(t.Context()).Err())
 	}
 }
+
+func TestACommandWaitsForAnOpenConnectionIfTheServerGrantsNoFurtherOne(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	store, _ := lend.Client(w.driver(Options{}))
+	var calls sync.WaitGroup
+	calls.Go(func() { store.BLPop(t.Context(), time.Minute, "busy") })
+	w.blocked(1)
+	testenv.Must(t, w.raw.ConfigSet(t.Context(), "maxclients", "1").Err())
+	var count int64
+	var err error
+	calls.Go(func() { count, err = store.Incr(t.Context(), "count").Result() })
+	w.eventually("a connection is refused", func() bool {
+		return w.raw.InfoMap(t.Context(), "stats").Item("Stats", "rejected_connections") != "0"
+	})
+	w.raw.LPush(t.Context(), "busy", "go on")
+	calls.Wait()
+	if count != 1 || err != nil {
+		t.Errorf("the command has run %d times: %v", count, err)
+	}
+}

@@ -57,11 +57,14 @@ func NewGate(patience time.Duration, closeSpare func(needed int)) *Gate {
 	return &Gate{patience: patience, closeSpare: closeSpare, width: MinWidth}
 }
 
-// StartWide lets all calls pass until the first period has ended. It suits a server whose connections are cheap, and
-// precedes the first call.
-func (g *Gate) StartWide() {
+// OpenWide lets all calls pass until the current or first period has ended. It suits the start on a server whose
+// connections are cheap, and a line at the pool's own limit, which the gate cannot see.
+func (g *Gate) OpenWide() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.width = math.MaxInt32
 	g.served = startCalls
+	g.admitLocked()
 }
 
 // Enter waits for a place, which the caller frees with Leave. An urgent caller goes first, and waits for no longer

@@ -189,7 +189,7 @@ func TestAGateThatStartsWideDelaysNoBurstAndThenShrinks(t *testing.T) {
 		needed := make(chan int, 1)
 		gate := NewGate(patience, func(n int) { needed <- n })
 		defer gate.Close()
-		gate.StartWide()
+		gate.OpenWide()
 		began := time.Now()
 		const burst = 20
 		for range burst {

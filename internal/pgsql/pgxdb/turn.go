@@ -9,13 +9,20 @@ import (
 // patience is how long callers wait for an open connection before the pool opens another.
 const patience = 100 * time.Millisecond
 
+// longLine is the wait for the budget at which a pool opens all its connections, well before calls time out.
+const longLine = 3 * patience
+
 // awaitTurn waits until the caller may take a connection from the pool. The budget sets the most connections, and the
 // gate keeps the pool below that while it has little to do. The caller then calls endTurn.
 func (db *DB) awaitTurn(ctx context.Context) error {
 	if db.budget == nil {
 		return nil
 	}
+	began := time.Now()
 	err := db.budget.take(ctx, db.use)
+	if time.Since(began) >= longLine {
+		db.gate.OpenWide()
+	}
 	if err == nil {
 		err = db.gate.Enter(ctx, db.use == Urgent)
 		if err == nil {

@@ -35,7 +35,7 @@ type nodePool struct {
 func newNodePool(client *goredis.Client) *nodePool {
 	n := &nodePool{bare: client.WithTimeout(CommandTimeout)}
 	n.gate = elastic.NewGate(growthPatience, n.closeSpare)
-	n.gate.StartWide() // A command such as status makes all its calls at once, and has little time.
+	n.gate.OpenWide() // A command such as status makes all its calls at once, and has little time.
 	return n
 }
 
@@ -57,8 +57,9 @@ func (n *nodePool) addHooks(client *goredis.Client, size int) {
 func (n *nodePool) limit(size int) hook {
 	places := make(chan struct{}, size)
 	return func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
-		if ctx.Value(admittedKey{}) == n { // This is the handshake of a new connection.
-			return send(ctx, cmds)
+		call, _ := ctx.Value(admittedKey{}).(*admittedCall)
+		if call != nil && call.pool == n {
+			return call.shakeHands(ctx, cmds, send)
 		}
 		err := takePlace(ctx, places)
 		if err != nil {
@@ -70,7 +71,7 @@ func (n *nodePool) limit(size int) hook {
 			return failAll(cmds, err)
 		}
 		defer n.gate.Leave()
-		return send(context.WithValue(ctx, admittedKey{}, n), cmds)
+		return n.sendAdmitted(ctx, cmds, send)
 	}
 }
 
