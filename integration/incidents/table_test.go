@@ -185,7 +185,8 @@ var incidents = []incident{
 		threshold: 10 * time.Second,
 	},
 	{
-		process: process{name: "orphan", spare: true},
+		// Without the store, nothing can explain an old backlog. That pair of incidents may last for almost 7 minutes.
+		process: process{name: "orphan", spare: true, keys: "backlog_warning: 7m"},
 		begin: func(s *site) func() {
 			s.publish("orphan", "quick", 3)
 			return func() { s.start("orphan") }
