@@ -224,7 +224,7 @@ processes: {p: {transport: redis, queue: p}}
 	host.Stop(patience)
 	// With this config, the removal leaves the record and the dead letter of the step, as an expiry would.
 	whole := s.ReadConfig()
-	s.Edit("tracking: {transport: redis}", "", "queue: p}", "queue: other}")
+	s.Edit("tracking: {transport: redis}", "", "{p: ", "{other: ", "queue: p}", "queue: other}")
 	s.Command("workflows", "rm", "removed")
 	s.Configure(whole)
 	const reason = `step "a" of workflow "removed" would not run, because the workflow is no longer stored`
