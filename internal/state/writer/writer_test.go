@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -158,5 +159,40 @@ func TestAHangingStreamHoldsUpNoOtherAndEndsWithTheExit(t *testing.T) {
 			t.Error("Flush has not waited for the write in progress")
 		}
 		s.writer.Close(ctx)
+	})
+}
+
+func TestAStreamThatAlwaysWantsAnotherRoundDoesNotHoldUpTheExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := writer.New()
+		writes := 0
+		var s *writer.Stream
+		s = w.Stream(writer.Policy{Delay: time.Hour}, func(context.Context) error {
+			writes++
+			if writes < 10 {
+				s.Wake()
+			}
+			return nil
+		})
+		s.Wake()
+		err := w.Close(t.Context())
+		if err != nil || writes != 1 {
+			t.Errorf("the exit has made %d writes: %v", writes, err)
+		}
+	})
+}
+
+func TestAddingNothingLeavesAQueueDroppingItsOldest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := writer.New()
+		q := writer.NewQueue(w, writer.Policy{Delay: time.Hour}, writer.Bounds{Pending: 2, Batch: 2}, func(context.Context, []int) error { return nil })
+		q.Offer(1, 2)
+		q.Add()
+		q.Offer(3)
+		pending := q.Pending()
+		err := w.Close(t.Context())
+		if err != nil || !slices.Equal(pending, []int{2, 3}) {
+			t.Errorf("the queue had %v: %v", pending, err)
+		}
 	})
 }
