@@ -51,7 +51,11 @@ func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 	if s.hasPayload {
 		return s
 	}
+	refined := s.refinedRevision()
 	s.job = &core.Job{V: job.V, ID: job.ID, Type: job.Type, Attempt: job.Attempt, MaxAttempts: job.MaxAttempts, CreatedAt: job.CreatedAt}
+	if refined != s.revision {
+		s.job.SetCreated(time.UnixMicro(refined))
+	}
 	s.metaOmitted = !metaFits
 	if metaFits {
 		s.job.Meta = job.Meta

@@ -93,6 +93,15 @@ func revisionOf(job *core.Job, raw []byte) int64 {
 	return replays
 }
 
+// refinedRevision adds the fraction of a second that a revision from createdAt lacks, if the envelope has it.
+func (s *subject) refinedRevision() int64 {
+	created, isKnown := s.job.DueAt()
+	if !isKnown || s.job.Meta.Get("dueAt") != nil || created.Truncate(time.Second).UnixMicro() != s.revision {
+		return s.revision
+	}
+	return created.UnixMicro()
+}
+
 // undated reports whether a revision only counts replays, because its job has no timestamp.
 func undated(revision int64) bool { return revision <= math.MaxInt32 }
 

@@ -349,3 +349,17 @@ func TestTwoPublishesThatStartAtOnceAreBothRuns(t *testing.T) {
 	f.send(second)
 	f.wantState("j", StateActive)
 }
+
+func TestARecordShowsTheLaterOfTwoPublishesInOneSecond(t *testing.T) {
+	withRig(t, Options{OmitPayloads: true}, func(t *testing.T, r *rig) {
+		time.Sleep(500 * time.Millisecond)
+		for _, offset := range []time.Duration{-100 * time.Millisecond, 100 * time.Millisecond} {
+			id := offset.String()
+			r.enqueue("p", r.newPublish(id))
+			inserted := foreignJob(id, publishIDKey, "row")
+			inserted.SetCreated(time.Now().Add(offset))
+			r.ran("p", inserted, core.OutcomeSuccess)
+			equal(t, "shows the job of "+id, r.get(id).Describes(inserted), offset > 0)
+		}
+	})
+}

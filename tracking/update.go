@@ -252,7 +252,7 @@ func (e *edit) supersededBy(u *update, now time.Time) bool {
 	switch {
 	case u.below(e.floor):
 		return false
-	case !e.visible() || u.revision >= e.revision:
+	case !e.visible() || u.refinedRevision() >= e.revision:
 		return true
 	}
 	// The revision is lower, so only the time can tell a new publish from a late report of an old one.
