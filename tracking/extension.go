@@ -192,7 +192,7 @@ func (t *Tracker) start(ctx context.Context) (*run, error) {
 	r := t.runs[job]
 	switch {
 	case r == nil:
-		// The job runs without a record.
+		return nil, nil
 	case r.cancelled:
 		return r, core.ErrCancelled
 	case r.mustAsk:
