@@ -141,5 +141,10 @@ func (e *entry) mayBeOrdered() bool {
 	if b.Ordering != core.OrderingKey {
 		return b.Ordering == core.OrderingPartition
 	}
-	return len(e.record.Key) > 0 || e.foreign || bytes.Contains(e.record.Value, []byte(`"partitionKey"`))
+	return len(e.record.Key) > 0 || e.foreign || mentionsPartitionKey(e.record.Value)
+}
+
+// mentionsPartitionKey looks for the rare letter first. A search that starts with a quote stops at every string.
+func mentionsPartitionKey(body []byte) bool {
+	return bytes.Contains(body, []byte(`Key"`)) && bytes.Contains(body, []byte(`"partitionKey"`))
 }
