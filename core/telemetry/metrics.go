@@ -38,6 +38,7 @@ type Metrics struct {
 
 	mu     sync.RWMutex
 	series map[seriesKey]*series // cached, because a label lookup costs more than an increment
+	waits  sync.Map              // the same for wait, by process
 }
 
 type seriesKey struct {
@@ -128,7 +129,7 @@ func (m *Metrics) count(e *core.Event) {
 	switch e.Kind {
 	case core.EventStarted:
 		if e.Wait > 0 { // 0: not known
-			m.wait.WithLabelValues(e.Process).Observe(e.Wait.Seconds())
+			m.waitOf(e.Process).Observe(e.Wait.Seconds())
 		}
 	case core.EventFinished:
 		s := m.seriesOf(seriesKey{e.Process, e.Type, e.Outcome})
@@ -158,6 +159,16 @@ func (m *Metrics) count(e *core.Event) {
 	case core.EventPublished:
 		m.published.WithLabelValues(e.Process).Add(float64(e.N))
 	}
+}
+
+func (m *Metrics) waitOf(process string) prometheus.Observer {
+	cached, _ := m.waits.Load(process)
+	wait, isCached := cached.(prometheus.Observer)
+	if !isCached {
+		wait = m.wait.WithLabelValues(process)
+		m.waits.Store(process, wait)
+	}
+	return wait
 }
 
 func (m *Metrics) seriesOf(key seriesKey) *series {
