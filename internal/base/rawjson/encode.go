@@ -3,6 +3,7 @@ package rawjson
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -16,6 +17,10 @@ func Marshal(value any) ([]byte, error) {
 		return bytes.Trim(v, " \t\r\n"), nil
 	case []byte:
 		return bytes.Trim(v, " \t\r\n"), nil
+	case string:
+		if !strings.ContainsFunc(v, isUnusual) {
+			return AppendString(make([]byte, 0, len(v)+len(`""`)), v), nil
+		}
 	}
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)
@@ -25,6 +30,9 @@ func Marshal(value any) ([]byte, error) {
 	}
 	return bytes.TrimSuffix(out.Bytes(), []byte("\n")), nil
 }
+
+// isUnusual covers the characters that AppendString and encoding/json may spell differently.
+func isUnusual(r rune) bool { return r < ' ' || r > '~' }
 
 // IsRaw reports whether Marshal passes value through instead of encoding it.
 func IsRaw(value any) bool {
