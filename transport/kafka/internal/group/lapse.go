@@ -146,5 +146,14 @@ func (e *entry) mayBeOrdered() bool {
 
 // mentionsPartitionKey looks for the rare letter first. A search that starts with a quote stops at every string.
 func mentionsPartitionKey(body []byte) bool {
-	return bytes.Contains(body, []byte(`Key"`)) && bytes.Contains(body, []byte(`"partitionKey"`))
+	for {
+		before, after, found := bytes.Cut(body, []byte("Key"))
+		if !found {
+			return false
+		}
+		if bytes.HasSuffix(before, []byte(`"partition`)) && bytes.HasPrefix(after, []byte(`"`)) {
+			return true
+		}
+		body = after
+	}
 }
