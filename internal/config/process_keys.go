@@ -76,9 +76,9 @@ func policyKeys() []schema.Key {
 		}},
 		{Name: "recycle", Doc: "When to restart a replica gracefully, for handlers that leak.", Keys: []schema.Key{
 			{Name: "jobs", Type: positive(), Doc: "Restart after this many jobs."},
-			{Name: "memory", Type: schema.Size(minMemory), Doc: "Restart at this memory use. Needs isolation: os."},
+			{Name: "memory", Type: schema.Size(minMemory), Doc: "Restart at this memory use. Needs Linux and isolation: os."},
 			{Name: "after", Type: schema.Duration(time.Second), Doc: "Restart after this time, plus up to 10 % of jitter."},
 		}},
-		{Name: "memory_limit", Type: schema.Size(minMemory), Doc: "Memory use at which a replica is killed and restarted. Needs isolation: os."},
+		{Name: "memory_limit", Type: schema.Size(minMemory), Doc: "Memory use at which a replica is killed and restarted. Needs Linux and isolation: os."},
 	}
 }
