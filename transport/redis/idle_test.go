@@ -31,9 +31,9 @@ type waitingSource struct {
 	received chan *core.Delivery
 }
 
-func (w *fixture) openWaiting(d *Driver, queue string) (*waitingSource, error) {
+func (w *fixture) openWaiting(d *Driver, change func(*core.Binding)) (*waitingSource, error) {
 	s := &waitingSource{notices: &recorder{}, received: make(chan *core.Delivery, 100)}
-	opened, err := d.OpenSource(w.Context(), binding(onQueue(queue)), s.notices)
+	opened, err := d.OpenSource(w.Context(), binding(change), s.notices)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (w *fixture) openMany(d *Driver, n int) []*waitingSource {
 	for i := range sources {
 		opening.Go(func() {
 			var err error
-			sources[i], err = w.openWaiting(d, fmt.Sprint("q", i))
+			sources[i], err = w.openWaiting(d, onQueue(fmt.Sprint("q", i)))
 			if err != nil {
 				w.Error(err)
 			}
@@ -274,7 +274,7 @@ func TestWatchesFollowASlotToAnotherNode(t *testing.T) {
 	// The first source's slot is that of the tracking connection, so a later one must move.
 	d := w.driver(Options{Lease: time.Hour, DelayPoll: 50 * time.Millisecond, Block: 200 * time.Millisecond})
 	w.openMany(d, 12)
-	s, err := w.openWaiting(d, queue)
+	s, err := w.openWaiting(d, onQueue(queue))
 	if err != nil {
 		t.Fatal(err)
 	}

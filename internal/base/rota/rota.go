@@ -56,6 +56,24 @@ func (r *Rota) Answer(dueIn, limit time.Duration) time.Duration {
 	if !r.wasDelayed {
 		return 0
 	}
+	return delayOf(rank, limit)
+}
+
+// Rest is the delay of Answer for a worker that hears of no other job until it has looked. It ends early if the
+// worker's duty begins. It does not make a stand-in, or allow for one.
+func (r *Rota) Rest(dueIn, limit time.Duration) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rank := r.rankLocked(dueIn)
+	if rank < onDuty {
+		return 0
+	}
+	shiftsLeft := time.Duration(rank - onDuty + 1)
+	untilDuty := shiftsLeft*shift - r.serverClockLocked(dueIn)%shift
+	return min(delayOf(rank, limit), untilDuty)
+}
+
+func delayOf(rank int, limit time.Duration) time.Duration {
 	return backoff.Policy{First: min(firstDelay, limit), Limit: limit}.Step(rank - onDuty + 1)
 }
 
@@ -64,9 +82,14 @@ func (r *Rota) rankLocked(after time.Duration) int {
 	if r.workers == 0 {
 		return 0
 	}
-	shifts := r.serverTime.Add(time.Since(r.setAt)+after).UnixNano() / int64(shift)
+	shifts := int64(r.serverClockLocked(after) / shift)
 	first := int(shifts % int64(r.workers))
 	return (r.place - first + r.workers) % r.workers
+}
+
+// serverClockLocked returns the server's Unix time after some time.
+func (r *Rota) serverClockLocked(after time.Duration) time.Duration {
+	return time.Duration(r.serverTime.UnixNano()) + time.Since(r.setAt) + after
 }
 
 // NoteClaim takes the result of each claim.

@@ -85,3 +85,28 @@ func TestAWinOnDutyMakesNoStandIn(t *testing.T) {
 		}
 	})
 }
+
+func TestARestEndsWhenTheDutyBegins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fleet := newFleet(9)
+		earlyEnds := 0
+		for range 200 {
+			time.Sleep(7 * time.Millisecond)
+			for i := range fleet {
+				r := &fleet[i]
+				rest, delay := r.Rest(shift, limit), r.Answer(shift, limit)
+				if rest == delay {
+					continue
+				}
+				earlyEnds++
+				beginsDuty := r.Answer(shift+rest, limit) == 0 && r.Answer(shift+rest-1, limit) > 0
+				if rest > delay || !beginsDuty {
+					t.Fatalf("worker %d rests for %s, and would answer after %s", i, rest, delay)
+				}
+			}
+		}
+		if earlyEnds == 0 {
+			t.Error("no rest has ended early")
+		}
+	})
+}

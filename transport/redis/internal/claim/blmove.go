@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/lease"
 )
 
 // waitForJob blocks until it has claimed a job from the normal list. It returns none if a
@@ -38,6 +39,26 @@ func (r *Receiver) expectedWait(timeout time.Duration) time.Duration {
 	return 0
 }
 
+// awaitInterruption returns when a BLMOVE of c has to end.
+func (r *Receiver) awaitInterruption(ctx context.Context, c *lease.Consumer, priorityJob *atomic.Bool) {
+	changed := r.watcher.changed
+	var rested <-chan time.Time
+	for {
+		select {
+		case <-changed:
+			priorityJob.Store(true)
+			changed = nil
+			rested = time.After(r.leases.Duty.RestBeforeClaim())
+			continue
+		case <-rested:
+		case <-c.Lost():
+		case <-r.fetching.Done():
+		case <-ctx.Done():
+		}
+		return
+	}
+}
+
 // blockingMove runs one BLMOVE. It sets priorityJob if a priority list may have a job.
 //
 // BLMOVE cannot check the lease, so it can move a job for a consumer that has lost it:
@@ -57,13 +78,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
 	go func() {
-		select {
-		case <-r.watcher.changed:
-			priorityJob.Store(true)
-		case <-c.Lost():
-		case <-r.fetching.Done():
-		case <-ctx.Done():
-		}
+		r.awaitInterruption(ctx, c, priorityJob)
 		interrupt()
 	}()
 

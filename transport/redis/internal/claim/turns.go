@@ -158,6 +158,9 @@ func (r *Receiver) listenForSignals() {
 			lastID = "0" // The clock of a new master may be behind.
 			wait.Sleep(r.fetching, min(r.config.Poll, broker.ShortBlock))
 		}
+		if len(streams) > 0 {
+			wait.Sleep(r.fetching, r.leases.Duty.RestBeforeClaim())
+		}
 		r.NoticeTurn()
 	}
 }

@@ -30,6 +30,7 @@ const (
 type Promoter struct {
 	Queue   *broker.Queue
 	Clock   *lease.Clock
+	Duty    *lease.Duty
 	Health  *health.Reporter
 	Poll    time.Duration
 	Block   time.Duration // the source's BLMOVE timeout
@@ -124,12 +125,22 @@ func (p *Promoter) promoteDue(ctx context.Context, dueSoon bool) (time.Duration,
 			return p.Poll, p.Queue.Wrap("promote from "+p.Queue.Keys.Delay, err)
 		}
 		if moved < script.MaxBatch {
-			if next >= 2*warmUp {
-				next -= warmUp
-			}
-			return next, nil
+			return p.sleepBefore(next), nil
 		}
 	}
+}
+
+// sleepBefore returns how long to sleep if the next job is due after dueIn.
+func (p *Promoter) sleepBefore(dueIn time.Duration) time.Duration {
+	if dueIn < p.Poll {
+		if rest := p.Duty.Rest(dueIn); rest > 0 {
+			return min(dueIn+rest, p.Poll)
+		}
+	}
+	if dueIn >= 2*warmUp {
+		return dueIn - warmUp
+	}
+	return dueIn
 }
 
 // Promote moves one batch and returns the time until the next job is due, at most Poll.

@@ -37,6 +37,7 @@ func (p *Promoter) listen(ctx context.Context, wakeups chan struct{}) {
 		}
 		select {
 		case <-watch.Changed():
+			wait.Sleep(ctx, p.Duty.Rest(0))
 		case <-ctx.Done():
 		}
 	}

@@ -20,6 +20,7 @@ var files embed.FS
 var (
 	Register  = goredis.NewScript(Source("register"))
 	Renew     = goredis.NewScript(Source("renew"))
+	Place     = goredis.NewScript(Source("place"))
 	Claim     = goredis.NewScript(Source("claim"))
 	Settle    = goredis.NewScript(Source("settle"))
 	Promote   = goredis.NewScript(Source("promote"))

@@ -1,0 +1,106 @@
+package redis
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
+)
+
+// announcedJobs are the kinds of job that the server reports to every idle source.
+var announcedJobs = map[string]struct {
+	change func(*core.Binding)
+	// isPushed means that the job bypasses our publisher.
+	isPushed bool
+	message  core.Message
+}{
+	"priority":           {change: byLevel, message: core.Message{Priority: core.PriorityHigh}},
+	"keyed":              {change: fair},
+	"keyed, from a list": {change: fair, isPushed: true},
+	"delayed":            {change: onQueue(queue), message: core.Message{Delay: time.Millisecond}},
+}
+
+// idleFleet has sources of one queue, each with a driver of its own.
+type idleFleet struct {
+	*fixture
+	sources []*waitingSource
+	publish func(id string)
+}
+
+func newIdleFleet(t *testing.T, kind string, sources int) *idleFleet {
+	jobs := announcedJobs[kind]
+	f := &idleFleet{fixture: newFixture(t)}
+	for range sources {
+		s, err := f.openWaiting(f.driver(neverPolls), jobs.change)
+		testenv.Must(t, err)
+		f.sources = append(f.sources, s)
+	}
+	port, err := f.driver(neverPolls).OpenPublisher(t.Context(), binding(jobs.change))
+	testenv.Must(t, err)
+	f.publish = func(id string) {
+		if jobs.isPushed {
+			f.push(keyedJob(id))
+			return
+		}
+		message := jobs.message
+		message.Body = []byte(keyedJob(id))
+		testenv.Must(t, errors.Join(port.Publish(t.Context(), []core.Message{message})...))
+	}
+	return f
+}
+
+// pass publishes jobs, each after the one before it has arrived.
+func (f *idleFleet) pass(jobs int) {
+	for i := range jobs {
+		f.publish(fmt.Sprint("k", i, "-1"))
+		f.eventually("the job arrives", func() bool {
+			for _, s := range f.sources {
+				if len(s.received) > 0 {
+					<-s.received
+					return true
+				}
+			}
+			return false
+		})
+	}
+}
+
+func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
+	t.Parallel()
+	const sources, jobs = 24, 100
+	for kind := range announcedJobs {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			f := newIdleFleet(t, kind, sources)
+			f.pass(10) // The sources learn their places.
+			began := time.Now()
+			before := callsOf(t.Context(), "evalsha", f.raw)
+			f.pass(jobs)
+			scripts := callsOf(t.Context(), "evalsha", f.raw) - before
+			// However slow the machine, a resting source looks about five times a second, in up to two steps.
+			looks := int(2 * 5 * sources * time.Since(began).Seconds())
+			t.Logf("%d scripts in %s", scripts, time.Since(began))
+			if limit := jobs*sources*2/3 + looks; scripts > limit {
+				t.Errorf("%d jobs have taken %d scripts, want at most %d", jobs, scripts, limit)
+			}
+		})
+	}
+}
+
+func TestAJobArrivesAlthoughTheSourcesOnDutyAreGone(t *testing.T) {
+	t.Parallel()
+	for kind := range announcedJobs {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			f := newIdleFleet(t, kind, 1)
+			tomorrow := float64(time.Now().Add(24 * time.Hour).UnixMilli())
+			for i := range 500 {
+				testenv.Must(t, f.raw.ZAdd(t.Context(), f.keys.Leases, z(tomorrow, fmt.Sprint("silent", i))).Err())
+			}
+			f.pass(5)
+		})
+	}
+}
