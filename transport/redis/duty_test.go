@@ -16,11 +16,13 @@ var announcedJobs = map[string]struct {
 	// isPushed means that the job bypasses our publisher.
 	isPushed bool
 	message  core.Message
+	// scripts is the most that a source runs when it answers.
+	scripts int
 }{
-	"priority":           {change: byLevel, message: core.Message{Priority: core.PriorityHigh}},
-	"keyed":              {change: fair},
-	"keyed, from a list": {change: fair, isPushed: true},
-	"delayed":            {change: onQueue(queue), message: core.Message{Delay: time.Millisecond}},
+	"priority":           {change: byLevel, message: core.Message{Priority: core.PriorityHigh}, scripts: 1},
+	"keyed":              {change: fair, scripts: 1},
+	"keyed, from a list": {change: fair, isPushed: true, scripts: 3},
+	"delayed":            {change: onQueue(queue), message: core.Message{Delay: time.Millisecond}, scripts: 2},
 }
 
 // idleFleet has sources of one queue, each with a driver of its own.
@@ -70,8 +72,8 @@ func (f *idleFleet) pass(jobs int) {
 
 func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
 	t.Parallel()
-	const sources, jobs = 24, 100
-	for kind := range announcedJobs {
+	const sources, jobs = 48, 100
+	for kind, announced := range announcedJobs {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			f := newIdleFleet(t, kind, sources)
@@ -80,10 +82,10 @@ func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
 			before := callsOf(t.Context(), "evalsha", f.raw)
 			f.pass(jobs)
 			scripts := callsOf(t.Context(), "evalsha", f.raw) - before
-			// However slow the machine, a resting source looks about five times a second, in up to two steps.
-			looks := int(2 * 5 * sources * time.Since(began).Seconds())
+			// However slow the machine, all but the first few sources answer about five times a second.
+			answers := 9*jobs + int(5*sources*time.Since(began).Seconds())
 			t.Logf("%d scripts in %s", scripts, time.Since(began))
-			if limit := jobs*sources*2/3 + looks; scripts > limit {
+			if limit := answers * announced.scripts; scripts > limit {
 				t.Errorf("%d jobs have taken %d scripts, want at most %d", jobs, scripts, limit)
 			}
 		})
