@@ -24,7 +24,7 @@ import (
 func formatsFamily() family {
 	const (
 		envelopes, mapped, events, avro = "envelopes", "header mapping", "CloudEvents", "Avro"
-		fromBody, noop, rate            = "body mapping", "drain noop c64", "jobs_per_s"
+		fromBody, noop                  = "body mapping", "drain noop c64"
 	)
 	return family{
 		name: "kafka-formats", start: startKafka, probe: probeKafka, limit: envelopes,
@@ -36,11 +36,6 @@ func formatsFamily() family {
 			formatWorker(avro, "on Avro records of four fields, with the schema from a registry", avroRecord, withRegistry),
 		},
 		rows: []row{{trial{Row: noop, Kind: "drain", Partitions: 8, Jobs: 400_000, Concurrency: 64}, []string{envelopes, mapped, fromBody, events, avro}}},
-		summary: []headline{
-			{label: "no-op jobs, relative rate", row: noop, value: rate, relative: true},
-			{label: "own CPU per job, µs", row: noop, value: "own_cpu_us_per_job"},
-			{label: "peak memory, MiB", row: noop, value: "peak_rss_mib"},
-		},
 	}
 }
 

@@ -21,11 +21,5 @@ func idleFamily(name string, start startBroker) family {
 		t := trial{Row: fmt.Sprintf("%d processes", processes), Kind: "idle host", Concurrency: processes, Over: idleWindow, Most: 1}
 		f.rows = append(f.rows, row{t, []string{stockHost}})
 	}
-	const shown = "100 processes"
-	f.summary = []headline{
-		{label: "connections", row: shown, value: "connections"},
-		{label: "peak memory, MiB", row: shown, value: "peak_rss_mib"},
-		{label: "CPU, ms/s", row: shown, value: "idle_cpu_ms_per_s"},
-	}
 	return f
 }

@@ -33,10 +33,7 @@ func keysOnRedis() family {
 
 func keysOnPostgres() family {
 	f := family{name: "keys-postgres", start: startPostgres, probe: probePostgres}
-	f = withKeyRows(f, postgresDriver, heldInTable, 100_000, "keyed table")
-	f.contenders = append(f.contenders, riverQueue())
-	f.rows[0].contenders = append(f.rows[0].contenders, riverName)
-	return f
+	return withKeyRows(f, postgresDriver, heldInTable, 100_000, "keyed table")
 }
 
 // withKeyRows completes a family. jobs and kind are those of its drain.
