@@ -21,19 +21,25 @@ func (m *emitter) emit(ev *Event) {
 	ev.Process = m.settings.Binding.Process
 	ev.Transport = m.settings.Transport
 	ev.Queue = m.settings.Binding.Queue
-	for _, listener := range m.settings.Listeners {
-		m.notify(listener, ev)
+	for left := m.settings.Listeners; len(left) > 0; {
+		called := m.notify(left, ev)
+		left = left[called:]
 	}
 }
 
-// notify logs a listener's panic so that it cannot affect the job.
-func (m *emitter) notify(listener Listener, ev *Event) {
+// notify calls listeners until one panics, which it logs so that it cannot affect the job. A deferred call for
+// each listener would cost more than most listeners do.
+func (m *emitter) notify(listeners []Listener, ev *Event) (called int) {
 	defer func() {
 		if v := recover(); v != nil {
 			m.settings.logPanic("listener.panic", v)
 		}
 	}()
-	listener(ev)
+	for _, listener := range listeners {
+		called++
+		listener(ev)
+	}
+	return called
 }
 
 // emitTask emits an event about t. fill, if not nil, sets further fields.

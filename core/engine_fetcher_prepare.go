@@ -15,8 +15,9 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 	f.engine.countCrashes(context.WithoutCancel(ctx), tasks)
 	runnable = tasks[:0]
 	var ended []*task
+	now := time.Now()
 	for _, t := range tasks {
-		decision, decided := f.prepare(t)
+		decision, decided := f.prepare(t, now)
 		if decided {
 			t.decision = decision
 			ended = append(ended, t)
@@ -105,7 +106,7 @@ func (s *settings) jobOf(ctx context.Context, d *Delivery) (job *Job, isNew bool
 
 // prepare finds the stages and the handler of a parsed task. It returns a decision for a job that is
 // malformed, too large, expired, unregistered or not due, or that has crashed too often.
-func (f *fetcher) prepare(t *task) (d Decision, decided bool) {
+func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 	if fault.At(fault.EngineDecoded) != nil {
 		return released(), true
 	}
@@ -137,7 +138,6 @@ func (f *fetcher) prepare(t *task) (d Decision, decided bool) {
 	}
 	f.reportIgnoredPriority(t)
 	f.options.see(t)
-	now := time.Now()
 	if d, ok := policy.Before(t.job, now); ok {
 		return d, true
 	}

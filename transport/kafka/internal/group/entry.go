@@ -35,6 +35,8 @@ type entry struct {
 	// finished is set once the record is finished, or once a new entry has taken over for an in-place retry.
 	finished bool
 	detached bool
+	// own is the copy that detach makes, which thus needs no allocation.
+	own kgo.Record
 }
 
 var _ core.Republisher = (*entry)(nil)
@@ -54,7 +56,13 @@ func (e *entry) detach() {
 	}
 	r := e.record
 	size := len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
+	var copied []kgo.RecordHeader
+	headers := r.Headers
+	if !e.part.marker.HasOnlyMark(r) {
+		copied = slices.Clone(r.Headers)
+		headers = copied
+	}
+	for _, h := range copied {
 		size += len(h.Value)
 	}
 	buffer := make([]byte, 0, size)
@@ -65,13 +73,14 @@ func (e *entry) detach() {
 		buffer = append(buffer, b...)
 		return slices.Clip(buffer[len(buffer)-len(b):])
 	}
-	e.record = &kgo.Record{
-		Key: clone(r.Key), Value: clone(r.Value), Headers: slices.Clone(r.Headers), Timestamp: r.Timestamp,
+	e.own = kgo.Record{
+		Key: clone(r.Key), Value: clone(r.Value), Headers: headers, Timestamp: r.Timestamp,
 		Topic: e.part.topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch,
 	}
-	for i := range e.record.Headers {
-		e.record.Headers[i].Value = clone(e.record.Headers[i].Value)
+	for i := range copied {
+		copied[i].Value = clone(copied[i].Value)
 	}
+	e.record = &e.own
 	e.detached = true
 }
 

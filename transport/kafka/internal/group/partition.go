@@ -221,8 +221,15 @@ func (p *partition) insertReady(e *entry) {
 		p.lastDueRank++
 		e.dueRank = p.lastDueRank
 	}
-	at, _ := slices.BinarySearchFunc(p.ready, e, func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(a.dueRank, b.dueRank), cmp.Compare(a.record.Offset, b.record.Offset))
-	})
+	// Nearly every entry goes last.
+	if len(p.ready) == 0 || byTurn(p.ready[len(p.ready)-1], e) < 0 {
+		p.ready = append(p.ready, e)
+		return
+	}
+	at, _ := slices.BinarySearchFunc(p.ready, e, byTurn)
 	p.ready = slices.Insert(p.ready, at, e)
+}
+
+func byTurn(a, b *entry) int {
+	return cmp.Or(cmp.Compare(a.dueRank, b.dueRank), cmp.Compare(a.record.Offset, b.record.Offset))
 }

@@ -118,6 +118,11 @@ func (m *LogMarker) Mark(r *kgo.Record) {
 	r.Headers = slices.Concat(r.Headers, m.header)
 }
 
+// HasOnlyMark reports whether the headers of r are the marker's own, which refer to no fetched batch.
+func (m *LogMarker) HasOnlyMark(r *kgo.Record) bool {
+	return len(r.Headers) == 1 && len(m.header) == 1 && &r.Headers[0] == &m.header[0]
+}
+
 // Origin returns the position of a job's original record.
 func Origin(r *kgo.Record) string {
 	if origin, ok := Header(r, HeaderOrigin); ok {
