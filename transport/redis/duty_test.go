@@ -98,11 +98,38 @@ func TestAJobArrivesAlthoughTheSourcesOnDutyAreGone(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			f := newIdleFleet(t, kind, 1)
-			tomorrow := float64(time.Now().Add(24 * time.Hour).UnixMilli())
-			for i := range 500 {
-				testenv.Must(t, f.raw.ZAdd(t.Context(), f.keys.Leases, z(tomorrow, fmt.Sprint("silent", i))).Err())
-			}
+			f.addSilentSources()
 			f.pass(5)
 		})
+	}
+}
+
+// addSilentSources adds the leases of so many sources that the real ones are hardly ever on duty.
+func (f *idleFleet) addSilentSources() {
+	tomorrow := float64(time.Now().Add(24 * time.Hour).UnixMilli())
+	for i := range 500 {
+		testenv.Must(f.T, f.raw.ZAdd(f.Context(), f.keys.Leases, z(tomorrow, fmt.Sprint("silent", i))).Err())
+	}
+}
+
+func TestANormalJobDoesNotOvertakeOneThatIsLeftToTheSourcesOnDuty(t *testing.T) {
+	t.Parallel()
+	f := newIdleFleet(t, "priority", 1)
+	f.addSilentSources()
+	f.pass(2) // The source learns its place.
+	source := f.sources[0]
+	keys := source.queue.Keys
+	high := keys.Lists[keys.ListFor(core.PriorityHigh)-1]
+	for round := range 5 {
+		f.blocked(1)
+		want := []string{job(fmt.Sprint("high", round)), job(fmt.Sprint("first", round)), job(fmt.Sprint("second", round))}
+		f.pushTo(high, want[0])
+		f.pushTo(keys.Ready, want[1:]...)
+		for _, body := range want {
+			f.eventually("a job arrives", func() bool { return len(source.received) > 0 })
+			if got := string((<-source.received).Body); got != body {
+				t.Fatalf("received %s, want %s", got, body)
+			}
+		}
 	}
 }

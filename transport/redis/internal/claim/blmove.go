@@ -2,6 +2,7 @@ package claim
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
+	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
 // waitForJob blocks until it has claimed a job from the normal list. It returns none if a
@@ -77,10 +79,11 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	}
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
-	go func() {
+	var watching sync.WaitGroup
+	watching.Go(func() {
 		r.awaitInterruption(ctx, c, priorityJob)
 		interrupt()
-	}()
+	})
 
 	var move *goredis.Cmd
 	var crashes *goredis.IntCmd
@@ -127,5 +130,31 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	if c.IsLost() {
 		return nil, nil // Manager.Reclaim requeues the job
 	}
+	if len(r.watcher.lists) > 0 {
+		interrupt()
+		watching.Wait()
+	}
+	if priorityJob.Load() || len(r.watcher.changed) > 0 {
+		priorityJob.Store(true)
+		isKept, err := r.giveWay(move.Val())
+		if !isKept {
+			return nil, r.q.Wrap(op, err)
+		}
+	}
 	return r.deliver([]any{move.Val()}, []int{k.ReadyNumber()}, mayExist(crashes))
+}
+
+// giveWay keeps a normal job from overtaking a priority job that this source was leaving to those on duty.
+func (r *Receiver) giveWay(body any) (isKept bool, err error) {
+	k := r.q.Keys
+	higher := k.Lists[:k.ReadyNumber()-1]
+	if len(higher) == 0 {
+		return true, nil
+	}
+	keys := append([]string{r.consumer.Processing, k.Ready}, higher...)
+	isKept, err = script.GiveWay.Run(r.ctx, r.q.Client(), keys, body).Bool()
+	if err != nil {
+		r.uncertain = true
+	}
+	return isKept, err
 }

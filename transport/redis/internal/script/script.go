@@ -22,6 +22,7 @@ var (
 	Renew     = goredis.NewScript(Source("renew"))
 	Place     = goredis.NewScript(Source("place"))
 	Claim     = goredis.NewScript(Source("claim"))
+	GiveWay   = goredis.NewScript(Source("give_way"))
 	Settle    = goredis.NewScript(Source("settle"))
 	Promote   = goredis.NewScript(Source("promote"))
 	Recover   = goredis.NewScript(Source("recover"))
