@@ -101,6 +101,16 @@ func TestAPoolFollowsItsLoad(t *testing.T) {
 	})
 }
 
+func TestAPoolKeepsItsConnectionsBetweenFrequentBursts(t *testing.T) {
+	withPool(t, func(t *testing.T, p *pool) {
+		for range 30 {
+			p.run(7, 30, time.Millisecond)
+			time.Sleep(time.Second)
+		}
+		p.want(t, 7, 7)
+	})
+}
+
 func TestStalledCallsWidenTheGateStepByStep(t *testing.T) {
 	withPool(t, func(t *testing.T, p *pool) {
 		var calls sync.WaitGroup

@@ -100,7 +100,7 @@ func TestARestEndsWhenTheDutyBegins(t *testing.T) {
 				}
 				earlyEnds++
 				beginsDuty := r.Answer(shift+rest, limit) == 0 && r.Answer(shift+rest-1, limit) > 0
-				if rest > delay || !beginsDuty {
+				if rest <= 0 || rest > delay || !beginsDuty {
 					t.Fatalf("worker %d rests for %s, and would answer after %s", i, rest, delay)
 				}
 			}
