@@ -50,6 +50,8 @@ type plan struct {
 	stopsOnOutage bool
 	// changesOrder starts a plain queue with a strict order, and any other without an order.
 	changesOrder bool
+	// hasReserves starts more hosts than are on duty; see package rota.
+	hasReserves bool
 }
 
 // quickPlans run in the default tier too.
@@ -86,6 +88,10 @@ var fullPlans = []plan{
 	{broker: "Redis", stores: "Redis", queue: strictQueue, changesOrder: true},
 	{broker: "PostgreSQL", stores: onBroker, queue: strictQueue, changesOrder: true},
 	{broker: "PostgreSQL", stores: onBroker, queue: plainQueue, changesOrder: true},
+
+	{broker: "Redis", stores: "Redis", queue: levelsQueue, actions: []action{actCrash, actOutage}, hasReserves: true},
+	{broker: "Redis", stores: onBroker, queue: strictQueue, actions: []action{actOutage, actCrash}, hasReserves: true},
+	{broker: "PostgreSQL", stores: onBroker, queue: fairQueue, actions: []action{actCrash, actOutage}, hasReserves: true},
 }
 
 func TestRealBrokers(t *testing.T) {
@@ -203,6 +209,9 @@ func (p plan) addAction(s *scenario, a action, from int) {
 
 func (p plan) adapt(s *settings, b e2e.Broker) {
 	s.hosts = 2
+	if p.hasReserves {
+		s.hosts = 5
+	}
 	s.fleet = true
 	s.checkpoints = true
 	s.onOutage = tracking.OutageWait
