@@ -24,7 +24,7 @@ const (
 type prefetchControl struct {
 	prefetchLinks
 
-	fetched chan struct{} // capacity 1; wakes run
+	arrived chan struct{} // capacity 1; wakes run
 
 	mu       sync.Mutex // held across SetPrefetch
 	source   Prefetcher // nil if the source fetches only on Receive, or its prefetch is fixed
@@ -64,9 +64,12 @@ func (p *prefetchControl) attach(source Prefetcher, slots int) bool {
 	return true
 }
 
+// onArrival is called after jobs have begun to wait for a slot. That can be many ticks after their Receive.
+func (p *prefetchControl) onArrival() { notify.Wake(p.arrived) }
+
 // onFetch is called after each Receive.
 func (p *prefetchControl) onFetch() {
-	notify.Wake(p.fetched)
+	p.onArrival()
 	p.resize(func(size *pushSize, budget flow.Budget) {
 		if budget.PushAhead > size.ahead {
 			size.ahead = min(max(budget.PushAhead, 2*size.ahead), budget.PushAheadLimit)
@@ -113,9 +116,9 @@ func (p *prefetchControl) resize(change func(*pushSize, flow.Budget)) {
 	p.source.SetPrefetch(running + p.size.ahead + p.size.waiting)
 }
 
-// run watches the slots after each fetch, until ctx ends.
+// run watches the slots after each arrival, until ctx ends.
 func (p *prefetchControl) run(ctx context.Context, tick time.Duration) {
-	for notify.Wait(ctx, p.fetched) {
+	for notify.Wait(ctx, p.arrived) {
 		p.watch(ctx, tick)
 	}
 }

@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -33,6 +34,39 @@ func TestNewWorkersShareSlowJobsPrefetchedAfterQuickOnes(t *testing.T) {
 		}
 		s.want("requeue rounds", len(s.events(core.EventPrefetchRequeued)), 1)
 	})
+}
+
+func TestJobsAreSharedHoweverLateTheyReachTheSlots(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{10 * time.Millisecond, 40 * time.Millisecond, 90 * time.Millisecond} {
+		delays := map[string]func(*core.EngineConfig){
+			"stage": withStage(&core.Stage{Admit: func(context.Context, []*core.Ticket) error {
+				<-time.After(delay)
+				return nil
+			}}),
+			"check": func(c *core.EngineConfig) {
+				c.Extensions = append(c.Extensions, core.Extension{Check: func(context.Context, []*core.Job) []error {
+					<-time.After(delay)
+					return nil
+				}})
+			},
+		}
+		for name, slowStore := range delays {
+			t.Run(fmt.Sprint(name, " of ", delay), func(t *testing.T) {
+				onBroker(t, drivertest.Republishing(), func(s *fixture) {
+					handlers := map[string]core.Handler{"quick": succeed, "slow": work(time.Minute)}
+					s.pushJobs(10, "quick", "quick")
+					e := s.start(handlers, slowStore, func(c *core.EngineConfig) { c.Binding.Priority = core.PriorityLevels })
+					s.pass(time.Second)
+					s.pushJobs(20, "slow", "slow")
+					s.pass(time.Second)
+					s.want("running jobs", e.Running(), 4)
+					s.want("jobs held", len(s.m.Held(queue).InFlight), 4)
+					s.pass(10 * time.Minute)
+				})
+			})
+		}
+	}
 }
 
 func TestPrefetchedJobsDoNotDelayAHighPriorityJob(t *testing.T) {

@@ -91,12 +91,17 @@ func (e *Engine) sendToAdmitter(tasks []*task) (others []*task) {
 	staged := extract(&tasks, func(t *task) bool { return t.staged })
 	if len(staged) > 0 {
 		e.admitter.add(staged)
+		e.prefetch.onArrival()
 	}
 	return tasks
 }
 
 // enqueue takes tasks that only need a slot.
 func (e *Engine) enqueue(tasks []*task) {
+	if len(tasks) == 0 {
+		return
+	}
+	defer e.prefetch.onArrival()
 	for len(tasks) > 0 {
 		switch {
 		case slices.ContainsFunc(tasks, isSuspect):

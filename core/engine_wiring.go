@@ -56,7 +56,7 @@ func (e *Engine) createParts() {
 	e.ledger = newLedger(s.gate)
 	e.lanes = newLaneControl(e.budget)
 	e.losses = newLossGroups(handlerCtx, e.reportLosses)
-	e.prefetch = &prefetchControl{fetched: newWakeChannel()}
+	e.prefetch = &prefetchControl{arrived: newWakeChannel()}
 	e.pacer = flow.NewPacer(draining)
 	e.health = &health{queue: s.Binding.Queue, events: e.events, interrupt: e.fetcher.interrupt, failed: make(chan struct{})}
 }
