@@ -103,3 +103,36 @@ func TestStatusWarnsBeforeRedisRunsOutOfConnections(t *testing.T) {
 	testenv.Must(t, admin.ConfigSet(t.Context(), "maxclients", "100").Err())
 	expectStatus(cli.Lab, "", 1, "critical", "has no connection left", "also holds the state store", "raise maxclients")
 }
+
+func TestStatusNeitherCountsNorTakesTheLastConnectionsOfRedis(t *testing.T) {
+	t.Parallel()
+	server := testredis.Start(t, "--maxclients", "100")
+	cli := withStores(e2e.NewPlay(t, e2e.NewRedis(server), "1"))
+	admin := server.Client()
+	number := func(section, name string) int {
+		n, err := strconv.Atoi(admin.InfoMap(t.Context(), section).Item(section, name))
+		testenv.Must(t, err)
+		return n
+	}
+	open := number("Clients", "connected_clients")
+	// statusAt runs status once the application has opened more connections.
+	statusAt := func(total int) string {
+		for ; open < total; open++ {
+			conn, err := net.Dial("tcp", server.Addr)
+			testenv.Must(t, err)
+			t.Cleanup(func() { conn.Close() })
+		}
+		_, stdout, _ := cli.Run(e2e.Worker, "status")
+		return stdout
+	}
+	if stdout := statusAt(77); strings.Contains(stdout, "connections_low") {
+		t.Errorf("with 77 connections, status says:\n%s", stdout)
+	}
+	refused := number("Stats", "rejected_connections")
+	if stdout := statusAt(94); !strings.Contains(stdout, "connections_low") {
+		t.Errorf("with 94 connections, status says:\n%s", stdout)
+	}
+	if n := number("Stats", "rejected_connections") - refused; n > 0 {
+		t.Errorf("the server has refused %d connections", n)
+	}
+}

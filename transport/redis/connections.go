@@ -21,7 +21,11 @@ func (m connectionMeter) Usage(ctx context.Context) (connlimit.Usage, error) {
 	if err != nil {
 		return connlimit.Usage{}, err
 	}
-	return doctor.ConnectionUsage(ctx, q)
+	usage, err := doctor.ConnectionUsage(ctx, q)
+	if usage.IsScarce() {
+		m.driver.pool.SpareConnections()
+	}
+	return usage, err
 }
 
 func (m connectionMeter) Refusal(ctx context.Context) error {

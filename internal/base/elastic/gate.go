@@ -15,6 +15,7 @@ import (
 const (
 	// MinWidth keeps one slow call from delaying the others.
 	MinWidth = 2
+	wideOpen = math.MaxInt32
 	// manyCalls tells a load from a few calls that coincide. A gate widens when that many have waited within a second,
 	// and keeps a place that so many have used within a period.
 	manyCalls = 32
@@ -62,9 +63,20 @@ func NewGate(patience time.Duration, closeSpare func(needed int)) *Gate {
 func (g *Gate) OpenWide() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.width = math.MaxInt32
+	g.width = wideOpen
 	g.served = startCalls
 	g.admitLocked()
+}
+
+// EndWide makes a gate that is still wide open start like any other.
+func (g *Gate) EndWide() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.width != wideOpen {
+		return
+	}
+	g.width = MinWidth
+	g.served = 0
 }
 
 // Enter waits for a place, which the caller frees with Leave. An urgent caller goes first, and waits for no longer

@@ -217,3 +217,20 @@ func TestAGateThatStartsWideDelaysNoBurstAndThenShrinks(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyAGateThatIsWideOpenIsNarrowed(t *testing.T) {
+	withNewPool(t, func(t *testing.T, p *pool) {
+		p.gate.OpenWide()
+		p.gate.EndWide()
+		p.run(40, 2, patience/2)
+		p.want(t, 2, 2)
+		p.run(7, 200, time.Millisecond)
+		p.want(t, 7, 7)
+		p.gate.EndWide()
+		began := time.Now()
+		p.run(7, 1, time.Millisecond)
+		if took := time.Since(began); took != time.Millisecond {
+			t.Errorf("7 calls at once have taken %s", took)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/feature/databases"
@@ -26,6 +27,46 @@ type limitedServer struct {
 	// name is that of the transport or database in the config.
 	name, title, address, remedy string
 	read                         func() (connlimit.Usage, error)
+}
+
+// meterPatience is the longest time for which the checks wait for readMeters.
+const meterPatience = 500 * time.Millisecond
+
+// awaitMeters precedes the checks, whose calls would each open a connection. They would count those, and could
+// take the last ones from the application.
+func (f *facts) awaitMeters() {
+	done := make(chan struct{})
+	go func() {
+		f.meters()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(meterPatience):
+	}
+}
+
+// readMeters returns the usage of each transport whose driver has a meter.
+func (f *facts) readMeters(ctx context.Context) map[string]connlimit.Usage {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	usages := map[string]connlimit.Usage{}
+	var mu sync.Mutex
+	var reading sync.WaitGroup
+	for name, driver := range f.service.ServersOf(f.covers) {
+		meter := connlimit.MeterOf(driver)
+		if meter == nil {
+			continue
+		}
+		reading.Go(func() {
+			usage, _ := meter.Usage(ctx) // Other checks report a server that fails.
+			mu.Lock()
+			defer mu.Unlock()
+			usages[name] = usage
+		})
+	}
+	reading.Wait()
+	return usages
 }
 
 // scarceConnections warns while logins still succeed. A server that refuses them is down.
@@ -88,7 +129,7 @@ func (f *facts) limitedTransports(ctx context.Context) (servers []limitedServer)
 			}
 		case meter != nil:
 			server.remedy = redisRemedy
-			server.read = func() (connlimit.Usage, error) { return meter.Usage(ctx) }
+			server.read = func() (connlimit.Usage, error) { return f.meters()[name], nil }
 		default:
 			continue
 		}

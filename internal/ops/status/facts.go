@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
@@ -27,6 +28,7 @@ type facts struct {
 	// onlyProcesses names the processes whose queues are read. If it is empty, readQueues chooses.
 	onlyProcesses []string
 
+	meters         func() map[string]connlimit.Usage
 	stateStore     func() storeHealth
 	trackingStore  func() storeHealth
 	stores         func() []storeHealth
@@ -52,6 +54,7 @@ type queue struct {
 
 func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 	f := &facts{service: s, config: s.Config()}
+	f.meters = wait.Once(func() map[string]connlimit.Usage { return f.readMeters(ctx) })
 	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, s) })
 	f.trackingStore = wait.Once(func() storeHealth { return probeTracking(ctx, s) })
 	f.stores = wait.Once(func() []storeHealth { return probeStores(ctx, f) })

@@ -154,6 +154,7 @@ func checkAll(ctx context.Context, s *host.Service, sample Sampler, onlyProcesse
 	}
 	known := newFacts(ctx, s, sample)
 	known.onlyProcesses = onlyProcesses
+	known.awaitMeters()
 	results := make([]chan result, len(checks))
 	for i, c := range checks {
 		results[i] = make(chan result, 1)

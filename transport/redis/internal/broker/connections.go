@@ -12,6 +12,13 @@ import (
 // OpenConnections counts those of this pool and its clients. It misses the ones that an application's dialer has opened.
 func (p *Pool) OpenConnections() int { return p.Endpoint.sockets.Open() }
 
+// SpareConnections keeps a new pool from opening a connection for each call of a burst.
+func (p *Pool) SpareConnections() {
+	if p.master != nil {
+		p.master.gate.EndWide()
+	}
+}
+
 // Refusal returns the error with which a server at maxclients greets a new connection, or nil. go-redis takes it for
 // the reply to HELLO, and then reports only that the connection has closed.
 func (q *Queue) Refusal(ctx context.Context) error {
