@@ -167,7 +167,8 @@ func (d *deployment) drain() {
 		busy := err != nil || slices.ContainsFunc(tracking.States(), func(s tracking.State) bool { return !s.Finished() && counts[s] > 0 })
 		for key, value := range d.stateKeys() {
 			feature, _, _ := strings.Cut(key, ":")
-			isLeasedForJob := strings.HasPrefix(value, "L") && feature != "reconcile" && feature != "upkeep"
+			isTurnOfAHost := slices.Contains([]string{"reconcile", "upkeep", "addresses"}, feature)
+			isLeasedForJob := strings.HasPrefix(value, "L") && !isTurnOfAHost
 			busy = busy || isLeasedForJob || feature == "rate" || feature == "concurrency"
 		}
 		if n := len(d.reports()); busy || n != reports {
