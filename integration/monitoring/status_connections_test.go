@@ -125,8 +125,8 @@ func TestStatusNeitherCountsNorTakesTheLastConnectionsOfRedis(t *testing.T) {
 		_, stdout, _ := cli.Run(e2e.Worker, "status")
 		return stdout
 	}
-	if stdout := statusAt(77); strings.Contains(stdout, "connections_low") {
-		t.Errorf("with 77 connections, status says:\n%s", stdout)
+	if stdout := statusAt(75); strings.Contains(stdout, "connections_low") {
+		t.Errorf("with 75 connections, status says:\n%s", stdout)
 	}
 	refused := number("Stats", "rejected_connections")
 	if stdout := statusAt(94); !strings.Contains(stdout, "connections_low") {

@@ -2,9 +2,11 @@ package redis
 
 import (
 	"context"
+	"math"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/connlimit"
+	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/doctor"
 )
 
@@ -21,9 +23,14 @@ func (m connectionMeter) Usage(ctx context.Context) (connlimit.Usage, error) {
 	if err != nil {
 		return connlimit.Usage{}, err
 	}
-	usage, err := doctor.ConnectionUsage(ctx, q)
-	if usage.IsScarce() {
-		m.driver.pool.SpareConnections()
+	pool := m.driver.pool
+	pool.LimitBurst(0)
+	usage, err := doctor.ConnectionUsage(broker.Urgent(ctx), q)
+	switch {
+	case usage.Allowed > 0:
+		pool.LimitBurst((usage.Allowed - usage.Used) / 2)
+	case err == nil || broker.IsReply(err): // The server does not tell.
+		pool.LimitBurst(math.MaxInt32)
 	}
 	return usage, err
 }

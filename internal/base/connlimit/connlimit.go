@@ -29,7 +29,7 @@ type Gauge struct{ meter Meter }
 
 // Meter is what a Gauge holds.
 type Meter interface {
-	// Usage asks the server. If connections are scarce, the driver then opens few for a burst of calls.
+	// Usage asks the server. A new driver then takes at most half of the free connections for a burst of calls.
 	Usage(ctx context.Context) (Usage, error)
 	// Refusal returns the server's error if it turns a new connection away for its limit.
 	Refusal(ctx context.Context) error

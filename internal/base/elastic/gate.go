@@ -49,6 +49,7 @@ type Gate struct {
 	entries []int
 	// review is nil while the pool is unused.
 	review   *time.Timer
+	isHeld   bool
 	isClosed bool
 }
 
@@ -68,15 +69,17 @@ func (g *Gate) OpenWide() {
 	g.admitLocked()
 }
 
-// EndWide makes a gate that is still wide open start like any other.
-func (g *Gate) EndWide() {
+// Hold replaces OpenWide by a width that only urgent callers raise, for the rest of the period. It may be called
+// again, and has no effect in later periods.
+func (g *Gate) Hold(width int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.width != wideOpen {
+	if g.width != wideOpen && !g.isHeld {
 		return
 	}
-	g.width = MinWidth
-	g.served = 0
+	g.isHeld = true
+	g.width = max(width, MinWidth)
+	g.admitLocked()
 }
 
 // Enter waits for a place, which the caller frees with Leave. An urgent caller goes first, and waits for no longer
@@ -143,7 +146,7 @@ func (g *Gate) join(isUrgent bool) (admitted chan struct{}) {
 		g.waits = 0
 	}
 	g.waits++
-	if g.waits >= manyCalls && !g.isStartingLocked() {
+	if g.waits >= manyCalls && !g.isStartingLocked() && !g.isHeld {
 		g.widenLocked(g.width / 2)
 	}
 	return admitted
@@ -167,7 +170,7 @@ func (g *Gate) insist(admitted chan struct{}, isUrgent bool, waited time.Duratio
 	}
 	if isUrgent {
 		g.widenLocked(position + 1)
-	} else if time.Since(g.widenedAt) >= patience {
+	} else if time.Since(g.widenedAt) >= patience && !g.isHeld {
 		g.widenLocked(g.width / 2)
 	}
 }
@@ -223,6 +226,7 @@ func (g *Gate) shrink() (needed int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.review = nil
+	g.isHeld = false
 	if len(g.entries) == 0 && g.inside == 0 {
 		g.width = MinWidth
 		return 0

@@ -218,15 +218,18 @@ func TestAGateThatStartsWideDelaysNoBurstAndThenShrinks(t *testing.T) {
 	})
 }
 
-func TestOnlyAGateThatIsWideOpenIsNarrowed(t *testing.T) {
+func TestAHoldLastsOnlyForTheFirstPeriod(t *testing.T) {
 	withNewPool(t, func(t *testing.T, p *pool) {
 		p.gate.OpenWide()
-		p.gate.EndWide()
-		p.run(40, 2, patience/2)
+		p.gate.Hold(0)
+		p.run(4, 1, 10*patience)
 		p.want(t, 2, 2)
-		p.run(7, 200, time.Millisecond)
+		p.gate.Hold(4)
+		p.run(100, 1, time.Millisecond)
+		p.want(t, 4, 4)
+		p.run(7, 1000, 10*time.Millisecond)
 		p.want(t, 7, 7)
-		p.gate.EndWide()
+		p.gate.Hold(0)
 		began := time.Now()
 		p.run(7, 1, time.Millisecond)
 		if took := time.Since(began); took != time.Millisecond {

@@ -29,8 +29,8 @@ type limitedServer struct {
 	read                         func() (connlimit.Usage, error)
 }
 
-// meterPatience is the longest time for which the checks wait for readMeters.
-const meterPatience = 500 * time.Millisecond
+// meterPatience is the longest time for which the checks wait for readMeters. They then get few connections until it ends.
+const meterPatience = 100 * time.Millisecond
 
 // awaitMeters precedes the checks, whose calls would each open a connection. They would count those, and could
 // take the last ones from the application.

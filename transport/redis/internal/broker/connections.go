@@ -12,10 +12,10 @@ import (
 // OpenConnections counts those of this pool and its clients. It misses the ones that an application's dialer has opened.
 func (p *Pool) OpenConnections() int { return p.Endpoint.sockets.Open() }
 
-// SpareConnections keeps a new pool from opening a connection for each call of a burst.
-func (p *Pool) SpareConnections() {
+// LimitBurst bounds the connections of a new pool, which would otherwise open one for each call of a burst.
+func (p *Pool) LimitBurst(connections int) {
 	if p.master != nil {
-		p.master.gate.EndWide()
+		p.master.gate.Hold(connections)
 	}
 }
 
