@@ -37,7 +37,7 @@ type Gate struct {
 	mu      sync.Mutex
 	width   int
 	inside  int
-	waiting []chan struct{}
+	waiting []*waiter
 	// waits counts the callers that have had to wait since countedFrom.
 	waits       int
 	countedFrom time.Time
@@ -51,6 +51,12 @@ type Gate struct {
 	review   *time.Timer
 	isHeld   bool
 	isClosed bool
+}
+
+type waiter struct {
+	admitted chan struct{}
+	// deadline is zero for an urgent caller.
+	deadline time.Time
 }
 
 // NewGate returns a gate that widens when a caller has waited for patience. After each period it tells closeSpare
@@ -85,18 +91,18 @@ func (g *Gate) Hold(width int) {
 // Enter waits for a place, which the caller frees with Leave. An urgent caller goes first, and waits for no longer
 // than the gate's patience.
 func (g *Gate) Enter(ctx context.Context, isUrgent bool) error {
-	admitted := g.join(isUrgent)
-	if admitted == nil {
+	w := g.join(ctx, isUrgent)
+	if w == nil {
 		return nil
 	}
 	for since := time.Now(); ; {
 		select {
-		case <-admitted:
+		case <-w.admitted:
 			return nil
 		case <-time.After(g.patience):
-			g.insist(admitted, isUrgent, time.Since(since))
+			g.insist(w, isUrgent, time.Since(since))
 		case <-ctx.Done():
-			g.withdraw(admitted)
+			g.withdraw(w)
 			return ctx.Err()
 		}
 	}
@@ -125,7 +131,7 @@ func (g *Gate) Close() {
 }
 
 // join returns nil if there is a place at once.
-func (g *Gate) join(isUrgent bool) (admitted chan struct{}) {
+func (g *Gate) join(ctx context.Context, isUrgent bool) *waiter {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.startedAt.IsZero() {
@@ -135,12 +141,7 @@ func (g *Gate) join(isUrgent bool) (admitted chan struct{}) {
 		g.enterLocked()
 		return nil
 	}
-	admitted = make(chan struct{})
-	if isUrgent {
-		g.waiting = slices.Insert(g.waiting, 0, admitted)
-	} else {
-		g.waiting = append(g.waiting, admitted)
-	}
+	w := g.lineUpLocked(ctx, isUrgent)
 	if time.Since(g.countedFrom) > time.Second {
 		g.countedFrom = time.Now()
 		g.waits = 0
@@ -149,14 +150,34 @@ func (g *Gate) join(isUrgent bool) (admitted chan struct{}) {
 	if g.waits >= manyCalls && !g.isStartingLocked() && !g.isHeld {
 		g.widenLocked(g.width / 2)
 	}
-	return admitted
+	return w
+}
+
+// lineUpLocked orders the line of a start by deadline, because a call that needs several turns could run out of time.
+func (g *Gate) lineUpLocked(ctx context.Context, isUrgent bool) *waiter {
+	w := &waiter{admitted: make(chan struct{})}
+	if isUrgent {
+		g.waiting = slices.Insert(g.waiting, 0, w)
+		return w
+	}
+	w.deadline = time.Now().Add(period)
+	deadline, isLimited := ctx.Deadline()
+	if isLimited && deadline.Before(w.deadline) {
+		w.deadline = deadline
+	}
+	position := len(g.waiting)
+	for g.isStartingLocked() && position > 0 && g.waiting[position-1].deadline.After(w.deadline) {
+		position--
+	}
+	g.waiting = slices.Insert(g.waiting, position, w)
+	return w
 }
 
 // insist widens the gate once for all the callers that lose their patience together.
-func (g *Gate) insist(admitted chan struct{}, isUrgent bool, waited time.Duration) {
+func (g *Gate) insist(w *waiter, isUrgent bool, waited time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	position := slices.Index(g.waiting, admitted)
+	position := slices.Index(g.waiting, w)
 	if position < 0 {
 		return
 	}
@@ -179,10 +200,10 @@ func (g *Gate) isStartingLocked() bool {
 	return g.served < startCalls && time.Since(g.startedAt) < 2*period
 }
 
-func (g *Gate) withdraw(admitted chan struct{}) {
+func (g *Gate) withdraw(w *waiter) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	position := slices.Index(g.waiting, admitted)
+	position := slices.Index(g.waiting, w)
 	if position >= 0 {
 		g.waiting = slices.Delete(g.waiting, position, position+1)
 		return
@@ -200,7 +221,7 @@ func (g *Gate) widenLocked(places int) {
 
 func (g *Gate) admitLocked() {
 	for len(g.waiting) > 0 && g.inside < g.width {
-		close(g.waiting[0])
+		close(g.waiting[0].admitted)
 		g.waiting = g.waiting[1:]
 		g.enterLocked()
 	}

@@ -158,10 +158,10 @@ func TestACallerThatGivesUpKeepsNoPlace(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v", err)
 		}
-		admittedTooLate := p.gate.join(false)
+		admittedTooLate := p.gate.join(t.Context(), false)
 		p.gate.Leave()
 		p.gate.withdraw(admittedTooLate)
-		if p.gate.join(false) != nil || p.gate.join(false) == nil {
+		if p.gate.join(t.Context(), false) != nil || p.gate.join(t.Context(), false) == nil {
 			t.Error("want exactly one free place")
 		}
 	})
@@ -235,5 +235,25 @@ func TestAHoldLastsOnlyForTheFirstPeriod(t *testing.T) {
 		if took := time.Since(began); took != time.Millisecond {
 			t.Errorf("7 calls at once have taken %s", took)
 		}
+	})
+}
+
+func TestACallWithLittleTimeLeftGoesFirstAtTheStart(t *testing.T) {
+	withNewPool(t, func(t *testing.T, p *pool) {
+		var others sync.WaitGroup
+		defer others.Wait()
+		others.Go(func() { p.run(10, 8, patience) })
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), 15*patience)
+		defer cancel()
+		for turn := range 6 {
+			err := p.gate.Enter(ctx, false)
+			if err != nil {
+				t.Fatalf("turn %d: %v", turn, err)
+			}
+			time.Sleep(patience)
+			p.gate.Leave()
+		}
+		p.want(t, 2, 2)
 	})
 }
