@@ -66,7 +66,7 @@ func (m *member) commitLoop() {
 	timer := time.NewTimer(idleCommitInterval)
 	defer timer.Stop()
 	for {
-		m.expireFetchError()
+		m.source.health.Expire()
 		delay := m.nextCommitIn(time.Now())
 		if delay <= 0 {
 			if err := m.commitDirty(); err != nil && !wait.Sleep(m.source.ctx, commitBackoff(err)) {
@@ -204,7 +204,7 @@ func (m *member) commit(ctx context.Context, snaps snapshots) (err error) {
 		err = fmt.Errorf("raise the brokers' offset.metadata.max.bytes to %d: %w", offsets.MaxMetadata, err)
 	}
 	if err != nil && !isRebalanceError(err) && s.ctx.Err() == nil {
-		s.health.Report(health.Commit, fmt.Errorf("commit offsets of group %s: %w", s.cfg.ConsumerGroup(), err))
+		s.health.ReportFor(health.Commit, fmt.Errorf("commit offsets of group %s: %w", s.cfg.ConsumerGroup(), err), 2*CommitTimeout)
 	} else {
 		s.health.Report(health.Commit, nil)
 	}

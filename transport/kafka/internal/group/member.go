@@ -46,8 +46,7 @@ type member struct {
 	commitNow   bool
 	lastCommit  time.Time
 	// lastContact is when the coordinator last confirmed the membership, by the wall clock.
-	lastContact  time.Time
-	lastFetchErr time.Time
+	lastContact time.Time
 	// lastHeartbeat is when the last answered heartbeat was sent, by the wall clock.
 	lastHeartbeat time.Time
 	lapsed        bool          // see lapse.go

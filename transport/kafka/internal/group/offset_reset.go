@@ -40,7 +40,7 @@ func (m *member) resetOffset(p *partition, truncatedAt int64, cause error) {
 		ctx, cancel := cluster.WithTimeout(s.ctx)
 		logs, err := m.describeLogs(ctx, map[string][]int32{p.topic: {p.number}}, committedOffsets{p.topicPartition: {LeaderEpoch: epoch}})
 		cancel()
-		s.health.Report(m.role, err)
+		s.health.ReportFor(m.role, err, 2*cluster.AdminTimeout)
 		if err == nil {
 			log := logs[p.topicPartition]
 			m.seek(p, log.start, min(truncatedAt, log.epochEnd, log.end), cause)

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
-	"github.com/goconsumer/consumer/transport/kafka/internal/health"
 )
 
 // pollLoop fetches records into the partitions' buffers until the source closes.
@@ -95,23 +93,6 @@ func (m *member) onPollError(topic string, number int32, err error) {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		m.startOffsetReset(topic, number, math.MaxInt64, err)
 	default:
-		if m.health.PollError(topic, err) {
-			m.source.mu.Lock()
-			m.lastFetchErr = time.Now()
-			m.source.mu.Unlock()
-		}
-	}
-}
-
-// expireFetchError clears a fetch error that has not recurred.
-func (m *member) expireFetchError() {
-	m.source.mu.Lock()
-	expired := !m.lastFetchErr.IsZero() && time.Since(m.lastFetchErr) > health.FetchErrorTTL
-	if expired {
-		m.lastFetchErr = time.Time{}
-	}
-	m.source.mu.Unlock()
-	if expired {
-		m.source.health.Report(m.role, nil)
+		m.health.PollError(topic, err)
 	}
 }

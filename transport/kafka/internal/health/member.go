@@ -17,9 +17,9 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
-// FetchErrorTTL is how long a fetch error counts unless it recurs. The client repeats a
+// fetchErrorTTL is how long a fetch error counts unless it recurs. The client repeats a
 // lasting error at every fetch, but does not report recovery.
-const FetchErrorTTL = 5 * time.Second
+const fetchErrorTTL = 5 * time.Second
 
 // Member reports the connections, heartbeats and poll errors of one group member to a
 // Monitor. It must be installed as a hook of the member's client.
@@ -84,15 +84,16 @@ func (m *Member) ReportSilence() {
 	m.monitor.Report(silence+m.role, fmt.Errorf("the coordinator of %s does not respond", m.group))
 }
 
-// PollError reports a fetch error or a group session error. The caller must clear a fetch
-// error; see FetchErrorTTL.
+// PollError reports a fetch error or a group session error.
 func (m *Member) PollError(topic string, err error) (isFetchError bool) {
-	component, op := m.role, "read topic "+topic
-	if _, ok := errors.AsType[*kgo.ErrGroupSession](err); ok {
-		component, op = membership+m.role, "join "+m.group
+	_, isSessionError := errors.AsType[*kgo.ErrGroupSession](err)
+	if isSessionError {
+		err = cluster.Wrap("join "+m.group, err)
+		m.monitor.Report(membership+m.role, err)
+	} else {
+		err = cluster.Wrap("read topic "+topic, err)
+		m.monitor.ReportFor(m.role, err, fetchErrorTTL)
 	}
-	err = cluster.Wrap(op, err)
-	m.monitor.Report(component, err)
 	if core.IsSetup(err) && !secret.IsRefused(err) {
 		m.fatal(err)
 	}
@@ -100,7 +101,7 @@ func (m *Member) PollError(topic string, err error) (isFetchError bool) {
 	case m.errs <- err:
 	default:
 	}
-	return component == m.role
+	return !isSessionError
 }
 
 // slowJoin is how long a join may take without a warning.

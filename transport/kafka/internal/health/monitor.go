@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 )
 
 // Component is a part of a source that fails and recovers independently. If several have
@@ -36,7 +38,8 @@ type Monitor struct {
 	mu           sync.Mutex
 	joinedByRole [2]bool // the index is Jobs or Retries
 	errs         [components]error
-	last         core.Status // the zero value differs from every reported status
+	expiries     [components]time.Time // zero for an error that lasts until it is cleared
+	last         core.Status           // the zero value differs from every reported status
 }
 
 // NewMonitor returns the monitor of a source. subject starts its reasons, such as "topic orders".
@@ -45,12 +48,36 @@ func NewMonitor(n core.Notices, subject string) *Monitor {
 }
 
 // Report sets a component's error. nil clears it.
-func (m *Monitor) Report(c Component, err error) {
+func (m *Monitor) Report(c Component, err error) { m.set(c, err, time.Time{}) }
+
+// ReportFor is Report for a request that may never be repeated, for example because its partition has moved to
+// another member. The error expires after ttl, which must exceed the time between two failures in a row.
+func (m *Monitor) ReportFor(c Component, err error, ttl time.Duration) {
+	m.set(c, err, time.Now().Add(ttl))
+}
+
+func (m *Monitor) set(c Component, err error, expiry time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.errs[c] = err
+	m.expiries[c] = expiry
 	m.publishLocked()
 }
+
+// Expire clears the errors of ReportFor that have not recurred. The source calls it regularly.
+func (m *Monitor) Expire() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for c, expiry := range m.expiries {
+		if m.errs[c] != nil && !expiry.IsZero() && time.Now().After(expiry) {
+			m.errs[c] = nil
+			m.publishLocked()
+		}
+	}
+}
+
+// produceErrorTTL covers the engine's pause before it settles again, and the timeout of that attempt.
+const produceErrorTTL = 3 * producer.SettleTimeout
 
 // ReportProduce reports the result of producing a record. An oversized record is not a
 // failure of the source, because it blocks no other record.
@@ -58,7 +85,7 @@ func (m *Monitor) ReportProduce(err error) {
 	if errors.Is(err, core.ErrTooLarge) {
 		err = nil
 	}
-	m.Report(Produce, err)
+	m.ReportFor(Produce, err, produceErrorTTL)
 }
 
 // SetJoined records whether the Jobs or Retries member is in its group.

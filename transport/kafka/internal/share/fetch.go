@@ -20,7 +20,7 @@ func (s *Source) fetchLoop() {
 	notify.Wake(s.wakeFetch)
 	for notify.Wait(s.fetchCtx, s.wakeFetch) {
 		if s.needsRecords() {
-			s.acquire(s.poll())
+			s.acquire(s.client.PollFetches(s.fetchCtx))
 			notify.Wake(s.wakeFetch) // all records may have gone to the due topic
 		}
 	}
@@ -34,18 +34,6 @@ func (s *Source) needsRecords() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.receiving && len(s.ready) == 0
-}
-
-// poll waits for records. After a fetch error it times out, so that the error is cleared on an
-// idle topic too.
-func (s *Source) poll() kgo.Fetches {
-	ctx := s.fetchCtx
-	if s.fetchFailed {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, health.FetchErrorTTL)
-		defer cancel()
-	}
-	return s.client.PollFetches(ctx)
 }
 
 // acquire makes first deliveries ready. Redelivered records move to the due topic, which counts
