@@ -3,11 +3,14 @@ package redis
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
 // announcedJobs are the kinds of job that the server reports to every idle source.
@@ -32,9 +35,10 @@ type idleFleet struct {
 	publish func(id string)
 }
 
-func newIdleFleet(t *testing.T, kind string, sources int) *idleFleet {
+func newIdleFleet(w *fixture, kind string, sources int) *idleFleet {
+	t := w.T
 	jobs := announcedJobs[kind]
-	f := &idleFleet{fixture: newFixture(t)}
+	f := &idleFleet{fixture: w}
 	for range sources {
 		s, err := f.openWaiting(f.driver(neverPolls), jobs.change)
 		testenv.Must(t, err)
@@ -76,7 +80,7 @@ func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
 	for kind, announced := range announcedJobs {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			f := newIdleFleet(t, kind, sources)
+			f := newIdleFleet(newFixture(t), kind, sources)
 			f.pass(10) // The sources learn their places.
 			began := time.Now()
 			before := callsOf(t.Context(), "evalsha", f.raw)
@@ -97,7 +101,7 @@ func TestAJobArrivesAlthoughTheSourcesOnDutyAreGone(t *testing.T) {
 	for kind := range announcedJobs {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			f := newIdleFleet(t, kind, 1)
+			f := newIdleFleet(newFixture(t), kind, 1)
 			f.addSilentSources()
 			f.pass(5)
 		})
@@ -114,7 +118,7 @@ func (f *idleFleet) addSilentSources() {
 
 func TestANormalJobDoesNotOvertakeOneThatIsLeftToTheSourcesOnDuty(t *testing.T) {
 	t.Parallel()
-	f := newIdleFleet(t, "priority", 1)
+	f := newIdleFleet(newFixture(t), "priority", 1)
 	f.addSilentSources()
 	f.pass(2) // The source learns its place.
 	source := f.sources[0]
@@ -131,5 +135,50 @@ func TestANormalJobDoesNotOvertakeOneThatIsLeftToTheSourcesOnDuty(t *testing.T) 
 				t.Fatalf("received %s, want %s", got, body)
 			}
 		}
+	}
+}
+
+func TestAJobThatGivesWayArrivesOnceAfterALostReply(t *testing.T) {
+	t.Parallel()
+	for name, isLoaded := range map[string]bool{"the script has run": true, "it has not run": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newFixture(t)
+			proxy := w.proxied()
+			f := newIdleFleet(w, "priority", 1)
+			f.addSilentSources()
+			f.pass(2) // The source learns its place.
+			testenv.Must(t, f.raw.ScriptFlush(t.Context()).Err())
+			if isLoaded {
+				testenv.Must(t, script.GiveWay.Load(t.Context(), f.raw).Err())
+			}
+			var isLost atomic.Bool
+			proxy.LoseReplies(script.GiveWay.Hash(), 1, func() { isLost.Store(true) })
+
+			// In a round in which the source answers the priority job first, no job gives way.
+			round := 0
+			f.eventually("a reply is lost", func() bool {
+				round++
+				f.passPair(round)
+				return isLost.Load()
+			})
+			f.passPair(0) // A copy would arrive before these.
+		})
+	}
+}
+
+// passPair expects the first source to receive a priority job and a normal one, in any order.
+func (f *idleFleet) passPair(round int) {
+	source := f.sources[0]
+	keys := source.queue.Keys
+	want := []string{job(fmt.Sprint("high", round)), job(fmt.Sprint("normal", round))}
+	f.blocked(1)
+	f.pushTo(keys.Lists[keys.ListFor(core.PriorityHigh)-1], want[0])
+	f.pushTo(keys.Ready, want[1])
+	f.eventually("both jobs arrive", func() bool { return len(source.received) >= len(want) })
+	got := bodies([]*core.Delivery{<-source.received, <-source.received})
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		f.Fatalf("received %q, want %q", got, want)
 	}
 }
