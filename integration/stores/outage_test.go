@@ -28,6 +28,21 @@ func TestJobsWaitForTheStateStore(t *testing.T) {
 	}
 }
 
+func TestMetricsShowAnOutageOfAStateStoreThatNoJobNeeds(t *testing.T) {
+	t.Parallel()
+	l, store := newLab(t), testredis.Start(t)
+	l.store("state", store.URL())
+	host := l.Work()
+	l.AwaitSuccess(limit, l.push(1)...)
+	for range 2 { // The first outage can meet a call of the host's start.
+		awaitMetric(t, host, "consumer_state_up", "1")
+		store.Kill()
+		awaitMetric(t, host, "consumer_state_up", "0")
+		store.Restart()
+	}
+	awaitMetric(t, host, "consumer_state_up", "1")
+}
+
 func TestTrackingOutagePolicies(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()

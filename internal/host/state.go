@@ -50,7 +50,7 @@ func attachState(s *Service) (Attachment, error) {
 	collect := prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
 		if store := s.state.opened(); store != nil {
 			value := 1.0
-			if _, down := store.Outage(); down {
+			if !store.IsAvailable() {
 				value = 0
 			}
 			out <- prometheus.MustNewConstMetric(up, prometheus.GaugeValue, value)

@@ -92,6 +92,8 @@ type common struct {
 	grace   *grace
 	writer  *writer.Writer
 	empty   emptyTables
+	// isSilent means that the latest call of any of the stores got no answer.
+	isSilent atomic.Bool
 }
 
 // New takes over a backend. It does not contact the server.
@@ -228,6 +230,7 @@ func (s *Store) observe(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refusing.Store(isErrorReply(err))
+	s.isSilent.Store(err != nil && !isErrorReply(err))
 	s.timedOutAt = time.Time{}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
 		s.timedOutAt = time.Now()
@@ -245,6 +248,10 @@ func (s *Store) observe(err error) {
 func (s *Store) Outage() (age time.Duration, down bool) {
 	return s.health.Outage(), s.health.Down()
 }
+
+// IsAvailable is false during an Outage, and also while the server leaves the calls of Separate stores unanswered.
+// A host without limits or keys may make no others.
+func (s *Store) IsAvailable() bool { return !s.health.Down() && !s.isSilent.Load() }
 
 // Up reports whether the last call succeeded. If not, it checks the store in the background, for
 // callers that must not wait for a call that hangs.
