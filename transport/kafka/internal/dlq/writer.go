@@ -125,7 +125,7 @@ func (w *writer) open(ctx context.Context, exclusive bool) error {
 		kgo.RecordDeliveryTimeout(writeTimeout),
 		kgo.TransactionalID(l.Dead()),
 		kgo.TransactionTimeout(transactionTimeout),
-		kgo.RecordPartitioner(marksPartitioner{kgo.StickyKeyPartitioner(nil), l.DeadState()}),
+		kgo.RecordPartitioner(marksPartitioner{producer.Partitioner(), l.DeadState()}),
 	)...)
 	if err != nil {
 		return err

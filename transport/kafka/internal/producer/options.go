@@ -30,9 +30,18 @@ func Options(maxBytes map[string]int32, timeout time.Duration) []kgo.Opt {
 		kgo.BrokerMaxWriteBytes(requestBytes(maxBytes)),
 		kgo.RecordDeliveryTimeout(timeout),
 		kgo.AllowIdempotentProduceCancellation(),
+		kgo.RecordPartitioner(Partitioner()),
 		// These retries end before the timeout, so that the error names a missing topic.
 		kgo.UnknownTopicRetries(int(timeout/cluster.MetadataMinAge)/2),
 	)
+}
+
+// Partitioner differs from the client's default only in how soon records without a key change their partition: after
+// about ten small jobs. The default of 64 KiB gives hundreds in a row to one worker.
+func Partitioner() kgo.Partitioner {
+	const bytesInARow = 2 << 10
+	const avoidsSlowBrokers, hashesKeys = true, true
+	return kgo.UniformBytesPartitioner(bytesInARow, avoidsSlowBrokers, hashesKeys, nil)
 }
 
 // requestBytes limits a request, which has the batches of several partitions. No broker reveals that limit:
