@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -48,7 +50,8 @@ func heldInTopic(ctx context.Context, p probe) (int64, error) {
 		return 0, err
 	}
 	commits, err := adm.FetchOffsets(ctx, group)
-	if err != nil {
+	// A new broker has no coordinator yet, and so no commits.
+	if err != nil && !errors.Is(err, kerr.CoordinatorNotAvailable) {
 		return 0, err
 	}
 	var n int64
