@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
@@ -41,7 +42,7 @@ type health struct {
 	storehealth.Status
 }
 
-// troubleOutlet lets a host report the writes that the store refuses.
+// troubleOutlet lets a host report refused writes and slow lookups.
 type troubleOutlet = trouble.Outlet //nolint:unused // Another package calls its promoted method.
 
 // observe records the result of a store call and logs when the status changes.
@@ -49,8 +50,11 @@ func (t *Tracker) observe(h *health, err error, began time.Time) {
 	if t.running.Err() != nil {
 		return
 	}
-	if h == &t.writes {
-		trouble.Tell(t, err)
+	switch {
+	case h == &t.writes:
+		trouble.Tell(t, trouble.Store, err)
+	case err == nil, errors.Is(err, errSlow):
+		trouble.Tell(t, trouble.Lookup, err)
 	}
 	changed := h.Observe(err, began)
 	switch {

@@ -195,7 +195,7 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 	deadline, limits := ctx.Deadline()
 	if ctx.Err() == nil && (!limits || time.Now().Before(deadline)) {
 		s.observe(status)
-		trouble.Tell(s, status)
+		trouble.Tell(s, trouble.Store, status)
 		// Another store may only lack a permission that leases do not need.
 		if s.isRoot || !isErrorReply(status) {
 			s.grace.observe(&s.grace.calls, began, status)

@@ -17,9 +17,10 @@ type Action string
 const (
 	Publish Action = "publish"
 	Settle  Action = "settle"
-	Keep    Action = "keep"  // A broker keeps the jobs that it has confirmed.
-	Store   Action = "store" // The subject is "state" or "tracking".
-	Log     Action = "log"   // It has no subject.
+	Keep    Action = "keep"   // A broker keeps the jobs that it has confirmed.
+	Store   Action = "store"  // The subject is "state" or "tracking".
+	Log     Action = "log"    // It has no subject.
+	Lookup  Action = "lookup" // The tracking store answers a check for cancellations in time. It has no subject.
 )
 
 const (

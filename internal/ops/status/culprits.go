@@ -66,7 +66,7 @@ func DescribeHosts(ctx context.Context, s *host.Service) (fleet.Overview, error)
 		}
 	}
 	for _, t := range reports.Troubles {
-		if t.Action != trouble.Keep {
+		if t.Action != trouble.Keep && t.Action != trouble.Lookup {
 			degrade(&overview, t.Host, "", "has failed to write: "+shorten(t.Error))
 		}
 	}

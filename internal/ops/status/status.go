@@ -86,6 +86,7 @@ type check struct {
 // checks lists causes before their effects.
 var checks = []check{
 	{"store_down", storesDown},
+	{"store_down", slowLookups},
 	{"store_full", storesFull},
 	{"store_filling", fillingStore},
 	{"broker_down", brokersDown},

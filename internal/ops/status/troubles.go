@@ -66,6 +66,21 @@ func (f *facts) withTroubles(h storeHealth) storeHealth {
 	return h
 }
 
+// slowLookups reports a tracking store that passes its probe, but is so slow that hosts count it as down.
+func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
+	e, found := f.evidenceOf(func(t trouble.Trouble) bool { return t.Action == trouble.Lookup })
+	if !found || f.trackingStore().down != nil {
+		return nil, nil
+	}
+	return []Problem{{
+		Severity: Warning, Subject: "tracking", Since: e.First,
+		Message: fmt.Sprintf("the tracking store answers %s too slowly, so jobs start late, or with tracking.on_outage: run even if they are cancelled", hostNames(e.hosts)),
+		Remedy:  "lower the load on its server, or the delay of the network to it",
+		Page:    page("hosts"), Command: command("doctor"),
+		key: "tracking:slow",
+	}}, nil
+}
+
 // failingPublishes covers the causes that brokersFull does not.
 func failingPublishes(_ context.Context, f *facts) (problems []Problem, _ error) {
 	for _, endpoint := range f.config.Transports {
