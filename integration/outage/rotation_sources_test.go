@@ -253,6 +253,7 @@ func TestEachBrokerTakesItsPasswordFromACommandOrAFunction(t *testing.T) {
 }
 
 func TestAHostReportsTheFailingFunctionOfAGivenDriver(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	sealed := transport.PasswordFunc(func(context.Context) (string, error) { return "", errors.New("the vault is sealed") })
 	driver, err := redis.Open(testredis.Start(t).URL(), redis.Options{Credentials: sealed})
