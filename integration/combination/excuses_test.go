@@ -239,6 +239,10 @@ func (m model) mayBeUnrecorded(p *publish, at time.Time) excuse {
 	case p.cause.is(actOutbox):
 		return m.mayMissStore(trackingStore, p.cause.begin, p.cause.end)
 	}
+	isOfEarlierClient := m.has(func(e *event) bool { return e.is(actRestartClient) && e.overlaps(p.cause.end, at) })
+	if isOfEarlierClient && m.staysDown(p.cause.end, at.Add(-m.startLag), trackingStore) {
+		return m.mayMissStore(trackingStore, p.cause.begin, p.cause.end)
+	}
 	return ""
 }
 
