@@ -23,6 +23,9 @@ func (t *Tracker) Extension(process string) core.Extension {
 // ExtensionWith is Extension with the process's own policy in place of Options.OnOutage.
 func (t *Tracker) ExtensionWith(process string, onOutage OutagePolicy) core.Extension {
 	h := &hooks{Tracker: t, process: process, required: onOutage == OutageWait}
+	if !h.required {
+		t.maySkipLookups.Store(true)
+	}
 	return core.Extension{
 		Stage:      &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled, Resumed: h.resumed},
 		Middleware: t.trackHandler,

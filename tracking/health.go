@@ -53,7 +53,7 @@ func (t *Tracker) observe(h *health, err error, began time.Time) {
 	switch {
 	case h == &t.writes:
 		trouble.Tell(t, trouble.Store, err)
-	case err == nil, errors.Is(err, errSlow):
+	case err == nil, errors.Is(err, errSlow) && t.maySkipLookups.Load():
 		trouble.Tell(t, trouble.Lookup, err)
 	}
 	changed := h.Observe(err, began)

@@ -74,8 +74,8 @@ func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
 	}
 	return []Problem{{
 		Severity: Warning, Subject: "tracking", Since: e.First,
-		Message: fmt.Sprintf("the tracking store answers %s too slowly, so jobs start late, or with tracking.on_outage: run even if they are cancelled", hostNames(e.hosts)),
-		Remedy:  "lower the load on its server, or the delay of the network to it",
+		Message: fmt.Sprintf("the tracking store answers %s too slowly, so cancelled jobs can start", hostNames(e.hosts)),
+		Remedy:  "lower the load on its server or the delay to it, or set tracking.on_outage: wait",
 		Page:    page("hosts"), Command: command("doctor"),
 		key: "tracking:slow",
 	}}, nil
