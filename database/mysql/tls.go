@@ -39,8 +39,11 @@ func configureTLS(config *mysql.Config, host string) error {
 			settings.VerifyConnection = verifyChain(settings.RootCAs)
 		}
 	case "verify_ca":
-		settings.InsecureSkipVerify = true
-		settings.VerifyConnection = verifyChain(settings.RootCAs)
+		// The system's authorities issue certificates to anybody, so with those only the host name identifies the server.
+		if settings.RootCAs != nil {
+			settings.InsecureSkipVerify = true
+			settings.VerifyConnection = verifyChain(settings.RootCAs)
+		}
 	case "verify_identity", "verify_full", "strict", "true", `{"rejectunauthorized":true}`, "":
 	default:
 		return fmt.Errorf("parameter %s must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY", name)

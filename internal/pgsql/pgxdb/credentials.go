@@ -71,8 +71,11 @@ func (l login) updateTLS(settings *tls.Config) {
 	if settings == nil || l.trust == nil {
 		return
 	}
-	settings.RootCAs = l.trust.RootCAs
-	settings.VerifyPeerCertificate = l.trust.VerifyPeerCertificate
+	// Without CAs, pgx's check has the host name of one server, so it does not fit the others.
+	if l.trust.RootCAs != nil {
+		settings.RootCAs = l.trust.RootCAs
+		settings.VerifyPeerCertificate = l.trust.VerifyPeerCertificate
+	}
 	settings.Certificates = l.certificates
 }
 
