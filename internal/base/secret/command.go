@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,7 +45,7 @@ func run(ctx context.Context, command []string) (string, error) {
 	if len(printed) > maxOutput {
 		return "", errors.New("the output is larger than 64 KiB")
 	}
-	return string(printed), nil
+	return string(ToUTF8(printed)), nil
 }
 
 // output keeps one byte more than maxOutput and discards the rest.
@@ -55,10 +56,12 @@ func (o *output) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// parsePassword ignores blank lines. Spaces in the line of the password belong to it.
 func parsePassword(text string) (string, error) {
-	text = strings.TrimRight(text, "\r\n")
-	if strings.TrimSpace(text) == "" || strings.ContainsAny(text, "\r\n\x00") {
+	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\r' || r == '\n' })
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
+	if len(lines) != 1 || strings.Contains(lines[0], "\x00") {
 		return "", errors.New("the output must be one line with the password")
 	}
-	return text, nil
+	return lines[0], nil
 }

@@ -98,13 +98,19 @@ func TestOnlyValuesOutsideFilesAreFixed(t *testing.T) {
 func TestAPasswordCommandMustPrintOneLine(t *testing.T) {
 	for script, want := range map[string]string{
 		`printf ' two words\r\n'`:              " two words<nil>",
+		`printf '\357\273\277word\n'`:          "word<nil>",
+		`printf '\377\376w\0\r\0\n\0'`:         "w<nil>",
+		`printf '\nword\r\n \t\r\n'`:           "word<nil>",
+		`printf 'canary\0\n'`:                  "one line",
 		"echo canary; echo canary >&2; exit 3": "password_command: run sh: exit status 3",
 		"echo canary; echo canary":             "one line",
 		"echo":                                 "one line",
 		"yes canary | head -c 100000":          "larger than 64 KiB",
 	} {
 		password, err := New(Origin{PasswordCommand: []string{"sh", "-c", script}}, quiet).Password(t.Context(), "canary")
-		if got := fmt.Sprint(password, err); !strings.Contains(got, want) || strings.Contains(got, "canary") {
+		got := fmt.Sprint(password, err)
+		isExpected := got == want || (err != nil && strings.Contains(got, want))
+		if !isExpected || strings.Contains(got, "canary") {
 			t.Errorf("%s: got %q, want %q", script, got, want)
 		}
 	}
