@@ -110,7 +110,7 @@ func WithNotifyFormat(format NotifyFormat) Option {
 			if err := config.CheckNotifyBody(format.Body); err != nil {
 				return core.Setupf("NotifyFormat.Body %s", err)
 			}
-			cfg.NotifyFormat = config.NotifyFormat(format)
+			cfg.NotifyFormat = config.NotifyFormat{Name: format.Name, Dashboard: format.Dashboard, Body: config.NewNotifyBody(format.Body)}
 			return nil
 		})
 	}

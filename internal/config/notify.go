@@ -12,7 +12,21 @@ import (
 type NotifyFormat struct {
 	Name      string
 	Dashboard string
-	Body      string // It may hold a secret.
+	Body      NotifyBody // It may hold a secret. nil means the usual body.
+}
+
+// NotifyBody is the template of notify.body. It is an interface, so that only the callers of NewNotifyBody
+// link text/template, with which the linker keeps the unused methods of the whole program.
+type NotifyBody interface {
+	Render(values map[string]string) ([]byte, error)
+}
+
+// NewNotifyBody returns nil for the empty text.
+func NewNotifyBody(text string) NotifyBody {
+	if text == "" {
+		return nil
+	}
+	return jsontemplate.Document(text)
 }
 
 // NotifyValues are the names that the template of notify.body may use.
@@ -36,7 +50,7 @@ func (l *loader) loadNotify() {
 	l.config.NotifyFormat = NotifyFormat{
 		Name:      get[string](l.root, "notify.name"),
 		Dashboard: get[string](l.root, "notify.dashboard"),
-		Body:      get[string](l.root, "notify.body"),
+		Body:      NewNotifyBody(get[string](l.root, "notify.body")),
 	}
 }
 
@@ -50,7 +64,7 @@ func CheckNotifyBody(text string) error {
 		for _, name := range NotifyValues {
 			values[name] = sample
 		}
-		if _, err := jsontemplate.Render(text, values); err != nil {
+		if _, err := NewNotifyBody(text).Render(values); err != nil {
 			return err
 		}
 	}

@@ -11,7 +11,7 @@ func FuzzValueStaysOneString(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {
-		got, err := Render(`{"a": ["{{.v}}", 12345678901234567890, null]}`, map[string]string{"v": value})
+		got, err := Document(`{"a": ["{{.v}}", 12345678901234567890, null]}`).Render(map[string]string{"v": value})
 		encoded, _ := json.Marshal(value)
 		if err != nil || string(got) != `{"a":[`+string(encoded)+`,12345678901234567890,null]}` {
 			t.Errorf("got %s, %v", got, err)
@@ -21,7 +21,7 @@ func FuzzValueStaysOneString(f *testing.F) {
 
 func TestErrorNamesTheMistakeButNoSecret(t *testing.T) {
 	for member, want := range map[string]string{`{{.v}}`: "inside a string", `"{{.w}}"`: "the names are v", `["{{if .v}}"]`: "body.a[0]"} {
-		_, err := Render(`{"key": "hunter2", "a": `+member+`}`, map[string]string{"v": ""})
+		_, err := Document(`{"key": "hunter2", "a": ` + member + `}`).Render(map[string]string{"v": ""})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %q", member, err, want)
 		}

@@ -9,17 +9,16 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
-	"github.com/goconsumer/consumer/internal/base/jsontemplate"
 )
 
 // maxValueBytes lets the title and one more value fit into a summary of PagerDuty, which has 1,024 characters.
 const maxValueBytes = 700
 
 func (m message) body() ([]byte, error) {
-	if m.format.Body == "" {
+	if m.format.Body == nil {
 		return json.Marshal(m)
 	}
-	body, err := jsontemplate.Render(m.format.Body, m.values())
+	body, err := m.format.Body.Render(m.values())
 	if err != nil {
 		return nil, fmt.Errorf("notify.body %w", err)
 	}

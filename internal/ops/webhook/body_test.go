@@ -21,8 +21,8 @@ func postSample(t *testing.T, service, event string, into any) {
 	page, err := os.ReadFile("../../../docs/guide/notifications.md")
 	testenv.Must(t, err)
 	sample := regexp.MustCompile("(?s)## " + service + "\n.*?body: \\|\n(.*?)```").FindSubmatch(page)
-	format := config.NotifyFormat{Name: "shop", Dashboard: "https://jobs.test/ui", Body: string(sample[1])}
-	testenv.Must(t, config.CheckNotifyBody(format.Body))
+	format := config.NotifyFormat{Name: "shop", Dashboard: "https://jobs.test/ui", Body: config.NewNotifyBody(string(sample[1]))}
+	testenv.Must(t, config.CheckNotifyBody(string(sample[1])))
 	hostile := strings.Repeat("\"} @everyone <at>all</at> [pay](x) ```\n", 200)
 	e := entry{Problem: status.Problem{ID: hostile, Kind: "jobs_dead", Severity: status.Critical, Message: hostile, Remedy: hostile, Command: hostile, Page: "#/failures"}}
 	body, err := origin{format: format, deployment: "shop", machine: "web-1"}.message(e, event).body()
