@@ -14,18 +14,24 @@ import (
 // Like the other bulk actions, it works in batches and counts the jobs that refuse it in the report.
 // If ctx ends, it finishes the current batch and returns the context's error. To act on no more jobs
 // than a user has confirmed, pass the count of a dry run as the limit.
+//
+//go:noinline
 func (c *Client) RetryJobs(ctx context.Context, jobs tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
-	return c.apply(ctx, manage.ActionRetry, jobs, options)
+	return applyToJobs(ctx, c, manage.ActionRetry, jobs, options)
 }
 
 // CancelJobs is [Client.Cancel] for the selected jobs that are unfinished. See [Client.RetryJobs].
+//
+//go:noinline
 func (c *Client) CancelJobs(ctx context.Context, jobs tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
-	return c.apply(ctx, manage.ActionCancel, jobs, options)
+	return applyToJobs(ctx, c, manage.ActionCancel, jobs, options)
 }
 
 // RemoveJobs is [Client.Remove] for the selected jobs. See [Client.RetryJobs].
+//
+//go:noinline
 func (c *Client) RemoveJobs(ctx context.Context, jobs tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
-	return c.apply(ctx, manage.ActionRemove, jobs, options)
+	return applyToJobs(ctx, c, manage.ActionRemove, jobs, options)
 }
 
 // EmptyQueue deletes the ready and delayed jobs of a queue, with or without tracking. Running jobs
@@ -36,7 +42,7 @@ func (c *Client) EmptyQueue(ctx context.Context, queue string, options tracking.
 	})
 }
 
-func (c *Client) apply(ctx context.Context, action manage.Action, s tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
+func applyToJobs(ctx context.Context, c *Client, action manage.Action, s tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
 	// The queue of In would make an empty selection valid, so this check comes first.
 	if _, err := s.Query(); err != nil {
 		return tracking.ActionReport{}, err

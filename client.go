@@ -15,12 +15,13 @@ import (
 // Client publishes jobs. It connects on first use and is safe for concurrent use; create
 // one and keep it.
 type Client struct {
+	// No field or method leads to host.Service; see "Weight" in DESIGN.md.
 	serviceHandle
 	owned bool         // false if a worker owns the service
 	tx    *database.Tx // set by WithTx
 	queue string       // set by In
-	// commandHooks is set if the command line runs the worker, whose service does not exist during setup.
-	commandHooks *host.Hooks
+	// commandHooks is a *host.Hooks if the command line runs the worker, whose service does not exist during setup.
+	commandHooks any
 }
 
 type serviceHandle = host.Handle
@@ -128,7 +129,7 @@ func (c *Client) Close() {
 }
 
 // useService runs call with a service that stays open meanwhile, also if the client's worker stops.
-func (c *Client) useService(call func(*host.Service) error) error {
+func useService(c *Client, call func(*host.Service) error) error {
 	service, err := host.ServiceOf(c)
 	if err != nil {
 		return err
@@ -138,7 +139,7 @@ func (c *Client) useService(call func(*host.Service) error) error {
 
 // onService is useService for a call with a result.
 func onService[T any](c *Client, call func(*host.Service) (T, error)) (result T, err error) {
-	err = c.useService(func(service *host.Service) (err error) {
+	err = useService(c, func(service *host.Service) (err error) {
 		result, err = call(service)
 		return err
 	})

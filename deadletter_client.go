@@ -49,10 +49,12 @@ type EditOptions struct {
 // DeadLetters iterates over the dead letters of a queue that match filter, oldest first, in
 // constant memory. An error ends the iteration. Replay, edit or purge them after the loop, for
 // example with [deadletter.IDs]: on RabbitMQ the loop holds a lock.
+//
+//go:noinline
 func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadletter.Filter) iter.Seq2[*deadletter.Entry, error] {
 	return func(yield func(*deadletter.Entry, error) bool) {
 		wanted := true
-		err := c.useDeadLetters(ctx, queue, filter, 0, func(letters *manage.DeadLetters) error {
+		err := useDeadLetters(ctx, c, queue, filter, 0, func(letters *manage.DeadLetters) error {
 			return letters.Select(ctx, filter, func(e *deadletter.Entry) error {
 				wanted = yield(e, nil)
 				if !wanted {
@@ -72,7 +74,7 @@ func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadlette
 // is also valid after an error. After [deadletter.ErrUnconfirmed] its count is a lower bound.
 func (c *Client) ReplayDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, options ReplayOptions) (deadletter.Report, error) {
 	var report deadletter.Report
-	err := c.useDeadLetters(ctx, queue, filter, options.Rate, func(letters *manage.DeadLetters) (err error) {
+	err := useDeadLetters(ctx, c, queue, filter, options.Rate, func(letters *manage.DeadLetters) (err error) {
 		report, err = letters.Replay(ctx, options.To, filter, deadletter.ReplayOptions{
 			DryRun: options.DryRun, Rate: options.Rate, DropCheckpoint: options.DropCheckpoint, Progress: options.Progress,
 		})
@@ -92,7 +94,7 @@ func (c *Client) PurgeDeadLetters(ctx context.Context, queue string, filter dead
 		purge.Progress = func(_, purged int) { options.Progress(purged) }
 	}
 	purged := 0
-	err := c.useDeadLetters(ctx, queue, filter, options.Rate, func(letters *manage.DeadLetters) (err error) {
+	err := useDeadLetters(ctx, c, queue, filter, options.Rate, func(letters *manage.DeadLetters) (err error) {
 		purged, err = letters.Purge(ctx, filter, purge)
 		return err
 	})
@@ -120,12 +122,12 @@ func (c *Client) EditDeadLetter(ctx context.Context, queue, id string, payload a
 		}
 		edit.Payload = job.Payload
 	}
-	return c.useDeadLetters(ctx, queue, deadletter.Filter{}, 0, func(letters *manage.DeadLetters) error { return letters.ReplayEdited(ctx, edit) })
+	return useDeadLetters(ctx, c, queue, deadletter.Filter{}, 0, func(letters *manage.DeadLetters) error { return letters.ReplayEdited(ctx, edit) })
 }
 
 // useDeadLetters checks a request, and calls use with the dead letters that it is about.
-func (c *Client) useDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, rate float64, use func(*manage.DeadLetters) error) error {
-	return c.useService(func(service *host.Service) error {
+func useDeadLetters(ctx context.Context, c *Client, queue string, filter deadletter.Filter, rate float64, use func(*manage.DeadLetters) error) error {
+	return useService(c, func(service *host.Service) error {
 		if !(rate >= 0) { // NaN too
 			return host.Errorf(ErrInvalid, "rate %g must be positive, or 0 for no limit", rate)
 		}

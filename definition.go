@@ -28,18 +28,24 @@ func (d Definition[P]) Queue() string { return d.queue }
 func (d Definition[P]) Type() string { return d.jobType }
 
 // With returns a copy of the definition with further options.
+//
+//go:noinline
 func (d Definition[P]) With(options ...PublishOption) Definition[P] {
-	return Define[P](d.queue, d.jobType, slices.Concat(d.defaults, options)...)
+	return Definition[P]{d.queue, d.jobType, joinOptions(d.defaults, options)}
 }
 
 // Publish publishes one job, as [Client.Publish] does.
+//
+//go:noinline
 func (d Definition[P]) Publish(ctx context.Context, c *Client, payload P, options ...PublishOption) (id string, err error) {
-	return c.Publish(ctx, d.queue, d.jobType, payload, slices.Concat(d.defaults, options)...)
+	return c.Publish(ctx, d.queue, d.jobType, payload, joinOptions(d.defaults, options)...)
 }
 
 // Request returns a job for [Client.PublishBatch].
+//
+//go:noinline
 func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
-	return Request{d.jobType, payload, slices.Concat(d.defaults, options)}
+	return Request{d.jobType, payload, joinOptions(d.defaults, options)}
 }
 
 // Handle registers the handler with a worker, as [Handle] does. The worker logs a warning
@@ -47,19 +53,40 @@ func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
 //
 // The subscribers of an event each define its type for their own queue. In a worker that has such a type, the
 // handler of every definition serves only its own queue.
+//
+//go:noinline
 func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error, middleware ...Middleware) {
-	handlers.Of(w).Define(d.queue, d.jobType, func(r *core.Registry) error { return d.Register(r, handler, middleware...) })
+	defineHandler(w, d.queue, d.jobType, func(r *core.Registry) error { return d.Register(r, handler, middleware...) })
 }
 
 // HandleBulk registers a bulk handler with a worker, as [HandleBulk] does.
+//
+//go:noinline
 func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
-	handlers.Of(w).Define(d.queue, d.jobType, func(r *core.Registry) error {
+	defineHandler(w, d.queue, d.jobType, func(r *core.Registry) error {
 		return core.HandleBulk(r, d.jobType, options, handler, middleware...)
 	})
 }
 
 // Register adds the handler to a registry, for programs that already have one.
 // Others use [Definition.Handle].
+//
+//go:noinline
 func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, P) error, middleware ...Middleware) error {
 	return core.Handle(r, d.jobType, handler, middleware...)
+}
+
+// The compiler copies generic code into each package that defines a job, so these parts of it are kept apart.
+
+//go:noinline
+func defineHandler(w *Worker, queue, jobType string, add func(*core.Registry) error) {
+	handlers.Of(w).Define(queue, jobType, add)
+}
+
+//go:noinline
+func registerHandler(w *Worker, add func(*core.Registry) error) { handlers.Of(w).Register(add) }
+
+//go:noinline
+func joinOptions(defaults, options []PublishOption) []PublishOption {
+	return slices.Concat(defaults, options)
 }

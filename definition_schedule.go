@@ -13,6 +13,8 @@ import (
 // Schedule returns timing with the queue, the type and the options of this definition, and with payload.
 // Pass the result to [WithSchedule] or [Client.SaveSchedule]. They refuse the options [Delay], [At],
 // [Deadline] and [ID], because a tick decides the time and the id of its job.
+//
+//go:noinline
 func (d Definition[P]) Schedule(timing Schedule, payload P) Schedule {
 	timing.Process = d.queue
 	timing.Type = d.jobType
@@ -44,7 +46,7 @@ func applyOptions(service *host.Service, entry Schedule) (Schedule, error) {
 		return entry, err
 	}
 	options := append([]PublishOption{ID(unsetID)}, carried.options...)
-	out, err := Request{Type: entry.Type, Payload: carried.payload, Options: options}.build(service, process)
+	out, err := buildJob(Request{Type: entry.Type, Payload: carried.payload, Options: options}, service, process)
 	if err == nil {
 		_, hasDeadline := out.Job.Meta.Deadline()
 		if hasDeadline || out.Delay > 0 || out.Job.ID != unsetID {

@@ -131,7 +131,7 @@ func TestGoAndYAMLSettingsGiveTheSameProcess(t *testing.T) {
 			t.Errorf("%s: YAML gives %v, Go gives %v", keys, err, queue.validate())
 			continue
 		}
-		want, got := cfg.Process("q"), queue.process("q", drivertest.NewMemory(drivertest.Shape{}).Open(), nil)
+		want, got := cfg.Process("q"), newProcess(queue, "q", drivertest.NewMemory(drivertest.Shape{}).Open(), nil)
 		got.Traits = want.Traits
 		got.Retry, got.Family, got.Options = got.Retry.WithDefaults(), want.Family, want.Options
 		got.DeadLetter.Transport = strings.Replace(got.DeadLetter.Transport, deadLetterTransport("q"), "default", 1)

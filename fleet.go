@@ -119,27 +119,33 @@ func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
 // PauseAllHosts stops every host from fetching the jobs of a queue, including hosts that start
 // later. Running jobs finish or yield. It waits up to three seconds for the live hosts, and the result says
 // how many have complied.
+//
+//go:noinline
 func (c *Client) PauseAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleet.Pause)
+	return changeOverride(ctx, c, queue, fleet.Pause)
 }
 
 // ResumeAllHosts undoes [Client.PauseAllHosts].
+//
+//go:noinline
 func (c *Client) ResumeAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleet.Resume)
+	return changeOverride(ctx, c, queue, fleet.Resume)
 }
 
 // SetConcurrency sets a queue's handlers per replica on every host, from 1 to 100,000, until
 // [Client.ResetConcurrency]. It interrupts no job, and waits as [Client.PauseAllHosts] does.
 func (c *Client) SetConcurrency(ctx context.Context, queue string, n int) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleet.SetConcurrency(n))
+	return changeOverride(ctx, c, queue, fleet.SetConcurrency(n))
 }
 
 // ResetConcurrency makes every host use its configured concurrency again.
+//
+//go:noinline
 func (c *Client) ResetConcurrency(ctx context.Context, queue string) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleet.ResetConcurrency)
+	return changeOverride(ctx, c, queue, fleet.ResetConcurrency)
 }
 
-func (c *Client) changeOverride(ctx context.Context, queue string, change fleet.ChangeFunc) (FleetOverride, error) {
+func changeOverride(ctx context.Context, c *Client, queue string, change fleet.ChangeFunc) (FleetOverride, error) {
 	return onService(c, func(service *host.Service) (FleetOverride, error) {
 		return change(ctx, service, queue)
 	})

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
 )
 
 // Job is a job with its id, attempt number and meta.
@@ -40,7 +39,7 @@ type Middleware = core.Middleware
 //
 // Call Handle before [Worker.Run], which reports conflicting patterns. It panics afterwards.
 func Handle[P any](w *Worker, pattern string, handler func(context.Context, P) error, middleware ...Middleware) {
-	handlers.Of(w).Register(func(r *core.Registry) error { return core.Handle(r, pattern, handler, middleware...) })
+	registerHandler(w, func(r *core.Registry) error { return core.Handle(r, pattern, handler, middleware...) })
 }
 
 // BulkOptions say when a bulk handler is called.
@@ -63,7 +62,7 @@ type BulkErrors = core.BulkErrors
 // have arrived within options.Wait. It returns one result for all jobs, [BulkErrors] or [Split].
 // Retries, dead letters, tracking, limits and middleware stay per job.
 func HandleBulk[P any](w *Worker, pattern string, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
-	handlers.Of(w).Register(func(r *core.Registry) error { return core.HandleBulk(r, pattern, options, handler, middleware...) })
+	registerHandler(w, func(r *core.Registry) error { return core.HandleBulk(r, pattern, options, handler, middleware...) })
 }
 
 // Split has a bulk handler called again with each half of its jobs, as after a panic, until those

@@ -36,7 +36,7 @@ func (w *Worker) OnFinalFailure(report func(context.Context, FinalFailure)) {
 		if report == nil {
 			return errors.New("OnFinalFailure: the function is nil")
 		}
-		w.Client().hooks().OnFinalFailure(func(ctx context.Context, failure host.FinalFailure) { report(ctx, FinalFailure(failure)) })
+		hooksOf(w.Client()).OnFinalFailure(func(ctx context.Context, failure host.FinalFailure) { report(ctx, FinalFailure(failure)) })
 		return nil
 	})
 }
@@ -63,11 +63,11 @@ type PublishMiddleware = host.PublishMiddleware
 //
 // The middleware sees a job once, before anything stores it. So it sees a workflow's steps when they
 // are submitted or added, and a run-time schedule when it is saved. It sees no retry and no replay.
-func (c *Client) Use(middleware ...PublishMiddleware) { c.hooks().UseForPublishing(middleware...) }
+func (c *Client) Use(middleware ...PublishMiddleware) { hooksOf(c).UseForPublishing(middleware...) }
 
-func (c *Client) hooks() *host.Hooks {
+func hooksOf(c *Client) *host.Hooks {
 	if c.commandHooks != nil {
-		return c.commandHooks
+		return c.commandHooks.(*host.Hooks)
 	}
 	service, err := host.ServiceOf(c)
 	if err != nil { // Every call reports this error, so no hook can run.

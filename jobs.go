@@ -18,8 +18,10 @@ import (
 // [tracking.ErrDisabled].
 //
 // [Recommended] turns tracking on too. Use WithTracking for another store or other options.
+//
+//go:noinline
 func WithTracking(store tracking.Store, options tracking.Options) Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {
 			if store == nil {
 				return core.Setupf("WithTracking: the store is nil")
@@ -33,7 +35,7 @@ func WithTracking(store tracking.Store, options tracking.Options) Option {
 			cfg.Tracking = &config.Tracking{Options: options, Store: store}
 			return nil
 		})
-	}
+	})
 }
 
 // RemoveOnComplete removes the job's tracking record as soon as the job succeeds.
@@ -121,41 +123,41 @@ func (c *Client) Wait(ctx context.Context, id string, result any) error {
 // Cancel discards a waiting or delayed job, or cancels the context of its running handler.
 // It returns [tracking.ErrWrongState] if the job has already finished.
 func (c *Client) Cancel(ctx context.Context, id string) error {
-	return c.useJobs(func(j *manage.Jobs) error { return j.Cancel(ctx, id) })
+	return useJobs(c, func(j *manage.Jobs) error { return j.Cancel(ctx, id) })
 }
 
 // Retry runs a finished job again, or a delayed job now. The job keeps its id, and its checkpoint
 // unless it has succeeded. [Client.RetryJobs] can drop that.
 func (c *Client) Retry(ctx context.Context, id string) error {
-	return c.useJobs(func(j *manage.Jobs) error { return j.Retry(ctx, id) })
+	return useJobs(c, func(j *manage.Jobs) error { return j.Retry(ctx, id) })
 }
 
 // SetPriority changes the priority of a waiting or delayed job.
 func (c *Client) SetPriority(ctx context.Context, id string, level core.Priority) error {
-	return c.useJobs(func(j *manage.Jobs) error { return j.SetPriority(ctx, id, level) })
+	return useJobs(c, func(j *manage.Jobs) error { return j.SetPriority(ctx, id, level) })
 }
 
 // Reschedule moves a waiting job to an earlier or later time; a past time means now. The job keeps
 // its attempts. A running or finished job is [tracking.ErrWrongState], and a time past the job's
 // deadline is [tracking.ErrInvalid].
 func (c *Client) Reschedule(ctx context.Context, id string, at time.Time) error {
-	return c.useJobs(func(j *manage.Jobs) error { return j.Reschedule(ctx, id, at) })
+	return useJobs(c, func(j *manage.Jobs) error { return j.Reschedule(ctx, id, at) })
 }
 
 // Edit gives a job that blocks its ordering key another payload, and runs it now from its place. The payload must give
 // the same key, and does not pass the publish middleware. It needs a queue on Redis or PostgreSQL.
 func (c *Client) Edit(ctx context.Context, id string, payload json.RawMessage) error {
-	return c.useJobs(func(j *manage.Jobs) error { return j.Edit(ctx, id, payload) })
+	return useJobs(c, func(j *manage.Jobs) error { return j.Edit(ctx, id, payload) })
 }
 
 // Remove cancels a job if it is unfinished, and erases its record, log, checkpoint and dead letter. On Redis
 // and PostgreSQL it reads the queue to erase a waiting message too, so [Client.Cancel] is much cheaper.
 func (c *Client) Remove(ctx context.Context, id string) error {
-	return c.useJobs(func(j *manage.Jobs) error { return j.Remove(ctx, id) })
+	return useJobs(c, func(j *manage.Jobs) error { return j.Remove(ctx, id) })
 }
 
-func (c *Client) useJobs(use func(*manage.Jobs) error) error {
-	return c.useService(func(service *host.Service) error {
+func useJobs(c *Client, use func(*manage.Jobs) error) error {
+	return useService(c, func(service *host.Service) error {
 		jobs, err := manage.JobsOf(service)
 		if err != nil {
 			return err
@@ -165,7 +167,7 @@ func (c *Client) useJobs(use func(*manage.Jobs) error) error {
 }
 
 func readJobs[T any](c *Client, read func(*manage.Jobs) (T, error)) (value T, err error) {
-	err = c.useJobs(func(j *manage.Jobs) error {
+	err = useJobs(c, func(j *manage.Jobs) error {
 		value, err = read(j)
 		return err
 	})

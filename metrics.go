@@ -6,10 +6,29 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
-// exportMetrics shows the metrics of own in target until stop is called.
-func exportMetrics(own *prometheus.Registry, target prometheus.Registerer) (stop func(), err error) {
+// WithMetrics exports a Worker's consumer_* metrics through r while the Worker runs.
+// Workers on different queues can share a registry.
+//
+//go:noinline
+func WithMetrics(r prometheus.Registerer) Option {
+	return newOption(func(s *settings) {
+		s.exporter = host.PrometheusFeature
+		s.exportMetrics = func(service *host.Service) (func(), error) { return exportMetrics(service, r) }
+	})
+}
+
+// exportMetrics shows the metrics of a service in target, which may be nil, until stop is called.
+func exportMetrics(service *host.Service, target prometheus.Registerer) (stop func(), err error) {
+	if target == nil {
+		return func() {}, nil
+	}
+	metrics, _ := host.Lookup[*telemetry.Metrics](service)
+	own := metrics.Registry()
 	// Runtime metrics are the caller's business, and would collide with theirs.
 	own.Unregister(collectors.NewGoCollector())
 	own.Unregister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -24,7 +24,7 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 	}
 	if recorder, ok := driver.(testdriver.TxRecorder); ok {
 		s.features = append(s.features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: recorder}, nil })
-		if s.testFile != nil {
+		if s.openTestFile != nil {
 			return s.openTestFile(driver, role)
 		}
 	}
@@ -77,6 +77,8 @@ func (s *settings) loadFile(path string, transports []transport.Transport, parti
 	case s.recommended:
 		return nil, core.Setupf("consumer.Recommended cannot be combined with a config file: put retry, state and tracking into %s, as consumer init does", path)
 	}
+	s.notifier = webhook.Feature(nil)
+	s.newHost = (*host.Service).NewHost
 	return config.Load(path, config.Options{Transports: transports, Formats: s.formats, Partial: partial, Databases: s.databases.Drivers})
 }
 
@@ -97,7 +99,12 @@ func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service
 	}
 	options.Logger = s.logger
 	options.Registry = s.registry
-	options.Features = slices.Concat(s.features, all.Features(s.databases), []host.Feature{webhook.Feature(nil)})
+	options.Features = slices.Concat(s.features, all.Features(s.databases))
+	for _, optional := range []host.Feature{s.notifier, s.exporter} {
+		if optional != nil {
+			options.Features = append(options.Features, optional)
+		}
+	}
 	service, err := host.Open(cfg, options)
 	if err != nil {
 		return nil, err

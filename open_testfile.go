@@ -12,22 +12,19 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// testFile is the config file of consumertest.Config.
-type testFile struct {
-	path       string
-	transports []transport.Transport
-}
-
 // UseTestFile is called by consumertest.Config, which cannot name this type.
-func (s *settings) UseTestFile(path string, transports []transport.Transport) {
-	s.testFile = &testFile{path, transports}
+func (target *optionTarget) UseTestFile(path string, transports []transport.Transport) {
+	s := target.settings.(*settings)
+	s.openTestFile = func(driver core.Driver, role host.Role) (*host.Service, error) {
+		return s.openFileOn(driver, path, transports, role)
+	}
 	// The kit's default store would allow what a file without a state section refuses.
 	s.state = nil
 }
 
-// openTestFile is openFile with the kit's driver in place of every broker. Nothing else of the file may reach outside the test.
-func (s *settings) openTestFile(driver core.Driver, role host.Role) (*host.Service, error) {
-	cfg, err := s.loadFile(s.testFile.path, s.testFile.transports, true)
+// openFileOn is openFile with the kit's driver in place of every broker. Nothing else of the file may reach outside the test.
+func (s *settings) openFileOn(driver core.Driver, path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
+	cfg, err := s.loadFile(path, transports, true)
 	if err != nil {
 		return nil, err
 	}

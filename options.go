@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
@@ -17,12 +15,18 @@ import (
 
 // Option configures a [Client] or a [Worker]. One list of options can serve both: a Client
 // skips those that only concern running jobs.
-type Option func(*settings)
+type Option func(*optionTarget)
+
+// optionTarget hides the *settings; see "Weight" in DESIGN.md.
+type optionTarget struct{ settings any }
+
+func newOption(apply func(*settings)) Option {
+	return func(target *optionTarget) { apply(target.settings.(*settings)) }
+}
 
 // settings collects the options of a Client or Worker.
 type settings struct {
 	logger   *slog.Logger
-	metrics  prometheus.Registerer
 	registry *core.Registry
 	hooks    processes.Hooks
 	queues   map[string]QueueConfig
@@ -33,7 +37,14 @@ type settings struct {
 	// configure adjusts the config before the features read it.
 	configure []func(*config.Config) error
 
-	testFile    *testFile
+	// The options that need these set them, so that other programs do not link their code. Each may be nil.
+	notifier      host.Feature
+	exporter      host.Feature
+	exportMetrics func(*host.Service) (stop func(), err error)
+	openTestFile  func(core.Driver, host.Role) (*host.Service, error)
+	// newHost is replaced by a config file, which may have handlers.
+	newHost func(*host.Service, []*config.Process, host.RunOptions) (*host.Host, error)
+
 	recommended bool
 	state       *config.State // nil = the default
 	stateDriver core.Driver
@@ -45,47 +56,54 @@ type settings struct {
 
 func newSettings(options []Option) *settings {
 	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}}
+	s.newHost = (*host.Service).NewHostOfGoHandlers
 	for _, apply := range options {
-		apply(s)
+		apply(&optionTarget{s})
 	}
 	return s
 }
 
 // WithLogger sets the logger. The default is slog.Default().
+//
+//go:noinline
 func WithLogger(logger *slog.Logger) Option {
-	return func(s *settings) { s.logger = cmp.Or(logger, s.logger) }
-}
-
-// WithMetrics exports a Worker's consumer_* metrics through r while the Worker runs.
-// Workers on different queues can share a registry.
-func WithMetrics(r prometheus.Registerer) Option {
-	return func(s *settings) { s.metrics = r }
+	return newOption(func(s *settings) { s.logger = cmp.Or(logger, s.logger) })
 }
 
 // WithHandlers starts a Worker with a copy of the handlers and middleware in r. It is for
 // programs that already have a registry. Others use [Definition.Handle].
+//
+//go:noinline
 func WithHandlers(r *core.Registry) Option {
-	return func(s *settings) { s.registry = r.Clone() }
+	return newOption(func(s *settings) { s.registry = r.Clone() })
 }
 
 // WithHooks sets the functions that a Worker calls when a queue starts, drains and stops.
+//
+//go:noinline
 func WithHooks(hooks processes.Hooks) Option {
-	return func(s *settings) { s.hooks = hooks }
+	return newOption(func(s *settings) { s.hooks = hooks })
 }
 
 // WithQueue replaces the default settings of a queue. Pass the same settings to its clients
 // and its workers. With a config file, the file holds these settings instead.
+//
+//go:noinline
 func WithQueue(name string, queue QueueConfig) Option {
-	return func(s *settings) { s.queues[name] = queue }
+	return newOption(func(s *settings) { s.queues[name] = queue })
 }
 
 // WithFormats adds formats for the processes of a config file, such as celery.Format(), or all.Formats()
 // of package format/all. format: raw needs none.
+//
+//go:noinline
 func WithFormats(formats ...format.Format) Option {
-	return func(s *settings) { s.formats = append(s.formats, formats...) }
+	return newOption(func(s *settings) { s.formats = append(s.formats, formats...) })
 }
 
 // Consume adds queues to a Worker. For [LoadWorker] it selects processes of the file.
+//
+//go:noinline
 func Consume(queues ...string) Option {
-	return func(s *settings) { s.consume = append(s.consume, queues...) }
+	return newOption(func(s *settings) { s.consume = append(s.consume, queues...) })
 }

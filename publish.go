@@ -32,7 +32,7 @@ type Request struct {
 func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {
 	id, err = onService(c, func(service *host.Service) (string, error) {
 		var ids [1]string
-		err := c.publish(ctx, service, queue, []Request{{jobType, payload, options}}, ids[:])
+		err := publish(ctx, c, service, queue, []Request{{jobType, payload, options}}, ids[:])
 		batch, isBatch := errors.AsType[*BatchError](err)
 		if isBatch {
 			err = batch.Errors[0]
@@ -50,19 +50,19 @@ func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any
 // [*BatchError] says which jobs were confirmed.
 func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Request) (ids []string, err error) {
 	ids = make([]string, len(requests))
-	err = c.useService(func(service *host.Service) error { return c.publish(ctx, service, queue, requests, ids) })
+	err = useService(c, func(service *host.Service) error { return publish(ctx, c, service, queue, requests, ids) })
 	return ids, err
 }
 
 // publish writes the id of each request into ids.
-func (c *Client) publish(ctx context.Context, service *host.Service, queue string, requests []Request, ids []string) error {
+func publish(ctx context.Context, c *Client, service *host.Service, queue string, requests []Request, ids []string) error {
 	jobs, err := prepare(service, queue, requests)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	if c.tx != nil {
-		errs = c.publishInTx(ctx, service, queue, jobs)
+		errs = publishInTx(ctx, c, service, queue, jobs)
 	} else {
 		errs = service.Publish(ctx, queue, jobs)
 	}
@@ -80,7 +80,7 @@ func (c *Client) publish(ctx context.Context, service *host.Service, queue strin
 	return nil
 }
 
-func (c *Client) publishInTx(ctx context.Context, service *host.Service, queue string, jobs []core.Outgoing) []error {
+func publishInTx(ctx context.Context, c *Client, service *host.Service, queue string, jobs []core.Outgoing) []error {
 	return service.CreateBatch(ctx, queue, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
 		errs := outbox.Publish(ctx, service, *c.tx, queue, jobs)
 		recorder, isRecorded := host.Lookup[testdriver.TxRecorder](service)
@@ -103,7 +103,7 @@ func prepare(service *host.Service, queue string, requests []Request) ([]core.Ou
 	jobs := make([]core.Outgoing, len(requests))
 	var errs []error
 	for i, request := range requests {
-		jobs[i], err = request.build(service, process)
+		jobs[i], err = buildJob(request, service, process)
 		if err != nil {
 			if errs == nil {
 				errs = slices.Repeat([]error{ErrNotSent}, len(requests))
@@ -117,7 +117,7 @@ func prepare(service *host.Service, queue string, requests []Request) ([]core.Ou
 	return jobs, nil
 }
 
-func (r Request) build(service *host.Service, process *config.Process) (core.Outgoing, error) {
+func buildJob(r Request, service *host.Service, process *config.Process) (core.Outgoing, error) {
 	job, err := core.NewJob(r.Type, r.Payload)
 	if err != nil || len(r.Options) == 0 {
 		return core.Outgoing{Job: job}, err
@@ -128,5 +128,5 @@ func (r Request) build(service *host.Service, process *config.Process) (core.Out
 			return d.Outgoing, err
 		}
 	}
-	return d.Outgoing, d.check()
+	return d.Outgoing, checkDraft(d)
 }

@@ -20,9 +20,12 @@ type PublishOption func(*draft) error
 // draft is a job while its options are applied.
 type draft struct {
 	core.Outgoing
-	service *host.Service
-	process *config.Process
+	// These hide their types; see "Weight" in DESIGN.md.
+	service, process any
 }
+
+func serviceOf(d *draft) *host.Service   { return d.service.(*host.Service) }
+func processOf(d *draft) *config.Process { return d.process.(*config.Process) }
 
 // The priority levels, in the order in which they run.
 const (
@@ -52,12 +55,14 @@ func Priority(level core.Priority) PublishOption { return Meta("priority", level
 
 // Key runs jobs with the same key in the order in which they were published. The queue
 // needs an ordering, which Kafka has by default; see QueueConfig.Ordering.
+//
+//go:noinline
 func Key(key string) PublishOption {
 	return func(d *draft) error {
 		switch {
 		case key == "":
 			return errors.New("the key is empty")
-		case d.process.Ordering == core.OrderingNone:
+		case processOf(d).Ordering == core.OrderingNone:
 			return errors.New("the queue keeps no order, so the key would be ignored: set QueueConfig.Ordering, or ordering in the config file")
 		}
 		return d.Job.Meta.Set("partitionKey", key)
@@ -78,9 +83,11 @@ func ID(id string) PublishOption {
 
 // Attempts limits how often the job runs, including the first run. It can only lower the
 // limit of the queue's retry policy.
+//
+//go:noinline
 func Attempts(n int) PublishOption {
 	return func(d *draft) error {
-		policy, err := host.RetryPolicy(d.process)
+		policy, err := host.RetryPolicy(processOf(d))
 		if err != nil {
 			return err
 		}
@@ -119,13 +126,13 @@ func keyText(key string) string {
 	return strconv.QuoteToASCII(key)
 }
 
-// check validates the combination of all options.
-func (d *draft) check() error {
-	if host.CheckPriority(d.process, d.Job) != nil {
+// checkDraft validates the combination of all options.
+func checkDraft(d *draft) error {
+	if host.CheckPriority(processOf(d), d.Job) != nil {
 		return errors.New("the queue ignores priorities: set QueueConfig.Priorities, or priority: levels in the config file")
 	}
 	if deadline, set := d.Job.Meta.Deadline(); set && time.Until(deadline) <= d.Delay {
 		return fmt.Errorf("the deadline %s is before the job is due, so it would never run", deadline.UTC().Format(time.RFC3339))
 	}
-	return d.service.CheckOptions(d.process, d.Outgoing)
+	return serviceOf(d).CheckOptions(processOf(d), d.Outgoing)
 }

@@ -169,7 +169,7 @@ type QueueConfig struct {
 }
 
 // process translates the settings into a process on the given driver.
-func (q QueueConfig) process(name string, driver core.Driver, logger *slog.Logger) *config.Process {
+func newProcess(q QueueConfig, name string, driver core.Driver, logger *slog.Logger) *config.Process {
 	spec := q.spec(name)
 	probe := core.Binding{Process: name, Queue: name, Concurrency: spec.Concurrency, Ordering: spec.Ordering, Options: spec.Options, Logger: logger}
 	able, err := describe.DeclaredCapabilities(driver, probe)

@@ -14,8 +14,10 @@ import (
 //
 // [WithState], [WithTracking] and the retry fields of [WithQueue] override it, in any order. With a driver
 // for another broker, add [WithState]: its server then holds both stores.
+//
+//go:noinline
 func Recommended() Option {
-	return func(s *settings) { s.recommended = true }
+	return newOption(func(s *settings) { s.recommended = true })
 }
 
 // queueConfig returns the settings of a queue, with the retry policy of Recommended in its zero fields.
@@ -33,7 +35,7 @@ func (s *settings) queueConfig(name string) QueueConfig {
 
 // queueProcess returns the process of a queue on the driver of NewWorker or NewClient.
 func (s *settings) queueProcess(name string, driver core.Driver) *config.Process {
-	process := s.queueConfig(name).process(name, driver, s.logger)
+	process := newProcess(s.queueConfig(name), name, driver, s.logger)
 	process.RetryIsAssumed = s.recommended && s.queues[name].Retry == RetryPolicy{}
 	return process
 }

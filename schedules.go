@@ -68,14 +68,18 @@ type SchedulePage = schedule.Page
 
 // CreateSchedule adds a schedule to the state store, outside any transaction of [Client.WithTx].
 // The running workers of its queue publish it, starting with its next tick.
+//
+//go:noinline
 func (c *Client) CreateSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	return c.storeSchedule(ctx, entry, scheduling.Create)
+	return storeSchedule(ctx, c, entry, scheduling.Create)
 }
 
 // SaveSchedule is [Client.CreateSchedule] that replaces a schedule of the same name. A paused
 // schedule stays paused, and saving the same timing again neither skips nor repeats a tick.
+//
+//go:noinline
 func (c *Client) SaveSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	return c.storeSchedule(ctx, entry, scheduling.Save)
+	return storeSchedule(ctx, c, entry, scheduling.Save)
 }
 
 // Schedule returns one schedule of the client's config or of the state store.
@@ -107,13 +111,15 @@ func (c *Client) RunSchedule(ctx context.Context, name string) (jobID string, er
 }
 
 // DeleteSchedule removes a schedule from the state store. Jobs that it has published stay.
+//
+//go:noinline
 func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
-	return c.useService(func(service *host.Service) error {
+	return useService(c, func(service *host.Service) error {
 		return scheduling.Delete(ctx, service, name)
 	})
 }
 
-func (c *Client) storeSchedule(ctx context.Context, entry Schedule, store func(context.Context, *host.Service, Schedule) (ScheduleStatus, error)) (ScheduleStatus, error) {
+func storeSchedule(ctx context.Context, c *Client, entry Schedule, store func(context.Context, *host.Service, Schedule) (ScheduleStatus, error)) (ScheduleStatus, error) {
 	entry.Process = cmp.Or(entry.Process, c.queue)
 	return onService(c, func(service *host.Service) (ScheduleStatus, error) {
 		applied, err := applyOptions(service, entry)

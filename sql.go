@@ -57,6 +57,8 @@ func isUnderTest(ctx context.Context) bool {
 }
 
 // WithOutbox makes a Worker relay the outbox table of db, for all queues. The pool stays yours.
+//
+//go:noinline
 func WithOutbox(db *database.DB) Option {
 	return withDatabase("WithOutbox", db, func(cfg *config.Config, entry config.Database) {
 		cfg.Outbox = config.Outbox{Database: entry, PollInterval: config.DefaultPollInterval}
@@ -65,14 +67,18 @@ func WithOutbox(db *database.DB) Option {
 
 // WithOutboxPollInterval sets the longest time between two reads of an idle outbox. The
 // default is 100 ms.
+//
+//go:noinline
 func WithOutboxPollInterval(interval time.Duration) Option {
-	return func(s *settings) { s.pollInterval = interval }
+	return newOption(func(s *settings) { s.pollInterval = interval })
 }
 
 const sqlDeadLettersOption = "WithSQLDeadLetters"
 
 // WithSQLDeadLetters keeps the dead letters of a Worker's queues in db instead of at the
 // broker, and makes a Client read them there. The pool stays yours.
+//
+//go:noinline
 func WithSQLDeadLetters(db *database.DB) Option {
 	return withDatabase(sqlDeadLettersOption, db, func(cfg *config.Config, entry config.Database) {
 		for _, process := range cfg.Processes {
@@ -84,13 +90,15 @@ func WithSQLDeadLetters(db *database.DB) Option {
 
 // WithDatabaseDrivers lets [LoadWorker] and [LoadClient] open the databases of the config
 // file. Pass postgres.Driver(), mysql.Driver() or both.
+//
+//go:noinline
 func WithDatabaseDrivers(drivers ...database.Driver) Option {
-	return func(s *settings) { s.databases.Drivers = append(s.databases.Drivers, drivers...) }
+	return newOption(func(s *settings) { s.databases.Drivers = append(s.databases.Drivers, drivers...) })
 }
 
 // withDatabase adds a ready-made pool under the name of its option.
 func withDatabase(option string, db *database.DB, use func(*config.Config, config.Database)) Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {
 			if db == nil || db.Pool == nil {
 				return core.Setupf("%s: the database is nil", option)
@@ -102,7 +110,7 @@ func withDatabase(option string, db *database.DB, use func(*config.Config, confi
 			use(cfg, config.Database{Name: option, Dialect: db.Dialect})
 			return nil
 		})
-	}
+	})
 }
 
 // configureSQL applies and checks the settings of a worker that depend on several options.

@@ -66,26 +66,34 @@ const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state s
 // driver stays yours.
 //
 // [NewClient] and [NewWorker] use their own driver by default, if it is one of these.
+//
+//go:noinline
 func WithState(driver core.Driver, prefix string) Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
 		s.state = &config.State{Transport: stateTransport, Prefix: cmp.Or(prefix, config.DefaultStatePrefix)}
 		s.stateDriver = driver
-	}
+	})
 }
 
 // WithMemoryState is [WithState] in the memory of one Client or Worker.
+//
+//go:noinline
 func WithMemoryState() Option {
-	return func(s *settings) { s.state = &config.State{} }
+	return newOption(func(s *settings) { s.state = &config.State{} })
 }
 
 // WithoutFleet keeps a Worker from reporting its status and history to the state store, and from
 // following instructions for all hosts.
-func WithoutFleet() Option { return func(s *settings) { s.noFleet = true } }
+//
+//go:noinline
+func WithoutFleet() Option { return newOption(func(s *settings) { s.noFleet = true }) }
 
 // WithSchedule makes a Worker publish a job periodically. Workers that share a state store
 // publish each tick once between them. Process defaults to the queue of a Worker that has only one.
+//
+//go:noinline
 func WithSchedule(entry Schedule) Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {
 			entry := entry
 			if len(s.consume) == 1 {
@@ -97,17 +105,19 @@ func WithSchedule(entry Schedule) Option {
 			cfg.Schedules = append(cfg.Schedules, entry)
 			return nil
 		})
-	}
+	})
 }
 
 // Unique rejects the job with [ErrDuplicate] if the queue got one with the same key less
 // than that job's window ago. In a transaction, the publish succeeds and a host drops the duplicate later.
+//
+//go:noinline
 func Unique(key string, window time.Duration) PublishOption {
 	return func(d *draft) error {
 		switch {
 		case key == "" || window < time.Millisecond:
 			return fmt.Errorf("a unique job needs a key and a window of at least 1ms, not %q and %s", key, window)
-		case d.service.Config().State == nil:
+		case serviceOf(d).Config().State == nil:
 			return errors.New("unique jobs need a state store: " + stateHint)
 		}
 		return errors.Join(d.Job.Meta.Set("uniqueKey", keyText(key)), d.Job.Meta.Set("uniqueForMs", window.Milliseconds()))
@@ -116,12 +126,14 @@ func Unique(key string, window time.Duration) PublishOption {
 
 // IdempotencyKey discards the job if one with the same key has succeeded. The queue needs
 // QueueConfig.IdempotencyTTL, or idempotency in the config file.
+//
+//go:noinline
 func IdempotencyKey(key string) PublishOption {
 	return func(d *draft) error {
 		switch {
 		case key == "":
 			return errors.New("the idempotency key is empty")
-		case d.process.IdempotencyTTL == 0:
+		case processOf(d).IdempotencyTTL == 0:
 			return errors.New("the queue ignores idempotency keys: set QueueConfig.IdempotencyTTL, or idempotency in the config file")
 		}
 		return d.Job.Meta.Set("idempotencyKey", keyText(key))

@@ -68,8 +68,11 @@ func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 
 // WithNotify makes a Worker post JSON to a webhook, such as that of Slack or Mattermost, when an
 // incident of [Client.Status] opens, gets worse or ends. An empty url turns that off.
+//
+//go:noinline
 func WithNotify(url string) Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
+		s.notifier = webhook.Feature(nil)
 		s.configure = append(s.configure, func(cfg *config.Config) error {
 			if err := config.CheckNotifyURL(url); err != nil {
 				return core.Setupf("the URL of WithNotify %s", err)
@@ -77,17 +80,19 @@ func WithNotify(url string) Option {
 			cfg.NotifyURL = url
 			return nil
 		})
-	}
+	})
 }
 
 // WithoutNotifyDetails keeps job ids, keys and errors out of the posts of [WithNotify].
+//
+//go:noinline
 func WithoutNotifyDetails() Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {
 			cfg.NotifyOmitsDetails = true
 			return nil
 		})
-	}
+	})
 }
 
 // NotifyFormat describes the posts of [WithNotify]. Every field is optional.
@@ -101,8 +106,10 @@ type NotifyFormat struct {
 }
 
 // WithNotifyFormat sets what the config keys notify.name, notify.dashboard and notify.body set.
+//
+//go:noinline
 func WithNotifyFormat(format NotifyFormat) Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {
 			if err := config.CheckNotifyURL(format.Dashboard); err != nil {
 				return core.Setupf("NotifyFormat.Dashboard %s", err)
@@ -113,5 +120,5 @@ func WithNotifyFormat(format NotifyFormat) Option {
 			cfg.NotifyFormat = config.NotifyFormat{Name: format.Name, Dashboard: format.Dashboard, Body: config.NewNotifyBody(format.Body)}
 			return nil
 		})
-	}
+	})
 }

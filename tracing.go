@@ -12,13 +12,15 @@ import (
 
 // WithTracing creates an OpenTelemetry span for each published job and each attempt, in one
 // trace. Pass your provider or otel.GetTracerProvider(); shutting it down stays your task.
+//
+//go:noinline
 func WithTracing(provider trace.TracerProvider) Option {
-	return func(s *settings) {
+	return newOption(func(s *settings) {
 		s.features = slices.Insert(s.features, 0, func(service *host.Service) (host.Attachment, error) {
 			if provider == nil {
 				return host.Attachment{}, core.Setupf("WithTracing: the provider is nil")
 			}
 			return tracing.Attach(service, provider), nil
 		})
-	}
+	})
 }

@@ -88,7 +88,7 @@ func checkValue[T comparable](field, path string, value T) error {
 	if value == zero {
 		return nil
 	}
-	key := schema.Key{Keys: config.Keys(nil)}
+	key := schema.Key{Keys: config.KeysSharedWithGo()}
 	for name := range strings.SplitSeq(path, ".") {
 		key = key.Keys[slices.IndexFunc(key.Keys, func(k schema.Key) bool { return k.Name == name })]
 	}

@@ -19,7 +19,7 @@ import (
 type Worker struct {
 	handlersRef //nolint:unused // handlers.Of reads it through a promoted method
 	// Both are nil in a worker that the command line runs.
-	settings *settings
+	settings any // a *settings; see "Weight" in DESIGN.md
 	client   *Client
 }
 
@@ -74,7 +74,8 @@ func (w *Worker) Client() *Client {
 //
 // Handlers see the values of ctx, but not its deadline or cancellation.
 func (w *Worker) Run(ctx context.Context) error {
-	if w.settings == nil {
+	s, canRun := w.settings.(*settings)
+	if !canRun {
 		return errors.New("only a worker from NewWorker or LoadWorker can be run; cli.Main runs its own")
 	}
 	service, err := host.ServiceOf(w.client)
@@ -90,7 +91,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		return err
 	}
 	service.Hooks().RegistryOf = set.Hooks.RegistryOf
-	picked, err := host.Pick(service.Config(), w.settings.consume, service.Logger())
+	picked, err := host.Pick(service.Config(), s.consume, service.Logger())
 	if err != nil {
 		return err
 	}
@@ -98,12 +99,12 @@ func (w *Worker) Run(ctx context.Context) error {
 		return core.Setupf("no process is enabled in %s", service.Config().Path)
 	}
 	set.WarnUnreachable(service.Logger(), picked, consumeHint)
-	host, err := service.NewHost(picked, host.RunOptions{Hooks: w.settings.hooks, Values: ctx, Listeners: set.Listeners})
+	host, err := s.newHost(service, picked, host.RunOptions{Hooks: s.hooks, Values: ctx, Listeners: set.Listeners})
 	if err != nil {
 		return err
 	}
-	if w.settings.metrics != nil {
-		stop, err := exportMetrics(host.Metrics().Registry(), w.settings.metrics)
+	if s.exportMetrics != nil {
+		stop, err := s.exportMetrics(service)
 		if err != nil {
 			return err
 		}

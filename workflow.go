@@ -66,8 +66,10 @@ func Step(name, queue, jobType string, payload any, options ...PublishOption) St
 }
 
 // Step returns a workflow step that runs a job of this definition. See the function [Step].
+//
+//go:noinline
 func (d Definition[P]) Step(name string, payload P, options ...PublishOption) Steps {
-	return Step(name, d.queue, d.jobType, payload, slices.Concat(d.defaults, options)...)
+	return Step(name, d.queue, d.jobType, payload, joinOptions(d.defaults, options)...)
 }
 
 // Chain runs parts one after another: the first steps of each need the last steps of the one before.
@@ -145,7 +147,7 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 	if len(request.Options) > 0 {
 		request.Options = slices.Concat([]PublishOption{ID(unsetID)}, request.Options)
 	}
-	out, err := request.build(b.service, process)
+	out, err := buildJob(request, b.service, process)
 	if err == nil && len(request.Options) > 0 && out.Job.ID != unsetID {
 		err = errors.New("the workflow chooses the job id: to prevent duplicates, set Workflow.ID")
 	}

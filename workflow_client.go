@@ -171,19 +171,25 @@ func (c *Client) WorkflowSteps(ctx context.Context, id string, query StepQuery) 
 
 // CancelWorkflow cancels a workflow's queued steps and the contexts of its running handlers. Steps
 // with [WhenAlways] or [WhenFailed] then run.
+//
+//go:noinline
 func (c *Client) CancelWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Cancel(ctx, id, false) })
+	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Cancel(ctx, id, false) })
 }
 
 // ForceCancelWorkflow cancels all unfinished steps, and does not wait for running handlers.
+//
+//go:noinline
 func (c *Client) ForceCancelWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Cancel(ctx, id, true) })
+	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Cancel(ctx, id, true) })
 }
 
 // RetryWorkflow publishes the failed, cancelled and stalled steps again. Steps that have succeeded are not
 // repeated, and neither are those whose place a fallback has taken. A workflow with nothing to retry is tracking.ErrWrongState.
+//
+//go:noinline
 func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Retry(ctx, id) })
+	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Retry(ctx, id) })
 }
 
 // WorkflowRetryOptions change what [Client.RetryWorkflowWith] does.
@@ -198,14 +204,18 @@ type WorkflowRetryOptions = workflow.RetryOptions
 
 // RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, keep checkpoints, or continue under a
 // new process name.
+//
+//go:noinline
 func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts WorkflowRetryOptions) error {
-	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, opts) })
+	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, opts) })
 }
 
 // RemoveWorkflow deletes a workflow with its results, and removes the jobs of its steps.
 // One that is running is tracking.ErrWrongState.
+//
+//go:noinline
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
-	return c.useService(func(service *host.Service) error {
+	return useService(c, func(service *host.Service) error {
 		w, err := workflow.Of(service)
 		if err == nil {
 			_, err = manage.EraseWith(ctx, service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, id) })
@@ -214,7 +224,7 @@ func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
 	})
 }
 
-func (c *Client) changeWorkflow(operation func(*workflow.Workflows) error) error {
+func changeWorkflow(c *Client, operation func(*workflow.Workflows) error) error {
 	_, err := onWorkflows(c, func(w *workflow.Workflows) (struct{}, error) { return struct{}{}, operation(w) })
 	return err
 }

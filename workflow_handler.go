@@ -41,18 +41,24 @@ func SetResult(ctx context.Context, value any) error {
 // If a handler returns the error of StepResult, [NeededSteps], [AddSteps] or [SkipSteps], an outage of
 // the store uses no attempt, and an invalid request makes the job a dead letter at once.
 func StepResult[T any](ctx context.Context, name string) (result T, err error) {
+	err = decodeStepResult(ctx, name, &result)
+	return result, err
+}
+
+// decodeStepResult is not generic, so that callers of StepResult do not compile it.
+func decodeStepResult(ctx context.Context, name string, result any) error {
 	run := workflow.RunOf(ctx)
 	if run == nil {
-		return result, Fail(ErrNotAStep)
+		return Fail(ErrNotAStep)
 	}
 	raw, err := run.Result(ctx, name)
 	if raw == nil {
-		return result, err
+		return err
 	}
-	if err := json.Unmarshal(raw, &result); err != nil {
-		return result, Fail(fmt.Errorf("decode the result of step %q: %w", name, err))
+	if err := json.Unmarshal(raw, result); err != nil {
+		return Fail(fmt.Errorf("decode the result of step %q: %w", name, err))
 	}
-	return result, nil
+	return nil
 }
 
 // NeededSteps yields the steps that the calling handler's step needs, and those that they have added,

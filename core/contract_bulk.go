@@ -78,12 +78,35 @@ func (e splitError) Unwrap() error { return e.error }
 // around the call. The last attempt of a job that has failed before runs alone, so that the error
 // of another job cannot make it a dead letter.
 func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(context.Context, []BulkJob[P]) error, mw ...Middleware) error {
+	if h == nil {
+		return r.Handle(pattern, nil)
+	}
+	decode := func(ctx context.Context, job *Job) (any, error) {
+		own := &BulkJob[P]{Job: job, ctx: ctx}
+		return own, unmarshalPayload(job.Payload, &own.Payload)
+	}
+	call := func(ctx context.Context, count int, jobAt func(int) any) error {
+		jobs := make([]BulkJob[P], count)
+		for i := range jobs {
+			jobs[i] = *jobAt(i).(*BulkJob[P])
+		}
+		return h(ctx, jobs)
+	}
+	return registerBulk(r, pattern, options, bulkHandler{decode: decode, call: call}, mw)
+}
+
+// bulkHandler is the generic part of a bulk handler, which each package with a handler compiles.
+type bulkHandler struct {
+	// decode returns a *BulkJob, and call takes some of those.
+	decode func(context.Context, *Job) (any, error)
+	call   func(ctx context.Context, count int, jobAt func(int) any) error
+}
+
+func registerBulk(r *Registry, pattern string, options BulkOptions, h bulkHandler, mw []Middleware) error {
 	options.Size = cmp.Or(options.Size, 100)
 	options.Wait = cmp.Or(options.Wait, 100*time.Millisecond)
 	options.MaxBytes = cmp.Or(options.MaxBytes, DefaultBulkBytes)
 	switch {
-	case h == nil:
-		return r.Handle(pattern, nil)
 	case options.Size < 1 || options.Size > MaxBulkSize:
 		return fmt.Errorf("register handler for %q: the bulk size must be between 1 and %d, not %d", pattern, MaxBulkSize, options.Size)
 	case options.Wait < 0 || options.Wait > MaxBulkWait:
@@ -92,18 +115,14 @@ func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(
 		return fmt.Errorf("register handler for %q: the bulk MaxBytes must not be negative, but is %d", pattern, options.MaxBytes)
 	}
 	call := func(ctx context.Context, entries []*bulkEntry) error {
-		jobs := make([]BulkJob[P], len(entries))
-		for i, entry := range entries {
-			jobs[i] = *entry.job.(*BulkJob[P])
-		}
-		return h(ctx, jobs)
+		return h.call(ctx, len(entries), func(i int) any { return entries[i].job })
 	}
 	err := r.Handle(pattern, func(ctx context.Context, job *Job) error {
-		own := &BulkJob[P]{Job: job, ctx: ctx}
-		if err := unmarshalPayload(job.Payload, &own.Payload); err != nil {
+		decoded, err := h.decode(ctx, job)
+		if err != nil {
 			return Fail(err)
 		}
-		return joinCall(&bulkEntry{ctx: ctx, job: own, pattern: pattern, call: call})
+		return joinCall(&bulkEntry{ctx: ctx, job: decoded, pattern: pattern, call: call})
 	}, mw...)
 	if err != nil {
 		return err

@@ -71,6 +71,6 @@ func (cfg *EngineConfig) applyExtensions() {
 	}
 	middleware = append(middleware, keepYield)
 	view := *cfg.Handlers
-	view.handlers = view.handlers.Map(func(h Handler) Handler { return chain(h, middleware) })
+	view.handlers = view.handlers.Map(func(h any) any { return chain(h.(Handler), middleware) })
 	cfg.Handlers = &view
 }

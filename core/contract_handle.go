@@ -29,26 +29,29 @@ func Handle[P any](r *Registry, pattern string, h func(ctx context.Context, payl
 	}, mw...)
 }
 
-func unmarshalPayload[P any](raw []byte, payload *P) error {
-	if text, ok := any(payload).(*[]byte); ok {
+// unmarshalPayload takes a pointer. It is not generic, because each package with a handler would compile it.
+func unmarshalPayload(raw []byte, payload any) error {
+	if text, ok := payload.(*[]byte); ok {
 		*text = bytes.Clone(raw)
 		return nil
 	}
 	err := json.Unmarshal(raw, payload)
-	if err != nil && isNilPayload(raw, reflect.TypeFor[P](), err) {
-		var zero P
-		*payload = zero
+	if err == nil {
+		return nil
+	}
+	value := reflect.ValueOf(payload).Elem()
+	if isNilPayload(raw, value.Type(), err) {
+		value.SetZero()
 		return nil
 	}
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Value == "array" {
-		if fixed, changed := rawjson.EmptyListsToObjects(raw, reflect.TypeFor[P]()); changed {
-			var fresh P
-			*payload = fresh
+		if fixed, changed := rawjson.EmptyListsToObjects(raw, value.Type()); changed {
+			value.SetZero()
 			err = json.Unmarshal(fixed, payload)
 		}
 	}
 	if err != nil {
-		return describeMismatch(err, reflect.TypeFor[P]())
+		return describeMismatch(err, value.Type())
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 // Registry maps job types and patterns to handlers. Populate it from one goroutine at startup;
 // it is read-only afterwards.
 type Registry struct {
-	handlers   glob.Table[Handler]
+	handlers   glob.Table // Each value is a Handler.
 	middleware []Middleware
 	// The keys of pools and bulk are patterns. Clones and views share these maps, so they are replaced
 	// and never modified.
@@ -57,7 +57,7 @@ func (r *Registry) MarkExternal(pattern string) {
 
 // Clone returns an independent copy of the registry.
 func (r *Registry) Clone() *Registry {
-	same := func(h Handler) Handler { return h }
+	same := func(h any) any { return h }
 	return &Registry{handlers: r.handlers.Map(same), middleware: slices.Clone(r.middleware), pools: r.pools, bulk: r.bulk, external: r.external}
 }
 
@@ -88,7 +88,7 @@ func (r *Registry) View(types []string) (*RegistryView, error) {
 			v.types = append(v.types, pattern)
 		}
 	}
-	v.handlers = r.handlers.Map(func(h Handler) Handler { return chain(h, r.middleware) })
+	v.handlers = r.handlers.Map(func(h any) any { return chain(h.(Handler), r.middleware) })
 	return v, nil
 }
 
@@ -104,8 +104,8 @@ func unknownFilter(filter string, known []string) error {
 
 // RegistryView is a filtered snapshot of a Registry. It is safe for concurrent use.
 type RegistryView struct {
-	handlers glob.Table[Handler]
-	filters  []string // empty = all types
+	handlers glob.Table // Each value is a Handler.
+	filters  []string   // empty = all types
 	types    []string
 	// These are those of the whole registry, including the patterns that the filters exclude.
 	pools    map[string]Pool
@@ -116,11 +116,11 @@ type RegistryView struct {
 // Lookup returns the handler for jobType, wrapped in its middleware, or nil. The matching
 // pattern has bounded cardinality, so it can be a metric label.
 func (v *RegistryView) Lookup(jobType string) (h Handler, pattern string) {
-	h, pattern, ok := v.handlers.Find(jobType)
+	found, pattern, ok := v.handlers.Find(jobType)
 	if !ok || !v.admits(jobType) {
 		return nil, ""
 	}
-	return h, pattern
+	return found.(Handler), pattern
 }
 
 func (v *RegistryView) admits(jobType string) bool {

@@ -103,29 +103,31 @@ type Ticket struct {
 	// Value belongs to the stage.
 	Value any
 
-	task     *task
+	task     any // hides a *task; see "Weight" in DESIGN.md
 	applies  bool
 	rejected error
 	wait     *Wait
 }
 
+func taskOf(k *Ticket) *task { return k.task.(*task) }
+
 // Job returns the job, which must not be modified. It is the pointer of [DeliveredJob].
-func (k *Ticket) Job() *Job { return k.task.job }
+func (k *Ticket) Job() *Job { return taskOf(k).job }
 
 // Delivery returns the broker's message, which must not be modified.
-func (k *Ticket) Delivery() *Delivery { return k.task.delivery }
+func (k *Ticket) Delivery() *Delivery { return taskOf(k).delivery }
 
 // Redelivered reports whether the job was recovered from a worker that crashed or lost it, and has
 // had no outcome since. Unlike Delivery.Found, it stays true while the job is postponed or isolated.
-func (k *Ticket) Redelivered() bool { return k.task.isRedelivered() }
+func (k *Ticket) Redelivered() bool { return taskOf(k).isRedelivered() }
 
 // Queue names the queue that the job came from.
 func (k *Ticket) Queue() (transport, queue string) {
-	return k.task.settings.Transport, k.task.settings.Binding.Queue
+	return taskOf(k).settings.Transport, taskOf(k).settings.Binding.Queue
 }
 
 // MaxAttempts is the lower of the job's own limit and that of its retry policy.
-func (k *Ticket) MaxAttempts() int { return k.task.settings.attemptLimit(k.Job()) }
+func (k *Ticket) MaxAttempts() int { return taskOf(k).settings.attemptLimit(k.Job()) }
 
 // Reject ends the job without a start, as if its handler had returned err. Only Admit may call it.
 func (k *Ticket) Reject(err error) { k.rejected = err }
@@ -135,7 +137,7 @@ func (k *Ticket) Wait(w Wait) { k.wait = &w }
 
 // Cancel discards the job unless its handler succeeds. It may be called from any goroutine
 // until Complete returns. To interrupt a running handler, also call the function [Cancel].
-func (k *Ticket) Cancel() { k.task.cancelled.Store(true) }
+func (k *Ticket) Cancel() { taskOf(k).cancelled.Store(true) }
 
 // Completion describes how a delivery ended.
 type Completion struct {
@@ -152,7 +154,7 @@ type Completion struct {
 
 // Completion is valid in Stage.Commit and Stage.Complete.
 func (k *Ticket) Completion() Completion {
-	t := k.task
+	t := taskOf(k)
 	end := Completion{
 		Decision: t.decision, Started: t.ctx.run != nil, Cost: t.cost,
 		Abandoned: t.abandoned, Lost: t.isLost(), Rejection: t.rejected, BlocksKey: t.blocksKey(),

@@ -43,7 +43,7 @@ type Policy struct {
 	RetryUnregistered bool
 	SkipUnregistered  bool
 
-	retryTypes glob.Table[RetryPolicy] // see RetryFor
+	retryTypes glob.Table // Each value is a RetryPolicy; see RetryFor.
 }
 
 // RetryFor adds a retry policy for the job types that match pattern. Patterns have the same
@@ -54,7 +54,7 @@ func (p *Policy) RetryFor(pattern string, retry RetryPolicy) error {
 
 func (p *Policy) retryFor(jobType string) RetryPolicy {
 	if own, _, ok := p.retryTypes.Find(jobType); ok {
-		return own
+		return own.(RetryPolicy)
 	}
 	return p.Retry
 }

@@ -22,13 +22,16 @@ without_moves() {
 		-e '/: changed from (.*) to \1$/d'
 }
 
+# The one permitted change. Every call of the method still compiles.
+stored_on='- ./tracking.(*Tracker).StoredOn: changed from func(github.com/redis/go-redis/v9.UniversalClient) bool to func(any) bool'
+
 status=0
 while read -r baseline; do
 	api=$baseline-$(go env GOVERSION).api
 	[ -s "$api" ] || (cd "$baseline" && "$apidiff" -m -w "$api" "$module")
 	# apidiff exits with 0 whether or not it finds changes.
 	changes=$("$apidiff" -m -incompatible "$api" "$current" 2> >(grep -v '^Ignoring internal package' >&2))
-	changes=$(comm -23 <(without_moves <<<"$changes" | sort) <(removals_of_tests "$baseline" | sort))
+	changes=$(comm -23 <(without_moves <<<"$changes" | sort) <({ removals_of_tests "$baseline" && echo "$stored_on"; } | sort))
 	if [ -n "$changes" ]; then
 		say "incompatible with $(basename "$baseline"):"
 		echo "$changes"

@@ -50,7 +50,10 @@ func Intercept(store Store, around func(ctx context.Context, call func() error) 
 
 // StoredOn reports whether the tracker's store is on the server that client connects to, as far
 // as their addresses tell. Sentinel clients show no address, so any two count as one server.
-func (t *Tracker) StoredOn(client redis.UniversalClient) bool {
+//
+// client is a redis.UniversalClient, and any other value gives false. If the signature named that
+// type, each package that uses a Tracker would take seconds longer to compile.
+func (t *Tracker) StoredOn(client any) bool {
 	theirs := redisstore.AddressesOf(client)
 	return slices.ContainsFunc(t.store.Addresses(), func(address string) bool { return slices.Contains(theirs, address) })
 }

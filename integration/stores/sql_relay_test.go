@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
@@ -216,14 +214,13 @@ func testFailingBroker(t *testing.T, server *testsql.Server) {
 	}}
 	db.Exec(insert, "a", `{"jobType":"a"}`)
 	db.Exec(insert, "b", `{"jobType":"b"}`)
-	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(startRelay(t, db, to))
+	metrics := startRelay(t, db, to)
 	e2e.Eventually(t, time.Minute, "b relayed and a in the metrics", func() bool {
-		families, err := registry.Gather()
-		testenv.Must(t, err)
 		first := map[string]float64{}
-		for _, f := range families {
-			first[strings.TrimPrefix(f.GetName(), "consumer_outbox_")] = f.Metric[0].GetGauge().GetValue() + f.Metric[0].GetCounter().GetValue()
+		for _, metric := range metrics.Read() {
+			if cmp.Or(metric.Labels["process"], "a") == "a" {
+				first[strings.TrimPrefix(metric.Name, "consumer_outbox_")] = metric.Value
+			}
 		}
 		return len(to.published()) == 1 && first["backlog"] == 1 && first["oldest_seconds"] > 0 && first["errors_total"] > 0
 	})

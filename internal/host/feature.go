@@ -3,8 +3,6 @@ package host
 import (
 	"context"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
@@ -48,8 +46,8 @@ type Attachment struct {
 	Run func(context.Context) error
 	// Relayed receives the events of a Host's child processes, without Event.Job.
 	Relayed core.Listener
-	// Collectors are added to the metrics of a Host.
-	Collectors []prometheus.Collector
+	// Metrics is called for each scrape of a Host, also concurrently.
+	Metrics func() []Metric
 	// Reloaded is called after a Host has switched to a new configuration.
 	Reloaded func(*config.Config)
 	// Flush may delay the end of a graceful shutdown until a store is back; see processes.Options.

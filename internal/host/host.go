@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,10 +40,13 @@ type Host struct {
 	service   *Service
 	opts      RunOptions
 	manager   *processes.Manager
-	metrics   *telemetry.Metrics // nil in a child
+	exporter  Exporter // nil without PrometheusFeature
+	totals    processTotals
 	listeners []core.Listener
 	commands  builtin.Commands
 	pools     workerPools
+	// addHandler is nil after NewHostOfGoHandlers.
+	addHandler func(r *core.Registry, cfg *config.Config, process string, entry config.Handler, pools workerPools) error
 	// restarts counts, for each process, the reloads that had to restart it to load new worker code.
 	restarts map[string]int
 	reroutes int // reloads that gave a process another queue or broker
@@ -54,14 +57,33 @@ type Host struct {
 
 // NewHost prepares to run the given processes. A Service has at most one Host.
 func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, error) {
-	h := &Host{service: s, opts: opts, metrics: telemetry.NewMetrics(), pools: workerPools{}}
-	h.listeners = append([]core.Listener{h.metrics.Listener(), telemetry.LogListener(s.Logger(), h.logsSuccess)}, opts.Listeners...)
+	h := &Host{service: s, opts: opts}
+	h.addHandler = h.register
+	return h.prepare(picked)
+}
+
+// NewHostOfGoHandlers is NewHost for a config that has no handlers section. A program that calls only this
+// does not link the HTTP, command and resident handlers.
+func (s *Service) NewHostOfGoHandlers(picked []*config.Process, opts RunOptions) (*Host, error) {
+	h := &Host{service: s, opts: opts}
+	return h.prepare(picked)
+}
+
+func (h *Host) prepare(picked []*config.Process) (*Host, error) {
+	s := h.service
+	h.pools = workerPools{}
+	h.exporter, _ = Lookup[Exporter](s)
+	counters := []core.Listener{h.totals.listen}
+	if h.exporter != nil {
+		counters = append(counters, h.exporter.Listener())
+	}
+	h.listeners = slices.Concat(counters, []core.Listener{telemetry.LogListener(s.Logger(), h.logsSuccess)}, h.opts.Listeners)
 	setup, err := h.setup(s.Config(), picked, h.pools)
 	if err != nil {
 		return nil, err
 	}
 	options := h.managerOptions(setup)
-	options.Relayed = append([]core.Listener{h.metrics.Listener()}, opts.Listeners...)
+	options.Relayed = slices.Concat(counters, h.opts.Listeners)
 	for _, a := range s.attachments {
 		if a.Relayed != nil {
 			options.Relayed = append(options.Relayed, a.Relayed)
@@ -71,16 +93,11 @@ func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, err
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range s.attachments {
-		for _, collector := range a.Collectors {
-			if err := h.metrics.Registry().Register(collector); err != nil {
-				return nil, err
-			}
+	if h.exporter != nil {
+		h.exporter.WatchProcesses(h.samples)
+		for _, process := range picked {
+			s.WatchQueue(h.exporter, process.Name)
 		}
-	}
-	h.metrics.WatchProcesses(h.samples)
-	for _, process := range picked {
-		s.WatchQueue(h.metrics, process.Name)
 	}
 	s.host.Store(h)
 	return h, nil
@@ -97,9 +114,6 @@ func (h *Host) Version() string {
 	return h.opts.Version
 }
 
-// Metrics returns the host's Prometheus metrics.
-func (h *Host) Metrics() *telemetry.Metrics { return h.metrics }
-
 // Run runs the processes and the features' background work until ctx ends, then shuts
 // down gracefully. processes.ExitCode classifies its error.
 func (h *Host) Run(ctx context.Context) error {
@@ -109,11 +123,7 @@ func (h *Host) Run(ctx context.Context) error {
 			defer a.Start(ctx)()
 		}
 	}
-	var hosted []string
-	for _, status := range h.manager.Status() {
-		hosted = append(hosted, status.Name)
-	}
-	s.Logger().Info("host.start", "processes", strings.Join(hosted, ","), "config", s.Config().Path)
+	s.Logger().Info("host.start", "processes", s.hostedProcesses(), "config", s.Config().Path)
 	defer h.commands.Kill() // a forced shutdown does not wait for them
 
 	ctx, stop := context.WithCancel(ctx)
@@ -179,14 +189,4 @@ func (s *Service) emit(event *core.Event) {
 func (h *Host) logsSuccess(name string) bool {
 	process := h.service.Config().Process(name)
 	return process != nil && process.LogSuccess
-}
-
-func (h *Host) samples() []telemetry.ProcessSample {
-	var out []telemetry.ProcessSample
-	for _, s := range h.manager.Status() {
-		out = append(out, telemetry.ProcessSample{
-			Process: s.Name, Up: s.Ready, Inflight: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
-		})
-	}
-	return out
 }

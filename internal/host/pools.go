@@ -23,9 +23,12 @@ func keyOf(entry config.Handler) poolKey {
 }
 
 type workerPool struct {
-	*builtin.WorkerPool
-	entry config.Handler
+	// workers hides its type, whose methods would be linked into every program that has a Host.
+	workers any
+	entry   config.Handler
 }
+
+func workersOf(pool *workerPool) *builtin.WorkerPool { return pool.workers.(*builtin.WorkerPool) }
 
 // usedBy returns the pools that run jobs of a process.
 func (all workerPools) usedBy(cfg *config.Config, setup processes.Setup, spec processes.Spec) workerPools {
@@ -53,7 +56,7 @@ func (h *Host) poolFor(entry config.Handler, pools workerPools) (*workerPool, er
 		return known, nil
 	}
 	pool, err := h.newPool(entry, *entry.Worker)
-	pools[key] = &workerPool{WorkerPool: pool, entry: entry}
+	pools[key] = &workerPool{workers: pool, entry: entry}
 	return pools[key], err
 }
 
@@ -118,7 +121,7 @@ func (r *Reload) startRollout(pool *workerPool, dir string) error {
 	}
 	next := rollout{entry: pool.entry, guards: r.host.isServing(key, users)}
 	next.trial = !slices.ContainsFunc(users, func(spec processes.Spec) bool { return spec.Isolation != processes.IsolationOS })
-	target := pool.WorkerPool
+	target := workersOf(pool)
 	if next.trial {
 		single := *pool.entry.Worker
 		single.Count = 1
@@ -135,7 +138,7 @@ func (r *Reload) startRollout(pool *workerPool, dir string) error {
 
 // isServing reports whether a handler has workers, or one of the processes that use it is ready.
 func (h *Host) isServing(key poolKey, users []processes.Spec) bool {
-	if old := h.pools[key]; old != nil && old.Available() {
+	if old := h.pools[key]; old != nil && workersOf(old).Available() {
 		return true
 	}
 	return slices.ContainsFunc(h.manager.Status(), func(status processes.ProcessStatus) bool {

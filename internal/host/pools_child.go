@@ -40,7 +40,7 @@ func (r *Reload) replaceWorkersOfChildren(changes processes.Changes) {
 func (h *Host) replaceOwnWorkers(ctx context.Context, dir string) {
 	var rollouts []rollout
 	for _, pool := range h.pools {
-		next := rollout{entry: pool.entry, guards: pool.Available(), Rollout: pool.Rollout(dir)}
+		next := rollout{entry: pool.entry, guards: workersOf(pool).Available(), Rollout: workersOf(pool).Rollout(dir)}
 		defer next.Close()
 		rollouts = append(rollouts, next)
 	}

@@ -52,7 +52,7 @@ func (h *Host) registryOf(cfg *config.Config, process string, pools workerPools)
 		if kind != "log" {
 			r.MarkExternal(entry.Pattern)
 		}
-		return h.register(r, cfg, process, entry, pools)
+		return h.addHandler(r, cfg, process, entry, pools)
 	})
 }
 
@@ -71,14 +71,15 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, process string, en
 		if err != nil {
 			return err
 		}
+		workers := workersOf(pool)
 		if entry.WorkerBulk != nil {
-			return r.HandleBulkPool(entry.Pattern, *entry.WorkerBulk, pool)
+			return r.HandleBulkPool(entry.Pattern, *entry.WorkerBulk, workers)
 		}
 		position := slices.Index(entry.WorkerOrder, process)
 		if position >= 0 {
-			return r.HandlePool(entry.Pattern, pool.WithPrecedence(len(entry.WorkerOrder)-position))
+			return r.HandlePool(entry.Pattern, workers.WithPrecedence(len(entry.WorkerOrder)-position))
 		}
-		return r.HandlePool(entry.Pattern, pool)
+		return r.HandlePool(entry.Pattern, workers)
 	}
 	return r.Handle(entry.Pattern, builtin.Log(h.service.Logger()))
 }

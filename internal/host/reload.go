@@ -68,12 +68,7 @@ func (r *Reload) Apply() (processes.Changes, error) {
 	h.restarts = r.restarts
 	h.pools = r.pools
 	s.drivers.keep(cfg.Transports)
-	for _, name := range changes.Started {
-		h.service.WatchQueue(h.metrics, name)
-	}
-	for _, name := range changes.Stopped {
-		h.metrics.UnwatchQueue(name)
-	}
+	h.exportProcesses(changes.Started, changes.Stopped)
 	s.warnOfUnappliedChanges()
 	for _, a := range s.attachments {
 		if a.Reloaded != nil {
@@ -191,8 +186,8 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 			return setup, core.Setupf("process %s has no handlers, so it would dead-letter every job: "+
 				"add a handlers section to the config, or register a handler in Go", process.Name)
 		}
-		if h.metrics != nil {
-			h.metrics.ExpectTypes(process.Name, view.Types()...)
+		if h.exporter != nil {
+			h.exporter.ExpectTypes(process.Name, view.Types()...)
 		}
 		spec := process.Spec
 		spec.Revision, err = revision(cfg, *process, view.Types())

@@ -119,6 +119,7 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 		return nil, err
 	}
 	h := &Host{service: s, opts: RunOptions{Hooks: hooks}, pools: workerPools{}}
+	h.addHandler = h.register
 	h.listeners = []core.Listener{link.Listener(), telemetry.LogListener(s.Logger().With("replica", replica.Replica), h.logsSuccess)}
 	// The parent decides how many replicas run and when one is replaced.
 	single := *process

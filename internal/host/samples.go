@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/base/asof"
 )
 
@@ -75,7 +74,7 @@ func (f freshSamples) Latest(ctx context.Context, process string) QueueSample {
 func (freshSamples) Expire() {}
 
 // WatchQueue exports the latest sample of a process.
-func (s *Service) WatchQueue(metrics *telemetry.Metrics, process string) {
+func (s *Service) WatchQueue(metrics Exporter, process string) {
 	metrics.WatchQueue(process, func(ctx context.Context) (core.QueueStats, error) {
 		sample := s.Samples().Latest(ctx, process)
 		asof.Set(ctx, sample.At)

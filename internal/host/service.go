@@ -184,7 +184,7 @@ func (s *Service) Close() {
 // Handle gives other packages of this module access to the Service behind a public type
 // that embeds it, without adding to that type's exported methods.
 type Handle struct {
-	open func() (*Service, error)
+	open any // hides a func() (*Service, error); see "Weight" in DESIGN.md
 }
 
 // NewHandle returns a Handle for the Service that open returns.
@@ -196,4 +196,7 @@ func (h Handle) handle() Handle { return h }
 type Provider interface{ handle() Handle }
 
 // ServiceOf returns the Service of p.
-func ServiceOf(p Provider) (*Service, error) { return p.handle().open() }
+func ServiceOf(p Provider) (*Service, error) {
+	open := p.handle().open.(func() (*Service, error))
+	return open()
+}

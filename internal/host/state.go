@@ -7,10 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
@@ -46,20 +43,19 @@ func attachState(s *Service) (Attachment, error) {
 			return Attachment{}, err
 		}
 	}
-	up := prometheus.NewDesc("consumer_state_up", "Whether the latest call to the state store succeeded.", nil, nil)
-	collect := prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
-		if store := s.state.opened(); store != nil {
-			value := 1.0
-			if !store.IsAvailable() {
-				value = 0
-			}
-			out <- prometheus.MustNewConstMetric(up, prometheus.GaugeValue, value)
-		}
-	})
 	return Attachment{
-		Name: "state", Run: s.maintainState, Diagnose: s.diagnoseState, Collectors: []prometheus.Collector{s.WithHostLabel(collect)},
+		Name: "state", Run: s.maintainState, Diagnose: s.diagnoseState, Metrics: s.WithHostLabel(s.state.metrics),
 		Close: s.state.close,
 	}, nil
+}
+
+func (s *sharedState) metrics() []Metric {
+	store := s.opened()
+	if store == nil {
+		return nil
+	}
+	up := Metric{Name: "consumer_state_up", Help: "Whether the latest call to the state store succeeded."}
+	return []Metric{up.IsTrue(store.IsAvailable())}
 }
 
 func (s *sharedState) close(ctx context.Context) error {
@@ -168,11 +164,9 @@ func (s *Service) openStateBackend() (state.Backend, error) {
 	}
 	// Two URLs can name one server, so any queue on Redis counts.
 	mayHoldQueue := slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool {
-		_, given := s.opts.Drivers[p.Transport].(RedisDriver)
-		return given || p.Traits.HostsStores
+		return state.IsRedisDriver(s.opts.Drivers[p.Transport]) || p.Traits.HostsStores
 	})
-	client, release := lend.Client(server.(RedisDriver))
-	return state.BorrowRedis(client, release, cfg.State.Prefix, mayHoldQueue), nil
+	return state.OnRedis(server, cfg.State.Prefix, mayHoldQueue), nil
 }
 
 // WithState builds an extension on the state store. If a reload has added a store that cannot be

@@ -6,7 +6,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// keyWatcher is a RedisDriver whose server can report that a key has changed.
+// keyWatcher is a Redis driver whose server can report that a key has changed.
 type keyWatcher interface {
 	WatchKey(key string) (mayHaveChanged func(context.Context) bool, stop func())
 }

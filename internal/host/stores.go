@@ -6,18 +6,12 @@ import (
 	"errors"
 	"strings"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
 )
-
-// RedisDriver is a driver whose server can keep the data of features.
-type RedisDriver interface {
-	NewClient() goredis.UniversalClient
-}
 
 // StartupConfig returns the config that the host started with, also in a child process. It
 // defines the tracking store, which a host and its children must share across reloads.
@@ -39,16 +33,13 @@ func sameEndpoint(a, b *config.Config, name string) bool {
 	return before == after
 }
 
-// HostsStores reports whether a driver is a RedisDriver or an SQLDriver.
+// HostsStores reports whether a driver is for Redis, or an SQLDriver.
 func HostsStores(driver core.Driver) bool {
-	switch driver.(type) {
-	case RedisDriver, SQLDriver:
-		return true
-	}
-	return false
+	_, hasTables := driver.(SQLDriver)
+	return hasTables || state.IsRedisDriver(driver)
 }
 
-// StoreDriver returns the RedisDriver or SQLDriver of a transport of cfg, without waiting for the
+// StoreDriver returns the Redis driver or SQLDriver of a transport of cfg, without waiting for the
 // server. A reload does not close it.
 func (s *Service) StoreDriver(cfg *config.Config, name string) (core.Driver, error) {
 	endpoint, _ := FindEndpoint(cfg, name)
@@ -86,7 +77,7 @@ func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreChec
 	if err == nil {
 		err = store.Check(ctx)
 	}
-	_, refused := errors.AsType[goredis.Error](err)
+	refused := state.IsRedisReply(err)
 	switch {
 	case errors.Is(err, ErrEmbedded):
 		c.Add(store.Name, transport.SeverityInfo, "the "+store.Name+" store is in the host's memory",

@@ -9,6 +9,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -42,11 +44,28 @@ type Redis struct {
 // With overdraft, scripts also write to a server that has reached maxmemory. A server that
 // holds a queue needs this, because only running its jobs frees the memory.
 func NewRedis(client redis.UniversalClient, prefix string, overdraft bool) *Redis {
-	return BorrowRedis(client, client.Close, prefix, overdraft)
+	return newRedis(client, client.Close, prefix, overdraft)
 }
 
-// BorrowRedis is NewRedis for a client that Close gives back with release.
-func BorrowRedis(client redis.UniversalClient, release func() error, prefix string, overdraft bool) *Redis {
+// IsRedisDriver reports whether OnRedis takes a driver.
+//
+//go:noinline
+func IsRedisDriver(driver core.Driver) bool {
+	_, isRedis := driver.(lend.Driver)
+	return isRedis
+}
+
+// OnRedis is NewRedis on the connections of a driver.
+//
+// Its signature has no type of go-redis, and it is not inlined, so its callers load none.
+//
+//go:noinline
+func OnRedis(driver core.Driver, prefix string, overdraft bool) Backend {
+	client, release := lend.Client(driver.(lend.Driver))
+	return newRedis(client, release, prefix, overdraft)
+}
+
+func newRedis(client redis.UniversalClient, release func() error, prefix string, overdraft bool) *Redis {
 	r := &Redis{client: client, release: release, prefix: RedisKey(prefix, ""), overdraft: overdraft}
 	_, clustered := client.(*redis.ClusterClient)
 	r.sharded.Store(clustered)
@@ -139,10 +158,13 @@ func IsDenied(err error) bool {
 	return err != nil && (denied.MatchString(err.Error()) || pgsql.Code(err) == pgsql.CodeNoPermission)
 }
 
-func isErrorReply(err error) bool {
-	_, ok := errors.AsType[redis.Error](err)
-	return ok || pgsql.Code(err) != ""
+// IsRedisReply reports whether an error is a reply of a Redis server.
+func IsRedisReply(err error) bool {
+	_, isReply := errors.AsType[redis.Error](err)
+	return isReply
 }
+
+func isErrorReply(err error) bool { return IsRedisReply(err) || pgsql.Code(err) != "" }
 
 // RefreshSlots returns err. After an error it has a Cluster client reload its slot map, since
 // go-redis would keep sending to a failed primary for up to a minute.

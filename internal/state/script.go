@@ -17,8 +17,7 @@ const UndeclaredMarker = "\xffundeclared"
 
 // Script is an atomic operation in Lua, for Redis.
 //
-// It holds no type of go-redis, and neither does Store or host.Service. The compiler generates over
-// 700 methods in each package from whose types a redis.Client can be reached, which takes seconds.
+// It holds no type of go-redis, and neither does Store; see "Weight" in DESIGN.md.
 type Script struct {
 	// assembled does its work at the first use. Every command of the binary loads all scripts, and runs few.
 	assembled func() assembly

@@ -19,12 +19,12 @@ const selectWritable = `SELECT pg_is_in_recovery(), current_setting('default_tra
 // make a database read-only shortly before.
 func (d *Driver) Full(ctx context.Context, _ []core.Binding) (cause string, err error) {
 	var standby, readOnly, lacksStandby bool
-	err = broker.Read(ctx, d.db.Work, pgsql.Exec(selectWritable).Into(&standby, &readOnly, &lacksStandby))
+	err = broker.Read(ctx, dbOf(d).Work, pgsql.Exec(selectWritable).Into(&standby, &readOnly, &lacksStandby))
 	switch {
 	case err != nil:
-		return "", d.db.Wrap("check for space", err)
+		return "", dbOf(d).Wrap("check for space", err)
 	case standby:
-		return "", trouble.Mark(trouble.ReadOnly, fmt.Errorf("postgres at %s is a standby; connect to the primary", d.db.Address))
+		return "", trouble.Mark(trouble.ReadOnly, fmt.Errorf("postgres at %s is a standby; connect to the primary", dbOf(d).Address))
 	case lacksStandby:
 		return "", pgsql.ErrNoStandby
 	case readOnly:

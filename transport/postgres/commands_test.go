@@ -299,7 +299,7 @@ func TestImportedDeadLettersRespectTheLimit(t *testing.T) {
 
 func TestOneReplayRunsAtATime(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
-		store := deadtable.New(f.open(steady).db, f.binding)
+		store := deadtable.New(dbOf(f.open(steady)), f.binding)
 		held, release, err := store.Exclude(t.Context())
 		testenv.Must(t, err)
 		defer release()

@@ -152,7 +152,7 @@ func (h *harness) LoseReply(_ testing.TB, d core.Driver) { d.(proxied).loseReply
 
 // Expire deletes the driver's leases and recovers their jobs, as another worker would.
 func (h *harness) Expire(t testing.TB, d core.Driver) {
-	for _, s := range d.(proxied).group.Sources.All() {
+	for _, s := range groupOf(d.(proxied).Driver).Sources.All() {
 		testenv.Must(t, broker.Run(context.Background(), h.db, pgsql.Exec(`DELETE FROM {schema}.consumer_leases WHERE id = $1`, s.CurrentLease().ID)))
 		queues := []string{s.Binding.Queue}
 		testenv.Must(t, lease.RequeueAllOrphans(context.Background(), h.db, queues, queues, func(lease.Orphans) {}))

@@ -16,5 +16,5 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 	if err != nil {
 		return nil, err
 	}
-	return deadtable.New(d.db, b), nil
+	return deadtable.New(dbOf(d), b), nil
 }

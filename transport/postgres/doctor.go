@@ -16,10 +16,10 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 	if err != nil {
 		return nil, err
 	}
-	return doctor.DiagnoseQueue(ctx, d.db, d.doctorLimits, b, options.Poll)
+	return doctor.DiagnoseQueue(ctx, dbOf(d), d.doctorLimits, b, options.Poll)
 }
 
 // DiagnoseServer checks the durability and upkeep of the database for the stores' tables.
 func (d *Driver) DiagnoseServer(ctx context.Context) []transport.Finding {
-	return doctor.DiagnoseStores(ctx, d.db, d.doctorLimits)
+	return doctor.DiagnoseStores(ctx, dbOf(d), d.doctorLimits)
 }

@@ -66,9 +66,9 @@ func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) ([]transpo
 		order = "priority DESC, due_at, id"
 	}
 	var rows []jobtable.Row
-	err = broker.Run(ctx, d.db.Shared, jobtable.ReadRows(&rows, peekStatement(order), b.Queue, max(limit, 0)))
+	err = broker.Run(ctx, dbOf(d).Shared, jobtable.ReadRows(&rows, peekStatement(order), b.Queue, max(limit, 0)))
 	if err != nil {
-		return nil, d.db.WrapSetup("read the jobs of "+b.Queue, err)
+		return nil, dbOf(d).WrapSetup("read the jobs of "+b.Queue, err)
 	}
 	jobs := make([]transport.StoredJob, len(rows))
 	for i := range rows {
@@ -84,14 +84,14 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	if err != nil {
 		return err
 	}
-	job := drain{db: d.db, binding: b, store: store, left: cmp.Or(limit, math.MaxInt)}
+	job := drain{db: dbOf(d), binding: b, store: store, left: cmp.Or(limit, math.MaxInt)}
 	for _, sql := range []string{takeReady, takeWaiting} {
 		for moved := true; moved && err == nil && job.left > 0; { // rows may have appeared behind the previous pass
 			moved, err = job.pass(ctx, sql)
 		}
 	}
 	if err == nil && b.IsKeyed() {
-		err = keytable.DeleteEmptyKeys(ctx, d.db, b.Queue)
+		err = keytable.DeleteEmptyKeys(ctx, dbOf(d), b.Queue)
 	}
 	return err
 }

@@ -26,10 +26,12 @@ type Driver struct {
 	credentialsHolder
 	options      Options
 	doctorLimits doctor.Limits
-	db           *broker.Database
-	group        *consume.Group
-	unreviewed   review.Search
+	// These hide their types, which lead to those of pgx; see "Weight" in DESIGN.md.
+	db, group, unreviewed any
 }
+
+func dbOf(d *Driver) *broker.Database  { return d.db.(*broker.Database) }
+func groupOf(d *Driver) *consume.Group { return d.group.(*consume.Group) }
 
 var _ core.Driver = (*Driver)(nil)
 
@@ -74,13 +76,15 @@ func newDriver(config *pgxpool.Config, application *pgxpool.Pool, options Option
 	if err != nil {
 		return nil, err
 	}
+	unreviewed := new(review.Search)
 	d := &Driver{
 		credentialsHolder: secret.Hold(options.Credentials),
 		options:           options,
 		doctorLimits:      doctor.DefaultLimits,
 		db:                db,
+		unreviewed:        unreviewed,
 	}
-	d.group = consume.NewGroup(db, d.Capabilities, &d.unreviewed)
+	d.group = consume.NewGroup(db, d.Capabilities, unreviewed)
 	return d, nil
 }
 
@@ -104,21 +108,21 @@ func (d *Driver) Capabilities() core.Capabilities {
 
 // Migrate creates or updates the tables of the transport and the stores. Concurrent calls are safe.
 func (d *Driver) Migrate(ctx context.Context) error {
-	_, err := pgmigrate.Migrate(ctx, d.db.Shared)
-	return d.db.WrapSetup("migrate", err)
+	_, err := pgmigrate.Migrate(ctx, dbOf(d).Shared)
+	return dbOf(d).WrapSetup("migrate", err)
 }
 
 // StoreDB returns the pool on which a host keeps its stores. It is not for applications.
-func (d *Driver) StoreDB() pgsql.DB { return d.db.Stores }
+func (d *Driver) StoreDB() pgsql.DB { return dbOf(d).Stores }
 
 // Close closes the driver's own connections. Close the sources and publishers first.
 func (d *Driver) Close(ctx context.Context) error {
-	d.group.Stop()
+	groupOf(d).Stop()
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
-		d.group.Wait()
-		d.db.Work.Close()
+		groupOf(d).Wait()
+		dbOf(d).Work.Close()
 	}()
 	select {
 	case <-closed:

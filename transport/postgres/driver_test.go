@@ -42,12 +42,12 @@ func TestInvalidSettingsAreRefusedWithoutTheirPassword(t *testing.T) {
 func TestATLSSectionLeavesNoPlainTextAlternative(t *testing.T) {
 	t.Parallel()
 	d := openURL(t, "postgres://first,second:6432/shop?sslmode=prefer", Options{TLS: &tls.Config{}})
-	config := d.db.Work.Pool().Config().ConnConfig
+	config := dbOf(d).Work.Pool().Config().ConnConfig
 	var names []string
 	for _, host := range append([]*pgconn.FallbackConfig{{TLSConfig: config.TLSConfig}}, config.Fallbacks...) {
 		names = append(names, fmt.Sprint(host.TLSConfig.ServerName, " ", host.TLSConfig.InsecureSkipVerify))
 	}
-	if strings.Join(names, ", ") != "first false, second false" || d.db.AllowsPlainText() {
+	if strings.Join(names, ", ") != "first false, second false" || dbOf(d).AllowsPlainText() {
 		t.Errorf("the hosts are %q", names)
 	}
 }
@@ -159,7 +159,7 @@ func TestAnExhaustedApplicationPoolStallsNoWorker(t *testing.T) {
 		handler.Release()
 		testenv.Must(t, pool.Ping(t.Context()))
 		_, err = d.OpenSource(t.Context(), f.binding, &worker{})
-		if err == nil || !errors.Is(d.group.StartBackground(), core.ErrClosed) {
+		if err == nil || !errors.Is(groupOf(d).StartBackground(), core.ErrClosed) {
 			t.Error("a closed driver has opened a source, or started its tasks")
 		}
 	})
@@ -173,7 +173,7 @@ func TestSlowStoreCallsDoNotStallRenewals(t *testing.T) {
 		testenv.Must(t, err)
 		defer store.Release()
 		f.exec(`UPDATE {schema}.consumer_leases SET expires_at = now() + interval '1 min'`)
-		d.group.Keeper.Hurry()
+		groupOf(d).Keeper.Hurry()
 		await(t, "the lease is renewed", func() bool {
 			return f.number(`SELECT count(*) FROM {schema}.consumer_leases WHERE expires_at > now() + interval '30 min'`) == 1
 		})

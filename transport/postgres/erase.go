@@ -53,15 +53,15 @@ func (d *Driver) Erase(ctx context.Context, b core.Binding, e transport.Erasure)
 	if err != nil {
 		return false, err
 	}
-	pass := erasure{Erasure: e, db: d.db, binding: b}
+	pass := erasure{Erasure: e, db: dbOf(d), binding: b}
 	var last int64
-	err = pass.wrap(broker.Run(ctx, d.db.Shared, pgsql.Exec(selectLastID).Into(&last)))
+	err = pass.wrap(broker.Run(ctx, dbOf(d).Shared, pgsql.Exec(selectLastID).Into(&last)))
 	for after := int64(0); after < last && err == nil; {
 		after, err = pass.page(ctx, after, last)
 	}
 	// The key of a job that its worker has just dropped would stay until its next turn.
 	if err == nil && b.IsKeyed() {
-		err = keytable.DeleteEmptyKeys(ctx, d.db, b.Queue)
+		err = keytable.DeleteEmptyKeys(ctx, dbOf(d), b.Queue)
 	}
 	return pass.held, err
 }

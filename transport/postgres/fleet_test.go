@@ -25,7 +25,7 @@ func (f *fixture) addSilentWorkers(n int) {
 
 // learnPlace renews the lease, which tells the worker of the others.
 func (w *worker) learnPlace() {
-	testenv.Must(w.t, consume.NewKeeper(w.driver.group).Renew(w.t.Context(), []*consume.Source{w.Source}, patience))
+	testenv.Must(w.t, consume.NewKeeper(groupOf(w.driver)).Renew(w.t.Context(), []*consume.Source{w.Source}, patience))
 }
 
 func onPlainAndKeyedQueues(t *testing.T, kinds []testsql.Kind, test func(*testing.T, *fixture)) {

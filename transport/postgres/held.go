@@ -20,9 +20,9 @@ func (d *Driver) HeldJobs(ctx context.Context, b core.Binding, visit func(transp
 		return err
 	}
 	var rows []jobtable.Row
-	err = broker.Run(ctx, d.db.Shared, jobtable.ReadRows(&rows, selectHeld, b.Queue))
+	err = broker.Run(ctx, dbOf(d).Shared, jobtable.ReadRows(&rows, selectHeld, b.Queue))
 	for _, r := range rows {
 		visit(r.Stored(&b))
 	}
-	return d.db.WrapSetup("read the claimed jobs of "+b.Queue, err)
+	return dbOf(d).WrapSetup("read the claimed jobs of "+b.Queue, err)
 }

@@ -63,10 +63,10 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		stats.Blocked = d.describeLocks(ctx, b.Queue)
 	}
 	if pgsql.Code(err) == broker.CodeLockTimeout {
-		text := fmt.Sprintf("postgres at %s answers, but another session has locked the tables of jobs; consumer doctor names it", d.db.Address)
+		text := fmt.Sprintf("postgres at %s answers, but another session has locked the tables of jobs; consumer doctor names it", dbOf(d).Address)
 		return stats, &broker.ServerError{Text: text, Cause: err, Temporary: true}
 	}
-	return stats, d.db.WrapSetup("count the jobs of "+b.Queue, err)
+	return stats, dbOf(d).WrapSetup("count the jobs of "+b.Queue, err)
 }
 
 func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.QueueStats, error) {
@@ -101,7 +101,7 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 		estimate(&dead, "consumer_dead_jobs", "true")
 	}
 	if len(estimates) > 0 {
-		err = broker.Read(ctx, d.db.Work, estimates...)
+		err = broker.Read(ctx, dbOf(d).Work, estimates...)
 	}
 	if err != nil {
 		return core.QueueStats{}, err
@@ -114,8 +114,8 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 
 // readCounts fails with CodeLockTimeout if another session keeps a table locked.
 func (d *Driver) readCounts(ctx context.Context, queries ...pgsql.Statement) error {
-	if isDone, err := pgsql.ReadGathered(ctx, d.db.Work, queries); isDone {
+	if isDone, err := pgsql.ReadGathered(ctx, dbOf(d).Work, queries); isDone {
 		return err
 	}
-	return broker.RunUnlessLocked(ctx, d.db.Work, limitCountWait, queries...)
+	return broker.RunUnlessLocked(ctx, dbOf(d).Work, limitCountWait, queries...)
 }

@@ -25,7 +25,7 @@ const selectLocker = `SELECT a.pid, count(*)
 // describeLocks implements core.QueueStats.Blocked. The counts stand without it, so it reports no error.
 func (d *Driver) describeLocks(ctx context.Context, queue string) string {
 	var pid, jobs int64
-	err := broker.Read(ctx, d.db.Work, pgsql.Exec(selectLocker, queue, minLockSeconds).Into(&pid, &jobs))
+	err := broker.Read(ctx, dbOf(d).Work, pgsql.Exec(selectLocker, queue, minLockSeconds).Into(&pid, &jobs))
 	if err != nil || jobs == 0 {
 		return ""
 	}

@@ -21,7 +21,7 @@ func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID strin
 	}
 	var first []byte
 	id := keytable.IDOf(b.Queue, 0, key)
-	err = broker.Run(ctx, d.db.Shared, pgsql.Exec(keytable.ResumeKey, keytable.LowestID(id), keytable.HighestID(id), pgsql.Text(jobID)).Into(&first), d.db.Notification(b.Queue))
-	d.group.Announce(b.Queue)
-	return first != nil && keyqueue.JobID(first) == jobID, d.db.WrapSetup("resume a key of "+b.Queue, err)
+	err = broker.Run(ctx, dbOf(d).Shared, pgsql.Exec(keytable.ResumeKey, keytable.LowestID(id), keytable.HighestID(id), pgsql.Text(jobID)).Into(&first), dbOf(d).Notification(b.Queue))
+	groupOf(d).Announce(b.Queue)
+	return first != nil && keyqueue.JobID(first) == jobID, dbOf(d).WrapSetup("resume a key of "+b.Queue, err)
 }

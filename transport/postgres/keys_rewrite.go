@@ -30,14 +30,14 @@ func (d *Driver) RewriteFirst(ctx context.Context, b core.Binding, key, jobID st
 	var row, changed int64
 	var old []byte
 	id := keytable.IDOf(b.Queue, 0, key)
-	err = broker.Run(ctx, d.db.Shared, pgsql.Exec(selectFirst, keytable.LowestID(id), keytable.HighestID(id), pgsql.Text(jobID)).Into(&row, &old))
+	err = broker.Run(ctx, dbOf(d).Shared, pgsql.Exec(selectFirst, keytable.LowestID(id), keytable.HighestID(id), pgsql.Text(jobID)).Into(&row, &old))
 	if err != nil || keyqueue.JobID(old) != jobID {
-		return false, d.db.WrapSetup("edit a job of "+b.Queue, err)
+		return false, dbOf(d).WrapSetup("edit a job of "+b.Queue, err)
 	}
 	body, err := rewrite(old)
 	if err != nil {
 		return false, err
 	}
-	err = broker.Run(ctx, d.db.Shared, broker.Counted(&changed, rewriteWaiting, row, old, body))
-	return changed > 0, d.db.WrapSetup("edit a job of "+b.Queue, err)
+	err = broker.Run(ctx, dbOf(d).Shared, broker.Counted(&changed, rewriteWaiting, row, old, body))
+	return changed > 0, dbOf(d).WrapSetup("edit a job of "+b.Queue, err)
 }

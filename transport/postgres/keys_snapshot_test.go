@@ -15,7 +15,7 @@ import (
 
 // pagesSoFar returns the pages of the queues' tables that all sessions have read. One that is busy reports within a second.
 func (f *fixture) pagesSoFar(d *Driver) int64 {
-	for _, db := range []*pgxdb.DB{d.db.Work, d.db.Shared} {
+	for _, db := range []*pgxdb.DB{dbOf(d).Work, dbOf(d).Shared} {
 		for _, conn := range db.Pool().AcquireAllIdle(f.t.Context()) {
 			_, err := conn.Exec(f.t.Context(), `SELECT pg_stat_force_next_flush()`)
 			conn.Release()

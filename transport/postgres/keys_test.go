@@ -251,7 +251,7 @@ func (f *fixture) pagesOfAClaim(w *worker) int64 {
 	turns, _ := jobtable.FromFront().Columns()
 	var before, after int64
 	var rows []consume.FiledRow
-	tx := pgsql.Begin(w.driver.db.Work)
+	tx := pgsql.Begin(dbOf(w.driver).Work)
 	defer tx.Close()
 	args := keytable.Arguments{
 		"queue": f.binding.Queue, "lease": w.CurrentLease().ID, "claim": 1, "is_ordered": true, "starts": turns, "floor": keytable.LowestFloor,

@@ -22,7 +22,7 @@ func (d *Driver) PauseQueue(ctx context.Context, b core.Binding, paused bool) er
 	if paused {
 		op, sql = "pause ", jobtable.InsertPause
 	}
-	err = broker.Run(ctx, d.db.Shared, pgsql.Exec(sql, b.Queue), d.db.Notification(b.Queue))
-	d.group.Announce(b.Queue)
-	return d.db.WrapSetup(op+b.Queue, err)
+	err = broker.Run(ctx, dbOf(d).Shared, pgsql.Exec(sql, b.Queue), dbOf(d).Notification(b.Queue))
+	groupOf(d).Announce(b.Queue)
+	return dbOf(d).WrapSetup(op+b.Queue, err)
 }

@@ -24,7 +24,7 @@ func (f *fixture) pagesRead(d *Driver, statement pgsql.Statement) int64 {
 		FROM (SELECT $1::text::regclass::oid UNION SELECT indexrelid FROM pg_index WHERE indrelid = $1::text::regclass) relations (oid)`
 	table := pgsql.Qualify(d.options.Schema, "consumer_jobs")
 	var before, after int64
-	tx := pgsql.Begin(d.db.Work)
+	tx := pgsql.Begin(dbOf(d).Work)
 	defer tx.Close()
 	testenv.Must(f.t, tx.Send(f.t.Context(), pgsql.Exec(fetched, table).Into(&before), statement, pgsql.Exec(fetched, table).Into(&after)))
 	return after - before

@@ -16,7 +16,7 @@ func (d *Driver) InsertPort(b core.Binding, exec core.ExecFunc) (core.PublishPor
 	if err != nil {
 		return nil, err
 	}
-	return publish.NewInsertPort(d.db, b.Queue, exec), nil
+	return publish.NewInsertPort(dbOf(d), b.Queue, exec), nil
 }
 
 // OpenPublisher returns a publisher for b's queue. It connects on the first Publish.
@@ -25,5 +25,5 @@ func (d *Driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishP
 	if err != nil {
 		return nil, err
 	}
-	return publish.New(d.db, b, d.group.Announce), nil
+	return publish.New(dbOf(d), b, groupOf(d).Announce), nil
 }

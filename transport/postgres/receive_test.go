@@ -77,7 +77,7 @@ func TestAnInsertWithOnlyThatPermissionWakesTheWorker(t *testing.T) {
 func TestNothingListensBehindAPooler(t *testing.T) {
 	onServers(t, []testsql.Kind{testsql.PgBouncer}, func(t *testing.T, f *fixture) {
 		d := f.open(steady)
-		err := d.db.Work.Listen(t.Context(), "any", func() { t.Error("it listens") }, nil)
+		err := dbOf(d).Work.Listen(t.Context(), "any", func() { t.Error("it listens") }, nil)
 		if !errors.Is(err, pgxdb.ErrPooler) {
 			t.Errorf("Listen returned %v", err)
 		}

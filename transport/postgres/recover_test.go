@@ -22,9 +22,9 @@ func (f *fixture) revoke(w *worker) {
 
 // withoutBackground keeps a driver from renewing, recovering and polling by itself.
 func withoutBackground(t testing.TB, d *Driver) {
-	testenv.Must(t, d.group.StartBackground())
-	d.group.StopBackground()
-	d.group.Background.Wait()
+	testenv.Must(t, groupOf(d).StartBackground())
+	groupOf(d).StopBackground()
+	groupOf(d).Background.Wait()
 }
 
 func checkStale(t testing.TB, errs []error) {
@@ -77,7 +77,7 @@ func TestRecoverySkipsALockedJobAndComesBack(t *testing.T) {
 		checkNames(t, other.receive(1), "free")
 		finishing.commit()
 		failing.rollback()
-		other.driver.group.Recoverer.Hurry()
+		groupOf(other.driver).Recoverer.Hurry()
 		checkNames(t, other.receive(1), "rolls back")
 		checkStats(t, other.driver, f.binding, "0 ready, 0 delayed, 2 in flight, 0 dead")
 	})
@@ -253,7 +253,7 @@ func TestNoLeaseExpiresRightAfterAnOutage(t *testing.T) {
 			if c.wasCutOff {
 				interval = time.Nanosecond // every renewal is late
 			}
-			k := consume.NewKeeper(f.open(steady).group)
+			k := consume.NewKeeper(groupOf(f.open(steady)))
 			if !c.isNew {
 				k.GraceEnds = time.Now()
 			}
@@ -271,7 +271,7 @@ func TestALeaseThatExpiresAfterARenewalIsLeftToTheNextOne(t *testing.T) {
 		renewedAt := time.UnixMicro(f.number(`SELECT (date_part('epoch', now()) * 1e6)::bigint`))
 		f.exec(`INSERT INTO {schema}.consumer_leases (id, queue, holder, duration, expires_at)
 			VALUES (1, 'q', 'dead', '1ms', '2001-01-01'), (2, 'q', 'stalled', '1ms', now())`)
-		k := consume.NewKeeper(f.open(steady).group)
+		k := consume.NewKeeper(groupOf(f.open(steady)))
 		k.Spared.Store(&consume.Expiry{ServerTime: renewedAt, ReachableFor: time.Hour})
 		k.DeleteExpired(t.Context())
 		kept := f.number(`SELECT coalesce(sum(id), 0)::bigint FROM {schema}.consumer_leases`)
@@ -320,7 +320,7 @@ func TestTheNextRenewalCancelsTheJobOfAForgottenClaim(t *testing.T) {
 		withoutBackground(t, d)
 		w := f.worker(d)
 		renew := func() {
-			testenv.Must(t, consume.NewKeeper(d.group).Renew(t.Context(), []*consume.Source{w.Source}, time.Minute))
+			testenv.Must(t, consume.NewKeeper(groupOf(d)).Renew(t.Context(), []*consume.Source{w.Source}, time.Minute))
 		}
 		f.insert("now()", "kept", "deleted", "forgotten")
 		deliveries := w.rescan(2)

@@ -10,11 +10,11 @@ import (
 // Review implements transport.Inserter. It keeps no transaction open: each change of the batch commits by
 // itself, because a unique key is taken once its job is stored.
 func (d *Driver) Review(ctx context.Context, s transport.Selection, visit func(transport.Review) error) error {
-	return review.Run(ctx, d.db, d.group.Announce, s, visit)
+	return review.Run(ctx, dbOf(d), groupOf(d).Announce, s, visit)
 }
 
 // Unreviewed implements transport.Inserter. The watcher's polls carry the search, so it usually needs no
 // transaction of its own.
 func (d *Driver) Unreviewed(ctx context.Context, selections []transport.Selection) (positions []int, err error) {
-	return d.unreviewed.Find(ctx, d.db, selections)
+	return d.unreviewed.(*review.Search).Find(ctx, dbOf(d), selections)
 }

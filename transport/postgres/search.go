@@ -29,13 +29,13 @@ var _ transport.Searcher = (*Driver)(nil)
 func (d *Driver) Search(ctx context.Context, b core.Binding, visit func(transport.StoredJob) error) error {
 	pages, err := d.searchPages(ctx, b.Queue)
 	if err != nil {
-		return d.db.WrapSetup("search "+b.Queue, err)
+		return dbOf(d).WrapSetup("search "+b.Queue, err)
 	}
 	for _, ids := range pages {
 		var rows []jobtable.Row
-		err = broker.Run(ctx, d.db.Work, jobtable.ReadRows(&rows, selectByID, ids))
+		err = broker.Run(ctx, dbOf(d).Work, jobtable.ReadRows(&rows, selectByID, ids))
 		if err != nil {
-			return d.db.WrapSetup("search "+b.Queue, err)
+			return dbOf(d).WrapSetup("search "+b.Queue, err)
 		}
 		for _, r := range rows {
 			job := r.Stored(&b)
@@ -53,7 +53,7 @@ func (d *Driver) Search(ctx context.Context, b core.Binding, visit func(transpor
 func (d *Driver) searchPages(ctx context.Context, queue string) (pages [][]int64, _ error) {
 	var page []int64
 	var pageBytes, total int64
-	err := broker.RunUnlessLocked(ctx, d.db.Work, limitCountWait, broker.Query(func(result pgsql.Row) error {
+	err := broker.RunUnlessLocked(ctx, dbOf(d).Work, limitCountWait, broker.Query(func(result pgsql.Row) error {
 		var id, size int64
 		err := result.Scan(&id, &size)
 		page = append(page, id)

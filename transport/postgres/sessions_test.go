@@ -82,9 +82,9 @@ func TestARequestThatIsCutShortLosesItsLocks(t *testing.T) {
 			return tx.Commit(ctx, pgsql.Exec("SELECT pg_advisory_xact_lock(7), $1::text", name), pgsql.Exec("SELECT 'never runs'"))
 		}
 		silent := f.openSilent(f.url, steady)
-		testenv.Must(t, lock(t.Context(), silent.db.Stores, "prepare"))
+		testenv.Must(t, lock(t.Context(), dbOf(silent.Driver).Stores, "prepare"))
 		silent.vanishAt(testproxy.ToServer, "the last request")
-		inBackground(t, func(ctx context.Context) { _ = lock(ctx, silent.db.Stores, "the last request") })
+		inBackground(t, func(ctx context.Context) { _ = lock(ctx, dbOf(silent.Driver).Stores, "the last request") })
 		await(t, "the network is gone", silent.proxy.HasVanished)
 		await(t, "the session has the lock", func() bool {
 			return f.number("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 7") == 1
@@ -92,7 +92,7 @@ func TestARequestThatIsCutShortLosesItsLocks(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 		defer cancel()
-		testenv.Must(t, lock(ctx, f.open(steady).db.Stores, "another host"))
+		testenv.Must(t, lock(ctx, dbOf(f.open(steady)).Stores, "another host"))
 	})
 }
 
@@ -102,7 +102,7 @@ func TestAReadThatIsCutShortLosesItsSnapshot(t *testing.T) {
 		silent := f.openSilent(f.url, steady)
 		silent.vanishAt(testproxy.ToServer, "the last request")
 		inBackground(t, func(ctx context.Context) {
-			_ = pgsql.Read(ctx, silent.db.Work, pgsql.Exec("SELECT $1::text AS cut_short", "the last request"))
+			_ = pgsql.Read(ctx, dbOf(silent.Driver).Work, pgsql.Exec("SELECT $1::text AS cut_short", "the last request"))
 		})
 		const holdsSnapshot = "pid <> pg_backend_pid() AND query LIKE '%AS cut_short' AND backend_xmin IS NOT NULL"
 		await(t, "the network is gone", silent.proxy.HasVanished)
@@ -123,7 +123,7 @@ func TestDoctorNamesASilentSessionOfAnotherUser(t *testing.T) {
 		silent := f.openSilent(theirs.URL, steady)
 		silent.vanishAt(testproxy.ToServer, "the last request")
 		inBackground(t, func(ctx context.Context) {
-			tx := pgsql.Begin(silent.db.Stores)
+			tx := pgsql.Begin(dbOf(silent.Driver).Stores)
 			defer tx.Close()
 			tx.AllowSilence(time.Second)
 			_ = tx.Commit(ctx, pgsql.Exec("SELECT $1::text", "the last request"))
@@ -131,7 +131,7 @@ func TestDoctorNamesASilentSessionOfAnotherUser(t *testing.T) {
 		await(t, "doctor names it", func() bool {
 			return strings.Contains(f.diagnose(d), "(user "+user+", application consumer) waits for a host that does not answer")
 		})
-		testenv.Must(t, pgsql.EndSilentSessions(t.Context(), d.db.Work))
+		testenv.Must(t, pgsql.EndSilentSessions(t.Context(), dbOf(d).Work))
 	})
 }
 
@@ -183,7 +183,7 @@ func (f *fixture) limitedUser(connections int) (url, name string) {
 func keepBusy(t *testing.T, d *Driver) {
 	var calls sync.WaitGroup
 	for i := range 24 {
-		db := []pgsql.DB{d.db.Work, d.db.Stores}[i%2]
+		db := []pgsql.DB{dbOf(d).Work, dbOf(d).Stores}[i%2]
 		calls.Go(func() {
 			err := broker.Run(t.Context(), db, pgsql.Exec("SELECT pg_sleep(0.05)"))
 			if err != nil {
@@ -215,7 +215,7 @@ func TestAHostTakesAQuarterOfALowLimit(t *testing.T) {
 		for limit, share := range map[int]int64{6: 2, 10: 2, 20: 5} {
 			url, user := f.limitedUser(limit)
 			d := openURL(t, url, steady)
-			testenv.Must(t, broker.Run(t.Context(), d.db.Work, pgsql.Exec("SELECT 1"))) // The first connection reads the limit.
+			testenv.Must(t, broker.Run(t.Context(), dbOf(d).Work, pgsql.Exec("SELECT 1"))) // The first connection reads the limit.
 			f.worker(d)
 			keepBusy(t, d)
 			if n := f.number("SELECT count(*) FROM pg_stat_activity WHERE usename = $1", user); n > share {
@@ -255,11 +255,11 @@ func TestAFailoverEndsTheCallsThatHang(t *testing.T) {
 		w := f.worker(d)
 		f.insert("now()", "running")
 		running := w.receive(1)
-		testenv.Must(t, broker.Run(t.Context(), d.db.Work, pgsql.Exec("SELECT pg_logical_emit_message(true, 'test', '')"))) // The claim is on the standby too.
+		testenv.Must(t, broker.Run(t.Context(), dbOf(d).Work, pgsql.Exec("SELECT pg_logical_emit_message(true, 'test', '')"))) // The claim is on the standby too.
 		primary.Pause()
 		defer primary.Resume()
 		hanging := make(chan error)
-		go func() { hanging <- broker.Run(t.Context(), d.db.Stores, pgsql.Exec("SELECT 1")) }()
+		go func() { hanging <- broker.Run(t.Context(), dbOf(d).Stores, pgsql.Exec("SELECT 1")) }()
 		testenv.Must(t, standby.Promote(t.Context()))
 
 		select {
@@ -275,8 +275,8 @@ func TestAFailoverEndsTheCallsThatHang(t *testing.T) {
 		if errs := port.Publish(ctx, []core.Message{{Body: []byte("new")}}); errs != nil {
 			t.Fatal(errs)
 		}
-		d.db.Work.Pool().Reset() // The pool replaces every connection after an hour.
-		testenv.Must(t, broker.Run(t.Context(), d.db.Leases, pgsql.Exec("SELECT 1")))
+		dbOf(d).Work.Pool().Reset() // The pool replaces every connection after an hour.
+		testenv.Must(t, broker.Run(t.Context(), dbOf(d).Leases, pgsql.Exec("SELECT 1")))
 		w.apply(done(running...)...)
 	})
 }

@@ -14,5 +14,5 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if err != nil {
 		return nil, err
 	}
-	return d.group.Open(ctx, b, consume.Timing{Lease: options.Lease, Poll: options.Poll}, n)
+	return groupOf(d).Open(ctx, b, consume.Timing{Lease: options.Lease, Poll: options.Poll}, n)
 }

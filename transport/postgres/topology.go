@@ -53,9 +53,9 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.
 		return nil, err
 	}
 	var existing []string
-	err = broker.Run(ctx, d.db.Shared, pgsql.Column(&existing, `SELECT relname::text FROM pg_class c WHERE `+broker.IsOurs, d.options.Schema, append(pgsql.Queues.Tables(), pgsql.Keys.Tables()...)))
+	err = broker.Run(ctx, dbOf(d).Shared, pgsql.Column(&existing, `SELECT relname::text FROM pg_class c WHERE `+broker.IsOurs, d.options.Schema, append(pgsql.Queues.Tables(), pgsql.Keys.Tables()...)))
 	if err != nil {
-		return nil, d.db.WrapSetup("list the tables", err)
+		return nil, dbOf(d).WrapSetup("list the tables", err)
 	}
 	return d.objects(b, func(table string) transport.ObjectState {
 		if slices.Contains(existing, table) {
@@ -99,6 +99,6 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 		for _, table := range tablesOf(b) {
 			deletions = append(deletions, pgsql.Exec("DELETE FROM {schema}."+table.name+" WHERE queue = $1", name))
 		}
-		return d.db.WrapSetup("remove queue "+name, pgsql.Run(ctx, d.db.Shared, deletions...))
+		return dbOf(d).WrapSetup("remove queue "+name, pgsql.Run(ctx, dbOf(d).Shared, deletions...))
 	}, nil
 }

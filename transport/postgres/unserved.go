@@ -36,12 +36,12 @@ func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (foun
 	var queues []string
 	err = d.readCounts(ctx, pgsql.Column(&queues, selectUnservedQueues, own, transport.MaxUnservedQueues))
 	if err != nil {
-		return nil, false, d.db.WrapSetup(op, err)
+		return nil, false, dbOf(d).WrapSetup(op, err)
 	}
 	for _, queue := range queues {
 		stats, err := d.count(ctx, queue, exactUnservedCounts)
 		if err != nil {
-			return nil, false, d.db.WrapSetup(op, err)
+			return nil, false, dbOf(d).WrapSetup(op, err)
 		}
 		// Without a worker, the jobs in flight are those of one that has crashed.
 		jobs := *stats.Ready + *stats.InFlight

@@ -52,20 +52,22 @@ func Overlap(a, b string) bool {
 
 // Table maps patterns to values. An exact name takes precedence, then the pattern with the
 // longest literal prefix. The zero Table is empty. Concurrent reads are safe.
-type Table[T any] struct {
-	exact map[string]T
-	globs []entry[T] // sorted by precedence
+//
+// It is not generic, because each package that defines a job would compile it again.
+type Table struct {
+	exact map[string]any
+	globs []entry // sorted by precedence
 }
 
-type entry[T any] struct {
+type entry struct {
 	pattern string
 	literal int // length of the text before the first *
-	value   T
+	value   any
 }
 
 // Add inserts a pattern. It rejects a duplicate, and a pattern that overlaps another of equal
 // precedence.
-func (t *Table[T]) Add(pattern string, value T) error {
+func (t *Table) Add(pattern string, value any) error {
 	if pattern == "" {
 		return errors.New("a job type or pattern must not be empty")
 	}
@@ -84,23 +86,23 @@ func (t *Table[T]) Add(pattern string, value T) error {
 			at = min(at, i)
 		}
 	}
-	t.globs = slices.Insert(t.globs, at, entry[T]{pattern, literal, value})
+	t.globs = slices.Insert(t.globs, at, entry{pattern, literal, value})
 	return nil
 }
 
-func (t *Table[T]) addExact(name string, value T) error {
+func (t *Table) addExact(name string, value any) error {
 	if _, duplicate := t.exact[name]; duplicate {
 		return fmt.Errorf("%q is registered twice", name)
 	}
 	if t.exact == nil {
-		t.exact = map[string]T{}
+		t.exact = map[string]any{}
 	}
 	t.exact[name] = value
 	return nil
 }
 
 // Find returns the matching pattern of highest precedence and its value.
-func (t *Table[T]) Find(jobType string) (value T, pattern string, ok bool) {
+func (t *Table) Find(jobType string) (value any, pattern string, ok bool) {
 	value, ok = t.exact[jobType]
 	if ok {
 		return value, jobType, true
@@ -114,7 +116,7 @@ func (t *Table[T]) Find(jobType string) (value T, pattern string, ok bool) {
 }
 
 // Patterns returns all names and patterns, sorted.
-func (t *Table[T]) Patterns() []string {
+func (t *Table) Patterns() []string {
 	all := make([]string, 0, len(t.exact)+len(t.globs))
 	for name := range t.exact {
 		all = append(all, name)
@@ -127,8 +129,8 @@ func (t *Table[T]) Patterns() []string {
 }
 
 // Map returns a copy of the table with change applied to each value.
-func (t *Table[T]) Map(change func(T) T) Table[T] {
-	out := Table[T]{exact: make(map[string]T, len(t.exact)), globs: slices.Clone(t.globs)}
+func (t *Table) Map(change func(any) any) Table {
+	out := Table{exact: make(map[string]any, len(t.exact)), globs: slices.Clone(t.globs)}
 	for name, value := range t.exact {
 		out.exact[name] = change(value)
 	}

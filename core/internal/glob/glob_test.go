@@ -105,7 +105,7 @@ func words(letters string, longest int) []string {
 
 func TestTableFindsTheMostSpecificPattern(t *testing.T) {
 	t.Parallel()
-	var table Table[string]
+	var table Table
 	for _, pattern := range []string{"*", "order.*", "order.paid.*", "order.paid", "*.paid.x.*.y", "order.*.a"} {
 		err := table.Add(pattern, "value of "+pattern)
 		// "*" ties with "*.paid.x.*.y", and "order.*" with "order.*.a".
@@ -121,7 +121,7 @@ func TestTableFindsTheMostSpecificPattern(t *testing.T) {
 	} {
 		value, pattern, ok := table.Find(jobType)
 		if !ok || pattern != want || value != "value of "+want {
-			t.Errorf("find %q = %q, %q, %v; want %q", jobType, value, pattern, ok, want)
+			t.Errorf("find %q = %v, %q, %v; want %q", jobType, value, pattern, ok, want)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func TestTableRejectsDuplicatesAndTies(t *testing.T) {
 		{"a.*", "a.b", nil},
 		{"a", "", []string{"empty"}},
 	} {
-		var table Table[int]
+		var table Table
 		if err := table.Add(c.first, 1); err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,11 @@ package lend
 
 import goredis "github.com/redis/go-redis/v9"
 
+// Driver is a driver whose Redis can keep the data of features.
+type Driver interface {
+	NewClient() goredis.UniversalClient
+}
+
 // Pool has connections to lend.
 type Pool interface {
 	// Lend returns a client, whose user calls release in place of its Close.
@@ -18,9 +23,7 @@ func From(pool Pool) Lender { return Lender{pool} }
 func (l Lender) lentPool() Pool { return l.pool }
 
 // Client is Pool.Lend for a driver. One that embeds no Lender opens a new client.
-func Client(driver interface {
-	NewClient() goredis.UniversalClient
-}) (client goredis.UniversalClient, release func() error) {
+func Client(driver Driver) (client goredis.UniversalClient, release func() error) {
 	lender, lends := driver.(interface{ lentPool() Pool })
 	if lends {
 		return lender.lentPool().Lend()

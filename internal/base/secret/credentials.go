@@ -38,7 +38,7 @@ type Credentials struct {
 	logger *slog.Logger
 
 	mu      sync.Mutex
-	sources sources
+	sources any // nil, or hides a sources; see "Weight" in DESIGN.md
 	failing map[retrier]string
 }
 
@@ -61,19 +61,20 @@ func New(origin Origin, logger *slog.Logger) *Credentials {
 // FromFunc returns credentials whose password comes from a function.
 func FromFunc(password func(context.Context) (string, error)) *Credentials {
 	c := &Credentials{}
-	c.sources.password = &Source[string]{owner: c, name: "the password function", read: func(ctx context.Context) (string, error) {
+	source := &Source[string]{owner: c, name: "the password function", read: func(ctx context.Context) (string, error) {
 		text, err := password(ctx)
 		if err == nil && text == "" {
 			return "", errors.New("the password is empty")
 		}
 		return text, err
 	}}
+	c.sources = sources{password: source}
 	return c
 }
 
 // Update applies a reloaded config. Calls must not overlap.
 func Update(c *Credentials, origin Origin) {
-	previous := c.current()
+	previous := sourcesOf(c)
 	next := sources{
 		urls:         map[string]*Source[string]{},
 		certificates: newCertificateSource(c, origin, previous.certificates),
@@ -104,18 +105,19 @@ func Update(c *Credentials, origin Origin) {
 	}
 }
 
-func (c *Credentials) current() sources {
+func sourcesOf(c *Credentials) sources {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.sources
+	current, _ := c.sources.(sources)
+	return current
 }
 
 // HasPassword reports whether a command or a function supplies the password.
-func HasPassword(c *Credentials) bool { return c.current().password != nil }
+func HasPassword(c *Credentials) bool { return sourcesOf(c).password != nil }
 
 // URL returns a URL of the config with its current user and password, and any other URL unchanged.
 func (c *Credentials) URL(ctx context.Context, url string) string {
-	source := c.current().urls[url]
+	source := sourcesOf(c).urls[url]
 	if source == nil {
 		return url
 	}
@@ -125,7 +127,7 @@ func (c *Credentials) URL(ctx context.Context, url string) string {
 // Password returns the password of the command or function, or inURL if there is neither. It fails only if
 // that has never returned one.
 func (c *Credentials) Password(ctx context.Context, inURL string) (string, error) {
-	source := c.current().password
+	source := sourcesOf(c).password
 	if source == nil {
 		return inURL, nil
 	}
@@ -135,7 +137,7 @@ func (c *Credentials) Password(ctx context.Context, inURL string) (string, error
 // TLS returns settings with the current CAs and client certificate of the tls section. It does not change
 // its argument, and returns nil for nil.
 func (c *Credentials) TLS(ctx context.Context, settings *tls.Config) *tls.Config {
-	source := c.current().certificates
+	source := sourcesOf(c).certificates
 	if source == nil || settings == nil {
 		return settings
 	}

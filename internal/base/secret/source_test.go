@@ -163,7 +163,7 @@ func TestASlowSourceLeavesAConnectionHalfOfItsTime(t *testing.T) {
 
 func TestAResultIsReusedForLongerThanAFailure(t *testing.T) {
 	withScript(t, func(s *scripted) {
-		s.sources.password.reuse = commandReuse
+		sourcesOf(s.Credentials).password.reuse = commandReuse
 		s.answer("", 0)
 		s.want("", 0)
 		s.answer("one", 0)

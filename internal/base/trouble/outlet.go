@@ -5,7 +5,7 @@ import "sync/atomic"
 // Outlet connects the store that embeds it to a Journal, without adding to that store's exported methods. Its zero
 // value records nothing.
 type Outlet struct {
-	note atomic.Pointer[func(Action, error)]
+	note atomic.Value // a func(Action, error); not generic, see "Weight" in DESIGN.md
 }
 
 func (o *Outlet) outlet() *Outlet { return o }
@@ -23,13 +23,13 @@ func (j *Journal) Watch(store Source, name string) {
 			j.Note(action, name, err)
 		}
 	}
-	store.outlet().note.Store(&note)
+	store.outlet().note.Store(note)
 }
 
 // Tell passes the result of a store's call to the Journal that watches it. The action is Store or Lookup.
 func Tell(store Source, action Action, err error) {
-	note := store.outlet().note.Load()
-	if note != nil {
-		(*note)(action, err)
+	note, isWatched := store.outlet().note.Load().(func(Action, error))
+	if isWatched {
+		note(action, err)
 	}
 }

@@ -26,7 +26,7 @@ import (
 // job that it holds back takes no permit and no token.
 func Feature(s *host.Service) (host.Attachment, error) {
 	b := &Breakers{service: s, boards: map[boardID]*board{}}
-	return host.Attachment{Name: "circuit_breaker", Value: b, Changes: answers{s}.answer, Extend: b.extend, Collectors: b.collectors()}, nil
+	return host.Attachment{Name: "circuit_breaker", Value: b, Changes: answers{s}.answer, Extend: b.extend, Metrics: b.metrics}, nil
 }
 
 // Breakers has the breakers of a Service.

@@ -163,8 +163,8 @@ func (s *Set) Service() (*host.Service, error) {
 	return nil, errors.New("the worker has not started: use its client in a handler or a hook")
 }
 
-// Ref is embedded in consumer.Worker. It has no exported methods.
-type Ref struct{ set *Set }
+// Ref is embedded in consumer.Worker. It has no exported methods, and hides its *Set; see "Weight" in DESIGN.md.
+type Ref struct{ set any }
 
 func (r *Ref) ref() *Ref { return r }
 
@@ -178,7 +178,7 @@ func Attach(w Worker, registry *core.Registry) *Set {
 }
 
 // Of returns the Set of w.
-func Of(w Worker) *Set { return w.ref().set }
+func Of(w Worker) *Set { return w.ref().set.(*Set) }
 
 // Share gives w the Set of another worker.
 func Share(w Worker, s *Set) { w.ref().set = s }

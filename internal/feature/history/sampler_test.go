@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
@@ -58,7 +59,7 @@ func (m *member) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 func inFleet(t *testing.T, test func(*testing.T, *fleet)) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		w.Config = hostConfig
-		w.Features = []host.Feature{Feature}
+		w.Features = []host.Feature{Feature, host.PrometheusFeature}
 		f := &fleet{World: w, t: t, broker: w.AddBroker("broker", drivertest.Republishing())}
 		f.ready.Store(1_000_000)
 		test(t, f)
@@ -86,7 +87,8 @@ func (f *fleet) start(hosts int, p sim.Program) (all []*member) {
 
 // scrape returns the gauges of p.
 func (m *member) scrape() map[string]float64 {
-	families, err := m.host.Service.Host().Metrics().Registry().Gather()
+	metrics, _ := host.Lookup[*telemetry.Metrics](m.host.Service)
+	families, err := metrics.Registry().Gather()
 	testenv.Must(m.fleet.t, err)
 	gauges := map[string]float64{}
 	for _, family := range families {

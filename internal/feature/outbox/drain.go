@@ -108,7 +108,7 @@ func (d *drain) reportFailed(ctx context.Context, batch []*row) {
 		return
 	}
 	if time.Since(d.reportedAt) < time.Second {
-		d.metrics.errors.Inc()
+		d.metrics.errors.Add(1)
 		return
 	}
 	d.reportedAt = time.Now()

@@ -35,7 +35,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return nil
 		})
 	attachment.Value = &written{jobs: map[address]writtenJob{}}
-	attachment.Collectors = append(attachment.Collectors, s.WithHostLabel(metrics))
+	attachment.Metrics = s.WithHostLabel(metrics.Read)
 	attachment.Diagnose = func(ctx context.Context, c *host.Checkup) { diagnose(ctx, s, c) }
 	attachment.Changes = changes{s}.answer
 	return attachment, nil

@@ -4,60 +4,54 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
 const sampleInterval = 5 * time.Second
 
-// Metrics exports the counters of a relay and the gauges of its last sample. The gauges are
-// absent while sampling fails.
+// Metrics holds the counters of one relay at a time, and its last sample.
 type Metrics struct {
-	published                 *prometheus.CounterVec
-	errors                    prometheus.Counter
-	backlog, oldest, rejected *prometheus.Desc
-	sample                    atomic.Pointer[[]prometheus.Metric]
+	errors atomic.Int64
+	// sample is nil unless a relay runs, and points to nil while sampling fails.
+	sample atomic.Pointer[[]host.Metric]
+
+	mu        sync.Mutex
+	published map[string]int // The keys are processes.
 }
 
-// NewMetrics returns metrics for one relay at a time.
-func NewMetrics() *Metrics {
-	process := []string{"process"}
-	return &Metrics{
-		published: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "consumer_outbox_published_total", Help: "Outbox rows that this host published."}, process),
-		errors:    prometheus.NewCounter(prometheus.CounterOpts{Name: "consumer_outbox_errors_total", Help: "Database and broker errors of the outbox relay."}),
-		backlog:   prometheus.NewDesc("consumer_outbox_backlog", "Committed outbox rows that are not published yet.", process, nil),
-		oldest:    prometheus.NewDesc("consumer_outbox_oldest_seconds", "Age of the oldest outbox row.", process, nil),
-		rejected:  prometheus.NewDesc("consumer_outbox_rejected", "Invalid rows in consumer_outbox_rejected.", nil, nil),
-	}
+// NewMetrics returns metrics whose counters are zero.
+func NewMetrics() *Metrics { return &Metrics{published: map[string]int{}} }
+
+func (m *Metrics) addPublished(process string, rows int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.published[process] += rows
 }
 
-// Describe implements prometheus.Collector.
-func (m *Metrics) Describe(out chan<- *prometheus.Desc) {
-	m.published.Describe(out)
-	m.errors.Describe(out)
-	out <- m.backlog
-	out <- m.oldest
-	out <- m.rejected
-}
-
-// Collect implements prometheus.Collector.
-func (m *Metrics) Collect(out chan<- prometheus.Metric) {
+// Read returns nothing unless a relay runs.
+func (m *Metrics) Read() []host.Metric {
 	sample := m.sample.Load()
-	if sample == nil { // no relay runs
-		return
+	if sample == nil {
+		return nil
 	}
-	m.published.Collect(out)
-	m.errors.Collect(out)
-	for _, metric := range *sample {
-		out <- metric
+	failures := host.Metric{Name: "consumer_outbox_errors_total", Help: "Database and broker errors of the outbox relay.", IsCounter: true}
+	published := host.Metric{Name: "consumer_outbox_published_total", Help: "Outbox rows that this host published.", IsCounter: true}
+
+	all := append([]host.Metric{failures.Is(float64(m.errors.Load()))}, *sample...)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for process, rows := range m.published {
+		all = append(all, published.With("process", process).Is(float64(rows)))
 	}
+	return all
 }
 
 func (r *Relay) sampleLoop(ctx context.Context) {
@@ -73,16 +67,18 @@ func (r *Relay) sampleLoop(ctx context.Context) {
 	}
 }
 
-func (r *Relay) sample(ctx context.Context) ([]prometheus.Metric, error) {
+func (r *Relay) sample(ctx context.Context) ([]host.Metric, error) {
 	counted, err := r.count(ctx)
 	if err != nil {
 		return nil, err
 	}
-	sample := []prometheus.Metric{prometheus.MustNewConstMetric(r.metrics.rejected, prometheus.GaugeValue, counted.Rejected)}
+	rows := host.Metric{Name: "consumer_outbox_backlog", Help: "Committed outbox rows that are not published yet."}
+	oldest := host.Metric{Name: "consumer_outbox_oldest_seconds", Help: "Age of the oldest outbox row."}
+	rejected := host.Metric{Name: "consumer_outbox_rejected", Help: "Invalid rows in consumer_outbox_rejected."}
+
+	sample := []host.Metric{rejected.Is(counted.Rejected)}
 	for name, b := range counted.Backlogs {
-		sample = append(sample,
-			prometheus.MustNewConstMetric(r.metrics.backlog, prometheus.GaugeValue, b.Rows, name),
-			prometheus.MustNewConstMetric(r.metrics.oldest, prometheus.GaugeValue, b.Seconds, name))
+		sample = append(sample, rows.With("process", name).Is(b.Rows), oldest.With("process", name).Is(b.Seconds))
 	}
 	return sample, nil
 }

@@ -110,6 +110,6 @@ func (d *drain) send(ctx context.Context, rows []*row) (unsent []*row) {
 			r.failed = fmt.Errorf("publish job %s: %w", r.out.Job.ID, errs[i])
 		}
 	}
-	d.metrics.published.WithLabelValues(d.process).Add(float64(published))
+	d.metrics.addPublished(d.process, published)
 	return unsent
 }

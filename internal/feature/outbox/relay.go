@@ -127,7 +127,7 @@ func retryDelay(failures int) time.Duration {
 
 func (r *Relay) report(ctx context.Context, err error, attrs ...any) {
 	if ctx.Err() == nil {
-		r.metrics.errors.Inc()
+		r.metrics.errors.Add(1)
 		r.log.Error("outbox.error", append(attrs, "error", mask.URL(err.Error()))...)
 	}
 }

@@ -11,8 +11,6 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
@@ -49,7 +47,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		return core.Extension{Listener: jobs.listen}
 	}
 	gauges := &metrics{service: s}
-	attachment.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(gauges.collect))}
+	attachment.Metrics = s.WithHostLabel(gauges.read)
 	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, s) }
 	attachment.Changes = changes{s}.answer
 	return attachment, nil

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -15,8 +13,6 @@ const (
 	metricsMaxAge  = 5 * time.Second
 	metricsTimeout = time.Second
 )
-
-var unhealthyDesc = prometheus.NewDesc("consumer_schedules_unhealthy", "Schedules that are overdue or failing, on all hosts.", []string{"state"}, nil)
 
 // metrics reads the store when it is scraped, so a host that nobody scrapes makes no calls.
 type metrics struct {
@@ -27,9 +23,9 @@ type metrics struct {
 	counts map[schedule.State]int // nil if they are unknown
 }
 
-func (m *metrics) collect(out chan<- prometheus.Metric) {
+func (m *metrics) read() (all []host.Metric) {
 	if m.service.StateConfig().State == nil {
-		return
+		return nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -37,9 +33,11 @@ func (m *metrics) collect(out chan<- prometheus.Metric) {
 		m.counts = m.count()
 		m.readAt = time.Now()
 	}
+	unhealthy := host.Metric{Name: "consumer_schedules_unhealthy", Help: "Schedules that are overdue or failing, on all hosts."}
 	for state, n := range m.counts {
-		out <- prometheus.MustNewConstMetric(unhealthyDesc, prometheus.GaugeValue, float64(n), string(state))
+		all = append(all, unhealthy.With("state", string(state)).Is(float64(n)))
 	}
+	return all
 }
 
 func (m *metrics) count() map[schedule.State]int {

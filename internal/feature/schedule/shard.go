@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // shard groups the run-time schedules that have one destination. Each shard has its own due times, so
@@ -44,7 +45,7 @@ func shardOf(s *host.Service, process *config.Process) shard {
 		return shard{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
 	}
 	driver, _ := s.CurrentDriver(process.Transport) // nil only if the Service is closed
-	_, onRedis := driver.(host.RedisDriver)
+	onRedis := state.IsRedisDriver(driver)
 	_, onPostgres := driver.(host.SQLDriver)
 	return shard{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}
 }

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/config"
@@ -63,7 +61,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Extend = func(p *config.Process) core.Extension {
 		return addresses.viewFor(tracker, p).ExtensionWith(p.Name, outagePolicy(s, tracker, p))
 	}
-	a.Collectors = []prometheus.Collector{s.WithHostLabel(metrics(tracker))}
+	a.Metrics = s.WithHostLabel(func() []host.Metric { return metrics(tracker) })
 	a.Close = func(ctx context.Context) error { return errors.Join(tracker.Close(ctx), closeStore()) }
 	return a, nil
 }
@@ -87,7 +85,7 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 	if ok {
 		return tracking.NewPostgresStore(database), keepOpen, nil
 	}
-	client, release := lend.Client(server.(host.RedisDriver))
+	client, release := lend.Client(server.(lend.Driver))
 	return tracking.NewRedisStore(client, cfg.Prefix), release, nil
 }
 
@@ -123,7 +121,7 @@ func isStoredOn(tracker *tracking.Tracker, driver core.Driver) bool {
 	switch server := driver.(type) {
 	case host.SQLDriver:
 		return tracker.StoredOnPostgres(server)
-	case host.RedisDriver:
+	case lend.Driver:
 		client := server.NewClient()
 		defer func() { _ = client.Close() }() // it never connects
 		return tracker.StoredOn(client)
@@ -131,15 +129,8 @@ func isStoredOn(tracker *tracking.Tracker, driver core.Driver) bool {
 	return false
 }
 
-func metrics(tracker *tracking.Tracker) prometheus.Collector {
-	up := prometheus.NewDesc("consumer_tracking_up", "Whether the latest calls to the tracking store succeeded in time.", nil, nil)
-	dropped := prometheus.NewDesc("consumer_tracking_dropped_total", "Tracking updates dropped because the write buffer or the store was full.", nil, nil)
-	return prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
-		healthy := 0.0
-		if tracker.Healthy() {
-			healthy = 1
-		}
-		out <- prometheus.MustNewConstMetric(up, prometheus.GaugeValue, healthy)
-		out <- prometheus.MustNewConstMetric(dropped, prometheus.CounterValue, float64(tracker.Dropped()))
-	})
+func metrics(tracker *tracking.Tracker) []host.Metric {
+	up := host.Metric{Name: "consumer_tracking_up", Help: "Whether the latest calls to the tracking store succeeded in time."}
+	dropped := host.Metric{Name: "consumer_tracking_dropped_total", Help: "Tracking updates dropped because the write buffer or the store was full.", IsCounter: true}
+	return []host.Metric{up.IsTrue(tracker.Healthy()), dropped.Is(float64(tracker.Dropped()))}
 }

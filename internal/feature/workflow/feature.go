@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
@@ -82,7 +80,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Stalls = w.stalls
 	a.Jobs = host.CountHooks{Recount: w.recount}
 	a.Changes = w.answerChange
-	a.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(w.metrics.collect))}
+	a.Metrics = s.WithHostLabel(w.metrics.read)
 	a.Extend = func(p *config.Process) core.Extension {
 		steps := stage{Workflows: w, process: p.Name, idempotencyTTL: p.IdempotencyTTL}
 		return core.Extension{Stage: steps.hooks(), Middleware: w.middleware}

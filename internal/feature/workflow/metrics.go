@@ -3,9 +3,8 @@ package workflow
 import (
 	"sync/atomic"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 // metrics reports the figures of the latest poll. They cover the whole store.
@@ -16,26 +15,25 @@ type figures struct {
 	unpublished map[string]model.UnpublishedSteps
 }
 
-var (
-	storedDesc      = prometheus.NewDesc("consumer_workflows", "Workflows in the state store.", []string{"state"}, nil)
-	stalledDesc     = prometheus.NewDesc("consumer_workflows_stalled", "Running workflows that wait for a process that no live host runs.", nil, nil)
-	finishedDesc    = prometheus.NewDesc("consumer_workflows_finished_total", "Workflows that have ended, on all hosts.", []string{"state"}, nil)
-	unpublishedDesc = prometheus.NewDesc("consumer_workflow_steps_unpublished", "Workflow steps that are ready and that their broker has not confirmed.", []string{"process"}, nil)
-)
-
-func (m *metrics) collect(out chan<- prometheus.Metric) {
+func (m *metrics) read() []host.Metric {
 	latest := m.latest.Load()
 	if latest == nil {
-		return
+		return nil
 	}
-	out <- prometheus.MustNewConstMetric(stalledDesc, prometheus.GaugeValue, float64(latest.Stalled))
+	stored := host.Metric{Name: "consumer_workflows", Help: "Workflows in the state store."}
+	stalled := host.Metric{Name: "consumer_workflows_stalled", Help: "Running workflows that wait for a process that no live host runs."}
+	finished := host.Metric{Name: "consumer_workflows_finished_total", Help: "Workflows that have ended, on all hosts.", IsCounter: true}
+	unpublished := host.Metric{Name: "consumer_workflow_steps_unpublished", Help: "Workflow steps that are ready and that their broker has not confirmed."}
+
+	all := []host.Metric{stalled.Is(float64(latest.Stalled))}
 	for _, state := range model.States() {
-		out <- prometheus.MustNewConstMetric(storedDesc, prometheus.GaugeValue, float64(latest.ByState[state]), string(state))
+		all = append(all, stored.With("state", string(state)).Is(float64(latest.ByState[state])))
 		if state != model.Running {
-			out <- prometheus.MustNewConstMetric(finishedDesc, prometheus.CounterValue, float64(latest.Ended[state]), string(state))
+			all = append(all, finished.With("state", string(state)).Is(float64(latest.Ended[state])))
 		}
 	}
 	for process, pending := range latest.unpublished {
-		out <- prometheus.MustNewConstMetric(unpublishedDesc, prometheus.GaugeValue, float64(pending.Size), process)
+		all = append(all, unpublished.With("process", process).Is(float64(pending.Size)))
 	}
+	return all
 }

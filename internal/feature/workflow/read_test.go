@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -173,9 +171,7 @@ func TestOnlyWellFormedJobsReferToTheCurrentStep(t *testing.T) {
 
 func TestNoMetricsAreReportedBeforeTheFirstPoll(t *testing.T) {
 	t.Parallel()
-	out := make(chan prometheus.Metric, 100)
-	new(metrics).collect(out)
-	equal(t, "metrics", len(out), 0)
+	equal(t, "metrics", len(new(metrics).read()), 0)
 }
 
 func TestEmptyListTakesNoCallToDescribeWorkflows(t *testing.T) {

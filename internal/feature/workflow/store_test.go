@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -133,19 +132,13 @@ func testListPagesAndMetrics(t *testing.T, backend state.Backend) {
 	}
 	w.spawn(func() { _ = w.poll(t.Context(), true) })
 	eventually(t, func() bool { return w.metrics.latest.Load() != nil })
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.CollectorFunc(w.metrics.collect))
-	families, err := registry.Gather()
-	testenv.Must(t, err)
 	var got []string
-	for _, family := range families {
-		for _, m := range family.GetMetric() {
-			name := "stalled"
-			if len(m.GetLabel()) > 0 {
-				name = m.GetLabel()[0].GetValue()
-			}
-			got = append(got, fmt.Sprint(name, "=", m.GetGauge().GetValue()+m.GetCounter().GetValue()))
-		}
+	for _, m := range w.metrics.read() {
+		got = append(got, fmt.Sprint(m.Name, " ", cmp.Or(m.Labels["state"], m.Labels["process"], "stalled"), "=", m.Value))
+	}
+	slices.Sort(got)
+	for i, line := range got {
+		_, got[i], _ = strings.Cut(line, " ")
 	}
 	if want := "cancelled=1 failed=0 running=1 succeeded=3 cancelled=1 failed=0 succeeded=3 stalled=0"; !strings.HasPrefix(got[0], "p=") || strings.Join(got[1:], " ") != want {
 		t.Errorf("got %v, want %s", got, want)

@@ -8,18 +8,17 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
-// hostScraper reads the Prometheus metrics of a running host. A nil scraper returns no metrics.
+// hostScraper reads the Prometheus metrics of a host in another program. A nil scraper returns no metrics.
 type hostScraper struct {
-	local  prometheus.Gatherer // set if the host is this program
 	url    string
 	token  string // needed if some token is limited to processes
 	client *http.Client
@@ -42,12 +41,20 @@ func newHostScraper(admin *config.Admin) *hostScraper {
 
 // hostMetrics holds a running host's metrics for one process.
 type hostMetrics struct {
-	settled  float64 // jobs that succeeded, were discarded or were dead-lettered since the host started
-	inFlight *int64  // prefetched or running; nil = not reported
+	totals   host.Totals
+	inFlight *int64 // prefetched or running; nil = not reported
 	delayed  *int64
 	// running counts the handlers that are running.
-	running  *int64
-	activity activityTotals
+	running *int64
+}
+
+// readOwnHost has no counts of jobs at the broker, because this program's samples include what its host knows.
+func readOwnHost(h *host.Host) map[string]*hostMetrics {
+	views := map[string]*hostMetrics{}
+	for _, status := range h.Manager().Status() {
+		views[status.Name] = &hostMetrics{totals: h.Totals(status.Name), running: new(int64(status.Running))}
+	}
+	return views
 }
 
 // read returns the host's metrics by process, or nil if the host is unreachable.
@@ -71,13 +78,13 @@ func (h *hostScraper) read(ctx context.Context) map[string]*hostMetrics {
 				view = &hostMetrics{}
 				views[labels["process"]] = view
 			}
-			view.activity.add(family.GetName(), core.Outcome(labels["outcome"]), metric)
 			switch family.GetName() {
 			case "consumer_jobs_total":
-				switch core.Outcome(labels["outcome"]) {
-				case core.OutcomeSuccess, core.OutcomeDiscarded, core.OutcomeDead:
-					view.settled += metric.GetCounter().GetValue()
-				}
+				view.totals.AddOutcome(core.Outcome(labels["outcome"]), metric.GetCounter().GetValue())
+			case "consumer_job_wait_seconds":
+				addHistogram(&view.totals.Wait, metric.GetHistogram())
+			case "consumer_job_duration_seconds":
+				addHistogram(&view.totals.Run, metric.GetHistogram())
 			case "consumer_queue_in_flight":
 				view.inFlight = new(int64(metric.GetGauge().GetValue()))
 			case "consumer_inflight":
@@ -94,6 +101,11 @@ func (h *hostScraper) read(ctx context.Context) map[string]*hostMetrics {
 	return views
 }
 
+func addHistogram(total *host.Durations, h *dto.Histogram) {
+	total.Seconds += h.GetSampleSum()
+	total.Count += h.GetSampleCount()
+}
+
 // AdminAddress returns the address to dial for a local host's listen address.
 func AdminAddress(listen string) string {
 	host, port, err := net.SplitHostPort(listen)
@@ -105,10 +117,6 @@ func AdminAddress(listen string) string {
 
 // gather returns the host's metric families, or nil if the scrape fails.
 func (h *hostScraper) gather(ctx context.Context) []*dto.MetricFamily {
-	if h.local != nil {
-		families, _ := h.local.Gather() // partial results are still useful
-		return families
-	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, h.url, nil)
 	if err != nil {
 		return nil

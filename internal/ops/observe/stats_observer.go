@@ -29,26 +29,21 @@ type Observer struct {
 	service  *host.Service
 	samples  host.Samples
 	picked   []*config.Process
-	host     *hostScraper // nil if no host is known
+	scraper  *hostScraper // nil if no other host is known
 	last     []reading
 	fleetErr error
 }
 
 // reading holds the numbers from which a rate is derived.
 type reading struct {
-	at       time.Time
-	settled  *float64 // jobs finished by the host since it started
-	waiting  *int64   // ready, delayed and in flight
-	activity *activityTotals
+	at      time.Time
+	waiting *int64       // ready, delayed and in flight
+	totals  *host.Totals // nil if no host reports them
 }
 
 // NewObserver returns an Observer of the given processes. It needs no closing.
 func NewObserver(s *host.Service, samples host.Samples, picked []*config.Process) *Observer {
-	host := newHostScraper(s.Config().Admin)
-	if h := s.Host(); h != nil && h.Metrics() != nil {
-		host = &hostScraper{local: h.Metrics().Registry()}
-	}
-	return &Observer{service: s, samples: samples, picked: picked, host: host}
+	return &Observer{service: s, samples: samples, picked: picked, scraper: newHostScraper(s.Config().Admin)}
 }
 
 // FleetErr returns why the last sample could not read the rates of all hosts, or nil.
@@ -59,7 +54,7 @@ func (o *Observer) FleetErr() error { return o.fleetErr }
 func (o *Observer) SampleWithRate(ctx context.Context) []ProcessStats {
 	all := o.Sample(ctx)
 	for i, g := range o.last {
-		if g.settled != nil && all[i].Scope != history.ScopeFleet {
+		if g.totals != nil && all[i].Scope != history.ScopeFleet {
 			select {
 			case <-time.After(rateSpan):
 				return o.Sample(ctx)
@@ -91,8 +86,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			}
 			if view := reports().metrics[process.Name]; view != nil {
 				readings[i].at = reports().at
-				readings[i].settled = &view.settled
-				readings[i].activity = &view.activity
+				readings[i].totals = &view.totals
 				if err == nil {
 					view.complete(process.Traits, &stats) // the host has recounted its own
 				}
@@ -163,9 +157,17 @@ func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 		return !reported || p.Traits.LateCounts || p.Traits.ReadyIncludesInFlight
 	}) {
 		r.at = time.Now()
-		r.metrics = o.host.read(ctx)
+		r.metrics = o.readHost(ctx)
 	}
 	return r
+}
+
+func (o *Observer) readHost(ctx context.Context) map[string]*hostMetrics {
+	own := o.service.Host()
+	if own != nil && o.service.Role() != host.RoleChild {
+		return readOwnHost(own)
+	}
+	return o.scraper.read(ctx)
 }
 
 // complete fills in the counts that the broker lacks from the host's metrics.
@@ -201,9 +203,9 @@ func (g reading) since(earlier reading) *float64 {
 	seconds := g.at.Sub(earlier.at).Seconds()
 	ended := -1.0
 	switch {
-	case g.settled != nil && earlier.settled != nil:
-		ended = *g.settled - *earlier.settled // negative if the host has restarted
-	case g.settled == nil && g.waiting != nil && earlier.waiting != nil && *g.waiting < *earlier.waiting:
+	case g.totals != nil && earlier.totals != nil:
+		ended = g.totals.Settled - earlier.totals.Settled // negative if the host has restarted
+	case g.totals == nil && g.waiting != nil && earlier.waiting != nil && *g.waiting < *earlier.waiting:
 		ended = float64(*earlier.waiting - *g.waiting)
 	}
 	if ended < 0 || seconds <= 0 {

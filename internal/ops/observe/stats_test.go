@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport/all"
 )
 
@@ -47,10 +48,16 @@ func TestRateComesFromTheHostOrTheBacklog(t *testing.T) {
 	t.Parallel()
 	start := time.Now()
 	then := func(settled *float64, waiting *int64) reading {
-		return reading{at: start, settled: settled, waiting: waiting}
+		r := reading{at: start, waiting: waiting}
+		if settled != nil {
+			r.totals = &host.Totals{Settled: *settled}
+		}
+		return r
 	}
 	now := func(settled *float64, waiting *int64) reading {
-		return reading{at: start.Add(2 * time.Second), settled: settled, waiting: waiting}
+		r := then(settled, waiting)
+		r.at = start.Add(2 * time.Second)
+		return r
 	}
 	for name, c := range map[string]struct {
 		then, now reading
@@ -94,7 +101,7 @@ consumer_queue_delayed{process="c"} 6
 	views := counters.read(t.Context())
 	for name, want := range map[string]string{"a": "9 - -", "b": "0 5 -", "c": "0 - 6"} {
 		v := views[name]
-		if v == nil || fmt.Sprintf("%v %v %v", v.settled, dash(v.inFlight), dash(v.delayed)) != want {
+		if v == nil || fmt.Sprintf("%v %v %v", v.totals.Settled, dash(v.inFlight), dash(v.delayed)) != want {
 			t.Errorf("of %s: %+v, want %s", name, v, want)
 		}
 	}

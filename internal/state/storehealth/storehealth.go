@@ -4,6 +4,7 @@ package storehealth
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,28 +21,36 @@ const (
 // Status is the result of the latest calls to a store. The zero value is up. It is safe for
 // concurrent use.
 type Status struct {
-	downSince atomic.Pointer[time.Time]
+	down atomic.Bool // It changes under mu.
+
+	mu    sync.Mutex
+	since time.Time
 }
 
 // Observe records the result of a call. It reports whether that starts or ends an outage, which
 // the caller then logs. A new outage is counted from at.
 func (s *Status) Observe(err error, at time.Time) (changed bool) {
-	if err == nil {
-		return s.downSince.Swap(nil) != nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	hasFailed := err != nil
+	changed = s.down.Swap(hasFailed) != hasFailed
+	if changed {
+		s.since = at
 	}
-	return s.downSince.CompareAndSwap(nil, new(at))
+	return changed
 }
 
 // Down reports whether the latest call failed.
-func (s *Status) Down() bool { return s.downSince.Load() != nil }
+func (s *Status) Down() bool { return s.down.Load() }
 
 // Outage returns how long calls have been failing, or 0 if the store is up.
 func (s *Status) Outage() time.Duration {
-	since := s.downSince.Load()
-	if since == nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.Down() {
 		return 0
 	}
-	return time.Since(*since)
+	return time.Since(s.since)
 }
 
 // Prolonged reports whether an outage has lasted for Patience.

@@ -15,7 +15,7 @@ const keyProbe = "probe"
 func (s *store) Addresses() []string { return AddressesOf(s.client) }
 
 // AddressesOf returns the servers that a client connects to.
-func AddressesOf(client redis.UniversalClient) []string {
+func AddressesOf(client any) []string {
 	switch c := client.(type) {
 	case *redis.Client:
 		return []string{strings.Replace(c.Options().Addr, "localhost:", "127.0.0.1:", 1)}

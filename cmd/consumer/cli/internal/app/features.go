@@ -13,5 +13,5 @@ import (
 // unless the config or the environment turns it on.
 func (p *Program) features() []host.Feature {
 	common := all.Features(databases.Options{Drivers: p.Opts.Databases})
-	return slices.Concat([]host.Feature{p.tracing}, common, []host.Feature{p.handlersFeature, p.reportDroppedLines, webhook.Feature(nil)})
+	return slices.Concat([]host.Feature{p.tracing}, common, []host.Feature{p.handlersFeature, p.reportDroppedLines, webhook.Feature(nil), host.PrometheusFeature})
 }

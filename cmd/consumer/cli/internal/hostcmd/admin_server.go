@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
@@ -73,8 +74,8 @@ func listenAdmin(service *host.Service, cfg config.Admin) (*admin.Server, error)
 		Listen: cfg.Listen, ReadOnly: cfg.ReadOnly, Logger: service.Logger(),
 		Client: host.NewHandle(func() (*host.Service, error) { return service, nil }),
 	}
-	if host := service.Host(); host != nil {
-		settings.Metrics = host.Metrics().Handler()
+	if metrics, isHost := host.Lookup[*telemetry.Metrics](service); isHost {
+		settings.Metrics = metrics.Handler()
 	} else {
 		settings.Metrics = queueMetrics(service)
 	}

@@ -1,0 +1,122 @@
+// Package weight keeps programs light to compile and to link; see "Weight" in DESIGN.md.
+package weight
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/internal/testenv"
+)
+
+const module = "github.com/goconsumer/consumer"
+
+func runGo(t *testing.T, args ...string) string {
+	t.Helper()
+	testenv.NotShort(t)
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd.Stderr = &stderr
+	printed, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go %s: %v: %s", args[0], err, &stderr)
+	}
+	return string(printed)
+}
+
+// objectsOf compiles what the arguments of go list select, and returns the object file of each import path.
+func objectsOf(t *testing.T, args ...string) map[string]string {
+	t.Helper()
+	objects := map[string]string{}
+	for line := range strings.Lines(runGo(t, append([]string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, args...)...)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		objects[path] = file
+	}
+	return objects
+}
+
+func sizeOf(t *testing.T, file string) int64 {
+	t.Helper()
+	info, err := os.Stat(file)
+	testenv.Must(t, err)
+	return info.Size()
+}
+
+func TestAUsersPackageHasASmallObjectFile(t *testing.T) {
+	const limit = 500_000
+	objects := objectsOf(t, "./testdata/jobs", "./testdata/postgres")
+	if len(objects) != 2 {
+		t.Fatalf("got the objects %v", objects)
+	}
+	for path, file := range objects {
+		size := sizeOf(t, file)
+		t.Logf("%s: %d bytes", path, size)
+		if size > limit {
+			t.Errorf("%s has %d bytes, want at most %d: go tool nm %s lists the code that it repeats", path, size, limit, file)
+		}
+	}
+}
+
+func TestOnlyCallersOfGoRedisCompileItsMethods(t *testing.T) {
+	callers := []string{"/tracking", "/tracking/internal/redisstore", "/internal/state", "/internal/feature/tracking", "/internal/base/lend"}
+	// The compiler repeats the client's methods for this type.
+	marker := []byte("go.shape.struct { *github.com/redis/go-redis/v9.baseClient")
+	found := false
+	for path, file := range objectsOf(t, "-deps", module+"/cmd/consumer", module+"/consumertest") {
+		own, isOwn := strings.CutPrefix(path, module)
+		if !isOwn {
+			continue
+		}
+		object, err := os.ReadFile(file)
+		testenv.Must(t, err)
+		if !bytes.Contains(object, marker) {
+			continue
+		}
+		found = true
+		if !slices.Contains(callers, own) && !strings.HasPrefix(own, "/transport/redis") {
+			t.Errorf("%s uses a type that leads to go-redis's client", path)
+		}
+	}
+	if !found {
+		t.Error("no package has the marker: update it, or remove this test if the compiler no longer repeats the methods")
+	}
+}
+
+// link returns the size and the symbols of a program in testdata.
+func link(t *testing.T, name string) (size int64, symbols string) {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), name)
+	runGo(t, "build", "-o", binary, "./testdata/"+name)
+	return sizeOf(t, binary), runGo(t, "tool", "nm", binary)
+}
+
+func TestTheSmallestWorkersLinkOnlyWhatTheyUse(t *testing.T) {
+	optional := map[string]string{
+		"templates":          "text/template.(*state).walk",
+		"the YAML parser":    "github.com/goccy/go-yaml/parser.Parse",
+		"Prometheus metrics": module + "/core/telemetry.NewMetrics",
+		"the HTTP handler":   module + "/processes/builtin.HTTP",
+		"resident workers":   module + "/processes/builtin.(*WorkerPool).Attach",
+		"posts to a webhook": module + "/internal/ops/webhook.Run",
+	}
+	_, all := link(t, "everything")
+	for name, limit := range map[string]int64{"postgres": 36_000_000, "redis": 32_000_000} {
+		size, symbols := link(t, name)
+		t.Logf("%s: %d bytes", name, size)
+		if size > limit {
+			t.Errorf("the worker on %s has %d bytes, want at most %d", name, size, limit)
+		}
+		for part, symbol := range optional {
+			if !strings.Contains(all, symbol) {
+				t.Fatalf("a program with %s has no symbol %s: name another one", part, symbol)
+			}
+			if strings.Contains(symbols, symbol) {
+				t.Errorf("the worker on %s links %s: go build -ldflags=-dumpdep shows the way to %s", name, part, symbol)
+			}
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package host
+
+import (
+	"context"
+	"maps"
+	"strings"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/telemetry"
+)
+
+// Metric is a gauge or a counter of a feature, with its current value.
+type Metric struct {
+	Name, Help string
+	IsCounter  bool
+	Labels     map[string]string
+	Value      float64
+}
+
+// With returns a copy of m with a further label.
+func (m Metric) With(label, value string) Metric {
+	labels := map[string]string{label: value}
+	maps.Copy(labels, m.Labels)
+	m.Labels = labels
+	return m
+}
+
+// Is returns a copy of m with a value.
+func (m Metric) Is(value float64) Metric {
+	m.Value = value
+	return m
+}
+
+// IsTrue returns a copy of m whose value is 1 or 0.
+func (m Metric) IsTrue(condition bool) Metric {
+	if condition {
+		return m.Is(1)
+	}
+	return m.Is(0)
+}
+
+// WithHostLabel adds the label "processes", which lists the hosted processes. It keeps apart the series
+// of several workers that share a registry.
+func (s *Service) WithHostLabel(read func() []Metric) func() []Metric {
+	return func() (labelled []Metric) {
+		hosted := s.hostedProcesses()
+		for _, metric := range read() {
+			labelled = append(labelled, metric.With("processes", hosted))
+		}
+		return labelled
+	}
+}
+
+func (s *Service) hostedProcesses() string {
+	var hosted []string
+	if host := s.Host(); host != nil {
+		for _, status := range host.Manager().Status() {
+			hosted = append(hosted, status.Name)
+		}
+	}
+	return strings.Join(hosted, ",")
+}
+
+// Exporter is the Value of PrometheusFeature. As an interface, it keeps that code out of programs without the feature.
+type Exporter interface {
+	Listener() core.Listener
+	ExpectTypes(process string, types ...string)
+	WatchProcesses(func() []telemetry.ProcessSample)
+	WatchQueue(process string, inspect func(context.Context) (core.QueueStats, error))
+	UnwatchQueue(process string)
+}
+
+// exportProcesses updates the processes whose queues have gauges.
+func (h *Host) exportProcesses(started, stopped []string) {
+	if h.exporter == nil {
+		return
+	}
+	for _, name := range started {
+		h.service.WatchQueue(h.exporter, name)
+	}
+	for _, name := range stopped {
+		h.exporter.UnwatchQueue(name)
+	}
+}
+
+func (h *Host) samples() []telemetry.ProcessSample {
+	var out []telemetry.ProcessSample
+	for _, s := range h.manager.Status() {
+		out = append(out, telemetry.ProcessSample{
+			Process: s.Name, Up: s.Ready, Inflight: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
+		})
+	}
+	return out
+}
