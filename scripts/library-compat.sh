@@ -2,7 +2,7 @@
 # Runs the unit tests of the last release's PHP, Python and Node libraries against the libraries of this tree.
 . "$(dirname "$0")/common.sh"
 
-release=$(scripts/baseline.sh 37db119)
+release=$(scripts/baseline.sh 69fe5c6)
 type -P phpunit >/dev/null || apt_install phpunit || {
 	say "install phpunit"
 	exit 1
@@ -27,8 +27,7 @@ nest=integration/frameworks/testdata/bullmq
 mkdir -p "$work/nest/project/node_modules"
 ln -s "$(scripts/node-packages.sh $nest/nest11)" "$work/nest/node_modules"
 cp -r sdk/node "$work/nest/project/node_modules/goconsumer"
-# That release refused a numeric string, which BullMQ accepts.
-grep -v 'attempts: "3"' "$release/$nest/module/registration.test.js" >"$work/nest/project/registration.test.js"
+cp "$release/$nest/module/registration.test.js" "$work/nest/project"
 
 status=0
 (cd "$work/php" && phpunit --bootstrap=autoload.php --do-not-cache-result --fail-on-warning --fail-on-empty-test-suite tests) || status=1

@@ -27,6 +27,7 @@ const (
 	postgresRelease  = "426c474" // the first with the PostgreSQL transport and stores
 	keysRelease      = "c0732c3" // the first with keyed queues, checkpoints, signals, notifications and NestJS
 	heldRelease      = "37db119" // the first with held jobs, incidents and Redis workflow format 3
+	addressesRelease = "69fe5c6" // the first with addresses, subscribers' records, silences and shared samples
 )
 
 const (
@@ -131,7 +132,7 @@ func onPostgres(t *testing.T, release string, keys []string, test storesTest) {
 
 // onRedisStores runs a test for the Redis stores of a feature's first release, and of those since postgresRelease.
 func onRedisStores(t *testing.T, first string, keys []string, test storesTest) {
-	for _, release := range []string{first, postgresRelease, keysRelease, heldRelease} {
+	for _, release := range []string{first, postgresRelease, keysRelease, heldRelease, addressesRelease} {
 		onRedis(t, release, keys, test)
 	}
 }
@@ -142,19 +143,25 @@ func fromEachStore(t *testing.T, first string, keys []string, test storesTest) {
 	onPostgres(t, postgresRelease, keys, test)
 	onPostgres(t, keysRelease, keys, test)
 	onPostgres(t, heldRelease, keys, test)
+	onPostgres(t, addressesRelease, keys, test)
 }
 
 // fromKeysRelease runs a test for both kinds of stores of keysRelease and of the later releases.
 func fromKeysRelease(t *testing.T, keys []string, test storesTest) {
-	onRedis(t, keysRelease, keys, test)
-	onPostgres(t, keysRelease, keys, test)
-	fromHeldRelease(t, keys, test)
+	onBothStores(t, keys, test, keysRelease, heldRelease, addressesRelease)
 }
 
-// fromHeldRelease runs a test for both kinds of stores of heldRelease.
+// onBothStores runs a test for both kinds of stores of each release.
+func onBothStores(t *testing.T, keys []string, test storesTest, releases ...string) {
+	for _, release := range releases {
+		onRedis(t, release, keys, test)
+		onPostgres(t, release, keys, test)
+	}
+}
+
+// fromHeldRelease is fromKeysRelease without keysRelease.
 func fromHeldRelease(t *testing.T, keys []string, test storesTest) {
-	onRedis(t, heldRelease, keys, test)
-	onPostgres(t, heldRelease, keys, test)
+	onBothStores(t, keys, test, heldRelease, addressesRelease)
 }
 
 // migrate does what an upgrade on PostgreSQL begins with.

@@ -79,3 +79,14 @@ func TestOldPendingNotificationIsSentAndAnAnnouncedOneIsNot(t *testing.T) {
 		}
 	})
 }
+
+func TestAnOldSilenceHolds(t *testing.T) {
+	t.Parallel()
+	onBothStores(t, nil, func(_ *testing.T, old, current e2e.CLI) {
+		old.Append("notify: {url: 'http://127.0.0.1:1/unused'}\n") // No host runs, so nothing is posted.
+		old.Publish()
+		old.Command("notify", "silence", "no_worker:play", "--for=2h")
+		migrate(current)
+		awaitStatus(current, "silenced until")
+	}, addressesRelease)
+}

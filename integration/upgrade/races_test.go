@@ -29,7 +29,7 @@ steps:
 
 func TestOldRacesContinueUnderTheCurrentRules(t *testing.T) {
 	t.Parallel()
-	fromHeldRelease(t, nil, func(_ *testing.T, old, current e2e.CLI) {
+	onBothStores(t, nil, func(_ *testing.T, old, current e2e.CLI) {
 		for _, file := range []string{vetoFile, parcelsFile, raceFile} {
 			submitFile(old, file)
 		}
@@ -45,12 +45,12 @@ func TestOldRacesContinueUnderTheCurrentRules(t *testing.T) {
 		wantCounts(current, "veto", model.Counts{Total: 5, Succeeded: 3, Failed: 1, Skipped: 1})
 		wantCounts(current, "parcels", model.Counts{Total: 4, Succeeded: 4})
 		wantCounts(current, "race", model.Counts{Total: 3, Succeeded: 2, Skipped: 1})
-	})
+	}, heldRelease)
 }
 
 func TestOldHostCompletesAPendingVeto(t *testing.T) {
 	t.Parallel()
-	fromHeldRelease(t, nil, func(_ *testing.T, old, current e2e.CLI) {
+	onBothStores(t, nil, func(_ *testing.T, old, current e2e.CLI) {
 		migrate(current)
 		submitFile(current, vetoFile)
 		current.Command("workflows", "signal", "veto", "manager", "--reject=no")
@@ -58,12 +58,12 @@ func TestOldHostCompletesAPendingVeto(t *testing.T) {
 		old.Work()
 		awaitWorkflows(current, "succeeded", 1)
 		wantCounts(current, "veto", model.Counts{Total: 5, Succeeded: 3, Failed: 1, Skipped: 1})
-	})
+	}, heldRelease)
 }
 
 func TestDuplicateOfAnOldStepSucceeds(t *testing.T) {
 	t.Parallel()
-	fromHeldRelease(t, []string{"idempotency: {}"}, func(_ *testing.T, old, current e2e.CLI) {
+	onBothStores(t, []string{"idempotency: {}"}, func(_ *testing.T, old, current e2e.CLI) {
 		submitFile(old, "id: original"+chargeSteps)
 		host := old.Work()
 		awaitWorkflows(old, "succeeded", 1)
@@ -74,5 +74,5 @@ func TestDuplicateOfAnOldStepSucceeds(t *testing.T) {
 		awaitWorkflows(current, "succeeded", 2)
 		awaitPrinted(current, "duplicate of job", "jobs", "ls", "--output=json")
 		wantPrinted(current, "rows", "workflows", "show", "again", "--step=charge")
-	})
+	}, heldRelease)
 }

@@ -78,6 +78,7 @@ func TestOldAndNewHostShareAQueueAndStores(t *testing.T) {
 	onRedisStores(t, storesRelease, keys, shareAQueueAndStores)
 	onPostgres(t, keysRelease, keys, shareAQueueAndStores)
 	onPostgres(t, heldRelease, keys, shareAQueueAndStores)
+	onPostgres(t, addressesRelease, keys, shareAQueueAndStores)
 }
 
 func shareAQueueAndStores(t *testing.T, old, current e2e.CLI) {

@@ -19,7 +19,7 @@ const (
 
 func TestJobsOfTheBaselineReleasesAreFinished(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{firstRelease, storesRelease, postgresRelease, keysRelease, heldRelease} {
+	for _, release := range []string{firstRelease, storesRelease, postgresRelease, keysRelease, heldRelease, addressesRelease} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			old := build(t, release, workerPackage)

@@ -86,6 +86,7 @@ func TestOldAndNewHostShareWorkflows(t *testing.T) {
 	onRedis(t, workflowsRelease, keys, shareWorkflows)
 	onRedis(t, keysRelease, keys, shareWorkflows)
 	onRedis(t, heldRelease, keys, shareWorkflows)
+	onRedis(t, addressesRelease, keys, shareWorkflows)
 }
 
 func shareWorkflows(t *testing.T, old, current e2e.CLI) {

@@ -7,7 +7,7 @@ import sys
 from importlib import metadata
 from pathlib import Path
 
-VERSION = "0.7.0"
+VERSION = "0.8.0"
 
 
 class BinaryError(Exception):
