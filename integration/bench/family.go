@@ -80,7 +80,7 @@ func families() []family {
 		redisFamily(), rabbitFamily(), kafkaFamily(), postgresFamily(), formatsFamily(), featuresFamily(), trackingFamily(),
 		concurrencyFamily(), fleetOnPostgres(), fleetOnRedis(), workflowsFamily(),
 		idleFamily("idle-redis", startRedis), idleFamily("idle-amqp", startRabbit), idleFamily("idle-kafka", startKafka),
-		keysOnRedis(), keysOnPostgres(),
+		keysOnRedis(), keysOnPostgres(), buildFamily(),
 	}
 	return slices.Concat(all, readmeFamilies(), steadyFamilies(), distanceFamilies())
 }

@@ -96,6 +96,8 @@ func measurements() map[string]measurement {
 		"behind flood":   {load: loadKeyed(loadReady), run: behindFlood},
 		"round trips":    {load: loadKeyed(loadReady), run: roundTrips},
 		"commit":         {run: commitToStart},
+
+		"build": {run: rebuild},
 	}
 }
 
