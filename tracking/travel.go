@@ -115,7 +115,7 @@ const fewPublishes = 4
 
 // AddTo queues the records behind their jobs, if the store is on the server of client. The driver calls
 // sent once it knows whether the jobs are stored.
-func (r *travellingRecords) AddTo(ctx context.Context, client redis.UniversalClient, pipe redis.Pipeliner, msgs []core.Message) (sent func(published bool)) {
+func (r *travellingRecords) AddTo(ctx context.Context, client redis.Cmdable, pipe redis.Pipeliner, msgs []core.Message) (sent func(published bool)) {
 	store, isRedis := r.backend.(*redisstore.Store)
 	if !isRedis || !store.SharesServerWith(client) || r.publishing.Load() > fewPublishes {
 		return func(bool) {}

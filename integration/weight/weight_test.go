@@ -62,7 +62,10 @@ func TestAUsersPackageHasASmallObjectFile(t *testing.T) {
 }
 
 func TestOnlyCallersOfGoRedisCompileItsMethods(t *testing.T) {
-	callers := []string{"/tracking", "/tracking/internal/redisstore", "/internal/state", "/internal/feature/tracking", "/internal/base/lend"}
+	callers := []string{
+		"/tracking", "/tracking/internal/redisstore", "/internal/state", "/internal/feature/tracking", "/internal/base/lend",
+		"/transport/redis", "/transport/redis/embedded", "/transport/redis/internal/broker", "/transport/redis/internal/claim", "/transport/redis/internal/delay",
+	}
 	// The compiler repeats the client's methods for this type.
 	marker := []byte("go.shape.struct { *github.com/redis/go-redis/v9.baseClient")
 	found := false
@@ -77,7 +80,7 @@ func TestOnlyCallersOfGoRedisCompileItsMethods(t *testing.T) {
 			continue
 		}
 		found = true
-		if !slices.Contains(callers, own) && !strings.HasPrefix(own, "/transport/redis") {
+		if !slices.Contains(callers, own) {
 			t.Errorf("%s uses a type that leads to go-redis's client", path)
 		}
 	}

@@ -28,7 +28,7 @@ func (d *Driver) Full(ctx context.Context, bindings []core.Binding) (cause strin
 			return "Redis cannot write to its disk", nil
 		case err != nil:
 			return "", q.Wrap("try a write", err)
-		case q.Endpoint.Mode != broker.Cluster: // one server has all queues
+		case d.pool.Endpoint.Mode != broker.Cluster: // one server has all queues
 			return "", nil
 		}
 	}

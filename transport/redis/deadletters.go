@@ -116,7 +116,7 @@ func (l *DeadLetters) storeChunk(ctx context.Context, records []*core.DeadRecord
 		case script.DeadFull:
 			errs[i] = core.ErrDeadLettersFull
 		default:
-			errs[i] = fmt.Errorf("store dead letters in %s: redis at %s answered: %s", k.Dead, l.q.Endpoint, reply.Error)
+			errs[i] = fmt.Errorf("store dead letters in %s: redis at %s answered: %s", k.Dead, l.q.Address(), reply.Error)
 		}
 	}
 	if len(reply.Dropped) > 0 {

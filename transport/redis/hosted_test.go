@@ -158,7 +158,7 @@ func TestProviderURLs(t *testing.T) {
 		}
 		w.url = url
 		s, _ := w.open(Options{TLS: &tls.Config{MinVersion: tls.VersionTLS12}})
-		conn := s.queue.NewBlockingConn(time.Second, broker.ByUnblock, nil)
+		conn := broker.NewBlockingConn(s.queue, time.Second, broker.ByUnblock, nil)
 		t.Cleanup(conn.Close)
 		if user, err := conn.Client.ACLWhoAmI(t.Context()).Result(); user != want {
 			t.Errorf("%s: user %q, %v", url, user, err)

@@ -77,7 +77,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 // preloadScripts loads the scripts once for the sources that start together.
 func preloadScripts(ctx context.Context, q *broker.Queue) {
 	client := q.Client()
-	_, _ = broker.Share(ctx, q.Pool, client, "scripts", 10*time.Second, func() (struct{}, error) {
+	_, _ = broker.Share(ctx, q, client, "scripts", 10*time.Second, func() (struct{}, error) {
 		script.Preload(ctx, client)
 		return struct{}{}, ctx.Err()
 	})
@@ -85,11 +85,11 @@ func preloadScripts(ctx context.Context, q *broker.Queue) {
 
 // warnOfFailover logs once that nobody has chosen between a loss and a pause at Sentinel's failovers.
 func (d *Driver) warnOfFailover(q *broker.Queue, o Options) {
-	if q.Endpoint.Mode != broker.Sentinel || o.WaitReplicas > 0 || o.declinesWait {
+	if d.pool.Endpoint.Mode != broker.Sentinel || o.WaitReplicas > 0 || o.declinesWait {
 		return
 	}
 	d.failoverOnce.Do(func() {
-		q.Binding.Logger.Warn("redis.replication", "server", q.Endpoint.String(), "loses", "confirmed jobs at a failover, also at a planned one",
+		q.Binding.Logger.Warn("redis.replication", "server", d.pool.Endpoint.String(), "loses", "confirmed jobs at a failover, also at a planned one",
 			"fix", "set redis.wait_replicas to the number of replicas, or to 0 to accept the loss")
 	})
 }

@@ -14,7 +14,7 @@ import (
 const sentinelAddress = "FailoverClient"
 
 // SharesServerWith reports whether a client's commands certainly reach the store's database.
-func (s *Store) SharesServerWith(client redis.UniversalClient) bool {
+func (s *Store) SharesServerWith(client redis.Cmdable) bool {
 	ours, isOursSingle := s.direct.client.(*redis.Client)
 	theirs, isTheirsSingle := client.(*redis.Client)
 	if !isOursSingle || !isTheirsSingle {

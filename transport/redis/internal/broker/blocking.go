@@ -53,7 +53,7 @@ const (
 func (q *Queue) CanUnblock(ctx context.Context) bool {
 	const unusedID = math.MaxInt64
 	client := q.Client()
-	allowed, err := Share(ctx, q.Pool, client, "unblock", recentRetention, func() (bool, error) {
+	allowed, err := Share(ctx, q, client, "unblock", recentRetention, func() (bool, error) {
 		err := client.ClientID(ctx).Err()
 		if err == nil {
 			err = client.ClientUnblock(ctx, unusedID).Err()
@@ -73,8 +73,8 @@ func Seconds(d time.Duration) string {
 
 // NewBlockingConn returns a connection for commands that block for up to timeout. It
 // connects on first use. setup, if not nil, runs after each connect.
-func (q *Queue) NewBlockingConn(timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {
-	return q.newBlockingConn(q.Keys.Slot, timeout, interrupt, setup)
+func NewBlockingConn(q *Queue, timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {
+	return poolOf(q).newBlockingConn(q.Keys.Slot, timeout, interrupt, setup)
 }
 
 func (p *Pool) newBlockingConn(slot int, timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {

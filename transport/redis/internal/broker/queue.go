@@ -11,9 +11,17 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 )
 
+// Server is a *Pool, without the fields and methods that lead to go-redis's client; see "Weight" in DESIGN.md.
+type Server interface {
+	Wrap(op string, err error) error
+	WrapSetup(op string, err error) error
+	AsSetup(err error) error
+	NewWatch(slot int) Watcher
+}
+
 // Queue is an immutable handle for sending commands to the server that has a queue's keys.
 type Queue struct {
-	*Pool
+	Server
 	Binding      core.Binding
 	Keys         *keyspace.Keys
 	WaitReplicas int // replicas that must acknowledge Write and Eval
@@ -22,13 +30,48 @@ type Queue struct {
 	Prefix     string
 }
 
+func poolOf(q *Queue) *Pool { return q.Server.(*Pool) }
+
+func clientOf(q *Queue) *goredis.Client { return poolOf(q).ForSlot(q.Keys.Slot) }
+
 // Client returns the client of the queue's current master.
-func (q *Queue) Client() *goredis.Client { return q.ForSlot(q.Keys.Slot) }
+//
+//go:noinline
+func (q *Queue) Client() goredis.Cmdable { return clientOf(q) }
+
+// Do sends a command for which Client has no method.
+//
+//go:noinline
+func (q *Queue) Do(ctx context.Context, args ...any) *goredis.Cmd {
+	return clientOf(q).Do(ctx, args...)
+}
+
+// Masters is Pool.Masters for the queue's server.
+//
+//go:noinline
+func (q *Queue) Masters() (masters []goredis.Cmdable) {
+	for _, master := range poolOf(q).Masters() {
+		masters = append(masters, master)
+	}
+	return masters
+}
+
+// IsOnCluster reports whether the queue's server is a Cluster.
+//
+//go:noinline
+func (q *Queue) IsOnCluster() bool { return poolOf(q).Endpoint.Mode == Cluster }
+
+// Address names the queue's server in messages.
+//
+//go:noinline
+func (q *Queue) Address() string { return poolOf(q).Endpoint.String() }
 
 // Colocated reports whether one script can access both queues: they share a database
 // and, on a Cluster, a hash slot.
+//
+//go:noinline
 func (q *Queue) Colocated(other *Queue) bool {
-	a, b := q.Endpoint, other.Endpoint
+	a, b := poolOf(q).Endpoint, poolOf(other).Endpoint
 	return a.Mode == b.Mode && a.Master == b.Master && slices.Equal(a.Hosts, b.Hosts) &&
 		a.Options.DB == b.Options.DB && (a.Mode != Cluster || q.Keys.Slot == other.Keys.Slot)
 }

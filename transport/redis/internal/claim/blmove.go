@@ -120,7 +120,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	switch {
 	case err == goredis.Nil || goredis.HasErrorPrefix(err, "UNBLOCKED"):
 		return nil, nil
-	case goredis.HasErrorPrefix(err, "MOVED ") && r.q.Endpoint.Mode == broker.Cluster:
+	case goredis.HasErrorPrefix(err, "MOVED ") && r.q.IsOnCluster():
 		return nil, nil // the next call dials the node that the reply names
 	case err != nil && !replied:
 		return nil, nil // Do caused the error by closing the connection

@@ -36,7 +36,7 @@ type Receiver struct {
 	watcher *listWatcher
 	turns   *turns // nil unless the queue is keyed
 	// processing watches the processing list. While it is quiet, that list is still empty.
-	processing *broker.Watch
+	processing broker.Watcher
 
 	// ctx is the context of claims, whose reply must be read even if Receive is cancelled.
 	ctx      context.Context
@@ -72,9 +72,9 @@ func NewReceiver(ctx context.Context, q *broker.Queue, leases *lease.Manager, h 
 func newBlockingConn(q *broker.Queue, config Config, watcher *listWatcher) (*broker.BlockingConn, Config) {
 	if !config.Unblock { // tracking is of no use if BLMOVE cannot be interrupted
 		config.Block = min(config.Block, broker.ShortBlock)
-		return q.NewBlockingConn(config.Block, broker.ByTimeout, nil), config
+		return broker.NewBlockingConn(q, config.Block, broker.ByTimeout, nil), config
 	}
-	conn := q.NewBlockingConn(config.Block, broker.ByUnblock, watcher.enableTracking)
+	conn := broker.NewBlockingConn(q, config.Block, broker.ByUnblock, watcher.enableTracking)
 	watcher.attach(conn.Client)
 	return conn, config
 }

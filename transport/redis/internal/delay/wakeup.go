@@ -49,7 +49,7 @@ func (p *Promoter) popWakeups(ctx context.Context, wakeups chan struct{}) {
 	if p.Unblock {
 		interrupt = broker.ByUnblock
 	}
-	conn := p.Queue.NewBlockingConn(timeout, interrupt, nil)
+	conn := broker.NewBlockingConn(p.Queue, timeout, interrupt, nil)
 	defer conn.Close()
 	for ctx.Err() == nil {
 		var err error

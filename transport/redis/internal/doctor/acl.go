@@ -20,7 +20,7 @@ func CheckACL(ctx context.Context, q *broker.Queue) error {
 	if q.WaitReplicas > 0 {
 		commands = append(commands, command{[]string{"WAIT", "1", "0"}, nil})
 	}
-	if q.Endpoint.Mode == broker.Cluster {
+	if q.IsOnCluster() {
 		commands = append(commands, command{[]string{"ASKING"}, nil}, command{[]string{"CLUSTER", "SLOTS"}, nil})
 	}
 	var args []any
@@ -34,12 +34,12 @@ func CheckACL(ctx context.Context, q *broker.Queue) error {
 	if err != nil {
 		return q.Wrap(fmt.Sprintf("open queue %s (key %s)", q.Binding.Queue, q.Keys.Leases), err)
 	}
-	return aclError(q.Endpoint, commands, codes)
+	return aclError(q.Address(), commands, codes)
 }
 
 // aclError explains the reply of check_acl.lua. A denial is attributed to the key if every
 // command on that key is denied, and otherwise to the command.
-func aclError(e *broker.Endpoint, commands []command, codes string) error {
+func aclError(server string, commands []command, codes string) error {
 	allowed := map[string]bool{}
 	for i, code := range codes {
 		for _, key := range commands[i].keys {
@@ -62,7 +62,7 @@ func aclError(e *broker.Endpoint, commands []command, codes string) error {
 	// Queue.CheckReplicas and the replication check try WAIT, and know the fix.
 	unknown = slices.DeleteFunc(unknown, func(name string) bool { return strings.EqualFold(name, "WAIT") })
 	if len(unknown) > 0 {
-		return core.Setupf("redis at %s does not have the required command %s: %s", e, enumerate(unknown), broker.MissingCommandFix)
+		return core.Setupf("redis at %s does not have the required command %s: %s", server, enumerate(unknown), broker.MissingCommandFix)
 	}
 	if len(deniedCommands) > 0 {
 		denials = append(denials, "run "+enumerate(deniedCommands))
@@ -74,7 +74,7 @@ func aclError(e *broker.Endpoint, commands []command, codes string) error {
 		return nil
 	}
 	return core.Setupf("the user of this URL at redis %s may not %s; grant it a consumer's permissions (see ACL SETUSER in docs/reference/redis.md)",
-		e, strings.Join(denials, " and may not "))
+		server, strings.Join(denials, " and may not "))
 }
 
 func enumerate(words []string) string {

@@ -143,7 +143,7 @@ func (c *diagnosis) replication(ctx context.Context) {
 	wait := c.q.WaitReplicas
 	connected, _ := strconv.Atoi(c.info["connected_slaves"])
 	mayWait := Permits(ctx, c.q, "WAIT", "0", "1")
-	lacksWait := mayWait && broker.LacksWait(c.q.Client().Do(ctx, "WAIT", 0, 1).Err())
+	lacksWait := mayWait && broker.LacksWait(c.q.Do(ctx, "WAIT", 0, 1).Err())
 	switch message := fmt.Sprintf("%d replicas are connected, and redis.wait_replicas is %d", connected, wait); {
 	case c.info["role"] == "slave":
 		c.add(check, transport.SeverityError, "the server is a replica", "jobs cannot be published or claimed", "point the URL at the primary")

@@ -58,7 +58,7 @@ func (c *diagnosis) unreadSteps(ctx context.Context) (found bool) {
 		return false
 	}
 	var lists []string
-	for _, node := range c.q.Pool.Masters() {
+	for _, node := range c.q.Masters() {
 		var cursor uint64
 		for range pages {
 			var keys []string

@@ -17,10 +17,10 @@ const evictionFix = "CONFIG SET maxmemory-policy noeviction"
 // check that cannot reach the server leaves its last result in place. logOnce limits the
 // warning about a volatile eviction policy. The server's settings may be maxAge old.
 func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, logOnce *sync.Once, maxAge time.Duration) {
-	info, err := broker.Share(ctx, q.Pool, q.Client(), "memory", maxAge, func() (map[string]string, error) { return q.Info(ctx, "memory") })
+	info, err := broker.Share(ctx, q, q.Client(), "memory", maxAge, func() (map[string]string, error) { return q.Info(ctx, "memory") })
 	if err == nil {
 		var risks []core.Risk
-		switch server, policy := q.Endpoint.String(), info["maxmemory_policy"]; {
+		switch server, policy := q.Address(), info["maxmemory_policy"]; {
 		case strings.HasPrefix(policy, "allkeys-"):
 			risks = []core.Risk{{Object: "redis " + server, Fix: evictionFix,
 				Problem: "maxmemory-policy is " + policy + ": Redis deletes whole queues when its memory is full"}}

@@ -139,7 +139,7 @@ func (c *Consumer) Untrack(body any) {
 
 // HasUntracked reports whether the processing list is longer than expected, without reading
 // the bodies. Settlements in flight can hide an untracked job until a later call.
-func (c *Consumer) HasUntracked(ctx context.Context, client *goredis.Client) (bool, error) {
+func (c *Consumer) HasUntracked(ctx context.Context, client goredis.Cmdable) (bool, error) {
 	// The deliveries are counted before the list is read, for the reason given in Untracked.
 	tracked := 0
 	c.mu.Lock()
@@ -152,7 +152,7 @@ func (c *Consumer) HasUntracked(ctx context.Context, client *goredis.Client) (bo
 }
 
 // Untracked returns the bodies in the processing list that have no delivery, oldest first.
-func (c *Consumer) Untracked(ctx context.Context, client *goredis.Client) (bodies []any, err error) {
+func (c *Consumer) Untracked(ctx context.Context, client goredis.Cmdable) (bodies []any, err error) {
 	c.reconciling.Lock()
 	defer c.reconciling.Unlock()
 	// The deliveries are copied before the list is read. In the other order, a job could run twice:

@@ -187,7 +187,7 @@ func (m *Manager) continueScan(ctx context.Context, at Cursor) (Cursor, error) {
 
 // Cursor is a SCAN cursor on one node. The zero value marks the start and the end.
 type Cursor struct {
-	client   *goredis.Client
+	client   goredis.Cmdable
 	position uint64
 	since    time.Time // the scan finds the lists that exist from this time on
 }
@@ -203,7 +203,7 @@ type scanPage struct {
 func (m *Manager) readPage(ctx context.Context, at Cursor) (scanPage, error) {
 	pattern := keyspace.StartingWith(m.q.Keys.AnyProcessing)
 	request := fmt.Sprint("scan ", at.position, " ", pattern)
-	return broker.Share(ctx, m.q.Pool, at.client, request, time.Since(at.since), func() (scanPage, error) {
+	return broker.Share(ctx, m.q, at.client, request, time.Since(at.since), func() (scanPage, error) {
 		lists, next, err := at.client.Scan(ctx, at.position, pattern, ScanCount).Result()
 		return scanPage{lists: lists, next: next}, err
 	})

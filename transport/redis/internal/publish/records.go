@@ -13,7 +13,7 @@ import (
 
 // jobRecords are the tracking records that travel with a publish; see package copublish.
 type jobRecords interface {
-	AddTo(ctx context.Context, client goredis.UniversalClient, pipe goredis.Pipeliner, msgs []core.Message) (sent func(published bool))
+	AddTo(ctx context.Context, client goredis.Cmdable, pipe goredis.Pipeliner, msgs []core.Message) (sent func(published bool))
 }
 
 // storeFunc writes the messages at some indexes. It calls addRecords after it has queued its own command.

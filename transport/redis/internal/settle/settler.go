@@ -111,7 +111,7 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 		return nil
 	}
 	keys := append([]string{k.Leases, c.Processing, c.Sequence, k.Crashes, k.Delay, k.Wakeup, k.Dead, k.DeadRaw}, k.Lists...)
-	if s.q.Endpoint.Mode == broker.Cluster {
+	if s.q.IsOnCluster() {
 		// While a slot migrates, a node runs a script if all its keys exist there. It could then abort the
 		// script after a job was removed and before its retry or dead letter is stored. This key never
 		// exists, so the node refuses the whole call instead.
@@ -170,7 +170,7 @@ func (s *Settler) record(d *lease.Delivery, code byte, message string) error {
 		keys := slices.Concat(k.DeadLists(), []string{k.Delay}, k.Lists)
 		message += "; one of these keys has another type, rename it: " + strings.Join(keys, ", ")
 	}
-	return fmt.Errorf("settle a job of %s: redis at %s answered: %s", s.q.Binding.Queue, s.q.Endpoint, message)
+	return fmt.Errorf("settle a job of %s: redis at %s answered: %s", s.q.Binding.Queue, s.q.Address(), message)
 }
 
 // knownResult returns the result of a delivery that an earlier call or a lost lease decided.
