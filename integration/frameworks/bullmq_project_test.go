@@ -31,6 +31,13 @@ type nestProject struct {
 
 func newNestProject(t *testing.T, version string) nestProject {
 	t.Helper()
+	p := newEmptyNestProject(t, version)
+	testenv.Must(t, os.CopyFS(p.dir, os.DirFS("testdata/bullmq/app")))
+	return p
+}
+
+func newEmptyNestProject(t *testing.T, version string) nestProject {
+	t.Helper()
 	_, err := exec.LookPath("npm")
 	if err != nil {
 		testserver.Missing(t, "sdk-tools", "npm is not installed: run scripts/brokers.sh sdk-tools")
@@ -42,7 +49,7 @@ func newNestProject(t *testing.T, version string) nestProject {
 	testenv.Must(p.t, err)
 	p.packages = strings.TrimSpace(string(printed))
 	testenv.Must(p.t, os.Symlink(p.packages, filepath.Join(p.dir, "../node_modules")))
-	testenv.Must(p.t, os.CopyFS(p.dir, os.DirFS("testdata/bullmq/app")))
+	testenv.Must(p.t, os.Mkdir(p.dir, 0o700))
 	return p
 }
 

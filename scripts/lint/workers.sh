@@ -105,8 +105,8 @@ done
 (cd "$project/examples/nestjs/source" && ../node_modules/.bin/tsc --noEmit &&
 	echo '{"javascript": {"parser": {"unsafeParameterDecoratorsEnabled": true}}}' >biome.json &&
 	biome lint --error-on-warnings --skip=style/useImportType src)
-cp -r "$nest/app" "$nest/module" "$project/nest"
-(cd "$project/nest" && cp ../examples/nestjs/source/biome.json . && biome lint --error-on-warnings --skip=style/useImportType app/src module)
+cp -r "$nest/app" "$nest/generated" "$nest/module" "$project/nest"
+(cd "$project/nest" && cp ../examples/nestjs/source/biome.json . && biome lint --error-on-warnings --skip=style/useImportType app/src generated/src module)
 biome lint --error-on-warnings "$nest"/operator/*.js
 biome lint --error-on-warnings integration/upgrade/testdata/nestjs/app.cjs
 

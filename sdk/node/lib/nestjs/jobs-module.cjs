@@ -15,7 +15,7 @@ const { QueueWorker } = require("./queue-worker.cjs");
 const { Supervisor } = require("./supervisor.cjs");
 const { muteScheduledMethods, stopRegisteredTimers } = require("./timers.cjs");
 const { requireMembers } = require("./versions.cjs");
-const { workers } = require("./worker-host.cjs");
+const { setWorker } = require("./worker-host.cjs");
 
 /** @import { ProcessorMark } from "./decorators.cjs" */
 /** @import { QueueOptions } from "./options.cjs" */
@@ -180,7 +180,7 @@ class NestWorker extends Worker {
     }
     const processor = new QueueWorker(queue, queueOptions, options, (...values) => this.#call(provider, "process", values));
     this.#processors.set(queue, processor);
-    workers.set(singletonOf(provider) ?? type, processor);
+    setWorker(singletonOf(provider) ?? type.prototype, processor);
     this.handleFirst(
       (job) => this.#processors.has(job.meta.bullQueue),
       (job) => this.#processors.get(job.meta.bullQueue)?.handle(job),

@@ -1,8 +1,8 @@
 import type { Job } from "./job.cjs";
 import type { QueueWorker } from "./queue-worker.cjs";
 
-/** The worker of each processor. A scoped processor has an instance for each job, so its key is its class. */
-export declare const workers: WeakMap<object, QueueWorker>;
+/** Gives a processor its worker. A scoped processor has an instance for each job, so pass its prototype. */
+export declare function setWorker(processor: object, worker: QueueWorker): void;
 
 /** The base of a class with @Processor. */
 export declare abstract class WorkerHost {

@@ -1,0 +1,68 @@
+package frameworks
+
+import (
+	"compress/gzip"
+	"crypto/tls"
+	"encoding/pem"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+)
+
+// connectTime is that of a service in another region.
+const connectTime = 100 * time.Millisecond
+
+// collector stands for the service of a monitoring add-on. It delays the TLS handshake, because the kernel would
+// take the request of a plain connection at once, even from a process that is about to exit.
+type collector struct {
+	bodies e2e.Buffer
+	// env has the collector's addresses. It avoids OpenTelemetry's variables, with which the host would send its own spans.
+	env []string
+}
+
+func startCollector(t *testing.T) *collector {
+	t.Helper()
+	c := &collector{}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(c.receive))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		time.Sleep(connectTime)
+		return nil, nil //nolint:nilnil // The server's own config applies.
+	}}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	authority := filepath.Join(t.TempDir(), "collector.pem")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	testenv.Must(t, os.WriteFile(authority, certificate, 0o600))
+	c.env = []string{
+		"SENTRY_DSN=" + strings.Replace(server.URL, "//", "//key@", 1) + "/1",
+		"SPANS_URL=" + server.URL + "/v1/traces", "OBSERVE_ENDPOINT=" + server.URL,
+		"SSL_CERT_FILE=" + authority, "REQUESTS_CA_BUNDLE=" + authority, "NODE_EXTRA_CA_CERTS=" + authority,
+	}
+	return c
+}
+
+func (c *collector) receive(w http.ResponseWriter, r *http.Request) {
+	var body io.Reader = r.Body
+	if r.Header.Get("Content-Encoding") == "gzip" {
+		unpacked, err := gzip.NewReader(r.Body)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		body = unpacked
+	}
+	text, err := io.ReadAll(body)
+	if err == nil {
+		_, _ = c.bodies.Write(text) // A buffer returns no error.
+	}
+}
