@@ -10,6 +10,8 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +26,7 @@ const connectTime = 100 * time.Millisecond
 // collector stands for the service of a monitoring add-on. It delays the TLS handshake, because the kernel would
 // take the request of a plain connection at once, even from a process that is about to exit.
 type collector struct {
+	t      *testing.T
 	bodies e2e.Buffer
 	// env has the collector's addresses. It avoids OpenTelemetry's variables, with which the host would send its own spans.
 	env []string
@@ -31,7 +34,7 @@ type collector struct {
 
 func startCollector(t *testing.T) *collector {
 	t.Helper()
-	c := &collector{}
+	c := &collector{t: t}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(c.receive))
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -64,5 +67,20 @@ func (c *collector) receive(w http.ResponseWriter, r *http.Request) {
 	text, err := io.ReadAll(body)
 	if err == nil {
 		_, _ = c.bodies.Write(text) // A buffer returns no error.
+	}
+}
+
+// count returns the number of different texts that match a pattern in the requests so far.
+func (c *collector) count(pattern string) int {
+	matches := regexp.MustCompile(pattern).FindAllString(c.bodies.String(), -1)
+	slices.Sort(matches)
+	return len(slices.Compact(matches))
+}
+
+// want is for the time after the senders have exited.
+func (c *collector) want(pattern string, n int) {
+	c.t.Helper()
+	if got := c.count(pattern); got != n {
+		c.t.Errorf("the collector has %d of %s, want %d", got, pattern, n)
 	}
 }

@@ -32,5 +32,12 @@ def capture(error: BaseException, job: Job) -> None:
         sdk.capture_exception(error, contexts={"job": _context(job)})
 
 
+def flush() -> None:
+    """Wait for the unsent events, for at most the SDK's shutdown_timeout."""
+    sdk = sys.modules.get("sentry_sdk")
+    if sdk:
+        sdk.flush()
+
+
 def _context(job: Job) -> dict[str, object]:
     return {"id": job.id, "type": job.type, "attempt": job.attempt}

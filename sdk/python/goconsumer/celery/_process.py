@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from billiard.context import ForkProcess
 from celery.platforms import set_pdeathsig
 
+from .. import _sentry
 from .._connections import close_django_connections
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT)
@@ -75,6 +76,8 @@ def _run_child(process: ForkProcess, parent: int, private: Iterable[int]) -> Non
             # This sets current_process(), and runs the hooks that drop Celery's and
             # kombu's connections. start() would also reap the other children.
             code = process._bootstrap()
+            # Sentry would do this at a normal exit, or in the loop of Celery's pool.
+            _sentry.flush()
     finally:
         os._exit(code)
 
