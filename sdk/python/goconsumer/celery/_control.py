@@ -30,6 +30,7 @@ from ._slot import Slot, Stop
 
 # The node answers every inspection, and these commands that change something.
 _CONTROLS = ("revoke", "terminate", "revoke_by_stamped_headers", "heartbeat")
+_EVENT_SWITCHES = ("enable_events", "disable_events")
 # Probes repeat these, which must not wait for the slot of a worker.
 _WITHOUT_TASKS = ("ping", "hello", "heartbeat", "active_queues")
 _CATCH_UP_S = 1
@@ -102,7 +103,7 @@ class _Commands(dict[str, Callable[..., object]]):
 
     def __init__(self, node: Node) -> None:
         for name, meta in Panel.meta.items():
-            if meta.type == "inspect" or name in _CONTROLS:
+            if meta.type == "inspect" or name in _CONTROLS + _EVENT_SWITCHES:
                 self[name] = partial(self._run, name)
                 self[meta.alias or name] = self[name]
         node.controller.consumer.pool = self
@@ -148,6 +149,8 @@ class _Commands(dict[str, Callable[..., object]]):
     def _run(self, name: str, _state: None, /, **arguments: Any) -> object:  # noqa: ANN401
         if name == "stats":
             return stats(self._node)
+        if name in _EVENT_SWITCHES:
+            return self._switch_events(name)
         # A worker fills its slot and then reads the log. With the opposite order here,
         # a task that is just starting is found by at least one side.
         if name in ("revoke", "terminate"):
@@ -161,6 +164,18 @@ class _Commands(dict[str, Callable[..., object]]):
         reply = command()
         if name == "hello":
             self._share_revoked_ids()
+        return reply
+
+    def _switch_events(self, name: str) -> object:
+        """Let Celery change a dispatcher's groups, and pass that on to the workers."""
+        events = self._node.events
+        # As in Celery, -E sends the events of all groups, and cannot be turned off.
+        is_fixed = self._node.controller.task_events
+        groups = {"worker", "task"} if events.enabled else {"worker"}
+        dispatcher = SimpleNamespace(groups=set() if is_fixed else groups)
+        consumer = SimpleNamespace(event_dispatcher=dispatcher)
+        reply = Panel.data[name](SimpleNamespace(consumer=consumer))
+        events.enabled = "task" in groups
         return reply
 
     def _share_revoked_ids(self) -> None:

@@ -1,4 +1,6 @@
-"""The task events of the option -E."""
+"""The task events, which the option -E or a monitor such as Flower turns on."""
+
+import mmap
 
 from celery import Celery
 from celery.utils.log import worker_logger as logger
@@ -9,9 +11,19 @@ class TaskEvents:
     """The eventer of a Request. It uses the producer pool, which a fork renews."""
 
     def __init__(self, app: Celery, hostname: str, enabled: bool) -> None:
+        # The node's processes are forks, which share this byte.
+        self._switch = mmap.mmap(-1, 1)
         self.enabled = enabled
         self._app = app
         self._hostname = hostname
+
+    @property
+    def enabled(self) -> bool:
+        return bool(self._switch[0])
+
+    @enabled.setter
+    def enabled(self, value: bool) -> None:
+        self._switch[0] = bool(value)
 
     def send(self, type: str, **fields: object) -> None:
         policy = self._app.conf.task_publish_retry_policy

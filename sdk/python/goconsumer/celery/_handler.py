@@ -141,6 +141,8 @@ class Handler:
             errbacks=None,
         )
         self._app.backend.mark_as_failure(task_id, error, request=request)
+        if self._node.events.enabled:
+            self._node.events.send("task-failed", uuid=task_id, exception=repr(error))
         signals.task_unknown.send(
             sender=self._controller.consumer,
             message=message,
