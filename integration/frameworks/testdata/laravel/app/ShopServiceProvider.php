@@ -20,6 +20,9 @@ final class ShopServiceProvider extends ServiceProvider
         if (env('LOG_EVENTS')) {
             Event::listen('Illuminate\Queue\Events\*', (new EventLog())->note(...));
         }
+        if (env('LOG_COMMANDS')) {
+            (new CommandLog())->listen();
+        }
         if (env('FORWARD_TO')) {
             Queue::forward('former', env('FORWARD_TO'));
         }
