@@ -13,6 +13,7 @@ type protocolMembers struct {
 	concurrency int
 	pid         int
 	heartbeatMs int
+	frozenMs    int
 	cancels     bool
 	stopSignal  bool
 
@@ -46,6 +47,8 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 		m.pid = intOf(value)
 	case `"heartbeatms"`:
 		m.heartbeatMs = intOf(value)
+	case `"frozenms"`:
+		m.frozenMs = intOf(value)
 	case `"cancel"`:
 		m.cancels = string(value) == "true"
 	case `"stopsignal"`:
