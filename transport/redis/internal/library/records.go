@@ -41,6 +41,17 @@ func AddFailed(ctx context.Context, q *broker.Queue, letters []*core.DeadRecord)
 	return err
 }
 
+// Fail marks the records of dead letters as failed. The library does that itself only for a job that it has run.
+func Fail(ctx context.Context, q *broker.Queue, letters []*core.DeadRecord) error {
+	_, err := run(ctx, q, "fail", letters, func(letter *core.DeadRecord) []any {
+		// The payload does not identify a job, and may be very large.
+		job := *letter.Job
+		job.Payload = []byte("{}")
+		return []any{job.Append(nil), letter.Error}
+	})
+	return err
+}
+
 // Jobs returns the publishes that the records of some ids describe.
 func Jobs(ctx context.Context, q *broker.Queue, ids []string) (jobs []*core.Job, _ error) {
 	bodies, err := run(ctx, q, "envelopes", ids, func(id string) []any { return []any{id} })

@@ -1,4 +1,4 @@
--- The operations with which the driver keeps the records true while an operator changes a queue.
+-- The operations with which the driver keeps the records true while an operator or a host changes a queue.
 
 -- Stores messages, each with its record. The values are (body level delay_ms)….
 -- A message for another processor gets no record, because no run would end that.
@@ -30,6 +30,25 @@ function operations.add_failed(args)
 			redis.call('HSET', key('job', job.id), 'state', 'failed', 'token', job.token, 'body', body, 'timestamp', time,
 				'attemptsMade', job.attempts_made + 1, 'failedReason', cjson.encode(reason), 'finishedOn', time)
 			redis.call('ZADD', key('failed'), time, job.id)
+		end
+	end
+	return 1
+end
+
+-- Ends the records of the jobs that a host makes dead letters, unless a worker has. The values are (body error)….
+function operations.fail()
+	for at = first_value, #ARGV, 2 do
+		local job = identify(decode(ARGV[at]))
+		local state, token
+		if job then
+			state, token = unpack(redis.call('HMGET', key('job', job.id), 'state', 'token'))
+		end
+		if state and token == job.token and not is_finished(state) then
+			redis.call('HSET', key('job', job.id), 'state', 'failed', 'failedReason', cjson.encode(ARGV[at + 1]), 'finishedOn', now)
+			redis.call('PERSIST', key('job', job.id))
+			redis.call('PERSIST', key('log', job.id))
+			redis.call('ZADD', key('failed'), now, job.id)
+			free_deduplication(job.id)
 		end
 	end
 	return 1

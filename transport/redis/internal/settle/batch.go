@@ -2,6 +2,7 @@ package settle
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
+	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
@@ -100,6 +102,9 @@ func (s *Settler) settleChunk(items []item, done func(i int, err error)) {
 	}
 	args, err := s.encodeArgs(c, items)
 	if err == nil {
+		err = s.failRecords(items)
+	}
+	if err == nil {
 		err = s.send(c, fault.RedisSettleAsked, &call{args: args, givesTurns: s.givesTurns(items), apply: func(r script.Reply) {
 			if len(r.Dropped) > 0 {
 				s.notices.Event(&core.Event{Kind: core.EventDeadOverflow, N: len(r.Dropped), IDs: r.Dropped})
@@ -115,6 +120,18 @@ func (s *Settler) settleChunk(items []item, done func(i int, err error)) {
 	if err != nil {
 		fail(err)
 	}
+}
+
+// failRecords tells a library of the dead letters that its worker may not have seen, such as a job that is too
+// large. It precedes the settlement, which is not repeated after a crash.
+func (s *Settler) failRecords(items []item) error {
+	var letters []*core.DeadRecord
+	for _, it := range items {
+		if it.Verdict == core.VerdictDead && it.Dead.Job != nil {
+			letters = append(letters, it.Dead)
+		}
+	}
+	return library.Fail(context.Background(), s.q, letters)
 }
 
 // encodeArgs returns the script's ARGV for sorted items.
