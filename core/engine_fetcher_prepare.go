@@ -29,6 +29,7 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 	// A dead letter gets the checkpoint, and the store's copy is deleted.
 	f.settings.restoreCheckpoints(context.WithoutCancel(ctx), ended)
 	for _, t := range ended {
+		f.reportOversize(ctx, t)
 		f.engine.decide(t, t.decision)
 	}
 	return runnable, err

@@ -137,7 +137,10 @@ func (s metaSource) encode(value core.Field) []byte {
 	return value.AppendJSON(make([]byte, 0, len(value.Value)+len(`""`)))
 }
 
-var _ core.QueueSplitter = (*mapper)(nil)
+var (
+	_ core.QueueSplitter    = (*mapper)(nil)
+	_ core.OversizeReporter = (*mapper)(nil)
+)
 
 // Decode implements core.Decoder. Every source reads the job as the format has returned it.
 func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
@@ -244,6 +247,14 @@ func (d *mapper) Check(ctx context.Context) (service string, err error) {
 		return checker.Check(ctx)
 	}
 	return "", nil
+}
+
+// OversizeNotice implements core.OversizeReporter.
+func (d *mapper) OversizeNotice(m *core.Origin, limit int, cause string) *core.Job {
+	if reporter, ok := d.inner.(core.OversizeReporter); ok {
+		return reporter.OversizeNotice(m, limit, cause)
+	}
+	return nil
 }
 
 // LowerQueues implements core.QueueSplitter.

@@ -14,6 +14,7 @@ from billiard.einfo import ExceptionInfo
 from celery import signals
 from celery.exceptions import (
     Ignore,
+    InvalidTaskError,
     Retry,
     Terminated,
     TimeLimitExceeded,
@@ -68,6 +69,12 @@ class Delivery:
     def revoke(self) -> None:
         """Store the state REVOKED, and end the task's part in a chord."""
         self.request.on_failure(_info_of(Terminated("cancelled")))
+
+    def fail_unrun(self, cause: str) -> None:
+        """Store InvalidTaskError, call the errbacks and fail the task's chord."""
+        # Under acks_late, Celery could otherwise reject a message that is gone.
+        self.request.acknowledge()
+        self.request.on_failure(_info_of(InvalidTaskError(cause)))
 
     def time_out(self) -> None:
         """Store TimeLimitExceeded for a task whose worker has been killed."""

@@ -15,7 +15,7 @@ from ..outcome import Cancelled, Defer, Discard, Fail, Outcome, Retry
 from . import _control
 from ._delivery import Delivery
 from ._limits import TimeLimits
-from ._message import message_of
+from ._message import message_of, message_without_arguments
 from ._node import Node, has_own_strategy
 from ._rates import Rates
 from ._rejection import dead_letter
@@ -68,6 +68,17 @@ class Handler:
         )
         if job.type in self._app.tasks:
             Delivery(job, message_of(job, self._node.accept), self._node).revoke()
+
+    def fail_too_large(self, notice: Job) -> None:
+        """Tell Celery of a task that is a dead letter, because it exceeds max_size."""
+        message = message_without_arguments(notice.payload)
+        job = Job({}, id=message.headers["id"], type=message.headers["task"])
+        if job.type not in self._app.tasks:
+            self._report_unknown(job.type, message)
+            return
+        delivery = Delivery(job, message, self._node)
+        self._node.events.send_received(delivery.request)
+        delivery.fail_unrun(f"the message is too large: {notice.payload['error']}")
 
     def _outcome_of(self, job: Job) -> Outcome | None:
         message = message_of(job, self._node.accept)

@@ -41,6 +41,18 @@ def message_of(job: Job, accept: set[str]) -> Message:
     return Message(**parts, accept=accept)
 
 
+def message_without_arguments(notice: dict[str, Any]) -> Message:
+    """Return what the host's notice has of a message that is too large."""
+    return Message(
+        body=json.dumps([[], {}, notice["canvas"] or _NO_CANVAS]).encode(),
+        content_type="application/json",
+        content_encoding="utf-8",
+        headers=notice["headers"] | {"compression": None},
+        properties=notice["properties"],
+        delivery_info=notice["properties"].get("delivery_info") or {},
+    )
+
+
 def _from_payload(job: Job) -> dict[str, Any]:
     """Make a message for a job that was not published by Celery."""
     return {

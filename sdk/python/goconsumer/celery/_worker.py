@@ -56,6 +56,7 @@ def _serve(node: Node, channel: Channel) -> None:
     handler = Handler(node)
     worker.handle("*")(handler.handle)
     worker.handle("consumer.cancelled")(handler.revoke)
+    worker.handle("consumer.too_large")(handler.fail_too_large)
     worker._serve(channel)
 
 
