@@ -126,8 +126,8 @@ func (k *Ticket) Queue() (transport, queue string) {
 	return taskOf(k).settings.Transport, taskOf(k).settings.Binding.Queue
 }
 
-// MaxAttempts is the lower of the job's own limit and that of its retry policy.
-func (k *Ticket) MaxAttempts() int { return taskOf(k).settings.attemptLimit(k.Job()) }
+// MaxAttempts is the lowest of the job's own limit, that of its retry policy and its meta.handlerAttempts.
+func (k *Ticket) MaxAttempts() int { return taskOf(k).expectedAttempts() }
 
 // Reject ends the job without a start, as if its handler had returned err. Only Admit may call it.
 func (k *Ticket) Reject(err error) { k.rejected = err }

@@ -90,7 +90,7 @@ func (s *stageSet) ended(t *task) (first *Wait) {
 		run.Bulk = t.ctx.run.tasks[0].arrival + 1
 	}
 	if t.decision.Outcome != OutcomeSuccess {
-		run.MaxAttempts = s.settings.attemptLimit(t.job)
+		run.MaxAttempts = t.expectedAttempts()
 	}
 	for _, stage := range s.watchers {
 		first = cmp.Or(first, stage.Ended(run))

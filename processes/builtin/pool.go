@@ -48,6 +48,7 @@ type WorkerPool struct {
 	// not show that a worker is ready.
 	lateHello       atomic.Bool
 	warnConcurrency sync.Once
+	defaultAttempts atomic.Int64
 
 	lifecycle  sync.Mutex     // serialises the start and stop of the pool; taken before mu
 	goroutines sync.WaitGroup // counts the goroutines of all generations
@@ -95,6 +96,10 @@ func (c *Commands) WorkerPool(cfg WorkerConfig) (*WorkerPool, error) {
 
 // Size implements [core.Pool].
 func (p *WorkerPool) Size() int { return p.cfg.Count * p.cfg.Concurrency }
+
+// DefaultAttempts returns the number of attempts that the newest worker gives a job whose meta.handlerAttempts
+// is 0. It returns 0 if that worker has named none. The engine calls it.
+func (p *WorkerPool) DefaultAttempts() int { return int(p.defaultAttempts.Load()) }
 
 // Available reports whether the pool can run jobs.
 func (p *WorkerPool) Available() bool {

@@ -120,6 +120,9 @@ func (g *generation) join(w *worker, predecessor *member) *member {
 		g.members = append(g.members, m)
 	}
 	g.bootErr = nil
+	if h := w.hello.Load(); h != nil {
+		p.defaultAttempts.Store(int64(h.attempts))
+	}
 	if predecessor != nil {
 		m.health.futile = predecessor.health.futile
 		predecessor.drainLocked()

@@ -52,6 +52,8 @@ func (r rankedPool) Reserve(ctx context.Context) core.Reservation {
 
 func (r rankedPool) TryReserve() core.Reservation { return r.pool.tryReserve(r.precedence) }
 
+func (r rankedPool) DefaultAttempts() int { return r.pool.DefaultAttempts() }
+
 // keptWorker is room for one call that no job of a lower precedence may take yet.
 type keptWorker struct {
 	precedence int

@@ -11,6 +11,7 @@ type protocolMembers struct {
 	tagged      bool // has the member consumerProtocol
 	protocol    int
 	concurrency int
+	attempts    int
 	pid         int
 	heartbeatMs int
 	frozenMs    int
@@ -41,6 +42,8 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 	case `"consumerprotocol"`:
 		m.tagged = true
 		m.protocol = intOf(value)
+	case `"attempts"`:
+		m.attempts = intOf(value)
 	case `"concurrency"`:
 		m.concurrency = intOf(value)
 	case `"pid"`:

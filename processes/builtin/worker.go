@@ -66,6 +66,7 @@ type worker struct {
 
 // hello is what a worker has announced in its first message.
 type hello struct {
+	attempts    int  // see WorkerPool.DefaultAttempts
 	multiplexed bool // protocol 3
 	concurrency int
 	cancels     bool

@@ -75,6 +75,7 @@ func (w *worker) greetOnStdoutLocked(l *line) {
 func (w *worker) greetLocked(l *line) {
 	h := &hello{concurrency: 1, at: time.Now()}
 	if l.protocol == 3 {
+		h.attempts = max(l.attempts, 0)
 		h.multiplexed = true
 		h.cancels = l.cancels
 		h.stopSignal = l.stopSignal && !w.isAttached

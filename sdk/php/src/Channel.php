@@ -21,8 +21,11 @@ final class Channel
     private readonly string $prefix;
     private int $lastRequest = 0;
 
-    /** @param bool $wantsStopSignal asks for SIGTERM if the host begins to stop during a job */
-    public function __construct(bool $wantsCancellations = false, bool $wantsStopSignal = false)
+    /**
+     * @param bool $wantsStopSignal asks for SIGTERM if the host begins to stop during a job
+     * @param int $attempts that the worker gives a job whose meta.handlerAttempts is 0
+     */
+    public function __construct(bool $wantsCancellations = false, bool $wantsStopSignal = false, int $attempts = 0)
     {
         $this->protocol = (int) getenv('CONSUMER_PROTOCOL') >= 3 ? 3 : 2;
         $this->hostKeepsCheckpoints = getenv('CONSUMER_CHECKPOINTS') === '1';
@@ -38,6 +41,7 @@ final class Channel
         $this->cancels = $wantsCancellations && $pipes && $this->protocol === 3;
         $abilities = ($this->protocol === 3 ? ',"concurrency":1' : '') . ($this->cancels ? ',"cancel":true' : '');
         $abilities .= $wantsStopSignal ? ',"stopSignal":true' : '';
+        $abilities .= $attempts > 0 ? ",\"attempts\":$attempts" : '';
         fwrite($this->replies, "\n$tag$abilities}\n");
     }
 

@@ -45,6 +45,7 @@ function encodeMessage({ id, name, data, opts }, queue, priorities) {
     bullOptions: opts,
     bullName: isValidType ? undefined : nameText,
     bullWrapped: isWrapped || undefined,
+    handlerAttempts: Math.ceil(opts.attempts || 1),
     removeOnComplete: opts.removeOnComplete === true || undefined,
     publishId: randomBytes(8).toString("hex"),
     priority: level === "normal" ? undefined : level,

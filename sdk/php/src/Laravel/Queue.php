@@ -95,6 +95,12 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
         if ($attempts > 0) {
             $meta['laravelAttempts'] = $attempts;
         }
+        $tries = $members['maxTries'] ?? null;
+        $hasUnlimitedTries = isset($members['retryUntil']) || ($tries !== null && (int) $tries === 0);
+        if (!$hasUnlimitedTries) {
+            // 0 stands for the --tries of the worker.
+            $meta['handlerAttempts'] = $tries === null ? 0 : max((int) $tries - $attempts, 1);
+        }
         if (isset($members['timeout'])) {
             $seconds = $members['timeout'] > 0 ? (int) $members['timeout'] : self::YEAR_S;
             $meta['timeoutMs'] = ($seconds + self::TIMEOUT_MARGIN_S) * 1000;

@@ -95,7 +95,11 @@ final class WorkCommand extends Command
         }
         $trapsSignals = $loops && $this->queueWorker->trapSignals();
         $this->queueWorker->announce(WorkerStarting::class);
-        $channel = new Channel(!$this->foreground && Sentinel::isAvailable(), wantsStopSignal: $trapsSignals);
+        $channel = new Channel(
+            wantsCancellations: !$this->foreground && Sentinel::isAvailable(),
+            wantsStopSignal: $trapsSignals,
+            attempts: $this->queueWorker->workerOptions->maxTries,
+        );
         // Laravel would take a yield for a failure, and the sentinel would read the host's answers.
         $channel->refusesCheckpoints = true;
         if ($channel->cancels) {

@@ -205,6 +205,15 @@ test("an operator can retry a job that has a long id and no name", async (t) => 
   deepEqual(names, ["", ""]);
 });
 
+test("an operator sees a job's own attempts as its limit", async (t) => {
+  const { mail } = await start(t, { prefix: "attempts" }, () => Promise.reject(new Error("broken")));
+  await mail.addBulk([{ name: "thrice", data: {}, opts: { attempts: 3 } }, { name: "once", data: {} }]);
+  const listDead = () => command("attempts", "jobs", "ls", "--state=dead");
+  await until(async () => (await listDead()).match(/broken/g)?.length === 2);
+  match(await listDead(), /thrice.* 3\/3 /);
+  match(await listDead(), /once.* 1\/1 /);
+});
+
 for (const cause of ["frozen", "blocking"]) {
   test(`a silent instance gets no jobs, and repeats none when it returns: ${cause}`, async (t) => {
     const instance = spawn("node", ["dist/instance.js", cause], { stdio: ["pipe", "pipe", "inherit"] });
