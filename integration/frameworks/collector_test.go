@@ -77,6 +77,11 @@ func (c *collector) count(pattern string) int {
 	return len(slices.Compact(matches))
 }
 
+func (c *collector) await(pattern string, n int) {
+	c.t.Helper()
+	e2e.Eventually(c.t, Patience, "the collector has enough of: "+pattern, func() bool { return c.count(pattern) >= n })
+}
+
 // want is for the time after the senders have exited.
 func (c *collector) want(pattern string, n int) {
 	c.t.Helper()
