@@ -12,7 +12,7 @@ import (
 )
 
 // WithMetrics exports a Worker's consumer_* metrics through r while the Worker runs.
-// Workers on different queues can share a registry.
+// Workers on different queues can share a registry. Two on one queue would make its scrapes fail.
 //
 //go:noinline
 func WithMetrics(r prometheus.Registerer) Option {

@@ -105,7 +105,8 @@ type NotifyFormat struct {
 	Body string
 }
 
-// WithNotifyFormat sets what the config keys notify.name, notify.dashboard and notify.body set.
+// WithNotifyFormat sets what the config keys notify.name, notify.dashboard and notify.body set. It links
+// text/template, which makes a program much larger.
 //
 //go:noinline
 func WithNotifyFormat(format NotifyFormat) Option {

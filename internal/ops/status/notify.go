@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
@@ -29,10 +30,14 @@ func failingWebhooks(ctx context.Context, f *facts) ([]Problem, error) {
 	if len(reports) == 0 {
 		return nil, err
 	}
+	remedy := "correct notify.url, or restore its server"
+	if strings.Contains(reports[0].Value, "notify.body") { // A template can fail for the values of one incident only.
+		remedy = "correct notify.body"
+	}
 	return []Problem{{
 		Severity: Warning,
 		Message:  "notifications cannot be sent: " + reports[0].Value,
-		Remedy:   "correct notify.url, or restore its server",
+		Remedy:   remedy,
 		Page:     page("hosts"),
 		Command:  command("config", "show"),
 	}}, nil
