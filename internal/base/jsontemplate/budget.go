@@ -131,8 +131,8 @@ func (b *budget) spendOn(args []any) error {
 }
 
 var (
-	// verbStart matches a verb of printf up to its letter.
-	verbStart = regexp.MustCompile(`%[^a-zA-Z%]*`)
+	// verbStart matches a verb of printf up to its letter. It also takes each half of %% for one.
+	verbStart = regexp.MustCompile(`%[-+# \d.*\[\]]*`)
 	// widthOrPrecision also matches the index of an argument, which is small.
 	widthOrPrecision = regexp.MustCompile(`\d+|\*`)
 )

@@ -13,11 +13,13 @@ func TestTheRemedyOfAFailedPostNamesTheKeyAtFault(t *testing.T) {
 		"the webhook has answered 404":    "correct notify.url",
 		"notify.body makes too much text": "correct notify.body",
 	} {
-		onSite(t, twoProcesses+withState+"notify: {url: 'http://chat.test/'}\n", func(t *testing.T, s *site) {
-			store, _, err := s.operator.FleetStore()
-			testenv.Must(t, err)
-			testenv.Must(t, ReportNotifyError(t.Context(), store, "chat", errors.New(cause), time.Minute))
-			s.contains(s.expect("warning notify_failing").Problems[0].Remedy, remedy)
+		t.Run(remedy, func(t *testing.T) {
+			onSite(t, twoProcesses+withState+"notify: {url: 'http://chat.test/'}\n", func(t *testing.T, s *site) {
+				store, _, err := s.operator.FleetStore()
+				testenv.Must(t, err)
+				testenv.Must(t, ReportNotifyError(t.Context(), store, "chat", errors.New(cause), time.Minute))
+				s.contains(s.expect("warning notify_failing").Problems[0].Remedy, remedy)
+			})
 		})
 	}
 }
