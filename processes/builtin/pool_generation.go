@@ -155,7 +155,6 @@ func (g *generation) watch(m *member) {
 		case <-w.changed:
 		case <-ticks:
 			p.countTick(m)
-			p.disconnectIfFrozen(m)
 		case <-w.exited:
 			exited = true
 		}

@@ -14,7 +14,6 @@ type protocolMembers struct {
 	attempts    int
 	pid         int
 	heartbeatMs int
-	frozenMs    int
 	cancels     bool
 	stopSignal  bool
 
@@ -50,8 +49,6 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 		m.pid = intOf(value)
 	case `"heartbeatms"`:
 		m.heartbeatMs = intOf(value)
-	case `"frozenms"`:
-		m.frozenMs = intOf(value)
 	case `"cancel"`:
 		m.cancels = string(value) == "true"
 	case `"stopsignal"`:

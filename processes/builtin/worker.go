@@ -72,8 +72,6 @@ type hello struct {
 	cancels     bool
 	stopSignal  bool
 	heartbeat   time.Duration // the interval that an attached worker offers, or 0
-	frozenAfter time.Duration // the silence after which an attached worker gives up its calls; 0 = never
-	offered     int           // its own concurrency, which may exceed that of the pool
 	at          time.Time
 }
 

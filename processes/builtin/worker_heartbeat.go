@@ -10,7 +10,7 @@ import (
 
 // The host cannot replace an application that is frozen, and its socket still accepts jobs. So an attached
 // worker may offer heartbeats, and gets no jobs while it is silent. It keeps the calls that it has, because
-// one of them may only be blocking its event loop. Its hello can name a longer silence after which it loses them.
+// one of them may only be blocking its event loop, and must not run twice.
 
 const (
 	// silentTicks is the number of ticks without a message after which a worker is silent. They span three
@@ -36,40 +36,16 @@ func (w *worker) heartbeatTicks() <-chan time.Time {
 	if h == nil || h.heartbeat <= 0 {
 		return nil
 	}
-	return time.Tick(h.tickInterval())
+	return time.Tick(max(h.heartbeat, minHeartbeat))
 }
 
-func (h *hello) tickInterval() time.Duration { return max(h.heartbeat, minHeartbeat) }
-
-// countTick spares a worker that runs as many calls as it has offered, because its only thread may be running one.
+// countTick spares a worker without room. That gets no job anyway, and its only thread may be running one.
 func (p *WorkerPool) countTick(m *member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	w := m.worker
-	if w.isUsable() && m.calls < w.hello.Load().offered {
-		w.quietTicks.Add(1)
+	if m.room() > 0 {
+		m.worker.quietTicks.Add(1)
 	}
-}
-
-// disconnectIfFrozen ends the calls of a worker that has been silent for too long, as its exit would.
-func (p *WorkerPool) disconnectIfFrozen(m *member) {
-	w := m.worker
-	h := w.hello.Load()
-	ticks := w.quietTicks.Load()
-	// The first tick may have come just after a message.
-	silence := time.Duration(ticks-1) * h.tickInterval()
-	if h.frozenAfter <= 0 || ticks < silentTicks || silence < h.frozenAfter {
-		return
-	}
-	p.mu.Lock()
-	calls := m.calls
-	p.mu.Unlock()
-	if calls == 0 || !w.isUsable() {
-		return
-	}
-	p.cfg.Logger.Warn("worker.frozen", "pid", w.pid.Load(), "calls", calls, "fix", "restart the application; its jobs are retried")
-	w.withdraw()
-	w.terminate()
 }
 
 // updateSilence takes a silent worker out of service, or puts one back that has sent a message.

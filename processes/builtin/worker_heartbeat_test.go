@@ -80,17 +80,3 @@ func TestWorkerWithoutRoomNeedsNoHeartbeats(t *testing.T) {
 	}
 	busy.succeed(running)
 }
-
-func TestFrozenWorkerLosesItsCallsAndItsConnection(t *testing.T) {
-	t.Parallel()
-	// The call fills the pool, but the worker has offered more, so it owes heartbeats.
-	app := startApplication(t, builtin.WorkerConfig{})
-	w := app.greet(`"concurrency":2,"heartbeatMs":50,"frozenMs":1000,"pid":7`)
-	running := app.beginOn(w)
-	got := core.ResultOf(<-running)
-	if got.Status != core.StatusRetry || app.Available() {
-		t.Errorf("the call ends with %v, and the pool is available: %v", got.Status, app.Available())
-	}
-	app.awaitLog(1, "worker.frozen", "pid=7")
-	app.accept()
-}

@@ -84,8 +84,6 @@ func (w *worker) greetLocked(l *line) {
 	if w.isAttached {
 		w.pid.Store(int64(l.pid))
 		h.heartbeat = time.Duration(l.heartbeatMs) * time.Millisecond
-		h.frozenAfter = time.Duration(l.frozenMs) * time.Millisecond
-		h.offered = max(l.concurrency, 1)
 	}
 	w.hello.Store(h)
 }

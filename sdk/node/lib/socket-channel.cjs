@@ -1,7 +1,6 @@
 // The connection between an application and the host that it has started.
 "use strict";
 // An application's tests may replace the global timers, which must not stop the heartbeats.
-const { performance } = require("node:perf_hooks");
 const { clearInterval, setInterval } = require("node:timers");
 const { readLines } = require("./channel.cjs");
 
@@ -14,19 +13,15 @@ class SocketChannel {
   hostKeepsCheckpoints = true;
   answersRequests = true;
   #socket;
-  #beatAt = performance.now();
 
-  /**
-   * @param {import("node:net").Socket} socket
-   * @param {number} [frozenMs] the silence after which the host takes back the jobs
-   */
-  constructor(socket, frozenMs) {
+  /** @param {import("node:net").Socket} socket */
+  constructor(socket) {
     this.#socket = socket;
     // A connection that breaks also closes, and the host's exit is reported.
     socket.on("error", () => {});
-    this.send(JSON.stringify({ concurrency: maxConcurrency, cancel: true, pid: process.pid, heartbeatMs, frozenMs }));
+    this.send(JSON.stringify({ concurrency: maxConcurrency, cancel: true, pid: process.pid, heartbeatMs }));
     // They come from the event loop, because a job could not start while that is blocked.
-    const heartbeats = setInterval(() => this.#beat(), heartbeatMs).unref();
+    const heartbeats = setInterval(() => this.send('{"heartbeat":true}'), heartbeatMs).unref();
     socket.on("close", () => clearInterval(heartbeats));
   }
 
@@ -36,11 +31,7 @@ class SocketChannel {
    * @returns {Promise<void>}
    */
   listen(onLine) {
-    readLines(this.#socket, (line) => {
-      // After a freeze, the socket may hold jobs that the host has taken back. A write then fails at once.
-      if (performance.now() - this.#beatAt > 2 * heartbeatMs) this.#beat();
-      if (!this.#socket.errored) onLine(line);
-    });
+    readLines(this.#socket, onLine);
     return new Promise((resolve) => this.#socket.on("end", resolve).on("close", () => resolve()));
   }
 
@@ -70,11 +61,6 @@ class SocketChannel {
   }
 
   flush = () => this.#socket.uncork();
-
-  #beat() {
-    this.#beatAt = performance.now();
-    this.send('{"heartbeat":true}');
-  }
 
   /** @param {string} json */
   #write(json) {

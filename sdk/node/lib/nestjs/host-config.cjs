@@ -11,8 +11,6 @@ const { Store } = require("./store.cjs");
 // The module ends a job's attempts itself, so the host's limits must be out of reach.
 const unlimited = 1_000_000;
 const defaultMaxComplete = 1000;
-// It is BullMQ's default for both lockDuration and stalledInterval.
-const defaultStallMs = 30_000;
 
 /**
  * One worker runs all processors, as one process of the application does under BullMQ.
@@ -47,15 +45,6 @@ function hostConfig(processors, shared, worker) {
   };
   // The host would read the name of a variable after a single dollar sign.
   return JSON.stringify(config).replace(/\$\{/g, (opening) => `$${opening}`);
-}
-
-/**
- * Returns the time within which BullMQ would have taken every job from a frozen application.
- * @param {QueueWorker[]} processors
- */
-function frozenMsOf(processors) {
-  const times = processors.map(({ opts }) => Number(opts.lockDuration || defaultStallMs) + Number(opts.stalledInterval || defaultStallMs));
-  return Math.ceil(Math.max(...times));
 }
 
 /** @param {QueueWorker} processor */
@@ -125,6 +114,5 @@ function duration(milliseconds) {
   return milliseconds ? `${Math.ceil(milliseconds)}ms` : undefined;
 }
 
-exports.frozenMsOf = frozenMsOf;
 exports.hostConfig = hostConfig;
 exports.processName = processName;

@@ -15,7 +15,6 @@ const { logHostRecord, parseHostRecord } = require("./log.cjs");
  * @typedef {object} Application
  * @property {(socket: string) => string} config returns the host's config
  * @property {(channel: SocketChannel) => void} attach runs the jobs of a connection
- * @property {number} frozenMs is the silence after which the host takes back the jobs
  * @property {() => void} onStart is called when the host has accepted its config
  */
 
@@ -94,7 +93,7 @@ class HostProcess {
 
   /** @param {import("node:net").Socket} socket */
   #accept(socket) {
-    const channel = new SocketChannel(socket, this.#application.frozenMs);
+    const channel = new SocketChannel(socket);
     this.#channels.add(channel);
     socket.on("close", () => {
       this.#channels.delete(channel);

@@ -20,7 +20,7 @@ class Supervisor {
   /** @type {string[]} */
   #paused = [];
 
-  /** @param {Pick<Application, "config" | "attach" | "frozenMs">} application */
+  /** @param {Pick<Application, "config" | "attach">} application */
   constructor(application) {
     this.#application = application;
   }
@@ -73,7 +73,7 @@ class Supervisor {
 
   /** @returns {Promise<Exit>} */
   async #runHost(onStart = () => {}) {
-    this.#host = new HostProcess({ ...this.#application, attach: (channel) => this.#attach(channel), onStart });
+    this.#host = new HostProcess({ config: this.#application.config, attach: (channel) => this.#attach(channel), onStart });
     try {
       return await this.#host.run();
     } catch (error) {
