@@ -39,7 +39,7 @@ func startCollector(t *testing.T) *collector {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		time.Sleep(connectTime)
-		return nil, nil //nolint:nilnil // The server's own config applies.
+		return nil, nil // The server's own config applies.
 	}}
 	server.StartTLS()
 	t.Cleanup(server.Close)
