@@ -28,6 +28,9 @@ type serviceHandle = host.Handle
 
 // NewClient returns a client for all queues of a broker. An invalid option is reported by
 // every call. The driver stays yours: close it after the client.
+//
+// It is for workers from [NewWorker], and takes their options. If the workers run from a config file,
+// use [LoadClient]: a process and its queue may have different names.
 func NewClient(driver core.Driver, options ...Option) *Client {
 	client := borrow(newSettings(options).openDriver(driver, host.RoleClient))
 	client.owned = true
@@ -73,8 +76,8 @@ func (c *Client) Context(ctx context.Context) context.Context {
 	return service.Context(ctx)
 }
 
-// Stats returns the size of a queue. Numbers that the broker does not report are nil.
-// [Client.Overview] adds rates and times.
+// Stats returns the size of a queue. Numbers that the broker does not report are nil. Use it where you
+// poll often and need no rates or times, and otherwise [Client.Overview].
 func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
 	return onService(c, func(service *host.Service) (core.QueueStats, error) {
 		return observe.Stats(ctx, service, queue)

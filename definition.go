@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"context"
+	"reflect"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
@@ -34,7 +35,8 @@ func (d Definition[P]) With(options ...PublishOption) Definition[P] {
 	return Definition[P]{d.queue, d.jobType, joinOptions(d.defaults, options)}
 }
 
-// Publish publishes one job, as [Client.Publish] does.
+// Publish stores a job, waits for the broker to confirm it and returns its id. After an error the job may be
+// stored all the same; see [Client.Publish].
 //
 //go:noinline
 func (d Definition[P]) Publish(ctx context.Context, c *Client, payload P, options ...PublishOption) (id string, err error) {
@@ -48,22 +50,26 @@ func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
 	return Request{d.jobType, payload, joinOptions(d.defaults, options)}
 }
 
-// Handle registers the handler with a worker, as [Handle] does. The worker logs a warning
-// at start if it does not consume the definition's queue.
+// Handle registers the handler with a worker. Call it before [Worker.Run], which logs a warning if the worker does
+// not consume the definition's queue. A payload that does not fit P becomes a dead letter.
+//
+// The handler returns nil on success. Any other error, or a panic, retries the job, unless
+// the error comes from [Fail], [Discard] or [DeferAfter].
 //
 // The subscribers of an event each define its type for their own queue. In a worker that has such a type, the
 // handler of every definition serves only its own queue.
 //
 //go:noinline
 func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error, middleware ...Middleware) {
-	defineHandler(w, d.queue, d.jobType, func(r *core.Registry) error { return d.Register(r, handler, middleware...) })
+	defineHandler(w, d.queue, d.jobType, (*P)(nil), func(r *core.Registry) error { return d.Register(r, handler, middleware...) })
 }
 
-// HandleBulk registers a bulk handler with a worker, as [HandleBulk] does.
+// HandleBulk registers a handler that takes up to options.Size jobs at once, or those that have arrived within
+// options.Wait. It returns one result for all jobs, [BulkErrors] or [Split].
 //
 //go:noinline
 func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
-	defineHandler(w, d.queue, d.jobType, func(r *core.Registry) error {
+	defineHandler(w, d.queue, d.jobType, (*P)(nil), func(r *core.Registry) error {
 		return core.HandleBulk(r, d.jobType, options, handler, middleware...)
 	})
 }
@@ -77,14 +83,19 @@ func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, 
 }
 
 // The compiler copies generic code into each package that defines a job, so these parts of it are kept apart.
+// nilPayload is a nil pointer to the payload type.
 
 //go:noinline
-func defineHandler(w *Worker, queue, jobType string, add func(*core.Registry) error) {
+func defineHandler(w *Worker, queue, jobType string, nilPayload any, add func(*core.Registry) error) {
+	handlers.Of(w).NotePayload(reflect.TypeOf(nilPayload).Elem())
 	handlers.Of(w).Define(queue, jobType, add)
 }
 
 //go:noinline
-func registerHandler(w *Worker, add func(*core.Registry) error) { handlers.Of(w).Register(add) }
+func registerHandler(w *Worker, nilPayload any, add func(*core.Registry) error) {
+	handlers.Of(w).NotePayload(reflect.TypeOf(nilPayload).Elem())
+	handlers.Of(w).Register(add)
+}
 
 //go:noinline
 func joinOptions(defaults, options []PublishOption) []PublishOption {

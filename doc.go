@@ -1,28 +1,33 @@
 // Package consumer, for applications, publishes and runs background jobs on PostgreSQL, Redis, RabbitMQ, Kafka
 // or a broker of your own. Jobs are delivered at least once, so handlers should be idempotent.
 //
-// # Publish and run a job
+// # Write a job
 //
-// [Define] ties a queue, a job type and a payload type together, so that the compiler checks both sides:
+// [Define] ties a queue, a job type and a payload type together, so that the compiler checks both sides.
+// [Definition.Handle] registers its handler, and [Definition.Publish] publishes a job:
 //
 //	var CloseOrder = consumer.Define[Order]("orders", "order.close")
 //
-// Each package under transport has a function Open, which takes a URL and returns a driver.
-// A [Client] publishes jobs through it:
+//	func handlers(w *consumer.Worker) { CloseOrder.Handle(w, closeOrder) }
 //
-//	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
-//	client := consumer.NewClient(driver, consumer.Recommended())
 //	id, err := CloseOrder.Publish(ctx, client, Order{ID: 7}, consumer.Delay(30*time.Minute))
 //
-// A [Worker] runs them inside your service:
+// Package consumertest runs such handlers in unit tests.
 //
+// # Two ways to run it
+//
+// Inside your service, use [NewWorker]. Each package under transport has a function Open, which takes a URL and
+// returns a driver. Publish through [Worker.Client], or in another service through [NewClient]:
+//
+//	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
 //	worker := consumer.NewWorker(driver, "orders", consumer.Recommended())
-//	CloseOrder.Handle(worker, func(ctx context.Context, order Order) error { … })
-//	err := worker.Run(ctx)
+//	handlers(worker)
+//	err = worker.Run(ctx)
 //
-// If you have a consumer.yaml, [LoadClient] and [LoadWorker] take the driver and all settings from it.
-// Package cmd/consumer/cli runs the same handlers in a binary with every command, and package
-// consumertest runs them in unit tests.
+// From consumer.yaml, use Main of package cmd/consumer/cli, which gives the binary every command. The first
+// argument of Define then names a process of that file, so publish through [LoadClient]:
+//
+//	cli.Main(cli.Options{Handlers: handlers})
 //
 // # In a handler
 //
@@ -81,6 +86,7 @@
 //   - Report jobs that fail for good: [Worker.OnFinalFailure].
 //   - Take many jobs in one call: [Definition.HandleBulk].
 //   - Find and replay failed jobs: [Client.Failures] and [Client.ReplayDeadLetters].
+//   - Count the jobs of a queue: [Client.Overview].
 //   - Ask what needs attention: [Client.Status].
 //
 // Package core is for authors of transports and formats. An application does not need to import it.

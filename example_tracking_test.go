@@ -6,7 +6,6 @@ import (
 	"log"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/redis"
 	"github.com/goconsumer/consumer/transport/redis/embedded"
 )
@@ -19,15 +18,16 @@ func ExampleClient_Wait() {
 	}
 	defer func() { _ = driver.Close(ctx) }()
 
-	worker := consumer.NewWorker(driver, "math", consumer.WithTracking(tracking.NewMemoryStore(), tracking.Options{}))
-	consumer.Handle(worker, "add", func(ctx context.Context, terms [2]int) error {
+	add := consumer.Define[[2]int]("math", "add")
+	worker := consumer.NewWorker(driver, "math", consumer.Recommended())
+	add.Handle(worker, func(ctx context.Context, terms [2]int) error {
 		return consumer.SetResult(ctx, terms[0]+terms[1])
 	})
 	stopped := make(chan error)
 	go func() { stopped <- worker.Run(ctx) }()
 
 	var sum int
-	id, err := worker.Client().Publish(ctx, "math", "add", [2]int{2, 3})
+	id, err := add.Publish(ctx, worker.Client(), [2]int{2, 3})
 	if err == nil {
 		err = worker.Client().Wait(ctx, id, &sum)
 	}

@@ -29,9 +29,8 @@ type Handler = core.Handler
 // Middleware wraps a Handler.
 type Middleware = core.Middleware
 
-// Handle registers the handler of a pattern such as "order.*", or of a job type that has no
-// [Definition]. For one that has, use [Definition.Handle]. The payload
-// is decoded into P; a payload that does not fit becomes a dead letter. A []byte or
+// Handle registers the handler of a pattern such as "order.*". For one job type, use [Definition.Handle].
+// The payload is decoded into P; a payload that does not fit becomes a dead letter. A []byte or
 // json.RawMessage receives the JSON text.
 //
 // The handler returns nil on success. Any other error, or a panic, retries the job, unless
@@ -39,7 +38,7 @@ type Middleware = core.Middleware
 //
 // Call Handle before [Worker.Run], which reports conflicting patterns. It panics afterwards.
 func Handle[P any](w *Worker, pattern string, handler func(context.Context, P) error, middleware ...Middleware) {
-	registerHandler(w, func(r *core.Registry) error { return core.Handle(r, pattern, handler, middleware...) })
+	registerHandler(w, (*P)(nil), func(r *core.Registry) error { return core.Handle(r, pattern, handler, middleware...) })
 }
 
 // BulkOptions say when a bulk handler is called.
@@ -58,11 +57,12 @@ type BulkJob[P any] = core.BulkJob[P]
 // A nil element is a success.
 type BulkErrors = core.BulkErrors
 
-// HandleBulk is [Handle] for a handler that takes up to options.Size jobs at once, or those that
+// HandleBulk is needed for a pattern of job types; for one type, use [Definition.HandleBulk].
+// It is [Handle] for a handler that takes up to options.Size jobs at once, or those that
 // have arrived within options.Wait. It returns one result for all jobs, [BulkErrors] or [Split].
 // Retries, dead letters, tracking, limits and middleware stay per job.
 func HandleBulk[P any](w *Worker, pattern string, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
-	registerHandler(w, func(r *core.Registry) error { return core.HandleBulk(r, pattern, options, handler, middleware...) })
+	registerHandler(w, (*P)(nil), func(r *core.Registry) error { return core.HandleBulk(r, pattern, options, handler, middleware...) })
 }
 
 // Split has a bulk handler called again with each half of its jobs, as after a panic, until those

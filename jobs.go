@@ -60,7 +60,8 @@ func (c *Client) Jobs(ctx context.Context, query tracking.Query) (tracking.Page,
 	return readJobs(c, func(j *manage.Jobs) (tracking.Page, error) { return j.List(ctx, query) })
 }
 
-// Counts returns the number of tracked jobs by state. An empty queue or type matches all.
+// Counts returns the number of tracked jobs by state. An empty queue or type matches all. It is needed for
+// finished jobs, or those of one type. For the size of a queue, use [Client.Overview].
 func (c *Client) Counts(ctx context.Context, queue, jobType string) (map[tracking.State]int64, error) {
 	return readJobs(c, func(j *manage.Jobs) (map[tracking.State]int64, error) { return j.Counts(ctx, queue, jobType) })
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
@@ -28,7 +30,7 @@ type Request struct {
 // although the job may be stored. The id is returned in that case too: pass it to [ID] when
 // you retry, so that the duplicate can be recognised.
 //
-// For a job type that Go code handles, prefer [Definition.Publish], which checks the payload's type.
+// It is needed if the job type is known only at run time. Otherwise use [Definition.Publish], which checks the payload's type.
 func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {
 	id, err = onService(c, func(service *host.Service) (string, error) {
 		var ids [1]string
@@ -37,7 +39,7 @@ func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any
 		if isBatch {
 			err = batch.Errors[0]
 		}
-		return ids[0], err
+		return ids[0], inGoTerms(service, err)
 	})
 	if err != nil {
 		err = fmt.Errorf("publish %s to %s: %w", jobType, queue, err)
@@ -119,6 +121,9 @@ func prepare(service *host.Service, queue string, requests []Request) ([]core.Ou
 
 func buildJob(r Request, service *host.Service, process *config.Process) (core.Outgoing, error) {
 	job, err := core.NewJob(r.Type, r.Payload)
+	if err == nil && string(job.Payload) == "{}" {
+		handlers.WarnOfHiddenFields(service.Mistakes(), reflect.TypeOf(r.Payload))
+	}
 	if err != nil || len(r.Options) == 0 {
 		return core.Outgoing{Job: job}, err
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
@@ -31,8 +33,9 @@ func newWorker(s *settings, client *Client) *Worker {
 	return w
 }
 
-// NewWorker returns a worker for a queue; [Consume] adds more. An invalid option is reported
-// by [Worker.Run]. The driver stays yours: close it after Run has returned.
+// NewWorker returns a worker for a queue; [Consume] adds more. Pass [Recommended]: without it, a job gets only
+// five attempts and no record. An invalid option is reported by [Worker.Run].
+// The driver stays yours: close it after Run has returned.
 func NewWorker(driver core.Driver, queue string, options ...Option) *Worker {
 	s := newSettings(append([]Option{Consume(queue)}, options...))
 	return newWorker(s, borrow(s.openDriver(driver, host.RoleHost)))
@@ -41,6 +44,9 @@ func NewWorker(driver core.Driver, queue string, options ...Option) *Worker {
 // LoadWorker returns a worker for the enabled processes of a config file, or for those
 // named by [Consume]. The arguments are those of [LoadClient]. The admin section is not
 // used, and isolation: os is an error; both need cli.Main.
+//
+// It is needed only if a program reads a config file, but must keep its own main and flags. Otherwise use
+// [NewWorker] or cli.Main.
 func LoadWorker(path string, transports []transport.Transport, options ...Option) (*Worker, error) {
 	s := newSettings(options)
 	service, err := s.openFile(path, transports, host.RoleHost)
@@ -98,10 +104,11 @@ func (w *Worker) Run(ctx context.Context) error {
 	if len(picked) == 0 {
 		return core.Setupf("no process is enabled in %s", service.Config().Path)
 	}
-	set.WarnUnreachable(service.Logger(), picked, consumeHint)
+	set.Warn(service, picked, consumeHint)
+	s.warnOfMistypedQueues()
 	host, err := s.newHost(service, picked, host.RunOptions{Hooks: s.hooks, Values: ctx, Listeners: set.Listeners})
 	if err != nil {
-		return err
+		return inGoTerms(service, err)
 	}
 	if s.exportMetrics != nil {
 		stop, err := s.exportMetrics(service)
@@ -110,7 +117,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		}
 		defer stop()
 	}
-	return host.Run(ctx)
+	return inGoTerms(service, host.Run(ctx))
 }
 
 // Ready returns nil while every queue is subscribed, and otherwise the reason. It does not
@@ -129,6 +136,22 @@ func (w *Worker) Ready() error {
 		}
 	}
 	return err
+}
+
+// warnOfMistypedQueues looks for settings that miss the consumed queue for which they are meant. Those of any other
+// queue apply to publishing.
+func (s *settings) warnOfMistypedQueues() {
+	withoutSettings := slices.DeleteFunc(slices.Clone(s.consume), func(name string) bool {
+		_, hasSettings := s.queues[name]
+		return hasSettings
+	})
+	for name := range s.queues {
+		near, isNear := nearest.Of(name, withoutSettings)
+		if isNear && !slices.Contains(s.consume, name) {
+			detail := fmt.Sprintf("WithQueue names %q, which this worker does not consume; did you mean %q?", name, near)
+			s.logger.Warn("config.warning", "fault", detail)
+		}
+	}
 }
 
 // consumeHint tells the user how to add a queue to the worker.

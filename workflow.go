@@ -61,6 +61,8 @@ type stepRequest struct {
 
 // Step returns a step whose job is as for [Client.Publish]. Its name must be unique in the
 // workflow. The workflow chooses the job's id.
+//
+// It is needed if the job type is known only at run time. Otherwise use [Definition.Step].
 func Step(name, queue, jobType string, payload any, options ...PublishOption) Steps {
 	return Steps{step: &stepRequest{Request: Request{jobType, payload, options}, name: name, queue: queue}}
 }

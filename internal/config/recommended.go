@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,11 @@ import (
 
 // ProjectPrefix starts the name that init gives to the queue and the keys of a project.
 const ProjectPrefix = "consumer-"
+
+// IsNameFromInit reports whether init gives a name to a process.
+func IsNameFromInit(name string) bool {
+	return slices.Contains([]string{"job-postgres", "job-redis", "job-amqp", "job-kafka"}, name)
+}
 
 // RecommendedRetry is the retry policy of a new project. init writes it, consumer.Recommended applies
 // it and doctor advises it. Its first retries follow within seconds, and the last after 63 hours.

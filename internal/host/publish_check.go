@@ -27,7 +27,7 @@ func (s *Service) CheckJob(process *config.Process, out core.Outgoing) error {
 // CheckPriority returns ErrInvalid if job has a priority that the process would ignore.
 func CheckPriority(process *config.Process, job *core.Job) error {
 	if priority, _ := job.Meta.Priority(); priority != core.PriorityNormal && process.Priority != core.PriorityLevels {
-		return Errorf(ErrInvalid, "process %s has priority: none, so priority %s would be ignored: leave it out, or set priority: levels", process.Name, priority)
+		return Errorf(ErrInvalid, "process %s has priority: none, so priority %s would be ignored: leave it out, or set priority: levels, which is QueueConfig.Priorities in Go", process.Name, priority)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
@@ -81,6 +82,7 @@ type Service struct {
 	publishers  publisherPool
 	undeclared  sync.Map // results of Options.Undeclared by name
 	troubles    trouble.Journal
+	mistakes    *warn.Log
 	lifetime    *lifetime
 	closed      atomic.Bool
 }
@@ -93,7 +95,7 @@ func Open(cfg *config.Config, opts Options) (*Service, error) {
 	opts.startupConfig = cmp.Or(opts.startupConfig, cfg)
 	opts.hooks = cmp.Or(opts.hooks, new(Hooks))
 	opts.memory = cmp.Or(opts.memory, newMemoryState())
-	s := &Service{opts: opts}
+	s := &Service{opts: opts, mistakes: warn.New(opts.Logger)}
 	s.lifetime = newLifetime(s)
 	s.stateConfig.Store(opts.stateConfig)
 	s.config.Store(cfg)
@@ -117,6 +119,9 @@ func (s *Service) Config() *config.Config { return s.config.Load() }
 
 // Logger returns the program's logger.
 func (s *Service) Logger() *slog.Logger { return s.opts.Logger }
+
+// Mistakes returns the log for the mistakes that a program may repeat with every job.
+func (s *Service) Mistakes() *warn.Log { return s.mistakes }
 
 // Machine returns the name by which operators know this host.
 func (s *Service) Machine() string {

@@ -21,7 +21,7 @@ const (
 	CodeTerminated         = "57P01"
 )
 
-const migrateAdvice = "create the tables with `consumer db migrate`"
+const migrateAdvice = "create the tables with `consumer db migrate`, or in Go with the driver's Migrate"
 
 var errVersionHidden = errors.New("row-level security hides the rows of " + VersionTable +
 	" from this user: run ALTER TABLE ... DISABLE ROW LEVEL SECURITY on the consumer_ tables, or give the user BYPASSRLS")

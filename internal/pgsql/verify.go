@@ -55,7 +55,7 @@ func findProblem(ctx context.Context, db DB, part Part) (string, error) {
 	}
 	err = tx.Read(ctx, Column(&found, obstacles, Qualify(db.Schema(), ""), part.Tables()))
 	if err == nil && part == Keys && !slices.Contains(indexes, KeyIndex) {
-		found = append(found, "consumer_jobs lacks the index "+KeyIndex+": run consumer db migrate")
+		found = append(found, "consumer_jobs lacks the index "+KeyIndex+": run consumer db migrate, or in Go the driver's Migrate")
 	}
 	return strings.Join(found, "; "), err
 }

@@ -138,7 +138,7 @@ func Wrap(action string, err error) error {
 	case err == nil:
 		return nil
 	case strings.Contains(err.Error(), "42P01"), strings.Contains(err.Error(), "42S02"): // SQLSTATE: no such table
-		return fmt.Errorf("%s: %w: create the tables with `consumer db migrate`", action, err)
+		return fmt.Errorf("%s: %w: create the tables with `consumer db migrate`, or in Go with database.DB.Migrate", action, err)
 	}
 	return fmt.Errorf("%s: %w", action, err)
 }

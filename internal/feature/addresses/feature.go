@@ -50,14 +50,22 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	return a, nil
 }
 
-// extend leaves out producers without tracking, which may have no other use for a store.
 func (b *book) extend(p *config.Process) core.Extension {
-	if b.service.Config().Tracking == nil {
+	isSuspect := b.isUndeclared(p) && config.IsNameFromInit(p.Name)
+	// Producers without tracking may have no other use for a store.
+	isTracked := b.service.Config().Tracking != nil
+	if !isTracked && !isSuspect {
 		return core.Extension{}
 	}
 	return core.Extension{Publish: func(next core.PublishFunc) core.PublishFunc {
 		_, isKnown := b.published.LoadOrStore(p, true)
-		if !isKnown && b.isLasting(p) {
+		if isKnown || !b.isLasting(p) {
+			return next
+		}
+		if isSuspect { // A short program may exit before a goroutine has warned.
+			b.warnIfProcessName(p)
+		}
+		if isTracked {
 			b.writes.Go(func() { b.rememberProducer(p) })
 		}
 		return next
@@ -65,6 +73,9 @@ func (b *book) extend(p *config.Process) core.Extension {
 }
 
 func (b *book) rememberProducer(p *config.Process) {
+	if b.isUndeclared(p) && !config.IsNameFromInit(p.Name) {
+		b.warnIfProcessName(p)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
 	// After an error, the records of the jobs still have the address, so they are not taken for lost.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
@@ -36,12 +37,20 @@ type Previous struct {
 	aliases []entry
 }
 
+// HasHadHost is false for an address that only producers have used.
+func (p *Previous) HasHadHost() bool {
+	return p.entry.ByHost || slices.ContainsFunc(p.aliases, func(e entry) bool { return e.ByHost })
+}
+
 // CopiesRemedy says what to do about Previous.GetsCopies.
 const CopiesRemedy = "the old queue was bound like the new one: remove its bindings at the broker if it still has them, then move with --yes; " +
 	"its backlog then runs, and the jobs that both queues have received run twice"
 
 // Of returns the previous addresses of a process, the oldest first.
 func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous, _ error) {
+	if manifest.HidesBroker(p) { // Its present address is unknown.
+		return nil, nil
+	}
 	stored, err := read(ctx, s, p.Name)
 	if err != nil {
 		return nil, fmt.Errorf("read the addresses of %s: %w", p.Name, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/keycheck"
+	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
@@ -35,6 +36,7 @@ func Features(sql databases.Options) []host.Feature {
 	return []host.Feature{
 		audit.Feature,
 		addresses.Feature,
+		manifest.Feature,
 		reconcile.Feature,
 		tracking.Feature,
 		unique.Feature,

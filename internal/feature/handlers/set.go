@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,7 +21,7 @@ type Set struct {
 	Registry *core.Registry
 	// Listeners receive the events of Worker.Run.
 	Listeners []core.Listener
-	// AllowUnreachable turns WarnUnreachable off, for a test that runs only one queue.
+	// AllowUnreachable turns off the warning of an unreachable handler, for a test that runs only one queue.
 	AllowUnreachable bool
 	// CatchAll names the process in which a test runs the jobs of all queues.
 	CatchAll string
@@ -34,6 +34,7 @@ type Set struct {
 	sealed      bool
 	err         error
 	definitions []definition
+	payloads    []reflect.Type
 	// registrations have turned initial into Registry.
 	registrations []registration
 	initial       *core.Registry
@@ -82,6 +83,14 @@ func (s *Set) Define(queue, jobType string, add func(*core.Registry) error) {
 	})
 }
 
+// NotePayload has Warn check the payload type of a handler.
+func (s *Set) NotePayload(payload reflect.Type) {
+	s.Configure(func() error {
+		s.payloads = append(s.payloads, payload)
+		return nil
+	})
+}
+
 // registryOf returns the handlers of one process, without the definitions of other queues.
 func (s *Set) registryOf(p *config.Process) (*core.Registry, error) {
 	if p.Name == s.CatchAll {
@@ -113,9 +122,12 @@ func (s *Set) Seal() (first bool) {
 // Err returns the registration errors. Call it after Seal.
 func (s *Set) Err() error { return s.err }
 
-// WarnUnreachable logs each definition whose jobs none of the processes would run.
+// Warn logs each payload type that would arrive empty, and each definition whose jobs none of the processes would run.
 // addQueue tells the user how to consume a missing queue. Call it after Seal.
-func (s *Set) WarnUnreachable(logger *slog.Logger, processes []*config.Process, addQueue func(name string) string) {
+func (s *Set) Warn(service *host.Service, processes []*config.Process, addQueue func(name string) string) {
+	for _, payload := range s.payloads {
+		WarnOfHiddenFields(service.Mistakes(), payload)
+	}
 	for _, d := range s.definitions {
 		if s.AllowUnreachable || slices.ContainsFunc(processes, d.runsOn) {
 			continue
@@ -124,7 +136,7 @@ func (s *Set) WarnUnreachable(logger *slog.Logger, processes []*config.Process, 
 		if slices.ContainsFunc(processes, d.arrivesAt) {
 			detail = "the queue excludes this job type: add it to QueueConfig.Types, or to types in the config file"
 		}
-		logger.Warn("handler.unreachable", "queue", d.queue, "jobType", d.jobType, "detail", detail)
+		service.Logger().Warn("handler.unreachable", "queue", d.queue, "jobType", d.jobType, "detail", detail)
 	}
 }
 
@@ -144,7 +156,7 @@ func (s *Set) Feature(service *host.Service) (host.Attachment, error) {
 	service.SetHooks(&s.Hooks)
 	s.service.Store(service)
 	warn := func(cfg *config.Config) {
-		s.WarnUnreachable(service.Logger(), cfg.Processes, func(name string) string {
+		s.Warn(service, cfg.Processes, func(name string) string {
 			return fmt.Sprintf("add a process named %s to %s, or pass an existing one to consumer.Define", name, cfg.Path)
 		})
 	}

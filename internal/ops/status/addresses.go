@@ -73,14 +73,20 @@ func describePrevious(ctx context.Context, process string, old addresses.Previou
 	case err != nil, counts.Waiting+counts.Dead == 0:
 		return Problem{}
 	}
+	jobs := count(counts.Waiting, "waiting job", "waiting jobs") + " and " + count(counts.Dead, "dead letter", "dead letters")
+	if !old.HasHadHost() {
+		return Problem{
+			Message: fmt.Sprintf("process %s has %s in %s, which a producer uses and no host has read", process, jobs, old.Address.Describe()),
+			Remedy:  "give that producer the config of the hosts, in Go with consumer.LoadClient, and move the jobs" + giveUp,
+		}
+	}
 	remedy := "point every producer at the new address and move the jobs" + giveUp
 	if old.GetsCopies && counts.Waiting > 0 {
 		remedy = addresses.CopiesRemedy
 	}
 	return Problem{
-		Message: fmt.Sprintf("process %s has %s and %s at its previous address, %s", process,
-			count(counts.Waiting, "waiting job", "waiting jobs"), count(counts.Dead, "dead letter", "dead letters"), old.Address.Describe()),
-		Remedy: remedy,
+		Message: fmt.Sprintf("process %s has %s at its previous address, %s", process, jobs, old.Address.Describe()),
+		Remedy:  remedy,
 	}
 }
 

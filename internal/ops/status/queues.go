@@ -122,6 +122,9 @@ func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ err
 			Message: fmt.Sprintf("process %s has %s and no live worker", q.Process, count(jobs, "job", "jobs")),
 			Remedy:  "start a host with this process", Page: page("hosts"), Command: command("run", "--process="+q.Process),
 		}
+		if f.config.Path == "" {
+			problem.Remedy = "start the service whose Worker consumes this queue"
+		}
 		if overview.Scope == fleet.ScopeHost { // another host may run it
 			problem.Severity = Warning
 			problem.Message = problem.Message + " on this host"

@@ -24,10 +24,14 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 		if isRecent || f.isOfAnotherProject(q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
 			continue
 		}
+		remedy := q.Remedy()
+		if f.config.Path == "" && q.Group == "" {
+			remedy = "pass this queue to consumer.NewWorker or consumer.Consume; if a producer has mistyped the name, correct it"
+		}
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: q.Queue,
 			Message: q.String(),
-			Remedy:  q.Remedy(),
+			Remedy:  remedy,
 			Page:    page("processes"),
 			Command: command("doctor"),
 			key:     q.Transport + ":" + path.Join(q.Queue, q.Group),

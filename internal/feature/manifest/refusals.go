@@ -1,0 +1,81 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// hiddenTransport stands for the brokers that only a program can reach.
+const hiddenTransport = "(program)"
+
+func (v *View) hideBroker(p *config.Process) {
+	p.Transport = hiddenTransport
+	_, exists := host.FindEndpoint(v.Config, hiddenTransport)
+	if !exists {
+		v.Config.Transports = append(v.Config.Transports, processes.Endpoint{Name: hiddenTransport})
+	}
+}
+
+// HidesBroker reports whether a process comes from a View that cannot reach its queue.
+func HidesBroker(p *config.Process) bool { return p.Transport == hiddenTransport }
+
+// Err refuses an action that needs the missing part. Like an embedded broker, that part is inside another program.
+func (g Gap) Err() error {
+	return host.Errorf(host.ErrEmbedded, "%s: use that program's dashboard or Client", g.Reason)
+}
+
+// refusal returns the error of a queue's first gap in one of some parts, or nil.
+func (v *View) refusal(queueName string, parts ...Part) error {
+	for _, gap := range v.Gaps {
+		if gap.Queue == queueName && slices.Contains(parts, gap.Part) {
+			return gap.Err()
+		}
+	}
+	return nil
+}
+
+// CheckChange returns why the jobs or dead letters of a queue cannot be changed, or nil.
+func (v *View) CheckChange(queueName string) error {
+	return v.refusal(queueName, Broker, Records, LackOfRecords)
+}
+
+// Restrict makes a service on v.Config refuse the actions for which v has a gap.
+func (v *View) Restrict(options *host.Options) {
+	options.Drivers = map[string]core.Driver{hiddenTransport: hiddenDriver{v}}
+	attach := func(*host.Service) (host.Attachment, error) {
+		return host.Attachment{Name: "manifest", DeadLetters: v.checkDeadLetters, Changes: v.answerChange}, nil
+	}
+	options.Features = slices.Insert(options.Features, 0, attach)
+}
+
+func (v *View) checkDeadLetters(p *config.Process) (host.DeadLetterStore, error) {
+	return nil, v.refusal(p.Name, Broker, DeadLetters)
+}
+
+func (v *View) answerChange(kind host.ChangeKind) host.Answer {
+	if kind == host.Cancel {
+		return host.Answer{Unaffected: "a cancellation needs only the job's record"}
+	}
+	return host.Answer{Check: func(_ context.Context, change *host.Change) error {
+		return cmp.Or(v.CheckChange(change.Process), v.CheckChange(change.Target))
+	}}
+}
+
+// hiddenDriver is the driver of hiddenTransport.
+type hiddenDriver struct{ view *View }
+
+func (d hiddenDriver) OpenSource(_ context.Context, b core.Binding, _ core.Notices) (core.Source, error) {
+	return nil, d.view.refusal(b.Process, Broker)
+}
+
+func (d hiddenDriver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishPort, error) {
+	return nil, d.view.refusal(b.Process, Broker)
+}
+
+func (hiddenDriver) Close(context.Context) error { return nil }

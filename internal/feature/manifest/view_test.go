@@ -1,0 +1,122 @@
+package manifest
+
+import (
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// readAfter stores the manifests in order, with a pause between them, and returns their view.
+func readAfter(t *testing.T, pause time.Duration, manifests ...any) (view *View) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := host.Open(StoreConfig("memory://"), host.Options{
+			StateBackend: state.NewMemoryBackend(),
+			Drivers:      map[string]core.Driver{storeTransport: drivertest.NewMemory(drivertest.Shape{}).Open()},
+			Logger:       slog.New(slog.DiscardHandler),
+		})
+		testenv.Must(t, err)
+		defer s.Close()
+		store, err := s.State()
+		testenv.Must(t, err)
+		for i, m := range manifests {
+			time.Sleep(pause)
+			testenv.Must(t, store.WriteReport(t.Context(), topic, strings.Repeat("w", i+1), lifetime, m))
+		}
+		view, err = Read(t.Context(), s)
+		testenv.Must(t, err)
+	})
+	return view
+}
+
+func workerOf(program, queueName string, concurrency int, tracking trackingKind) manifest {
+	return manifest{
+		Program:   program,
+		Tracking:  tracking,
+		Queues:    []queue{{Process: config.Process{Spec: processes.Spec{Name: queueName, Queue: queueName, Concurrency: concurrency}}}},
+		Schedules: []schedule.Schedule{{Name: "sweep-" + queueName, Process: queueName}},
+	}
+}
+
+func TestTheNewestSettingsOfAQueueApply(t *testing.T) {
+	cfg := readAfter(t, time.Second, workerOf("shop", "orders", 1, untracked), workerOf("shop", "orders", 2, untracked)).Config
+	if len(cfg.Processes) != 1 || cfg.Processes[0].Concurrency != 2 || len(cfg.Schedules) != 1 || cfg.Tracking != nil {
+		t.Errorf("got %+v", cfg)
+	}
+}
+
+func TestAProgramThatRunsOnWithoutAQueueHasDroppedItsSchedules(t *testing.T) {
+	for _, c := range []struct {
+		newer     string
+		pause     time.Duration
+		schedules int
+	}{
+		{"shop", 2 * writeInterval, 2},
+		{"shop", 3 * writeInterval, 1},
+		{"mailer", time.Hour, 2},
+	} {
+		cfg := readAfter(t, c.pause, workerOf("shop", "archive", 1, untracked), workerOf(c.newer, "mails", 1, untracked)).Config
+		if len(cfg.Schedules) != c.schedules || len(cfg.Processes) != 2 || cfg.Processes[0].Name != "archive" {
+			t.Errorf("%s after %s: got %+v", c.newer, c.pause, cfg)
+		}
+	}
+}
+
+func TestAQueueIsChangedOnlyWithTheTrackingOfItsWorkers(t *testing.T) {
+	view := readAfter(t, time.Second,
+		workerOf("a", "tracked", 1, defaultTracking), workerOf("b", "untracked", 1, untracked), workerOf("c", "custom", 1, customTracking))
+	for name, isAllowed := range map[string]bool{"tracked": true, "untracked": false, "custom": false} {
+		step := view.answerChange(host.Replay).Check
+		asSource := step(t.Context(), &host.Change{Process: name, Target: "tracked"})
+		asTarget := step(t.Context(), &host.Change{Process: "tracked", Target: name})
+		if (asSource == nil) != isAllowed || (asTarget == nil) != isAllowed {
+			t.Errorf("%s: got %v and %v", name, asSource, asTarget)
+		}
+	}
+	if view.answerChange(host.Cancel).Check != nil {
+		t.Error("a cancellation can be refused")
+	}
+}
+
+func TestTheFirstStoredFormOpensWhole(t *testing.T) {
+	const stored = `{"program": "shop", "tracking": "default", "has_outbox": true,
+		"schedules": [{"Name": "sweep", "Cron": "@daily", "Timezone": "Europe/Berlin", "Process": "orders", "Type": "order.sweep"}],
+		"queues": [
+			{"process": {"Name": "orders", "Queue": "orders", "Ordering": "key", "RetryOrder": "strict", "IdempotencyTTL": 1000000000,
+				"RateLimit": {"Limit": 5}, "DeadLetter": {"Driver": "sql"}}, "backlog_warning": 60000000000, "layout": null},
+			{"process": {"Name": "events"}, "other_broker": "kafka"},
+			{"process": {"Name": "feeds"}, "has_decoder": true}]}`
+	view := readAfter(t, time.Second, json.RawMessage(stored))
+	cfg := view.Config
+	orders := cfg.Process("orders")
+	isOrdered := orders.Ordering == core.OrderingKey && orders.RetryOrder == core.RetryStrict
+	if !isOrdered || orders.IdempotencyTTL != time.Second || orders.RateLimit.Limit != 5 || orders.BacklogWarning != time.Minute {
+		t.Errorf("orders is %+v", orders)
+	}
+	if cfg.Tracking == nil || cfg.Schedules[0].Timezone != "Europe/Berlin" || len(cfg.Transports) != 2 {
+		t.Errorf("the config is %+v", cfg)
+	}
+	for name, want := range map[string][]Part{"orders": {DeadLetters, Outbox}, "events": {Broker, Outbox}, "feeds": {Broker, Outbox}} {
+		var parts []Part
+		for _, gap := range view.Gaps {
+			if gap.Queue == name {
+				parts = append(parts, gap.Part)
+			}
+		}
+		if !slices.Equal(parts, want) || HidesBroker(cfg.Process(name)) != (want[0] == Broker) {
+			t.Errorf("%s has the gaps %v, want %v", name, parts, want)
+		}
+	}
+}

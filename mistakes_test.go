@@ -1,0 +1,104 @@
+package consumer_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+)
+
+// runBriefly returns the log and the result of a worker for the queue orders.
+func runBriefly(t *testing.T, setUp func(*consumer.Worker), options ...consumer.Option) (log string, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		var logs bytes.Buffer
+		options = append(options, consumer.WithLogger(slog.New(slog.NewTextHandler(&logs, nil))))
+		worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), "orders", options...)
+		CloseOrder.Handle(worker, closeNothing)
+		setUp(worker)
+		ctx, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		err = worker.Run(ctx)
+		log = logs.String()
+	})
+	return log, err
+}
+
+func TestSettingsThatNearlyNameTheQueueAreWarnedOf(t *testing.T) {
+	for names, isWarned := range map[string]bool{"order": true, "orders": false, "invoices": false, "order orders": false} {
+		var options []consumer.Option
+		for name := range strings.FieldsSeq(names) {
+			options = append(options, consumer.WithQueue(name, consumer.QueueConfig{Concurrency: 2}))
+		}
+		log, err := runBriefly(t, func(*consumer.Worker) {}, options...)
+		if err != nil || strings.Contains(log, `did you mean \"orders\"?`) != isWarned {
+			t.Errorf("with settings for %s: %v\n%s", names, err, log)
+		}
+	}
+}
+
+type (
+	hiddenOrder   struct{ id int }
+	embeddedOrder struct{ innerOrder }
+	innerOrder    struct {
+		ID int `json:"id,omitempty"`
+	}
+	encodedOrder struct{ id int }
+)
+
+func (encodedOrder) MarshalJSON() ([]byte, error) { return []byte("{}"), nil }
+
+func TestAPayloadThatWouldArriveEmptyIsWarnedOfOnce(t *testing.T) {
+	for _, c := range []struct {
+		payload  any
+		warnings int
+	}{
+		{hiddenOrder{7}, 1},
+		{&hiddenOrder{7}, 1},
+		{embeddedOrder{}, 0},
+		{encodedOrder{7}, 0},
+		{struct{}{}, 0},
+		{map[string]int{}, 0},
+		{nil, 0},
+	} {
+		log, err := runBriefly(t, func(w *consumer.Worker) {
+			for range 2 {
+				if _, err := w.Client().Publish(context.Background(), "elsewhere", "a", c.payload); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+		if err != nil || strings.Count(log, "payload.empty") != c.warnings {
+			t.Errorf("%T: %v\n%s", c.payload, err, log)
+		}
+	}
+}
+
+func TestAHandlerOfAPayloadWithoutExportedFieldsIsWarnedOf(t *testing.T) {
+	log, err := runBriefly(t, func(w *consumer.Worker) {
+		consumer.Define[hiddenOrder]("orders", "a").Handle(w, func(context.Context, hiddenOrder) error { return nil })
+	})
+	if err != nil || !strings.Contains(log, "hiddenOrder has only unexported fields") {
+		t.Errorf("%v\n%s", err, log)
+	}
+}
+
+func TestASetupErrorNamesTheGoFormOfItsKeys(t *testing.T) {
+	for want, queue := range map[string]consumer.QueueConfig{
+		"QueueConfig.FairBy":     {FairBy: "type"},
+		"QueueConfig.OrderBy":    {OrderBy: "type"},
+		"QueueConfig.RetryOrder": {RetryOrder: consumer.RetryStrict},
+	} {
+		_, err := runBriefly(t, func(*consumer.Worker) {}, consumer.WithQueue("orders", queue))
+		if _, isSetup := errors.AsType[*core.SetupError](err); !isSetup || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want a setup error with %s", err, want)
+		}
+	}
+}
