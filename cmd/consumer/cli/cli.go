@@ -1,9 +1,11 @@
 // Package cli, for applications, is the command line of consumer, importable so that a program with its own Go
 // handlers has every command:
 //
+//	var CloseOrder = consumer.Define[Order]("orders", "order.close")
+//
 //	func main() {
 //		cli.Main(cli.Options{Handlers: func(w *consumer.Worker) {
-//			consumer.Handle(w, "order.paid", orderPaid)
+//			CloseOrder.Handle(w, closeOrder)
 //		}})
 //	}
 //
@@ -36,8 +38,8 @@ type Options struct {
 	// each command, also in the children of isolation: os. The command line runs the worker,
 	// whose Client works once a process starts.
 	Handlers func(*consumer.Worker)
-	// Alongside is the program's own work during the run command, such as an HTTP server. It must return
-	// once ctx ends, which it does when the host begins to stop. An error stops the host. The client has
+	// Alongside is needed only if this binary also has work of its own, such as an HTTP server. The run command calls it.
+	// It must return once ctx ends, which it does when the host begins to stop. An error stops the host. The client has
 	// the middleware of Handlers, and works until Alongside has returned.
 	Alongside func(ctx context.Context, client *consumer.Client) error
 	// Registry holds further handlers, for programs that already have a registry. Others use Handlers.

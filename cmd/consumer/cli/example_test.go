@@ -12,12 +12,13 @@ func Example() {
 	type OrderPaid struct {
 		OrderID int64 `json:"orderId"`
 	}
+	notifyCustomer := consumer.Define[OrderPaid]("orders", "order.paid.notify")
 	notify := func(ctx context.Context, order OrderPaid) error {
 		return nil // an error is retried
 	}
 	main := func() {
 		cli.Main(cli.Options{Handlers: func(w *consumer.Worker) {
-			consumer.Handle(w, "order.paid.notify", notify)
+			notifyCustomer.Handle(w, notify)
 		}})
 	}
 	_ = main // it ends the program

@@ -74,16 +74,36 @@ func reference(t *testing.T) string {
 	return strings.TrimSpace(text) + "\n"
 }
 
-func TestHelpStartsWithTheCommandsOfDailyUseAndListsEachOnce(t *testing.T) {
-	root := stockCommands()
-	var listed, available []string
-	for _, match := range regexp.MustCompile(`(?m)^  ([a-z]+) +[A-Z][a-z]`).FindAllStringSubmatch(root.UsageString(), -1) {
-		listed = append(listed, match[1])
+// listedCommands returns the output of a request for help, and the commands in it.
+func listedCommands(t *testing.T, args ...string) (help string, names []string) {
+	var out strings.Builder
+	if code := Execute(t.Context(), Options{}, Process{Args: args, Stdout: &out, Stderr: &out, Signals: make(chan os.Signal)}); code != 0 {
+		t.Fatalf("%v: exit code %d: %s", args, code, &out)
 	}
-	if daily := strings.Join(listed[:10], " "); daily != "init run status stats publish jobs dlq failures pause resume" {
-		t.Errorf("the help starts with %s", daily)
+	for _, match := range regexp.MustCompile(`(?m)^  ([a-z]+) +[A-Z][a-z]`).FindAllStringSubmatch(out.String(), -1) {
+		names = append(names, match[1])
 	}
-	for _, cmd := range root.Commands() {
+	return out.String(), names
+}
+
+func TestHelpFitsOneScreenAndLeadsToAllCommands(t *testing.T) {
+	for _, args := range [][]string{{}, {"--help"}, {"help"}} {
+		help, daily := listedCommands(t, args...)
+		if got := strings.Join(daily, " "); got != "demo init run status stats publish jobs dlq failures pause resume" {
+			t.Errorf("%v lists %s", args, got)
+		}
+		lines := strings.Split(help, "\n")
+		isWide := slices.ContainsFunc(lines, func(line string) bool { return len(line) > 80 })
+		if len(lines) > 24 || isWide || !strings.Contains(help, "consumer help --all") {
+			t.Errorf("%v prints:\n%s", args, help)
+		}
+	}
+}
+
+func TestTheFullHelpListsEachCommandOnce(t *testing.T) {
+	_, listed := listedCommands(t, "help", "--all")
+	var available []string
+	for _, cmd := range stockCommands().Commands() {
 		if cmd.IsAvailableCommand() {
 			available = append(available, cmd.Name())
 		}

@@ -71,7 +71,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 			if len(args) == 0 {
 				return nil
 			}
-			return app.UsageErrorf("unknown command %q%s; see %s --help", args[0], suggest(p, cmd, args[0]), p.Opts.Name)
+			return app.UsageErrorf("unknown command %q%s; see %s help --all", args[0], suggest(p, cmd, args[0]), p.Opts.Name)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
@@ -84,6 +84,9 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 			if p.ShowsPlainLog(cmd) {
 				p.Logger = slog.New(p.PlainHandler(cmd))
 			}
+			if err := p.ReadURL(cmd); err != nil {
+				return err
+			}
 			p.BeginAudit(cmd, args)
 			return nil
 		},
@@ -94,6 +97,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 	root.SetFlagErrorFunc(app.FlagError)
 	flags := root.PersistentFlags()
 	flags.StringVar(&p.ConfigPath, "config", "", "config file (default $CONSUMER_CONFIG, else ./consumer.yaml)")
+	flags.StringVar(&p.URL, "url", "", "Redis or PostgreSQL of a Go service that has no config file; for "+strings.Join(app.URLCommands, ", "))
 	flags.StringVar(&p.AppConfig, "app-config", "", "command, as a JSON list, that prints a base config for the config file to extend; - reads that config from stdin")
 	flags.StringVar(&p.LogFormat, "log-format", "auto", "json, text, or auto: json unless stderr is a terminal")
 	flags.StringVar(&p.LogLevel, "log-level", "info", "debug, info, warn or error; at a terminal, only run and serve log unless this or --log-format is given")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/processes"
 )
 
 const (
@@ -67,8 +68,15 @@ func isJSONObject(line string) bool { return strings.HasPrefix(line, "{") }
 
 // Invocation returns the start of a shell command that has the same application.
 func (p *Program) Invocation() string {
-	if p.AppConfig == "" || p.AppConfig == fromParent {
-		return p.Opts.Name
+	switch {
+	case p.View != nil && processes.MaskURL(p.URL) != p.URL: // It may have a secret.
+		return p.Opts.Name + " --url=URL"
+	case p.View != nil:
+		return p.Opts.Name + " --url=" + shellQuoted(p.URL)
+	case p.AppConfig != "" && p.AppConfig != fromParent:
+		return p.Opts.Name + " --app-config=" + shellQuoted(p.AppConfig)
 	}
-	return p.Opts.Name + " --app-config='" + strings.ReplaceAll(p.AppConfig, "'", `'\''`) + "'"
+	return p.Opts.Name
 }
+
+func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

@@ -32,7 +32,7 @@ var (
 	// previewFlags make a command change nothing.
 	previewFlags = []string{"dry-run", "stdout", "print"}
 	// unrecordedFlags hold users' data, or do not affect the change.
-	unrecordedFlags = []string{"payload", "meta", "result", "config", "app-config", "log-format", "log-level", "output", "yes"}
+	unrecordedFlags = []string{"payload", "meta", "result", "config", "app-config", "url", "log-format", "log-level", "output", "yes"}
 )
 
 // auditedCommand is a running command that changes something.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/logbuffer"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
+	"github.com/goconsumer/consumer/internal/feature/manifest"
 )
 
 // Program is one execution of a command line.
@@ -24,13 +25,18 @@ type Program struct {
 	// Reload has capacity 1. SIGHUP and run --watch send to it, and run and serve receive.
 	Reload chan struct{}
 
+	// changesQueues is set for a command with --url that changes the jobs or dead letters of the processes that it names.
+	changesQueues bool
+
 	handlers *handlers.Set // nil without Options.Handlers
 
 	auditing atomic.Pointer[auditedCommand] // set while a command that changes something runs
 
 	ConfigPath string
 	AppConfig  string
-	Parent     *parent // nil unless the config comes from stdin
+	URL        string
+	View       *manifest.View // nil without --url
+	Parent     *parent        // nil unless the config comes from stdin
 	LogFormat  string
 	LogLevel   string
 	// OpenLog sets LogWriter and logger. Each Write to LogWriter is one whole line.

@@ -22,8 +22,11 @@ func (p *Program) LookupEnv(key string) (string, bool) {
 	return "", false
 }
 
-// LoadConfig reads the config file. Its errors have ExitConfig.
+// LoadConfig reads the config file, or returns the config of --url. Its errors have ExitConfig.
 func (p *Program) LoadConfig() (*config.Config, error) {
+	if p.View != nil {
+		return p.View.Config, nil
+	}
 	application, err := p.ReadAppConfig("")
 	if err != nil {
 		return nil, err
@@ -79,6 +82,10 @@ func (p *Program) loadFile(options config.Options) (*config.Config, error) {
 		}
 		return config.Parse(path, nil, options)
 	}
+	if p.ConfigPath == "" && variable == "" && IsMissing(path) {
+		return nil, config.Errors{{File: path, Text: "can't be read (no such file or directory); name the file with --config or $CONSUMER_CONFIG, " +
+			"create one with " + p.Opts.Name + " init, or give --url for a Go service that has none"}}
+	}
 	return config.Load(path, options)
 }
 
@@ -96,10 +103,14 @@ func IsConfigError(err error) bool {
 
 // ServiceOptions describes this program to the operations layer.
 func (p *Program) ServiceOptions(role host.Role) host.Options {
-	return host.Options{
+	options := host.Options{
 		Role: role, Transports: p.Transports(), Formats: p.Formats(), Features: p.features(),
 		Registry: p.Opts.Registry, Logger: p.Logger,
 	}
+	if p.View != nil {
+		p.View.Restrict(&options)
+	}
+	return options
 }
 
 // OpenService loads the config for a command that runs no processes. The caller closes

@@ -16,6 +16,9 @@ func (p *Program) Pick(cfg *config.Config, names []string) ([]*config.Process, e
 	if names != nil && len(names) == 0 {
 		return nil, emptyProcessError(cfg)
 	}
+	if err := p.checkChanges(names); err != nil {
+		return nil, err
+	}
 	picked, err := host.Pick(cfg, names, p.Logger)
 	if IsConfigError(err) {
 		err = &ExitError{ExitConfig, err}

@@ -7,7 +7,10 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,7 +30,7 @@ const demoTimeout = 45 * time.Second
 func demoCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run sample jobs on an embedded Redis and an embedded Kafka",
+		Short: "Run sample jobs on embedded brokers, with no set-up",
 		Example: `  consumer demo
   consumer demo --ui`,
 		Args: app.NoArgs,
@@ -195,7 +198,7 @@ func (d *demo) awaitAll(ctx context.Context, published int) error {
 }
 
 func (d *demo) printIntro() {
-	fmt.Fprintf(d.out, "%d sample jobs each on an embedded Redis and an embedded Kafka, side by side, with the same handlers:\n\n", len(d.processes[0].messages))
+	fmt.Fprintf(d.out, "%d sample jobs each on an embedded Redis and an embedded Kafka, with the same handlers.\nMany of them fail on purpose:\n\n", len(d.processes[0].messages))
 	t := app.NewTable(d.out, "type", "jobs", "what it does")
 	for _, kind := range d.kinds {
 		t.AppendRow([]any{kind.jobType, kind.count, kind.description})
@@ -204,6 +207,27 @@ func (d *demo) printIntro() {
 	t.AppendRow([]any{"(malformed)", 1, "is not an envelope: dead letter with the raw bytes"})
 	t.Render()
 	fmt.Fprintln(d.out)
+}
+
+// conclusion has the name of the program in its verbs.
+const conclusion = `
+The same handlers ran on two brokers, and no job was lost. Errors, panics and
+timeouts were retried. The jobs that were made to fail for good are kept as dead
+letters, which you could list and replay.
+
+Next:
+  %[1]s demo --ui          watch jobs in the dashboard
+  %[1]s init --go ../shop  create a project with your own handlers
+`
+
+func (d *demo) printConclusion() {
+	name := d.program.Opts.Name
+	// go run puts its programs into the build cache or a directory named after it.
+	executable, _ := os.Executable()
+	if filepath.Base(executable) == "consumer" && strings.Contains(executable, "go-build") {
+		name = "go run ./cmd/consumer"
+	}
+	fmt.Fprintf(d.out, conclusion, name)
 }
 
 // summarize prints the outcomes. It fails if they disagree with the published count or the
@@ -229,13 +253,15 @@ func (d *demo) summarize(ctx context.Context, published int) error {
 			return err
 		}
 	}
-	fmt.Fprintf(d.out, "demo: published=%d success=%d discarded=%d dead=%d\n", published, success, discarded, dead)
 	switch {
 	case published != success+discarded+dead:
 		return fmt.Errorf("the summary does not add up: %d published, %d ended", published, success+discarded+dead)
 	case totals.waiting != 0 || totals.dead != int64(dead):
 		return fmt.Errorf("the brokers hold %d waiting jobs and %d dead letters, the summary says 0 and %d", totals.waiting, totals.dead, dead)
 	}
+	d.printConclusion()
+	// Scripts read the totals from the last line.
+	fmt.Fprintf(d.out, "\ndemo: published=%d success=%d discarded=%d dead=%d\n", published, success, discarded, dead)
 	return nil
 }
 

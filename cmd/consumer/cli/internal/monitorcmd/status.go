@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
@@ -25,14 +26,14 @@ const hostStatusTimeout = 10 * time.Second
 func statusCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "List the problems that need an operator, with an exit code for monitors",
+		Short: "List the problems that need an operator",
 		Long: `List the problems of stores, brokers, hosts, queues, jobs, workflows and schedules, each with its remedy.
 Without a shared state store, this asks the host at the config's admin address.
 With --process, it lists the problems of those processes, and of the stores, brokers and hosts that they need.
 
 The exit code is 0 if all is well, 1 if there is a problem, and 3 if none was found but something
 could not be checked.`,
-		Example: "  consumer status\n  consumer status --process=orders --ignore=paused -o json",
+		Example: "  consumer status\n  consumer status --process=orders --ignore=paused -o json\n  consumer status --url=redis://localhost:6379",
 		Args:    app.NoArgs,
 	}
 	var names []string
@@ -59,8 +60,12 @@ could not be checked.`,
 		}
 		for i, problem := range summary.Problems {
 			summary.Problems[i].Command = p.Invocation() + strings.TrimPrefix(problem.Command, "consumer")
+			if !p.CanRun(problem.Command) {
+				summary.Problems[i].Command = ""
+			}
 			summary.Problems[i].Remedy = strings.Replace(problem.Remedy, "run: consumer ", "run: "+p.Invocation()+" ", 1)
 		}
+		summary.Unchecked = append(summary.Unchecked, uncheckedByURL(p, names)...)
 		summary = status.Without(summary, *ignored)
 		if err := app.Render(cmd, *output, summary, printStatus); err != nil {
 			return err
@@ -74,6 +79,26 @@ could not be checked.`,
 		return app.ErrReported
 	}
 	return cmd
+}
+
+// kindsNeeding has the kinds of problems that cannot be found without a part of a queue.
+var kindsNeeding = map[manifest.Part][]string{
+	manifest.Broker:  {"broker_down", "previous_address"},
+	manifest.Records: {"store_filling", "jobs_lost"},
+	manifest.Outbox:  {"outbox_stalled"},
+}
+
+// uncheckedByURL lists what --url cannot reach of the named processes, or of all.
+func uncheckedByURL(p *app.Program, names []string) (unchecked []status.Unchecked) {
+	if p.View == nil {
+		return nil
+	}
+	for _, gap := range p.View.Gaps {
+		if names == nil || slices.Contains(names, gap.Queue) {
+			unchecked = append(unchecked, status.Unchecked{Kinds: kindsNeeding[gap.Part], Reason: gap.Reason})
+		}
+	}
+	return unchecked
 }
 
 // checkStatus prefers the answer of the host at the admin address if that host knows more than this program.
@@ -116,7 +141,10 @@ func printStatus(w io.Writer, summary status.Summary) {
 	default:
 		t := app.NewTable(w, "severity", "kind", "problem")
 		for _, problem := range summary.Incidents {
-			lines := []string{app.OneLine(problem.Message, math.MaxInt), "  fix: " + app.OneLine(problem.Remedy, math.MaxInt), "  run: " + app.OneLine(problem.Command, math.MaxInt)}
+			lines := []string{app.OneLine(problem.Message, math.MaxInt), "  fix: " + app.OneLine(problem.Remedy, math.MaxInt)}
+			if problem.Command != "" {
+				lines = append(lines, "  run: "+app.OneLine(problem.Command, math.MaxInt))
+			}
 			lines = append(lines, "  id:  "+app.OneLine(problem.ID, math.MaxInt)+timesOf(problem))
 			t.AppendRow(table.Row{problem.Severity, problem.Kind, strings.Join(lines, "\n")})
 		}

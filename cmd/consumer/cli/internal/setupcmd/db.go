@@ -38,7 +38,7 @@ func dbMigrateCommand(p *app.Program) *cobra.Command {
 		Long: "Apply the missing migrations to each database and PostgreSQL transport of the config,\n" +
 			"and build the indexes of tracking.index on PostgreSQL.\n" +
 			"It is safe to run again, and from several hosts at once.",
-		Example: "  consumer db migrate\n  consumer db migrate --database=main --print > consumer.sql",
+		Example: "  consumer db migrate\n  consumer db migrate --url='postgres://app@localhost/shop?search_path=jobs'\n  consumer db migrate --database=main --print > consumer.sql",
 		Args:    app.NoArgs,
 	}
 	name := cmd.Flags().String("database", "", "only this entry of databases or transports (default all)")

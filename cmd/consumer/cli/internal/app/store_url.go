@@ -1,0 +1,109 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/manifest"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// manifestTimeout bounds the wait for the store of --url.
+const manifestTimeout = 8 * time.Second
+
+// URLCommands lists the commands that take --url. The others need settings that only the service's program has.
+var URLCommands = []string{"status", "stats", "hosts", "failures", "jobs", "dlq", "move", "pause", "resume", "db migrate"}
+
+// takesURL is given the words that follow the program's name.
+func takesURL(words string) bool {
+	return slices.ContainsFunc(URLCommands, func(name string) bool { return strings.HasPrefix(words+" ", name+" ") })
+}
+
+// ReadURL builds the config of a command that has --url.
+func (p *Program) ReadURL(cmd *cobra.Command) error {
+	// Help and completion read no config.
+	if !cmd.Flags().Changed("url") || !cmd.HasParent() || cmd.Hidden || cmd.Name() == "help" {
+		return nil
+	}
+	name := CommandName(cmd)
+	kind, _ := p.Transports().Find(p.URL)
+	switch {
+	case !takesURL(name):
+		return UsageErrorf("%s needs settings that only the service's program has, so it takes no --url; these commands do: %s",
+			name, strings.Join(URLCommands, ", "))
+	case p.ConfigPath != "" || p.AppConfig != "":
+		return UsageErrorf("--url replaces the config, so it cannot be combined with --config or --app-config")
+	case !kind.Traits.HostsStores && !kind.Traits.HostsTables:
+		return UsageErrorf("--url must be the URL of a Redis or PostgreSQL; for a service on another broker, give that of its WithState")
+	case name == "db migrate" && !kind.Traits.HostsTables:
+		return UsageErrorf("--url is not the URL of a PostgreSQL, and only that has tables to migrate")
+	case name == "db migrate": // There may be no tables to read yet.
+		p.View = &manifest.View{Config: manifest.StoreConfig(p.URL)}
+		return nil
+	}
+	view, err := p.readManifests(cmd.Context())
+	if code := pgsql.Code(err); code == pgsql.CodeNoTable || code == pgsql.CodeNoSchema {
+		// The usual advice to migrate would create a second set of tables.
+		return core.Setupf("the schema of %s has no tables of consumer: add the service's schema to the URL, as in search_path=jobs, or start the service first",
+			processes.MaskURL(p.URL))
+	}
+	if err != nil {
+		return BrokerError(fmt.Errorf("read the queues of %s: %w", processes.MaskURL(p.URL), err))
+	}
+	p.View = view
+	p.changesQueues = name == "move" || (strings.HasPrefix(name, "dlq ") && IsAudited(cmd))
+	if strings.HasPrefix(name, "jobs ") || name == "failures" {
+		return p.checkRecords()
+	}
+	return nil
+}
+
+func (p *Program) readManifests(ctx context.Context) (*manifest.View, error) {
+	service, err := host.Open(manifest.StoreConfig(p.URL), host.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
+	if err != nil {
+		return nil, err
+	}
+	defer service.Close()
+	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
+	defer cancel()
+	return manifest.Read(ctx, service)
+}
+
+// checkRecords fails if a command would find no job records, and names the queues whose records it leaves out.
+func (p *Program) checkRecords() error {
+	for _, gap := range p.View.Gaps {
+		if gap.Part != manifest.Records {
+			continue
+		}
+		if p.View.Config.Tracking == nil {
+			return gap.Err()
+		}
+		p.Notice("%s, so its records are left out", gap.Reason)
+	}
+	return nil
+}
+
+// checkChanges refuses a command before it begins, because a purge goes on without the features that fail.
+func (p *Program) checkChanges(names []string) (err error) {
+	if !p.changesQueues {
+		return nil
+	}
+	for _, name := range names {
+		err = cmp.Or(err, p.View.CheckChange(name))
+	}
+	return err
+}
+
+// CanRun reports whether a command line that starts with "consumer" works after Invocation.
+func (p *Program) CanRun(line string) bool {
+	return p.View == nil || takesURL(strings.TrimPrefix(line, "consumer "))
+}
