@@ -9,6 +9,8 @@ transports:
     management: ${AMQP_MANAGEMENT_URL-http://127.0.0.1:15672}
   kafka:
     url: ${KAFKA_URL:-kafka://127.0.0.1:9092}
+  # To add a broker, name it here, and give its name to a process as its transport:
+  # postgres: {url: "postgres://consumer:consumer@127.0.0.1:5432/consumer?search_path=consumer_demo"}
 
 # Values for every process that does not set them.
 defaults:

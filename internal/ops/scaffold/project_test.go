@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/goconsumer/consumer/internal/config"
 )
 
 func TestTheRootConfigIsTheTemplate(t *testing.T) {
@@ -57,5 +59,40 @@ func TestProjectsInDirectoriesOfOneNameGetDifferentQueues(t *testing.T) {
 	}
 	if len(queues) < 2 || queues[""] {
 		t.Errorf("the queues are %v", queues)
+	}
+}
+
+func TestAProjectForOneBrokerHasOnlyThatBrokerAndItsStores(t *testing.T) {
+	checkout, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	transports := map[string]string{"redis": "redis", "postgres": "postgres", "amqp": "redis rabbit", "kafka": "redis kafka"}
+	services := map[string]string{"redis": "redis", "postgres": "postgres", "amqp": "redis rabbitmq", "kafka": "redis kafka"}
+	for _, broker := range Brokers() {
+		dir := t.TempDir()
+		if _, err := Write(dir, Options{Go: true, Broker: &broker, Checkout: checkout}); err != nil {
+			t.Fatal(err)
+		}
+		read := func(name string) string {
+			text, _ := os.ReadFile(filepath.Join(dir, name))
+			return string(text)
+		}
+		for file, want := range map[string]string{"consumer.yaml": transports[broker.Name] + " " + broker.Process(), "compose.yaml": services[broker.Name]} {
+			var entries []string
+			for _, match := range regexp.MustCompile(`(?m)^  ([a-z-]+):$`).FindAllStringSubmatch(read(file), -1) {
+				entries = append(entries, match[1])
+			}
+			if got := strings.Join(entries, " "); got != want {
+				t.Errorf("%s: %s has %s, want %s", broker.Name, file, got, want)
+			}
+		}
+		surplus := regexp.MustCompile(`enabled: false|mysql|testcontainers`).FindString(read("consumer.yaml") + read("main.go") + read("go.mod"))
+		if surplus != "" || !strings.Contains(read("go.mod"), "jackc/pgx") {
+			t.Errorf("%s: the project has %q, and this go.mod:\n%s", broker.Name, surplus, read("go.mod"))
+		}
+		if !config.IsNameFromInit(broker.Process()) {
+			t.Errorf("NewClient does not know the name %s", broker.Process())
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 )
 
 //go:generate cp ../../../compose.yaml files/
+//go:generate bash modules.sh
 //go:generate go run ./rootconfig ../../../consumer.yaml
 
 //go:embed files
@@ -23,7 +24,7 @@ const configTemplate = "consumer.yaml.txt"
 type Options struct {
 	Go       bool      // add a Go program
 	Language *Language // add a worker in another language, and a config that runs it
-	// Broker carries the jobs of the enabled process. The default is Redis.
+	// Broker is the project's only broker. Without one, the project runs on Redis, and is prepared for the others.
 	Broker *Broker
 	// Checkout is a clone of consumer for go.mod to point to. The default is the clone
 	// that this program was built from, or else the one that it runs in.
@@ -62,14 +63,14 @@ func Write(dir string, opts Options) (Result, error) {
 	project.Namespace += "-" + strings.ToLower(rand.Text()[:4])
 	files := []file{
 		project.render(configTemplate, "consumer.yml"),
-		template("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"),
+		project.compose(),
 	}
 	if opts.Go {
-		module, err := moduleFiles(dir, opts.Checkout)
+		module, err := moduleFiles(dir, opts)
 		if err != nil {
 			return Result{}, err
 		}
-		files = append(files, template("main.go.txt"), project.render("handler.go.txt"), template("handler_test.go.txt"))
+		files = append(files, project.render("main.go.txt"), project.render("handler.go.txt"), template("handler_test.go.txt"))
 		files = append(files, module...)
 	}
 	if opts.Language != nil {

@@ -28,7 +28,10 @@ func initCommand(p *app.Program) *cobra.Command {
 
 The config has one enabled process, retries that last for days, and the state and tracking
 stores. They are on PostgreSQL with --transport=postgres, and otherwise on Redis. The queue
-gets a name of its own. Existing files are never overwritten.`,
+gets a name of its own. Existing files are never overwritten.
+
+Without --transport, the process is on Redis. The config then also has disabled ones for
+RabbitMQ and Kafka, and compose.yaml has all four brokers.`,
 		Example: "  consumer init\n  consumer init --go --transport=postgres shop\n  consumer init --php shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, language := range scaffold.Languages() {
@@ -46,11 +49,13 @@ gets a name of its own. Existing files are never overwritten.`,
 			case opts.Checkout != "" && !opts.Go:
 				return app.UsageErrorf("--checkout needs --go")
 			}
-			broker, err := brokerNamed(transport)
-			if err != nil {
-				return err
+			if cmd.Flags().Changed("transport") {
+				broker, err := brokerNamed(transport)
+				if err != nil {
+					return err
+				}
+				opts.Broker = broker
 			}
-			opts.Broker = broker
 			opts.Listen, _ = p.LookupEnv("CONSUMER_LISTEN")
 			opts.VirtualEnv, _ = p.LookupEnv("VIRTUAL_ENV")
 			dir := cmp.Or(cmd.Flags().Arg(0), ".")
@@ -72,7 +77,7 @@ gets a name of its own. Existing files are never overwritten.`,
 		},
 	}
 	output = app.AddOutputFlag(cmd)
-	cmd.Flags().StringVar(&transport, "transport", scaffold.Brokers()[0].Name, "broker of the enabled process: postgres, redis, amqp or kafka")
+	cmd.Flags().StringVar(&transport, "transport", "", "the project's only broker: postgres, redis, amqp or kafka")
 	cmd.Flags().BoolVar(&opts.Go, "go", false, "also create a Go program with a handler and its test")
 	cmd.Flags().StringVar(&opts.Checkout, "checkout", "", "clone of consumer that the new go.mod points to (default: the one this binary was built from)")
 	for _, language := range scaffold.Languages() {
