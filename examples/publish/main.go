@@ -10,7 +10,10 @@ import (
 	"github.com/goconsumer/consumer/transport/redis"
 )
 
-type orderClose struct{ ID int }
+type order struct{ ID int }
+
+// In your program, the publisher and the worker import this from one package.
+var closeOrder = consumer.Define[order]("orders", "order.close")
 
 func main() {
 	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
@@ -18,7 +21,7 @@ func main() {
 		log.Fatal(err)
 	}
 	client := consumer.NewClient(driver, consumer.Recommended())
-	id, err := client.Publish(context.Background(), "orders", "order.close", orderClose{ID: 7}, consumer.Delay(time.Second))
+	id, err := closeOrder.Publish(context.Background(), client, order{ID: 7}, consumer.Delay(time.Second))
 	client.Close()
 	if err != nil {
 		log.Fatal(err)

@@ -11,7 +11,9 @@ import (
 	"github.com/goconsumer/consumer/transport/redis"
 )
 
-type orderClose struct{ ID int }
+type order struct{ ID int }
+
+var closeOrder = consumer.Define[order]("orders", "order.close")
 
 func main() {
 	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
@@ -19,8 +21,8 @@ func main() {
 		log.Fatal(err)
 	}
 	worker := consumer.NewWorker(driver, "orders", consumer.Recommended())
-	consumer.Handle(worker, "order.close", func(_ context.Context, order orderClose) error {
-		log.Println("closing order", order.ID)
+	closeOrder.Handle(worker, func(_ context.Context, o order) error {
+		log.Println("closing order", o.ID)
 		return nil // an error retries the job, for days
 	})
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)

@@ -94,7 +94,7 @@ func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
 		}
 		return variables[name], variables[name] != ""
 	}}
-	project := mergeSample(t, read(t, "consumer.yaml"), samples(t, "docs/guide/getting-started.md", "yaml")[0])
+	project := mergeSample(t, read(t, "consumer.yaml"), samples(t, "docs/guide/command-line.md", "yaml")[0])
 	for _, page := range guidePages(t) {
 		if slices.Contains(others, path.Base(page)) {
 			continue
@@ -184,8 +184,8 @@ func TestEveryGoSampleOfTheGuideCompiles(t *testing.T) {
 	project := newProject(e2e.NewBareLab(t, nil))
 	for _, page := range guidePages(t) {
 		for i, sample := range samples(t, page, "go") {
-			if strings.Contains(sample, "consumertest.Run(t, handlers") {
-				continue // TestTheHandlersPagePassesTheTestOfTheTestingPage runs it.
+			if strings.Contains(sample, "consumertest.Run(t, handlers") || path.Base(page) == "getting-started.md" {
+				continue // These need the other files of their program, with which other tests run them.
 			}
 			if !strings.HasPrefix(sample, "package ") {
 				sample = withImports(surroundings + sample)

@@ -232,3 +232,11 @@ func needProgram(t *testing.T, name string) {
 		testserver.Missing(t, provider, name+" is not installed: run scripts/brokers.sh "+provider)
 	}
 }
+
+// emptyDatabase starts a PostgreSQL, and returns a connection whose URL has no parameters.
+func emptyDatabase(t *testing.T) testsql.DB {
+	testenv.Transport(t, "postgres")
+	server := testsql.Start(t, testsql.Postgres)
+	url, _, _ := strings.Cut(server.Empty(t).URL, "?")
+	return server.Connect(t, url)
+}

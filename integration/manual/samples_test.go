@@ -101,41 +101,38 @@ func TestTheHandlersPagePassesTheTestOfTheTestingPage(t *testing.T) {
 	goCommand(t, project, "test", "-vet=off")
 }
 
-// The README leaves out the imports and the surroundings of the publishing statements.
-const (
-	sampleImports = `package main
-import ("context"; "log"; "os"; "os/signal"; "syscall"; "time"; "github.com/goconsumer/consumer"; "github.com/goconsumer/consumer/transport/redis")
-var _, _, _, _ = os.Interrupt, signal.Notify, syscall.SIGTERM, time.Second
+// sampleImports are left out by the README.
+const sampleImports = `package main
+import ("context"; "log"; "os"; "os/signal"; "syscall"; "github.com/goconsumer/consumer"; "github.com/goconsumer/consumer/transport/redis")
 `
-	publisherStart = "type OrderClose struct{ ID int }\nfunc main() {\nctx := context.Background()\n"
-	publisherEnd   = "if err != nil { log.Fatal(id, err) }\n}"
-)
 
-func TestReadmeSamplesWorkTogether(t *testing.T) {
+func TestTheFirstScreenOfTheReadmeRunsADemoAndAJob(t *testing.T) {
 	t.Parallel()
-	lab := e2e.NewBareLab(t, nil)
-	local := strings.NewReplacer("redis://localhost:6379", testredis.Start(t).URL(), "time.Minute", "time.Millisecond", "localhost:8080", e2e.FreeAddress(t))
-	code, project := samples(t, "README.md", "go"), newProject(lab)
-	if lines := strings.Count(code[0], "\n"); lines > 20 {
-		t.Errorf("the worker has %d lines, want at most 20", lines)
+	const linesOfAScreen = 40
+	job := samples(t, "README.md", "go")[0]
+	above, _, _ := strings.Cut(read(t, "README.md"), job)
+	if lines := strings.Count(above+job, "\n"); lines > linesOfAScreen || !strings.Contains(above, "\nmake test ") {
+		t.Errorf("the first screen lacks make test, or its job ends in line %d", lines)
 	}
-	lab.Configure(local.Replace(samples(t, "README.md", "yaml")[0]))
-	worker := lab.Start(buildProgram(t, project, "worker", local.Replace(sampleImports+code[0])), nil)
+	p := newShell(t)
+	demo, _, _ := strings.Cut(samples(t, "README.md", "sh")[0], "#")
+	if output := p.command(strings.Replace(demo, "go run ./cmd/", "", 1)); !strings.Contains(output, "Next:\n  consumer demo --ui") {
+		t.Errorf("the demo names no next step:\n%s", output)
+	}
 
-	mustRun(lab, buildProgram(t, project, "publisher", local.Replace(sampleImports+publisherStart+code[1]+publisherEnd)))
+	url := testredis.Start(t).URL()
+	local := strings.NewReplacer("redis://localhost:6379", url)
+	worker := p.Start(buildProgram(t, newProject(p.Lab), "worker", local.Replace(sampleImports+job)), nil)
 	e2e.AwaitLog(t, patience, worker, "closing order 7")
 
-	mustRun(lab, e2e.Stock, "publish", "--process=orders", "--type=order.close", `--payload={"ID":8}`)
-	e2e.AwaitLog(t, patience, worker, "closing order 8")
-
-	e2e.Eventually(t, patience, "both jobs are listed as complete", func() bool {
-		return len(e2e.CLI{Lab: lab, Binary: e2e.Stock}.Tracked("complete")) == 2
-	})
-
-	for _, name := range []string{"redis", "rabbit", "kafka"} {
-		lab.Configure(strings.Replace(samples(t, "README.md", "yaml")[0], "transport: redis", "transport: "+name, 1))
-		mustRun(lab, e2e.Stock, "config", "check")
+	file := local.Replace(samples(t, "README.md", "yaml")[0])
+	for _, name := range []string{"rabbit", "kafka", "pg", "redis"} {
+		p.Configure(strings.Replace(file, "transport: rabbit", "transport: "+name, 1))
+		p.command("consumer config check")
 	}
+	p.command(`consumer publish --process=orders --type=order.close --payload='{"ID":8}'`)
+	e2e.AwaitLog(t, patience, worker, "closing order 8")
+	p.awaitJobs("complete", 2)
 }
 
 func TestChineseReadmeHasTheSameSamples(t *testing.T) {
@@ -154,7 +151,7 @@ func TestHeadlineCommandHandlesAJobOnRabbitMQ(t *testing.T) {
 	t.Parallel()
 	p := newShell(t)
 	p.Configure(read(t, "consumer.yaml"))
-	for line := range strings.Lines(samples(t, "README.md", "sh")[0]) {
+	for line := range strings.Lines(samples(t, "README.md", "sh")[1]) {
 		command, _, _ := strings.Cut(line, "#")
 		if strings.HasPrefix(command, "consumer ") || strings.HasPrefix(command, "docker ") {
 			p.follow(strings.TrimSpace(command))

@@ -44,7 +44,7 @@ func (p *project) addSample(page string, block int) {
 func ordersProject(t *testing.T, script string) *project {
 	p := initProject(t)
 	p.compose("redis")
-	p.addSample("getting-started.md", 0)
+	p.addSample("command-line.md", 0)
 	file, err := os.ReadFile(p.ConfigFile)
 	if err != nil {
 		t.Fatal(err)
@@ -60,10 +60,10 @@ func (p *project) awaitOutput(command, text string) {
 	e2e.Eventually(p.T, patience, command+" prints "+text, func() bool { return strings.Contains(p.command(command), text) })
 }
 
-func TestGettingStartedRunsFailsAndReplaysAJob(t *testing.T) {
+func TestTheCommandLinePageRunsFailsAndReplaysAJob(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	const page = "getting-started.md"
+	const page = "command-line.md"
 	setUp := commandsOf(t, page, 0)
 	p := createFrom(t, setUp)
 	p.follow(setUp[2:]...)
@@ -84,7 +84,9 @@ func TestAJobIsPublishedInATransactionAsThePageSays(t *testing.T) {
 	const page = "transactions.md"
 	setUp := commandsOf(t, page, 0)
 	p := createFrom(t, setUp)
-	p.follow(setUp[2:]...)
+	db := emptyDatabase(t)
+	p.env = append(p.env, "POSTGRES_URL="+db.URLWith("search_path=jobs"), "DATABASE_URL="+db.URL)
+	p.follow(setUp[3:]...) // This server replaces that of docker compose.
 	os.Mkdir(filepath.Join(p.Dir, "checkout"), 0o700)
 	p.WriteFile("checkout/main.go", samples(t, "docs/guide/"+page, "go")[0])
 

@@ -1,0 +1,296 @@
+package manual_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/cmd/consumer/cli"
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport/all"
+	"github.com/goconsumer/consumer/transport/redis"
+)
+
+// operator runs commands with --url and no config file.
+type operator struct {
+	t   *testing.T
+	url string
+}
+
+func (o operator) run(line string) (code int, output string) {
+	return execute(o.t.Context(), cli.Options{Transports: all.Transports()}, append(strings.Fields(line), "--url="+o.url)...)
+}
+
+func (o operator) expect(line string, wantCode int, want ...string) string {
+	o.t.Helper()
+	code, output := o.run(line)
+	isComplete := true
+	for _, text := range want {
+		isComplete = isComplete && strings.Contains(output, text)
+	}
+	if code != wantCode || !isComplete {
+		o.t.Errorf("%s: want exit code %d and %q, got %d:\n%s", line, wantCode, want, code, output)
+	}
+	return output
+}
+
+func (o operator) await(line, want string) {
+	o.t.Helper()
+	e2e.Eventually(o.t, patience, line+" prints "+want, func() bool {
+		_, output := o.run(line)
+		return strings.Contains(output, want)
+	})
+}
+
+// eachStore gives a test an empty Redis, and a PostgreSQL schema that --url has migrated.
+func eachStore(t *testing.T, test func(t *testing.T, o operator)) {
+	t.Run("redis", func(t *testing.T) {
+		t.Parallel()
+		test(t, operator{t, testredis.Start(t).URL()})
+	})
+	t.Run("postgres", func(t *testing.T) {
+		t.Parallel()
+		o := operator{t, emptyDatabase(t).URLWith("search_path=jobs")}
+		o.expect("status", cli.ExitConfig, "search_path")
+		o.expect("db migrate", 0, "up to date")
+		test(t, o)
+	})
+}
+
+type order struct{ ID int }
+
+var closeOrder = consumer.Define[order]("orders", "order.close")
+
+// failUntilFixed registers a handler that makes dead letters while the result is false.
+func failUntilFixed(worker *consumer.Worker, job consumer.Definition[order]) (isFixed *atomic.Bool) {
+	isFixed = new(atomic.Bool)
+	job.Handle(worker, func(context.Context, order) error {
+		if isFixed.Load() {
+			return nil
+		}
+		return consumer.Fail(errors.New("the gateway refuses"))
+	})
+	return isFixed
+}
+
+func mustPublish(t *testing.T, client *consumer.Client, job consumer.Definition[order], options ...consumer.PublishOption) string {
+	t.Helper()
+	id, err := job.Publish(t.Context(), client, order{7}, options...)
+	testenv.Must(t, err)
+	return id
+}
+
+func TestAGoServiceIsOperatedByItsURL(t *testing.T) {
+	t.Parallel()
+	eachStore(t, func(t *testing.T, o operator) {
+		o.expect("status", cli.ExitConfig, "start one")
+		keyed := consumer.WithQueue("orders", consumer.QueueConfig{Ordering: consumer.OrderingKey, IdempotencyTTL: time.Hour})
+		worker := consumer.NewWorker(openDriver(t, o.url), "orders", consumer.Recommended(), consumer.Consume("archive"), keyed, quiet)
+		isFixed := failUntilFixed(worker, closeOrder)
+		stop := startWorker(t, worker)
+		o.await("status", "No problems.")
+		o.expect("stats", 0, "archive", "orders")
+		o.await("hosts -o json", "archive")
+
+		id := mustPublish(t, worker.Client(), closeOrder, consumer.Key("customer-1"))
+		o.await("jobs ls --state=dead", id)
+		shownURL := "'" + o.url + "'"
+		if strings.Contains(o.url, "@") {
+			shownURL = "URL"
+		}
+		o.await("status", "run: consumer --url="+shownURL+" dlq show")
+		o.expect("failures", 0, "the gateway refuses")
+		o.expect("dlq ls --process=orders", 0, id)
+		isFixed.Store(true)
+		o.expect("dlq replay --process=orders", 0)
+		o.await("jobs ls --state=completed", id)
+
+		o.expect("pause --process=orders", 0, "paused")
+		o.await("status", "is paused")
+		o.expect("resume --process=orders", 0, "resumed")
+
+		stop()
+		cancelled := mustPublish(t, worker.Client(), closeOrder)
+		waiting := mustPublish(t, worker.Client(), closeOrder)
+		o.await("jobs ls --state=ready", waiting)
+		o.expect("jobs cancel "+cancelled, 0)
+		o.expect("jobs ls --state=discarded", 0, cancelled)
+		report := o.expect("status", cli.ExitFailed, "no live worker", "start the service")
+		if strings.Contains(report, " run --process") || strings.Contains(report, "previous_address") {
+			t.Errorf("status gives advice that does not fit a Go service:\n%s", report)
+		}
+		o.expect("move --from=orders --to=archive", 0, "from orders to archive")
+		o.expect("jobs ls --process=archive", 0, waiting)
+		o.expect("dlq ls --process=order", cli.ExitUsage, "did you mean orders?")
+		for _, command := range []string{"doctor", "schedules ls", "run --all", "publish --process=orders --type=a"} {
+			o.expect(command, cli.ExitUsage, "only the service's program has")
+		}
+	})
+}
+
+func TestStatusByURLKnowsTheSchedulesOfTheProgram(t *testing.T) {
+	t.Parallel()
+	eachStore(t, func(t *testing.T, o operator) {
+		ticks := consumer.WithSchedule(closeOrder.Schedule(consumer.Schedule{Name: "sweep", Every: time.Second}, order{7}))
+		worker := consumer.NewWorker(openDriver(t, o.url), "orders", consumer.Recommended(), ticks, quiet)
+		failUntilFixed(worker, closeOrder)
+		startWorker(t, worker)
+		o.await("status -o json", "the latest job of schedule sweep has died")
+	})
+}
+
+func TestAURLFindsAQueueUnderItsOwnRedisKeys(t *testing.T) {
+	t.Parallel()
+	o := operator{t, testredis.Start(t).URL()}
+	driver, err := redis.Open(o.url, redis.Options{Prefix: "shop:", DeadPrefix: "shop:dead:"})
+	testenv.Must(t, err)
+	t.Cleanup(func() { driver.Close(context.Background()) })
+	worker := consumer.NewWorker(driver, "orders", quiet)
+	isFixed := failUntilFixed(worker, closeOrder)
+	stop := startWorker(t, worker)
+	id := mustPublish(t, worker.Client(), closeOrder)
+	o.await("dlq ls", id)
+	o.expect("jobs ls", cli.ExitConfig, "consumer.Recommended")
+	isFixed.Store(true)
+	stop()
+
+	o.expect("dlq replay --process=orders", 0)
+
+	stats, err := worker.Client().Stats(t.Context(), "orders")
+	if err != nil || *stats.Ready != 1 || *stats.Dead != 0 {
+		t.Errorf("the service sees %+v, %v", stats, err)
+	}
+}
+
+func TestAURLRefusesWhatOnlyTheProgramCanDo(t *testing.T) {
+	t.Parallel()
+	type setUp func(t *testing.T, store core.Driver) (core.Driver, consumer.Option)
+	withQueue := func(store core.Driver, queue consumer.QueueConfig) (core.Driver, consumer.Option) {
+		return store, consumer.WithQueue("orders", queue)
+	}
+	for name, c := range map[string]struct {
+		setUp   setUp
+		reason  string
+		refused []string
+	}{
+		"another broker": {
+			func(t *testing.T, store core.Driver) (core.Driver, consumer.Option) {
+				broker := e2e.NewRabbitMQ(t, testrabbit.V3, "quorum")
+				return openDriver(t, broker.URL()), consumer.WithState(store, "")
+			},
+			"is on another server (amqp)", []string{"dlq ls --process=orders", "dlq replay --process=orders", "jobs retry ID", "jobs rm ID --yes"},
+		},
+		"dead letters elsewhere": {
+			func(t *testing.T, store core.Driver) (core.Driver, consumer.Option) {
+				return withQueue(store, consumer.QueueConfig{DeadLetter: consumer.DeadLetterConfig{Redis: openDriver(t, testredis.Start(t).URL())}})
+			},
+			"keeps its dead letters on a server", []string{"dlq ls --process=orders", "dlq purge --process=orders --yes", "jobs retry ID", "jobs rm ID --yes"},
+		},
+		"a decoder": {
+			func(_ *testing.T, store core.Driver) (core.Driver, consumer.Option) {
+				return withQueue(store, consumer.QueueConfig{Decoder: format.Raw()})
+			},
+			"has a Decoder", []string{"dlq replay --process=orders", "jobs retry ID"},
+		},
+		"its own tracking store": {
+			func(_ *testing.T, store core.Driver) (core.Driver, consumer.Option) {
+				return store, consumer.WithTracking(tracking.NewMemoryStore(), tracking.Options{})
+			},
+			"keeps its job records in a store", []string{"jobs ls", "failures", "dlq replay --process=orders", "dlq purge --process=orders --yes"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := operator{t, testredis.Start(t).URL()}
+			driver, option := c.setUp(t, openDriver(t, o.url))
+			worker := consumer.NewWorker(driver, "orders", consumer.Recommended(), option, quiet)
+			failUntilFixed(worker, closeOrder)
+			stop := startWorker(t, worker)
+			id := mustPublish(t, worker.Client(), closeOrder)
+			if err := worker.Client().Wait(t.Context(), id, nil); !errors.Is(err, tracking.ErrFailed) {
+				t.Fatal(err)
+			}
+			o.await("stats", "orders")
+			stop()
+
+			for _, command := range c.refused {
+				o.expect(strings.Replace(command, "ID", id, 1), cli.ExitUsage, c.reason)
+			}
+
+			_, report := o.run("status")
+			if strings.Contains(report, "previous address") || strings.Contains(report, "config lacks") || strings.Contains(report, "unavailable") {
+				t.Errorf("status reports a problem that does not exist:\n%s", report)
+			}
+			stats, err := worker.Client().Stats(t.Context(), "orders")
+			if err != nil || *stats.Dead != 1 {
+				t.Errorf("after the refusals, the service sees %+v, %v", stats, err)
+			}
+		})
+	}
+}
+
+func TestAWrongURLIsExplainedWithoutItsPassword(t *testing.T) {
+	t.Parallel()
+	address := e2e.FreeAddress(t)
+	for _, c := range []struct {
+		line, url string
+		code      int
+		want      string
+	}{
+		{"status", "", cli.ExitUsage, "Redis or PostgreSQL"},
+		{"status", "amqp://guest:hunter2@" + address, cli.ExitUsage, "WithState"},
+		{"status --config=a.yaml", "redis://:hunter2@" + address, cli.ExitUsage, "--config"},
+		{"db migrate", "redis://:hunter2@" + address, cli.ExitUsage, "PostgreSQL"},
+		{"status", "redis://:hunter2@" + address, cli.ExitUnreachable, address},
+		{"jobs ls", "postgres://app:hunter2@" + address + "/shop", cli.ExitUnreachable, address},
+		{"jobs ls", "postgres://app:hunter2@" + address + "/shop?sslmode=no", cli.ExitConfig, "sslmode"},
+	} {
+		if output := (operator{t, c.url}).expect(c.line, c.code, c.want); strings.Contains(output, "hunter2") {
+			t.Errorf("the password is in: %s", output)
+		}
+	}
+}
+
+// publishWithoutAFile returns the log of a client that takes a name for that of a queue.
+func publishWithoutAFile(t *testing.T, url, name string) string {
+	var log e2e.Buffer
+	client := consumer.NewClient(openDriver(t, url), consumer.Recommended(), consumer.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	mustPublish(t, client, consumer.Define[order](name, "order.close"))
+	client.Close()
+	return log.String()
+}
+
+func TestAClientThatTakesAProcessForAQueueIsToldToLoadTheConfig(t *testing.T) {
+	t.Parallel()
+	p := initProject(t, "--transport=postgres")
+	url := emptyDatabase(t).URLWith("search_path=jobs")
+	p.env = append(p.env, "POSTGRES_URL="+url)
+	p.Edit("processes:\n", "processes:\n  orders: {transport: postgres, queue: shop-orders}\n  mails: {transport: postgres, queue: mails}\n")
+	p.command("consumer db migrate")
+	if log := publishWithoutAFile(t, url, "job-postgres"); !strings.Contains(log, "consumer.LoadClient") {
+		t.Errorf("before a host has started, the log is: %s", log)
+	}
+	p.startHost("consumer run --all")
+
+	e2e.Eventually(t, patience, "the client names the queue of the process", func() bool {
+		return strings.Contains(publishWithoutAFile(t, url, "orders"), "shop-orders")
+	})
+	if log := publishWithoutAFile(t, url, "mails"); strings.Contains(log, "LoadClient") {
+		t.Errorf("a process whose queue has its name is warned of: %s", log)
+	}
+	report := p.command("! consumer status")
+	if !strings.Contains(report, "which a producer uses and no host has read") || strings.Contains(report, "previous address") {
+		t.Errorf("status says:\n%s", report)
+	}
+}
