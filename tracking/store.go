@@ -63,6 +63,13 @@ func (t *Tracker) StoredOnPostgres(driver PostgresDriver) bool {
 	return slices.Contains(t.store.Addresses(), pgstore.AddressOf(driver.StoreDB()))
 }
 
+// Uses reports whether store has the tracker's records: the same server, database, and schema or prefix.
+// A host asks this about a store from Go code.
+func (t *Tracker) Uses(store Store) bool {
+	location := t.store.Location()
+	return location != "" && location == store.backend().Location()
+}
+
 // entryStore decodes the bytes of a backend. editor.go has the other direction.
 type entryStore struct{ storage.Backend }
 

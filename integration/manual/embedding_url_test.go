@@ -29,7 +29,7 @@ type operator struct {
 }
 
 func (o operator) run(line string) (code int, output string) {
-	return execute(o.t.Context(), cli.Options{Transports: all.Transports()}, append(strings.Fields(line), "--url="+o.url)...)
+	return execute(o.t.Context(), cli.Options{Transports: all.Transports()}, append([]string{"--url=" + o.url}, strings.Fields(line)...)...)
 }
 
 func (o operator) expect(line string, wantCode int, want ...string) string {
@@ -173,6 +173,47 @@ func TestAURLFindsAQueueUnderItsOwnRedisKeys(t *testing.T) {
 	}
 }
 
+func TestAGoServiceChangesItsBrokerWithTwoURLs(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(t *testing.T) string{
+		"amqp":  func(t *testing.T) string { return e2e.NewRabbitMQ(t, testrabbit.V3, "quorum").URL() },
+		"redis": func(t *testing.T) string { return testredis.Start(t).URL() },
+		"postgres": func(t *testing.T) string {
+			url := emptyDatabase(t).URL
+			operator{t, url}.expect("db migrate", 0)
+			return url
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o, newURL := operator{t, testredis.Start(t).URL()}, start(t)
+			store := openDriver(t, o.url)
+			before := consumer.NewWorker(store, "orders", consumer.Recommended(), quiet)
+			failUntilFixed(before, closeOrder)
+			stop := startWorker(t, before)
+			o.await("status", "No problems.")
+			stop()
+			id := mustPublish(t, before.Client(), closeOrder)
+			client := store.(*redis.Driver).NewClient()
+			t.Cleanup(func() { client.Close() })
+			records := consumer.WithTracking(tracking.NewRedisStore(client, ""), tracking.Options{Retention: time.Hour})
+			after := consumer.NewWorker(openDriver(t, newURL), "orders", consumer.Recommended(), consumer.WithState(store, ""), records, quiet)
+			failUntilFixed(after, closeOrder).Store(true)
+			startWorker(t, after)
+			o.await("status", "needs a second --url")
+			both := " --url=" + newURL
+
+			o.await("status"+both, "1 waiting job and 0 dead letters at its previous address")
+			o.expect("move --process=orders"+both, 0, "moved 1 job")
+
+			testenv.Must(t, after.Client().Wait(t.Context(), id, nil))
+			if _, report := o.run("status" + both); strings.Contains(report, "previous_address") {
+				t.Errorf("after the move, status says:\n%s", report)
+			}
+		})
+	}
+}
+
 func TestAURLRefusesWhatOnlyTheProgramCanDo(t *testing.T) {
 	t.Parallel()
 	type setUp func(t *testing.T, store core.Driver) (core.Driver, consumer.Option)
@@ -204,8 +245,10 @@ func TestAURLRefusesWhatOnlyTheProgramCanDo(t *testing.T) {
 			"has a Decoder", []string{"dlq replay --process=orders", "jobs retry ID"},
 		},
 		"its own tracking store": {
-			func(_ *testing.T, store core.Driver) (core.Driver, consumer.Option) {
-				return store, consumer.WithTracking(tracking.NewMemoryStore(), tracking.Options{})
+			func(t *testing.T, store core.Driver) (core.Driver, consumer.Option) {
+				client := store.(*redis.Driver).NewClient()
+				t.Cleanup(func() { client.Close() })
+				return store, consumer.WithTracking(tracking.NewRedisStore(client, "shop"), tracking.Options{})
 			},
 			"keeps its job records in a store", []string{"jobs ls", "failures", "dlq replay --process=orders", "dlq purge --process=orders --yes"},
 		},

@@ -168,7 +168,7 @@ func withImports(declarations string) string {
 	for _, imported := range []string{
 		"context", "database/sql", "errors", "fmt", "net/http", "os", "testing", "time", "github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgxpool",
 		module, module + "/consumertest", module + "/database", module + "/database/postgres", module + "/integration", module + "/processes/admin",
-		module + "/core", module + "/tracking", module + "/transport/all", module + "/transport/amqp",
+		module + "/core", module + "/tracking", module + "/transport/all", module + "/transport/amqp", module + "/transport/redis",
 	} {
 		name := path.Base(strings.TrimSuffix(imported, "/v5"))
 		if regexp.MustCompile(`\b` + name + `\.[A-Z]`).MatchString(declarations) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
@@ -48,7 +47,7 @@ const CopiesRemedy = "the old queue was bound like the new one: remove its bindi
 
 // Of returns the previous addresses of a process, the oldest first.
 func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous, _ error) {
-	if manifest.HidesBroker(p) { // Its present address is unknown.
+	if p.Transport == address.HiddenTransport {
 		return nil, nil
 	}
 	stored, err := read(ctx, s, p.Name)
@@ -68,7 +67,7 @@ func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous
 		old := Previous{Address: e.Address, service: s, process: p.Name, entry: e}
 		old.IsServed = slices.ContainsFunc(workers, e.isServedBy)
 		// Another program may know this queue's transport and server by other names.
-		mayBeCurrent := e.Address.SameQueue(current) && (old.IsServed || !e.ByHost)
+		mayBeCurrent := e.Address.SameQueue(current) && (old.IsServed || !e.ByHost || s.Config().Path == "")
 		switch {
 		case name != "" && e.Mark != abandoned:
 			old.reach(p, name)

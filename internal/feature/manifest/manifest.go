@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 const (
@@ -31,24 +33,16 @@ var topic = state.Topic{Kind: "manifests", Name: "workers"}
 // manifest is the stored form of a worker's settings. Workers with the same queues share one.
 type manifest struct {
 	// Program is the import path of the worker's main package.
-	Program  string       `json:"program"`
-	Queues   []queue      `json:"queues"`
-	Tracking trackingKind `json:"tracking,omitempty"`
+	Program string  `json:"program"`
+	Queues  []queue `json:"queues"`
+	// Tracking is nil unless the records are on the server of the state store, with the default prefix.
+	Tracking *tracking.Options `json:"tracking,omitempty"`
+	// TracksElsewhere means that they are in any other store.
+	TracksElsewhere bool `json:"tracks_elsewhere,omitempty"`
 	// Schedules have no payload and no meta.
 	Schedules []schedule.Schedule `json:"schedules,omitempty"`
 	HasOutbox bool                `json:"has_outbox,omitempty"`
 }
-
-// trackingKind says where a worker keeps its job records.
-type trackingKind string
-
-const (
-	untracked trackingKind = ""
-	// defaultTracking is on the server of the state store, with the default prefix and options.
-	defaultTracking trackingKind = "default"
-	// customTracking is any other store.
-	customTracking trackingKind = "custom"
-)
 
 type queue struct {
 	// Process has the JSON form that the fleet's fingerprint uses, which is the same in all releases.
@@ -96,7 +90,12 @@ func (m manifest) id() string {
 // describe covers the queues that the worker consumes. It may have other settings for those to which it only publishes.
 func describe(s *host.Service) manifest {
 	cfg := s.Config()
-	m := manifest{Tracking: trackingOf(s), HasOutbox: cfg.Outbox != config.Outbox{}}
+	m := manifest{HasOutbox: cfg.Outbox != config.Outbox{}}
+	if trackingfeature.IsOn(s, cfg.State.Transport) {
+		m.Tracking = new(cfg.Tracking.Options)
+		m.Tracking.Logger = nil
+	}
+	m.TracksElsewhere = cfg.Tracking != nil && m.Tracking == nil
 	build, isKnown := debug.ReadBuildInfo()
 	if isKnown {
 		m.Program = build.Path
@@ -122,17 +121,6 @@ func describeQueue(s *host.Service, p *config.Process) queue {
 		q.OtherBroker = s.KindOf(p.Transport).Name
 	}
 	return q
-}
-
-func trackingOf(s *host.Service) trackingKind {
-	tracking := s.Config().Tracking
-	switch {
-	case tracking == nil:
-		return untracked
-	case tracking.Store == nil && isOnStateServer(s, tracking.Transport):
-		return defaultTracking
-	}
-	return customTracking
 }
 
 func isOnStateServer(s *host.Service, transport string) bool {

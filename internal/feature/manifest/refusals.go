@@ -8,26 +8,21 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/processes"
 )
 
-// hiddenTransport stands for the brokers that only a program can reach.
-const hiddenTransport = "(program)"
-
 func (v *View) hideBroker(p *config.Process) {
-	p.Transport = hiddenTransport
-	_, exists := host.FindEndpoint(v.Config, hiddenTransport)
+	p.Transport = address.HiddenTransport
+	_, exists := host.FindEndpoint(v.Config, address.HiddenTransport)
 	if !exists {
-		v.Config.Transports = append(v.Config.Transports, processes.Endpoint{Name: hiddenTransport})
+		v.Config.Transports = append(v.Config.Transports, processes.Endpoint{Name: address.HiddenTransport})
 	}
 }
 
-// HidesBroker reports whether a process comes from a View that cannot reach its queue.
-func HidesBroker(p *config.Process) bool { return p.Transport == hiddenTransport }
-
 // Err refuses an action that needs the missing part. Like an embedded broker, that part is inside another program.
 func (g Gap) Err() error {
-	return host.Errorf(host.ErrEmbedded, "%s: use that program's dashboard or Client", g.Reason)
+	return host.Errorf(host.ErrEmbedded, "%s; the service's own dashboard and Client can do this", g.Reason)
 }
 
 // refusal returns the error of a queue's first gap in one of some parts, or nil.
@@ -42,12 +37,12 @@ func (v *View) refusal(queueName string, parts ...Part) error {
 
 // CheckChange returns why the jobs or dead letters of a queue cannot be changed, or nil.
 func (v *View) CheckChange(queueName string) error {
-	return v.refusal(queueName, Broker, Records, LackOfRecords)
+	return v.refusal(queueName, Broker, Records, TrackingOptions)
 }
 
 // Restrict makes a service on v.Config refuse the actions for which v has a gap.
 func (v *View) Restrict(options *host.Options) {
-	options.Drivers = map[string]core.Driver{hiddenTransport: hiddenDriver{v}}
+	options.Drivers = map[string]core.Driver{address.HiddenTransport: hiddenDriver{v}}
 	attach := func(*host.Service) (host.Attachment, error) {
 		return host.Attachment{Name: "manifest", DeadLetters: v.checkDeadLetters, Changes: v.answerChange}, nil
 	}
@@ -67,7 +62,7 @@ func (v *View) answerChange(kind host.ChangeKind) host.Answer {
 	}}
 }
 
-// hiddenDriver is the driver of hiddenTransport.
+// hiddenDriver is the driver of address.HiddenTransport.
 type hiddenDriver struct{ view *View }
 
 func (d hiddenDriver) OpenSource(_ context.Context, b core.Binding, _ core.Notices) (core.Source, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -20,10 +21,11 @@ import (
 // storeTransport is the name that NewWorker gives to its driver. Stored addresses contain it.
 const storeTransport = "default"
 
-// StoreConfig returns a config that has the state store at url, and no process.
-func StoreConfig(url string) *config.Config {
+// StoreConfig returns a config that has the state store at url, and no process. Each of the other brokers
+// is named after its kind.
+func StoreConfig(url string, otherBrokers ...processes.Endpoint) *config.Config {
 	return &config.Config{
-		Transports: []processes.Endpoint{{Name: storeTransport, URL: url}},
+		Transports: append([]processes.Endpoint{{Name: storeTransport, URL: url}}, otherBrokers...),
 		State:      &config.State{Transport: storeTransport, Prefix: config.DefaultStatePrefix},
 	}
 }
@@ -52,8 +54,8 @@ const (
 	DeadLetters
 	Records
 	Outbox
-	// LackOfRecords means that the queue is not tracked, unlike others in the store.
-	LackOfRecords
+	// TrackingOptions differ from those of the View, which has one tracker for all queues.
+	TrackingOptions
 )
 
 // Read builds the View of a service that has the config from StoreConfig. The newest manifest of a queue applies.
@@ -71,20 +73,18 @@ func Read(ctx context.Context, s *host.Service) (*View, error) {
 			"for a service with a config file, WithoutFleet or a prefix in WithState, use --config")
 	}
 	slices.SortFunc(stored, func(a, b state.Report[manifest]) int { return cmp.Compare(a.Age, b.Age) })
-	endpoint, _ := host.FindEndpoint(s.Config(), storeTransport)
-	v := &View{Config: StoreConfig(endpoint.URL)}
-	untrackedQueues, err := v.addAll(s, stored)
-	if v.Config.Tracking != nil {
-		for _, name := range untrackedQueues {
-			v.addGap(name, LackOfRecords, "keeps no job records, unlike other queues of this store")
-		}
+	v := &View{Config: &config.Config{Transports: slices.Clone(s.Config().Transports), State: s.Config().State}}
+	tracked := slices.IndexFunc(stored, func(r state.Report[manifest]) bool { return r.Value.Tracking != nil })
+	if tracked >= 0 {
+		v.Config.Tracking = &config.Tracking{Options: *stored[tracked].Value.Tracking, Transport: storeTransport, Prefix: config.DefaultTrackingPrefix}
 	}
+	err = v.addAll(s, stored)
 	slices.SortFunc(v.Config.Processes, func(a, b *config.Process) int { return strings.Compare(a.Name, b.Name) })
 	return v, err
 }
 
 // addAll expects the newest manifest first.
-func (v *View) addAll(s *host.Service, stored []state.Report[manifest]) (untrackedQueues []string, _ error) {
+func (v *View) addAll(s *host.Service, stored []state.Report[manifest]) error {
 	newestAge := map[string]time.Duration{}
 	for _, report := range stored {
 		m := report.Value
@@ -103,15 +103,12 @@ func (v *View) addAll(s *host.Service, stored []state.Report[manifest]) (untrack
 			}
 			err := v.addQueue(s, q)
 			if err != nil {
-				return nil, fmt.Errorf("queue %s: %w", q.Process.Name, err)
+				return fmt.Errorf("queue %s: %w", q.Process.Name, err)
 			}
 			v.addStores(m, q.Process.Name)
-			if m.Tracking == untracked {
-				untrackedQueues = append(untrackedQueues, q.Process.Name)
-			}
 		}
 	}
-	return untrackedQueues, nil
+	return nil
 }
 
 func (v *View) addSchedules(entries []schedule.Schedule) {
@@ -131,9 +128,11 @@ func (v *View) addQueue(s *host.Service, q queue) error {
 	if p.DeadLetter.Driver == config.DeadSQL || p.DeadLetter.Transport != "" {
 		v.addGap(p.Name, DeadLetters, "keeps its dead letters on a server whose URL only its program has")
 	}
+	p.Transport = cmp.Or(q.OtherBroker, storeTransport)
+	_, hasURL := host.FindEndpoint(s.Config(), p.Transport)
 	switch {
-	case q.OtherBroker != "":
-		v.addGap(p.Name, Broker, "is on another server ("+q.OtherBroker+"), whose URL only its program has")
+	case !hasURL:
+		v.addGap(p.Name, Broker, "is on another server ("+q.OtherBroker+"), which needs a second --url")
 		v.hideBroker(p)
 		return nil
 	case q.HasDecoder:
@@ -141,11 +140,10 @@ func (v *View) addQueue(s *host.Service, q queue) error {
 		v.hideBroker(p)
 		return nil
 	}
-	kind := s.KindOf(storeTransport)
-	p.Transport = storeTransport
+	kind := s.KindOf(p.Transport)
 	p.Family = kind.Name
 	p.Traits = kind.Traits
-	driver, err := s.CurrentDriver(storeTransport)
+	driver, err := s.CurrentDriver(p.Transport)
 	locator, canLocate := driver.(address.Locator)
 	if err == nil && canLocate {
 		p.Options, err = locator.OptionsAt(s.Binding(p), q.Layout, false)
@@ -154,11 +152,11 @@ func (v *View) addQueue(s *host.Service, q queue) error {
 }
 
 func (v *View) addStores(m manifest, queueName string) {
-	switch m.Tracking {
-	case defaultTracking:
-		v.Config.Tracking = &config.Tracking{Transport: storeTransport, Prefix: config.DefaultTrackingPrefix}
-	case customTracking:
+	switch {
+	case m.TracksElsewhere:
 		v.addGap(queueName, Records, "keeps its job records in a store that only its program has")
+	case v.Config.Tracking != nil && !reflect.DeepEqual(m.Tracking, &v.Config.Tracking.Options):
+		v.addGap(queueName, TrackingOptions, "is not tracked like the queues of another worker on this server")
 	}
 	if m.HasOutbox {
 		v.addGap(queueName, Outbox, "has an outbox in a database whose URL only its program has")

@@ -13,10 +13,12 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // readAfter stores the manifests in order, with a pause between them, and returns their view.
@@ -41,17 +43,17 @@ func readAfter(t *testing.T, pause time.Duration, manifests ...any) (view *View)
 	return view
 }
 
-func workerOf(program, queueName string, concurrency int, tracking trackingKind) manifest {
+func workerOf(program, queueName string, concurrency int, options *tracking.Options) manifest {
 	return manifest{
 		Program:   program,
-		Tracking:  tracking,
+		Tracking:  options,
 		Queues:    []queue{{Process: config.Process{Spec: processes.Spec{Name: queueName, Queue: queueName, Concurrency: concurrency}}}},
 		Schedules: []schedule.Schedule{{Name: "sweep-" + queueName, Process: queueName}},
 	}
 }
 
 func TestTheNewestSettingsOfAQueueApply(t *testing.T) {
-	cfg := readAfter(t, time.Second, workerOf("shop", "orders", 1, untracked), workerOf("shop", "orders", 2, untracked)).Config
+	cfg := readAfter(t, time.Second, workerOf("shop", "orders", 1, nil), workerOf("shop", "orders", 2, nil)).Config
 	if len(cfg.Processes) != 1 || cfg.Processes[0].Concurrency != 2 || len(cfg.Schedules) != 1 || cfg.Tracking != nil {
 		t.Errorf("got %+v", cfg)
 	}
@@ -67,7 +69,7 @@ func TestAProgramThatRunsOnWithoutAQueueHasDroppedItsSchedules(t *testing.T) {
 		{"shop", 3 * writeInterval, 1},
 		{"mailer", time.Hour, 2},
 	} {
-		cfg := readAfter(t, c.pause, workerOf("shop", "archive", 1, untracked), workerOf(c.newer, "mails", 1, untracked)).Config
+		cfg := readAfter(t, c.pause, workerOf("shop", "archive", 1, nil), workerOf(c.newer, "mails", 1, nil)).Config
 		if len(cfg.Schedules) != c.schedules || len(cfg.Processes) != 2 || cfg.Processes[0].Name != "archive" {
 			t.Errorf("%s after %s: got %+v", c.newer, c.pause, cfg)
 		}
@@ -75,9 +77,11 @@ func TestAProgramThatRunsOnWithoutAQueueHasDroppedItsSchedules(t *testing.T) {
 }
 
 func TestAQueueIsChangedOnlyWithTheTrackingOfItsWorkers(t *testing.T) {
-	view := readAfter(t, time.Second,
-		workerOf("a", "tracked", 1, defaultTracking), workerOf("b", "untracked", 1, untracked), workerOf("c", "custom", 1, customTracking))
-	for name, isAllowed := range map[string]bool{"tracked": true, "untracked": false, "custom": false} {
+	elsewhere := workerOf("a", "elsewhere", 1, nil)
+	elsewhere.TracksElsewhere = true
+	view := readAfter(t, time.Second, elsewhere, workerOf("b", "private", 1, &tracking.Options{OmitPayloads: true}),
+		workerOf("c", "tracked", 1, &tracking.Options{}), workerOf("d", "untracked", 1, nil))
+	for name, isAllowed := range map[string]bool{"tracked": true, "untracked": false, "private": false, "elsewhere": false} {
 		step := view.answerChange(host.Replay).Check
 		asSource := step(t.Context(), &host.Change{Process: name, Target: "tracked"})
 		asTarget := step(t.Context(), &host.Change{Process: "tracked", Target: name})
@@ -91,7 +95,7 @@ func TestAQueueIsChangedOnlyWithTheTrackingOfItsWorkers(t *testing.T) {
 }
 
 func TestTheFirstStoredFormOpensWhole(t *testing.T) {
-	const stored = `{"program": "shop", "tracking": "default", "has_outbox": true,
+	const stored = `{"program": "shop", "tracking": {"OmitPayloads": true}, "has_outbox": true,
 		"schedules": [{"Name": "sweep", "Cron": "@daily", "Timezone": "Europe/Berlin", "Process": "orders", "Type": "order.sweep"}],
 		"queues": [
 			{"process": {"Name": "orders", "Queue": "orders", "Ordering": "key", "RetryOrder": "strict", "IdempotencyTTL": 1000000000,
@@ -105,7 +109,7 @@ func TestTheFirstStoredFormOpensWhole(t *testing.T) {
 	if !isOrdered || orders.IdempotencyTTL != time.Second || orders.RateLimit.Limit != 5 || orders.BacklogWarning != time.Minute {
 		t.Errorf("orders is %+v", orders)
 	}
-	if cfg.Tracking == nil || cfg.Schedules[0].Timezone != "Europe/Berlin" || len(cfg.Transports) != 2 {
+	if !cfg.Tracking.OmitPayloads || cfg.Schedules[0].Timezone != "Europe/Berlin" || len(cfg.Transports) != 2 {
 		t.Errorf("the config is %+v", cfg)
 	}
 	for name, want := range map[string][]Part{"orders": {DeadLetters, Outbox}, "events": {Broker, Outbox}, "feeds": {Broker, Outbox}} {
@@ -115,7 +119,8 @@ func TestTheFirstStoredFormOpensWhole(t *testing.T) {
 				parts = append(parts, gap.Part)
 			}
 		}
-		if !slices.Equal(parts, want) || HidesBroker(cfg.Process(name)) != (want[0] == Broker) {
+		isHidden := cfg.Process(name).Transport == address.HiddenTransport
+		if !slices.Equal(parts, want) || isHidden != (want[0] == Broker) {
 			t.Errorf("%s has the gaps %v, want %v", name, parts, want)
 		}
 	}

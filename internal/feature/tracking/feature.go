@@ -89,6 +89,17 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 	return tracking.NewRedisStore(client, cfg.Prefix), release, nil
 }
 
+// IsOn reports whether a program keeps its records on a transport, with the default prefix.
+func IsOn(s *host.Service, transport string) bool {
+	tracker, isTracked := host.Lookup[*tracking.Tracker](s)
+	store, closeStore, err := openStore(s, &config.Tracking{Transport: transport, Prefix: config.DefaultTrackingPrefix})
+	if err != nil {
+		return false
+	}
+	defer func() { _ = closeStore() }() // It has not been used.
+	return isTracked && tracker.Uses(store)
+}
+
 // verifyGivenStore is VerifyTables for a store from Go code. It tries once, because the store may be of any kind.
 func verifyGivenStore(ctx context.Context, tracker *tracking.Tracker) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)

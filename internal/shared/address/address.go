@@ -18,6 +18,9 @@ type Address struct {
 	Group string `json:"group,omitempty"`
 }
 
+// HiddenTransport is the name of a transport that only another program can reach. Its processes have no known address.
+const HiddenTransport = "(program)"
+
 // SameQueue compares all but the transport's name, which two programs may choose differently.
 func (a Address) SameQueue(b Address) bool {
 	return a.Kind == b.Kind && a.Queue == b.Queue && a.Group == b.Group

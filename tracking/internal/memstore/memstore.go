@@ -211,5 +211,8 @@ func (*Store) ServerMemory() storage.ServerMemory { return nil }
 // Addresses returns none.
 func (*Store) Addresses() []string { return nil }
 
+// Location returns none.
+func (*Store) Location() string { return "" }
+
 // Check always succeeds.
 func (*Store) Check(context.Context) error { return nil }

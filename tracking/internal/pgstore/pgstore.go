@@ -68,6 +68,9 @@ func (s *Store) Database() storage.Database { return s }
 // Addresses implements storage.Backend.
 func (s *Store) Addresses() []string { return []string{AddressOf(s.db)} }
 
+// Location implements storage.Backend.
+func (s *Store) Location() string { return s.db.Address() + "/" + s.db.Schema() }
+
 // AddressOf returns the server of a pool. Its databases have their outages together.
 func AddressOf(db pgsql.DB) string {
 	address := db.Address()

@@ -3,6 +3,7 @@ package redisstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 
@@ -13,6 +14,18 @@ import (
 const keyProbe = "probe"
 
 func (s *store) Addresses() []string { return AddressesOf(s.client) }
+
+func (s *store) Location() string {
+	addresses := s.Addresses()
+	if addresses == nil {
+		return ""
+	}
+	database := 0
+	if single, ok := s.client.(*redis.Client); ok {
+		database = single.Options().DB
+	}
+	return fmt.Sprint(addresses, database, s.prefix)
+}
 
 // AddressesOf returns the servers that a client connects to.
 func AddressesOf(client any) []string {

@@ -64,6 +64,8 @@ type Backend interface {
 	Check(ctx context.Context) error
 	// Addresses returns the servers of the store, as far as they are known.
 	Addresses() []string
+	// Location is equal for two backends that have the same records. It is empty if that cannot be told.
+	Location() string
 }
 
 // ErrBadPosition is returned by Backend.Events for a position that is no event id.

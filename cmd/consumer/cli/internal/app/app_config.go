@@ -68,15 +68,18 @@ func isJSONObject(line string) bool { return strings.HasPrefix(line, "{") }
 
 // Invocation returns the start of a shell command that has the same application.
 func (p *Program) Invocation() string {
-	switch {
-	case p.View != nil && processes.MaskURL(p.URL) != p.URL: // It may have a secret.
-		return p.Opts.Name + " --url=URL"
-	case p.View != nil:
-		return p.Opts.Name + " --url=" + shellQuoted(p.URL)
-	case p.AppConfig != "" && p.AppConfig != fromParent:
-		return p.Opts.Name + " --app-config=" + shellQuoted(p.AppConfig)
+	line := p.Opts.Name
+	for _, url := range p.URLs {
+		if processes.MaskURL(url) == url {
+			line += " --url=" + shellQuoted(url)
+		} else { // It may have a secret.
+			line += " --url=URL"
+		}
 	}
-	return p.Opts.Name
+	if p.AppConfig != "" && p.AppConfig != fromParent {
+		line += " --app-config=" + shellQuoted(p.AppConfig)
+	}
+	return line
 }
 
 func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

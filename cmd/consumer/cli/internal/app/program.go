@@ -34,7 +34,7 @@ type Program struct {
 
 	ConfigPath string
 	AppConfig  string
-	URL        string
+	URLs       []string       // The first is that of the state store.
 	View       *manifest.View // nil without --url
 	Parent     *parent        // nil unless the config comes from stdin
 	LogFormat  string

@@ -31,11 +31,12 @@ func takesURL(words string) bool {
 // ReadURL builds the config of a command that has --url.
 func (p *Program) ReadURL(cmd *cobra.Command) error {
 	// Help and completion read no config.
-	if !cmd.Flags().Changed("url") || !cmd.HasParent() || cmd.Hidden || cmd.Name() == "help" {
+	if len(p.URLs) == 0 || !cmd.HasParent() || cmd.Hidden || cmd.Name() == "help" {
 		return nil
 	}
 	name := CommandName(cmd)
-	kind, _ := p.Transports().Find(p.URL)
+	url := p.URLs[0]
+	kind, _ := p.Transports().Find(url)
 	switch {
 	case !takesURL(name):
 		return UsageErrorf("%s needs settings that only the service's program has, so it takes no --url; these commands do: %s",
@@ -43,21 +44,21 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 	case p.ConfigPath != "" || p.AppConfig != "":
 		return UsageErrorf("--url replaces the config, so it cannot be combined with --config or --app-config")
 	case !kind.Traits.HostsStores && !kind.Traits.HostsTables:
-		return UsageErrorf("--url must be the URL of a Redis or PostgreSQL; for a service on another broker, give that of its WithState")
+		return UsageErrorf("--url must be the URL of a Redis or PostgreSQL; for a service on another broker, give that of its WithState first")
 	case name == "db migrate" && !kind.Traits.HostsTables:
 		return UsageErrorf("--url is not the URL of a PostgreSQL, and only that has tables to migrate")
 	case name == "db migrate": // There may be no tables to read yet.
-		p.View = &manifest.View{Config: manifest.StoreConfig(p.URL)}
+		p.View = &manifest.View{Config: manifest.StoreConfig(url)}
 		return nil
 	}
 	view, err := p.readManifests(cmd.Context())
 	if code := pgsql.Code(err); code == pgsql.CodeNoTable || code == pgsql.CodeNoSchema {
 		// The usual advice to migrate would create a second set of tables.
 		return core.Setupf("the schema of %s has no tables of consumer: add the service's schema to the URL, as in search_path=jobs, or start the service first",
-			processes.MaskURL(p.URL))
+			processes.MaskURL(url))
 	}
 	if err != nil {
-		return BrokerError(fmt.Errorf("read the queues of %s: %w", processes.MaskURL(p.URL), err))
+		return BrokerError(fmt.Errorf("read the queues of %s: %w", processes.MaskURL(url), err))
 	}
 	p.View = view
 	p.changesQueues = name == "move" || (strings.HasPrefix(name, "dlq ") && IsAudited(cmd))
@@ -68,7 +69,11 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 }
 
 func (p *Program) readManifests(ctx context.Context) (*manifest.View, error) {
-	service, err := host.Open(manifest.StoreConfig(p.URL), host.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
+	brokers, err := p.otherBrokers()
+	if err != nil {
+		return nil, err
+	}
+	service, err := host.Open(manifest.StoreConfig(p.URLs[0], brokers...), host.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +81,19 @@ func (p *Program) readManifests(ctx context.Context) (*manifest.View, error) {
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
 	return manifest.Read(ctx, service)
+}
+
+// otherBrokers names each further --url after its kind.
+func (p *Program) otherBrokers() (brokers []processes.Endpoint, _ error) {
+	for _, url := range p.URLs[1:] {
+		kind, isKnown := p.Transports().Find(url)
+		isRepeated := slices.ContainsFunc(brokers, func(other processes.Endpoint) bool { return other.Name == kind.Name })
+		if !isKnown || isRepeated {
+			return nil, UsageErrorf("each further --url must be that of a different kind of broker, and %s is not", processes.MaskURL(url))
+		}
+		brokers = append(brokers, processes.Endpoint{Name: kind.Name, URL: url})
+	}
+	return brokers, nil
 }
 
 // checkRecords fails if a command would find no job records, and names the queues whose records it leaves out.
