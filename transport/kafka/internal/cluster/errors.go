@@ -39,6 +39,8 @@ func Wrap(op string, err error) error {
 		fix = "another member has this static_id: give each process its own"
 	case errors.Is(err, kerr.InvalidSessionTimeout):
 		fix = "the broker does not allow this session_timeout: keep within its group.min.session.timeout.ms and group.max.session.timeout.ms"
+	case errors.Is(err, kerr.OffsetMetadataTooLarge):
+		fix = "the brokers refuse even the shortest commit metadata: raise their offset.metadata.max.bytes to 4096"
 	case errors.Is(err, kerr.InconsistentGroupProtocol):
 		fix = "the group has members of another protocol: stop the consumer that you take it over from, give all the same kafka.protocol, or set another kafka.group"
 	case errors.Is(err, kerr.UnreleasedInstanceID):

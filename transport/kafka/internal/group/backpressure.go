@@ -15,7 +15,7 @@ import (
 // commit metadata has room for its outcome.
 
 const (
-	// MaxWindow is the largest range of offsets that always fits the commit metadata.
+	// MaxWindow is the largest range of offsets that always fits commit metadata of the default size.
 	MaxWindow = 16_000
 	// maxDueRecords is the window that a source divides among its partitions of the due topic.
 	maxDueRecords = 20_480
@@ -147,7 +147,8 @@ func (p *partition) fitsMetadata(offset int64) bool {
 // metadataRoom returns the bytes left for finished offsets. In strict order it assumes that
 // every record in flight, and one more, is retried in place.
 func (p *partition) metadataRoom() int {
-	const room = offsets.MaxPacked - offsets.HeaderBytes
+	limit := p.source.metadataLimit
+	room := limit.Packed() - offsets.HeaderBytes
 	retries := len(p.retries)
 	if p.keys != nil {
 		retries += p.inFlight + 1
@@ -155,7 +156,7 @@ func (p *partition) metadataRoom() int {
 	offsetBytes := int(varintSize(p.next - p.progress.Base))
 	crashBytes := offsets.CrashRangeBytes*min(len(p.crashes.Ranges), offsets.MaxCrashRanges) + (offsetBytes+1)*len(p.crashes.Records)
 	if p.kind == dueTopic {
-		crashBytes = offsets.CrashRecordBytes * offsets.MaxCrashRecords
+		crashBytes = offsets.CrashRecordBytes * limit.CrashRecords()
 	}
 	return room - crashBytes - (offsetBytes+offsets.RetryBytes)*retries
 }

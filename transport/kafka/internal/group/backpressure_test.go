@@ -47,7 +47,7 @@ func TestFinishedOffsetsAlwaysFitTheMetadata(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	for _, slots := range []int{40, 400, 4000} {
 		const n = 60_000
-		p := &partition{progress: offsets.Progress{Base: 1_000_000}}
+		p := &partition{source: &Source{}, progress: offsets.Progress{Base: 1_000_000}}
 		for i := range int64(offsets.MaxCrashRanges) {
 			p.crashes.Ranges = append(p.crashes.Ranges, offsets.CrashRange{From: 1_000_000 + 300*i, To: 1_000_100 + 300*i, N: 1})
 		}
@@ -106,7 +106,7 @@ func TestInPlaceRetriesAlwaysFitTheMetadata(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(9, 10))
 	const first, n, slots, now = 1_000_000, 20_000, 30, 1_796_000_000_000
-	p := &partition{strict: true, next: first + n, progress: offsets.Progress{Base: first}}
+	p := &partition{source: &Source{}, strict: true, next: first + n, progress: offsets.Progress{Base: first}}
 	var inFlight, retrying []int64
 	withheld, most := 0, 0
 	end := func(o int64) {
@@ -114,7 +114,7 @@ func TestInPlaceRetriesAlwaysFitTheMetadata(t *testing.T) {
 		p.retries.Set(o, nil)
 	}
 	for next := int64(first); p.progress.Base < first+n; {
-		for next < first+n && len(inFlight) < slots && p.crashes.HasRoom(next, next == p.progress.Base) {
+		for next < first+n && len(inFlight) < slots && p.crashes.HasRoom(next, next == p.progress.Base, offsets.Limit{}) {
 			if !p.fitsMetadata(next) {
 				withheld++
 				break

@@ -143,7 +143,7 @@ func (p *partition) snapshot(final bool) *snapshot {
 		snap.dispatchLimit = p.nextDispatchLimit()
 		meta.DispatchLimit = snap.dispatchLimit
 	}
-	meta.Limit = p.metadataLimit
+	meta.Limit = p.source.metadataLimit
 	var complete bool
 	snap.metadata, complete = meta.Encode(p.progress.Base)
 	p.metadataFull = !complete
@@ -191,7 +191,7 @@ func (m *member) commit(ctx context.Context, snaps snapshots) (err error) {
 		return nil
 	}
 	s := m.source
-	requestErr := m.sendCommit(ctx, snaps)
+	requestErr := s.sendWithinLimits(snaps, func(snaps snapshots) error { return m.sendCommit(ctx, snaps) })
 	for _, snap := range snaps {
 		if snap.part.isDeleted(snap.err) {
 			snap.err = nil
@@ -200,8 +200,8 @@ func (m *member) commit(ctx context.Context, snaps snapshots) (err error) {
 		err = cmp.Or(snap.err, err)
 		m.applyCommit(snap)
 	}
-	if errors.Is(err, kerr.OffsetMetadataTooLarge) {
-		err = fmt.Errorf("raise the brokers' offset.metadata.max.bytes to %d: %w", offsets.MaxMetadata, err)
+	if errors.Is(err, kerr.OffsetMetadataTooLarge) { // It cannot be shortened any more.
+		s.fail(cluster.Wrap("commit offsets of group "+s.cfg.ConsumerGroup(), err))
 	}
 	if err != nil && !isRebalanceError(err) && s.ctx.Err() == nil {
 		s.health.ReportFor(health.Commit, fmt.Errorf("commit offsets of group %s: %w", s.cfg.ConsumerGroup(), err), 2*CommitTimeout)
@@ -217,10 +217,6 @@ func (m *member) commit(ctx context.Context, snaps snapshots) (err error) {
 func (m *member) applyCommit(snap *snapshot) {
 	p, err := snap.part, snap.err
 	m.source.mu.Lock()
-	if errors.Is(err, kerr.OffsetMetadataTooLarge) {
-		// The broker does not name its limit.
-		p.metadataLimit = len(snap.metadata) / 2
-	}
 	p.commitFailed = err != nil && !isRebalanceError(err)
 	switch {
 	case p.stale && err != nil:

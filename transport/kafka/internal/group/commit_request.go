@@ -45,6 +45,11 @@ func (m *member) commitClassic(ctx context.Context, snaps snapshots) error {
 	if req.MemberID == "" || m.anyLost(snaps) {
 		return kerr.RebalanceInProgress
 	}
+	return snaps.send(ctx, m.client, req)
+}
+
+// send adds the snapshots to req and sends it.
+func (snaps snapshots) send(ctx context.Context, client *kgo.Client, req *kmsg.OffsetCommitRequest) error {
 	for name, parts := range snaps.offsets() {
 		topic := kmsg.NewOffsetCommitRequestTopic()
 		for number, at := range parts {
@@ -59,7 +64,7 @@ func (m *member) commitClassic(ctx context.Context, snaps snapshots) error {
 		}
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := req.RequestWith(ctx, m.client)
+	resp, err := req.RequestWith(ctx, client)
 	if err == nil {
 		snaps.setErrors(req, resp)
 	}

@@ -7,7 +7,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/transport"
@@ -118,17 +117,16 @@ func (e *entry) movable() transport.StoredJob {
 func (d *drain) commitOffsets(ctx context.Context, parts map[int32]*partition) error {
 	ctx, cancel := cluster.WithTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	commits, group := kadm.Offsets{}, d.source.cfg.Group
+	snaps, group := snapshots{}, d.source.cfg.Group
 	for _, p := range parts {
 		if p.dirty {
-			snap := p.snapshot(true)
-			commits.Add(kadm.Offset{Topic: p.topic, Partition: p.number, At: snap.offset.Offset, LeaderEpoch: p.leaderEpoch, Metadata: snap.metadata})
+			snaps[p.topicPartition] = p.snapshot(true)
 		}
 	}
-	if len(commits) == 0 {
+	if len(snaps) == 0 {
 		return nil
 	}
-	if err := d.adm.CommitAllOffsets(ctx, group, commits); err != nil {
+	if err := d.commitSnapshots(ctx, snaps); err != nil {
 		return cluster.Wrap("commit the moved jobs of group "+group+", which must have no members", err)
 	}
 	for _, p := range parts {

@@ -158,3 +158,10 @@ func (s *Source) InjectIdleFetch(change func(*IdleFetch)) {
 	change(&f)
 	s.jobMember.bufferIdle(f.Position, []*kgo.Record{{Topic: f.Topic, Offset: f.Offset, LeaderEpoch: f.RecordEpoch}})
 }
+
+// RefuseMetadata has the effect of a broker that refuses metadata of this length.
+func (s *Source) RefuseMetadata(length int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.metadataLimit.Refuse(length)
+}

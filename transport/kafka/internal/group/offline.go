@@ -1,12 +1,14 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
@@ -43,6 +45,19 @@ func (o *offline) describe(ctx context.Context) (err error) {
 	}
 	o.positions.Each(func(c kadm.Offset) { o.committed[topicPartition{c.Topic, c.Partition}] = c })
 	o.existing, err = cfg.Existing(ctx, o.adm, topics.Search{Tiers: true})
+	return err
+}
+
+// commitSnapshots stores the snapshots in the group.
+func (o *offline) commitSnapshots(ctx context.Context, snaps snapshots) error {
+	err := o.source.sendWithinLimits(snaps, func(snaps snapshots) error {
+		req := kmsg.NewPtrOffsetCommitRequest()
+		req.Group = o.source.cfg.Group
+		return snaps.send(ctx, o.client, req)
+	})
+	for _, snap := range snaps {
+		err = cmp.Or(err, snap.err)
+	}
 	return err
 }
 

@@ -56,10 +56,8 @@ type partition struct {
 	retries      offsets.Retries
 	dirty        bool // changed since the last commit
 	commitFailed bool // the last commit failed, and not because of a rebalance; or a connection has failed since
-	metadataFull bool // the last commit could not list all finished offsets
-	// metadataLimit is 0 until the broker has refused metadata as too large.
-	metadataLimit int
-	callbacks     []func(error)
+	metadataFull bool // the last commit could not describe all offsets
+	callbacks    []func(error)
 	// waitingSince is when the first of the callbacks was added.
 	waitingSince time.Time
 

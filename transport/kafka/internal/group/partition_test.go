@@ -118,7 +118,7 @@ func TestLowestOffsetCanAlwaysBeReserved(t *testing.T) {
 	for o := range int64(offsets.MaxCrashRecords) {
 		e := &entry{part: p, record: &kgo.Record{Offset: o + 1}}
 		p.ready = append(p.ready, e)
-		if p.crashes.HasRoom(e.record.Offset, false) {
+		if p.crashes.HasRoom(e.record.Offset, false, offsets.Limit{}) {
 			p.crashes.SetInFlight(e.record.Offset, true)
 			e.reserved, e.dispatchable = true, true
 		}

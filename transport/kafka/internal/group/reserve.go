@@ -65,7 +65,7 @@ func (p *partition) reserveRecords() {
 	}
 	for _, e := range candidates {
 		offset := e.record.Offset
-		noRoom := !e.reserved && !p.crashes.HasRoom(offset, offset == p.progress.Base)
+		noRoom := !e.reserved && !p.crashes.HasRoom(offset, offset == p.progress.Base, p.source.metadataLimit)
 		if e.isolated || noRoom || (e.crashes > 0 && len(p.reserved) >= int(p.maxCrashedReserved())) {
 			break
 		}

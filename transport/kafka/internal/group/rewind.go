@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -41,19 +39,19 @@ func Rewind(ctx context.Context, cfg *queue.Config, to time.Time, prepare func([
 	if err != nil || count == 0 {
 		return 0, err
 	}
-	commits := kadm.Offsets{}
+	snaps := snapshots{}
 	for _, r := range plan {
 		err = o.readFinished(ctx, r, prepare)
 		if err != nil {
 			return 0, err
 		}
 		for number, p := range r.parts {
-			commits.Add(p.rewoundTo(r.from[number]))
+			snaps[p.topicPartition] = p.rewoundTo(r.from[number])
 		}
 	}
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	err = adm.CommitAllOffsets(ctx, cfg.Group, commits)
+	err = o.commitSnapshots(ctx, snaps)
 	if err != nil {
 		return 0, cluster.Wrap("commit the offsets of group "+cfg.Group+", which must have no members", err)
 	}
@@ -128,10 +126,10 @@ func (o *offline) readFinished(ctx context.Context, r rewind, visit func([]trans
 
 // rewoundTo returns the commit that forgets all that is known about the offsets from a position on. A later
 // record that waits for a strict retry then starts again behind the earlier ones of its key.
-func (p *partition) rewoundTo(offset int64) kadm.Offset {
+func (p *partition) rewoundTo(offset int64) *snapshot {
 	p.progress.Truncate(offset)
 	p.retries = p.retries.Below(offset)
 	p.crashes = p.crashes.Below(offset)
-	snap := p.snapshot(true)
-	return kadm.Offset{Topic: p.topic, Partition: p.number, At: snap.offset.Offset, LeaderEpoch: -1, Metadata: snap.metadata}
+	p.leaderEpoch = -1
+	return p.snapshot(true)
 }

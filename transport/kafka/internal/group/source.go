@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
 	"github.com/goconsumer/consumer/transport/kafka/internal/idle"
 	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
@@ -62,6 +63,7 @@ type Source struct {
 	// crashedInFlight counts the records in flight that have a crash count.
 	crashedInFlight int
 	exclusive       *entry // the isolated job that runs alone, or waits to
+	metadataLimit   offsets.Limit
 }
 
 var (

@@ -154,10 +154,10 @@ func (f *Crashes) SetInFlight(offset int64, inFlight bool) {
 
 // HasRoom reports whether a record can be marked as in flight. The last entry is reserved
 // for the lowest offset, which the others may be waiting for.
-func (f *Crashes) HasRoom(offset int64, lowest bool) bool {
+func (f *Crashes) HasRoom(offset int64, lowest bool, limit Limit) bool {
 	_, ok := f.find(offset)
 	getsLastPlace := lowest && len(f.Records) < MaxCrashRecords
-	return ok || len(f.Records) < MaxCrashRecords-1 || getsLastPlace
+	return ok || len(f.Records) < limit.CrashRecords()-1 || getsLastPlace
 }
 
 // Drop removes the entry of a record whose attempt has ended.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -18,8 +19,8 @@ import (
 // c2 is written only if there are in-place retries. Finished offsets are encoded as ranges or as a
 // bitmap, whichever is shorter.
 type Metadata struct {
-	// Limit is the length within which Encode keeps the finished offsets, or 0 for MaxMetadata. It is not stored.
-	Limit int
+	// Limit bounds the result of Encode. It is not stored.
+	Limit Limit
 
 	TopicID       [16]byte // changes when the topic is recreated
 	Owner         [8]byte  // the source that commits
@@ -52,7 +53,6 @@ const (
 	metadataPrefix  = "c1:"
 	retriesPrefix   = "c2:"
 	MaxMetadata     = 4096 // the brokers' default offset.metadata.max.bytes
-	MaxPacked       = (MaxMetadata - len(metadataPrefix)) / 4 * 3
 	MaxCrashRanges  = 100
 	MaxCrashRecords = 250
 	maxRetries      = 1000 // more than can fit
@@ -71,9 +71,47 @@ const (
 	packedBits
 )
 
-// Encode returns the metadata for a commit of base. If the finished offsets do not fit,
-// complete is false and only the lowest are written; the others may run again after a crash.
+// Encode returns the metadata for a commit of base. If it exceeds the limit, complete is false and only the lowest
+// offsets are described. The partition's next owner takes the other records for new ones.
 func (m *Metadata) Encode(base int64) (text string, complete bool) {
+	text = m.encode(base)
+	if len(text) <= m.Limit.Bytes() {
+		return text, true
+	}
+	fitting := sort.Search(int(m.end(base)-base), func(n int) bool {
+		return len(m.below(base+int64(n)+1).encode(base)) > m.Limit.Bytes()
+	})
+	return m.below(base + int64(fitting)).encode(base), false
+}
+
+// end returns the offset after the highest one that m describes.
+func (m *Metadata) end(base int64) int64 {
+	progress := Progress{Base: base, Finished: m.Finished}
+	end := max(progress.Top(), m.Retries.End())
+	for _, c := range m.Ranges {
+		end = max(end, c.To)
+	}
+	for _, c := range m.Records {
+		end = max(end, c.Offset+1)
+	}
+	return end
+}
+
+// below returns a copy that describes only the offsets before end.
+func (m *Metadata) below(end int64) *Metadata {
+	crashes := Crashes{Ranges: m.Ranges, Records: m.Records}
+	records, _ := crashes.find(end)
+	progress := Progress{Finished: slices.Clone(m.Finished)}
+	progress.Truncate(end)
+	lower := *m
+	lower.Ranges = crashes.Below(end).Ranges
+	lower.Records = m.Records[:records]
+	lower.Retries = m.Retries.Below(end)
+	lower.Finished = progress.Finished
+	return &lower
+}
+
+func (m *Metadata) encode(base int64) string {
 	b := make([]byte, 0, 64)
 	b = append(b, m.TopicID[:]...)
 	b = append(b, m.Owner[:]...)
@@ -85,9 +123,8 @@ func (m *Metadata) Encode(base int64) (text string, complete bool) {
 		prefix = retriesPrefix
 		b = appendRetries(b, m.Retries, base)
 	}
-	packed := base64.RawStdEncoding.DecodedLen(cmp.Or(m.Limit, MaxMetadata) - len(prefix))
-	b, complete = appendFinished(b, m.Finished, base, packed)
-	return prefix + base64.RawStdEncoding.EncodeToString(b), complete
+	b = appendFinished(b, m.Finished, base)
+	return prefix + base64.RawStdEncoding.EncodeToString(b)
 }
 
 func appendRanges(b []byte, counts []CrashRange, base int64) []byte {
@@ -136,27 +173,17 @@ func appendRetries(b []byte, all Retries, base int64) []byte {
 }
 
 // appendFinished appends the shorter of the two encodings.
-func appendFinished(b []byte, finished []Range, base int64, packed int) (out []byte, complete bool) {
-	room := packed - len(b) - 1
+func appendFinished(b []byte, finished []Range, base int64) []byte {
 	var ranges []byte
-	at, complete := base, true
+	at := base
 	for _, r := range finished {
-		next := binary.AppendUvarint(ranges, uint64(r.From-at))
-		next = binary.AppendUvarint(next, uint64(r.To-r.From))
-		if len(next) > room {
-			complete = false
-			break
-		}
-		ranges, at = next, r.To
+		ranges = binary.AppendUvarint(ranges, uint64(r.From-at))
+		ranges = binary.AppendUvarint(ranges, uint64(r.To-r.From))
+		at = r.To
 	}
-	if len(finished) == 0 {
-		return append(b, packedRanges), true
-	}
-	bits := int((finished[len(finished)-1].To - base + 7) / 8)
-	rangesAreShortest := complete && len(ranges) <= bits
-	neitherFits := !complete && bits > room
-	if rangesAreShortest || neitherFits {
-		return append(append(b, packedRanges), ranges...), complete
+	bits := int((at - base + 7) / 8)
+	if len(ranges) <= bits {
+		return append(append(b, packedRanges), ranges...)
 	}
 	set := make([]byte, bits)
 	for _, r := range finished {
@@ -164,7 +191,7 @@ func appendFinished(b []byte, finished []Range, base int64, packed int) (out []b
 			set[o/8] |= 1 << (o % 8)
 		}
 	}
-	return append(append(b, packedBits), set...), true
+	return append(append(b, packedBits), set...)
 }
 
 var errMetadata = errors.New("unrecognized commit metadata")

@@ -135,3 +135,39 @@ func TestCoarserCountsAreUpperBounds(t *testing.T) {
 		}
 	}
 }
+
+func TestMetadataOfEveryKindStaysWithinALowerLimit(t *testing.T) {
+	t.Parallel()
+	const base, now = 1000, 1_796_000_000_000
+	m := &Metadata{DispatchLimit: base, Ranges: []CrashRange{{base, base + 900, 1}}}
+	for offset := int64(base); offset < base+600; offset += 3 {
+		m.Retries = append(m.Retries, Retry{Offset: offset, Due: now + offset, Attempt: 2})
+		m.Records = append(m.Records, CrashRecord{Offset: offset + 1, InFlight: true})
+		m.Finished = append(m.Finished, Range{offset + 2, offset + 3})
+	}
+	for _, limit := range []int{1024, 128} {
+		m.Limit.Refuse(limit + 1)
+		text, complete := m.Encode(base)
+		got, err := Decode(text, base)
+		if err != nil || complete || len(text) > limit || len(text) < limit-16 {
+			t.Fatalf("limit %d: %d bytes, complete = %v: %v", limit, len(text), complete, err)
+		}
+		n := len(got.Finished)
+		hasLowest := slices.Equal(got.Finished, m.Finished[:n]) && slices.Equal(got.Retries[:n], m.Retries[:n]) && slices.Equal(got.Records[:n], m.Records[:n])
+		if n == 0 || !hasLowest {
+			t.Errorf("limit %d: want all about the lowest offsets, got %+v", limit, got)
+		}
+	}
+}
+
+func TestLimitFallsBelowEveryRefusedLength(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ accepted, refused, want int }{{100, 4096, 2048}, {100, 1025, 1024}, {990, 1010, 990}, {3000, 2000, 1024}} {
+		var limit Limit
+		limit.Accept(c.accepted)
+		limit.Refuse(c.refused)
+		if limit.Bytes() != c.want {
+			t.Errorf("%+v: got %d", c, limit.Bytes())
+		}
+	}
+}
