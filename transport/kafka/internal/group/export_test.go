@@ -126,11 +126,11 @@ func (s *Source) RevokeRetryTopic(ctx context.Context, topic string) {
 func (s *Source) RevokeAllRetryTopics(ctx context.Context) error { return s.retryMember.revokeAll(ctx) }
 
 // Trim trims as if offset had been committed for partition 0 of the topic with this id.
-func (s *Source) Trim(ctx context.Context, topic string, id [16]byte, offset int64) {
+func (s *Source) Trim(ctx context.Context, topic string, id [16]byte, offset int64) (goesOn bool) {
 	s.mu.Lock()
 	s.retryMember.trimOffsets = map[*partition]int64{newPartition(s.retryMember, topicPartition{topic, 0}, id): offset}
 	s.mu.Unlock()
-	s.retryMember.trim(ctx)
+	return s.retryMember.trim(ctx)
 }
 
 // Idle reports whether both members leave the fetching to the shared fetcher.

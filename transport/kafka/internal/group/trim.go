@@ -3,7 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"maps"
 	"time"
@@ -27,7 +26,7 @@ func (m *member) trimLoop() {
 }
 
 // trim sends DeleteRecords for the offsets committed since the last call. It returns false if
-// the user lacks the permission. After other errors, the next commit covers the same records.
+// the brokers refuse that request. After other errors, the next commit covers the same records.
 func (m *member) trim(ctx context.Context) bool {
 	s := m.source
 	s.mu.Lock()
@@ -54,11 +53,11 @@ func (m *member) trim(ctx context.Context) bool {
 	}
 	deleted, err := kadm.NewClient(m.client).DeleteRecords(ctx, below)
 	err = cmp.Or(err, deleted.Error())
-	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if !cluster.IsAny(err, kerr.TopicAuthorizationFailed, kerr.PolicyViolation, kerr.UnsupportedVersion, kerr.InvalidRequest) {
 		return true
 	}
 	s.log.Warn("kafka.trim", "group", s.cfg.ConsumerGroup(),
-		"hint", "finished jobs stay in the retry topics, and run again if the group has no members for offsets.retention.minutes: grant the user DELETE on these topics", "error", err)
+		"hint", "finished jobs stay in the retry topics, and run again if the group has no members for offsets.retention.minutes: grant the user DELETE on these topics, and give them cleanup.policy=delete", "error", err)
 	return false
 }
 

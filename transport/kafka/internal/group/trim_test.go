@@ -26,6 +26,23 @@ func TestFinishedRetriesAreDeleted(t *testing.T) {
 	}
 }
 
+func TestARefusedTrimIsReportedAndNotRepeated(t *testing.T) {
+	t.Parallel()
+	q := testqueue.New(t, 1, kafka.Options{})
+	s, _, _ := q.Open()
+	due := q.Topics().Due()
+	q.Server.SetTopicConfig(t, due, "cleanup.policy", "compact")
+	q.Produce(&kgo.Record{Topic: due, Key: []byte("a"), Value: []byte(testqueue.Job("a"))})
+	described, err := q.Admin.ListTopics(t.Context(), due)
+	if err != nil {
+		t.Fatal(err)
+	}
+	goesOn := s.Trim(t.Context(), due, described[due].ID, 1)
+	if goesOn || !q.Logs.Has("kafka.trim", "POLICY_VIOLATION") {
+		t.Errorf("trimming goes on: %t; the log has:\n%s", goesOn, q.Logs)
+	}
+}
+
 func TestRecreatedRetryTopicIsNotTrimmed(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{})
