@@ -34,7 +34,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: the final commit keeps its dispatch limit", file: dir + "group/commit.go", pkg: pkg, test: "TestCrashCountsOnlyReservedRecordsAndShutdownNone",
-			old: "\tif final {\n\t\tmeta.Records = offsets.AfterHandover(meta).Records\n\t} else if", new: "\tif",
+			old: "\tcase final:\n", new: "\tcase false:\n",
 		},
 		{
 			bug: "Kafka: a crash is counted for an isolated job that has not started", file: dir + "group/dispatch.go", pkg: pkg, test: "TestIsolatedJobCountsACrashOnlyIfItRan",

@@ -29,6 +29,11 @@ const (
 	idleCommitInterval = time.Second
 )
 
+// refreshInterval is the time between two commits of unchanged partitions. With protocol next, an offset's lifetime
+// counts from its last commit, so an old one expires as soon as the group is empty. With either protocol, that happens
+// to a topic that no member reads any more. The shortest lifetime that a broker allows is one minute.
+const refreshInterval = 15 * time.Second
+
 // onCommit registers a callback for the result of the partition's next commit.
 func (p *partition) onCommit(done func(error)) {
 	p.dirty = true
@@ -103,6 +108,8 @@ func (m *member) nextCommitIn(now time.Time) time.Duration {
 		}
 	}
 	switch {
+	case now.Sub(m.lastRefresh) >= refreshInterval:
+		return 0
 	case !dirty:
 		m.commitNow = false
 		return idleCommitInterval
@@ -120,6 +127,7 @@ type snapshot struct {
 	final         bool // the assignment ends with this commit
 	dispatchLimit int64
 	reserved      []*entry
+	isRefresh     bool // nothing has changed since the last commit
 	callbacks     []func(error)
 	err           error // the result
 }
@@ -136,9 +144,14 @@ func (p *partition) snapshot(final bool) *snapshot {
 	}
 	snap := &snapshot{part: p, offset: kgo.EpochOffset{Epoch: p.leaderEpoch, Offset: p.progress.Base}, reserved: p.reserved, callbacks: p.callbacks, final: final}
 	meta := &offsets.Metadata{Owner: p.owner(), TopicID: p.topicID, Ranges: p.crashes.Ranges, Records: p.crashes.Records, Retries: p.retries, Finished: p.progress.Finished}
-	if final {
+	switch {
+	case final:
 		meta.Records = offsets.AfterHandover(meta).Records
-	} else if !p.reservesRecords() && p.kind == jobTopic {
+	case !p.dirty:
+		// A higher limit would count a crash against the jobs of a paused process.
+		snap.isRefresh = true
+		meta.DispatchLimit = p.dispatchLimit
+	case !p.reservesRecords() && p.kind == jobTopic:
 		p.resizeLookahead(time.Now())
 		snap.dispatchLimit = p.nextDispatchLimit()
 		meta.DispatchLimit = snap.dispatchLimit
@@ -153,14 +166,18 @@ func (p *partition) snapshot(final bool) *snapshot {
 	return snap
 }
 
-// commitDirty commits the partitions that have changed.
+// commitDirty commits the partitions that have changed, and all of them once in refreshInterval.
 func (m *member) commitDirty() error {
 	m.commitMu.Lock()
 	defer m.commitMu.Unlock()
 	snaps := snapshots{}
 	m.source.mu.Lock()
+	refreshes := time.Since(m.lastRefresh) >= refreshInterval
+	if refreshes {
+		m.lastRefresh = time.Now()
+	}
 	for p := range m.partitionsLocked {
-		if p.dirty {
+		if p.dirty || refreshes {
 			snaps[p.topicPartition] = p.snapshot(false)
 		}
 	}
@@ -232,7 +249,7 @@ func (m *member) applyCommit(snap *snapshot) {
 	default:
 		m.touchSessionLocked()
 		// A partition that became stale meanwhile may be truncated, with new records at these offsets.
-		if p.kind != jobTopic && (snap.final || !p.stale) {
+		if p.kind != jobTopic && (snap.final || !p.stale) && !snap.isRefresh {
 			m.trimOffsets[p] = snap.offset.Offset
 		}
 		p.dispatchLimit = max(p.dispatchLimit, snap.dispatchLimit)

@@ -165,3 +165,11 @@ func (s *Source) RefuseMetadata(length int) {
 	defer s.mu.Unlock()
 	s.metadataLimit.Refuse(length)
 }
+
+// Refresh commits the job partitions as if refreshInterval had passed.
+func (s *Source) Refresh() error {
+	s.mu.Lock()
+	s.jobMember.lastRefresh = time.Time{}
+	s.mu.Unlock()
+	return s.jobMember.commitDirty()
+}

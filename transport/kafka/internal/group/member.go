@@ -45,6 +45,7 @@ type member struct {
 	joining     bool                 // a JoinGroup request awaits its response
 	commitNow   bool
 	lastCommit  time.Time
+	lastRefresh time.Time // when all partitions were last committed
 	// lastContact is when the coordinator last confirmed the membership, by the wall clock.
 	lastContact time.Time
 	// lastHeartbeat is when the last answered heartbeat was sent, by the wall clock.
@@ -71,7 +72,7 @@ func (s *Source) newMember(role health.Component) *member {
 		source: s, role: role, health: s.health.NewMember(role, "group "+s.cfg.ConsumerGroup(), s.fail),
 		clientSet: make(chan struct{}), joined: make(chan struct{}), pollDone: make(chan struct{}),
 		wakeCommit: make(chan struct{}, 1), wakePoll: make(chan struct{}, 1), lapse: make(chan struct{}),
-		parts: map[string]map[int32]*partition{}, trimOffsets: map[*partition]int64{},
+		parts: map[string]map[int32]*partition{}, trimOffsets: map[*partition]int64{}, lastRefresh: time.Now(),
 	}
 }
 

@@ -1,0 +1,68 @@
+package group_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/transport/kafka"
+	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
+)
+
+func TestOffsetsOfAQuietPartitionOutlastACrash(t *testing.T) {
+	t.Parallel()
+	const jobs = 30
+	server := testkafka.StartSecured(t, "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=200").Server
+	eachProtocol(t, func(t *testing.T, protocol kafka.Protocol) {
+		q := testqueue.NewOn(t, server, 1, kafka.Options{Protocol: protocol, SessionTimeout: testqueue.ShortSession})
+		testqueue.ShortSessions(t, q.Client, q.Options.Group)
+		q.Push(0, testqueue.Jobs(jobs)...)
+		s, _, proxy := q.Open()
+		q.Done(s, q.Receive(s, jobs)...)
+		awaitExpiry(q)
+		testqueue.Crash(proxy)
+		testqueue.Eventually(t, "the group is empty", func() bool {
+			groups, err := q.Admin.ListGroups(t.Context())
+			state := groups[q.Options.Group].State
+			return err == nil && (state == "Empty" || state == "")
+		})
+		q.Push(0, testqueue.Job("new"))
+		<-time.After(time.Second) // The broker looks for expired offsets meanwhile.
+		s, _, _ = q.Open()
+		q.Expect(s, "new")
+	})
+}
+
+// awaitExpiry waits until an offset that is committed now has expired.
+func awaitExpiry(q *testqueue.Queue) {
+	witness := q.Options.Group + "-witness"
+	ends, err := q.Admin.ListEndOffsets(q.Context(), q.Topic)
+	testenv.Must(q.T, err)
+	testenv.Must(q.T, q.Admin.CommitAllOffsets(q.Context(), witness, ends.Offsets()))
+	<-time.After(time.Minute)
+	testqueue.Eventually(q, "an offset has expired", func() bool {
+		commits, _ := q.Admin.FetchOffsets(q.Context(), witness)
+		return len(commits) == 0
+	})
+}
+
+func TestARefreshedOffsetCountsNoCrashAgainstWaitingJobs(t *testing.T) {
+	t.Parallel()
+	q := testqueue.New(t, 1, kafka.Options{SessionTimeout: testqueue.ShortSession})
+	q.Push(0, testqueue.Job("done"), testqueue.Job("waiting"))
+	s, _, _ := q.Open()
+	q.Done(s, q.Expect(s, "done")...)
+	q.Close(s)
+	paused, _, proxy := q.Open()
+	testqueue.Eventually(t, "the offset is refreshed", func() bool {
+		testenv.Must(t, paused.Refresh())
+		_, meta := q.Committed(q.Topic, 0)
+		return meta.Owner == paused.ID()
+	})
+	testqueue.Crash(proxy)
+	s, _, _ = q.Open()
+	if d := q.Expect(s, "waiting")[0]; d.Found.N != 0 {
+		t.Errorf("a job that never ran has the crash count %d", d.Found.N)
+	}
+}
