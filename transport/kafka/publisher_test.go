@@ -3,6 +3,7 @@ package kafka_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,5 +40,22 @@ func TestABurstIsSpreadAndKeysKeepTheirPartitions(t *testing.T) {
 	}
 	if len(keyless) <= partitions/2 {
 		t.Errorf("the partitions have these numbers of jobs without a key: %v", keyless)
+	}
+}
+
+func TestJobsThatArePublishedOneByOneTakeThePartitionsInTurn(t *testing.T) {
+	t.Parallel()
+	const partitions = 8
+	q := testqueue.New(t, partitions, kafka.Options{})
+	port := q.Publisher()
+	for _, body := range testqueue.Jobs(2 * partitions) {
+		testenv.Must(t, errors.Join(port.Publish(t.Context(), []core.Message{{Body: []byte(body)}})...))
+	}
+	counts := make([]int, partitions)
+	for _, r := range q.Server.Records(t, q.Topic) {
+		counts[r.Partition]++
+	}
+	if !slices.Equal(counts, slices.Repeat([]int{2}, partitions)) {
+		t.Errorf("the partitions have %v jobs, want 2 each", counts)
 	}
 }

@@ -36,14 +36,6 @@ func Options(maxBytes map[string]int32, timeout time.Duration) []kgo.Opt {
 	)
 }
 
-// Partitioner differs from the client's default only in how soon records without a key change their partition: after
-// about ten small jobs. The default of 64 KiB gives hundreds in a row to one worker.
-func Partitioner() kgo.Partitioner {
-	const bytesInARow = 2 << 10
-	const avoidsSlowBrokers, hashesKeys = true, true
-	return kgo.UniformBytesPartitioner(bytesInARow, avoidsSlowBrokers, hashesKeys, nil)
-}
-
 // requestBytes limits a request, which has the batches of several partitions. No broker reveals that limit:
 // it closes the connection, and the client would repeat the request. So requests stay below the 1,046,528 bytes
 // of Azure Event Hubs, unless a topic shows that the cluster takes more than Kafka's default batch.
