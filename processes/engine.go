@@ -77,7 +77,7 @@ func (r *replica) closePublisher(publisher *core.Publisher) {
 func (p *process) engineConfig(r *replica, driver core.Driver, publisher *core.Publisher, sink core.DeadSink, watch core.Listener) core.EngineConfig {
 	return core.EngineConfig{
 		Transport: p.spec.Transport,
-		Driver:    driver,
+		Driver:    subscribingDriver{Driver: driver, subscription: &r.subscription},
 		Binding:   p.binding(r.index),
 		Handlers:  p.view,
 		Publisher: publisher,

@@ -107,6 +107,7 @@ func (p *process) checkIsolation() error {
 // permanently.
 func (p *process) run(ctx context.Context) {
 	defer close(p.ended)
+	defer p.releaseSubscriptions()
 	ctx, stop := context.WithCancel(ctx)
 	defer context.AfterFunc(p.stopped, stop)()
 	var drained sync.WaitGroup

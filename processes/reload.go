@@ -97,7 +97,7 @@ func (m *Manager) reloadSlot(s *slot, next *process) {
 	m.mu.Lock()
 	manualStop := s.manualStop
 	m.mu.Unlock()
-	m.stopSlot(s)
+	m.stopForReload(s, next)
 	if manualStop {
 		next.markStopped()
 		m.mu.Lock()
@@ -106,7 +106,9 @@ func (m *Manager) reloadSlot(s *slot, next *process) {
 		m.mu.Unlock()
 		return
 	}
-	_ = m.replace(s, next) // fails only during shutdown
+	if m.replace(s, next) != nil { // The host is shutting down.
+		next.releaseSubscriptions()
+	}
 }
 
 // removeSlot stops a process that is not in the new setup.

@@ -24,6 +24,8 @@ type replica struct {
 	restarts atomic.Int64
 	finished atomic.Int64 // deliveries that the previous engines have finished
 
+	subscription subscription
+
 	controlMu sync.Mutex // serializes applyControls, so that the latest state wins
 
 	mu        sync.Mutex
@@ -51,6 +53,7 @@ func (r *replica) runOnce(ctx context.Context) (up time.Duration, err error) {
 			r.logger.Error("process.panicked", "error", MaskURL(err.Error()), "stack", string(debug.Stack()))
 		}
 	}()
+	defer r.subscription.releaseUnused()
 	recycler, end := newRecycler(r.process.winding, r.process.spec.Recycle)
 	defer end()
 	var readySince atomic.Pointer[time.Time]

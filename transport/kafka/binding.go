@@ -33,6 +33,7 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,
 	}
 	cfg.Shared = d.logins.of(b, o, cfg.Cluster)
+	cfg.Subscription = subscriptionOf(cfg, o)
 	if o.TopicPattern != "" {
 		cfg.Pattern, _ = topics.CompilePattern(o.TopicPattern) // validated by optionsOf
 	}
@@ -46,6 +47,29 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 		return cfg, core.Setupf("process %s: ordering cannot be %s with kafka.mode: share, which keeps no order: set ordering: none, or use kafka.mode: group", b.Process, b.Ordering)
 	}
 	return cfg, nil
+}
+
+// subscription is the value of queue.Config.Subscription.
+type subscription struct {
+	options Options
+	queue   string
+	content core.Content
+	accept  []string
+	// strictBy is the ordering if it is strict.
+	strictBy core.Ordering
+}
+
+func subscriptionOf(cfg *queue.Config, o Options) subscription {
+	// A source adopts a new window. The others apply only to new topics and groups.
+	o.Window = 0
+	o.Partitions = 0
+	o.Replication = 0
+	o.Start = ""
+	s := subscription{options: o, queue: cfg.Topic, content: cfg.Binding.Content, accept: cfg.Accept}
+	if cfg.StrictOrder {
+		s.strictBy = cfg.Binding.Ordering
+	}
+	return s
 }
 
 // consumerConfigOf is configOf with the check that only a source needs.

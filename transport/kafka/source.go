@@ -17,6 +17,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if err != nil {
 		return nil, err
 	}
+	if resumed := d.sources.Resume(cfg, n); resumed != nil {
+		return resumed, nil
+	}
 	adm, release, err := cfg.Shared.Admin.Use()
 	if err != nil {
 		return nil, err

@@ -70,7 +70,7 @@ func (m *member) hasEnoughJobs() bool {
 			size += p.readyBytes()
 		}
 	}
-	return records >= max(4*m.source.cfg.Binding.Concurrency, 512) || size >= FetchMaxBytes
+	return records >= max(4*m.source.latest().Binding.Concurrency, 512) || size >= FetchMaxBytes
 }
 
 // pauseFull pauses the partitions whose window is full. The client discards their prefetched
@@ -100,10 +100,10 @@ func (p *partition) resumeIfRoom() {
 // window returns the number of unfinished records at which the partition is paused.
 func (p *partition) window() int {
 	if p.kind != dueTopic {
-		return p.source.cfg.Window
+		return p.source.latest().Window
 	}
 	assigned := max(len(p.member.parts[p.topic]), 1)
-	return min(max(maxDueRecords/assigned, p.source.cfg.Window), MaxWindow)
+	return min(max(maxDueRecords/assigned, p.source.latest().Window), MaxWindow)
 }
 
 func (p *partition) buffered() int { return p.unfinished + len(p.fetched) }

@@ -172,7 +172,7 @@ func (p *partition) dispatch(e *entry) *core.Delivery {
 		}
 	}
 	d := e.delivery()
-	if p.source.cfg.Binding.StopOnOutage || e.mayBeOrdered() {
+	if p.source.latest().Binding.StopOnOutage || e.mayBeOrdered() {
 		d.Lapsed = p.member.lapse
 	}
 	return d

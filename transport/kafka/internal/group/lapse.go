@@ -137,7 +137,7 @@ func (m *member) lapseLocked() {
 
 // mayBeOrdered errs on the side of an order, because only the engine decodes a record.
 func (e *entry) mayBeOrdered() bool {
-	b := &e.part.source.cfg.Binding
+	b := &e.part.source.latest().Binding
 	if b.Ordering != core.OrderingKey {
 		return b.Ordering == core.OrderingPartition
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"sync"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
@@ -16,6 +17,19 @@ type Registry struct {
 func (r *Registry) Add(s *Source) {
 	r.sources.Store(s, nil)
 	s.unregister = func() { r.sources.Delete(s) }
+}
+
+// Resume returns the source that a reload has suspended for this process and replica, or nil if there is none that
+// suits cfg.
+func (r *Registry) Resume(cfg *queue.Config, n core.Notices) *Source {
+	for key := range r.sources.Range {
+		s := key.(*Source)
+		isPredecessor := s.cfg.Binding.Process == cfg.Binding.Process && s.cfg.Binding.Replica == cfg.Binding.Replica
+		if isPredecessor && s.isSuspended.Swap(false) && s.resume(cfg, n) {
+			return s
+		}
+	}
+	return nil
 }
 
 // InFlight returns the number of records in flight for a topic and group. ok is false if they

@@ -18,7 +18,7 @@ const (
 	lookaheadInterval = 25 * time.Millisecond
 )
 
-func (s *Source) minLookahead() int64 { return int64(2 * max(s.cfg.Binding.Concurrency, 8)) }
+func (s *Source) minLookahead() int64 { return int64(2 * max(s.latest().Binding.Concurrency, 8)) }
 
 // resizeLookahead runs before each commit.
 func (p *partition) resizeLookahead(now time.Time) {
@@ -49,7 +49,7 @@ func (p *partition) nextDispatchLimit() int64 {
 
 // maxCrashedInFlight limits the records in flight that already have a crash count. After another
 // crash, each of them must run alone, which is slow. The limit still fills every slot.
-func (s *Source) maxCrashedInFlight() int { return max(s.cfg.Binding.Concurrency, 8) }
+func (s *Source) maxCrashedInFlight() int { return max(s.latest().Binding.Concurrency, 8) }
 
 // maxCrashedReserved limits how many such records one commit reserves, for the same reason.
 func (p *partition) maxCrashedReserved() int64 {

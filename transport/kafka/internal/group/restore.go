@@ -60,7 +60,7 @@ func (p *partition) restore(c kadm.Offset, log logState) {
 		p.finish(p.progress.Base, log.start)
 	}
 	if meta.Owner != [8]byte{} {
-		p.handover = handover{reserved: offsets.AfterCrash(meta, c.At, log.end), oldest: max(p.source.cfg.Binding.Concurrency, 1), end: log.end}
+		p.handover = handover{reserved: offsets.AfterCrash(meta, c.At, log.end), oldest: max(p.source.latest().Binding.Concurrency, 1), end: log.end}
 	}
 	if meta.Owner == p.owner() {
 		p.crashes = offsets.AfterHandover(meta)

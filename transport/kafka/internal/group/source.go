@@ -32,6 +32,7 @@ type Source struct {
 	cfg         *queue.Config
 	log         *slog.Logger
 	notices     core.Notices
+	engine      engineNotices
 	health      *health.Monitor
 	id          [8]byte              // identifies this source in commit metadata
 	delayed     *tier.Window[*entry] // records that are not due yet
@@ -53,9 +54,14 @@ type Source struct {
 	// evictAfter is the shortest time without a heartbeat after which the coordinator may evict a member.
 	evictAfter time.Duration
 
+	// See reload.go.
+	reloaded    atomic.Pointer[queue.Config]
+	isSuspended atomic.Bool
+
 	mu       sync.Mutex
 	peers    []*member    // the members, each added before its client starts
 	stopped  bool         // nothing more is dispatched
+	keeps    bool         // KeepSubscription was called
 	fatal    error        // a *core.SetupError for Receive to return
 	lanes    []*partition // job and due partitions, dispatched round-robin
 	nextLane int
@@ -92,10 +98,10 @@ func Open(ctx context.Context, cfg *queue.Config, n core.Notices, info topics.In
 }
 
 func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
-	s := &Source{
-		cfg: cfg, log: cfg.Binding.Logger, notices: n, health: health.NewMonitor(n, cfg.Subject()),
-		unregister: func() {}, wakeReceive: make(chan struct{}, 1),
-	}
+	s := &Source{cfg: cfg, log: cfg.Binding.Logger, unregister: func() {}, wakeReceive: make(chan struct{}, 1)}
+	s.engine.attach(n)
+	s.notices = &s.engine
+	s.health = health.NewMonitor(s.notices, cfg.Subject())
 	_, _ = rand.Read(s.id[:]) // never fails
 	s.evictAfter = min(cfg.SessionTimeout, cfg.RebalanceTimeout)
 	if cfg.NextProtocol {
@@ -218,6 +224,14 @@ func (s *Source) Stop(context.Context) error {
 
 // Close implements core.Source. Unfinished records stay uncommitted, and no crash is counted.
 func (s *Source) Close(ctx context.Context) error {
+	if s.suspend() {
+		return nil
+	}
+	return s.leave(ctx)
+}
+
+// leave commits, leaves the group and ends the source's goroutines.
+func (s *Source) leave(ctx context.Context) error {
 	s.mu.Lock()
 	wasClosed := s.closed.Swap(true)
 	s.stopped = true

@@ -21,6 +21,8 @@ type Config struct {
 	Cluster *cluster.Config
 	Shared  *Shared
 	Binding core.Binding
+	// Subscription has the settings that a source cannot change while it is open, for reflect.DeepEqual.
+	Subscription any
 
 	Share        bool // mode: share
 	NextProtocol bool // protocol: next (KIP-848)
