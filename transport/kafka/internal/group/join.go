@@ -119,26 +119,28 @@ func (m *member) rejoin() {
 	}
 }
 
-// hasOutdatedAssignment reports whether the group's assignment does not suit this source's job topics.
+// hasOutdatedAssignment reports whether the group's assignment does not suit this source's topics.
 // With the classic protocol, a static member that returns gets its old partitions without a rebalance,
-// even if its topics have changed.
+// even if its topics have changed, or if it has crashed before the second rebalance of a move.
 func (s *Source) hasOutdatedAssignment(ctx context.Context, info topics.Info) bool {
-	if s.cfg.InstanceID == "" || s.cfg.NextProtocol || s.cfg.OwnsJobTopic() {
+	if s.cfg.InstanceID == "" || s.cfg.NextProtocol {
 		return false
 	}
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	described, err := cluster.DescribeGroup(ctx, s.adm, s.cfg.Group)
-	if err != nil {
+	subscribed := slices.Concat(info.Jobs, info.Retries)
+	described, groupErr := cluster.DescribeGroup(ctx, s.adm, s.cfg.Group)
+	existing, topicsErr := s.adm.DescribeTopics(ctx, subscribed...)
+	if groupErr != nil || topicsErr != nil {
 		return true // a needless rebalance moves no partition
 	}
 	all := described.AssignedPartitions()
 	described.Members = slices.DeleteFunc(described.Members, func(m kadm.DescribedGroupMember) bool {
 		return m.InstanceID == nil || *m.InstanceID != s.jobMember.instanceID
 	})
-	isUnassigned := func(topic string) bool { return len(all[topic]) < info.Partitions[topic] }
+	isUnassigned := func(topic string) bool { return len(all[topic]) < len(existing[topic].Partitions) }
 	isUnwanted := func(topic string) bool { return !slices.Contains(info.Jobs, topic) }
-	return slices.ContainsFunc(info.Jobs, isUnassigned) || slices.ContainsFunc(described.AssignedPartitions().Topics(), isUnwanted)
+	return slices.ContainsFunc(subscribed, isUnassigned) || slices.ContainsFunc(described.AssignedPartitions().Topics(), isUnwanted)
 }
 
 // explainJoinError replaces err if a share group has the group id. The broker's error does
