@@ -123,7 +123,8 @@ type Options struct {
 	// bounds.
 	SessionTimeout time.Duration
 	// RebalanceTimeout is how long a rebalance waits for a member; default 60s. Running jobs of
-	// revoked partitions get half of it to finish.
+	// revoked partitions get half of it to finish. With ProtocolClassic, a partition first stays with
+	// its running jobs for up to this long.
 	RebalanceTimeout time.Duration
 	DelayTiers       []time.Duration // default 10s, 1m, 10m, 1h, 24h
 

@@ -67,7 +67,7 @@ func configKeys() []schema.Key {
 		{Name: "static_id", Type: schema.Name(), Doc: "Static member id, unique per host. A restarted worker then rejoins at once."},
 		{Name: "session_timeout", Type: schema.Duration(time.Second), Default: d.SessionTimeout, Doc: "How long a crashed member keeps its partitions."},
 		{Name: "rebalance_timeout", Type: schema.Duration(time.Second), Default: d.RebalanceTimeout,
-			Doc: "How long a rebalance waits for a member. Running jobs get half of it."},
+			Doc: "How long a rebalance waits for a member. Running jobs get half of it, and with protocol classic all of it before that."},
 		{Name: "compression", Type: schema.Enum("none", "gzip", "snappy", "lz4", "zstd"),
 			Doc: "Codec of produced records. The default is snappy, and zstd for replays and oversized records."},
 		{Name: "oauth", Doc: "OAUTHBEARER login, instead of the URL's user and password.", Keys: []schema.Key{

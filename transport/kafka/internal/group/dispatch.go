@@ -159,6 +159,7 @@ func (p *partition) dispatch(e *entry) *core.Delivery {
 	}
 	e.detach()
 	e.inFlight = true
+	e.dispatchedIn = p.postponed
 	p.inFlight++
 	p.source.inFlight++
 	if e.crashes > 0 {
@@ -186,6 +187,7 @@ func (p *partition) endFlight(e *entry) {
 	s := p.source
 	e.inFlight = false
 	p.inFlight--
+	p.countAwaited(e)
 	p.member.decrementInFlightLocked()
 	if e.crashes > 0 {
 		p.crashedInFlight--

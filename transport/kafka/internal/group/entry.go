@@ -23,6 +23,8 @@ type entry struct {
 	dueRank int64
 	key     *keyQueue      // nil unless it is in strict order
 	retry   *offsets.Retry // nil unless it is retried or isolated in place
+	// dispatchedIn is the partition's postponement at the last dispatch, or nil.
+	dispatchedIn *postponement
 
 	// mayHaveRun is set if an earlier assignment may have started the job.
 	mayHaveRun bool

@@ -95,7 +95,6 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		kgo.MaxBufferedRecords(1<<20), // the partition windows are the real limit
 		kgo.ConsumerGroup(cfg.ConsumerGroup()),
 		kgo.ConsumeTopics(names...),
-		kgo.Balancers(kgo.CooperativeStickyBalancer()),
 		kgo.SessionTimeout(cfg.SessionTimeout),
 		kgo.RebalanceTimeout(cfg.RebalanceTimeout),
 		kgo.HeartbeatInterval(heartbeat),
@@ -120,7 +119,9 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		opts = append(opts, kgo.InstanceID(m.instanceID))
 	}
 	if cfg.NextProtocol {
-		opts = append(opts, kgo.ServerSideBalancer())
+		opts = append(opts, kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.ServerSideBalancer())
+	} else {
+		opts = append(opts, kgo.Balancers(postponingBalancer{GroupBalancer: kgo.CooperativeStickyBalancer(), member: m}))
 	}
 	s.mu.Lock()
 	s.peers = append(s.peers, m)

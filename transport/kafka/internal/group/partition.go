@@ -77,6 +77,8 @@ type partition struct {
 	// counted has the entries in flight whose state in retries counts one crash in advance.
 	counted []*entry
 
+	postponed *postponement // nil unless its revocation is postponed
+
 	// See delay.go.
 	toForward []*entry
 	// forwarding counts the unconfirmed forwards. None starts once revoking is set.

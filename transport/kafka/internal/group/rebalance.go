@@ -111,6 +111,7 @@ func (m *member) onRevoked(ctx context.Context, _ *kgo.Client, revoked map[strin
 	parts := m.lookupLocked(revoked)
 	for _, p := range parts {
 		p.revoking = true
+		p.endPostponement()
 		p.discardBuffered()
 		lanes = append(lanes, p.lane)
 	}
@@ -119,7 +120,7 @@ func (m *member) onRevoked(ctx context.Context, _ *kgo.Client, revoked map[strin
 		return
 	}
 	m.client.ResumeFetchPartitions(revoked) // a pause would outlast the assignment
-	timeout := s.cfg.RebalanceTimeout / 2
+	timeout := s.drainTimeout()
 	drained := s.notices.Revoking(lanes, time.Now().Add(timeout))
 	notify.Wake(m.wakeCommit)
 	draining, cancel := context.WithTimeout(s.ctx, timeout)
@@ -130,6 +131,8 @@ func (m *member) onRevoked(ctx context.Context, _ *kgo.Client, revoked map[strin
 	defer m.commitMu.Unlock()
 	_ = m.commitFinal(ctx, parts) // the next owner runs the uncommitted records
 }
+
+func (s *Source) drainTimeout() time.Duration { return s.cfg.RebalanceTimeout / 2 }
 
 // revokeAll waits for pending produce requests and makes the final commit of every partition.
 func (m *member) revokeAll(ctx context.Context) error {
@@ -204,6 +207,7 @@ func (p *partition) unassign() {
 	}
 	s, m := p.source, p.member
 	p.stale = true
+	p.endPostponement()
 	p.discardBuffered()
 	if s.exclusive != nil && s.exclusive.part == p {
 		s.exclusive = nil
