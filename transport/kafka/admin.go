@@ -44,9 +44,8 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) (findings []trans
 	return findings, err
 }
 
-// Drain implements transport.Drainer. It commits the group's offsets without joining
-// the group, which Kafka allows only while the group has no members. Records stay in
-// the job topic for other groups.
+// Drain implements transport.Drainer. It commits the group's offsets, so no member of the group may
+// read these topics. Records stay in the job topic for other groups.
 func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	cfg, err := d.configOf(b)
 	if err != nil {

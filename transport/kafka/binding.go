@@ -27,7 +27,7 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 			OwnPrefix: o.OwnPrefix, Topics: o.Topics, Foreign: b.Content == core.ContentForeign,
 			Declare: string(o.Declare), Partitions: o.Partitions, Replication: o.Replication,
 		},
-		Cluster: d.clusterOf(o), Binding: b,
+		Cluster: d.clusterOf(o), Binding: b, Remembered: o.remembered,
 		Share: o.Mode == ModeShare, NextProtocol: o.Protocol == ProtocolNext,
 		StartLatest: o.Start == StartLatest, StartTime: o.Start.time(), StrictOrder: o.RetryOrder == RetryStrict || b.RetryOrder == core.RetryStrict,
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,

@@ -14,14 +14,14 @@ import (
 
 var _ transport.DrainChecker = (*Driver)(nil)
 
-// CheckDrain implements transport.DrainChecker. Kafka accepts offsets from outside a group only
-// while it has no members, and deleting records instead would take them from other groups.
+// CheckDrain implements transport.DrainChecker. A worker would overwrite the offsets that a drain
+// commits, and deleting records instead would take them from other groups.
 func (d *Driver) CheckDrain(ctx context.Context, b core.Binding) error {
 	return d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
 		if cfg.Share {
 			return core.Setupf("the jobs of process %s cannot be read: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
 		}
-		err := group.RequireEmpty(ctx, cfg, adm)
+		err := group.RequireUnread(ctx, cfg, adm)
 		if errors.Is(err, transport.ErrQueueInUse) {
 			return fmt.Errorf("%w; or cancel its tracked jobs instead", err)
 		}

@@ -4,17 +4,24 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-var _ address.Locator = (*Driver)(nil)
+var (
+	_ address.Locator        = (*Driver)(nil)
+	_ address.PositionKeeper = (*Driver)(nil)
+)
 
 // storedLayout has the options that decide where a queue's jobs are. The state store keeps it, so its names must stay.
 type storedLayout struct {
@@ -26,6 +33,8 @@ type storedLayout struct {
 	Start        Start
 	RetryOrder   RetryOrder
 	DelayTiers   []time.Duration
+	// Remembered is added by Progress.
+	Remembered queue.Remembered `json:",omitempty"`
 }
 
 // Locate tells a host where the jobs of b are. It is not for applications.
@@ -62,6 +71,7 @@ func (d *Driver) OptionsAt(b core.Binding, stored json.RawMessage, isShared bool
 	o.Start = layout.Start
 	o.RetryOrder = layout.RetryOrder
 	o.DelayTiers = layout.DelayTiers
+	o.remembered = layout.Remembered
 	if isShared {
 		// The new group reads the job topics itself, so only the retries and dead letters are left here.
 		const matchesNoTopic = "_"
@@ -74,9 +84,10 @@ func (d *Driver) OptionsAt(b core.Binding, stored json.RawMessage, isShared bool
 // Positions keeps a move from taking finished jobs for waiting ones. It is not for applications.
 func (d *Driver) Positions(ctx context.Context, b core.Binding) (hasOwn bool, others []string, err error) {
 	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
-		hasOwn, err = hasPosition(ctx, adm, cfg.Set, cfg.Group)
+		commits, err := cfg.Commits(ctx, adm)
+		hasOwn = hasPosition(commits, cfg.Set)
 		if err != nil || hasOwn {
-			return err
+			return cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
 		}
 		others, err = groupsThatRan(ctx, adm, cfg.Set)
 		return err
@@ -84,14 +95,30 @@ func (d *Driver) Positions(ctx context.Context, b core.Binding) (hasOwn bool, ot
 	return hasOwn, others, err
 }
 
-func hasPosition(ctx context.Context, adm *cluster.Admin, set topics.Set, group string) (bool, error) {
-	commits, err := cluster.Commits(ctx, adm, group)
-	for topic := range commits {
-		if set.IsJobTopic(topic) {
-			return true, nil
+// Progress lets a host remember which jobs of a previous address are finished. It is not for applications.
+func (d *Driver) Progress(ctx context.Context, b core.Binding, stored json.RawMessage) (address.Progress, error) {
+	var read inspect.Progress
+	err := d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (err error) {
+		if !cfg.Share { // Its jobs cannot be moved.
+			read, err = inspect.ReadProgress(ctx, cfg, adm)
 		}
+		return err
+	})
+	progress := address.Progress{Unplaced: read.Unplaced, MayHaveExpired: read.MayHaveExpired}
+	if err != nil || stored == nil {
+		return progress, err
 	}
-	return false, cluster.Wrap("fetch the offsets of group "+group, err)
+	var layout storedLayout
+	if err := json.Unmarshal(stored, &layout); err != nil {
+		return progress, err
+	}
+	layout.Remembered = read.Remembered
+	progress.Layout, err = json.Marshal(layout)
+	return progress, err
+}
+
+func hasPosition(commits kadm.OffsetResponses, set topics.Set) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(commits)), set.IsJobTopic)
 }
 
 // groupsThatRan tells our groups from other programs' by their dead-letter topics.
@@ -109,11 +136,11 @@ func groupsThatRan(ctx context.Context, adm *cluster.Admin, set topics.Set) (nam
 		if !slices.Contains(existing, set.Dead()) {
 			continue
 		}
-		hasRun, err := hasPosition(ctx, adm, set, group)
+		commits, err := cluster.Commits(ctx, adm, group)
 		if err != nil {
-			return nil, err
+			return nil, cluster.Wrap("fetch the offsets of group "+group, err)
 		}
-		if hasRun {
+		if hasPosition(commits, set) {
 			names = append(names, group)
 		}
 	}

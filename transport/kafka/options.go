@@ -140,6 +140,8 @@ type Options struct {
 	OAuth OAuth
 	// SASL is any franz-go mechanism, such as AWS MSK IAM. It takes precedence over OAuth.
 	SASL sasl.Mechanism
+
+	remembered queue.Remembered // set by OptionsAt
 }
 
 // OAuth is the source of OAUTHBEARER tokens. Set either TokenFile or TokenCommand.

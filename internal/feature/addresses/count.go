@@ -1,9 +1,13 @@
 package addresses
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+
+	"github.com/goconsumer/consumer/internal/shared/address"
 )
 
 // Counts are the jobs at a previous address.
@@ -30,26 +34,55 @@ func (p *Previous) Count(ctx context.Context) (Counts, error) {
 	}, err
 }
 
-// CountAndMark also stores whether the address is empty. The transport of an empty one may leave the config.
+// Doubtful counts the waiting jobs that may have run already, because the broker has forgotten its position. It needs a Queue.
+func (p *Previous) Doubtful(ctx context.Context) (int64, error) {
+	progress, err := p.progress(ctx)
+	return progress.Doubtful(p.entry.ByHost), err
+}
+
+func (p *Previous) progress(ctx context.Context) (address.Progress, error) {
+	driver, err := p.service.CurrentDriver(p.Queue.Transport)
+	keeper, keepsFinished := driver.(address.PositionKeeper)
+	if !keepsFinished {
+		return address.Progress{Layout: p.entry.Layout}, err
+	}
+	return keeper.Progress(ctx, p.service.Binding(p.Queue), p.entry.Layout)
+}
+
+// CountAndMark also stores whether the address is empty, and the broker's positions in it. The transport of an empty
+// one may leave the config.
 func (p *Previous) CountAndMark(ctx context.Context) (Counts, error) {
 	counts, err := p.Count(ctx)
 	if err != nil {
 		return counts, err
 	}
-	if counts == (Counts{}) {
-		return counts, p.setMark(ctx, empty)
+	progress, err := p.progress(ctx)
+	if err != nil {
+		return counts, err
 	}
-	return counts, p.setMark(ctx, unmarked)
+	if counts == (Counts{}) {
+		return counts, p.update(ctx, empty, progress.Layout)
+	}
+	return counts, p.update(ctx, unmarked, progress.Layout)
 }
 
 // WasEmpty reports whether the latest CountAndMark has found no job.
 func (p *Previous) WasEmpty() bool { return p.entry.Mark == empty }
 
 // Abandon gives up the jobs at the address, which then count as gone. Using the address again takes that back.
-func (p *Previous) Abandon(ctx context.Context) error { return p.setMark(ctx, abandoned) }
+func (p *Previous) Abandon(ctx context.Context) error {
+	return p.update(ctx, abandoned, p.entry.Layout)
+}
 
-func (p *Previous) setMark(ctx context.Context, m mark) (err error) {
-	for _, e := range append([]entry{p.entry}, p.aliases...) {
+// update gives the entry and its aliases the mark, and the entry alone the layout.
+func (p *Previous) update(ctx context.Context, m mark, layout json.RawMessage) (err error) {
+	if p.entry.Mark != m || !bytes.Equal(p.entry.Layout, layout) {
+		e := p.entry
+		e.Mark = m
+		e.Layout = layout
+		err = write(ctx, p.service, p.process, e)
+	}
+	for _, e := range p.aliases {
 		if e.Mark != m {
 			e.Mark = m
 			err = errors.Join(err, write(ctx, p.service, p.process, e))

@@ -158,20 +158,27 @@ func (p *Previous) reach(current *config.Process, transportName string) {
 	if current.DeadLetter.Transport == current.Transport && kind.Traits.HostsStores {
 		old.DeadLetter.Transport = transportName
 	}
-	isShared := transportName == current.Transport && old.Queue == current.Queue
 	driver, err := p.service.CurrentDriver(transportName)
 	locator, canLocate := driver.(address.Locator)
 	if err == nil && canLocate {
-		old.Options, err = locator.OptionsAt(p.service.Binding(&old), e.Layout, isShared)
+		old.Options, err = locator.OptionsAt(p.service.Binding(&old), e.Layout, false)
+	}
+	broadcaster, canCopy := driver.(transport.Broadcaster)
+	isNeighbour := canCopy && transportName == current.Transport
+	sharesSource := isNeighbour && broadcaster.ShareSource(p.service.Binding(&old), p.service.Binding(current))
+	// With a list of topics, a process can read the same ones under another queue name.
+	readsSameLog := sharesSource && kind.Traits.BacklogPerProcess
+	hasSameQueue := transportName == current.Transport && old.Queue == current.Queue
+	isShared := hasSameQueue || readsSameLog
+	if err == nil && canLocate && isShared {
+		old.Options, err = locator.OptionsAt(p.service.Binding(&old), e.Layout, true)
 	}
 	if err != nil {
 		p.Unreachable = fmt.Errorf("open %s: %w", e.Address.Describe(), err)
 		return
 	}
 	p.Queue = &old
-	broadcaster, canCopy := driver.(transport.Broadcaster)
-	isNeighbour := canCopy && transportName == current.Transport && !kind.Traits.BacklogPerProcess
-	p.GetsCopies = isNeighbour && broadcaster.ShareSource(p.service.Binding(&old), p.service.Binding(current))
+	p.GetsCopies = sharesSource && !kind.Traits.BacklogPerProcess
 	p.SharesDeadLetters = p.sharesDeadLetters(current)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -26,7 +27,7 @@ type Options struct {
 	Dead     bool
 	DryRun   bool         // report the broker's counts and move nothing
 	Progress func(Report) // called after each batch; may be nil
-	// AcceptRepeats allows a previous address that has got copies of the current one's jobs.
+	// AcceptRepeats allows a source with jobs that may have run, or that the target has got too.
 	AcceptRepeats bool
 	// Note gets a sentence for each previous address at which jobs may be left. It may be nil.
 	Note func(string)
@@ -48,6 +49,7 @@ func (r Report) Total() int { return r.Ready + r.Delayed + r.Dead }
 type move struct {
 	service  *host.Service
 	from, to *config.Process
+	previous *addresses.Previous // the address of from; nil in a move to another process
 	opts     Options
 	report   Report
 	cycle    *cycleDetector

@@ -2,8 +2,8 @@ package move
 
 import (
 	"context"
+	"fmt"
 	"slices"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -11,15 +11,21 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/address"
 )
 
-// positionLifetime is the default time for which Kafka keeps the offsets of a group without members.
-const positionLifetime = 7 * 24 * time.Hour
-
 // checkPosition refuses a source whose broker would offer its finished jobs as waiting ones.
 func (m *move) checkPosition(ctx context.Context, driver core.Driver) error {
 	keeper, keepsFinished := driver.(address.PositionKeeper)
 	if !keepsFinished {
 		return nil
 	}
+	err := m.checkOtherGroups(ctx, keeper)
+	if err != nil {
+		return err
+	}
+	return m.checkDoubtful(ctx, keeper)
+}
+
+// checkOtherGroups refuses a group that is new to a queue in which another has run jobs.
+func (m *move) checkOtherGroups(ctx context.Context, keeper address.PositionKeeper) error {
 	hasOwn, others, err := keeper.Positions(ctx, m.service.Binding(m.from))
 	if err != nil || hasOwn {
 		return err
@@ -31,13 +37,39 @@ func (m *move) checkPosition(ctx context.Context, driver core.Driver) error {
 		return host.Errorf(host.ErrInvalid, "group %q has never read queue %s, so the jobs that group %q has finished would run again: "+
 			"move them from a process with kafka.group: %q", own.Group, own.Queue, others[0], others[0])
 	}
-	stats, err := m.service.InspectQueue(ctx, m.from)
-	mayHaveExpired := stats.OldestSeconds != nil && *stats.OldestSeconds > positionLifetime.Seconds()
-	if m.isSwitch() && mayHaveExpired {
-		return host.Errorf(host.ErrInvalid, "group %q has no offsets in queue %s, which may have expired, so finished jobs could run again: "+
-			"abandon the address, or define a process for it and use --from and --to", own.Group, own.Queue)
+	return nil
+}
+
+// checkDoubtful needs consent to move jobs that may have run already. A dry run only notes them.
+func (m *move) checkDoubtful(ctx context.Context, keeper address.PositionKeeper) error {
+	if m.opts.AcceptRepeats {
+		return nil
 	}
-	return err
+	jobs, err := m.countDoubtful(ctx, keeper)
+	if err != nil || jobs == 0 {
+		return err
+	}
+	own := m.service.Address(m.from)
+	text := fmt.Sprintf("%d of the jobs in queue %s may have run already, because Kafka may have expired the offsets of group %q: add --yes to move them too", jobs, own.Queue, own.Group)
+	if m.previous != nil {
+		text += ", or give the address up with --abandon"
+	}
+	if !m.opts.DryRun {
+		return host.Errorf(host.ErrInvalid, "%s", text)
+	}
+	if m.opts.Note != nil {
+		m.opts.Note(text)
+	}
+	return nil
+}
+
+// countDoubtful returns the number of the source's waiting jobs that may have run already.
+func (m *move) countDoubtful(ctx context.Context, keeper address.PositionKeeper) (int64, error) {
+	if m.previous != nil {
+		return m.previous.Doubtful(ctx)
+	}
+	progress, err := keeper.Progress(ctx, m.service.Binding(m.from), nil)
+	return progress.Doubtful(false), err
 }
 
 func (m *move) isAnotherSubscriber(own address.Address, groupName string) bool {

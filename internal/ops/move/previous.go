@@ -34,6 +34,7 @@ func (m *move) bring(ctx context.Context, old addresses.Previous) error {
 		return fmt.Errorf("%w: put that transport back, or give them up with --abandon", old.Unreachable)
 	}
 	m.from = old.Queue
+	m.previous = &old
 	m.opts.Dead = !old.SharesDeadLetters
 	counts, err := old.Count(ctx)
 	if old.GetsCopies && counts.Waiting > 0 && !m.opts.AcceptRepeats && !m.opts.DryRun {

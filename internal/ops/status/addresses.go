@@ -84,10 +84,13 @@ func describePrevious(ctx context.Context, process string, old addresses.Previou
 	if old.GetsCopies && counts.Waiting > 0 {
 		remedy = addresses.CopiesRemedy
 	}
-	return Problem{
-		Message: fmt.Sprintf("process %s has %s at its previous address, %s", process, jobs, old.Address.Describe()),
-		Remedy:  remedy,
+	message := fmt.Sprintf("process %s has %s at its previous address, %s", process, jobs, old.Address.Describe())
+	doubtful, _ := old.Doubtful(ctx) // A move checks again.
+	if doubtful > 0 {
+		message += fmt.Sprintf("; %d of the jobs may have run already, because Kafka may have expired their offsets", doubtful)
+		remedy = "move with --yes if they may run again" + giveUp
 	}
+	return Problem{Message: message, Remedy: remedy}
 }
 
 // isPreviousAddress reports whether previousAddresses covers a queue.

@@ -30,4 +30,24 @@ type PositionKeeper interface {
 	// Positions reports whether the group of b has a position in its queue. If not, it names the groups that have
 	// run a process there.
 	Positions(ctx context.Context, b core.Binding) (hasOwn bool, others []string, err error)
+	// Progress reads the positions of the group of b. layout is a stored Location.Layout, or nil.
+	Progress(ctx context.Context, b core.Binding, layout json.RawMessage) (Progress, error)
+}
+
+// Progress describes the positions of a group, which the broker forgets some time after the last worker has left.
+type Progress struct {
+	// Layout is the given layout with a copy of the positions. OptionsAt passes them on to the driver.
+	Layout json.RawMessage
+	// Unplaced counts the messages that look like waiting jobs because their part of the queue has no position.
+	Unplaced int64
+	// MayHaveExpired means that the broker's own data suggests that they have had one.
+	MayHaveExpired bool
+}
+
+// Doubtful counts the waiting jobs that may have run already. hasHadWorkers is false if that is unknown.
+func (p Progress) Doubtful(hasHadWorkers bool) int64 {
+	if hasHadWorkers || p.MayHaveExpired {
+		return p.Unplaced
+	}
+	return 0
 }

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/transport"
@@ -15,7 +18,7 @@ import (
 )
 
 // Drain passes up to limit unfinished jobs to store, or all if limit is 0, and commits each stored
-// batch. It does not join the group, so the group must have no members.
+// batch. No member of the group may read these topics.
 func Drain(ctx context.Context, cfg *queue.Config, limit int, store func([]transport.StoredJob) error) error {
 	adm, release, err := cfg.Shared.Admin.Use()
 	if err != nil {
@@ -23,9 +26,10 @@ func Drain(ctx context.Context, cfg *queue.Config, limit int, store func([]trans
 	}
 	defer release()
 	o := newOffline(cfg, adm)
+	defer o.close(ctx)
 	run := &drain{offline: o, store: store, left: cmp.Or(limit, math.MaxInt)}
 	// This check precedes the read of the offsets. Otherwise a worker that is stopping could commit after that read.
-	if err := RequireEmpty(ctx, cfg, adm); err != nil {
+	if err := RequireUnread(ctx, cfg, adm); err != nil {
 		return err
 	}
 	err = run.describe(ctx)
@@ -89,6 +93,9 @@ func (d *drain) storeBatch(ctx context.Context, parts map[int32]*partition, reco
 	if len(jobs) == 0 {
 		return nil
 	}
+	if err := d.secureAccess(ctx); err != nil {
+		return err
+	}
 	refusal := d.store(jobs)
 	entries = transport.StoredOf(entries, refusal)
 	if len(entries) == 0 {
@@ -117,17 +124,20 @@ func (e *entry) movable() transport.StoredJob {
 func (d *drain) commitOffsets(ctx context.Context, parts map[int32]*partition) error {
 	ctx, cancel := cluster.WithTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	snaps, group := snapshots{}, d.source.cfg.Group
-	for _, p := range parts {
-		if p.dirty {
-			snaps[p.topicPartition] = p.snapshot(true)
-		}
-	}
-	if len(snaps) == 0 {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(parts)), func(p *partition) bool { return p.dirty }) {
 		return nil
 	}
+	snaps := snapshots{}
+	for _, p := range parts {
+		// Like a worker, a drain leaves no partition without an offset, which would look expired.
+		_, hasOffset := d.committed[p.topicPartition]
+		if p.dirty || !hasOffset {
+			snaps[p.topicPartition] = p.snapshot(true)
+			d.committed[p.topicPartition] = kadm.Offset{At: p.progress.Base}
+		}
+	}
 	if err := d.commitSnapshots(ctx, snaps); err != nil {
-		return cluster.Wrap("commit the moved jobs of group "+group+", which must have no members", err)
+		return cluster.Wrap("commit the moved jobs of group "+d.source.cfg.Group, err)
 	}
 	for _, p := range parts {
 		if p.kind != jobTopic {

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
 	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
+	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
@@ -66,6 +67,10 @@ const (
 // keeps only its connection to the coordinator.
 const connIdleTimeout = 6 * time.Second
 
+func heartbeatInterval(cfg *queue.Config) time.Duration {
+	return min(max(cfg.SessionTimeout/10, 50*time.Millisecond), 3*time.Second)
+}
+
 // newMember returns a member without a client.
 func (s *Source) newMember(role health.Component) *member {
 	return &member{
@@ -83,7 +88,7 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 	if role == health.Retries {
 		purpose, suffix = "retries", "-retries"
 	}
-	heartbeat := min(max(cfg.SessionTimeout/10, 50*time.Millisecond), 3*time.Second)
+	heartbeat := heartbeatInterval(cfg)
 	patience, err := m.patienceOptions(heartbeat)
 	if err != nil {
 		return nil, err

@@ -1,14 +1,12 @@
 package group
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
@@ -20,12 +18,15 @@ import (
 )
 
 // offline finds the unfinished records of a group through a member that never joins. It runs on a
-// single goroutine and needs no lock.
+// single goroutine and needs no lock. A caller that commits must call close.
 type offline struct {
 	*member
 	adm       *cluster.Admin
 	positions kadm.Offsets
 	existing  kadm.TopicDetails
+	// guest is nil unless a commit needs a membership; see guest.go.
+	guest      *kgo.Client
+	abortGuest context.CancelFunc
 }
 
 // newOffline returns a value that needs describe.
@@ -45,19 +46,6 @@ func (o *offline) describe(ctx context.Context) (err error) {
 	}
 	o.positions.Each(func(c kadm.Offset) { o.committed[topicPartition{c.Topic, c.Partition}] = c })
 	o.existing, err = cfg.Existing(ctx, o.adm, topics.Search{Tiers: true})
-	return err
-}
-
-// commitSnapshots stores the snapshots in the group.
-func (o *offline) commitSnapshots(ctx context.Context, snaps snapshots) error {
-	err := o.source.sendWithinLimits(snaps, func(snaps snapshots) error {
-		req := kmsg.NewPtrOffsetCommitRequest()
-		req.Group = o.source.cfg.Group
-		return snaps.send(ctx, o.client, req)
-	})
-	for _, snap := range snaps {
-		err = cmp.Or(err, snap.err)
-	}
 	return err
 }
 
@@ -107,22 +95,6 @@ func (b *backlog) moveTo(starts map[int32]kadm.ListedOffset) {
 		p.next = p.progress.Base
 		b.Start[number] = p.next
 	}
-}
-
-// RequireEmpty returns an error that wraps transport.ErrQueueInUse if the group has members.
-func RequireEmpty(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
-	ctx, cancel := cluster.WithTimeout(ctx)
-	defer cancel()
-	classic, err := cluster.DescribeGroup(ctx, adm, cfg.Group)
-	if err != nil {
-		return err
-	}
-	next, _ := adm.DescribeConsumerGroups(ctx, cfg.Group) // Older brokers have no groups of protocol next.
-	if len(classic.Members)+len(next[cfg.Group].Members) > 0 {
-		return fmt.Errorf("%w: Kafka group %s has members: stop its workers first; a crashed or static member stays until kafka.session_timeout has passed",
-			transport.ErrQueueInUse, cfg.Group)
-	}
-	return nil
 }
 
 func (o *offline) newReader(b *backlog) *cluster.Reader {

@@ -18,7 +18,7 @@ type rewind struct {
 	from, end map[int32]int64
 }
 
-// CountFinished returns the number of finished offsets from a time on. The group must have no members.
+// CountFinished returns the number of finished offsets from a time on. No member of the group may read these topics.
 func CountFinished(ctx context.Context, cfg *queue.Config, since time.Time) (count int64, err error) {
 	err = cfg.UseAdmin(func(adm *cluster.Admin) error {
 		_, count, err = newOffline(cfg, adm).planRewind(ctx, since)
@@ -35,6 +35,7 @@ func Rewind(ctx context.Context, cfg *queue.Config, to time.Time, prepare func([
 	}
 	defer release()
 	o := newOffline(cfg, adm)
+	defer o.close(ctx)
 	plan, count, err := o.planRewind(ctx, to)
 	if err != nil || count == 0 {
 		return 0, err
@@ -53,13 +54,13 @@ func Rewind(ctx context.Context, cfg *queue.Config, to time.Time, prepare func([
 	defer cancel()
 	err = o.commitSnapshots(ctx, snaps)
 	if err != nil {
-		return 0, cluster.Wrap("commit the offsets of group "+cfg.Group+", which must have no members", err)
+		return 0, cluster.Wrap("commit the offsets of group "+cfg.Group, err)
 	}
 	return count, nil
 }
 
 func (o *offline) planRewind(ctx context.Context, to time.Time) (plan []rewind, count int64, err error) {
-	err = RequireEmpty(ctx, o.source.cfg, o.adm)
+	err = RequireUnread(ctx, o.source.cfg, o.adm)
 	if err == nil {
 		err = o.describe(ctx)
 	}

@@ -95,7 +95,7 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag gr
 	}
 	// A job that changes topic is produced first and committed afterwards. The commits are read before the
 	// end offsets, so such a job is counted in at least one of its two topics.
-	commits, err := cluster.Commits(ctx, adm, cfg.ConsumerGroup())
+	commits, err := cfg.Commits(ctx, adm)
 	if err != nil {
 		return lag, cluster.Wrap("fetch the offsets of group "+cfg.ConsumerGroup(), err)
 	}

@@ -23,6 +23,8 @@ type Config struct {
 	Binding core.Binding
 	// Subscription has the settings that a source cannot change while it is open, for reflect.DeepEqual.
 	Subscription any
+	// Remembered is set only for a previous address of a process.
+	Remembered Remembered
 
 	Share        bool // mode: share
 	NextProtocol bool // protocol: next (KIP-848)

@@ -11,7 +11,7 @@ import (
 
 // Positions returns the offsets that the group has stored for its topics, in either mode.
 func (c *Config) Positions(ctx context.Context, adm *cluster.Admin) (kadm.Offsets, error) {
-	commits, err := cluster.Commits(ctx, adm, c.ConsumerGroup())
+	commits, err := c.Commits(ctx, adm)
 	err = cmp.Or(err, commits.Error())
 	if err != nil {
 		return nil, err

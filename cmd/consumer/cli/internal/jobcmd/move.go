@@ -111,8 +111,8 @@ func (f moveFlags) check() error {
 }
 
 func (f moveFlags) run(ctx context.Context, service *host.Service, options move.Options) (move.Report, error) {
+	options.AcceptRepeats = f.yes
 	if f.process != "" {
-		options.AcceptRepeats = f.yes
 		return move.FromPrevious(ctx, service, f.process, options)
 	}
 	return move.Run(ctx, service, f.from, f.to, options)

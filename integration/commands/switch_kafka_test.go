@@ -1,0 +1,130 @@
+package commands
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport/all"
+)
+
+// kafkaLab has the process play on Kafka, with two partitions, and the stores on Redis.
+type kafkaLab struct {
+	*e2e.Lab
+	log   *e2e.Kafka
+	queue string // the first topic, and the group
+}
+
+func newKafkaLab(t *testing.T, log *e2e.Kafka, protocol string) kafkaLab {
+	store := e2e.Open(t, "Redis")
+	l := kafkaLab{Lab: e2e.NewBareLab(t, store), log: log, queue: log.Queue("play")}
+	l.Configure(switchConfig(l.queue, store, log))
+	switchTo(l.Lab, store, log)
+	l.Edit("    idempotency: {}\n", "", "partitions: 2", "partitions: 2, protocol: "+protocol) // Idempotency would hide a rerun.
+	return l
+}
+
+func eachKafkaProtocol(t *testing.T, test func(t *testing.T, protocol string)) {
+	for _, protocol := range []string{"classic", "next"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			test(t, protocol)
+		})
+	}
+}
+
+func (l kafkaLab) producer() e2e.Producer { return e2e.NewProducer(l.T, l.Connect(all.Transports())) }
+
+// leaveBacklog runs 20 jobs and a failing one, and then leaves 10 ready ones and a delayed one without a host.
+func (l kafkaLab) leaveBacklog() (ready []string) {
+	host, p := l.StartPlay(), l.producer()
+	p.Publish("dead", `{"do":["FAIL"]}`)
+	l.AwaitSuccess(time.Minute, p.PublishMany("finished", 20)...)
+	awaitRecord(l.T, p, "dead", tracking.StateDead)
+	host.Stop(time.Minute)
+	p.Publish("delayed", "{}", consumer.Delay(time.Hour))
+	return p.PublishMany("ready", 10)
+}
+
+func (l kafkaLab) changeTopic() { l.Edit("queue: "+l.queue, "queue: new-"+l.queue) }
+
+func (l kafkaLab) wantProblem(text string, isWanted bool) {
+	l.T.Helper()
+	if got := problemsOf(l.Lab); strings.Contains(got, text) != isWanted {
+		l.T.Errorf("status has %q: want %t:\n%s", text, isWanted, got)
+	}
+}
+
+func TestJobsFollowTheirProcessToAnotherTopicAndNeverRunAgain(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	server := testkafka.StartSecured(t, "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=500").Server
+	eachKafkaProtocol(t, func(t *testing.T, protocol string) {
+		l := newKafkaLab(t, e2e.NewKafkaOn(t, server), protocol)
+		ready := l.leaveBacklog()
+		late := l.producer()
+		l.changeTopic()
+		l.StartPlay()
+		l.AwaitSuccess(time.Minute, l.producer().PublishMany("new", 2)...)
+		l.wantProblem("11 waiting jobs and 1 dead letter at its previous address", true)
+		l.Expect("move --process=play", 0, "10 ready, 1 delayed, 1 dead")
+		l.AwaitSuccess(time.Minute, ready...)
+
+		e2e.Eventually(t, 3*time.Minute, "the old offsets to expire", func() bool { return len(server.Committed(t, l.queue)[l.queue]) == 0 })
+		l.wantProblem("previous_address", false)
+		late.Publish("late", "{}")
+		l.Expect("move --process=play", 0, "moved 1 job ")
+		l.AwaitSuccess(time.Minute, "late")
+		for id, runs := range e2e.Results(l.ReadLedger(), "SUCCESS") {
+			if runs > 1 {
+				t.Errorf("%s has run %d times", id, runs)
+			}
+		}
+	})
+}
+
+func TestAMoveAsksBeforeItRepeatsJobsWhoseOffsetsAreGone(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newKafkaLab(t, e2e.NewKafka(t), "classic")
+	l.leaveBacklog()
+	l.changeTopic()
+	forget := func(partition int32) {
+		deleted, err := l.log.Admin.DeleteOffsets(t.Context(), l.queue, kadm.TopicsSet{l.queue: {partition: {}}})
+		testenv.Must(t, errors.Join(err, deleted.Error()))
+	}
+	forget(0)
+	l.wantProblem("may have run already", true)
+	l.Expect("move --process=play --dry-run", 0, "would move")
+	l.Expect("move --process=play", 2, "may have run already", "--yes")
+	l.Append("  old: {transport: kafka, queue: " + l.queue + ", enabled: false}\n")
+	l.Expect("move --from=old --to=play", 2, "may have run already")
+	forget(1)
+	l.Expect("move --process=play", 2, "31 of the jobs")
+	l.Expect("move --process=play --yes", 0, "31 ready, 1 delayed, 1 dead")
+	l.wantProblem("previous_address", false)
+}
+
+func TestAnotherQueueNameMovesNoRecordOfTheTopicsThatAreStillRead(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newKafkaLab(t, e2e.NewKafka(t), "classic")
+	l.log.Add(t, l.log.Queue("events"), 2)
+	l.Edit("partitions: 2", "topics: ["+l.log.Queue("events")+"], partitions: 2")
+	l.producer().Publish("delayed", "{}", consumer.Delay(time.Hour))
+	l.log.Push(t, "events", []string{e2e.Envelope("event", "play.job", "{}")})
+	host := l.StartPlay()
+	l.AwaitSuccess(time.Minute, "event")
+	host.Stop(time.Minute)
+	l.log.Push(t, "events", []string{e2e.Envelope("waiting", "play.job", "{}")})
+	l.changeTopic()
+	l.Expect("move --process=play", 0, "0 ready, 1 delayed")
+}
