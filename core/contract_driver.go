@@ -436,6 +436,8 @@ type QueueStats struct {
 	Counted int64
 	// Blocked says why no worker can receive some of the ready jobs, if the broker is the cause.
 	Blocked string
+	// Partitions is the most workers that can receive the ready jobs, or 0 if the broker sets no such limit.
+	Partitions int
 	// InFlightIsLocal means that the jobs which other OS processes hold are in none of the counts.
 	InFlightIsLocal bool
 	// Waiting describes those of the ready and in-flight jobs that a limit or circuit breaker holds

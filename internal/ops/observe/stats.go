@@ -34,8 +34,9 @@ type ProcessStats struct {
 
 	SampleAgeSeconds *float64 `json:"sample_age_seconds" doc:"Time since the jobs were counted."`
 
-	Err     error `json:"-"` // why the broker query failed
-	Missing bool  `json:"-"` // there is no such queue
+	Err        error `json:"-"` // why the broker query failed
+	Missing    bool  `json:"-"` // there is no such queue
+	Partitions int   `json:"-"` // see core.QueueStats
 }
 
 // Stats is Service.Stats for an operator, to whom a missing count is not an error.

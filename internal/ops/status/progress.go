@@ -166,7 +166,9 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if !known && orZero(q.Ready) > 0 {
 			ageless = append(ageless, q)
 		}
-		if age > q.config.BacklogWarning && !f.mayHaveBeenRunning(ctx, q) {
+		isOld := age > q.config.BacklogWarning && !f.mayHaveBeenRunning(ctx, q)
+		waitsForPartition := age > idlePatience && f.spreadOf(q).lacksPartitions()
+		if isOld || waitsForPartition {
 			problems = append(problems, f.backlogProblem(ctx, q, age, isExact))
 		}
 	}
@@ -193,6 +195,7 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 		problem.Remedy = "look at the hosts of this process and at their logs"
 		problem.Command = command("hosts")
 	}
+	f.spreadOf(q).explain(&problem)
 	reason := f.reasonOfHosts(q.Process, age)
 	if reason != "" {
 		problem.Message += "; " + reason

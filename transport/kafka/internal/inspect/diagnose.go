@@ -86,6 +86,7 @@ func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) 
 	state, err := cfg.Describe(ctx, adm, topics.Search{Tiers: true})
 	if state.Details != nil {
 		findings = append(findings, diagnoseExistence(cfg, state.Details)...)
+		findings = append(findings, diagnosePartitions(ctx, cfg, adm, state.Details)...)
 		findings = append(findings, diagnoseNeighbours(ctx, cfg, adm, state.Details)...)
 	}
 	var problems []topics.Problem

@@ -39,13 +39,5 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 
 // hasWorker reports whether a member of the group reads the due topic, as no other program's consumer does.
 func hasWorker(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) bool {
-	name := cfg.ConsumerGroup()
-	classic, _ := cluster.DescribeGroup(ctx, adm, name) // The check of permissions reports an error.
-	if slices.Contains(classic.JoinTopics(), cfg.Due()) {
-		return true
-	}
-	next, _ := adm.DescribeConsumerGroups(ctx, name) // Older brokers have no such groups.
-	return slices.ContainsFunc(next[name].Members, func(m kadm.ConsumerGroupMember) bool {
-		return slices.Contains(m.SubscribedTopics, cfg.Due())
-	})
+	return countReaders(ctx, cfg, adm, func(topic string) bool { return topic == cfg.Due() }) > 0
 }

@@ -55,6 +55,7 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 	stats.Delayed = new(lag.retries - lag.taken - due.count + lag.inPlace)
 	stats.Dead = &dead
 	stats.Blocked = lag.openTransaction
+	stats.Partitions = lag.partitions
 	if !lag.jobsUnknown {
 		stats.Ready = &ready
 		stats.Lag = &lag.jobs
@@ -72,6 +73,7 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 type groupLag struct {
 	// jobs counts the unfinished records of the job topics, and retries those of the retry topics.
 	jobs, retries int64
+	partitions    int // see jobPartitions
 	// behind names the job topics that have unfinished records.
 	behind []string
 	// inPlace is how many of jobs wait for an in-place retry.
@@ -100,6 +102,7 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag gr
 		return lag, cluster.Wrap("fetch the offsets of group "+cfg.ConsumerGroup(), err)
 	}
 	lag.commits = commits
+	lag.partitions = jobPartitions(cfg, existing)
 	var shared kadm.ShareOffsets
 	if cfg.Share {
 		shared, err = cluster.ShareOffsets(ctx, adm, cfg.Group)

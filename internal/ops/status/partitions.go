@@ -1,0 +1,61 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// idlePatience replaces backlog_warning while hosts lack a partition. It is longer than a few heartbeats.
+const idlePatience = 10 * time.Second
+
+// spread describes how the live hosts share a queue whose partitions each have one reader.
+type spread struct {
+	partitions int
+	workers    int      // the replicas on all hosts
+	idleHosts  []string // They run no job, although another host does.
+	// hasFullHost means that a host runs as many jobs as its slots or its partitions allow.
+	hasFullHost bool
+}
+
+// spreadOf returns the zero value for a queue without partitions.
+func (f *facts) spreadOf(q queue) (s spread) {
+	if q.Partitions == 0 || orZero(q.Running) == 0 {
+		return s
+	}
+	s.partitions = q.Partitions
+	s.hasFullHost = q.config.Ordering == core.OrderingPartition && *q.Running >= int64(q.Partitions)
+	overview, _ := f.hosts()
+	for _, h := range overview.Hosts {
+		p, runs := liveProcess(h, q.Process)
+		if !runs || p.State != string(processes.StateRunning) {
+			continue
+		}
+		s.workers += p.Replicas
+		if p.Busy == 0 {
+			s.idleHosts = append(s.idleHosts, h.Name)
+		}
+		// Each replica has its own partitions and slots.
+		fillsReplica := p.Busy > 0 && p.Busy*p.Replicas >= p.Slots
+		s.hasFullHost = s.hasFullHost || fillsReplica
+	}
+	return s
+}
+
+// lacksPartitions reports whether more partitions would put more workers to use.
+func (s spread) lacksPartitions() bool { return s.workers > s.partitions && s.hasFullHost }
+
+// explain adds the idle hosts to a backlog, which more hosts would not shorten.
+func (s spread) explain(problem *Problem) {
+	if len(s.idleHosts) > 0 {
+		problem.Message += "; no job is running on " + firstFew(s.idleHosts)
+		problem.Remedy = "the jobs wait in the partitions of other hosts: raise the concurrency, or spread the jobs over more keys"
+	}
+	if s.workers > s.partitions {
+		problem.Message += fmt.Sprintf("; its %d workers share %s, and each partition has one reader", s.workers, count(int64(s.partitions), "partition", "partitions"))
+		problem.Remedy = fmt.Sprintf("raise the concurrency for the jobs that wait now, and give the topic at least %d partitions for new ones", s.workers)
+		problem.Command = command("doctor")
+	}
+}

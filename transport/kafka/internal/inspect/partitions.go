@@ -1,0 +1,77 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+)
+
+// jobPartitions counts the partitions of the job topics. It is 0 for a share group, whose members share partitions.
+func jobPartitions(cfg *queue.Config, existing kadm.TopicDetails) (n int) {
+	if cfg.Share {
+		return 0
+	}
+	for _, name := range cfg.JobTopics(existing) {
+		n += len(existing[name].Partitions)
+	}
+	return n
+}
+
+// diagnosePartitions reports workers that cannot get a partition, or that a second one could not.
+func diagnosePartitions(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, existing kadm.TopicDetails) []transport.Finding {
+	const check = "partitions"
+	partitions, names := jobPartitions(cfg, existing), cfg.JobTopics(existing)
+	takesDefault := !cfg.Share && cfg.OwnsJobTopic() && !existing.Has(cfg.Topic) && cfg.Partitions == 0
+	if takesDefault {
+		return []transport.Finding{{Check: check, Severity: transport.SeverityInfo,
+			Message:     "topic " + cfg.Topic + " will get the brokers' num.partitions, which is 1 by default",
+			Consequence: "only one worker for each partition gets jobs", Fix: "set kafka.partitions to at least the number of workers"}}
+	}
+	if partitions == 0 {
+		return nil
+	}
+	workers := countReaders(ctx, cfg, adm, cfg.IsJobTopic)
+	finding := transport.Finding{
+		Check: check, Severity: transport.SeverityInfo,
+		Message:     fmt.Sprintf("the partition count of %s is %d, and the number of workers is %d", strings.Join(names, ", "), partitions, workers),
+		Consequence: "only one worker for each partition gets jobs",
+		Fix: fmt.Sprintf("run kafka-topics.sh --bootstrap-server HOST:PORT --alter --topic %s --partitions %d, while no ordered jobs wait: keys then change their partitions",
+			names[0], max(2*workers, 2*partitions, cfg.Partitions)),
+	}
+	if !cfg.OwnsJobTopic() {
+		finding.Fix = "raise concurrency, or ask the topic's owner for more partitions"
+	}
+	switch {
+	case workers > partitions:
+		finding.Severity = transport.SeverityWarning
+	case partitions > 1:
+		finding = passed(check, finding.Message)
+	}
+	return []transport.Finding{finding}
+}
+
+// countReaders counts the members of the consumer group that subscribe to a wanted topic.
+func countReaders(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, isWanted func(topic string) bool) (n int) {
+	name := cfg.ConsumerGroup()
+	classic, _ := cluster.DescribeGroup(ctx, adm, name) // The check of permissions reports an error.
+	for _, m := range classic.Members {
+		subscription, isConsumer := m.Join.AsConsumer()
+		if isConsumer && slices.ContainsFunc(subscription.Topics, isWanted) {
+			n++
+		}
+	}
+	next, _ := adm.DescribeConsumerGroups(ctx, name) // Older brokers have no such groups.
+	for _, m := range next[name].Members {
+		if slices.ContainsFunc(m.SubscribedTopics, isWanted) {
+			n++
+		}
+	}
+	return n
+}
