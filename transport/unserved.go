@@ -22,7 +22,7 @@ type QueueFinder interface {
 // UnservedQueue is a queue whose jobs nobody runs.
 type UnservedQueue struct {
 	Queue string
-	// Group is set if the jobs wait for one consumer group of the queue, which does not exist.
+	// Group is set if the jobs wait for one consumer group of the queue, which does not exist or has no members.
 	Group string
 	// Jobs counts those that are due. With a Group, it counts the delayed ones too.
 	Jobs int64

@@ -128,3 +128,41 @@ func TestAnotherQueueNameMovesNoRecordOfTheTopicsThatAreStillRead(t *testing.T) 
 	l.changeTopic()
 	l.Expect("move --process=play", 0, "0 ready, 1 delayed")
 }
+
+func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	eachKafkaProtocol(t, func(t *testing.T, protocol string) {
+		l := newKafkaLab(t, e2e.NewKafka(t), protocol)
+		oldName, newName := "old-"+l.queue, "new-"+l.queue
+		l.Edit("group: "+l.queue+", ", "", "  play:\n", "  "+oldName+":\n")
+		host := l.Start(e2e.Worker, nil, "run", "--all")
+		l.Expect("publish --type=play.job --count=20 --process="+oldName, 0)
+		l.Expect("publish --type=play.job --count=3 --delay=1h --process="+oldName, 0)
+		e2e.Eventually(t, time.Minute, "the jobs", func() bool { return len(l.ReadLedger()) == 20 })
+		host.Stop(time.Minute)
+		l.wantProblem("new group", false)
+
+		l.Edit("  "+oldName+":\n", "  "+newName+":\n")
+		remedy := `set kafka.group: \"` + oldName
+		l.wantProblem(remedy, true)
+		l.wantProblem("3 jobs wait in queue", true)
+		if _, stdout, _ := l.Run(e2e.Worker, "doctor", "-o", "json"); !strings.Contains(stdout, remedy) {
+			t.Errorf("doctor says:\n%s", stdout)
+		}
+		unheeded := l.ReadConfig()
+		l.Edit("partitions: 2", "group: "+oldName+", partitions: 2")
+		l.wantProblem("new group", false)
+		l.wantProblem("unknown_queue", false)
+
+		l.Configure(unheeded)
+		host = l.Start(e2e.Worker, nil, "run", "--all")
+		e2e.AwaitLog(t, time.Minute, host, "process.ready")
+		if entries := host.Entries("address.new_group", "process.ready"); entries[0].Msg != "address.new_group" {
+			t.Errorf("the host has logged %+v", entries)
+		}
+		l.wantProblem("3 jobs wait in queue", true)
+		l.Append("  rescue: {transport: kafka, enabled: false, queue: " + l.queue + ", kafka: {group: " + oldName + ", topic_pattern: _}}\n")
+		l.Expect("move --from=rescue --to="+newName, 0, "0 ready, 3 delayed")
+	})
+}

@@ -40,6 +40,9 @@ type Attachment struct {
 	// Start is called before a Host starts its processes, but not in child processes. It may
 	// delay them by a few seconds. stop is called after the last process has stopped.
 	Start func(context.Context) (stop func())
+	// Hosting is called with the processes of a Host before it starts them, and before a reload does. It may
+	// delay them by a few seconds.
+	Hosting func(context.Context, []*config.Process)
 	// Run does background work while a Host runs, but not in child processes. It is
 	// restarted with a backoff after an error or a panic, except after a *core.SetupError,
 	// which stops the host.

@@ -39,6 +39,7 @@ type RunOptions struct {
 type Host struct {
 	service   *Service
 	opts      RunOptions
+	picked    []*config.Process // the processes that Run starts
 	manager   *processes.Manager
 	exporter  Exporter // nil without PrometheusFeature
 	totals    processTotals
@@ -71,6 +72,7 @@ func (s *Service) NewHostOfGoHandlers(picked []*config.Process, opts RunOptions)
 
 func (h *Host) prepare(picked []*config.Process) (*Host, error) {
 	s := h.service
+	h.picked = picked
 	h.pools = workerPools{}
 	h.exporter, _ = Lookup[Exporter](s)
 	counters := []core.Listener{h.totals.listen}
@@ -123,6 +125,7 @@ func (h *Host) Run(ctx context.Context) error {
 			defer a.Start(ctx)()
 		}
 	}
+	h.announceHosting(ctx, h.picked)
 	s.Logger().Info("host.start", "processes", s.hostedProcesses(), "config", s.Config().Path)
 	defer h.commands.Kill() // a forced shutdown does not wait for them
 
@@ -144,6 +147,14 @@ func (h *Host) Run(ctx context.Context) error {
 	stop()
 	background.Wait()
 	return errors.Join(append(errs, err)...)
+}
+
+func (h *Host) announceHosting(ctx context.Context, picked []*config.Process) {
+	for _, a := range h.service.attachments {
+		if a.Hosting != nil {
+			a.Hosting(ctx, picked)
+		}
+	}
 }
 
 func (h *Host) managerOptions(setup processes.Setup) processes.Options {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -18,6 +19,7 @@ import (
 type Reload struct {
 	host     *Host
 	config   *config.Config
+	picked   []*config.Process
 	setup    processes.Setup
 	reroutes int
 	restarts map[string]int
@@ -43,7 +45,7 @@ func (h *Host) PrepareReload(cfg *config.Config, picked []*config.Process) (*Rel
 	if _, err := processes.New(setup.Specs, h.managerOptions(setup)); err != nil {
 		return nil, err
 	}
-	return &Reload{host: h, config: cfg, setup: setup, reroutes: reroutes, restarts: restarts, pools: pools}, nil
+	return &Reload{host: h, config: cfg, picked: picked, setup: setup, reroutes: reroutes, restarts: restarts, pools: pools}, nil
 }
 
 // Config returns the new config.
@@ -56,6 +58,7 @@ func (r *Reload) Apply() (processes.Changes, error) {
 	before := s.config.Swap(cfg) // the processes that start now read it
 	s.credentials.update(cfg)
 	commitRollouts(r.rollouts)
+	h.announceHosting(context.Background(), r.picked)
 	changes, err := h.manager.Reload(r.setup)
 	if err != nil {
 		s.config.Store(before)

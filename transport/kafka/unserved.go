@@ -16,7 +16,7 @@ import (
 var _ transport.QueueFinder = (*Driver)(nil)
 
 // UnservedQueues implements transport.QueueFinder. It finds the delayed jobs of the known queues that wait for a
-// group which does not exist.
+// group which does not exist or has no members.
 func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (found []transport.UnservedQueue, searching bool, _ error) {
 	var queues []*queue.Config
 	prefixes := map[string]bool{}

@@ -43,6 +43,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Value = b
 	a.Changes = answerChange
 	a.Extend = b.extend
+	a.Diagnose = b.diagnose
+	a.Hosting = b.warnOfReruns
 	a.Close = func(context.Context) error {
 		b.writes.Wait()
 		return nil

@@ -34,7 +34,7 @@ func (q UnservedQueue) String() string {
 // Remedy says what to do about the queue.
 func (q UnservedQueue) Remedy() string {
 	if q.Group != "" {
-		return "give the producer the group of the workers; to run these jobs, move them from a disabled process that has this queue, this group and kafka.topic_pattern: _"
+		return "give producers and renamed processes the group of the workers; to run these jobs, move them from a disabled process that has this queue, this group and kafka.topic_pattern: _"
 	}
 	return "add a process with this queue to the config, then run it, or move or empty its jobs; if a producer has mistyped the name, correct it"
 }

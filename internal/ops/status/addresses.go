@@ -51,6 +51,14 @@ func jobsLeftBehind(ctx context.Context, s *host.Service, process *config.Proces
 			problems = append(problems, problem)
 		}
 	}
+	rerun, _ := addresses.FindRerun(ctx, s, process) // Other checks report a server that is down.
+	if rerun != nil {
+		problems = append(problems, Problem{
+			Severity: Warning, Subject: process.Name, Processes: []string{process.Name},
+			Message: rerun.Message, Remedy: rerun.Remedy,
+			Page: page("processes"), Command: command("doctor"), key: process.Name + ":new_group",
+		})
+	}
 	return problems, err
 }
 

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/shared/address"
 )
 
 // restartTime lets the workers of another config restart, during which their queue looks unknown.
@@ -21,7 +23,8 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	queues, err := observe.UnservedQueues(ctx, f.service)
 	for _, q := range queues {
 		isRecent := q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime
-		if isRecent || f.isOfAnotherProject(q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
+		mayRestart := isRecent && !f.isOfRenamedProcess(ctx, q)
+		if mayRestart || f.isOfAnotherProject(q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
 			continue
 		}
 		remedy := q.Remedy()
@@ -38,6 +41,12 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 		})
 	}
 	return problems, err
+}
+
+// isOfRenamedProcess reports whether the group of a queue is that of a process which hosts of this store have run.
+func (f *facts) isOfRenamedProcess(ctx context.Context, q observe.UnservedQueue) bool {
+	at := address.Address{Kind: f.service.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
+	return q.Group != "" && addresses.WasDefaultGroup(ctx, f.service, at)
 }
 
 // isOfAnotherProject reports whether init has named a queue for another project, whose own status covers it.

@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -14,7 +17,8 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-// A delayed job waits in the topics of one group. If its publisher has the wrong group, nobody reads them.
+// A delayed job waits in the topics of one group. If its publisher has the wrong group, or its process has got another
+// one, nobody reads them.
 
 // groupAndTier matches the name of a retry topic after the queue's part.
 var groupAndTier = regexp.MustCompile(`^([\w-]+)\.retry\.(due|[0-9][0-9.hms]*)$`)
@@ -38,13 +42,13 @@ func retryTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (ma
 }
 
 // groupsByPrefix returns the groups that the user may see, each under the prefix that it would have in this queue.
-func groupsByPrefix(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (map[string]string, error) {
+func groupsByPrefix(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (map[string]kadm.ListedGroup, error) {
 	listed, err := adm.ListGroups(ctx)
-	groups := map[string]string{}
+	groups := map[string]kadm.ListedGroup{}
 	set := cfg.Set
-	for name := range listed {
+	for name, group := range listed {
 		set.Group = name
-		groups[set.Prefix()] = name
+		groups[set.Prefix()] = group
 	}
 	return groups, cluster.Wrap("list groups", err)
 }
@@ -61,21 +65,21 @@ func GroupsInstead(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (
 		return nil, nil
 	}
 	groups, err := groupsByPrefix(ctx, cfg, adm)
-	if err != nil || groups[cfg.Prefix()] != "" {
+	if err != nil || groups[cfg.Prefix()].Group != "" {
 		return nil, err
 	}
 	byPrefix, err := retryTopics(ctx, cfg, adm)
 	for prefix := range byPrefix {
-		if groups[prefix] != "" {
-			others = append(others, groups[prefix])
+		if group, exists := groups[prefix]; exists {
+			others = append(others, group.Group)
 		}
 	}
 	slices.Sort(others)
 	return others, err
 }
 
-// Stranded returns the groups of a queue that do not exist, although their retry topics have jobs. It leaves out
-// those whose prefix is known.
+// Stranded returns the groups of a queue that do not exist or have no members, although their retry topics have jobs.
+// It leaves out those whose prefix is known.
 func Stranded(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, known map[string]bool) (found []transport.UnservedQueue, _ error) {
 	byPrefix, err := retryTopics(ctx, cfg, adm)
 	maps.DeleteFunc(byPrefix, func(prefix string, _ []string) bool { return known[prefix] })
@@ -87,19 +91,38 @@ func Stranded(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, known 
 		return nil, err
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
-		group := strings.TrimPrefix(prefix, cfg.QueuePrefix())
-		if groups[prefix] != "" || !hasNoCommit(ctx, adm, group) {
-			continue
+		unserved := transport.UnservedQueue{Queue: cfg.Topic, Group: strings.TrimPrefix(prefix, cfg.QueuePrefix())}
+		switch group, exists := groups[prefix]; {
+		case group.State == "Empty":
+			unserved, err = leftBy(ctx, cfg, adm, group)
+		case !exists && hasNoCommit(ctx, adm, unserved.Group):
+			unserved.Jobs, err = countRecords(ctx, adm, byPrefix[prefix])
 		}
-		jobs, err := countRecords(ctx, adm, byPrefix[prefix])
 		if err != nil {
 			return found, err
 		}
-		if jobs > 0 {
-			found = append(found, transport.UnservedQueue{Queue: cfg.Topic, Group: group, Jobs: jobs})
+		if unserved.Jobs > 0 {
+			found = append(found, unserved)
 		}
 	}
 	return found, nil
+}
+
+// leftBy describes the delayed jobs of another group of the queue, which has no members. It may be that of a
+// subscriber that is restarting, so the result always has an age, which is 0 if no job is due.
+func leftBy(ctx context.Context, own *queue.Config, adm *cluster.Admin, group kadm.ListedGroup) (transport.UnservedQueue, error) {
+	cfg := *own
+	cfg.Group = group.Group
+	cfg.Share = strings.EqualFold(group.GroupType, "share")
+	lag, err := readLag(ctx, &cfg, adm)
+	if err != nil {
+		return transport.UnservedQueue{}, err
+	}
+	var age time.Duration
+	if due := readDue(ctx, &cfg, adm, lag); !due.earliest.IsZero() {
+		age = time.Since(due.earliest)
+	}
+	return transport.UnservedQueue{Queue: cfg.Topic, Group: cfg.Group, Jobs: lag.retries, OldestSeconds: new(age.Seconds())}, nil
 }
 
 func countRecords(ctx context.Context, adm *cluster.Admin, names []string) (records int64, _ error) {
