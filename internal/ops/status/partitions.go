@@ -16,6 +16,7 @@ type spread struct {
 	partitions int
 	workers    int      // the replicas on all hosts
 	idleHosts  []string // They run no job, although another host does.
+	hasWaiting bool     // Ready alone may include the jobs that other hosts run.
 	// hasFullHost means that a host runs as many jobs as its slots or its partitions allow.
 	hasFullHost bool
 }
@@ -26,6 +27,7 @@ func (f *facts) spreadOf(q queue) (s spread) {
 		return s
 	}
 	s.partitions = q.Partitions
+	s.hasWaiting = orZero(q.Lag) > *q.Running
 	s.hasFullHost = q.config.Ordering == core.OrderingPartition && *q.Running >= int64(q.Partitions)
 	overview, _ := f.hosts()
 	for _, h := range overview.Hosts {
@@ -45,7 +47,9 @@ func (f *facts) spreadOf(q queue) (s spread) {
 }
 
 // lacksPartitions reports whether more partitions would put more workers to use.
-func (s spread) lacksPartitions() bool { return s.workers > s.partitions && s.hasFullHost }
+func (s spread) lacksPartitions() bool {
+	return s.workers > s.partitions && s.hasFullHost && s.hasWaiting
+}
 
 // explain adds the idle hosts to a backlog, which more hosts would not shorten.
 func (s spread) explain(problem *Problem) {
