@@ -214,6 +214,9 @@ func (m *member) commit(ctx context.Context, snaps snapshots) (err error) {
 			snap.err = nil
 		}
 		snap.err = cmp.Or(requestErr, snap.err)
+		if snap.isRefresh && snap.err != nil { // Nothing waits for it, and its topic may be gone.
+			continue
+		}
 		err = cmp.Or(snap.err, err)
 		m.applyCommit(snap)
 	}

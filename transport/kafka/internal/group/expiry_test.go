@@ -66,3 +66,16 @@ func TestARefreshedOffsetCountsNoCrashAgainstWaitingJobs(t *testing.T) {
 		t.Errorf("a job that never ran has the crash count %d", d.Found.N)
 	}
 }
+
+func TestTheRefreshOfADeletedTierIsNoError(t *testing.T) {
+	t.Parallel()
+	q := testqueue.New(t, 1, kafka.Options{})
+	s, _, _ := q.Open()
+	tier := q.Topics().Tier(time.Minute)
+	testqueue.Eventually(t, "the tier is committed", func() bool {
+		at, _ := q.Committed(tier, 0)
+		return at.Base == 0
+	})
+	q.DeleteTopic(tier)
+	testenv.Must(t, s.Refresh())
+}

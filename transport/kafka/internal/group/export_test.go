@@ -166,10 +166,13 @@ func (s *Source) RefuseMetadata(length int) {
 	s.metadataLimit.Refuse(length)
 }
 
-// Refresh commits the job partitions as if refreshInterval had passed.
-func (s *Source) Refresh() error {
-	s.mu.Lock()
-	s.jobMember.lastRefresh = time.Time{}
-	s.mu.Unlock()
-	return s.jobMember.commitDirty()
+// Refresh commits as if refreshInterval had passed.
+func (s *Source) Refresh() (err error) {
+	for _, m := range s.members() {
+		s.mu.Lock()
+		m.lastRefresh = time.Time{}
+		s.mu.Unlock()
+		err = errors.Join(err, m.commitDirty())
+	}
+	return err
 }
