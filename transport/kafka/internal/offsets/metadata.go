@@ -71,17 +71,19 @@ const (
 	packedBits
 )
 
-// Encode returns the metadata for a commit of base. If it exceeds the limit, complete is false and only the lowest
-// offsets are described. The partition's next owner takes the other records for new ones.
+// Encode returns the metadata for a commit of base. If it exceeds the limit, complete is false, and the retries and
+// crash counts of the highest offsets are left out. So are those offsets themselves, if the finished ones alone
+// do not fit. The partition's next owner takes such records for new ones.
 func (m *Metadata) Encode(base int64) (text string, complete bool) {
 	text = m.encode(base)
 	if len(text) <= m.Limit.Bytes() {
 		return text, true
 	}
+	keepsFinished := len(m.below(base+1, true).encode(base)) <= m.Limit.Bytes()
 	fitting := sort.Search(int(m.end(base)-base), func(n int) bool {
-		return len(m.below(base+int64(n)+1).encode(base)) > m.Limit.Bytes()
+		return len(m.below(base+int64(n)+1, keepsFinished).encode(base)) > m.Limit.Bytes()
 	})
-	return m.below(base + int64(fitting)).encode(base), false
+	return m.below(base+int64(fitting), keepsFinished).encode(base), false
 }
 
 // end returns the offset after the highest one that m describes.
@@ -97,17 +99,19 @@ func (m *Metadata) end(base int64) int64 {
 	return end
 }
 
-// below returns a copy that describes only the offsets before end.
-func (m *Metadata) below(end int64) *Metadata {
+// below returns a copy that describes only the offsets before end, and with keepsFinished all finished ones.
+func (m *Metadata) below(end int64, keepsFinished bool) *Metadata {
 	crashes := Crashes{Ranges: m.Ranges, Records: m.Records}
 	records, _ := crashes.find(end)
-	progress := Progress{Finished: slices.Clone(m.Finished)}
-	progress.Truncate(end)
 	lower := *m
 	lower.Ranges = crashes.Below(end).Ranges
 	lower.Records = m.Records[:records]
 	lower.Retries = m.Retries.Below(end)
-	lower.Finished = progress.Finished
+	if !keepsFinished {
+		progress := Progress{Finished: slices.Clone(m.Finished)}
+		progress.Truncate(end)
+		lower.Finished = progress.Finished
+	}
 	return &lower
 }
 

@@ -152,10 +152,10 @@ func TestMetadataOfEveryKindStaysWithinALowerLimit(t *testing.T) {
 		if err != nil || complete || len(text) > limit || len(text) < limit-16 {
 			t.Fatalf("limit %d: %d bytes, complete = %v: %v", limit, len(text), complete, err)
 		}
-		n := len(got.Finished)
-		hasLowest := slices.Equal(got.Finished, m.Finished[:n]) && slices.Equal(got.Retries[:n], m.Retries[:n]) && slices.Equal(got.Records[:n], m.Records[:n])
-		if n == 0 || !hasLowest {
-			t.Errorf("limit %d: want all about the lowest offsets, got %+v", limit, got)
+		hasLowest := slices.Equal(got.Finished, m.Finished[:len(got.Finished)]) && slices.Equal(got.Retries, m.Retries[:len(got.Retries)]) &&
+			slices.Equal(got.Records, m.Records[:len(got.Records)])
+		if !hasLowest || len(got.Retries) == 0 || (len(got.Finished) == len(m.Finished)) != (limit == 1024) {
+			t.Errorf("limit %d: want the lowest offsets, and all finished ones if they fit; got %+v", limit, got)
 		}
 	}
 }
