@@ -34,10 +34,14 @@ type ProcessStats struct {
 
 	SampleAgeSeconds *float64 `json:"sample_age_seconds" doc:"Time since the jobs were counted."`
 
-	Err        error `json:"-"` // why the broker query failed
-	Missing    bool  `json:"-"` // there is no such queue
-	Partitions int   `json:"-"` // see core.QueueStats
+	Err     error `json:"-"` // why the broker query failed
+	Missing bool  `json:"-"` // there is no such queue
+
+	partitions int
 }
+
+// PartitionsOf returns core.QueueStats.Partitions, which is no part of the statistics that users see.
+func PartitionsOf(s ProcessStats) int { return s.partitions }
 
 // Stats is Service.Stats for an operator, to whom a missing count is not an error.
 func Stats(ctx context.Context, s *host.Service, name string) (core.QueueStats, error) {

@@ -102,7 +102,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			s.Waiting = stats.Waiting
 			s.Keys = stats.Keys
 			s.Blocked = stats.Blocked
-			s.Partitions = stats.Partitions
+			s.partitions = stats.Partitions
 			all[i] = s
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -23,12 +24,13 @@ type spread struct {
 
 // spreadOf returns the zero value for a queue without partitions.
 func (f *facts) spreadOf(q queue) (s spread) {
-	if q.Partitions == 0 || orZero(q.Running) == 0 {
+	partitions := observe.PartitionsOf(q.ProcessStats)
+	if partitions == 0 || orZero(q.Running) == 0 {
 		return s
 	}
-	s.partitions = q.Partitions
+	s.partitions = partitions
 	s.hasWaiting = orZero(q.Lag) > *q.Running
-	s.hasFullHost = q.config.Ordering == core.OrderingPartition && *q.Running >= int64(q.Partitions)
+	s.hasFullHost = q.config.Ordering == core.OrderingPartition && *q.Running >= int64(partitions)
 	overview, _ := f.hosts()
 	for _, h := range overview.Hosts {
 		p, runs := liveProcess(h, q.Process)

@@ -168,8 +168,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "status", bug: "only known symptoms are problems", file: "internal/ops/status/progress.go", test: "TestVirtualClock/stalls",
-			old: "if age > q.config.BacklogWarning &&",
-			new: "if age > time.Hour &&",
+			old: "isOld := age > q.config.BacklogWarning &&",
+			new: "isOld := age > time.Hour &&",
 		},
 		{
 			says: "outcome", bug: "a retry is reported as a death", file: "internal/feature/outcome/reporter.go",
