@@ -46,7 +46,8 @@ type member struct {
 	joining     bool                 // a JoinGroup request awaits its response
 	commitNow   bool
 	lastCommit  time.Time
-	lastRefresh time.Time // when all partitions were last committed
+	// lastRefresh is when all partitions were last committed.
+	lastRefresh time.Time
 	// lastContact is when the coordinator last confirmed the membership, by the wall clock.
 	lastContact time.Time
 	// lastHeartbeat is when the last answered heartbeat was sent, by the wall clock.
