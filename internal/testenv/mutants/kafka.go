@@ -165,6 +165,30 @@ func kafkaMutants() []mutant {
 			old: "if s.hasOutdatedAssignment(ctx, info) {", new: "if false {",
 		},
 		{
+			bug: "Kafka: a refused commit is repeated unchanged", file: dir + "group/commit_refusal.go", pkg: pkg, test: "TestCommitsFitTheLimitsOfTheBroker",
+			old: "		s.metadataLimit.Refuse(len(snap.metadata))\n", new: "",
+		},
+		{
+			bug: "Kafka: the offset of a quiet partition expires", file: dir + "group/commit.go", pkg: pkg, test: "TestOffsetsOfAQuietPartitionOutlastACrash/next",
+			old: "if p.dirty || refreshes {", new: "if p.dirty {",
+		},
+		{
+			bug: "Kafka: a refresh raises the dispatch limit", file: dir + "group/commit.go", pkg: pkg, test: "TestARefreshedOffsetCountsNoCrashAgainstWaitingJobs",
+			old: "case !p.dirty:", new: "case false:",
+		},
+		{
+			bug: "Kafka: a partition is revoked under its running jobs", file: dir + "group/postpone.go", pkg: pkg, test: "TestANewMemberStopsNoJobWhileALongOneRuns",
+			old: "p.inFlight > 0 &&", new: "p.inFlight < 0 &&",
+		},
+		{
+			bug: "Kafka: a static member keeps the assignment of its old queue", file: dir + "group/join.go", pkg: "./transport/kafka", test: "TestAStaticMemberFollowsItsProcessToAnotherQueue",
+			old: `s.cfg.InstanceID == "" ||`, new: "s.cfg.OwnsJobTopic() ||",
+		},
+		{
+			bug: "Kafka: remembered offsets apply to a recreated topic", file: dir + "queue/remembered.go", pkg: "./transport/kafka", test: "TestRememberedOffsetsReplaceExpiredOnes",
+			old: "topic.ID != existing[name].ID.String()", new: `topic.ID == ""`,
+		},
+		{
 			bug: "Kafka: a final commit confirms the assignment", file: dir + "group/session.go", pkg: pkg, test: "TestFinalCommitDoesNotConfirmTheAssignment",
 			old: "s.confirmAssigned(p, f)", new: "f(nil)",
 		},
