@@ -1,9 +1,9 @@
 transports:
   broker: {url: "${BROKER_URL}"} # redis://…, amqp://… or kafka://…
 
-defaults: # how soon the jobs of a worker that was killed go to another; RabbitMQ knows at once
+defaults: # lease and session_timeout are how soon the jobs of a killed worker go to another; RabbitMQ knows at once
   redis: {lease: 5s}
-  kafka: {session_timeout: 10s}
+  kafka: {session_timeout: 10s, group: orders, partitions: 8}
 
 processes:
   orders:
