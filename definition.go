@@ -56,8 +56,8 @@ func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
 // The handler returns nil on success. Any other error, or a panic, retries the job, unless
 // the error comes from [Fail], [Discard] or [DeferAfter].
 //
-// The subscribers of an event each define its type for their own queue. In a worker that has such a type, the
-// handler of every definition serves only its own queue.
+// The subscribers of an event each define its type for their own queue. None of them runs a handler that is
+// defined for another. Any other handler also runs the jobs of its type that wait in the worker's other queues.
 //
 //go:noinline
 func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error, middleware ...Middleware) {

@@ -64,6 +64,10 @@ func eachStore(t *testing.T, test func(t *testing.T, o operator)) {
 		o := operator{t, emptyDatabase(t).URLWith("search_path=jobs")}
 		o.expect("status", cli.ExitConfig, "search_path")
 		o.expect("db migrate", 0, "up to date")
+		withoutSchema, _, _ := strings.Cut(o.url, "?")
+		for _, command := range []string{"status", "db migrate"} {
+			operator{t, withoutSchema}.expect(command, cli.ExitConfig, "add search_path=jobs")
+		}
 		test(t, o)
 	})
 }
@@ -132,6 +136,11 @@ func TestAGoServiceIsOperatedByItsURL(t *testing.T) {
 		}
 		o.expect("move --from=orders --to=archive", 0, "from orders to archive")
 		o.expect("jobs ls --process=archive", 0, waiting)
+		o.expect("reassign --from=orders --to=archive", 0)
+		o.expect("move --process=archive", 0, "has no previous address")
+		mistyped := mustPublish(t, worker.Client(), consumer.Define[order]("ordres", "order.close"))
+		o.await("move --from=ordres --to=orders", "moved 1 job")
+		o.expect("jobs ls --process=orders", 0, mistyped)
 		o.expect("dlq ls --process=order", cli.ExitUsage, "did you mean orders?")
 		for _, command := range []string{"doctor", "schedules ls", "run --all", "publish --process=orders --type=a"} {
 			o.expect(command, cli.ExitUsage, "only the service's program has")

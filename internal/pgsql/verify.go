@@ -84,3 +84,12 @@ func findMissingMigration(ctx context.Context, db DB, tx *Tx, part Part) (proble
 	}
 	return "", err
 }
+
+// SchemasOutOfPath returns the schemas with our tables, as a search_path names them, unless db leads to one of them.
+func SchemasOutOfPath(ctx context.Context, db DB) (schemas []string, _ error) {
+	const query = `SELECT quote_ident(schemaname) FROM pg_tables WHERE tablename = $1 AND to_regclass($2) IS NULL ORDER BY 1`
+	tx := Begin(db)
+	defer tx.Close()
+	err := tx.Read(ctx, Column(&schemas, query, VersionTable, Qualify(db.Schema(), VersionTable)))
+	return schemas, err
+}

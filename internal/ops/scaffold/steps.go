@@ -46,6 +46,9 @@ func NextSteps(program, dir string, opts Options, result Result) string {
 	}
 	fmt.Fprintf(&text, "Start the worker:\n\n  %s\n\n", strings.Join(first, "\n  "))
 	fmt.Fprintf(&text, "Then, in a second terminal:\n\n  %s\n\n", strings.Join(second, "\n  "))
+	if broker.Store == "postgres" {
+		text.WriteString("For a database of your own, set POSTGRES_URL with ?search_path=NAME, so that the tables get their own schema.\n")
+	}
 	fmt.Fprintf(&text, "The dashboard is at http://%s.\n", cmp.Or(opts.Listen, "127.0.0.1:9090"))
 	fmt.Fprintf(&text, "To try it without any server, use `%s run --all --embedded` and publish on the dashboard's Jobs page.\n", program)
 	return text.String()

@@ -21,7 +21,7 @@ import (
 const manifestTimeout = 8 * time.Second
 
 // URLCommands lists the commands that take --url. The others need settings that only the service's program has.
-var URLCommands = []string{"status", "stats", "hosts", "failures", "jobs", "dlq", "move", "pause", "resume", "db migrate"}
+var URLCommands = []string{"status", "stats", "hosts", "failures", "jobs", "dlq", "move", "reassign", "pause", "resume", "db migrate"}
 
 // takesURL is given the words that follow the program's name.
 func takesURL(words string) bool {
@@ -49,13 +49,11 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 		return UsageErrorf("--url is not the URL of a PostgreSQL, and only that has tables to migrate")
 	case name == "db migrate": // There may be no tables to read yet.
 		p.View = &manifest.View{Config: manifest.StoreConfig(url)}
-		return nil
+		return p.checkSchema(cmd.Context(), false)
 	}
 	view, err := p.readManifests(cmd.Context())
 	if code := pgsql.Code(err); code == pgsql.CodeNoTable || code == pgsql.CodeNoSchema {
-		// The usual advice to migrate would create a second set of tables.
-		return core.Setupf("the schema of %s has no tables of consumer: add the service's schema to the URL, as in search_path=jobs, or start the service first",
-			processes.MaskURL(url))
+		return p.checkSchema(cmd.Context(), true)
 	}
 	if err != nil {
 		return BrokerError(fmt.Errorf("read the queues of %s: %w", processes.MaskURL(url), err))
@@ -81,6 +79,33 @@ func (p *Program) readManifests(ctx context.Context) (*manifest.View, error) {
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
 	return manifest.Read(ctx, service)
+}
+
+// checkSchema refuses a URL that misses the schema with the service's tables, because a migration would create a second
+// set. lacksTables is set for a command that has failed for want of them.
+func (p *Program) checkSchema(ctx context.Context, lacksTables bool) error {
+	cfg := manifest.StoreConfig(p.URLs[0])
+	service, err := host.Open(cfg, host.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	db, err := service.TablesOf(cfg.Transports[0])
+	if err != nil || (db.Schema() != "" && !lacksTables) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
+	defer cancel()
+	others, _ := pgsql.SchemasOutOfPath(ctx, db) // The command reports a server that fails.
+	url := processes.MaskURL(p.URLs[0])
+	switch {
+	case len(others) > 0:
+		return core.Setupf("%s does not lead to the tables of consumer in that database: add search_path=%s to the URL, or name another schema for new ones",
+			url, strings.Join(others, " or search_path="))
+	case lacksTables:
+		return core.Setupf("%s has no tables of consumer: check the database and its search_path, or start the service first", url)
+	}
+	return nil
 }
 
 // otherBrokers names each further --url after its kind.
