@@ -16,6 +16,8 @@ transports:
 defaults:
   # The delay doubles, so a failing job is retried for over two days before it becomes a dead letter.
   retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h}
+  # A job whose type has no handler waits as long for a deploy.
+  unregistered: wait
   log_success: true
 
 # Named consumers. A disabled one runs only if --process names it.

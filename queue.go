@@ -118,7 +118,7 @@ type QueueConfig struct {
 	ConcurrencyLimit ConcurrencyLimit
 	// CircuitBreaker is off by default.
 	CircuitBreaker *CircuitBreaker
-	// Accept names guarantees that the broker may weaken: delay, priority, order, retention.
+	// Accept names guarantees that the broker may weaken: delay, priority, order, retention, fanout.
 	Accept []string
 	// DriverOptions replace the driver's options for this queue, for example kafka.Options.
 	DriverOptions any
@@ -127,8 +127,8 @@ type QueueConfig struct {
 	Types []string
 	// RetryTypes holds retry policies by job type or pattern. Zero fields come from Retry.
 	RetryTypes map[string]RetryPolicy
-	// RetryUnregistered defers a job without a handler up to MaxDefers times before it
-	// becomes a dead letter. It is meant for rolling deploys.
+	// RetryUnregistered defers a job for which no worker has a handler up to MaxDefers times before it
+	// becomes a dead letter. By default that happens at once, or with [Recommended] when its retries would end.
 	RetryUnregistered bool
 	// StopOnOutage makes a worker that cannot reach the broker cancel its running jobs before another worker can
 	// get them. By default it cancels only ordered jobs.
@@ -150,7 +150,7 @@ type QueueConfig struct {
 	Decoder Decoder
 	// Mapping takes the type, id and meta of such a message from its headers, key, route or body.
 	Mapping *Mapping
-	// SkipUnregistered discards and counts the jobs that have no handler.
+	// SkipUnregistered discards and counts the jobs for which no worker has a handler.
 	SkipUnregistered bool
 	// LogSuccess logs successful jobs at info level instead of debug.
 	LogSuccess bool

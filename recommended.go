@@ -8,8 +8,8 @@ import (
 )
 
 // Recommended gives [NewWorker] and [NewClient] the retries and stores of consumer init. A failing
-// job gets 25 attempts over more than two days, with delays that double from 1 s up to 6 h. The
-// state and the job records are kept on the driver's Redis or PostgreSQL. Pass it to both workers and
+// job gets 25 attempts over more than two days, with delays that double from 1 s up to 6 h. A job
+// without a handler waits as long for a deploy. The state and the job records are kept on the driver's Redis or PostgreSQL. Pass it to both workers and
 // clients, so that a job is listed from the moment that it is published.
 //
 // [WithState], [WithTracking] and the retry fields of [WithQueue] override it, in any order. With a driver
@@ -37,6 +37,7 @@ func (s *settings) queueConfig(name string) QueueConfig {
 func (s *settings) queueProcess(name string, driver core.Driver) *config.Process {
 	process := newProcess(s.queueConfig(name), name, driver, s.logger)
 	process.RetryIsAssumed = s.recommended && s.queues[name].Retry == RetryPolicy{}
+	process.WaitUnregistered = s.recommended && !process.RetryUnregistered && !process.SkipUnregistered
 	return process
 }
 

@@ -38,6 +38,9 @@ type EngineConfig struct {
 	DefaultJobType    string        // job type for messages that name none; "" = treat them as malformed
 	RetryUnregistered bool          // defer jobs that have no handler instead of dead-lettering them
 	SkipUnregistered  bool          // discard jobs that have no handler
+	// WaitUnregistered defers a job without a handler as often as a failing one is retried, unless it would block its key.
+	// The two settings above take precedence.
+	WaitUnregistered bool
 	// HoldFailed keeps a job that would become a dead letter first in its key, until an operator retries or cancels it.
 	// It needs RetryStrict, and an extension with Stage.Resumed.
 	HoldFailed bool
@@ -79,7 +82,7 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 	}
 	policy := Policy{
 		Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes, MaxDefers: cfg.MaxDefers,
-		RetryUnregistered: cfg.RetryUnregistered, SkipUnregistered: cfg.SkipUnregistered,
+		RetryUnregistered: cfg.RetryUnregistered, SkipUnregistered: cfg.SkipUnregistered, WaitUnregistered: cfg.WaitUnregistered,
 	}
 	for _, rule := range cfg.RetryTypes {
 		retry := rule.Policy.WithDefaults()

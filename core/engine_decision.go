@@ -42,6 +42,7 @@ type Policy struct {
 	MaxDefers         int
 	RetryUnregistered bool
 	SkipUnregistered  bool
+	WaitUnregistered  bool
 
 	retryTypes glob.Table // Each value is a RetryPolicy; see RetryFor.
 }
@@ -73,21 +74,6 @@ func (p *Policy) Before(job *Job, now time.Time) (d Decision, ok bool) {
 	}
 	return Decision{}, false
 }
-
-// Unregistered decides a job whose type has no handler.
-func (p *Policy) Unregistered(job *Job) Decision {
-	text := "unregistered jobType: " + job.Type
-	if p.skips(job) {
-		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: ReasonUnregistered, Error: text}
-	}
-	if p.RetryUnregistered && job.Meta.Deferred() < p.MaxDefers {
-		return p.deferred(job, Result{Status: StatusDefer}, text)
-	}
-	return dead(ReasonUnregistered, text)
-}
-
-// skips reports whether a job is discarded if it has no handler.
-func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optional }
 
 // After decides a job from its handler's result.
 func (p *Policy) After(job *Job, r Result) Decision {

@@ -116,7 +116,9 @@ func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 	if t.malformed == nil {
 		handler, pattern := f.settings.Handlers.Lookup(t.job.Type)
 		if handler == nil && t.isNew && policy.skips(t.job) { // no feature has seen it, and none needs to
-			return policy.Unregistered(t.job), true
+			if d := t.decideUnregistered(); d.Verdict == VerdictDone {
+				return d, true
+			}
 		}
 		if handler != nil {
 			t.handler = handler
@@ -150,7 +152,7 @@ func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 		return postponed(t.job, time.UnixMilli(t.job.Meta.known.dueAt).Sub(now), "not due yet"), true
 	}
 	if t.handler == nil {
-		return policy.Unregistered(t.job), true
+		return t.decideUnregistered(), true
 	}
 	f.engine.assignBulk(t)
 	return Decision{}, false

@@ -24,7 +24,7 @@ var (
 	unreadableKey      = &mistake{cause: "meta.partitionKey is neither a string nor a number, so the job has no order", remedy: "write one of those"}
 	unreadableMeta     = &mistake{cause: "meta is not an object, so its options are ignored", remedy: "do not encode it as a string"}
 	unreadableID       = &mistake{cause: "jobId is not a string, so the job gets another id", remedy: "write it in quotes"}
-	cappedAttempts     = &mistake{cause: "maxAttempts exceeds the process's limit, so this is the job's last attempt", remedy: "raise retry.max_attempts"}
+	cappedAttempts     = &mistake{cause: "maxAttempts exceeds the process's limit, so this is the job's last attempt", remedy: "raise retry.max_attempts, or in Go QueueConfig.Retry.MaxAttempts"}
 )
 
 // optionWatch reports the options of jobs that would otherwise fail in silence. The fetcher's goroutine owns it.

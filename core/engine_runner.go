@@ -130,7 +130,7 @@ func (r *runner) abandonExcept(keep func(*run) bool) (kept int) {
 			kept++
 			continue
 		}
-		w.abandon(func(*Job) Decision { return released() })
+		w.abandon(func(*task) Decision { return released() })
 	}
 	return kept
 }
@@ -196,13 +196,14 @@ func (r *runner) sample() slotSample {
 // decisionFor converts a handler's error to a decision. cause is the reason for its cancellation,
 // or nil. After a timeout or shutdown, a retryable error is attributed to the cancellation, while
 // any other result stands.
-func (r *runner) decisionFor(job *Job, err, cause error, limit time.Duration) Decision {
+func (r *runner) decisionFor(t *task, err, cause error, limit time.Duration) Decision {
+	job := t.job
 	policy := &r.settings.policy
 	if err != nil && errors.Is(cause, ErrCancelled) {
 		return cancelled()
 	}
 	if errors.Is(err, ErrUnregistered) {
-		d := policy.Unregistered(job)
+		d := t.decideUnregistered()
 		d.Error = errtext.Cut(err.Error(), maxErrorBytes)
 		return d
 	}

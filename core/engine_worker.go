@@ -247,7 +247,7 @@ func (w *worker) decideResult(t *task, err error, limit time.Duration) {
 	if injected != nil {
 		err = injected
 	}
-	d := w.runner.decisionFor(t.job, err, cause, limit)
+	d := w.runner.decisionFor(t, err, cause, limit)
 	if err != nil {
 		d = t.endCheckpoints(d, err)
 	}

@@ -28,7 +28,7 @@ func (w *worker) onDeadline() {
 	case r.keepsSlot.Load():
 		w.reportStuckLocked(r)
 	default:
-		w.abandonLocked(func(job *Job) Decision { return w.runner.decisionFor(job, ErrTimedOut, r.stuckCause(), r.limit) })
+		w.abandonLocked(func(t *task) Decision { return w.runner.decisionFor(t, ErrTimedOut, r.stuckCause(), r.limit) })
 	}
 }
 
@@ -60,13 +60,13 @@ func timedOut(limit time.Duration) Result {
 
 // abandon stops waiting for the current handler, decides its jobs and replaces the worker. It does
 // nothing if the worker is idle.
-func (w *worker) abandon(decision func(*Job) Decision) {
+func (w *worker) abandon(decision func(*task) Decision) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.abandonLocked(decision)
 }
 
-func (w *worker) abandonLocked(decision func(*Job) Decision) {
+func (w *worker) abandonLocked(decision func(*task) Decision) {
 	r := w.current.Swap(nil)
 	if r == nil {
 		return
@@ -79,7 +79,7 @@ func (w *worker) abandonLocked(decision func(*Job) Decision) {
 		if !t.returned {
 			t.abandoned = true
 			t.cost = time.Since(r.started)
-			w.endAbandonedLocked(t, decision(t.job))
+			w.endAbandonedLocked(t, decision(t))
 		}
 	}
 	if r.bulk != nil {

@@ -40,12 +40,14 @@ type Spec struct {
 	Format            core.Format // wire format; default core.FormatJob
 	RetryUnregistered bool
 	LogSuccess        bool     // log job.done at info level instead of debug
-	Accept            []string // guarantees that may be weakened: delay, priority, order, retention
+	Accept            []string // guarantees that may be weakened: delay, priority, order, retention, fanout
 
 	// Decoder reads other programs' messages; nil = the queue holds envelopes. Reload does not compare
 	// decoders, so a new one needs a new Revision.
 	Decoder          core.Decoder `json:"-"`
 	SkipUnregistered bool         `json:",omitempty"` // discard jobs that have no handler
+
+	WaitUnregistered bool `json:"-"` // see core.EngineConfig; left out of the fingerprint that hosts of different releases compare
 
 	DeadLetter DeadLetter
 	Restart    Restart

@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	historyfeature "github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
+	"github.com/goconsumer/consumer/internal/feature/jobtypes"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
@@ -56,7 +57,7 @@ func features(deadLetters host.Feature) []host.Feature {
 		addresses.Feature, reconcile.Feature,
 		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
 		waiting.Feature, checkpoint.Feature,
-		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature, outcome.Feature,
+		workflow.Feature, deadLetters, fleet.Feature, jobtypes.Feature, historyfeature.Feature, outcome.Feature,
 	}
 }
 

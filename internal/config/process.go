@@ -121,6 +121,7 @@ func (p *Process) loadSpec(s section) {
 	p.DefaultJobType = get[string](s, "default_job_type")
 	p.RetryUnregistered = get[string](s, "unregistered") == "retry"
 	p.SkipUnregistered = get[string](s, "unregistered") == "skip"
+	p.WaitUnregistered = get[string](s, "unregistered") == "wait"
 	p.LogSuccess = get[bool](s, "log_success")
 	p.BacklogWarning = get[time.Duration](s, "backlog_warning")
 	p.CancelNotices = get[bool](s, "cancel_notices")

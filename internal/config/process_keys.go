@@ -53,13 +53,13 @@ func queueKeys() []schema.Key {
 func policyKeys() []schema.Key {
 	d := processes.DefaultSpec()
 	return []schema.Key{
-		{Name: "unregistered", Type: schema.Enum("dead", "retry", "skip"), Default: "dead",
-			Doc: "What happens to a job without a handler. `retry` defers it, for rolling deploys. `skip` discards and counts it."},
+		{Name: "unregistered", Type: schema.Enum("dead", "wait", "retry", "skip"), Default: "dead",
+			Doc: "What happens to a job for which no host has a handler. `wait` defers it for as long as a failing job is retried, and `retry` up to `max_defers` times. `skip` discards and counts it."},
 		{Name: "log_success", Type: schema.Bool(), Default: d.LogSuccess, Doc: "Log successful jobs at info level instead of debug."},
 		{Name: "backlog_warning", Type: schema.Duration(0), Default: DefaultBacklogWarning, Doc: "How long a job may wait to start before `consumer status` and the dashboard report it. 0s means never."},
 		{Name: "cancel_notices", Type: schema.Bool(), Default: false, Doc: "Publish a job of type consumer.cancelled for each waiting job that is cancelled. Needs tracking."},
 		{Name: "library", Type: schema.Enum("laravel", "nestjs"), Doc: "The library that counts and lists the jobs of the queue. Operators' commands keep its answers true. A derived config sets it."},
-		{Name: "accept", List: schema.Enum("delay", "priority", "order", "retention"), Doc: "Guarantees that the transport may weaken."},
+		{Name: "accept", List: schema.Enum("delay", "priority", "order", "retention", "fanout"), Doc: "Guarantees that the transport may weaken. `fanout` lets a subscriber stop getting the events of the others."},
 		retryKey(),
 		retryTypesKey(),
 		deadLetterKey(),

@@ -11,6 +11,11 @@ func (p *Process) OptionsOn(t transport.Transport, url string) any {
 	return t.Configure(loadedSettings{settings{section: p.section, url: url}})
 }
 
+// HasSection reports whether the file gives p itself a section, such as that of a kind of transport.
+func (p *Process) HasSection(name string) bool {
+	return p.section.own != nil && p.section.own.has(name)
+}
+
 // loadedSettings reads a config that is in use, so it changes nothing and reports nothing.
 type loadedSettings struct{ settings }
 

@@ -37,6 +37,8 @@ type Attachment struct {
 	// functions of an answer can share state between its batches.
 	Changes func(ChangeKind) Answer
 
+	// Refuse may keep a Host from starting a process, or from reloading it. s has the config that is about to apply.
+	Refuse func(ctx context.Context, s *Service, p *config.Process) error
 	// Start is called before a Host starts its processes, but not in child processes. It may
 	// delay them by a few seconds. stop is called after the last process has stopped.
 	Start func(context.Context) (stop func())

@@ -16,7 +16,8 @@ type Hooks struct {
 	hasCreated atomic.Bool
 
 	// RegistryOf replaces Options.Registry in a program whose processes have Go handlers of their own.
-	RegistryOf func(*config.Process) (*core.Registry, error)
+	// subscribers names the other Subscribers of the process.
+	RegistryOf func(p *config.Process, subscribers []string) (*core.Registry, error)
 
 	// reportSlots has an element for each report in progress.
 	reportSlots chan struct{}

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime/debug"
@@ -120,6 +121,9 @@ func (h *Host) Version() string {
 // down gracefully. processes.ExitCode classifies its error.
 func (h *Host) Run(ctx context.Context) error {
 	s := h.service
+	if err := h.refusal(ctx, s, h.picked); err != nil {
+		return err
+	}
 	for _, a := range s.attachments {
 		if a.Start != nil {
 			defer a.Start(ctx)()
@@ -147,6 +151,23 @@ func (h *Host) Run(ctx context.Context) error {
 	stop()
 	background.Wait()
 	return errors.Join(append(errs, err)...)
+}
+
+// refusal asks the features about all processes at once, so that a store that hangs delays the start only once.
+func (h *Host) refusal(ctx context.Context, next *Service, picked []*config.Process) error {
+	errs := make([]error, len(picked))
+	var asking sync.WaitGroup
+	for i, p := range picked {
+		asking.Go(func() {
+			for _, a := range h.service.attachments {
+				if a.Refuse != nil && errs[i] == nil {
+					errs[i] = a.Refuse(ctx, next, p)
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return cmp.Or(errs...)
 }
 
 func (h *Host) announceHosting(ctx context.Context, picked []*config.Process) {

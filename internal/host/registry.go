@@ -15,7 +15,7 @@ import (
 // registry combines the program's Go handlers with those that cfg has for a process, which register adds.
 // The empty name stands for the processes that have no handlers of their own.
 func (s *Service) registry(cfg *config.Config, process string, register func(*core.Registry, config.Handler) error) (*core.Registry, error) {
-	registry, err := s.goHandlers(cfg.Process(process))
+	registry, err := s.goHandlers(cfg, cfg.Process(process))
 	if err != nil {
 		return nil, err
 	}
@@ -28,10 +28,10 @@ func (s *Service) registry(cfg *config.Config, process string, register func(*co
 }
 
 // goHandlers returns a new registry with the Go handlers of a process, which may be nil.
-func (s *Service) goHandlers(process *config.Process) (*core.Registry, error) {
+func (s *Service) goHandlers(cfg *config.Config, process *config.Process) (*core.Registry, error) {
 	switch {
 	case process != nil && s.Hooks().RegistryOf != nil:
-		return s.Hooks().RegistryOf(process)
+		return s.Hooks().RegistryOf(process, s.findSubscribers(cfg, process))
 	case s.opts.Registry != nil:
 		return s.opts.Registry.Clone(), nil
 	}

@@ -35,6 +35,9 @@ func (h *Host) PrepareReload(cfg *config.Config, picked []*config.Process) (*Rel
 	if rerouted(h.service.Config(), cfg) {
 		reroutes++
 	}
+	if err := h.refuseReload(cfg, picked); err != nil {
+		return nil, err
+	}
 	pools := workerPools{}
 	setup, err := h.setup(cfg, picked, pools)
 	if err != nil {
@@ -46,6 +49,22 @@ func (h *Host) PrepareReload(cfg *config.Config, picked []*config.Process) (*Rel
 		return nil, err
 	}
 	return &Reload{host: h, config: cfg, picked: picked, setup: setup, reroutes: reroutes, restarts: restarts, pools: pools}, nil
+}
+
+// refuseReload opens a client on the new config, whose transports the host may not have yet. So far, only
+// subscribers can be refused.
+func (h *Host) refuseReload(cfg *config.Config, picked []*config.Process) error {
+	s := h.service
+	hasSubscribers := slices.ContainsFunc(picked, func(p *config.Process) bool { return len(s.Subscribers(p.Name)) > 0 })
+	if !hasSubscribers || s.Embedded() {
+		return nil
+	}
+	next, err := Open(cfg, Options{Transports: s.opts.Transports, Drivers: s.opts.Drivers, StateBackend: s.opts.StateBackend, Logger: s.Logger()})
+	if err != nil {
+		return err
+	}
+	defer next.Close()
+	return h.refusal(context.Background(), next, picked)
 }
 
 // Config returns the new config.

@@ -1,6 +1,8 @@
 package amqp
 
 import (
+	"fmt"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -12,4 +14,9 @@ func (d *Driver) ShareSource(a, b core.Binding) bool {
 	first, firstErr := d.optionsOf(a)
 	second, secondErr := d.optionsOf(b)
 	return firstErr == nil && secondErr == nil && newTopology(a, first).Overlaps(newTopology(b, second))
+}
+
+// SubscriberKeys lets a host say how to keep a fan-out. It is not for applications.
+func (*Driver) SubscriberKeys(process, source string) string {
+	return fmt.Sprintf("queue: %s-%s, amqp: {exchange: %[1]s, routing_key: %[1]s}", source, process)
 }

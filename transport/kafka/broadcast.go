@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
@@ -18,4 +19,9 @@ func (d *Driver) ShareSource(a, b core.Binding) bool {
 	}
 	areBothPatterns := first.Pattern != nil && second.Pattern != nil
 	return areBothPatterns || slices.ContainsFunc(first.Named(), second.IsJobTopic) || slices.ContainsFunc(second.Named(), first.IsJobTopic)
+}
+
+// SubscriberKeys lets a host say how to keep a fan-out. It is not for applications.
+func (*Driver) SubscriberKeys(process, source string) string {
+	return fmt.Sprintf("queue: %s, kafka: {group: %[1]s-%s}", source, process)
 }

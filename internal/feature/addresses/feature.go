@@ -31,7 +31,9 @@ type book struct {
 	service *host.Service
 	// published is the set of each *config.Process for which a publisher has opened.
 	published sync.Map
-	writes    sync.WaitGroup
+	// guards has a *fanOutGuard for each *config.Process.
+	guards sync.Map
+	writes sync.WaitGroup
 	// locks has a channel of capacity 1 for each process.
 	locks sync.Map
 }
@@ -44,6 +46,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Changes = answerChange
 	a.Extend = b.extend
 	a.Diagnose = b.diagnose
+	a.Refuse = checkFanOut
 	a.Hosting = b.warnOfReruns
 	a.Close = func(context.Context) error {
 		b.writes.Wait()
@@ -53,25 +56,27 @@ func Feature(s *host.Service) (host.Attachment, error) {
 }
 
 func (b *book) extend(p *config.Process) core.Extension {
-	isSuspect := b.isUndeclared(p) && config.IsNameFromInit(p.Name)
-	// Producers without tracking may have no other use for a store.
-	isTracked := b.service.Config().Tracking != nil
-	if !isTracked && !isSuspect {
-		return core.Extension{}
-	}
 	return core.Extension{Publish: func(next core.PublishFunc) core.PublishFunc {
 		_, isKnown := b.published.LoadOrStore(p, true)
-		if isKnown || !b.isLasting(p) {
+		if !isKnown && isLasting(b.service, p) {
+			b.noteProducer(p)
+		}
+		if len(b.service.Config().Processes) < 2 {
 			return next
 		}
-		if isSuspect { // A short program may exit before a goroutine has warned.
-			b.warnIfProcessName(p)
-		}
-		if isTracked {
-			b.writes.Go(func() { b.rememberProducer(p) })
-		}
-		return next
+		guard, _ := b.guards.LoadOrStore(p, &fanOutGuard{service: b.service, process: p, turn: make(chan struct{}, 1)})
+		return guard.(*fanOutGuard).intercept(next)
 	}}
+}
+
+// noteProducer follows the opening of the first publisher of a process.
+func (b *book) noteProducer(p *config.Process) {
+	if b.isUndeclared(p) && config.IsNameFromInit(p.Name) { // A short program may exit before a goroutine has warned.
+		b.warnIfProcessName(p)
+	}
+	if b.service.Config().Tracking != nil { // Other producers may have no use for a store.
+		b.writes.Go(func() { b.rememberProducer(p) })
+	}
 }
 
 func (b *book) rememberProducer(p *config.Process) {
@@ -98,9 +103,9 @@ func (b *book) remember(ctx context.Context, process string, e entry) error {
 }
 
 // isLasting is false for an embedded broker, which ends with its host.
-func (b *book) isLasting(p *config.Process) bool {
-	endpoint, _ := host.FindEndpoint(b.service.Config(), p.Transport)
-	return !b.service.Embedded() && !transport.IsEmbedded(endpoint.URL)
+func isLasting(s *host.Service, p *config.Process) bool {
+	endpoint, _ := host.FindEndpoint(s.Config(), p.Transport)
+	return !s.Embedded() && !transport.IsEmbedded(endpoint.URL)
 }
 
 // run repeats its work, because the store can be down or lose its data.
@@ -120,17 +125,19 @@ func (b *book) run(ctx context.Context, _ time.Time) error {
 }
 
 func (b *book) rememberHosted(ctx context.Context) {
-	for _, p := range b.hosted() {
+	hosted := b.hosted()
+	for _, p := range hosted {
 		e := entryOf(b.service, p)
 		e.ByHost = true
 		_ = b.remember(ctx, p.Name, e)
 	}
+	rememberNames(ctx, b.service, hosted)
 }
 
 func (b *book) hosted() (all []*config.Process) {
 	for _, running := range b.service.Host().Manager().Status() {
 		p := b.service.Config().Process(running.Name)
-		if p != nil && b.isLasting(p) {
+		if p != nil && isLasting(b.service, p) {
 			all = append(all, p)
 		}
 	}

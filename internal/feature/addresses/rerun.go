@@ -58,7 +58,7 @@ func WasDefaultGroup(ctx context.Context, s *host.Service, a address.Address) bo
 }
 
 func hasHosted(stored []state.Report[entry], a address.Address) bool {
-	return slices.ContainsFunc(stored, func(r state.Report[entry]) bool { return r.Value.ByHost && r.Value.Address.SameQueue(a) })
+	return anyHosted(stored, func(e entry) bool { return e.Address.SameQueue(a) })
 }
 
 // warnOfReruns runs before the processes join their groups, which are then no longer new.
@@ -74,6 +74,7 @@ func (b *book) warnOfReruns(ctx context.Context, processes []*config.Process) {
 }
 
 func (b *book) diagnose(ctx context.Context, c *host.Checkup) {
+	diagnoseFanOut(ctx, b.service, c)
 	rerun, _ := FindRerun(ctx, b.service, c.Process) // Other checks report a server that is down.
 	if rerun != nil {
 		c.Add("group", transport.SeverityWarning, rerun.Message, "finished jobs run again, and the old group's delayed jobs do not run", rerun.Remedy)

@@ -39,6 +39,8 @@ type entry struct {
 	// ByHost is false if only producers have used the address. They may not know the workers' settings.
 	ByHost bool `json:"by_host"`
 	Mark   mark `json:"mark,omitempty"`
+	// Subscribers names the other processes that have got the same events.
+	Subscribers []string `json:"subscribers,omitempty"`
 
 	// These settings decide how the jobs are stored. They often change together with the broker.
 	Layout     json.RawMessage   `json:"layout"`
@@ -54,7 +56,7 @@ func entryOf(s *host.Service, p *config.Process) entry {
 	location := s.Locate(p)
 	layout, _ := json.Marshal(location.Layout) // It has only strings and numbers.
 	return entry{
-		ID: s.AddressID(p), Address: s.Address(p), Server: location.Server, Layout: layout,
+		ID: s.AddressID(p), Address: s.Address(p), Server: location.Server, Layout: layout, Subscribers: s.Subscribers(p.Name),
 		Format: p.Format, Priority: p.Priority, Ordering: p.Ordering, RetryOrder: p.RetryOrder, OrderBy: p.OrderBy, FairBy: p.FairBy,
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
+	"github.com/goconsumer/consumer/internal/feature/jobtypes"
 	"github.com/goconsumer/consumer/internal/feature/keycheck"
 	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
@@ -54,6 +55,7 @@ func Features(sql databases.Options) []host.Feature {
 		inserts.Feature,
 		schedule.Feature,
 		fleet.Feature,
+		jobtypes.Feature,
 		history.Feature,
 		outcome.Feature,
 		waiting.Feature,

@@ -67,7 +67,7 @@ func (s *Set) Register(add func(*core.Registry) error) {
 }
 
 // Define is Register for the handler of a type whose jobs are published to queue. Such a handler serves every
-// process, until one type has handlers in two queues. Those are subscribers, and one must not do the other's work.
+// process, unless one type has handlers in two queues. Those are subscribers, and one must not do the other's work.
 func (s *Set) Define(queue, jobType string, add func(*core.Registry) error) {
 	s.Configure(func() error {
 		d := definition{queue, jobType}
@@ -91,8 +91,9 @@ func (s *Set) NotePayload(payload reflect.Type) {
 	})
 }
 
-// registryOf returns the handlers of one process, without the definitions of other queues.
-func (s *Set) registryOf(p *config.Process) (*core.Registry, error) {
+// registryOf returns the handlers of one process, without those of the other subscribers of its events. peers
+// names the subscribers that the broker's settings show.
+func (s *Set) registryOf(p *config.Process, peers []string) (*core.Registry, error) {
 	if p.Name == s.CatchAll {
 		return s.Registry.Clone(), nil
 	}
@@ -100,10 +101,21 @@ func (s *Set) registryOf(p *config.Process) (*core.Registry, error) {
 	if slices.ContainsFunc(s.definitions, func(d definition) bool { return d.queue == p.Name }) {
 		own = p.Name
 	}
+	queuesOf := map[string][]string{}
+	for _, d := range s.definitions {
+		queuesOf[d.jobType] = append(queuesOf[d.jobType], d.queue)
+	}
+	peers = slices.Clone(peers)
+	for _, queues := range queuesOf {
+		if slices.Contains(queues, own) {
+			peers = append(peers, queues...)
+		}
+	}
 	registry := s.initial.Clone()
 	var err error
 	for _, r := range s.registrations {
-		if r.queue == "" || r.queue == own {
+		isForOthers := slices.Contains(peers, r.queue) || len(queuesOf[r.jobType]) > 1
+		if r.queue == "" || r.queue == own || !isForOthers {
 			err = errors.Join(err, r.add(registry))
 		}
 	}

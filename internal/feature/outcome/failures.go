@@ -34,6 +34,8 @@ type Failures struct {
 	Retried []Failure `json:"retried,omitempty"`
 	// Repeated has jobs that keep failing. The one whose retry is furthest away comes first.
 	Repeated []Failure `json:"repeated,omitempty"`
+	// Unhandled has jobs that are deferred for want of a handler, in the order of Repeated.
+	Unhandled []Failure `json:"unhandled,omitempty"`
 	// Streaks has up to two for each OS process.
 	Streaks []Streak `json:"streaks,omitempty"`
 	// Tallies covers RetryWindow.
@@ -60,6 +62,8 @@ type Failure struct {
 	At       time.Time `json:"at"`
 	RetryAt  time.Time `json:"retry_at,omitzero"`
 	Cause    string    `json:"cause"`
+	// Since is set for a job without a handler.
+	Since time.Time `json:"since,omitzero"`
 
 	// errText becomes Cause when the report is written, because most retries are replaced before that.
 	errText string
@@ -142,6 +146,7 @@ func (f *Failures) merge(other *Failures) {
 	f.Stalls = append(f.Stalls, other.Stalls...)
 	f.Dead = keepExamples(append(f.Dead, other.Dead...), latestFirst)
 	f.Repeated = keepExamples(append(f.Repeated, other.Repeated...), furthestRetryFirst)
+	f.Unhandled = keepExamples(append(f.Unhandled, other.Unhandled...), furthestRetryFirst)
 	f.Retried = keepExamples(append(f.Retried, other.Retried...), latestFirst)
 	f.Retried = f.Retried[:min(len(f.Retried), 1)]
 }
@@ -178,6 +183,7 @@ func (f *Failures) expire(now time.Time) (until time.Time) {
 	f.Dead = slices.DeleteFunc(f.Dead, func(job Failure) bool { return hasEnded(job.At.Add(DeathWindow)) })
 	f.Retried = slices.DeleteFunc(f.Retried, func(job Failure) bool { return hasEnded(job.At.Add(RetryWindow)) })
 	f.Repeated = slices.DeleteFunc(f.Repeated, func(job Failure) bool { return hasEnded(job.RetryAt.Add(lateRetry)) })
+	f.Unhandled = slices.DeleteFunc(f.Unhandled, func(job Failure) bool { return hasEnded(job.RetryAt.Add(time.Minute)) })
 	f.Streaks = slices.DeleteFunc(f.Streaks, func(s Streak) bool { return hasEnded(s.Latest.RetryAt.Add(lateRetry)) })
 	f.Tallies = slices.DeleteFunc(f.Tallies, func(t Tally) bool { return hasEnded(t.Latest.Add(RetryWindow)) })
 	f.Stalls = slices.DeleteFunc(f.Stalls, func(s Stall) bool { return hasEnded(s.At.Add(RetryWindow)) })
@@ -186,7 +192,7 @@ func (f *Failures) expire(now time.Time) (until time.Time) {
 
 // eachFailure visits the failures of all lists.
 func (f *Failures) eachFailure(visit func(*Failure)) {
-	for _, list := range [][]Failure{f.Dead, f.Retried, f.Repeated} {
+	for _, list := range [][]Failure{f.Dead, f.Retried, f.Repeated, f.Unhandled} {
 		for i := range list {
 			visit(&list[i])
 		}
@@ -216,6 +222,9 @@ func (f *Failures) adopt(writer Host, by time.Duration) {
 		if !failure.RetryAt.IsZero() {
 			failure.RetryAt = failure.RetryAt.Add(by)
 		}
+		if !failure.Since.IsZero() {
+			failure.Since = failure.Since.Add(by)
+		}
 	})
 }
 
@@ -225,6 +234,7 @@ func (f *Failures) clone() *Failures {
 	copied.Dead = slices.Clone(f.Dead)
 	copied.Retried = slices.Clone(f.Retried)
 	copied.Repeated = slices.Clone(f.Repeated)
+	copied.Unhandled = slices.Clone(f.Unhandled)
 	copied.Streaks = slices.Clone(f.Streaks)
 	copied.Tallies = slices.Clone(f.Tallies)
 	copied.Stalls = slices.Clone(f.Stalls)
@@ -234,5 +244,5 @@ func (f *Failures) clone() *Failures {
 // isMinor reports whether only single jobs have been retried or deferred, or have expired.
 func (f *Failures) isMinor() bool {
 	hasLongStreak := slices.ContainsFunc(f.Streaks, func(s Streak) bool { return len(s.Jobs) == StreakJobs })
-	return len(f.Deaths) == 0 && len(f.Repeated) == 0 && len(f.Stalls) == 0 && !hasLongStreak && !f.isOftenUndone()
+	return len(f.Deaths) == 0 && len(f.Repeated) == 0 && len(f.Unhandled) == 0 && len(f.Stalls) == 0 && !hasLongStreak && !f.isOftenUndone()
 }

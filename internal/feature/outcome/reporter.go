@@ -74,6 +74,7 @@ func (r *reporter) listen(e *core.Event) {
 			r.followEnd(e)
 			r.followYield(e)
 			r.followStreaks(e)
+			r.followUnhandled(e)
 		}
 		if e.Failed() {
 			r.followFailure(e)

@@ -131,6 +131,9 @@ func outcomes(p *config.Process) []Outcome {
 	if p.HandlerTimeout > 0 {
 		timeout = "cancelled after " + units.FormatDuration(p.HandlerTimeout) + ", then as RETRY"
 	}
+	if p.WaitUnregistered {
+		unknown = fmt.Sprintf("deferred %d times unless it blocks its key, then %s", min(p.Retry.MaxAttempts-1, p.MaxDefers), unknown)
+	}
 	if p.RetryUnregistered {
 		unknown = fmt.Sprintf("deferred %d times, then %s", p.MaxDefers, unknown)
 	}

@@ -20,6 +20,17 @@ func FromPrevious(ctx context.Context, s *host.Service, name string, opts Option
 	if err != nil {
 		return Report{}, err
 	}
+	for _, split := range addresses.FindSplits(ctx, s, target) {
+		if split.WereSubscribers && split.SharesQueue {
+			return Report{}, host.Errorf(host.ErrInvalid, "%s, and a move would merge their backlogs: %s", split.Message(), split.Remedy())
+		}
+		if split.IsRefused() {
+			return Report{}, split.Err()
+		}
+	}
+	if len(all) == 0 && opts.Note != nil {
+		opts.Note("process " + name + " has no previous address; after a rename, use --from and --to")
+	}
 	m := &move{service: s, to: target, opts: opts}
 	for _, old := range all {
 		if m.room() > 0 {
@@ -67,9 +78,15 @@ func (m *move) noteLeft(old addresses.Previous, counts addresses.Counts) {
 	}
 }
 
-// Abandon gives up the previous addresses of a process, and returns them. Their jobs stay at the broker, and count as lost.
+// Abandon gives up the previous addresses of a process, or all of one that is removed, and returns them. Their jobs stay at the broker, and count as lost.
 func Abandon(ctx context.Context, s *host.Service, name string, dryRun bool) (given []address.Address, _ error) {
 	_, all, err := previousOf(ctx, s, name)
+	if errors.Is(err, host.ErrUnknownProcess) {
+		removed, _ := addresses.OfRemoved(ctx, s, name) // The process then stays unknown.
+		if len(removed) > 0 {
+			all, err = withJobs(removed)
+		}
+	}
 	for _, old := range all {
 		if old.GetsCopies && !dryRun {
 			s.Logger().Warn("address.still_bound", "queue", old.Address.Queue, "detail", "the queue keeps filling if it still has its bindings")
@@ -82,7 +99,6 @@ func Abandon(ctx context.Context, s *host.Service, name string, dryRun bool) (gi
 	return given, err
 }
 
-// previousOf refuses while hosts use a previous address. An outdated config would otherwise move the jobs away from them.
 func previousOf(ctx context.Context, s *host.Service, name string) (*config.Process, []addresses.Previous, error) {
 	process, err := s.Process(name)
 	if err != nil {
@@ -93,12 +109,21 @@ func previousOf(ctx context.Context, s *host.Service, name string) (*config.Proc
 		return nil, nil, fmt.Errorf("%w; or define a process for the old queue, and use --from and --to", err)
 	}
 	all, err := addresses.Of(ctx, s, process)
+	if err == nil {
+		all, err = withJobs(all)
+	}
+	return process, all, err
+}
+
+// withJobs returns the addresses that may have jobs. It refuses while hosts use one, because an outdated config would
+// otherwise move the jobs away from them.
+func withJobs(all []addresses.Previous) ([]addresses.Previous, error) {
 	all = slices.DeleteFunc(all, func(old addresses.Previous) bool { return old.Queue == nil && old.Unreachable == nil })
 	for _, old := range all {
 		if old.IsServed {
-			return nil, nil, host.Errorf(tracking.ErrWrongState,
+			return nil, host.Errorf(tracking.ErrWrongState,
 				"a host still consumes from %s: finish the deploy, and run this command with the hosts' config", old.Address.Describe())
 		}
 	}
-	return process, all, err
+	return all, nil
 }

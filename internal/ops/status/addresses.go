@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/goconsumer/consumer/internal/config"
@@ -28,7 +29,12 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	if f.stateStore().down != nil {
 		return nil, errStateDown
 	}
-	return slices.Concat(found...), cmp.Or(errs...)
+	for _, problem := range slices.Concat(found...) {
+		if !slices.ContainsFunc(problems, func(other Problem) bool { return other.key == problem.key }) {
+			problems = append(problems, problem)
+		}
+	}
+	return problems, cmp.Or(errs...)
 }
 
 func jobsLeftBehind(ctx context.Context, s *host.Service, process *config.Process) (problems []Problem, _ error) {
@@ -47,10 +53,9 @@ func jobsLeftBehind(ctx context.Context, s *host.Service, process *config.Proces
 		problem.Page = page("processes")
 		problem.Command = command("move", "--process="+process.Name)
 		problem.key = process.Name + ":" + old.Address.String()
-		if !slices.ContainsFunc(problems, func(other Problem) bool { return other.key == problem.key }) {
-			problems = append(problems, problem)
-		}
+		problems = append(problems, problem)
 	}
+	problems = append(problems, splitSubscribers(ctx, s, process)...)
 	rerun, _ := addresses.FindRerun(ctx, s, process) // Other checks report a server that is down.
 	if rerun != nil {
 		problems = append(problems, Problem{
@@ -60,6 +65,21 @@ func jobsLeftBehind(ctx context.Context, s *host.Service, process *config.Proces
 		})
 	}
 	return problems, err
+}
+
+// splitSubscribers finds the fan-outs that the config has ended.
+func splitSubscribers(ctx context.Context, s *host.Service, process *config.Process) (problems []Problem) {
+	for _, split := range addresses.FindSplits(ctx, s, process) {
+		if split.WereSubscribers && !split.IsAccepted() {
+			pair := distinct([]string{process.Name, split.Peer.Name})
+			problems = append(problems, Problem{
+				Severity: Warning, Subject: process.Name, Processes: pair,
+				Message: split.Message(), Remedy: split.Remedy(),
+				Page: page("processes"), Command: command("doctor"), key: strings.Join(pair, ":") + ":split",
+			})
+		}
+	}
+	return problems
 }
 
 // describePrevious returns no message for an address that needs nobody.

@@ -123,7 +123,7 @@ func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ err
 			Remedy:  "start a host with this process", Page: page("hosts"), Command: command("run", "--process="+q.Process),
 		}
 		if f.config.Path == "" {
-			problem.Remedy = "start the service whose Worker consumes this queue"
+			problem.Remedy = "start the service whose Worker consumes this queue; after a rename, move its jobs with move --from and --to"
 		}
 		if overview.Scope == fleet.ScopeHost { // another host may run it
 			problem.Severity = Warning

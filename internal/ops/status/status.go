@@ -108,6 +108,7 @@ var checks = []check{
 	{"jobs_dead", func(_ context.Context, f *facts) ([]Problem, error) { return f.deadJobs() }},
 	{"jobs_failing", failingJobs},
 	{"jobs_failing", undoneWork},
+	{"jobs_failing", unhandledJobs},
 	{"jobs_lost", lostJobs},
 	{"old_backlog", oldBacklogs},
 	{"outbox_stalled", stalledOutbox},

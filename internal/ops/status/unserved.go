@@ -20,8 +20,19 @@ const restartTime = 30 * time.Second
 func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	// The store's own problem says so if it is down.
+	removed, _ := addresses.AllRemoved(ctx, f.service)
+	for _, old := range removed {
+		if problem := removedProcessProblem(ctx, old); problem.Message != "" {
+			problems = append(problems, problem)
+		}
+	}
 	queues, err := observe.UnservedQueues(ctx, f.service)
 	for _, q := range queues {
+		at := address.Address{Kind: f.service.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
+		if slices.ContainsFunc(removed, func(old addresses.Previous) bool { return old.Unreachable == nil && old.Address.SameQueue(at) }) {
+			continue
+		}
 		isRecent := q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime
 		mayRestart := isRecent && !f.isOfRenamedProcess(ctx, q)
 		if mayRestart || f.isOfAnotherProject(q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
@@ -29,7 +40,7 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 		}
 		remedy := q.Remedy()
 		if f.config.Path == "" && q.Group == "" {
-			remedy = "pass this queue to consumer.NewWorker or consumer.Consume; if a producer has mistyped the name, correct it"
+			remedy = "pass this queue to consumer.NewWorker or consumer.Consume; if a producer has mistyped the name, correct it and move the jobs with move --from and --to"
 		}
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: q.Queue,

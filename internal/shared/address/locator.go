@@ -51,3 +51,10 @@ func (p Progress) Doubtful(hasHadWorkers bool) int64 {
 	}
 	return 0
 }
+
+// SubscriberAdviser is implemented by drivers whose broker can copy messages.
+type SubscriberAdviser interface {
+	// SubscriberKeys returns the keys, in YAML's flow style, with which a process gets its own copy of each message
+	// of a source.
+	SubscriberKeys(process, source string) string
+}

@@ -188,8 +188,8 @@ func runnerMutants() []mutant {
 			old: `	next.Meta.setCount("deferred", n)`, new: "	next.Attempt++\n" + `	next.Meta.setCount("deferred", n)`,
 		},
 		{
-			bug: "max_defers ignored", file: "core/engine_decision.go", pkg: pkg, test: "TestUnregisteredRetryIsABoundedBackoff/republishing",
-			old: "	if p.RetryUnregistered && job.Meta.Deferred() < p.MaxDefers {", new: "	if p.RetryUnregistered {",
+			bug: "max_defers ignored", file: "core/engine_unregistered.go", pkg: pkg, test: "TestUnregisteredRetryIsABoundedBackoff/republishing",
+			old: "	if !mayWait || deferrals >= p.MaxDefers {", new: "	if !mayWait {",
 		},
 		{
 			bug: "deadline ignored", file: "core/engine_decision.go", pkg: "./core/drivertest", test: "TestTheBrokerInMemoryKeepsTheContractInEveryShape/republishing/outcome:_a_passed_deadline_discards_the_job_unrun",

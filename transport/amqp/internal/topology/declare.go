@@ -155,7 +155,10 @@ func (t Topology) declareError(c *broker.Conn, o Object, err error) error {
 	if !differs {
 		return t.Explain(o.Kind, o.Name, err)
 	}
-	remedy := "delete it, change amqp.arguments or amqp.queue_type, or use it as it is with amqp.declare: missing or amqp.declare: passive"
+	remedy := "change amqp.arguments or amqp.queue_type back, use it as it is with amqp.declare: missing or amqp.declare: passive, or delete it if it is empty"
+	if o.Kind == KindQueue {
+		remedy = "a queue cannot change, so give the process a new queue and bring its jobs over with consumer move --process=" + t.Process + "; or " + remedy
+	}
 	if strings.HasPrefix(o.Name, t.Prefix+".") {
 		remedy = "if it is somebody else's, set own_prefix to a name that nobody uses; otherwise " + remedy
 	}

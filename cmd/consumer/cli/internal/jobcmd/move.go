@@ -1,7 +1,6 @@
 package jobcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +31,7 @@ delayed and dead jobs from where it was before. The old transport must still be 
 
 --from and --to move ready and delayed jobs to another process, on the same or another broker.
 Jobs that a worker holds stay behind, so stop the workers of the source first.
+--from and --abandon also take a process that has been removed from the config.
 
 A job leaves the source only after the target has confirmed it. After a crash, run the
 command again: nothing is lost, and at most one batch is duplicated.`,
@@ -56,7 +56,7 @@ func moveJobs(p *app.Program, cmd *cobra.Command, flags moveFlags, output app.Ou
 	if err := flags.check(); err != nil {
 		return err
 	}
-	service, _, err := p.OpenProcesses([]string{cmp.Or(flags.process, flags.from), cmp.Or(flags.process, flags.to)})
+	service, err := openForMove(cmd.Context(), p, flags)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func moveJobs(p *app.Program, cmd *cobra.Command, flags moveFlags, output app.Ou
 	}
 	if source := service.Config().Process(flags.from); source != nil && service.Config().State != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: the idempotency keys, unique keys and limits of %s are not moved, so %s can run a duplicate of a job that has succeeded\n", flags.from, flags.to)
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: to move later workflow steps and run-time schedules too, run: %s reassign --from=%s --to=%s\n", p.Opts.Name, flags.from, flags.to)
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: to move later workflow steps and run-time schedules too, run: %s reassign --from=%s --to=%s\n", p.Invocation(), flags.from, flags.to)
 	}
 	flags.Progress = func(r move.Report) { bar.At(r.Total(), r.Total()) }
 	var notes []string

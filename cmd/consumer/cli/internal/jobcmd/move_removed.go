@@ -1,0 +1,61 @@
+package jobcmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// openForMove opens the service of a move. The source may be a process that only the store remembers.
+func openForMove(ctx context.Context, p *app.Program, flags moveFlags) (*host.Service, error) {
+	service, err := p.OpenService()
+	if err != nil {
+		return nil, err
+	}
+	names := []string{flags.from, flags.to}
+	if flags.process != "" {
+		names = []string{flags.process}
+	}
+	isRemoved := service.Config().Process(names[0]) == nil
+	if isRemoved && flags.abandon {
+		return service, nil
+	}
+	if isRemoved && flags.from != "" {
+		service, err = withRemovedProcess(ctx, p, service, flags.from)
+		if err != nil {
+			return nil, err
+		}
+	}
+	_, err = p.Pick(service.Config(), names)
+	if err != nil {
+		service.Close()
+		return nil, err
+	}
+	return service, nil
+}
+
+// withRemovedProcess replaces a service by one whose config has a removed process, if the store knows its queue.
+func withRemovedProcess(ctx context.Context, p *app.Program, service *host.Service, name string) (*host.Service, error) {
+	all, _ := addresses.OfRemoved(ctx, service, name) // The process then stays unknown.
+	var source *config.Process
+	for _, old := range all {
+		if old.Queue == nil {
+			continue
+		}
+		counts, _ := old.Count(ctx) // The move reports an error.
+		if source == nil || counts.Waiting > 0 {
+			source = old.Queue
+		}
+	}
+	if source == nil {
+		return service, nil
+	}
+	cfg := *service.Config()
+	cfg.Processes = append(slices.Clone(cfg.Processes), source)
+	service.Close()
+	return host.Open(&cfg, p.ServiceOptions(host.RoleClient))
+}

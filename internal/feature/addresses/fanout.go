@@ -1,0 +1,176 @@
+package addresses
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// acceptFanOut is the value of accept with which an operator ends a fan-out.
+const acceptFanOut = "fanout"
+
+// Split is a pair of processes that have been subscribers of one event, or are written as such, and that no longer
+// both get it under this config.
+type Split struct {
+	Process, Peer *config.Process
+	// WereSubscribers means that the store shows it. Otherwise only the keys for another broker suggest it.
+	WereSubscribers bool
+	// IsRunning means that hosts have already run both at their present addresses.
+	IsRunning bool
+	// SharesQueue means that each would get only some of the events. Otherwise one would get none.
+	SharesQueue bool
+
+	service *host.Service
+}
+
+// FindSplits returns the splits of a process, including accepted ones. A store that fails is no evidence.
+func FindSplits(ctx context.Context, s *host.Service, p *config.Process) (splits []Split) {
+	if len(s.Config().Processes) < 2 || !isLasting(s, p) {
+		return nil
+	}
+	own, _ := read(ctx, s, p.Name)
+	for _, peer := range s.Config().Processes {
+		if peer.Name == p.Name || slices.Contains(s.Subscribers(p.Name), peer.Name) {
+			continue
+		}
+		isListed := anyHosted(own, func(e entry) bool { return slices.Contains(e.Subscribers, peer.Name) })
+		intended := intendedKind(s, p, peer)
+		if !isListed && intended == "" {
+			continue
+		}
+		theirs, _ := read(ctx, s, peer.Name)
+		// The entries of release 0.7.0 list no subscribers.
+		isOnIntended := func(e entry) bool { return e.Address.Kind == intended }
+		ranAsIntended := anyHosted(own, isOnIntended) && anyHosted(theirs, isOnIntended)
+		wasHosted := anyHosted(theirs, func(entry) bool { return true })
+		split := Split{
+			Process: p, Peer: peer, service: s,
+			WereSubscribers: ranAsIntended || (isListed && wasHosted),
+			IsRunning:       isHostedNow(s, p, own) && isHostedNow(s, peer, theirs),
+			SharesQueue:     s.Address(p).SameQueue(s.Address(peer)) && s.Locate(p).Server == s.Locate(peer).Server,
+		}
+		if split.WereSubscribers || intended != "" {
+			splits = append(splits, split)
+		}
+	}
+	return splits
+}
+
+// anyHosted reports whether hosts have used an address that matches.
+func anyHosted(stored []state.Report[entry], matches func(entry) bool) bool {
+	return slices.ContainsFunc(stored, func(r state.Report[entry]) bool { return r.Value.ByHost && matches(r.Value) })
+}
+
+func isHostedNow(s *host.Service, p *config.Process, stored []state.Report[entry]) bool {
+	return anyHosted(stored, func(e entry) bool { return isAddressOf(s, p, e) })
+}
+
+// isAddressOf allows for a transport whose name or URL has changed, but not both.
+func isAddressOf(s *host.Service, p *config.Process, e entry) bool {
+	isOnServer := e.Address.Transport == p.Transport || e.Server == s.Locate(p).Server
+	return isOnServer && e.Address.SameQueue(s.Address(p))
+}
+
+// intendedKind returns the kind of broker on which the sections that both processes have for it would make them
+// subscribers, or "". That is what remains if only their transport is changed.
+func intendedKind(s *host.Service, p, peer *config.Process) string {
+	for _, endpoint := range s.Config().Transports {
+		kind := s.KindOf(endpoint.Name)
+		if (p.Family == kind.Name && peer.Family == kind.Name) || !p.HasSection(kind.Name) || !peer.HasSection(kind.Name) {
+			continue
+		}
+		first, second := movedTo(p, endpoint.Name, kind, endpoint.URL), movedTo(peer, endpoint.Name, kind, endpoint.URL)
+		broadcaster := s.Broadcaster(first)
+		isApart := !s.Address(first).SameQueue(s.Address(second))
+		if broadcaster != nil && isApart && broadcaster.ShareSource(s.Binding(first), s.Binding(second)) {
+			return kind.Name
+		}
+	}
+	return ""
+}
+
+func movedTo(p *config.Process, transportName string, kind transport.Transport, url string) *config.Process {
+	moved := *p
+	moved.Transport = transportName
+	moved.Options = p.OptionsOn(kind, url)
+	return &moved
+}
+
+// IsAccepted reports whether the operator has ended the fan-out on purpose.
+func (s Split) IsAccepted() bool {
+	return slices.Contains(s.Process.Accept, acceptFanOut) || slices.Contains(s.Peer.Accept, acceptFanOut)
+}
+
+// names is in the same order for both processes.
+func (s Split) names() (first, second string) {
+	return min(s.Process.Name, s.Peer.Name), max(s.Process.Name, s.Peer.Name)
+}
+
+// Message is the same for both processes.
+func (s Split) Message() string {
+	first, second := s.names()
+	premise := "have keys that make them subscribers on another broker"
+	if s.WereSubscribers {
+		premise = "have been subscribers of the same events"
+	}
+	effect := "they have no common source, so an event reaches only the one that it is published to"
+	if s.SharesQueue {
+		effect = "they share one queue, so each gets only some of the events"
+	}
+	return fmt.Sprintf("processes %s and %s %s, but with this config %s", first, second, premise, effect)
+}
+
+// Remedy has the lines that keep the fan-out, if the broker has one.
+func (s Split) Remedy() string {
+	first, second := s.names()
+	accept := fmt.Sprintf("add accept: [%s] to one of them", acceptFanOut)
+	driver, _ := s.service.CurrentDriver(s.Process.Transport) // The driver's users report an error.
+	adviser, hasFanOut := driver.(address.SubscriberAdviser)
+	if !hasFanOut {
+		return fmt.Sprintf("transport %s copies no messages: give each process a queue of its own, publish every event to both, and %s", s.Process.Transport, accept)
+	}
+	source := s.Process.Queue
+	if source != s.Peer.Queue {
+		source = first + "-events"
+	}
+	line := func(name string) string {
+		return fmt.Sprintf("%s: {transport: %s, %s}", name, s.Process.Transport, adviser.SubscriberKeys(name, source))
+	}
+	return fmt.Sprintf("write `%s` and `%s`; to end the fan-out on purpose, %s", line(first), line(second), accept)
+}
+
+// Err is the refusal of a config that has the split.
+func (s Split) Err() error { return core.Setupf("%s: %s", s.Message(), s.Remedy()) }
+
+// IsRefused is false for a deployment that already runs this way.
+func (s Split) IsRefused() bool { return s.WereSubscribers && !s.IsRunning && !s.IsAccepted() }
+
+// checkFanOut refuses a process whose config would end a fan-out. It warns if the evidence is not enough for that.
+func checkFanOut(ctx context.Context, s *host.Service, p *config.Process) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	for _, split := range FindSplits(ctx, s, p) {
+		if split.IsRefused() {
+			return split.Err()
+		}
+		if !split.IsAccepted() {
+			s.Mistakes().Warn("subscribers.split", split.Message(), "fix", split.Remedy())
+		}
+	}
+	return nil
+}
+
+func diagnoseFanOut(ctx context.Context, s *host.Service, c *host.Checkup) {
+	for _, split := range FindSplits(ctx, s, c.Process) {
+		if !split.IsAccepted() {
+			c.Add("subscribers", transport.SeverityWarning, split.Message(), "a subscriber misses events", split.Remedy())
+		}
+	}
+}

@@ -1,0 +1,203 @@
+// Package jobtypes tells a host which job types the other hosts of a process handle. During a rolling deploy, it then
+// leaves a job of a new type to them.
+//
+// Each host reports its types to the state store. Hosts with the same handlers share one report, so the reports are few.
+// A host that meets a job without a handler trusts a reading for maxAge. So a host that brings new types waits that
+// long before it starts its processes: once it is ready, every other host knows them.
+package jobtypes
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+const (
+	// interval is the time between a host's reports.
+	interval = 10 * time.Second
+	// lifetime lets a report outlast a restart of its hosts.
+	lifetime = 3 * interval
+	// maxAge is how long a reading of the reports is used.
+	maxAge = time.Second
+	// callTimeout bounds the time for which the store delays a start or a fetch.
+	callTimeout = 2 * time.Second
+)
+
+var topic = state.Topic{Kind: "jobtypes", Name: "hosts"}
+
+// directory has the reports that one OS process knows.
+type directory struct {
+	service *host.Service
+	own     atomic.Pointer[report]
+
+	// locked guards the fields below. It is held during a read, so that concurrent lookups share that. A mutex would
+	// stop the virtual clock of tests meanwhile.
+	locked   chan struct{}
+	nextRead time.Time
+	known    map[string]knownReport
+}
+
+type knownReport struct {
+	report
+	expires time.Time
+}
+
+// Feature is on in hosts that share a state store.
+func Feature(s *host.Service) (host.Attachment, error) {
+	a := host.Attachment{Name: "jobtypes", Changes: answerChange}
+	if s.Role() == host.RoleClient {
+		return a, nil
+	}
+	d := &directory{service: s, locked: make(chan struct{}, 1), known: map[string]knownReport{}}
+	a.Hosting = d.announce
+	a.Run = d.run
+	a.Extend = func(p *config.Process) core.Extension {
+		own := sync.OnceValue(func() types { return typesOf(s, p) })
+		return core.Extension{HandledElsewhere: func(jobType string) bool {
+			// If this host names the type too, its resident worker has refused the job, as the others would.
+			return !own().names(jobType) && d.names(p.Name, jobType)
+		}}
+	}
+	return a, nil
+}
+
+func (d *directory) lock() (unlock func()) {
+	d.locked <- struct{}{}
+	return func() { <-d.locked }
+}
+
+// store returns nil if there is none that other hosts can read.
+func (d *directory) store() *state.Store {
+	store, _, err := d.service.FleetStore()
+	if err != nil || !d.service.InFleet() {
+		return nil
+	}
+	return store.Quiet()
+}
+
+// announce reports the types of the processes that are about to start.
+func (d *directory) announce(ctx context.Context, processes []*config.Process) {
+	own := reportOf(d.service, processes)
+	before := d.own.Swap(&own)
+	if before != nil && reflect.DeepEqual(*before, own) {
+		return
+	}
+	if d.exchange(ctx) && d.hasOtherTypes(own) {
+		wait.Sleep(ctx, maxAge)
+	}
+}
+
+func (d *directory) run(ctx context.Context) error {
+	d.service.Poll(ctx, interval, nil, func() time.Duration {
+		if !d.exchange(ctx) && d.store() != nil {
+			return maxAge
+		}
+		return interval
+	})
+	return nil
+}
+
+// exchange writes this host's report, and reads all. It reads ahead of need, because the store may be down by then.
+func (d *directory) exchange(ctx context.Context) (ok bool) {
+	store, own := d.store(), d.own.Load()
+	if store == nil || own == nil {
+		return false
+	}
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err := store.WriteReport(limited, topic, own.id(), lifetime, own)
+	defer d.lock()()
+	if err != nil {
+		d.keepThroughOutage()
+		return false
+	}
+	return d.read(ctx, store)
+}
+
+// read is called with the lock held.
+func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	began := time.Now()
+	stored, err := state.ReadReports[report](ctx, store, topic)
+	if err != nil {
+		d.keepThroughOutage()
+		return false
+	}
+	d.nextRead = began.Add(maxAge)
+	// A report that the store has lost stays until it would have expired.
+	for _, r := range stored {
+		id := r.Value.id()
+		expires := began.Add(lifetime - r.Age)
+		if expires.After(d.known[id].expires) {
+			d.known[id] = knownReport{r.Value, expires}
+		}
+	}
+	for id, r := range d.known {
+		if r.expires.Before(began) {
+			delete(d.known, id)
+		}
+	}
+	return true
+}
+
+// keepThroughOutage keeps the known reports, which their hosts cannot renew, and spares the jobs a wait for
+// further reads. It is called with the lock held.
+func (d *directory) keepThroughOutage() {
+	d.nextRead = time.Now().Add(interval)
+	for id, r := range d.known {
+		r.expires = time.Now().Add(lifetime)
+		d.known[id] = r
+	}
+}
+
+// names reports whether a host of a process names a job type.
+func (d *directory) names(process, jobType string) bool {
+	defer d.lock()()
+	if !time.Now().Before(d.nextRead) {
+		if store := d.store(); store != nil {
+			d.read(context.Background(), store)
+		}
+	}
+	for _, r := range d.known {
+		if theirs, ok := r.of(process); ok && theirs.names(jobType) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasOtherTypes reports whether a host runs one of the processes of own with other types.
+func (d *directory) hasOtherTypes(own report) bool {
+	defer d.lock()()
+	for _, r := range d.known {
+		for _, group := range own {
+			differs := func(process string) bool {
+				theirs, ok := r.of(process)
+				return ok && !theirs.equal(group.types)
+			}
+			if slices.ContainsFunc(group.Processes, differs) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (r report) id() string {
+	text, _ := json.Marshal(r) // It has only strings.
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:12])
+}

@@ -1,0 +1,179 @@
+package jobtypes_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/jobtypes"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+)
+
+// fleet has hosts of the process billing.
+type fleet struct {
+	*sim.World
+	broker *drivertest.Memory
+}
+
+func run(t *testing.T, setting string, test func(*testing.T, fleet)) {
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		sim.SkipToPresent()
+		w.Features = []host.Feature{jobtypes.Feature}
+		w.Config = "transports: {main: {url: 'memory://a'}}\nstate: {store: memory}\n" +
+			"processes: {billing: {transport: main, queue: billing, max_defers: 50, unregistered: " + setting + "}, mail: {transport: main, queue: mail}}"
+		test(t, fleet{w, w.AddBroker("main", drivertest.Republishing())})
+	})
+}
+
+// start returns a ready host of billing, whose handlers have the result refusal.
+func (f fleet) start(p sim.Program, refusal error, patterns ...string) *sim.Host {
+	p.Registry = core.NewRegistry()
+	if p.Processes == nil {
+		p.Processes = []string{"billing"}
+	}
+	for _, pattern := range patterns {
+		testenv.Must(f.T, p.Registry.Handle(pattern, func(context.Context, *core.Job) error { return refusal }))
+	}
+	h := f.Start(p)
+	for !h.Manager().Status()[0].Ready {
+		sim.Advance(time.Millisecond)
+	}
+	return h
+}
+
+// startPaused leaves all jobs to the other hosts.
+func (f fleet) startPaused(p sim.Program, patterns ...string) *sim.Host {
+	h := f.start(p, nil, patterns...)
+	testenv.Must(f.T, h.Manager().Pause(f.T.Context(), h.Manager().Status()[0].Name))
+	return h
+}
+
+// isKept publishes a job, and reports whether it still waits a moment later.
+func (f fleet) isKept(jobType string) bool {
+	before := f.broker.Held("billing").Waiting()
+	f.broker.Push("billing", fmt.Appendf(nil, `{"jobType":%q,"payload":{}}`, jobType))
+	sim.Advance(100 * time.Millisecond)
+	return f.broker.Held("billing").Waiting() > before
+}
+
+func TestAJobWaitsForAHostThatHasJustBecomeReady(t *testing.T) {
+	for _, setting := range []string{"skip", "dead"} {
+		run(t, setting, func(t *testing.T, f fleet) {
+			f.start(sim.Program{}, nil, "order.paid")
+			if f.isKept("order.refunded") {
+				t.Errorf("%s: a job waits although no host handles it", setting)
+			}
+			newer := f.startPaused(sim.Program{}, "order.paid", "order.refunded")
+			if !f.isKept("order.refunded") || f.isKept("order.viewed") {
+				t.Errorf("%s: want only the new type to wait", setting)
+			}
+			testenv.Must(t, newer.Manager().Resume(t.Context(), "billing"))
+			sim.Advance(time.Hour)
+			hasEnded := f.broker.Held("billing").Waiting() == 0
+			if !hasEnded || f.Log.Count("job.dead", "order.refunded")+f.Log.Count("job.skipped", "order.refunded") != 1 { // That is the first job.
+				t.Errorf("%s: the job has not run:\n%s", setting, &f.Log)
+			}
+		})
+	}
+}
+
+func TestOnlyAHostThatNamesTheTypeIsEvidence(t *testing.T) {
+	filter := func(types ...string) sim.Program {
+		return sim.Program{Edit: func(cfg *config.Config) { cfg.Processes[0].Types = types }}
+	}
+	for name, c := range map[string]struct {
+		other    sim.Program
+		patterns []string
+		isKept   bool
+	}{
+		"a pattern":                {sim.Program{}, []string{"order.*"}, true},
+		"* with the type in types": {filter("order.refunded"), []string{"*"}, true},
+		"*":                        {sim.Program{}, []string{"*"}, false},
+		"a type that is excluded":  {filter("order.paid"), []string{"order.*"}, false},
+		"types without a handler":  {filter("order.*"), []string{"order.paid"}, false},
+		"another process":          {sim.Program{Processes: []string{"mail"}}, []string{"order.refunded"}, false},
+		"an older host":            {sim.Program{Features: []host.Feature{}}, []string{"order.refunded"}, false},
+		"another store":            {sim.Program{State: sim.NewStore()}, []string{"order.refunded"}, false},
+	} {
+		run(t, "skip", func(t *testing.T, f fleet) {
+			f.start(sim.Program{}, nil, "order.paid")
+			f.startPaused(c.other, c.patterns...)
+			if got := f.isKept("order.refunded"); got != c.isKept {
+				t.Errorf("%s: the job waits: %t", name, got)
+			}
+		})
+	}
+}
+
+func TestAJobThatAResidentWorkerRefusesWaitsOnlyForOtherHandlers(t *testing.T) {
+	refusal := core.Fail(core.ErrUnregistered)
+	for pattern, isKept := range map[string]bool{"*": true, "order.*": false} {
+		run(t, "skip", func(t *testing.T, f fleet) {
+			f.start(sim.Program{}, refusal, pattern)
+			f.startPaused(sim.Program{}, "order.*")
+			if got := f.isKept("order.refunded"); got != isKept {
+				t.Errorf("with the handler %s, the job waits: %t", pattern, got)
+			}
+		})
+	}
+}
+
+func TestAJobThatNeverReachesTheOtherHostBecomesADeadLetter(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		f.start(sim.Program{}, nil, "order.paid")
+		f.startPaused(sim.Program{}, "order.refunded")
+		f.isKept("order.refunded")
+		sim.Advance(time.Hour)
+		if f.Log.Count("job.deferred") != 50 || f.Log.Count("job.dead", "unregistered") != 1 {
+			t.Errorf("the log is:\n%s", &f.Log)
+		}
+	})
+}
+
+func TestAStoppedHostCountsForHalfAMinute(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		f.start(sim.Program{}, nil, "order.paid")
+		f.startPaused(sim.Program{}, "order.refunded").Stop()
+		sim.Advance(15 * time.Second)
+		if !f.isKept("order.refunded") {
+			t.Error("a job is skipped while the host may be restarting")
+		}
+		sim.Advance(time.Minute)
+		if f.broker.Held("billing").Waiting() > 0 || f.isKept("order.refunded") {
+			t.Error("jobs wait for a host that has gone")
+		}
+	})
+}
+
+func TestAnOutageOfTheStoreKeepsWhatIsKnown(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		f.start(sim.Program{}, nil, "order.paid")
+		f.startPaused(sim.Program{}, "order.refunded")
+		sim.Advance(15 * time.Second)
+		f.State.Intercept(func(context.Context, []state.Call, func() error) error { return errors.New("down") })
+		sim.Advance(10 * time.Minute)
+		if f.isKept("order.viewed") || !f.isKept("order.refunded") {
+			t.Error("want only the known type to wait")
+		}
+	})
+}
+
+func TestAHostWithTheSameTypesStartsAtOnce(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		began := time.Now()
+		f.start(sim.Program{}, nil, "order.paid")
+		f.start(sim.Program{}, nil, "order.paid")
+		f.start(sim.Program{Processes: []string{"mail"}}, nil, "mail.send")
+		if waited := time.Since(began); waited >= time.Second {
+			t.Errorf("three hosts took %s of the virtual clock", waited)
+		}
+	})
+}
