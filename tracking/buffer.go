@@ -91,12 +91,6 @@ func (t *Tracker) reserveLocked(u *update, size int) bool {
 	return true
 }
 
-func (t *Tracker) backlog() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.buffer.updates)
-}
-
 // awaitRoom keeps a large batch from overflowing the buffer while the store works. It starts no small
 // write, which would free little of a buffer that open updates have filled.
 func (t *Tracker) awaitRoom(ctx context.Context) {
@@ -111,7 +105,7 @@ func (t *Tracker) awaitRoom(ctx context.Context) {
 // flushIfHealthy reports whether the queued updates were stored within a bounded time. It tries
 // twice, because the first error may come from a stale connection.
 func (t *Tracker) flushIfHealthy(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout+storeTimeout/4)
+	ctx, cancel := context.WithTimeout(ctx, t.allowForLatency(storeTimeout+storeTimeout/4))
 	defer cancel()
 	for try, healthy := 0, t.Healthy(); healthy && try < 2; try++ {
 		if t.flushQueued(ctx) == nil {
@@ -253,8 +247,6 @@ func (b *buffer) take() (batch []*update, size int) {
 	return batch, size
 }
 
-var errSlow = errors.New("the store answers too slowly")
-
 // write applies updates with one change per job.
 func (t *Tracker) write(ctx context.Context, batch []*update) error {
 	ids := make([]string, 0, len(batch))
@@ -266,7 +258,7 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 			byID[u.job.ID], ids = batch[i:i+1:i+1], append(ids, u.job.ID)
 		}
 	}
-	limited, cancel := context.WithTimeout(ctx, storeTimeout)
+	limited, cancel := context.WithTimeout(ctx, t.allowForLatency(storeTimeout))
 	defer cancel()
 	now := time.Now()
 	t.wrote.Store(true)
@@ -286,14 +278,8 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 		}
 		err = nil
 	}
-	waiting := t.backlog()
-	if ctx.Err() != nil {
-		// The end of the caller's context says nothing about the store.
-		return err
-	}
-	if err == nil && waiting > len(batch) && time.Since(now) > storeTimeout/2 {
-		t.observe(&t.writes, errSlow, now)
-	} else {
+	// The end of the caller's context says nothing about the store.
+	if ctx.Err() == nil {
 		t.observe(&t.writes, err, now)
 	}
 	return err

@@ -58,28 +58,3 @@ func TestFailureAfterCloseIsNoOutage(t *testing.T) {
 		equal(t, "warnings", r.logged("tracking.store_down"), 0)
 	})
 }
-
-func TestOnlyConsecutiveSlowLookupsAreAnOutage(t *testing.T) {
-	withRig(t, Options{}, func(t *testing.T, r *rig) {
-		lookUp := func(takes ...time.Duration) {
-			for _, d := range takes {
-				r.backend.before(func(method string) error {
-					if method == "Markers" {
-						time.Sleep(d)
-					}
-					return nil
-				})
-				testenv.Must(t, errorOf(r.lookUp(r.ctx, []string{"j"})))
-			}
-		}
-		// Otherwise the third lookup ends just as the tracker starts its own, which may be slow too.
-		time.Sleep(watchInterval / 2)
-		lookUp(slowLookup, slowLookup, 0, slowLookup, slowLookup)
-		equal(t, "healthy", r.Healthy(), true)
-		lookUp(slowLookup)
-		equal(t, "healthy after the third", r.Healthy(), false)
-		r.backend.before(nil)
-		time.Sleep(watchInterval)
-		equal(t, "healthy without a further job", r.Healthy(), true)
-	})
-}

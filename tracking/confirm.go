@@ -17,7 +17,10 @@ const (
 	lockPollInterval   = 20 * time.Millisecond
 )
 
-var errBeingReplaced = errors.New("the job is being republished")
+var (
+	errBeingReplaced = errors.New("the job is being republished")
+	errExpired       = errors.New("the deadline has passed")
+)
 
 // ConfirmRun keeps core.FinishInTx from committing a job that is cancelled, or that another publish
 // replaces. After its first call, the runs of the process are confirmed before their handlers start.
@@ -55,25 +58,37 @@ func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 
 // askStore applies the record's cancellation to the run. Its error postpones the job.
 func (r *run) askStore(ctx context.Context, timeout time.Duration) error {
+	if r.hooks.skipsConfirmations() {
+		return nil
+	}
 	n, err := r.readAfterFlush(ctx, timeout)
-	if err != nil && r.hooks.required {
+	if err != nil {
 		return core.Postpone(unconfirmedDelay, err)
 	}
-	if err == nil {
-		r.tracker.applyMarkers(map[string]*marker{r.job.ID: n.marker()}, []*run{r})
-		if n.isLocked(time.Now()) {
-			return core.Postpone(unconfirmedDelay, errBeingReplaced)
-		}
+	r.tracker.applyMarkers(map[string]*marker{r.job.ID: n.marker()}, []*run{r})
+	if n.isLocked(time.Now()) {
+		return core.Postpone(unconfirmedDelay, errBeingReplaced)
 	}
 	return nil
 }
 
+// postponeIfExpired follows a wait for the store before a handler. The engine discards the job at its next delivery.
+func postponeIfExpired(job *core.Job) error {
+	deadline, expires := job.Meta.Deadline()
+	if expires && time.Now().After(deadline) {
+		return core.Postpone(0, errExpired)
+	}
+	return nil
+}
+
+// skipsConfirmations is skipsLookups for a check that also needs a write.
+func (h *hooks) skipsConfirmations() bool {
+	return h.skipsLookups() || (!h.required && h.writes.Outage() >= outageWait)
+}
+
 func (r *run) readAfterFlush(ctx context.Context, timeout time.Duration) (*entry, error) {
 	t := r.tracker
-	if !r.hooks.required && !t.Healthy() { // each job would wait for its timeout
-		return nil, core.ErrUnavailable
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, t.allowForLatency(timeout))
 	defer cancel()
 	err := t.Flush(ctx)
 	if err != nil {

@@ -268,25 +268,23 @@ func TestOmittedPayloadsAndLargeResultsStayOutOfTheStore(t *testing.T) {
 	})
 }
 
-func TestSlowStoreHoldsUpJobsOnlyForAWhile(t *testing.T) {
+func TestSilentStoreHoldsUpJobsOnlyForAWhile(t *testing.T) {
 	const jobs = 800 // more than the buffer holds
 	payload := `["` + strings.Repeat("x", 60_000) + `"]`
-	for latency, drops := range map[time.Duration]bool{10 * time.Millisecond: false, 800 * time.Millisecond: true, time.Hour: true} {
-		t.Run(latency.String(), func(t *testing.T) {
-			withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
-				s.latency.Store(int64(latency))
-				for i := range jobs {
-					s.broker.Push("q", newJob(strconv.Itoa(i), "t", payload).Append(nil))
-				}
-				time.Sleep(outageWait + 2*storehealth.Patience)
-				equal(t, "handler calls", s.calls.Load(), jobs)
-				equal(t, "dropped updates", s.host.Dropped() > 0, drops)
-				s.latency.Store(0)
-				s.after(5*time.Second, "0", StateComplete)
-				equal(t, "healthy", s.host.Healthy(), true)
-			})
-		})
-	}
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.latency.Store(int64(time.Hour))
+		for i := range jobs {
+			s.broker.Push("q", newJob(strconv.Itoa(i), "t", payload).Append(nil))
+		}
+		time.Sleep(outageWait - time.Millisecond)
+		equal(t, "handler calls before the outage", s.calls.Load(), 0)
+		time.Sleep(2 * storehealth.Patience)
+		equal(t, "handler calls", s.calls.Load(), jobs)
+		equal(t, "dropped updates", s.host.Dropped() > 0, true)
+		s.latency.Store(0)
+		s.after(5*time.Second, "0", StateComplete)
+		equal(t, "healthy", s.host.Healthy(), true)
+	})
 }
 
 func TestAJobThatEndsDuringASlowWriteNeedsOneWrite(t *testing.T) {

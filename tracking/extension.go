@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -23,9 +24,6 @@ func (t *Tracker) Extension(process string) core.Extension {
 // ExtensionWith is Extension with the process's own policy in place of Options.OnOutage.
 func (t *Tracker) ExtensionWith(process string, onOutage OutagePolicy) core.Extension {
 	h := &hooks{Tracker: t, process: process, required: onOutage == OutageWait}
-	if !h.required {
-		t.maySkipLookups.Store(true)
-	}
 	return core.Extension{
 		Stage:      &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled, Resumed: h.resumed},
 		Middleware: t.trackHandler,
@@ -164,7 +162,7 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
 		r, err := t.start(ctx)
 		for errors.Is(err, errPromised) {
-			err = r.askStore(ctx, confirmTimeout)
+			err = cmp.Or(r.askStore(ctx, confirmTimeout), postponeIfExpired(job))
 			if err == nil {
 				r, err = t.start(ctx)
 			}
@@ -178,7 +176,7 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 		case r == nil:
 			return next(ctx, job)
 		case r.hooks.finishesInTx.Load():
-			err = r.confirm(ctx, confirmTimeout)
+			err = cmp.Or(r.confirm(ctx, confirmTimeout), postponeIfExpired(job))
 			if err != nil {
 				return err
 			}

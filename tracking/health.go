@@ -2,7 +2,6 @@ package tracking
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
@@ -13,7 +12,7 @@ import (
 // Dropped is the number of updates that did not fit into the write buffer or a full store.
 func (t *Tracker) Dropped() int64 { return t.dropped.Load() }
 
-// Healthy reports whether the latest write and marker lookup succeeded in time.
+// Healthy reports whether the latest write and marker lookup succeeded.
 func (t *Tracker) Healthy() bool { return !t.lookups.Down() && !t.writes.Down() }
 
 // Check tests the connection to the store and its permissions. It changes no data.
@@ -50,11 +49,8 @@ func (t *Tracker) observe(h *health, err error, began time.Time) {
 	if t.running.Err() != nil {
 		return
 	}
-	switch {
-	case h == &t.writes:
+	if h == &t.writes {
 		trouble.Tell(t, trouble.Store, err)
-	case err == nil, errors.Is(err, errSlow) && t.maySkipLookups.Load():
-		trouble.Tell(t, trouble.Lookup, err)
 	}
 	changed := h.Observe(err, began)
 	switch {

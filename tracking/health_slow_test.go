@@ -1,31 +1,165 @@
 package tracking
 
 import (
+	"context"
+	"strconv"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
-func TestSlowLookupsAreReportedOnlyIfCancelledJobsCanStart(t *testing.T) {
-	for policy, want := range map[OutagePolicy]int{OutageRun: 1, OutageWait: 0} {
-		t.Run(string(policy), func(t *testing.T) {
-			withRig(t, Options{}, func(t *testing.T, r *rig) {
-				var journal trouble.Journal
-				journal.Watch(r.Tracker, "tracking")
-				r.ExtensionWith("p", policy)
-				r.backend.before(func(method string) error {
-					if method == "Markers" {
-						<-time.After(slowLookup)
-					}
-					return nil
-				})
-				for range 2 * outageWait / slowLookup {
-					testenv.Must(t, errorOf(r.lookUp(r.ctx, []string{"j"})))
+func TestSlowLookupsAreAWarningAndNoOutage(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		var journal trouble.Journal
+		journal.Watch(s.host.Tracker, "tracking")
+		s.latency.Store(int64(slowLookup))
+		s.publish("j", 0, nil)
+		s.after(2*outageWait, "j", StateComplete)
+		equal(t, "troubles", len(journal.Current()), 1)
+		equal(t, "outages", s.host.logged("tracking.store_down"), 0)
+		s.latency.Store(0)
+		time.Sleep(time.Second)
+		equal(t, "troubles after a quick answer", len(journal.Current()), 0)
+	})
+}
+
+func TestASlowStoreIsBelieved(t *testing.T) {
+	for _, latency := range []time.Duration{300 * time.Millisecond, 3 * time.Second, outageWait - time.Second} {
+		t.Run(latency.String(), func(t *testing.T) {
+			withSystem(t, Options{OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {
+				const jobs = 20
+				for i := range jobs {
+					id := strconv.Itoa(i)
+					s.publish(id, time.Duration(i+1)*3*time.Second, nil)
+					testenv.Must(t, s.Cancel(s.ctx, id))
 				}
-				equal(t, "troubles", len(journal.Current()), want)
+				s.publish("wanted", time.Minute, nil)
+				s.latency.Store(int64(latency))
+				s.after(10*time.Minute, "wanted", StateComplete)
+				equal(t, "handler calls", s.calls.Load(), 1)
+				equal(t, "outages", s.host.logged("tracking.store_down"), 0)
+				s.latency.Store(0)
 			})
 		})
 	}
+}
+
+func TestALookupOnADeadConnectionIsNoOutage(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		var calls atomic.Int64
+		r.backend.before(func(method string) error {
+			if method != "Markers" || calls.Add(1) > 2 {
+				return nil
+			}
+			time.Sleep(outageWait)
+			return errDown
+		})
+		began := time.Now()
+		testenv.Must(t, errorOf(r.lookUp(r.ctx, []string{"j"})))
+		equal(t, "time of the lookup", time.Since(began), 2*storeTimeout)
+		time.Sleep(outageWait)
+		equal(t, "healthy", r.Healthy(), true)
+	})
+}
+
+func TestASlowStoreSlowsJobsDownAndLosesNoUpdate(t *testing.T) {
+	const jobs = 800 // more than the buffer holds
+	payload := `["` + strings.Repeat("x", 60_000) + `"]`
+	for _, latency := range []time.Duration{10 * time.Millisecond, 800 * time.Millisecond} {
+		t.Run(latency.String(), func(t *testing.T) {
+			withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+				s.latency.Store(int64(latency))
+				for i := range jobs {
+					s.broker.Push("q", newJob(strconv.Itoa(i), "t", payload).Append(nil))
+				}
+				s.after(2*time.Minute, strconv.Itoa(jobs-1), StateComplete)
+				equal(t, "handler calls", s.calls.Load(), jobs)
+				equal(t, "dropped updates", s.host.Dropped(), 0)
+			})
+		})
+	}
+}
+
+func TestASlowStoreIsAskedInBatches(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		const jobs, latency = 5000, 300 * time.Millisecond
+		s.latency.Store(int64(latency))
+		for i := range jobs {
+			s.broker.Push("q", newJob(strconv.Itoa(i), "t", "{}").Append(nil))
+		}
+		time.Sleep(jobs / 30 * latency)
+		equal(t, "handler calls", s.calls.Load(), jobs)
+	})
+}
+
+// limitUntil makes jobs wait until mayStart is set.
+func limitUntil(mayStart *atomic.Bool) core.Extension {
+	return core.Extension{Stage: &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+		for _, ticket := range tickets {
+			if !mayStart.Load() {
+				ticket.Wait(core.Wait{Reason: "limit", Retry: time.Second})
+			}
+		}
+		return nil
+	}}}
+}
+
+func TestAJobThatExpiresWhileItsRunIsConfirmedDoesNotRun(t *testing.T) {
+	var current *system
+	// The job's lookup is quick, and the store is slow from its start on.
+	slowDown := core.Extension{Listener: func(e *core.Event) {
+		if e.Kind == core.EventStarted {
+			current.host.heldRuns()[0].hooks.finishesInTx.Store(true)
+			current.latency.Store(int64(700 * time.Millisecond))
+		}
+	}}
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		current = s
+		s.publish("j", 0, map[string]any{"deadline": time.Now().Add(time.Second).UnixMilli()})
+		s.after(time.Minute, "j", StateDiscarded)
+		equal(t, "handler calls", s.calls.Load(), 0)
+	}, slowDown)
+}
+
+func TestAnAdmissionKeepsAPromise(t *testing.T) {
+	var mayStart atomic.Bool
+	var startedAt time.Time
+	noteStart := core.Extension{Listener: func(e *core.Event) {
+		if e.Kind == core.EventStarted {
+			startedAt = time.Now()
+		}
+	}}
+	withSystem(t, Options{}, func(context.Context, *core.Job) error {
+		equal(t, "time from the engine's checks to the handler", time.Since(startedAt), 0)
+		return nil
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		time.Sleep(time.Second)
+		wantError(t, s.Republish(s.ctx, "j", func(context.Context, Job, *core.Job) error { return errDown }), errDown)
+		s.latency.Store(int64(300 * time.Millisecond))
+		mayStart.Store(true)
+		s.after(time.Minute, "j", StateComplete)
+	}, limitUntil(&mayStart), noteStart)
+}
+
+func TestAWorkerKeepsItsPromiseToASlowStore(t *testing.T) {
+	var mayStart atomic.Bool
+	withSystem(t, Options{OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		time.Sleep(time.Second)
+		testenv.Must(t, s.Republish(s.ctx, "j", func(ctx context.Context, _ Job, next *core.Job) error {
+			s.latency.Store(int64(3 * time.Second))
+			mayStart.Store(true)
+			time.Sleep(2 * outageWait)
+			return s.publisher.PublishAfter(ctx, next, time.Hour)
+		}))
+		s.after(time.Minute, "j", StateDelayed)
+		equal(t, "handler calls", s.calls.Load(), 0)
+		s.latency.Store(0)
+	}, limitUntil(&mayStart))
 }

@@ -35,7 +35,7 @@ type Options struct {
 // OutagePolicy is the value of Options.OnOutage.
 type OutagePolicy string
 
-// The policies for a store that is down or slow.
+// The policies for a store that returns errors, or has not answered for 10 s.
 const (
 	OutageRun  OutagePolicy = "run"  // jobs wait for 10 s, and then run even if they are cancelled
 	OutageWait OutagePolicy = "wait" // jobs wait without limit, and the process is not ready

@@ -37,12 +37,13 @@ func (r *record) checkUnlocked(now time.Time) error {
 func (t *Tracker) Republish(ctx context.Context, id string, publish func(context.Context, Job, *core.Job) error) error {
 	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
 	defer cancel()
+	began := time.Now()
 	old, err := t.change(ctx, id, anyRecord, t.lock)
 	if err != nil {
 		return err
 	}
 	var next *core.Job
-	loaded, err := t.loadLocked(ctx, []*edit{old})
+	loaded, err := t.loadLocked(ctx, []*edit{old}, time.Since(began))
 	if err == nil {
 		next, err = loaded.unstartedJob(old)
 	}
@@ -68,6 +69,7 @@ type Replacement struct {
 func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(context.Context, []Replacement) []error) ([]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
 	defer cancel()
+	began := time.Now()
 	olds, errs, err := t.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
 		if e.State != ref.State {
 			return wrongState(&e.record)
@@ -77,7 +79,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 	if err != nil {
 		return errs, err
 	}
-	loaded, err := t.loadLocked(ctx, olds)
+	loaded, err := t.loadLocked(ctx, olds, time.Since(began))
 	var batch []Replacement
 	var positions []int
 	for i, old := range olds {

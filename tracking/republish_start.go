@@ -35,7 +35,10 @@ type lockedRecords struct {
 }
 
 // loadLocked reads the records that are not nil again, once they show every run that their locks came too late for.
-func (t *Tracker) loadLocked(ctx context.Context, olds []*edit) (l lockedRecords, err error) {
+// writeTime is how long the locks took to write.
+func (t *Tracker) loadLocked(ctx context.Context, olds []*edit, writeTime time.Duration) (l lockedRecords, err error) {
+	// A worker's report follows its lookup and the write in progress.
+	reportTime := 3 * writeTime
 	var keys []string
 	var due []*edit
 	for _, old := range olds {
@@ -48,11 +51,11 @@ func (t *Tracker) loadLocked(ctx context.Context, olds []*edit) (l lockedRecords
 			due = append(due, old)
 		}
 	}
-	l.unanswered, err = t.heldByWorkers(ctx, due)
-	for deadline := time.Now().Add(promiseWait); err == nil; {
+	l.unanswered, err = t.heldByWorkers(ctx, due, startLag+reportTime)
+	for deadline := time.Now().Add(promiseWait + reportTime); err == nil; {
 		isLast := time.Now().After(deadline)
 		if isLast { // A worker does not answer for a job that it was just returning to the broker.
-			l.unanswered, err = t.heldByWorkers(ctx, l.unanswered)
+			l.unanswered, err = t.heldByWorkers(ctx, l.unanswered, startLag+reportTime)
 		}
 		if err == nil {
 			l.loaded, err = t.loadKeys(ctx, keys)
@@ -65,8 +68,8 @@ func (t *Tracker) loadLocked(ctx context.Context, olds []*edit) (l lockedRecords
 	return l, err
 }
 
-// heldByWorkers returns those of some jobs that have left their queues. For those of a broker that cannot tell, it waits instead.
-func (t *Tracker) heldByWorkers(ctx context.Context, due []*edit) (held []*edit, _ error) {
+// heldByWorkers returns those of some jobs that have left their queues. For those of a broker that cannot tell, it waits for lag instead.
+func (t *Tracker) heldByWorkers(ctx context.Context, due []*edit, lag time.Duration) (held []*edit, _ error) {
 	byProcess := map[string][]*edit{}
 	for _, e := range due {
 		byProcess[e.Process] = append(byProcess[e.Process], e)
@@ -86,7 +89,7 @@ func (t *Tracker) heldByWorkers(ctx context.Context, due []*edit) (held []*edit,
 		}
 		held = append(held, slices.DeleteFunc(jobs, func(e *edit) bool { return !ids[e.ID] })...)
 	}
-	if mayBeStarting && !wait.Sleep(ctx, startLag) {
+	if mayBeStarting && !wait.Sleep(ctx, lag) {
 		return nil, ctx.Err()
 	}
 	return held, nil
@@ -124,5 +127,33 @@ func (r *run) promiseLocked(m *marker) {
 		r.promisedAt = time.Now()
 		r.mustAsk = true
 		r.noteWaitingLocked(reasonBeingChanged)
+		r.promiseWritten = r.tracker.buffer.written + len(r.tracker.buffer.updates)
 	}
+}
+
+// lookUpBeforeStart is lookUp for runs that are about to start. It keeps the promises that were stored before it, so
+// that those runs need no call of their own between the engine's checks and their handlers.
+func (t *Tracker) lookUpBeforeStart(ctx context.Context, runs []*run) (map[string]*marker, error) {
+	ids := make([]string, len(runs))
+	promisedAt := map[*run]time.Time{}
+	t.mu.Lock()
+	for i, r := range runs {
+		ids[i] = r.job.ID
+		if r.mustAsk && t.buffer.written >= r.promiseWritten {
+			promisedAt[r] = r.promisedAt
+		}
+	}
+	t.mu.Unlock()
+	markers, err := t.lookUp(ctx, ids)
+	if err != nil || len(promisedAt) == 0 {
+		return markers, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for r, at := range promisedAt {
+		if r.promisedAt.Equal(at) && !markers[r.job.ID].holdsBack(&r.subject) {
+			r.mustAsk = false
+		}
+	}
+	return markers, nil
 }

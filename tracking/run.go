@@ -36,6 +36,8 @@ type run struct {
 	// promisedTo is the end of the latest lock that the run has answered.
 	promisedTo time.Time
 	promisedAt time.Time
+	// promiseWritten is the value of buffer.written from which the promise is stored.
+	promiseWritten int
 
 	resultError string // why the latest result is not stored
 }

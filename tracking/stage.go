@@ -4,14 +4,18 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // outageWait is how long into an outage jobs wait under OutageRun.
-const outageWait = 10 * time.Second
+// A lookup waits as long for its answer.
+const outageWait = storage.LookupTimeout
+
+// skipsLookups reports whether jobs start without a check for cancellation.
+func (h *hooks) skipsLookups() bool { return !h.required && h.lookups.Outage() >= outageWait }
 
 // deliveryOf is subjectOf for a job that a worker holds.
 func (h *hooks) deliveryOf(ticket *core.Ticket) subject {
@@ -60,13 +64,16 @@ func jobIDs(tickets []*core.Ticket) []string {
 // admit drops cancelled jobs.
 func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	runs := h.runsOf(tickets)
-	if !h.required && (len(tickets) == 0 || h.lookups.Outage() >= outageWait) {
+	if h.skipsLookups() || (!h.required && len(tickets) == 0) {
 		return nil
 	}
 	if len(tickets) == 0 && !h.isCheckDue() {
 		return nil
 	}
-	markers, err := h.lookUp(ctx, jobIDs(tickets))
+	markers, err := h.lookUpBeforeStart(ctx, runs)
+	if err != nil && h.skipsLookups() {
+		return nil
+	}
 	if err != nil && !h.required {
 		for _, ticket := range tickets {
 			ticket.Wait(core.Wait{Reason: "store unavailable", Retry: watchInterval})
@@ -84,14 +91,14 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 
 // recheck is admit for jobs that are registered and may be completing.
 func (h *hooks) recheck(ctx context.Context, tickets []*core.Ticket) error {
-	if !h.required && h.lookups.Outage() >= outageWait {
+	if h.skipsLookups() {
 		return nil
 	}
 	runs := make([]*run, len(tickets))
 	for i, ticket := range tickets {
 		runs[i] = ticket.Value.(*run)
 	}
-	markers, err := h.lookUp(ctx, jobIDs(tickets))
+	markers, err := h.lookUpBeforeStart(ctx, runs)
 	h.applyMarkers(markers, runs)
 	if slices.ContainsFunc(runs, func(r *run) bool { return markers[r.job.ID].holdsBack(&r.subject) }) {
 		return errBeingReplaced
@@ -140,7 +147,7 @@ func (h *hooks) complete(ctx context.Context, tickets []*core.Ticket) {
 
 // commit writes the queued updates and reports whether it succeeded. If not, they stay buffered.
 func (h *hooks) commit(ctx context.Context) bool {
-	if !h.required && (h.writes.Prolonged() || h.lookups.Outage() >= outageWait) {
+	if h.skipsLookups() || (!h.required && h.writes.Prolonged()) {
 		return false
 	}
 	err := storehealth.Retry(ctx, func() error { return h.flushQueued(ctx) }, h.writes.Prolonged)

@@ -59,8 +59,8 @@ type shared struct {
 
 	clock   atomic.Int64
 	dropped atomic.Int64
-	// maySkipLookups means that a process has had OutageRun, so that slow lookups can let cancelled jobs start.
-	maySkipLookups atomic.Bool
+	// lookupTime is the duration of the latest lookup that got an answer.
+	lookupTime atomic.Int64
 	// slowLookups counts the consecutive lookups that were slow.
 	slowLookups atomic.Int64
 	// wrote reports a write since the last round of maintenance, which clears it.

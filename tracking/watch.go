@@ -9,34 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-const (
-	watchInterval = 250 * time.Millisecond
-
-	// slowLookupLimit consecutive lookups slower than slowLookup count as an outage.
-	slowLookup      = 250 * time.Millisecond
-	slowLookupLimit = 3
-)
-
-// lookUp returns the markers of jobs. Without ids it only checks the store.
-func (t *Tracker) lookUp(ctx context.Context, ids []string) (map[string]*marker, error) {
-	if len(ids) == 0 {
-		ids = []string{""}
-	}
-	limited, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	begin := time.Now()
-	markers, err := t.store.markers(limited, ids)
-	status := err
-	if time.Since(begin) < slowLookup {
-		t.slowLookups.Store(0)
-	} else if t.slowLookups.Add(1) >= slowLookupLimit && err == nil {
-		status = errSlow
-	}
-	if ctx.Err() == nil {
-		t.observe(&t.lookups, status, begin)
-	}
-	return markers, err
-}
+const watchInterval = 250 * time.Millisecond
 
 // watch renews the leases of running jobs and applies the markers set since their admission.
 func (t *Tracker) watch() {
@@ -51,7 +24,7 @@ func (t *Tracker) watch() {
 		}
 	}
 	t.mu.Unlock()
-	if len(ids) > 0 || t.lookups.Down() {
+	if len(ids) > 0 || t.lookups.Down() || t.isSlow() {
 		markers, _ := t.lookUp(t.running, ids) // logged, and repeated at the next interval
 		t.applyMarkers(markers, runs)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
@@ -42,31 +41,6 @@ func TestMetricsShowAnOutageOfAStateStoreThatNoJobNeeds(t *testing.T) {
 		store.Restart()
 	}
 	awaitMetric(t, host, "consumer_state_up", "1")
-}
-
-func TestStatusWarnsOfASlowTrackingStore(t *testing.T) {
-	testenv.Full(t)
-	t.Parallel()
-	l, proxy := newLab(t), testproxy.Start(t, testredis.Start(t).Addr)
-	l.store("state", testredis.Start(t).URL())
-	l.store("tracking", "redis://"+proxy.Addr())
-	l.Work()
-	l.AwaitSuccess(limit, l.push(1)...)
-	isReported := func() bool {
-		_, stdout, _ := l.Run(e2e.Worker, "status")
-		return strings.Contains(stdout, "store_down:tracking:slow")
-	}
-
-	proxy.Filter(func(c testproxy.Chunk) testproxy.Action {
-		if c.Direction == testproxy.ToClient {
-			<-time.After(300 * time.Millisecond)
-		}
-		return testproxy.Pass
-	})
-	l.push(20)
-	e2e.Eventually(t, 2*limit, "status reports the slow store", isReported)
-	proxy.Filter(nil)
-	e2e.Eventually(t, limit, "the problem has ended", func() bool { return !isReported() })
 }
 
 func TestTrackingOutagePolicies(t *testing.T) {

@@ -66,7 +66,7 @@ func (f *facts) withTroubles(h storeHealth) storeHealth {
 	return h
 }
 
-// slowLookups reports a tracking store that passes its probe, but is so slow that hosts count it as down.
+// slowLookups reports a tracking store that passes its probe, but holds jobs up.
 func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
 	e, found := f.evidenceOf(func(t trouble.Trouble) bool { return t.Action == trouble.Lookup })
 	if !found || f.trackingStore().down != nil {
@@ -74,8 +74,8 @@ func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
 	}
 	return []Problem{{
 		Severity: Warning, Subject: "tracking", Since: e.First,
-		Message: fmt.Sprintf("the tracking store answers %s too slowly, so cancelled jobs can start", hostNames(e.hosts)),
-		Remedy:  "lower the load on its server or the delay to it, or set tracking.on_outage: wait",
+		Message: fmt.Sprintf("the tracking store answers %s slowly, which limits the rate of jobs", hostNames(e.hosts)),
+		Remedy:  "lower the load on its server or the delay to it",
 		Page:    page("hosts"), Command: command("doctor"),
 		key: "tracking:slow",
 	}}, nil

@@ -33,8 +33,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "action", bug: "a reschedule overlooks a start", file: "tracking/republish_start.go",
-			old: "if mayBeStarting && !wait.Sleep(ctx, startLag) {",
-			new: "if mayBeStarting && !wait.Sleep(ctx, 0) {",
+			old: "if mayBeStarting && !wait.Sleep(ctx, lag) {",
+			new: "if mayBeStarting && !wait.Sleep(ctx, 0*lag) {",
 		},
 		{
 			says: "notice", bug: "only a running job gets a notice", file: "tracking/control.go",

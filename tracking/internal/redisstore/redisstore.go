@@ -25,6 +25,11 @@ type Store struct {
 // New returns a store whose keys start with "{prefix}:". The caller closes the client.
 func New(client redis.UniversalClient, prefix string) *Store {
 	s := &store{client: client, prefix: "{" + cmp.Or(prefix, "tracking") + "}:"}
+	s.lookups = s
+	single, isSingle := client.(*redis.Client)
+	if isSingle {
+		s.lookups = &store{client: single.WithTimeout(storage.LookupTimeout), prefix: s.prefix}
+	}
 	refreshing := storage.Intercept(s, func(ctx context.Context, call func() error) error { return state.RefreshSlots(ctx, client, call()) })
 	return &Store{Backend: refreshing, direct: s}
 }
@@ -52,6 +57,8 @@ type store struct {
 	client redis.UniversalClient
 	prefix string
 	gauge  state.MemoryGauge
+	// lookups has a client that waits longer for a reply. A Cluster client has no such view.
+	lookups *store
 }
 
 func (s *store) Read(ctx context.Context, id string) (string, error) {
@@ -108,7 +115,7 @@ func (s *store) readFields(ctx context.Context, key string, fields []string) (va
 }
 
 func (s *store) Markers(ctx context.Context, ids []string) ([]string, error) {
-	values, err := s.readFields(ctx, keyMarkers, ids)
+	values, err := s.lookups.readFields(ctx, keyMarkers, ids)
 	markers := make([]string, len(values))
 	for i, value := range values {
 		markers[i], _ = value.(string)

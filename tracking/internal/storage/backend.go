@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// LookupTimeout is how long a caller of Backend.Markers may wait for the answer.
+const LookupTimeout = 10 * time.Second
+
 // Backend is a store. Its methods may block and may be called concurrently. They do not retry
 // after an error.
 type Backend interface {
