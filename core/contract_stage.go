@@ -50,8 +50,9 @@ type Stage struct {
 	// time if the broker refuses the retry as too large, which makes it a dead letter.
 	Complete func(context.Context, []*Ticket)
 	// Recheck cancels admitted jobs that must not start after all. The engine calls it before a
-	// bulk call whose jobs have waited, possibly during Complete for the same tickets. After an
-	// error the call waits.
+	// bulk call whose jobs have waited, before a suspected poison job that has waited to run alone,
+	// and after a slow Admit of another stage. That may be during Complete for the same tickets.
+	// After an error the jobs wait.
 	Recheck func(context.Context, []*Ticket) error
 	// WorkKey returns what is equal for the jobs of which the stage lets only one succeed. After a
 	// crash, the stage learns late of a job that FinishInTx has finished. Until then, FinishInTx

@@ -44,11 +44,17 @@ type admitter struct {
 	// load is the wait list's load at the last recheck. run writes it, and the budget reads it without a lock.
 	load atomic.Pointer[flow.WaitLoad]
 
-	// Owned by run.
+	// admitting keeps the calls of Stage.Admit apart, because the isolator's goroutine makes some. It guards the next two fields.
+	admitting sync.Mutex
 	// contended is set if a stage other than the last one refused a job of the previous batch. The stages then
 	// see the next batch one after another.
-	contended                        bool
+	contended bool
+	// calls has the latest Admit of each stage.
+	calls []stageCall
+
+	// Owned by run.
 	slowBatches                      int // consecutive admissions that took longer than admissionTTL
+	unevenBatches                    int // consecutive admissions with an answer that was stale at their end
 	lastBatchTime                    time.Duration
 	stagesCalledAt, waitsRecheckedAt time.Time
 	waitersEmittedAt                 time.Time
@@ -244,7 +250,7 @@ func (a *admitter) confirm(t *task) bool {
 		a.engine.decide(t, decision)
 		return false
 	}
-	// A job in a batch was rechecked, and an isolated job competes with nothing.
+	// The batcher and the isolator have just checked their jobs.
 	if t.batch != nil || t.isIsolated() {
 		return true
 	}

@@ -61,7 +61,7 @@ func (a *admitter) decideObstructed(t *task) bool {
 func (a *admitter) markAdmitted(tasks []*task, began time.Time) {
 	at := time.Now()
 	took := at.Sub(began)
-	hasStalled := took > 2*a.lastBatchTime
+	hasStalled := took > 2*a.lastBatchTime || a.unevenBatches == 1
 	a.lastBatchTime = took
 	a.roundTrip.Add(took)
 	a.slowBatches++
@@ -81,17 +81,25 @@ func (a *admitter) markAdmitted(tasks []*task, began time.Time) {
 // present gives the result of calling the stages in order, each with the tasks that all earlier
 // ones passed. While batches pass, it calls them all at once to save round trips. If a stage
 // then refuses a task, the later stages are released and called again without it.
+//
+// If a quick stage follows a slow one, they are called in order, so that the quick one's answer is fresh at the start.
 func (a *admitter) present(ctx context.Context, batch []*task) (failed error) {
+	a.admitting.Lock()
+	defer a.admitting.Unlock()
 	stages := len(a.stages.list)
 	passing := slices.Clone(batch)
-	calledAhead := !a.contended || len(batch) == 0
+	isInOrder := a.contended || a.endsWithQuickStage()
+	calledAhead := !isInOrder || len(batch) == 0
 	a.contended = false
+	if len(batch) > 0 {
+		clear(a.calls)
+	}
 	if calledAhead {
-		failed = a.stages.admit(ctx, 0, stages, passing)
+		failed = a.stages.admit(ctx, 0, stages, passing, a.calls)
 	}
 	for stage := 0; stage < stages && len(passing) > 0; stage++ {
 		if !calledAhead {
-			failed = a.stages.admit(ctx, stage, stage+1, passing)
+			failed = a.stages.admit(ctx, stage, stage+1, passing, a.calls)
 		}
 		passing = slices.DeleteFunc(passing, func(t *task) bool { return t.takeRefusal(stage) })
 		if len(passing) == len(batch) || stage == stages-1 {
@@ -103,7 +111,73 @@ func (a *admitter) present(ctx context.Context, batch []*task) (failed error) {
 		calledAhead = false
 		a.contended = true
 	}
+	if len(passing) > 0 {
+		a.recheckEarlyStages(ctx, passing)
+	}
 	return failed
+}
+
+// endsWithQuickStage reports whether the previous batch had a slow stage, and a quick one as its last.
+func (a *admitter) endsWithQuickStage() bool {
+	isSlow := func(call stageCall) bool { return call.took > admissionTTL }
+	for _, call := range slices.Backward(a.calls) {
+		if !call.endedAt.IsZero() {
+			return !isSlow(call) && slices.ContainsFunc(a.calls, isSlow)
+		}
+	}
+	return false
+}
+
+// recheckEarlyStages asks the stages again whose answers have become stale while a slower one was at work. The first
+// such batch is left to markAdmitted, which has the whole admission repeated.
+func (a *admitter) recheckEarlyStages(ctx context.Context, passing []*task) {
+	if !slices.ContainsFunc(a.calls, stageCall.isStale) {
+		a.unevenBatches = 0
+		return
+	}
+	a.unevenBatches++
+	if a.unevenBatches == 1 {
+		return
+	}
+	for stage, call := range slices.Backward(a.calls) {
+		if !call.isStale() || a.stages.list[stage].Recheck == nil {
+			continue
+		}
+		_ = a.stages.call(stage, passing, func(s *Stage, tickets []*Ticket) error { // a panic is logged
+			if len(tickets) > 0 && s.Recheck(ctx, tickets) != nil {
+				makeWait(tickets)
+			}
+			return nil
+		})
+		passing = slices.DeleteFunc(passing, func(t *task) bool { return t.takeRefusal(stage) })
+	}
+}
+
+// readmit brings the admission of a task up to date that has waited to run alone. It returns nil unless the task
+// has to wait. A cancellation or a rejection is noted in the task.
+func (a *admitter) readmit(ctx context.Context, t *task) *Wait {
+	a.admitting.Lock()
+	defer a.admitting.Unlock()
+	hasNewStage := a.stages.reassign(t)
+	if !t.staged || (!hasNewStage && time.Since(t.admittedAt) <= admissionTTL) {
+		return nil
+	}
+	t.admittedAt = time.Time{}
+	for stage := range a.stages.list {
+		if !t.hasStage(stage) {
+			continue
+		}
+		if a.stages.readmit(ctx, stage, t) != nil {
+			return &Wait{Retry: stageRetryDelay}
+		}
+		if t.takeRefusal(stage) {
+			wait := t.wait
+			t.wait = nil
+			return wait
+		}
+	}
+	t.admittedAt = time.Now()
+	return nil
 }
 
 // takeRefusal copies a stage's mark to the task and reports whether there is one.

@@ -30,3 +30,38 @@ func TestAdmissionThatStallsAmongSlowOnesIsRepeated(t *testing.T) {
 		s.want("admissions", admissions, 5)
 	})
 }
+
+func distantStage() *core.Stage {
+	return &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+		time.Sleep(time.Duration(len(tickets)) * 300 * time.Millisecond)
+		return nil
+	}}
+}
+
+func TestAnswersAreFreshAtTheStartBesideASlowStage(t *testing.T) {
+	for name, isQuickFirst := range map[string]bool{"a check before it": true, "a token after it": false} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, drivertest.Republishing(), func(s *fixture) {
+				var askedAt time.Time
+				note := func(_ context.Context, tickets []*core.Ticket) error {
+					if len(tickets) > 0 {
+						askedAt = time.Now()
+					}
+					return nil
+				}
+				first, second := distantStage(), &core.Stage{Admit: note}
+				if isQuickFirst {
+					first, second = &core.Stage{Admit: note, Recheck: note}, distantStage()
+				}
+				age := time.Hour
+				s.pushJobs(1, "job", "job")
+				s.start(map[string]core.Handler{"job": func(context.Context, *core.Job) error {
+					age = time.Since(askedAt)
+					return nil
+				}}, withStage(first), withStage(second))
+				s.pass(time.Minute)
+				s.want("age of the answer in ms", int(age.Milliseconds()), 0)
+			})
+		})
+	}
+}

@@ -209,7 +209,7 @@ func (g *batcher) unlock() {
 // its tasks, which the worker then holds. Until then they can be withdrawn.
 func (g *batcher) collect(ctx context.Context, b *batch) []*task {
 	g.fill(b)
-	for g.stages.recheck(ctx, g.staleMembers(b)) != nil {
+	for g.stages.recheck(ctx, g.membersToRecheck(b)) != nil {
 		select {
 		case <-time.After(stageRetryDelay):
 		case <-g.draining:
@@ -267,10 +267,14 @@ func (g *batcher) occupy(b *batch, mustStart bool) (left time.Duration) {
 	return left
 }
 
-func (g *batcher) staleMembers(b *batch) []*task {
+// membersToRecheck returns all members or none, because a fresh admission can become stale during the call.
+func (g *batcher) membersToRecheck(b *batch) []*task {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(b.members), func(t *task) bool { return !t.isAdmissionStale() })
+	if !slices.ContainsFunc(b.members, (*task).isAdmissionStale) {
+		return nil
+	}
+	return slices.Clone(b.members)
 }
 
 // forget removes a batch whose call has ended or was abandoned.

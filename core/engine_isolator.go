@@ -23,12 +23,14 @@ const (
 	turnInterval = 100 * time.Millisecond
 )
 
+var errNotAdmitted = errors.New("the job has to wait")
+
 // isolator starts a suspected poison job while nothing else is in flight in the OS process. It stores
 // an incremented crash count first, so a crash is counted without any code running after it. Every
 // other outcome restores the count.
 //
 // It gets a job only after the sequencer and the stages have let it start, so that the gate is
-// never closed for a job that waits.
+// never closed for a job that waits. Once the job is alone, the stages are asked again.
 type isolator struct {
 	isolatorLinks
 	events *emitter
@@ -49,6 +51,14 @@ type isolatorLinks struct {
 	queue           *slotQueue
 	replaceDelivery func(*task, *Delivery)
 	report          func(operation, error)
+	admitter        isolatorAdmitter
+	isHalted        func() bool
+}
+
+// isolatorAdmitter lists the methods of the admitter that the isolator calls.
+type isolatorAdmitter interface {
+	readmit(context.Context, *task) *Wait
+	takeBack(*task)
 }
 
 // isolatorEngine lists the methods of Engine that the isolator calls.
@@ -143,11 +153,21 @@ func (i *isolator) isolate(ctx context.Context, quit <-chan struct{}, source Sou
 	t := next.task
 	limit := t.isolationTime()
 	i.events.emitTask(EventSuspect, t, func(ev *Event) { ev.N = t.found + t.recoveries })
+	began := time.Now()
 	var err error
 	if i.awaitAlone(ctx, next) {
-		err = i.begin(ctx, source, t)
+		// A limit that has admitted the task once is likely to do so again within the time that has passed since.
+		patience := min(drainTime+time.Since(began), longestRest)
+		err = i.begin(ctx, source, t, time.Now().Add(patience))
 	} else {
 		i.engine.decide(t, released())
+	}
+	if errors.Is(err, errNotAdmitted) {
+		i.gate.open()
+		t.hasGate.Store(false)
+		t.isolationDone = nil
+		i.admitter.takeBack(t)
+		return
 	}
 	select {
 	case <-t.isolationDone:
@@ -196,19 +216,53 @@ func (i *isolator) awaitLongJobs(ctx context.Context, t *task) bool {
 	return true
 }
 
-// begin starts or requeues a task that is alone. It returns an error if the source has failed.
-func (i *isolator) begin(ctx context.Context, source Source, t *task) error {
-	err := i.countCrash(ctx, source, t)
-	if err == nil && !t.replaced {
-		i.queue.push(slotWork{task: t})
-		return nil
+// begin starts or decides a task that is alone. It returns an error if the source has failed. With errNotAdmitted,
+// the task is still the caller's.
+func (i *isolator) begin(ctx context.Context, source Source, t *task, deadline time.Time) error {
+	mayStart, err := i.awaitAdmission(ctx, t, deadline)
+	if !mayStart {
+		return err
 	}
+	err = i.countCrash(ctx, source, t)
 	if errors.Is(err, ErrStale) {
 		t.stale = true
 		err = nil
 	}
-	i.engine.decide(t, released())
+	if err != nil || t.stale || t.replaced {
+		i.engine.decide(t, released())
+		return err
+	}
+	// This calls no stage unless the broker was slow.
+	mayStart, err = i.awaitAdmission(ctx, t, deadline)
+	if mayStart {
+		i.queue.push(slotWork{task: t})
+	}
 	return err
+}
+
+// awaitAdmission checks a task just before its start, and decides one that must not run. It returns errNotAdmitted
+// if the task would have to wait beyond the deadline.
+func (i *isolator) awaitAdmission(ctx context.Context, t *task, deadline time.Time) (mayStart bool, _ error) {
+	for {
+		refusal := i.admitter.readmit(ctx, t)
+		decision, isObstructed := t.obstacle()
+		switch {
+		case isObstructed:
+			i.engine.decide(t, decision)
+			return false, nil
+		case t.staged && t.rejected != nil:
+			i.engine.decide(t, rejected(t, t.rejected))
+			return false, nil
+		case i.isHalted(), ctx.Err() != nil:
+			i.engine.decide(t, released())
+			return false, nil
+		case refusal == nil:
+			return true, nil
+		case refusal.Retry >= time.Until(deadline):
+			return false, errNotAdmitted
+		}
+		wait.Sleep(ctx, min(max(refusal.Retry, time.Millisecond), turnInterval))
+	}
 }
 
 // countCrash stores the envelope with its crash count incremented. If the delivery already includes

@@ -39,7 +39,7 @@ var nextPhases = [phaseGone + 1]phaseSet{
 	phasePending:    1<<phaseAdmitting | 1<<phaseCompleting,
 	phaseAdmitting:  1<<phaseSequenced | 1<<phasePending | 1<<phaseWaiting | afterAdmission | 1<<phaseCompleting,
 	phaseWaiting:    1<<phasePending | 1<<phaseAdmitting | 1<<phaseCompleting,
-	phaseIsolating:  1<<phaseQueued | 1<<phaseCompleting,
+	phaseIsolating:  1<<phasePending | 1<<phaseQueued | 1<<phaseCompleting,
 	phaseBatched:    1<<phaseRunning | 1<<phaseCompleting,
 	phaseQueued:     1<<phaseRunning | 1<<phaseCompleting,
 	phaseRunning:    1<<phasePending | 1<<phaseCompleting,

@@ -119,27 +119,62 @@ func (s *stageSet) attach(wake func(stage int, key string)) {
 	}
 }
 
-// admit runs Admit of the stages in [from, to). After an error or a panic, the stage's jobs wait.
-func (s *stageSet) admit(ctx context.Context, from, to int, tasks []*task) error {
+// stageCall is the time of one Stage.Admit.
+type stageCall struct {
+	took    time.Duration
+	endedAt time.Time
+}
+
+func (c stageCall) isStale() bool { return !c.endedAt.IsZero() && time.Since(c.endedAt) > admissionTTL }
+
+// admit runs Admit of the stages in [from, to), and notes the calls with tickets in calls.
+func (s *stageSet) admit(ctx context.Context, from, to int, tasks []*task, calls []stageCall) error {
 	return s.callRange(from, to, tasks, func(stage *Stage, tickets []*Ticket) error {
-		if stage.Admit == nil {
-			return nil
-		}
-		for _, ticket := range tickets {
-			ticket.rejected = nil
-			ticket.wait = nil
-		}
-		undecided := tickets
-		defer func() {
-			for _, ticket := range undecided {
-				ticket.Wait(Wait{Reason: "store unavailable", Retry: stageRetryDelay})
-			}
-		}()
-		err := stage.Admit(ctx, tickets)
-		if err == nil {
-			undecided = nil
+		began := time.Now()
+		err := admitTickets(ctx, stage, tickets)
+		if len(tickets) > 0 && stage.Admit != nil {
+			now := time.Now()
+			calls[slices.Index(s.list, stage)] = stageCall{took: now.Sub(began), endedAt: now}
 		}
 		return err
+	})
+}
+
+// admitTickets makes the jobs wait after an error or a panic.
+func admitTickets(ctx context.Context, stage *Stage, tickets []*Ticket) error {
+	if stage.Admit == nil {
+		return nil
+	}
+	for _, ticket := range tickets {
+		ticket.rejected = nil
+		ticket.wait = nil
+	}
+	undecided := tickets
+	defer func() { makeWait(undecided) }()
+	err := stage.Admit(ctx, tickets)
+	if err == nil {
+		undecided = nil
+	}
+	return err
+}
+
+// makeWait is for the tickets of a call that has failed.
+func makeWait(tickets []*Ticket) {
+	for _, ticket := range tickets {
+		ticket.Wait(Wait{Reason: "store unavailable", Retry: stageRetryDelay})
+	}
+}
+
+// readmit gives an admitted task a new answer of one stage. A stage with Recheck keeps what it has granted.
+func (s *stageSet) readmit(ctx context.Context, index int, t *task) error {
+	return s.call(index, []*task{t}, func(stage *Stage, tickets []*Ticket) error {
+		if stage.Recheck != nil {
+			return stage.Recheck(ctx, tickets)
+		}
+		if stage.Release != nil {
+			stage.Release(ctx, tickets)
+		}
+		return admitTickets(ctx, stage, tickets)
 	})
 }
 

@@ -36,6 +36,7 @@ func (e *Engine) createParts() {
 	e.sequencer = newSequencer(s.Binding.Ordering, s.Binding.OrderBy)
 	e.admitter = &admitter{
 		settings: s, events: e.events, stages: e.stages,
+		calls:          make([]stageCall, len(e.stages.list)),
 		poolsByPattern: reservingPools(s.Handlers), waits: newWaitList(), woken: newWakeChannel(),
 	}
 	e.admitter.load.Store(&flow.WaitLoad{})
@@ -83,6 +84,8 @@ func (e *Engine) linkStartingParts() {
 	e.isolator.isolatorLinks = isolatorLinks{
 		queue:           e.runner.queue,
 		replaceDelivery: e.ledger.replaceDelivery,
+		admitter:        e.admitter,
+		isHalted:        e.health.isHalted,
 		engine:          e,
 		report:          e.health.report,
 	}

@@ -23,12 +23,6 @@ func (m model) mayLoseOutcome(p *publish) excuse {
 	})
 }
 
-// mayRunAlone covers a suspected poison job. It is admitted before it waits for the other handlers to return.
-// suspectsHaveSeenTwoCrashes keeps this from excusing any other job.
-func (m model) mayRunAlone(r *run) excuse {
-	return excuseIf(r.hold.isSuspect, "it waited to run alone")
-}
-
 // mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
 func (m model) mayLosePlace(r *run) excuse {
 	wasSuspect := slices.ContainsFunc(r.publish.holdsBy(r.Start), func(h *hold) bool { return h.isSuspect })

@@ -62,7 +62,7 @@ func (m model) replacedJobStaysAway(old *publish, e *event) {
 	})
 	reason := m.mayMissStore(trackingStore, e.begin, e.end)
 	if extra != nil {
-		reason = cmp.Or(reason, m.mayRunAlone(extra), m.mayRunUnchecked(extra), m.mayLookNew(old, extra.Start), m.mayDieWithHost(extra.hold), m.mayEndTwice(old))
+		reason = cmp.Or(reason, m.mayRunUnchecked(extra), m.mayLookNew(old, extra.Start), m.mayDieWithHost(extra.hold), m.mayEndTwice(old))
 	}
 	m.expectUnless(reason, e, extra == nil, "%s ran although the %s at %s has replaced it", extra, e.action, m.clock(e.begin))
 }

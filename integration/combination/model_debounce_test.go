@@ -1,7 +1,6 @@
 package combination
 
 import (
-	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -84,7 +83,7 @@ func (m model) debounceHolds() {
 		})
 		for _, newer := range m.publishes {
 			if newer.confirmed && newer.process == r.hold.process && newer.supersedes(r.hold) && !mayBeACopy && newer.cause.end.Before(r.Start) {
-				reason := cmp.Or(m.mayRunAlone(r), m.mayMissStore(stateStore, newer.cause.begin, newer.cause.end))
+				reason := m.mayMissStore(stateStore, newer.cause.begin, newer.cause.end)
 				m.expectUnless(reason, p, !m.admittedAt(r).After(newer.cause.end), "%s started at %s although %s superseded it", p, m.clock(r.Start), newer)
 			}
 		}

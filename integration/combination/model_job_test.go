@@ -43,7 +43,7 @@ func (m model) cancelledJobsNeverStart() {
 			m.expectUnless(reason, p, true, "")
 		}
 		for _, r := range late {
-			m.expectUnless(cmp.Or(reason, m.mayRunUnchecked(r), m.mayRunAlone(r)), p, false,
+			m.expectUnless(cmp.Or(reason, m.mayRunUnchecked(r)), p, false,
 				"%s started at %s, after the %s at %s", p, m.clock(r.Start), e.action, m.clock(e.end))
 		}
 	}

@@ -1,7 +1,6 @@
 package combination
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -22,7 +21,7 @@ func (m model) rateHolds() {
 	}
 	var counted []*run
 	for _, r := range m.runs {
-		reason := cmp.Or(m.mayRunAlone(r), m.mayBeForgotten(m.admittedAt(r), r.Start))
+		reason := m.mayBeForgotten(m.admittedAt(r), r.Start)
 		if reason == "" {
 			counted = append(counted, r)
 		}

@@ -154,7 +154,7 @@ func (m model) succeededStepsNeverStart() {
 
 func (m model) neverStartsAfter(p *publish, stored time.Time, reason excuse) {
 	for _, r := range p.runs {
-		m.expectUnless(cmp.Or(reason, m.mayRunAlone(r)), p, !m.admittedAt(r).After(stored),
+		m.expectUnless(reason, p, !m.admittedAt(r).After(stored),
 			"%s started at %s, but its success was stored by %s", p.Step, m.clock(r.Start), m.clock(stored))
 	}
 }
@@ -179,7 +179,7 @@ func (m model) cancelledWorkflowsStartNothing() {
 			}
 			p := m.publishOf(s)
 			late := filter(p.runs, func(r *run) bool { return r.Start.Sub(e.end) > m.startLag && !m.mayBeUndone(e, r.Start) })
-			reason := cmp.Or(m.mayBeForgotten(e.begin, e.end), firstExcuse(late, m.mayRunAlone))
+			reason := m.mayBeForgotten(e.begin, e.end)
 			m.expectUnless(reason, p, len(late) == 0, "%s started after the %s at %s", late, e.action, m.clock(e.end))
 		}
 	}

@@ -135,7 +135,7 @@ func (m model) fallbackFollowsAFailure(w *workflowRun, fallback *stepSpec, first
 	reason := m.mayBeForgotten(first.hold.from, first.Start)
 	m.expectUnless(reason, p, w.states[primary.Step].Handled, "%s has run, but %s is %+v", fallback.Step, primary.Step, w.states[primary.Step])
 	for _, r := range m.publishOf(primary).runs {
-		m.expectUnless(cmp.Or(reason, m.mayRunAlone(r)), p, !m.admittedAt(r).After(first.Start), "%s started at %s, after its fallback", primary.Step, m.clock(r.Start))
+		m.expectUnless(reason, p, !m.admittedAt(r).After(first.Start), "%s started at %s, after its fallback", primary.Step, m.clock(r.Start))
 	}
 }
 
