@@ -71,6 +71,14 @@ func (d *deployment) beginFault(e *event) (undo func()) {
 		own := d.Broker.(e2e.Private)
 		own.Pause(d.T)
 		return func() { own.Resume(d.T) }
+	case e.is(actSlow):
+		proxy.Filter(func(c testproxy.Chunk) testproxy.Action {
+			if c.Direction == testproxy.ToClient {
+				wait.Sleep(d.T.Context(), e.answerTime)
+			}
+			return testproxy.Pass
+		})
+		return func() { proxy.Filter(nil) }
 	case e.is(actOutage):
 		proxy.Refuse(true)
 		proxy.Cut()

@@ -71,7 +71,7 @@ func (m model) versionsOf(p *publish) []*publish {
 // recorded reports whether the tracking store should know p when e begins.
 func (m model) recorded(p *publish, e *event) bool {
 	if p.cause.is(actForeign) { // only a worker can record it
-		return len(p.runs) > 0 && e.begin.Sub(p.runs[0].Start) > m.startLag
+		return len(p.runs) > 0 && e.begin.Sub(p.runs[0].Start) > m.writeLag(p.runs[0].Start)
 	}
 	return p.confirmed && p.cause.err == nil
 }

@@ -39,7 +39,7 @@ func (n *network) faultOf(s server) (kind action, end time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range n.faults {
-		if e.server == s && time.Now().Before(e.end) {
+		if e.server == s && !e.is(actSlow) && time.Now().Before(e.end) {
 			n.calls++
 			if !e.is(actLoseReply) || n.calls%2 == 0 {
 				return e.action, e.end
@@ -49,6 +49,18 @@ func (n *network) faultOf(s server) (kind action, end time.Time) {
 	return "", time.Time{}
 }
 
+// answerTimeOf returns how long a call waits at a slow store.
+func (n *network) answerTimeOf(s server) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, e := range n.faults {
+		if e.server == s && e.is(actSlow) && time.Now().Before(e.end) {
+			return e.answerTime
+		}
+	}
+	return 0
+}
+
 // link connects one OS process to the stores.
 type link struct {
 	*network
@@ -56,6 +68,7 @@ type link struct {
 }
 
 func (l *link) call(ctx context.Context, s server, apply func() error) error {
+	wait.Sleep(ctx, l.answerTimeOf(s))
 	fault, end := l.faultOf(s)
 	if fault == actStall {
 		wait.Sleep(ctx, time.Until(end))

@@ -116,5 +116,5 @@ func (m model) mayHaveFreedKey(p *publish, e *event) bool {
 
 func (m model) hasFreedKey(p *publish, at time.Time) bool {
 	last := m.lastRun(p)
-	return last != nil && at.Sub(last.End) > m.startLag && !m.mayBeCancelled(p)
+	return last != nil && at.Sub(last.End) > m.writeLag(last.End) && !m.mayBeCancelled(p)
 }

@@ -52,6 +52,8 @@ type plan struct {
 	changesOrder bool
 	// hasReserves starts more hosts than are on duty; see package rota.
 	hasReserves bool
+	// hasSlowStore gives the tracking store a delay, under on_outage: run.
+	hasSlowStore bool
 }
 
 // quickPlans run in the default tier too.
@@ -92,6 +94,9 @@ var fullPlans = []plan{
 	{broker: "Redis", stores: "Redis", queue: levelsQueue, actions: []action{actCrash, actOutage}, hasReserves: true},
 	{broker: "Redis", stores: onBroker, queue: strictQueue, actions: []action{actOutage, actCrash}, hasReserves: true},
 	{broker: "PostgreSQL", stores: onBroker, queue: fairQueue, actions: []action{actCrash, actOutage}, hasReserves: true},
+
+	{broker: "Kafka", stores: "Redis", queue: plainQueue, hasSlowStore: true},
+	{broker: "Redis", stores: "PostgreSQL", queue: levelsQueue, hasSlowStore: true},
 }
 
 func TestRealBrokers(t *testing.T) {
@@ -215,6 +220,10 @@ func (p plan) adapt(s *settings, b e2e.Broker) {
 	s.fleet = true
 	s.checkpoints = true
 	s.onOutage = tracking.OutageWait
+	if p.hasSlowStore {
+		s.onOutage = tracking.OutageRun
+		s.variant = slowness
+	}
 	s.stopsOnOutage = p.stopsOnOutage
 	s.hasMoves = p.has(actMove)
 	s.processes = []string{"first"}

@@ -77,6 +77,7 @@ const (
 	stalls   variant = "stalls"   // see addStall
 	partial  variant = "partial"  // see status_partial_test.go
 	rollouts variant = "rollouts" // see rollout_test.go
+	slowness variant = "slow"     // see slow_test.go
 	outside  variant = "outside"  // see outside_test.go
 )
 
@@ -111,6 +112,7 @@ const (
 	actLoseReply action = "lose reply"
 	actOutage    action = "outage" // calls fail
 	actStall     action = "stall"  // calls hang
+	actSlow      action = "slow"   // a store answers each call late
 	actFreeze    action = "freeze" // the broker answers, but delivers nothing
 	actReboot    action = "reboot" // a real server stops and starts again
 	actCopy      action = "copy"   // the broker delivers the steps in flight a second time
@@ -138,6 +140,7 @@ type step struct {
 	host        int
 	server      server
 	duration    time.Duration
+	answerTime  time.Duration // of actSlow
 	isOfRollout bool
 	isPlanned   bool // see plan.actions
 }
@@ -249,10 +252,13 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.variant == crashes {
 		s.addCrashes(workflows)
 	}
-	if s.tracked() && (s.variant == crashes || s.variant == outside) {
+	if s.tracked() && (s.variant == crashes || s.variant == outside || s.variant == slowness) {
 		s.addHastyActions()
 	}
 	s.addErasures()
+	if s.variant == slowness {
+		s.addSlowStore(rand.New(rand.NewPCG(uint64(seed), 11)))
+	}
 	if s.variant == stalls {
 		s.addStall(r)
 	}

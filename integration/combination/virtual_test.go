@@ -49,7 +49,7 @@ func TestVirtualClock(t *testing.T) {
 		names := filter(slices.Sorted(maps.Keys(rules)), func(name string) bool { return name != "commit" && n >= fixedSeeds })
 		counts.judge(t, scenarios, names)
 	})
-	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3, rollouts: n / 5, stalls: n / 25} {
+	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3, rollouts: n / 5, stalls: n / 25, slowness: n / 4} {
 		scenarios += count
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
@@ -73,6 +73,11 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		if v.watchesStatus() { // Hosts then share their store.
 			s.hasWorkflows = true
 			s.fleet = true
+		}
+		if v == slowness && seed%4 > 0 {
+			s.onOutage = tracking.OutageRun
+		} else if v == slowness {
+			s.onOutage = tracking.OutageWait
 		}
 		if s.tracked() && v != outside && v != rollouts && seed%5 == 0 {
 			s.notices = &notices{}
