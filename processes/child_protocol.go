@@ -88,7 +88,7 @@ func newChildExit(err error) *childExit {
 	}
 	end := &childExit{Text: err.Error()}
 	end.Setup = core.IsSetup(err)
-	end.LoginRefused = end.Setup && secret.IsRefused(err)
+	end.LoginRefused = end.Setup && secret.LocksOut(err)
 	if unsettled, ok := errors.AsType[*core.UnsettledError](err); ok {
 		end.Unsettled = unsettled.IDs
 		end.Left = true

@@ -108,10 +108,10 @@ func (r Restart) delay(n int) time.Duration {
 	return step + rand.N(step/5+1)
 }
 
-// isLockedOut reports whether a server has refused a login after the host's start, which is an outage.
+// isLockedOut reports whether a server has refused a login or a permission after the host's start, which is an outage.
 func (p *process) isLockedOut(err error) bool {
 	_, isPastStart := p.host.pastStart.Load(p.spec.Name)
-	return isPastStart && core.IsSetup(err) && secret.IsRefused(err)
+	return isPastStart && core.IsSetup(err) && secret.LocksOut(err)
 }
 
 // isPermanent reports whether restarting the engine cannot fix err.

@@ -27,21 +27,23 @@ func Open(url string) (*database.DB, error) {
 		return nil, fmt.Errorf("invalid MySQL URL: %w", err)
 	}
 	db := &database.DB{Dialect: database.MySQL, Credentials: new(secret.Credentials)}
-	err = config.Apply(beforeConnect(url, config.Clone(), db))
+	logIn := beforeConnect(url, config.Clone(), db)
+	rotating := newRotatingConnector(logIn)
+	err = config.Apply(mysql.BeforeConnect(rotating.beforeConnect))
 	if err != nil {
 		return nil, err
 	}
-	connector, err := mysql.NewConnector(config)
+	rotating.Connector, err = mysql.NewConnector(config)
 	if err != nil {
 		return nil, err
 	}
-	db.Pool = sqldb.NewPool(connector, poolSize)
+	db.Pool = sqldb.NewPool(rotating, poolSize)
 	return db, nil
 }
 
 // beforeConnect gives each connection the current user and password, and the current content of the TLS
 // files that the URL names. first was parsed from url.
-func beforeConnect(url string, first *mysql.Config, db *database.DB) mysql.Option {
+func beforeConnect(url string, first *mysql.Config, db *database.DB) connectHook {
 	// The caller of Open may replace the credentials until the first connection.
 	follow := sync.OnceValues(func() (*secret.Credentials, *secret.Source[*mysql.Config]) {
 		credentials := cmp.Or(db.Credentials, new(secret.Credentials))
@@ -50,14 +52,14 @@ func beforeConnect(url string, first *mysql.Config, db *database.DB) mysql.Optio
 			return config, err
 		})
 	})
-	return mysql.BeforeConnect(func(ctx context.Context, config *mysql.Config) (err error) {
+	return func(ctx context.Context, config *mysql.Config) (err error) {
 		credentials, source := follow()
 		latest := source.Latest(ctx)
 		config.User = latest.User
 		config.TLS = latest.TLS
 		config.Passwd, err = credentials.Password(ctx, latest.Passwd)
 		return err
-	})
+	}
 }
 
 // New uses an existing pool. Connections return to it with their session settings unchanged.

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -36,11 +37,32 @@ func Open(url string) (*database.DB, error) {
 	hook := sync.OnceValue(func() func(context.Context, *pgx.ConnConfig) error {
 		return pgxdb.BeforeConnect(url, config, cmp.Or(db.Credentials, new(secret.Credentials)))
 	})
-	logIn := stdlib.OptionBeforeConnect(func(ctx context.Context, connection *pgx.ConnConfig) error { return hook()(ctx, connection) })
-	db = New(sqldb.NewPool(newConnector(config, logIn), poolSize))
+	var replacements atomic.Int64
+	beforeConnect := pgxdb.FollowRotation(config,
+		func(ctx context.Context, connection *pgx.ConnConfig) error { return hook()(ctx, connection) },
+		func() { replacements.Add(1) })
+	options := append(discardReplaced(&replacements), stdlib.OptionBeforeConnect(beforeConnect))
+	db = New(sqldb.NewPool(newConnector(config, options), poolSize))
 	db.Credentials = new(secret.Credentials)
 	db.SearchPath = config.RuntimeParams["search_path"]
 	return db, nil
+}
+
+// discardReplaced makes a pool drop the connections from before the latest replacement, as it would use them again.
+func discardReplaced(replacements *atomic.Int64) []stdlib.OptionOpenDB {
+	const key = "consumer.replacements"
+	return []stdlib.OptionOpenDB{
+		stdlib.OptionAfterConnect(func(_ context.Context, conn *pgx.Conn) error {
+			conn.PgConn().CustomData()[key] = replacements.Load()
+			return nil
+		}),
+		stdlib.OptionResetSession(func(_ context.Context, conn *pgx.Conn) error {
+			if conn.PgConn().CustomData()[key] != replacements.Load() {
+				return driver.ErrBadConn
+			}
+			return nil
+		}),
+	}
 }
 
 // New uses an existing pool. If its driver is pgx, a relay keeps one connection for LISTEN.

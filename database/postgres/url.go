@@ -16,10 +16,10 @@ type connector struct {
 	withoutSearchPath driver.Connector
 }
 
-func newConnector(config *pgx.ConnConfig, logIn stdlib.OptionOpenDB) connector {
+func newConnector(config *pgx.ConnConfig, options []stdlib.OptionOpenDB) connector {
 	plain := config.Copy()
 	delete(plain.RuntimeParams, "search_path")
-	return connector{stdlib.GetConnector(*config, logIn), stdlib.GetConnector(*plain, logIn)}
+	return connector{stdlib.GetConnector(*config, options...), stdlib.GetConnector(*plain, options...)}
 }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/goconsumer/consumer/internal/base/secret"
 )
 
 // SQLSTATE codes that callers act on.
@@ -12,6 +14,7 @@ const (
 	CodeNoSchema     = "3F000"
 	CodeNoPermission = "42501"
 	CodeNoTable      = "42P01"
+	CodeNoObject     = "42704"
 	CodeDiskFull     = "53100"
 
 	CodeTooManyConnections = "53300"
@@ -54,6 +57,8 @@ func NeedsOperator(err error) bool {
 		"28000", "28P01", // the login is refused
 		"3D000": // no such database
 		return true
+	case "08P01": // any error of PgBouncer
+		return secret.IsRefused(err)
 	}
 	return false
 }

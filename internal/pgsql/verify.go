@@ -8,12 +8,15 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/secret"
 )
+
+const grantAdvice = "run GRANT"
 
 // obstacles describes what keeps this user from the tables $2, whose names follow
 // the prefix $1.
 const obstacles = `
-	SELECT format('user %s lacks %s on %s: run GRANT %2$s ON %3$s TO %1$I', current_user, privileges, string_agg($1 || name, ', '))
+	SELECT format('user %s lacks %s on %s: ` + grantAdvice + ` %2$s ON %3$s TO %1$I', current_user, privileges, string_agg($1 || name, ', '))
 	FROM (SELECT name, string_agg(privilege, ', ') AS privileges
 		FROM unnest($2::text[]) name, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) privilege
 		WHERE NOT has_table_privilege($1 || name, privilege) GROUP BY name) missing
@@ -35,6 +38,9 @@ func Verify(ctx context.Context, db DB, part Part) error {
 	problem, err := findProblem(ctx, db, part)
 	if NeedsOperator(err) {
 		problem = mask.URL(err.Error())
+	}
+	if err == nil && strings.Contains(problem, grantAdvice) {
+		err = secret.Denied(errors.New(problem))
 	}
 	if problem != "" {
 		return &core.SetupError{Sentence: "database " + db.Address() + ": " + problem, Err: err}

@@ -12,7 +12,7 @@ import (
 
 // OpenSource implements core.Driver. It creates or checks the topics and returns once the source
 // has joined its consumer group or share group.
-func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (core.Source, error) {
+func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (_ core.Source, err error) {
 	cfg, err := d.consumerConfigOf(b)
 	if err != nil {
 		return nil, err
@@ -20,6 +20,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if resumed := d.sources.Resume(cfg, n); resumed != nil {
 		return resumed, nil
 	}
+	defer func() { cfg.Cluster.NoteError(err) }()
 	adm, release, err := cfg.Shared.Admin.Use()
 	if err != nil {
 		return nil, err

@@ -228,3 +228,14 @@ func FuzzAddressIgnoresOnlyTheLogin(f *testing.F) {
 		}
 	})
 }
+
+func TestAMissingPermissionIsToldFromOtherErrors(t *testing.T) {
+	for err, want := range map[error]bool{
+		sqlAnswer("42501"): true, sqlAnswer("28P01"): false, redisAnswer("NOPERM"): true, redisAnswer("WRONGPASS"): false,
+		Denied(io.EOF): true, errors.New("NOPERM"): false,
+	} {
+		if IsDenied(fmt.Errorf("publish: %w", err)) != want {
+			t.Errorf("%v: want %v", err, want)
+		}
+	}
+}

@@ -104,6 +104,9 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 		config.ShouldPing = s.shouldPing
 	}
 	drainBeforeClose(&config.ConnConfig.Config, &s.direct)
+	if config.BeforeConnect != nil {
+		config.BeforeConnect = FollowRotation(config.ConnConfig, config.BeforeConnect, func() { s.pool.Reset() })
+	}
 	s.servers = newServerList(config, func() { s.pool.Reset() })
 	var err error
 	s.pool, err = pgxpool.NewWithConfig(context.Background(), config)

@@ -63,7 +63,7 @@ func statusOf(err error) int {
 		return http.StatusRequestEntityTooLarge
 	case errors.Is(err, processes.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, tracking.ErrAmbiguous), errors.Is(err, unique.ErrDuplicate):
 		return http.StatusConflict
-	case secret.IsRefused(err): // The client should retry, because the credentials may be in the middle of a change.
+	case secret.LocksOut(err): // The client should retry, because the credentials may be in the middle of a change.
 		return http.StatusBadGateway
 	case core.IsSetup(err), errors.Is(err, errors.ErrUnsupported), errors.Is(err, host.ErrEmbedded), errors.Is(err, tracking.ErrDisabled):
 		return http.StatusUnprocessableEntity

@@ -33,6 +33,8 @@ type Conn struct {
 	err     error                 // the cause; valid once ended is closed
 	blocked atomic.Pointer[alarm] // nil unless publishing is blocked
 	killed  atomic.Bool
+	// onDenial may close the connection; see NoteError.
+	onDenial func()
 	// patience is nil unless the connection belongs to a Link.
 	patience *Patience
 	// spare has open channels that OnChannel reuses. It is nil unless the connection is shared.
@@ -130,6 +132,7 @@ func (c *Conn) Call(call func() error) error {
 	if err != nil && killedByIt.Load() {
 		return ErrNoReply
 	}
+	c.NoteError(err)
 	return err
 }
 

@@ -25,6 +25,8 @@ type Dialer struct {
 	Endpoint    Endpoint
 	Credentials *secret.Credentials
 	logins      *secret.Source[Login]
+	rotation    *secret.Rotation
+	denied      secret.Sockets // the connections that rotation closes
 	config      amqp091.Config
 	host        atomic.Int64 // index of the host to try first
 }
@@ -43,6 +45,7 @@ func NewDialer(url string, config amqp091.Config, credentials *secret.Credential
 		return nil, secret.Refused(err) // A child process may start in the middle of a renewal.
 	}
 	d.logins = secret.Follow(credentials, url, first, d.readLogin)
+	d.rotation = secret.NewRotation(d.currentLogin, d.denied.CloseAll)
 	return d, nil
 }
 
@@ -122,6 +125,7 @@ func (d *Dialer) dial(ctx context.Context, host, name string, login Login, onCha
 	}
 	w.frames.SetFrameMax(opened.Config.FrameSize)
 	c := &Conn{AMQP: opened, Socket: w, Host: host, ended: make(chan struct{})}
+	c.onDenial = d.denialHandler(stream, login)
 	closes := opened.NotifyClose(make(chan *amqp091.Error, 1))
 	blocks := opened.NotifyBlocked(make(chan amqp091.Blocking, 1))
 	go c.watch(closes, blocks, onChange)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/internal/base/secret"
 )
 
 // serverError prints the broker's reply code and text without the library's decoration.
@@ -22,6 +24,14 @@ func (e serverError) Unwrap() error { return e.reply }
 func Cause(err error) error {
 	if reply, ok := errors.AsType[*amqp091.Error](err); ok {
 		return serverError{reply}
+	}
+	return err
+}
+
+// MarkDenial lets secret.IsDenied recognise an exception for a missing permission.
+func MarkDenial(err error) error {
+	if Code(err) == amqp091.AccessRefused {
+		return secret.Denied(err)
 	}
 	return err
 }

@@ -199,6 +199,7 @@ func (o *channel) listen(closes <-chan *amqp091.Error, returns <-chan amqp091.Re
 	// Handled last, because confirms received before the close are valid.
 	if err := <-closes; err != nil {
 		o.end(fmt.Errorf("the broker closed the channel: %w", broker.Cause(err)))
+		o.conn.NoteError(err)
 	} else {
 		o.end(errors.New("the channel was closed before the broker confirmed the message"))
 	}

@@ -156,6 +156,7 @@ func (s *Session) watch(closes <-chan *amqp091.Error, cancels <-chan string) {
 		case err, ok := <-closes:
 			if ok {
 				s.end(fmt.Errorf("the broker closed the channel: %w", broker.Cause(err)))
+				s.Conn.NoteError(err)
 				continue
 			}
 			closes = nil

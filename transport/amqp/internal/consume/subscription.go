@@ -123,7 +123,8 @@ func (s *Subscription) open(c *broker.Conn) (*Session, <-chan amqp091.Delivery, 
 func Error(queue string, err error) error {
 	reply, ok := errors.AsType[*amqp091.Error](err)
 	if ok && reply.Server && (reply.Code == amqp091.AccessRefused || reply.Code == amqp091.NotImplemented) {
-		return core.Setupf("queue %q cannot be consumed: %s; grant the user of the URL the read permission, or stop the queue's exclusive consumer", queue, reply.Reason)
+		sentence := fmt.Sprintf("queue %q cannot be consumed: %s; grant the user of the URL the read permission, or stop the queue's exclusive consumer", queue, reply.Reason)
+		return &core.SetupError{Sentence: sentence, Err: broker.MarkDenial(err)}
 	}
 	if broker.IsNotFound(err) {
 		return &core.SetupError{Sentence: fmt.Sprintf("queue %q does not exist: declare it, or let this process do it with amqp.declare: auto", queue), Err: err}

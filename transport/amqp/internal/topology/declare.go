@@ -175,7 +175,7 @@ func (t Topology) declareError(c *broker.Conn, o Object, err error) error {
 // *core.SetupError.
 func (t Topology) Explain(kind, name string, err error) error {
 	setup := func(format string, args ...any) error {
-		return &core.SetupError{Sentence: fmt.Sprintf("process %s: %s %q", t.Process, kind, name) + fmt.Sprintf(format, args...), Err: err}
+		return &core.SetupError{Sentence: fmt.Sprintf("process %s: %s %q", t.Process, kind, name) + fmt.Sprintf(format, args...), Err: broker.MarkDenial(err)}
 	}
 	switch broker.Code(err) {
 	case amqp091.PreconditionFailed:

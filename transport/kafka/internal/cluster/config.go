@@ -44,6 +44,7 @@ type Config struct {
 	// These are nil with Custom. Only the user and password of latest are used.
 	credentials *secret.Credentials
 	latest      *secret.Source[Address]
+	urlSessions *sessions
 }
 
 // Client returns a new client that is not connected yet. purpose is part of its id.

@@ -33,6 +33,9 @@ func (c *Config) dial(ctx context.Context, network, host string) (net.Conn, erro
 	case err != nil:
 		return nil, err
 	}
+	if own := c.sessions(); own != nil {
+		own.sockets.Add(opened)
+	}
 	return &probingConn{Conn: opened, explain: func() error { return c.explainClose(host) }}, nil
 }
 

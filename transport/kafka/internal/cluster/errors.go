@@ -20,6 +20,7 @@ func Wrap(op string, err error) error {
 	if err == nil || core.IsSetup(err) {
 		return err
 	}
+	err = MarkDenial(err)
 	fix := ""
 	switch {
 	case errors.Is(err, kerr.InvalidTopicException):
@@ -60,6 +61,18 @@ func Wrap(op string, err error) error {
 		}
 	}
 	return &core.SetupError{Sentence: fmt.Sprintf("%s: %s (%v)", op, fix, err), Err: err}
+}
+
+// MarkDenial lets secret.IsDenied recognise an error for a missing ACL.
+func MarkDenial(err error) error {
+	if isDenial(err) {
+		return secret.Denied(err)
+	}
+	return err
+}
+
+func isDenial(err error) bool {
+	return IsAny(err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed)
 }
 
 // IsAny reports whether err matches one of the targets.

@@ -22,7 +22,15 @@ func FromURL(url string, trust *tls.Config, credentials *secret.Credentials) (Co
 	if address.user == "" && secret.HasPassword(credentials) {
 		return Config{}, errors.New("has no user for the password of its command or function: write user@ before the hosts")
 	}
-	return Config{Address: address, TLS: trust, credentials: credentials, latest: secret.Follow(credentials, url, address, ParseURL)}, nil
+	c := Config{Address: address, TLS: trust, credentials: credentials, latest: secret.Follow(credentials, url, address, ParseURL)}
+	c.urlSessions = newSessions(c.currentLogin)
+	return c, nil
+}
+
+func (c *Config) currentLogin(ctx context.Context) (secret.Login, error) {
+	inURL := c.latest.Latest(ctx)
+	password, err := c.credentials.Password(ctx, inURL.password)
+	return secret.Login{User: inURL.user, Password: password}, err
 }
 
 func (c *Config) saslMechanism() sasl.Mechanism {
@@ -41,9 +49,8 @@ func (c *Config) saslMechanism() sasl.Mechanism {
 }
 
 func (c *Config) plainLogin(ctx context.Context) (plain.Auth, error) {
-	inURL := c.latest.Latest(ctx)
-	password, err := c.credentials.Password(ctx, inURL.password)
-	return plain.Auth{User: inURL.user, Pass: password}, err
+	login, err := c.urlSessions.logIn(ctx)
+	return plain.Auth{User: login.User, Pass: login.Password}, err
 }
 
 func (c *Config) scramLogin(ctx context.Context) (scram.Auth, error) {

@@ -19,8 +19,8 @@ const maxTokenBytes = 64 << 10
 type Tokens struct {
 	// Owner reports the sources that fail.
 	Owner *secret.Credentials
-	// sources has a *secret.Source[string] for each file and command, which processes share.
-	sources sync.Map
+	// sessions has a *sessions for each file and command, which processes share.
+	sessions sync.Map
 }
 
 // Mechanism logs in with the token in file or, if file is empty, the one that command
@@ -30,11 +30,20 @@ func (t *Tokens) Mechanism(file string, command []string, extensions map[string]
 	if file == "" {
 		source = secret.FromCommand(t.Owner, "kafka.oauth.token_command", command, parseToken)
 	}
-	shared, _ := t.sources.LoadOrStore(fmt.Sprintf("%q %q", file, command), source)
-	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
-		token, err := shared.(*secret.Source[string]).Get(ctx)
-		return oauth.Auth{Token: token, Extensions: extensions}, err
-	})
+	stored, _ := t.sessions.LoadOrStore(fmt.Sprintf("%q %q", file, command), newSessions(func(ctx context.Context) (secret.Login, error) {
+		token, err := source.Get(ctx)
+		return secret.Login{Password: token}, err
+	}))
+	shared := stored.(*sessions)
+	return tokenMechanism{sessions: shared, Mechanism: oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		login, err := shared.logIn(ctx)
+		return oauth.Auth{Token: login.Password, Extensions: extensions}, err
+	})}
+}
+
+type tokenMechanism struct {
+	sasl.Mechanism
+	sessions *sessions
 }
 
 func parseToken(text string) (string, error) {

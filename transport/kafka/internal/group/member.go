@@ -75,7 +75,7 @@ func heartbeatInterval(cfg *queue.Config) time.Duration {
 // newMember returns a member without a client.
 func (s *Source) newMember(role health.Component) *member {
 	return &member{
-		source: s, role: role, health: s.health.NewMember(role, "group "+s.cfg.ConsumerGroup(), s.fail),
+		source: s, role: role, health: s.health.NewMember(role, "group "+s.cfg.ConsumerGroup(), s.cfg.Cluster.NotingErrors(s.fail)),
 		clientSet: make(chan struct{}), joined: make(chan struct{}), pollDone: make(chan struct{}),
 		wakeCommit: make(chan struct{}, 1), wakePoll: make(chan struct{}, 1), lapse: make(chan struct{}),
 		parts: map[string]map[int32]*partition{}, trimOffsets: map[*partition]int64{}, lastRefresh: time.Now(),

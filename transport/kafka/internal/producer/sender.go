@@ -17,6 +17,7 @@ import (
 // record that fails as too large is sent again, alone and compressed, and only that result
 // counts.
 type Sender struct {
+	config    *cluster.Config
 	client    *kgo.Client
 	open      func() (*kgo.Client, error) // the client for large records
 	closed    context.Context
@@ -30,7 +31,7 @@ const largeLevel = 3
 
 // NewSender returns a sender that uses client, which the caller closes.
 func NewSender(config *cluster.Config, b core.Binding, client *kgo.Client, timeout time.Duration) *Sender {
-	s := &Sender{client: client, largeSlot: make(chan struct{}, 1)}
+	s := &Sender{config: config, client: client, largeSlot: make(chan struct{}, 1)}
 	s.closed, s.cancel = context.WithCancel(context.Background())
 	s.open = func() (*kgo.Client, error) {
 		return config.Client(b, "large", append(Options(nil, timeout),
@@ -45,6 +46,7 @@ func NewSender(config *cluster.Config, b core.Binding, client *kgo.Client, timeo
 func (s *Sender) Send(ctx context.Context, r *kgo.Record, done func(error)) {
 	s.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		purgeRecreated(s.client, r.Topic, err)
+		s.config.NoteError(err)
 		if isTooLarge(err) { // this callback must not block
 			go func() { done(Error(r, s.sendLarge(ctx, r))) }()
 			return

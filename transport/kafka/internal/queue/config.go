@@ -61,7 +61,9 @@ func (c *Config) UseAdmin(f func(*cluster.Admin) error) error {
 		return err
 	}
 	defer release()
-	return f(adm)
+	err = f(adm)
+	c.Cluster.NoteError(err)
+	return err
 }
 
 // WithAdmin is UseAdmin with a context that has a timeout.

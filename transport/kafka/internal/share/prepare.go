@@ -110,7 +110,7 @@ func configure(ctx context.Context, adm *cluster.Admin, cfg *queue.Config) error
 // wrapConfigError is cluster.Wrap with the permissions that group configs need.
 func wrapConfigError(op string, err error) error {
 	if cluster.IsAny(err, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed) {
-		return &core.SetupError{Err: err, Sentence: op + ": the user lacks a permission on the group: grant the share ACLs listed in docs/reference/kafka.md, " +
+		return &core.SetupError{Err: cluster.MarkDenial(err), Sentence: op + ": the user lacks a permission on the group: grant the share ACLs listed in docs/reference/kafka.md, " +
 			"or set share.auto.offset.reset and share.isolation.level=read_committed yourself and use kafka.declare: none"}
 	}
 	return cluster.Wrap(op, err)

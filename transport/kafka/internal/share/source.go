@@ -83,7 +83,7 @@ func Open(ctx context.Context, cfg *queue.Config, n core.Notices, info topics.In
 func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 	retries := group.NewRetrySource(ctx, cfg, n)
 	s := &Source{
-		cfg: cfg, retries: retries, mu: retries.Mu, health: retries.Health.NewMember(health.Jobs, "share group "+cfg.Group, retries.Fail),
+		cfg: cfg, retries: retries, mu: retries.Mu, health: retries.Health.NewMember(health.Jobs, "share group "+cfg.Group, cfg.Cluster.NotingErrors(retries.Fail)),
 		joined: make(chan struct{}), wakeFetch: make(chan struct{}, 1), wakeAck: make(chan struct{}, 1),
 		// receiving starts as true, because only a fetch completes the join.
 		acquired: map[*acquired]struct{}{}, receiving: true,

@@ -126,7 +126,7 @@ func (c *cluster) clientLocked(addr string) *goredis.Client {
 		o.Addr = addr
 		onConnect(&o, func(ctx context.Context, conn *goredis.Conn) error { return c.loadSlots(ctx, conn, addr) })
 		client = goredis.NewClient(&o)
-		connections := newNodePool(client)
+		connections := newNodePool(client, c.pool.Endpoint)
 		client.AddHook(hook(func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
 			return c.followRedirects(ctx, addr, cmds, send(ctx, cmds))
 		}))

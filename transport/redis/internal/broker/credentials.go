@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	goredis "github.com/redis/go-redis/v9"
 
@@ -12,10 +13,32 @@ import (
 func (e *Endpoint) Follow(url string, credentials *secret.Credentials) {
 	e.credentials = credentials
 	e.latest = secret.Follow(credentials, url, e, ParseURL)
+	e.rotation = secret.NewRotation(e.currentLogin, e.replaceable.CloseAll)
 	e.Options.CredentialsProviderContext = func(ctx context.Context) (user, password string, err error) {
-		inURL := &e.latest.Latest(ctx).Options
-		password, err = credentials.Password(ctx, inURL.Password)
-		return inURL.Username, password, err
+		login, err := e.currentLogin(ctx)
+		if err == nil {
+			e.rotation.Use(login)
+		}
+		return login.User, login.Password, err
+	}
+}
+
+func (e *Endpoint) currentLogin(ctx context.Context) (secret.Login, error) {
+	inURL := &e.latest.Latest(ctx).Options
+	password, err := e.credentials.Password(ctx, inURL.Password)
+	return secret.Login{User: inURL.Username, Password: password}, err
+}
+
+// oftenDenied lists the commands that a valid user may lack, and that hosts try again and again.
+var oftenDenied = []string{"acl", "client", "cluster", "command", "config", "info", "memory", "script"}
+
+// noteDenials follows a call that has failed. Redis keeps the connections of a user that has lost its permissions.
+func (e *Endpoint) noteDenials(ctx context.Context, cmds []goredis.Cmder) {
+	isDenied := func(cmd goredis.Cmder) bool {
+		return secret.IsDenied(cmd.Err()) && !slices.Contains(oftenDenied, cmd.Name())
+	}
+	if slices.ContainsFunc(cmds, isDenied) {
+		e.rotation.NoteDenial(ctx)
 	}
 }
 

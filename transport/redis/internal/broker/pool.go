@@ -115,7 +115,7 @@ func (p *Pool) Lend() (client goredis.UniversalClient, release func() error) {
 		return p.master.newUser(size), func() error { return nil }
 	}
 	cluster := p.NewClient().(*goredis.ClusterClient)
-	cluster.OnNewNode(func(node *goredis.Client) { node.AddHook(newNodePool(node).limit(size)) })
+	cluster.OnNewNode(func(node *goredis.Client) { node.AddHook(newNodePool(node, p.Endpoint).limit(size)) })
 	return cluster, cluster.Close
 }
 
@@ -146,7 +146,7 @@ func (e *Endpoint) newMasterClient(size int) *goredis.Client {
 func (p *Pool) newStandalone() standalone {
 	size := p.Endpoint.Options.PoolSize
 	client := p.Endpoint.newMasterClient(poolUsers * size)
-	p.master = newNodePool(client)
+	p.master = newNodePool(client, p.Endpoint)
 	p.master.addHooks(client, size)
 	return standalone{client}
 }
@@ -170,6 +170,14 @@ func (e *Endpoint) universal() *goredis.UniversalOptions {
 }
 
 func (e *Endpoint) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := e.connect(ctx, network, address)
+	if err == nil {
+		e.replaceable.Add(conn)
+	}
+	return conn, err
+}
+
+func (e *Endpoint) connect(ctx context.Context, network, address string) (net.Conn, error) {
 	plain := &net.Dialer{Timeout: e.Options.DialTimeout, Control: e.sockets.Add}
 	settings := e.Options.TLSConfig
 	if settings == nil {

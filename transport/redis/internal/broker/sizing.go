@@ -27,13 +27,14 @@ func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx,
 // nodePool is the connections to one server. Their number follows the load.
 type nodePool struct {
 	// bare has none of the hooks that limit commands.
-	bare *goredis.Client
-	gate *elastic.Gate
+	bare     *goredis.Client
+	gate     *elastic.Gate
+	endpoint *Endpoint
 }
 
 // newNodePool must precede the client's hooks. Its timer ends by itself once the client is unused.
-func newNodePool(client *goredis.Client) *nodePool {
-	n := &nodePool{bare: client.WithTimeout(CommandTimeout)}
+func newNodePool(client *goredis.Client, endpoint *Endpoint) *nodePool {
+	n := &nodePool{bare: client.WithTimeout(CommandTimeout), endpoint: endpoint}
 	n.gate = elastic.NewGate(growthPatience, n.closeSpare)
 	n.gate.OpenWide() // A command such as status makes all its calls at once, and has little time.
 	return n
@@ -71,7 +72,11 @@ func (n *nodePool) limit(size int) hook {
 			return failAll(cmds, err)
 		}
 		defer n.gate.Leave()
-		return n.sendAdmitted(ctx, cmds, send)
+		err = n.sendAdmitted(ctx, cmds, send)
+		if err != nil {
+			n.endpoint.noteDenials(ctx, cmds)
+		}
+		return err
 	}
 }
 

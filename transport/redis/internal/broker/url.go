@@ -38,6 +38,10 @@ type Endpoint struct {
 	// These are nil unless Follow was called. Only the logins of latest are used.
 	credentials *secret.Credentials
 	latest      *secret.Source[*Endpoint]
+	rotation    *secret.Rotation
+
+	// replaceable has the connections that rotation closes.
+	replaceable secret.Sockets
 
 	sockets connlimit.Sockets
 }

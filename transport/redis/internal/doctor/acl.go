@@ -2,11 +2,13 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
@@ -73,8 +75,9 @@ func aclError(server string, commands []command, codes string) error {
 	if len(denials) == 0 {
 		return nil
 	}
-	return core.Setupf("the user of this URL at redis %s may not %s; grant it a consumer's permissions (see ACL SETUSER in docs/reference/redis.md)",
+	sentence := fmt.Sprintf("the user of this URL at redis %s may not %s; grant it a consumer's permissions (see ACL SETUSER in docs/reference/redis.md)",
 		server, strings.Join(denials, " and may not "))
+	return &core.SetupError{Sentence: sentence, Err: secret.Denied(errors.New(sentence))}
 }
 
 func enumerate(words []string) string {
