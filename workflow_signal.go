@@ -35,8 +35,8 @@ const (
 	ReasonSignalTimeout  = model.ReasonTimedOut
 )
 
-// SignalError means that something else came before a signal, which has changed nothing. It matches
-// tracking.ErrWrongState.
+// SignalError means that something else came before a signal. Unless Race is set, the signal has changed
+// nothing. It matches tracking.ErrWrongState.
 //
 // Its fields are:
 //
@@ -45,6 +45,7 @@ const (
 //	EndedBy    model.EndedBy
 //	Sender     string // Sender and SentAt describe the earlier signal or rejection.
 //	SentAt     time.Time
+//	Race       string // Race names a first step that the signal came too late for. The signal has still ended the wait of its step, and EndedBy describes the failure that has vetoed the race.
 type SignalError = workflow.SignalError
 
 // EndedBy names what has ended the wait of a [SignalStep].
@@ -61,7 +62,8 @@ const (
 
 // SignalWorkflow ends the wait of a [SignalStep]. A step whose needs have not ended keeps the signal.
 // Repeating a signal succeeds and changes nothing, so repeat it after an outage. If the wait has ended
-// in another way, the error is a [*SignalError]. An unknown workflow or step is tracking.ErrNotFound.
+// in another way, or the race of the step is lost, the error is a [*SignalError]. An unknown workflow
+// or step is tracking.ErrNotFound.
 func (c *Client) SignalWorkflow(ctx context.Context, id, step string, signal Signal) error {
 	if c.tx != nil {
 		return host.Errorf(ErrInvalid, "a signal cannot be part of a transaction: publish a job whose handler sends it")

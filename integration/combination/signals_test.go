@@ -107,9 +107,10 @@ func (m model) sendersLearnWhatWon() {
 			m.expect(w, m.signalled(w.workflowSpec, now, actReject), "%s is rejected without such a signal", w.signal.Step)
 		}
 		for _, e := range filter(m.events, func(e *event) bool { return e.is(actApprove, actReject) }) {
-			_, isLate := errors.AsType[*workflow.SignalError](e.err)
+			refusal, isTold := errors.AsType[*workflow.SignalError](e.err)
+			isLate := isTold && refusal.Race == ""
 			hasWon := status.Sender == string(e.action) && status.Reason != workflowmodel.ReasonTimedOut
-			if e.err == nil || isLate {
+			if e.err == nil || isTold {
 				m.expectUnless(m.mayBeForgotten(e.begin, e.end), w, hasWon != isLate, "%s at %s got %v, but the step is %+v", e.action, m.clock(e.begin), e.err, status)
 			}
 		}

@@ -75,7 +75,7 @@ func testFirstAfterATimeout(f *flow) {
 func testFirstAfterARejection(f *flow) {
 	f.submit(append(slices.Clone(twoApprovers), "decline <ann,bob fallback")...)
 	f.signal("bob", rejection)
-	f.signal("ann", approval)
+	f.wantLate("ann", approval, model.EndedByRejection)
 	f.want("running: succeeded failed(handled) skipped queued")
 }
 

@@ -102,6 +102,9 @@ type moment struct {
 	steps map[string]model.StoredStep
 	// rejected has the steps with an accepted rejection, which no retry has taken back.
 	rejected []*authoredStep
+	// approved is the step whose signal the call has accepted, or nil. tooLateFor is the race that its sender is told of.
+	approved   *authoredStep
+	tooLateFor string
 }
 
 // history is one submission of a graph.
@@ -149,6 +152,9 @@ type player struct {
 	history  *history
 	running  map[*authoredStep]*Run
 	rejected []*authoredStep
+	// These are for the next moment.
+	approved   *authoredStep
+	tooLateFor string
 }
 
 // playSeed submits a graph, and for some seeds submits it again under a new id.
@@ -203,7 +209,9 @@ func (p *player) retry() {
 func (p *player) observe(call string) {
 	h, err := p.store.Header(p.Context(), p.h.ID)
 	testenv.Must(p.T, err)
-	m := moment{call: call, steps: map[string]model.StoredStep{}, rejected: slices.Clone(p.rejected)}
+	m := moment{call: call, steps: map[string]model.StoredStep{}, rejected: slices.Clone(p.rejected), approved: p.approved, tooLateFor: p.tooLateFor}
+	p.approved = nil
+	p.tooLateFor = ""
 	testenv.Must(p.T, p.store.Steps(p.Context(), h.Run, allIndexes(h), model.StepParts{Result: true, Attempt: true}, func(s model.StoredStep) bool {
 		m.steps[s.Name] = s
 		return true
@@ -231,9 +239,21 @@ func (p *player) act(s *authoredStep, stored model.StoredStep) string {
 		if s.fails && e.Refused() == "" {
 			p.rejected = append(p.rejected, s)
 		}
-		return fmt.Sprintf("gets a signal%s (%s)", model.Flag(s.fails, " that rejects it"), e.Refused())
+		if !s.fails && e.Refused() == "" {
+			p.noteApproval(s, step)
+		}
+		return fmt.Sprintf("gets a signal%s (%s%s)", model.Flag(s.fails, " that rejects it"), e.Refused(), p.tooLateFor)
 	}
 	return ""
+}
+
+func (p *player) noteApproval(s *authoredStep, step model.Ref) {
+	p.approved = s
+	late, err := p.w.missedRace(p.Context(), p.h.ID, step, false)
+	testenv.Must(p.T, err)
+	if late != nil {
+		p.tooLateFor = late.Race
+	}
 }
 
 func (p *player) startJob(s *authoredStep, job model.JobRef) string {

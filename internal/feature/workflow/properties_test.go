@@ -62,6 +62,14 @@ func violationsOf(histories, inMemory []*history) map[string]string {
 		violations["the stores agree"] = fmt.Sprintf("this store has\n%s\nand the memory store\n%s", histories, inMemory)
 	}
 	for _, h := range histories {
+		for _, m := range h.moments {
+			if m.approved != nil && m.tooLateFor == "" && m.isOnlyInLostRaces(m.approved) {
+				violations["a signal for a lost race says so"] = fmt.Sprintf("%s is accepted in silence:\n%s", m.approved.Name, h)
+			}
+			if m.tooLateFor != "" && h.last().hasStarted(&authoredStep{Step: Step{Name: m.tooLateFor}}) {
+				violations["a race that is called lost never starts"] = fmt.Sprintf("%s starts:\n%s", m.tooLateFor, h)
+			}
+		}
 		for _, s := range h.steps {
 			if h.startsDespiteVeto(s) {
 				violations["a vetoed branch never starts"] = fmt.Sprintf("%s starts after a rejection:\n%s", s.Name, h)
@@ -181,6 +189,18 @@ func (h *history) startsDespiteVeto(s *authoredStep) bool {
 		}
 	}
 	return slices.ContainsFunc(vetoes, func(rejected *authoredStep) bool { return m.isVetoed(s, rejected) })
+}
+
+// isOnlyInLostRaces reports whether some first steps need the success of s, and a handled failure has vetoed each.
+func (m moment) isOnlyInLostRaces(s *authoredStep) bool {
+	isLost := func(join *authoredStep) bool {
+		hasVetoed := func(need *authoredStep) bool { return m.steps[need.Name].Handled && m.isVetoed(join, need) }
+		return join.When == model.WhenFirst && !m.hasStarted(join) && slices.ContainsFunc(join.needs, hasVetoed)
+	}
+	mayUseIt := func(next *authoredStep) bool {
+		return !isLost(next) && (next.When == model.WhenSucceeded || next.isJoin())
+	}
+	return slices.ContainsFunc(s.dependants, isLost) && !slices.ContainsFunc(s.dependants, mayUseIt)
 }
 
 // hasLostRace reports whether a wait is out only because a first step after it has a successful need.

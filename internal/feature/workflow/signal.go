@@ -25,8 +25,8 @@ type Signal struct {
 	Sender string
 }
 
-// SignalError means that something else came before a signal, which has changed nothing. It matches
-// tracking.ErrWrongState.
+// SignalError means that something else came before a signal. Unless Race is set, the signal has changed
+// nothing. It matches tracking.ErrWrongState.
 type SignalError struct {
 	WorkflowID string
 	Step       string
@@ -34,10 +34,18 @@ type SignalError struct {
 	// Sender and SentAt describe the earlier signal or rejection.
 	Sender string
 	SentAt time.Time
+	// Race names a first step that the signal came too late for. The signal has still ended the wait of its step,
+	// and EndedBy describes the failure that has vetoed the race.
+	Race     string
+	vetoedBy string
 }
 
 func (e *SignalError) Error() string {
 	subject := fmt.Sprintf("step %s of workflow %s", model.Quote(e.Step), model.Quote(e.WorkflowID))
+	if e.Race != "" {
+		return fmt.Sprintf("%s has its signal, but too late: %s is skipped, because %s has failed and has a fallback",
+			subject, model.Quote(e.Race), model.Quote(e.vetoedBy))
+	}
 	var origin string
 	if e.Sender != "" {
 		origin += " by " + model.Quote(e.Sender)
@@ -68,7 +76,7 @@ type Receipt struct {
 }
 
 // Signal ends the wait of a step, or is kept until that wait begins. It is safe to repeat. If the
-// wait has ended in another way, the error is a *SignalError.
+// wait has ended in another way, or the race of the step is lost, the error is a *SignalError.
 func (w *Workflows) Signal(ctx context.Context, id, name string, s Signal) (Receipt, error) {
 	err := s.check()
 	if err != nil {
@@ -95,6 +103,13 @@ func (w *Workflows) Signal(ctx context.Context, id, name string, s Signal) (Rece
 		return Receipt{}, signalError(id, name, model.EndedBy(why), after.StepStatus)
 	}
 	receipt := Receipt{State: after.State, Repeated: why == model.RefusedRepeated}
+	var late *SignalError
+	if readErr == nil && s.Reject == "" {
+		late, readErr = w.missedRace(ctx, id, step, receipt.Repeated)
+	}
+	if late != nil {
+		return Receipt{}, late
+	}
 	// The signal counts although the workflow has ended and a short retention has passed since.
 	if errors.Is(readErr, tracking.ErrNotFound) {
 		receipt.State = s.outcome()

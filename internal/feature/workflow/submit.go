@@ -56,7 +56,7 @@ func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id stri
 	if err != nil {
 		return "", false, err
 	}
-	w.logWarnings(id, Warnings(d.Steps))
+	w.logWarningsOf(id, d.Steps)
 	e, err := w.submit(ctx, h, steps, model.Submission{ID: id, Info: model.Info{Name: d.Name, Trace: trace}, Timeout: h.Timeout, Retention: retention})
 	w.noteUse()
 	switch {

@@ -11,9 +11,15 @@ import (
 // maxWarnings is the most warnings about one graph.
 const maxWarnings = 5
 
-// Warnings describes the steps that run after a rejection, although they need only successes. An always step
+// Warnings describes the parts of a graph that may not do what their author expects.
+func Warnings(steps []Step) []string {
+	all := slices.Concat(rejectionWarnings(steps), timeoutWarnings(steps))
+	return all[:min(len(all), maxWarnings)]
+}
+
+// rejectionWarnings describes the steps that run after a rejection, although they need only successes. An always step
 // lies between them and the signal. A chain of cleanup steps has the same shape, so this is no error.
-func Warnings(steps []Step) (warnings []string) {
+func rejectionWarnings(steps []Step) (warnings []string) {
 	hasAlways := slices.ContainsFunc(steps, func(s Step) bool { return s.When == model.WhenAlways })
 	if !hasSignal(steps) || !hasAlways {
 		return nil
@@ -77,10 +83,11 @@ type rejections struct {
 }
 
 type tracedStep struct {
-	name  string
-	when  model.When
-	needs []*tracedStep
-	join  *tracedStep // a first step that needs this one
+	name       string
+	when       model.When
+	needs      []*tracedStep
+	join       *tracedStep // a first step that needs this one
+	hasTimeout bool
 	rejections
 }
 
@@ -95,7 +102,7 @@ func traceable(steps []Step) (graph, signals []*tracedStep) {
 	for _, position := range order {
 		step := steps[position]
 		s := &traced[position]
-		*s = tracedStep{name: step.Name, when: step.When}
+		*s = tracedStep{name: step.Name, when: step.When, hasTimeout: step.Signal != nil && step.Signal.Timeout > 0}
 		for _, name := range step.Needs {
 			if need, ok := positions[name]; ok {
 				s.needs = append(s.needs, &traced[need])
@@ -142,6 +149,13 @@ func (s *tracedStep) trace() (passed uint) {
 		s.stopping |= needs.stopping
 	}
 	return needs.hidden &^ (s.stopping | s.expected)
+}
+
+func (w *Workflows) logWarningsOf(id string, steps []Step) {
+	w.logWarnings(id, rejectionWarnings(steps))
+	for _, warning := range timeoutWarnings(steps) {
+		w.warnings.Warn("workflow.timeout_vetoes", warning, "workflowId", id)
+	}
 }
 
 func (w *Workflows) logWarnings(id string, warnings []string) {

@@ -14,7 +14,7 @@ const maxTracedSteps = 200
 // logAddedWarnings also traces the stored graph. The rejection of an added step counts as one of its parent, and
 // of the steps that have added that.
 func (w *Workflows) logAddedWarnings(ctx context.Context, h *model.Header, parent int, added []Step) {
-	w.logWarnings(h.ID, Warnings(added))
+	w.logWarningsOf(h.ID, added)
 	if !hasSignal(added) || h.Counts.Total > maxTracedSteps {
 		return
 	}
@@ -39,7 +39,7 @@ func (w *Workflows) logAddedWarnings(ctx context.Context, h *model.Header, paren
 		graph = append(graph, step)
 		children[s.ParentIndex] = append(children[s.ParentIndex], step)
 	}
-	w.logWarnings(h.ID, Warnings(graph))
+	w.logWarnings(h.ID, rejectionWarnings(graph))
 
 	// An added fallback replaces the rejected step, so its parent succeeds, and so do the steps that have added that.
 	signal, fallback := handledRejection(added)
