@@ -64,9 +64,7 @@ func (m model) priorityHoldsWithinLimits() {
 		}
 		first, from := p.runs[0], p.cause.end.Add(m.startLag)
 		passed := filter(m.runs, func(r *run) bool {
-			// Hosts take turns with permits, but a rate token goes to whichever host asks first.
-			isRival := sharesLimit(first, r, true) && (m.rate == 0 || r.Host == first.Host)
-			return isRival && m.levelOf(r.publish) > m.levelOf(p) && r.Start.After(from) && r.Start.Before(first.Start)
+			return sharesLimit(first, r, true) && m.levelOf(r.publish) > m.levelOf(p) && r.Start.After(from) && r.Start.Before(first.Start)
 		})
 		reason := firstExcuse(p.holdsBy(first.Start), m.mayBeRedelivered)
 		// Behind a breaker the job does not ask for a permit, and any host may probe. So its turn begins again.

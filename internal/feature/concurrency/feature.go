@@ -26,7 +26,9 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			return newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, s.Writer()).extension()
+			l := newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, s.Writer())
+			l.hasPriorities = p.Priority == core.PriorityLevels
+			return l.extension()
 		})
 	}}, nil
 }

@@ -22,9 +22,10 @@ const (
 // limiter owns the permits of one engine. The store knows it as the owner with its id.
 type limiter struct {
 	config.ConcurrencyLimit
-	store       store
-	process, id string
-	renewal     *keeper.Renewal
+	store         store
+	process, id   string
+	hasPriorities bool
+	renewal       *keeper.Renewal
 	// changes writes the dirty keys, and reports the list of the busiest.
 	changes, reports *writer.Stream
 	wake             func(key string) // wakes the jobs that wait in the engine
@@ -49,6 +50,8 @@ type key struct {
 	ended            int // counts the runs that the store has not been told of
 	endedCost        time.Duration
 	waitingSince     time.Time
+	// rank is that of the most urgent job in the latest request for permits.
+	rank int
 	// retryAt is when the store may be asked for a permit again. Until then the key counts as full.
 	retryAt time.Time
 	// frees counts the freed permits. sync compares it before and after a call.
@@ -170,7 +173,7 @@ func (l *limiter) beginCall(requests []*request, renewed []*key, now time.Time) 
 	n := len(requests) + len(l.dirty)
 	keys, updates, frees = make([]*key, 0, n), make([]update, 0, n), make([]int, 0, n)
 	add := func(k *key, want, postpone int) {
-		u := update{key: k.name, running: k.running, want: want, waiting: k.waiting - postpone, ended: k.ended, postpone: postpone}
+		u := update{key: k.name, running: k.running, want: want, waiting: k.waiting - postpone, ended: k.ended, postpone: postpone, rank: k.rank}
 		if !k.waitingSince.IsZero() {
 			u.waited = now.Sub(k.waitingSince)
 		}

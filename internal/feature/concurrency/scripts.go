@@ -48,6 +48,7 @@ func (u *update) encode() string {
 	text := make([]byte, 0, 64)
 	for _, n := range [...]int64{
 		int64(u.running), int64(u.want), int64(u.waiting), int64(u.postpone), u.waited.Microseconds(), int64(u.ended), u.cost.Microseconds(),
+		int64(u.rank),
 	} {
 		text = append(strconv.AppendInt(text, max(n, 0), 10), ' ')
 	}

@@ -47,6 +47,22 @@ type ownerEntry struct {
 	WaitingSince float64 `json:"waiting_since_us"`
 	// WaitingUntil is the time after which Waiting no longer counts.
 	WaitingUntil float64 `json:"waiting_until_us"`
+	// Rank is that of the most urgent waiting job. It is 0 without priorities, and after a write by a release that does not know it.
+	Rank int `json:"rank,omitempty"`
+}
+
+// permitsBefore returns how many free permits are kept for e while another owner asks.
+func (e ownerEntry) permitsBefore(asker ownerEntry, now float64) int {
+	differs := e.Rank > 0 && asker.Rank > 0 && e.Rank != asker.Rank
+	switch {
+	case e.WaitingUntil <= now:
+		return 0
+	case differs && e.Rank < asker.Rank:
+		return e.Waiting
+	case !differs && e.WaitingSince < min(asker.WaitingSince, now-patience):
+		return 1
+	}
+	return 0
 }
 
 // sender is the owner that makes a call.
@@ -58,7 +74,7 @@ type sender struct {
 // apply replaces an owner's entry. A call that timed out can arrive after a later one, so it changes
 // nothing if its sequence number is lower.
 func (s *semaphore) apply(from sender, u update, now float64) (_ answer, applied bool) {
-	own := ownerEntry{Owner: from.owner, Sequence: from.sequence, WaitingSince: now - inMicros(u.waited)}
+	own := ownerEntry{Owner: from.owner, Sequence: from.sequence, WaitingSince: now - inMicros(u.waited), Rank: u.rank}
 	var others []ownerEntry
 	ahead := 0
 	for _, e := range s.entries {
@@ -69,9 +85,7 @@ func (s *semaphore) apply(from sender, u update, now float64) (_ answer, applied
 			own.WaitingUntil = e.WaitingUntil
 		case max(e.RunningUntil, e.WaitingUntil) > now:
 			others = append(others, e)
-			if e.WaitingUntil > now && e.WaitingSince < min(own.WaitingSince, now-patience) {
-				ahead++
-			}
+			ahead += e.permitsBefore(own, now)
 		}
 	}
 	s.entries = others

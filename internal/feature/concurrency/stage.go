@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -120,10 +121,20 @@ func (l *limiter) enqueue(tickets []*core.Ticket) []*request {
 		}
 		if !p.held && !now.Before(p.key.retryAt) {
 			r := asks.of(p.key)
+			if l.hasPriorities {
+				r.noteRank(jobmeta.Rank(ticket.Job()))
+			}
 			r.want = append(r.want, p)
 		}
 	}
 	return asks.list
+}
+
+// noteRank precedes each addition to want.
+func (r *request) noteRank(rank int) {
+	if len(r.want) == 0 || rank < r.key.rank {
+		r.key.rank = rank
+	}
 }
 
 // postpone spreads the jobs of each key, so that they return at the rate at which they can run.

@@ -45,6 +45,7 @@ type update struct {
 	ended    int           // the runs that have ended since the last update
 	cost     time.Duration // the average time of those runs, or a guess if there were none
 	postpone int           // the jobs that need a return time
+	rank     int           // the jobmeta.Rank of its most urgent waiting job, or 0 without priorities
 }
 
 // answer is the store's reply to an update.

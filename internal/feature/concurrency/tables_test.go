@@ -40,7 +40,7 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 			u := update{
 				key: key, running: r.IntN(3), want: r.IntN(3), waited: time.Duration(r.IntN(3)) * 400 * time.Millisecond,
 				ended: teststate.Pick(r, 0, 0, 1, 20), cost: teststate.Pick(r, 0, time.Millisecond, time.Second, time.Minute),
-				postpone: teststate.Pick(r, 0, 0, 3, 500),
+				postpone: teststate.Pick(r, 0, 0, 3, 500), rank: teststate.Pick(r, 0, 1, 4, 4, 5),
 			}
 			u.waiting = max(u.want+r.IntN(2), 1-u.running)
 			owner, number := teststate.Pick(r, "x", "y", "z"), sequence-teststate.Pick(r, 0, 0, 0, 8)

@@ -67,3 +67,34 @@ func TestFixedWindowGrantsItsLimitAtOnceAndNoMore(t *testing.T) {
 		step(opTake, 5, "", 2, time.Hour)
 	})
 }
+
+func TestATokenIsKeptForTheMostUrgentJobThatWasRefused(t *testing.T) {
+	for name, limit := range map[string]config.RateLimit{
+		"even pace": {Limit: 1, Per: time.Hour}, "fixed window": {Limit: 1, Per: time.Hour, FixedWindow: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			teststate.Each(t, func(t *testing.T, store *state.Store) {
+				l := newLimiter(storeOn(store), "p", limit)
+				step := func(op, ranks, receipt string, granted int) string {
+					t.Helper()
+					r := &request{op: op, key: "k", receipt: receipt, ranks: ranks, jobs: make([]int, max(len(ranks), 1))}
+					err := l.run(t.Context(), []*request{r})
+					if err != nil || r.granted != granted {
+						t.Fatalf("%s %s: granted %d, error %v", op, ranks, r.granted, err)
+					}
+					return r.receipt
+				}
+				receipt := step(opTake, "5", "", 1)
+				step(opTake, "15", "", 0)
+				step(opTake, "3", "", 0)
+				step(opRefund, "", receipt, 0)
+				step(opTake, "5", "", 0)
+				step(opTake, "3", "", 0)
+				step(opRefund, "", step(opTake, "15", "", 1), 0)
+				step(opTake, "5", "", 0)
+				step(opRefund, "", step(opTake, "3", "", 1), 0)
+				step(opTake, "5", "", 1)
+			})
+		})
+	}
+}

@@ -7,11 +7,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -33,6 +35,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
 			l := newLimiter(storeOn(store), p.Name, p.RateLimit)
+			l.hasPriorities = p.Priority == core.PriorityLevels
 			return core.Extension{Stage: &core.Stage{By: l.by, Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete}}
 		})
 	}}, nil
@@ -41,8 +44,9 @@ func Feature(s *host.Service) (host.Attachment, error) {
 // limiter is the rate limit of one process. A ticket's value is a grant or a refusal.
 type limiter struct {
 	pace
-	store     store
-	scope, by string
+	store         store
+	scope, by     string
+	hasPriorities bool
 }
 
 type (
@@ -91,6 +95,9 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 		return l.store.Probe(ctx)
 	}
 	requests := l.perBucket(opTake, tickets)
+	if l.hasPriorities {
+		rankJobs(requests, tickets)
+	}
 	if err := l.run(ctx, requests); err != nil {
 		return err
 	}
@@ -110,6 +117,22 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 		}
 	}
 	return nil
+}
+
+// rankJobs puts the most urgent jobs of each request first.
+func rankJobs(requests []*request, tickets []*core.Ticket) {
+	ranks := make([]int, len(tickets))
+	for i, ticket := range tickets {
+		ranks[i] = jobmeta.Rank(ticket.Job())
+	}
+	for _, r := range requests {
+		slices.SortStableFunc(r.jobs, func(a, b int) int { return ranks[a] - ranks[b] })
+		var digits []byte
+		for _, i := range r.jobs {
+			digits = strconv.AppendInt(digits, int64(ranks[i]), 10)
+		}
+		r.ranks = string(digits)
+	}
 }
 
 // postpone spreads the jobs of each bucket, so that they return at the rate at which they can run.

@@ -30,7 +30,7 @@ func (s scripts) apply(ctx context.Context, p pace, requests []*request) error {
 		limit = strconv.Itoa(p.perWindow)
 	}
 	for i, r := range requests {
-		args := []string{r.op, strconv.Itoa(len(r.jobs)), interval, tolerance, limit, r.receipt, state.NewOwner()}
+		args := []string{r.op, strconv.Itoa(len(r.jobs)), interval, tolerance, limit, r.receipt, state.NewOwner(), r.ranks}
 		calls[i] = state.Call{Key: r.key, Args: args}
 	}
 	replies, err := s.Run(ctx, script, calls...)

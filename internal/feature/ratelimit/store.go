@@ -45,6 +45,8 @@ const horizon = 15 * time.Minute
 type request struct {
 	op, key, receipt string
 	jobs             []int // positions in the batch
+	// ranks has a digit for each job of a take, in ascending order. It is empty for a process without priorities.
+	ranks string
 
 	granted int
 	wait    time.Duration

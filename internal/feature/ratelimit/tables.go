@@ -41,11 +41,14 @@ func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
 			keys[i].Key = r.key
 		}
 		buckets.LockRows(tx, keys...)
+		for _, r := range requests {
+			if r.ranks != "" {
+				buckets.Load(tx, bucket{Key: r.key + claimsSuffix})
+			}
+		}
 		replies := make([]request, len(requests))
 		for i, r := range requests {
-			b, _ := buckets.Get(tx, bucket{Key: r.key})
-			replies[i] = b.apply(*r, p, float64(tx.Now().UnixMicro()))
-			buckets.Put(tx, b)
+			replies[i] = applyToRows(tx, *r, p)
 		}
 		return replies
 	})
@@ -55,12 +58,36 @@ func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
 	return err
 }
 
-// apply returns the request with its reply.
-func (b *bucket) apply(r request, p pace, now float64) request {
-	if p.perWindow > 0 {
-		return b.applyWindow(r, p, now)
+// applyToRows returns the request with its reply. The lock on the bucket covers its claims.
+func applyToRows(tx *table.Tx, r request, p pace) request {
+	now := float64(tx.Now().UnixMicro())
+	claimsKey := r.key + claimsSuffix
+	var before claims
+	if r.ranks != "" {
+		before = claimsIn(buckets.Get(tx, bucket{Key: claimsKey}))
 	}
-	count, interval, tolerance := float64(len(r.jobs)), inMicros(p.interval), inMicros(p.tolerance)
+	b, _ := buckets.Get(tx, bucket{Key: r.key})
+	reply := b.apply(r, before.countEligible(r.ranks, len(r.jobs)), p, now)
+	buckets.Put(tx, b)
+	if r.ranks == "" {
+		return reply
+	}
+	after := before
+	reply.wait = after.update(reply, p.interval, now)
+	if after.ranks != "" {
+		buckets.Put(tx, after.row(claimsKey))
+	} else if before.ranks != "" {
+		buckets.Delete(tx, bucket{Key: claimsKey})
+	}
+	return reply
+}
+
+// apply carries out a request for some of its jobs.
+func (b *bucket) apply(r request, jobs int, p pace, now float64) request {
+	if p.perWindow > 0 {
+		return b.applyWindow(r, jobs, p, now)
+	}
+	count, interval, tolerance := float64(jobs), inMicros(p.interval), inMicros(p.tolerance)
 	if b.NextStart < now || r.op == opReset {
 		b.NextReturn = 0
 	}
@@ -88,10 +115,10 @@ func (b *bucket) apply(r request, p pace, now float64) request {
 
 // applyWindow is apply for a fixed window. Its row has the window's end in NextStart, and the number of
 // granted tokens in NextReturn.
-func (b *bucket) applyWindow(r request, p pace, now float64) request {
+func (b *bucket) applyWindow(r request, jobs int, p pace, now float64) request {
 	used := int(b.NextReturn)
 	if r.op == opRefund && r.receipt == b.receipt() {
-		used -= len(r.jobs)
+		used -= jobs
 	}
 	if b.NextStart <= now || used <= 0 {
 		b.NextStart = now + inMicros(p.interval)
@@ -99,7 +126,7 @@ func (b *bucket) applyWindow(r request, p pace, now float64) request {
 	}
 	granted := 0
 	if r.op == opTake {
-		granted = max(min(len(r.jobs), p.perWindow-used), 0)
+		granted = max(min(jobs, p.perWindow-used), 0)
 	}
 	used += granted
 	b.NextReturn = float64(used)

@@ -3,6 +3,7 @@ package ratelimit
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,7 +24,15 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 			key := teststate.Pick(r, "slow", "burst", "fast", "window")
 			q := &request{
 				op: teststate.Pick(r, opTake, opTake, opRefund, opPropose, opPropose, opReset), key: key,
-				receipt: teststate.Pick(r, receipts[key], receipts[key], "1.00"), jobs: make([]int, 1+r.IntN(9)),
+				receipt: teststate.Pick(r, receipts[key], receipts[key], "1.00"), jobs: make([]int, 1+r.IntN(teststate.Pick(r, 2, 9))),
+			}
+			if q.op == opTake && r.IntN(4) > 0 {
+				ranks := make([]byte, len(q.jobs))
+				for i := range ranks {
+					ranks[i] = teststate.Pick[byte](r, '1', '2', '3', '4', '4', '5', '5', '5', '5', '5')
+				}
+				slices.Sort(ranks)
+				q.ranks = string(ranks)
 			}
 			call := fmt.Sprintf("%+v", *q)
 			err := storeOn(shared).apply(t.Context(), paces[key], []*request{q})

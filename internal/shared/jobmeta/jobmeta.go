@@ -1,4 +1,4 @@
-// Package jobmeta lists the members of a job's meta that consumer writes and later trusts.
+// Package jobmeta lists the members of a job's meta that consumer writes and later trusts, and ranks its priority.
 package jobmeta
 
 // PublishedBy names the token that has published a job with an id of its own choice.

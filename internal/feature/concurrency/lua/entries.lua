@@ -1,7 +1,7 @@
 -- Parses a key. Its value is a header and an entry for each owner, with times in microseconds on
 -- the store's clock:
 --
---   cost freedAt fullSince refusedAt nextReturn interval;owner sequence running lease waiting since claim;...
+--   cost freedAt fullSince refusedAt nextReturn interval;owner sequence running lease waiting since claim [rank];...
 --
 --   cost                  moving average of how long a job has its permit; 0 = unknown
 --   freedAt               when a job last ended
@@ -9,7 +9,8 @@
 --   nextReturn, interval  the next return time for a postponed job, and the spacing of the last ones
 --   lease, claim          when running and waiting stop counting
 --   since                 from when the owner has waited without getting a permit
-local ENTRY = '(;(%w+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+))'
+--   rank                  that of its most urgent waiting job. Releases that do not know it drop it.
+local ENTRY = '(;(%w+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ?(%d?))'
 
 local t, min, max, tonumber = now(), math.min, math.max, tonumber
 

@@ -17,14 +17,15 @@ local GUESS_HORIZON, MIN_HORIZON, MAX_HORIZON = 10e6, 30e6, 900e6
 -- change applies an update to a stored value. It returns the reply, the new value and its lifetime. The
 -- value is false if the key can go, and nil if it stays as it is.
 local function change(stored, update)
-  local running, want, waiting, postpone, waited, ended, sample = update:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+)$')
+  local running, want, waiting, postpone, waited, ended, sample, rank = update:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d)$')
+  if rank == '0' then rank = '' end
   running, want, waiting = tonumber(running), tonumber(want), tonumber(waiting)
   ended, postpone = tonumber(ended), tonumber(postpone)
   local cost, freedAt, fullSince, refusedAt, nextReturn, interval = header(stored)
 
   local since, claim, entries, expires, taken, ahead, queued = t - waited, 0, '', 0, 0, 0, 0
   if stored then
-    for text, name, itsSequence, permits, lease, waiters, from, claimed in stored:gmatch(ENTRY) do
+    for text, name, itsSequence, permits, lease, waiters, from, claimed, itsRank in stored:gmatch(ENTRY) do
       lease, claimed = tonumber(lease), tonumber(claimed)
       if name == owner then
         if tonumber(itsSequence) > tonumber(sequence) then return '' end
@@ -33,7 +34,9 @@ local function change(stored, update)
         entries, expires = entries .. text, max(expires, lease, claimed)
         if lease > t then taken = taken + permits end
         if claimed > t then queued = queued + waiters end
-        if claimed > t and tonumber(from) < min(since, t - PATIENCE) then ahead = ahead + 1 end
+        local differs = rank ~= '' and itsRank ~= '' and itsRank ~= rank
+        if claimed > t and differs and itsRank < rank then ahead = ahead + waiters end
+        if claimed > t and not differs and tonumber(from) < min(since, t - PATIENCE) then ahead = ahead + 1 end
       end
     end
   end
@@ -69,6 +72,7 @@ local function change(stored, update)
   if running > 0 or claim > t then
     local lease = running > 0 and t + leaseTime or 0
     entries = entries .. string.format(';%s %s %.0f %.0f %.0f %.0f %.0f', owner, sequence, running, lease, waiting, since, claim)
+    if claim > t and rank ~= '' then entries = entries .. ' ' .. rank end
     expires = max(expires, lease, claim)
   end
   expires = max(expires, min(nextReturn, t + 1e6))
