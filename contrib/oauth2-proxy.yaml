@@ -1,4 +1,5 @@
-# Signs users in to the dashboard; see docs/guide/dashboard.md. Put TLS in front, set the variables
+# Signs users in to the dashboard; see docs/guide/dashboard.md. It needs oauth2-proxy 7.15, because
+# the alpha format changes between versions. Put TLS in front, set the variables
 # below and OAUTH2_PROXY_COOKIE_SECRET, and name the domain of your staff:
 #   oauth2-proxy --alpha-config=oauth2-proxy.yaml --email-domain=example.com --skip-provider-button
 server:
