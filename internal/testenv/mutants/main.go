@@ -32,7 +32,7 @@ type mutant struct {
 }
 
 func allMutants() []mutant {
-	return slices.Concat(engineMutants(), runnerMutants(), envelopeMutants(), memoryMutants(), redisMutants(), amqpMutants(), amqpDelayMutants(), kafkaMutants(), kafkaShareMutants(), postgresMutants(), processMutants(), deadLetterMutants(), combinationMutants(), ruleMutants(), featureMutants(), workflowMutants(), keyMutants(), checkpointMutants(), outageMutants(), costMutants())
+	return slices.Concat(engineMutants(), runnerMutants(), envelopeMutants(), memoryMutants(), redisMutants(), amqpMutants(), amqpDelayMutants(), kafkaMutants(), kafkaShareMutants(), postgresMutants(), processMutants(), deadLetterMutants(), combinationMutants(), guaranteeMutants(), ruleMutants(), featureMutants(), workflowMutants(), keyMutants(), checkpointMutants(), outageMutants(), costMutants())
 }
 
 func main() {
