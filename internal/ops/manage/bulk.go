@@ -272,6 +272,8 @@ func (b *bulk) noteWithdrawn(ctx context.Context, refs []tracking.Ref, errs []er
 func (b *bulk) tally(refs []tracking.Ref, errs []error, err error) error {
 	for i, err := range errs {
 		switch {
+		case err == nil && b.search != nil:
+			b.search.count(refs[i].Process, refs[i].ID)
 		case unlessResumed(err) == nil:
 			b.report.Done++
 		case errors.Is(err, tracking.ErrNotFound), errors.Is(err, tracking.ErrWrongState):

@@ -61,7 +61,9 @@ func (c *contentSearch) selectRecords(ctx context.Context, s tracking.Selection,
 	choose := func(refs []tracking.Ref) error {
 		refs = slices.DeleteFunc(refs, func(ref tracking.Ref) bool { return c.owned[ref.ID] })
 		for _, ref := range refs[:min(len(refs), c.bulk.room())] {
-			c.chosen[c.keyOf(ref.Process, ref.ID)] = true
+			// The removal may skip a job, so only a dry run counts it at once.
+			key := c.keyOf(ref.Process, ref.ID)
+			c.chosen[key] = c.chosen[key] || c.DryRun
 		}
 		return visit(refs)
 	}
