@@ -32,7 +32,8 @@ processes:
   job-kafka:
     transport: kafka
     queue: consumer-demo
-    kafka: {group: consumer-demo}
+    # A partition has one reader, so this is the most hosts that get jobs.
+    kafka: {group: consumer-demo, partitions: 8}
     enabled: false
 
 # Handlers by job type, in addition to those registered in Go.

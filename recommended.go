@@ -9,8 +9,8 @@ import (
 
 // Recommended gives [NewWorker] and [NewClient] the retries and stores of consumer init. A failing
 // job gets 25 attempts over more than two days, with delays that double from 1 s up to 6 h. A job
-// without a handler waits as long for a deploy. The state and the job records are kept on the driver's Redis or PostgreSQL. Pass it to both workers and
-// clients, so that a job is listed from the moment that it is published.
+// without a handler waits as long for a deploy. The state and the job records are kept on the driver's
+// Redis or PostgreSQL. Pass it to both workers and clients, so that a job is listed from the moment that it is published.
 //
 // [WithState], [WithTracking] and the retry fields of [WithQueue] override it, in any order. With a driver
 // for another broker, add [WithState]: its server then holds both stores.

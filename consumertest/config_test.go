@@ -137,3 +137,21 @@ func TestEachSubscriberRunsItsOwnHandler(t *testing.T) {
 		t.Errorf("ledger has run a handler of billing: %s", result)
 	}
 }
+
+func TestJobsLeftInTheOldQueueOfADefinitionRunBesideSubscribers(t *testing.T) {
+	t.Parallel()
+	succeed := func(context.Context, invoice) error { return nil }
+	register := func(w *consumer.Worker) {
+		chargeInvoice.Handle(w, succeed)
+		bookInvoice.Handle(w, succeed)
+		consumer.Define[invoice]("reports", "report.build").Handle(w, succeed)
+	}
+	config := configOf(t, strings.Replace(productionFile, "processes:\n", `processes:
+  orders: {transport: redis, queue: orders}
+  reports: {transport: redis, queue: reports}
+`, 1))
+	before := consumer.Define[invoice]("orders", "report.build")
+	if result := consumertest.Run(t, register, before, invoice{}, config); result.Outcome != consumertest.Succeeded {
+		t.Errorf("got %s", result)
+	}
+}

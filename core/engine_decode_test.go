@@ -58,29 +58,6 @@ func TestInvalidJobsAreDecidedOnce(t *testing.T) {
 	})
 }
 
-func TestUnregisteredRetryIsABoundedBackoff(t *testing.T) {
-	onEveryBroker(t, func(s *fixture) {
-		s.push(envelope("ghost", "ghost"))
-		s.start(map[string]core.Handler{"good": succeed}, func(c *core.EngineConfig) {
-			c.RetryUnregistered = true
-			c.MaxDefers = 4
-			c.Retry = core.RetryPolicy{Type: core.RetryExponential, MaxAttempts: 3, BaseDelay: time.Second, Multiplier: 2, MaxDelay: 3 * time.Second}
-		})
-		s.pass(time.Minute)
-		s.wantOutcomes("ghost", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
-		var delays []time.Duration
-		for _, ev := range s.events(core.EventFinished)[:4] {
-			delays = append(delays, ev.Delay)
-		}
-		if want := []time.Duration{time.Second, 2 * time.Second, 3 * time.Second, 3 * time.Second}; !slices.Equal(delays, want) {
-			t.Errorf("delays are %v, want %v", delays, want)
-		}
-		if r := s.dead("ghost"); r.Reason != core.ReasonUnregistered || r.Job.Attempt != 1 {
-			t.Errorf("dead letter says %q, attempt %d", r.Reason, r.Job.Attempt)
-		}
-	})
-}
-
 func TestEnvelopeIsPreservedAtEveryHop(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		const extras = `"payload":{"n":9007199254740993,"f":1.0,"o":{},"l":[]}`

@@ -45,10 +45,13 @@ func TestInequivalentQueueNamesTheArgument(t *testing.T) {
 				t.Fatal(err)
 			}
 			text := w.refused()
-			for _, want := range []string{`"orders"`, "x-queue-type", "amqp.declare: passive"} {
+			for _, want := range []string{`"orders"`, "x-queue-type", "amqp.declare: passive", "a new queue", "consumer move"} {
 				if !strings.Contains(text, want) {
 					t.Errorf("the error does not name %s: %s", want, text)
 				}
+			}
+			if strings.Index(text, "delete it") < strings.Index(text, "consumer move") {
+				t.Errorf("the first advice loses the jobs: %s", text)
 			}
 		}
 		if n := w.proxy.Connections(); n > 4 {

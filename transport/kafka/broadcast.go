@@ -23,5 +23,5 @@ func (d *Driver) ShareSource(a, b core.Binding) bool {
 
 // SubscriberKeys lets a host say how to keep a fan-out. It is not for applications.
 func (*Driver) SubscriberKeys(process, source string) string {
-	return fmt.Sprintf("queue: %s, kafka: {group: %[1]s-%s}", source, process)
+	return fmt.Sprintf("queue: %s, kafka: {group: %[1]s-%s, partitions: 8}", source, process)
 }

@@ -1,0 +1,77 @@
+package core_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+)
+
+func TestUnregisteredRetryIsABoundedBackoff(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.push(envelope("ghost", "ghost"))
+		s.start(map[string]core.Handler{"good": succeed}, func(c *core.EngineConfig) {
+			c.RetryUnregistered = true
+			c.MaxDefers = 4
+			c.Retry = core.RetryPolicy{Type: core.RetryExponential, MaxAttempts: 3, BaseDelay: time.Second, Multiplier: 2, MaxDelay: 3 * time.Second}
+		})
+		s.pass(time.Minute)
+		s.wantOutcomes("ghost", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
+		var delays []time.Duration
+		for _, ev := range s.events(core.EventFinished)[:4] {
+			delays = append(delays, ev.Delay)
+		}
+		if want := []time.Duration{time.Second, 2 * time.Second, 3 * time.Second, 3 * time.Second}; !slices.Equal(delays, want) {
+			t.Errorf("delays are %v, want %v", delays, want)
+		}
+		if r := s.dead("ghost"); r.Reason != core.ReasonUnregistered || r.Job.Attempt != 1 {
+			t.Errorf("dead letter says %q, attempt %d", r.Reason, r.Job.Attempt)
+		}
+	})
+}
+
+func threeAttempts(c *core.EngineConfig) {
+	c.Retry = core.RetryPolicy{Type: core.RetryExponential, MaxAttempts: 3, BaseDelay: time.Second, Multiplier: 2, MaxDelay: time.Minute}
+}
+
+func TestAJobWaitsForAHandlerAsLongAsAFailingOneIsRetried(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.push(envelope("ghost", "ghost"))
+		s.start(map[string]core.Handler{"good": succeed}, threeAttempts, func(c *core.EngineConfig) { c.WaitUnregistered = true })
+		s.pass(2 * time.Second)
+		s.wantOutcomes("ghost", core.OutcomeDeferred, core.OutcomeDeferred)
+		s.pass(2 * time.Second)
+		s.wantOutcomes("ghost", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
+	})
+}
+
+func TestAJobWithoutAHandlerDoesNotBlockAStrictKey(t *testing.T) {
+	onBroker(t, drivertest.Shape{Name: "keyed", Keyed: true}, func(s *fixture) {
+		s.push(`{"jobId":"ghost","jobType":"ghost","meta":{"partitionKey":"k"}}`)
+		s.push(`{"jobId":"next","jobType":"good","meta":{"partitionKey":"k"}}`)
+		s.start(map[string]core.Handler{"good": succeed}, orderedByKey, threeAttempts, func(c *core.EngineConfig) {
+			c.WaitUnregistered = true
+			c.Binding.RetryOrder = core.RetryStrict
+		})
+		s.pass(time.Second / 2)
+		s.wantOutcomes("ghost", core.OutcomeDead)
+		s.wantOutcomes("next", core.OutcomeSuccess)
+	})
+}
+
+func TestATypeOfAnotherHostIsDeferredABoundedNumberOfTimesAlsoUnderSkip(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.push(envelope("new", "new"))
+		s.push(envelope("foreign", "foreign"))
+		s.start(map[string]core.Handler{"good": succeed}, func(c *core.EngineConfig) {
+			c.SkipUnregistered = true
+			c.MaxDefers = 2
+			c.Extensions = append(c.Extensions, core.Extension{HandledElsewhere: func(jobType string) bool { return jobType == "new" }})
+		})
+		s.pass(time.Minute)
+		s.wantOutcomes("new", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
+		s.wantOutcomes("foreign", core.OutcomeDiscarded)
+	})
+}
