@@ -56,7 +56,7 @@ func TestEachErrorHasItsLineAndMessage(t *testing.T) {
 		"jitter too large":         {small("retry: {jitter: 2}"), `7: processes.p.retry.jitter must be a number from 0 to 1`},
 		"not a number at all":      {small("retry: {multiplier: .nan}"), `7: processes.p.retry.multiplier must be a number from 1 to 1000`},
 		"unknown enum":             {small("isolation: thread"), `7: processes.p.isolation must be goroutine or os, not "thread"`},
-		"unknown weakening":        {small("accept: [speed]"), `7: each item of processes.p.accept must be delay or priority or order or retention, not "speed"`},
+		"unknown weakening":        {small("accept: [speed]"), `7: each item of processes.p.accept must be delay or priority or order or retention or fanout, not "speed"`},
 		"TLS on a plain URL":       {"transports:\n  r: {url: \"redis://h\", tls: {insecure: true}}\nprocesses:\n  p: {transport: r, queue: q}\n", `2: transports.r.tls has no effect on redis://: write rediss://`},
 		"TLS for nothing":          {"transports:\n  r: {url: \"embedded://redis\", tls: {insecure: true}}\nprocesses:\n  p: {transport: r, queue: q}\n", `2: transports.r.tls has no effect on embedded://redis: leave it out`},
 		"one key for two":          {small(`redis: {keys: {ready: a, delay: a}}`), `7: processes.p.redis.keys.delay is the same key as ready; give each a name of its own`},
