@@ -44,7 +44,10 @@ func (p *publish) hasSaved(value string) bool {
 
 // belongsToNoJob reports whether a key holds up no job, and expires by itself.
 func (m model) belongsToNoJob(key string) bool {
-	features := []string{"addresses", "reconcile", "upkeep", "missing", "moving", "fleet", "history", "samples", "breaker", "crashes", "waiting", "outcomes", "notify", "notify_hidden", "skips", "{workflows}:withdrawn"}
+	features := []string{
+		"addresses", "processes", "jobtypes", "reconcile", "upkeep", "missing", "moving", "fleet", "history", "samples", "breaker",
+		"crashes", "waiting", "outcomes", "notify", "notify_hidden", "skips", "{workflows}:withdrawn",
+	}
 	if m.variant != outside { // see readLastKeys
 		features = append(features, "{workflows}", "{unique}")
 	}
