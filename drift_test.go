@@ -89,6 +89,7 @@ var otherKeys = map[string]any{
 	"notify.url":                        WithNotify,
 	"notify.name":                       WithNotifyFormat,
 	"notify.dashboard":                  WithNotifyFormat,
+	"notify.severity":                   WithNotifyFormat,
 	"notify.body":                       WithNotifyFormat,
 	"notify.details":                    WithoutNotifyDetails,
 	"processes.isolation":               "only the command line can start itself as a child",

@@ -103,10 +103,12 @@ type NotifyFormat struct {
 	Dashboard string
 	// Body replaces the usual JSON. Its strings are templates, as in {"content": "{{.text}}"}.
 	Body string
+	// Severity is the least that is posted: "warning", the default, or "critical".
+	Severity string
 }
 
-// WithNotifyFormat sets what the config keys notify.name, notify.dashboard and notify.body set. It links
-// text/template, which makes a program much larger.
+// WithNotifyFormat sets what the config keys notify.name, notify.dashboard, notify.body and notify.severity set.
+// It links text/template, which makes a program much larger.
 //
 //go:noinline
 func WithNotifyFormat(format NotifyFormat) Option {
@@ -118,7 +120,12 @@ func WithNotifyFormat(format NotifyFormat) Option {
 			if err := config.CheckNotifyBody(format.Body); err != nil {
 				return core.Setupf("NotifyFormat.Body %s", err)
 			}
-			cfg.NotifyFormat = config.NotifyFormat{Name: format.Name, Dashboard: format.Dashboard, Body: config.NewNotifyBody(format.Body)}
+			if format.Severity != "" && format.Severity != status.Warning && format.Severity != status.Critical {
+				return core.Setupf("NotifyFormat.Severity must be warning or critical, not %q", format.Severity)
+			}
+			cfg.NotifyFormat = config.NotifyFormat{
+				Name: format.Name, Dashboard: format.Dashboard, Body: config.NewNotifyBody(format.Body), Severity: format.Severity,
+			}
 			return nil
 		})
 	})

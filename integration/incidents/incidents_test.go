@@ -118,7 +118,7 @@ func (s *site) awaitProblem(i incident) {
 			return strings.HasPrefix(p.ID, i.id) && !slices.ContainsFunc(i.says, lacks)
 		})
 	})
-	s.await(time.Until(deadline), i.id+" is announced", func() bool { return s.chat.count("opened", i.id) > 0 })
+	s.await(time.Until(deadline)+i.patience, i.id+" is announced", func() bool { return s.chat.count("opened", i.id) > 0 })
 }
 
 // expectOnly checks that there is one problem for each incident, and no other.

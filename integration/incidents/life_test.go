@@ -136,14 +136,6 @@ func TestJobsThatWaitForALimitAreNoProblem(t *testing.T) {
 	}
 }
 
-func TestFirstBatchOfSlowJobsIsOneWarning(t *testing.T) {
-	onShop(t, "", func(s *site, _ *result) {
-		s.publish("shop", "slow", 28)
-		sim.Advance(10 * time.Minute)
-		s.expectPosts("opened warning, ended warning", "old_backlog")
-	})
-}
-
 func TestJobBehindABreakerDoesNotHideTheBacklogOfOthers(t *testing.T) {
 	onShop(t, "circuit_breaker: {by: type}, backlog_warning: 1m, shutdown_timeout: 1s", func(s *site, _ *result) {
 		_, err := breaker.Of(s.operator).Open(s.ctx, breaker.Change{Process: "shop", Key: new("shop.pay")})

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/state"
@@ -84,6 +86,47 @@ func TestSilenceEndsWhenTheIncidentGetsWorse(t *testing.T) {
 		if shown := s.firstIncident(); !shown.SilencedUntil.IsZero() {
 			t.Errorf("the incident is still silenced: %+v", shown)
 		}
+	})
+}
+
+func (s *site) pause(process string) {
+	s.t.Helper()
+	_, err := fleet.Pause(s.ctx, s.operator, process)
+	testenv.Must(s.t, err)
+}
+
+func TestPlannedSilenceCoversOnlyItsSubjectAndEndsOnTime(t *testing.T) {
+	onShop(t, "", func(s *site, _ *result) {
+		for _, typo := range []string{"pause:shop", "paused:sho", "shop"} {
+			if _, err := webhook.Silence(s.ctx, s.operator, typo, time.Hour); !errors.Is(err, host.ErrInvalid) {
+				s.t.Errorf("%s: got %v", typo, err)
+			}
+		}
+		s.silence("paused:shop", time.Hour)
+		s.silence("broker_full", 5*time.Minute)
+		sim.Advance(time.Minute)
+		s.pause("shop")
+		switchOn(&s.brokers["other"].full)
+		sim.Advance(230 * time.Second)
+		s.expectChat()
+		sim.Advance(30 * time.Second)
+		s.expectChat("open broker_full:other")
+		s.pause("other")
+		sim.Advance(2 * time.Minute)
+		s.expectChat("open broker_full:other", "open paused:shop")
+	})
+}
+
+func TestPlannedOutageOfTheStateStoreIsNotPostedAfterwards(t *testing.T) {
+	onEmptySite(t, func(s *site) {
+		s.silence("store_down", 3*time.Minute)
+		sim.Advance(20 * time.Second)
+		s.failStore(errRefused)
+		sim.Advance(2 * time.Minute)
+		s.expectOnly(incident{id: "store_down:state", shared: true})
+		s.failStore(nil)
+		sim.Advance(5 * time.Minute)
+		s.expectChat()
 	})
 }
 

@@ -151,7 +151,7 @@ func onSite(t *testing.T, run runner, processes []process, prepare, test func(*s
 func (s *site) configure(processes []process) {
 	var transports, entries, schedules strings.Builder
 	for _, p := range slices.Concat([]process{{name: "other"}}, processes) {
-		s.brokers[p.name] = &broker{Memory: s.AddBroker(p.name, drivertest.Shape{})}
+		s.brokers[p.name] = &broker{Memory: s.AddBroker(p.name, drivertest.Shape{Priority: true})}
 		fmt.Fprintf(&transports, "  %s: {url: 'memory://%[1]s'}\n", p.name)
 		fmt.Fprintf(&entries, "  %s: {transport: %[1]s, queue: %[1]s, %s}\n", p.name, p.keys)
 		if p.schedule != "" {

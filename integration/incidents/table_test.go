@@ -34,6 +34,8 @@ type incident struct {
 	says []string
 	// threshold is the time from the start until the problem exists.
 	threshold time.Duration
+	// patience is the further time until it is worth a post.
+	patience time.Duration
 	// lingers is the time from the end until the problem is gone.
 	lingers time.Duration
 
@@ -114,6 +116,7 @@ var incidents = []incident{
 		},
 		id: "jobs_failing:lonely:lonely", says: []string{`a job of type "lonely"`, "5 times", "cannot charge"},
 		threshold: 15 * time.Second, lingers: 25 * time.Minute, // The next attempt is as far away as the first.
+		patience: 105 * time.Second, // Its eighth attempt is the first that shows a failure of well over a minute.
 	},
 	{
 		process: process{name: "restarted", spare: true},

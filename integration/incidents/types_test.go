@@ -224,7 +224,7 @@ func TestBadDeployAfterARoutineFailureIsPostedWithinTwoMinutes(t *testing.T) {
 		bad := newJob("long")
 		bad.Job.ID = "bad"
 		testenv.Must(t, errors.Join(s.operator.Publish(s.ctx, "shop", []core.Outgoing{bad})...))
-		sim.Advance(time.Minute)
+		sim.Advance(3 * time.Minute)
 		s.expectPosts("opened warning", "keeps failing")
 		isBroken.Store(true)
 		sim.Advance(2 * time.Minute)

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"regexp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -16,6 +17,19 @@ import (
 // already, and the admin section is their own.
 var sharedSections = []string{"transports", "processes", "handlers", "schedules", "tracking", "databases", "outbox"}
 
+// serverSections have logins, which change without a reload. They are compared entry by entry, and without those.
+// Release 0.7.0 includes the user in a part for the whole section, which must therefore keep no such name here.
+var serverSections = []string{"transports", "databases"}
+
+var login = regexp.MustCompile(`://[^/]*@`)
+
+// serverPart returns the part of a value in one of serverSections, such as transports.redis.
+func serverPart(value config.Value) string {
+	section, rest, _ := strings.Cut(value.Key, ".")
+	name, _, _ := strings.Cut(rest, ".")
+	return section + "." + name
+}
+
 // perHostKeys are the keys of a process that may differ between hosts.
 var perHostKeys = []string{"enabled", "kafka.static_id", "backlog_warning"}
 
@@ -30,7 +44,9 @@ func configParts(cfg *config.Config, hosted []processes.ProcessStatus) map[strin
 	}
 	lines := map[string][]string{}
 	for _, section := range sharedSections {
-		lines[section] = nil
+		if !slices.Contains(serverSections, section) {
+			lines[section] = nil
+		}
 	}
 	positions := map[string]int{}
 	for i, p := range cfg.Processes {
@@ -44,8 +60,12 @@ func configParts(cfg *config.Config, hosted []processes.ProcessStatus) map[strin
 		if value.IsDerived() {
 			continue
 		}
-		if part := partOf(positions, value.Key); part != "" {
-			lines[part] = append(lines[part], value.Key+"="+value.Text)
+		part, text := partOf(positions, value.Key), value.Text
+		if slices.Contains(serverSections, part) {
+			part, text = serverPart(value), login.ReplaceAllString(text, "://")
+		}
+		if part != "" {
+			lines[part] = append(lines[part], value.Key+"="+text)
 		}
 	}
 	parts := map[string]string{}

@@ -30,11 +30,13 @@ func repeatedCrashes(ctx context.Context, f *facts) ([]Problem, error) {
 	var names, processes []string
 	recent := map[string]int{}
 	isLoop := false
+	recentCrashes := int64(0)
 	for _, crash := range crashes {
 		names = append(names, crash.Value.Name)
 		processes = append(processes, crash.Value.Processes...)
 		if crash.Age < loopPeriod {
 			recent[crash.Value.Name]++
+			recentCrashes++
 		}
 		isLoop = isLoop || recent[crash.Value.Name] >= minCrashes
 	}
@@ -45,6 +47,6 @@ func repeatedCrashes(ctx context.Context, f *facts) ([]Problem, error) {
 			len(crashes), span(fleet.CrashWindow), strings.Join(names[:min(len(names), maxNamed)], ", ")),
 		Remedy: "look for the cause in their logs and in those of their supervisor, such as a lack of memory or a failing liveness probe",
 		Page:   page("hosts"), Command: command("hosts"),
-		key: "restarts", hasLasted: true, sizes: map[string]int64{"crashes": int64(len(crashes))},
+		key: "restarts", hasLasted: true, sizes: map[string]int64{"crashes": recentCrashes},
 	}}, nil
 }

@@ -12,7 +12,7 @@ func WithoutDetails(p Problem) Problem {
 	plain := Problem{
 		ID: p.ID, Kind: p.Kind, Severity: p.Severity, Processes: p.Processes, Type: p.Type, Incident: p.Incident,
 		Message: "there is a problem of the kind " + p.Kind, Remedy: "an operator can see its details", Command: command("status"),
-		sizes: p.sizes, hasLasted: p.hasLasted, patience: p.patience, Since: p.Since, SilencedUntil: p.SilencedUntil,
+		sizes: p.sizes, isTotal: p.isTotal, hasLasted: p.hasLasted, patience: p.patience, Since: p.Since, SilencedUntil: p.SilencedUntil,
 	}
 	if p.Type != "" {
 		plain.Message += " with jobs of the type " + strconv.Quote(p.Type)

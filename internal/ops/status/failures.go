@@ -23,6 +23,8 @@ const (
 	countLag = 30 * time.Second
 	// retryLag is how long an untracked job may take to fail again, besides its time limit.
 	retryLag = time.Minute
+	// blip is for how long a few jobs may fail without a post.
+	blip = time.Minute
 )
 
 // ownFailures leaves out the processes of other applications that share the store.
@@ -54,14 +56,13 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 		Remedy:  "remove the cause, then replay or purge them",
 		Page:    page("failures", "process", record.Process),
 		Command: command("failures", "--process="+record.Process),
-		key:     key, cause: latest.Cause, sizes: map[string]int64{},
+		key:     key, cause: latest.Cause, sizes: deathSizes(record), isTotal: rates[key].hasTotalShare(),
 	}
 	// The message names the cause that has begun last among those of many jobs, so that routine deaths cannot hide it.
 	share := "the latest"
 	causes := record.DeathsByCause()
 	for _, deaths := range causes {
 		problem.Since = Earlier(problem.Since, deaths.Latest)
-		problem.sizes["deaths of "+incidentOf(record.Type, deaths.Cause)] += deaths.Jobs
 		if len(causes) > 1 && deaths.Jobs >= minFailures && deaths.Cause != "" {
 			share = fmt.Sprint(deaths.Jobs, " of them")
 			problem.cause = deaths.Cause
@@ -77,6 +78,27 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 		problem.Command = showCommand("dlq", latest.JobID, "--process="+record.Process)
 	}
 	return problem
+}
+
+// deathSizes has the peak rate of each cause.
+func deathSizes(record *outcome.Failures) map[string]int64 {
+	type minute struct {
+		cause string
+		start int64
+	}
+	sizes := map[string]int64{}
+	counts := map[minute]int64{}
+	for _, deaths := range record.Deaths {
+		m := minute{deaths.Cause, deaths.Latest.Unix() / 60}
+		counts[m] += deaths.Jobs
+		name := "deaths of " + incidentOf(record.Type, deaths.Cause)
+		sizes[name] = max(sizes[name], counts[m])
+	}
+	// A new cause is news once it has many deaths, however slowly they come. This size cannot grow tenfold otherwise.
+	for _, deaths := range record.DeathsByCause() {
+		sizes["presence of "+incidentOf(record.Type, deaths.Cause)] = min(deaths.Jobs+1, minFailures)
+	}
+	return sizes
 }
 
 func (f *facts) keepsDeadLetters(name string) bool {
@@ -150,9 +172,10 @@ func idCommand(group, action, id string, flags ...string) string {
 func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	all, err := f.failures()
 	rates, ratesErr := f.rates()
+	jobsByIncident := map[string]int64{}
 	for _, record := range all {
 		rate := rates[typeKey(record.Process, record.Type)]
-		message, example := f.describeFailing(ctx, record, rate)
+		message, example, jobs := f.describeFailing(ctx, record, rate)
 		if message == "" {
 			continue
 		}
@@ -164,10 +187,11 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			Page:    page("processes"),
 			Command: command("history", "--process="+record.Process, "--type="+record.Type),
 			key:     typeKey(record.Process, record.Type),
-			hidden:  f.explainsFailures(record, example.Cause),
+			hidden:  f.explainsFailures(record, example.Cause), isTotal: rate.hasTotalShare(), patience: patienceFor(example, rate),
 		}
+		jobsByIncident[problem.Incident] += jobs
 		if rate.isHigh() { // A size that appears is news, so a job that fails as a routine cannot delay that post.
-			problem.sizes = map[string]int64{"failed attempts": rate.retried}
+			problem.sizes = map[string]int64{"failing jobs": max(jobsBehind(rate.peakRetried, record), minFailures)}
 		}
 		problem.blame(f.culprits(record, rate))
 		key, _ := f.queueOf(record.Process).blockedKey()
@@ -181,24 +205,51 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		}
 		problems = append(problems, problem)
 	}
+	for i, p := range problems {
+		if jobsByIncident[p.Incident] >= minFailures {
+			problems[i].patience = 0
+		}
+	}
 	return problems, cmp.Or(err, ratesErr)
 }
 
-// describeFailing returns no message if the retries of a type are harmless.
-func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, rate failureRate) (message string, example outcome.Failure) {
+// patienceFor has a few failing jobs posted only if one still fails when they have been listed for a minute. It is 0
+// if long runs or delays show that the failures take longer than that.
+func patienceFor(latest outcome.Failure, rate failureRate) time.Duration {
+	runsLong := latest.Attempt < outcome.ManyAttempts && rate.retried < minFailures
+	waitsLong := latest.RetryAt.Sub(latest.At) > blip*3/2
+	if runsLong || waitsLong {
+		return 0
+	}
+	return blip + time.Since(latest.At)
+}
+
+// jobsBehind estimates how many jobs of a type have caused a number of retries.
+func jobsBehind(retries int64, record *outcome.Failures) int64 {
+	attempts := 1
+	for _, job := range slices.Concat(record.Retried, record.Repeated) {
+		attempts = max(attempts, job.Attempt)
+	}
+	return max(retries/int64(attempts), 1)
+}
+
+// describeFailing returns no message if the retries of a type are harmless. jobs estimates how many are failing.
+func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, rate failureRate) (message string, example outcome.Failure, jobs int64) {
 	subject := fmt.Sprintf("type %s in process %s", strconv.Quote(record.Type), record.Process)
 	failsOnOneHost := rate.retried >= minFailures && len(f.culprits(record, rate)) > 0
 	if (rate.isHigh() || failsOnOneHost) && len(record.Retried) > 0 && !f.hasRecovered(ctx, record) {
-		return fmt.Sprintf("jobs of %s are failing, in %d of the last %d attempts", subject, rate.failed, rate.attempts), record.Retried[0]
+		message = fmt.Sprintf("jobs of %s are failing, in %d of the last %d attempts", subject, rate.failed, rate.attempts)
+		return message, record.Retried[0], jobsBehind(rate.retried, record)
 	}
 	for _, job := range record.Repeated {
 		// Where retries are routine, some jobs fail a few times by chance.
 		mayBeChance := job.Attempt < outcome.ManyAttempts && rate.retried >= minFailures && rate.completed > 0
 		if !mayBeChance && f.isStillFailing(ctx, record.Process, job) {
-			return fmt.Sprintf("a job of %s keeps failing, %d times so far", subject, job.Attempt), job
+			return fmt.Sprintf("a job of %s keeps failing, %d times so far", subject, job.Attempt), job, 1
 		}
 	}
-	return f.describeStreaks(ctx, record, rate, subject)
+	message, example = f.describeStreaks(ctx, record, rate, subject)
+	return message, example, outcome.StreakJobs
 }
 
 // hasRecovered reports whether a type has not failed for a minute, and the job that failed last has succeeded.

@@ -115,7 +115,8 @@ func (p Problem) nameBeside(first Problem) string {
 	return name
 }
 
-// Sizes returns figures that grow when the problems get worse, such as the dead jobs of each cause.
+// Sizes returns figures that grow when the problems get worse, such as the deaths of each cause in a minute.
+// None is the total of a longer period, which would grow at a steady rate too.
 func Sizes(problems []Problem) map[string]int64 {
 	sizes := map[string]int64{}
 	for _, p := range problems {
@@ -125,6 +126,9 @@ func Sizes(problems []Problem) map[string]int64 {
 	}
 	return sizes
 }
+
+// IsTotal reports whether nearly all work of a type fails, so that the problem becomes critical at a steady rate.
+func IsTotal(p Problem) bool { return p.isTotal }
 
 // HasLasted reports whether a problem has outlasted a restart or a reconnect, whoever has watched it so far.
 func HasLasted(p Problem) bool { return p.hasLasted }

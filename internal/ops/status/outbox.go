@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
@@ -35,6 +36,13 @@ func stalledOutbox(ctx context.Context, f *facts) (problems []Problem, _ error) 
 			problems = append(problems, problem)
 		}
 	}
+	if len(problems) == 0 {
+		return nil, nil
+	}
+	lastMinute, _ := outbox.ReadBacklogs(ctx, db, time.Minute) // The problems stand without their rates.
+	for i, p := range problems {
+		problems[i].sizes = map[string]int64{"rejected rows": lastMinute[p.Subject].Rejected}
+	}
 	return problems, nil
 }
 
@@ -58,7 +66,6 @@ func (f *facts) outboxProblem(name string, backlog outbox.Backlog) Problem {
 	case backlog.Rejected > 0:
 		problem.Message = fmt.Sprintf("%s for process %s within %s", count(backlog.Rejected, "outbox row was rejected", "outbox rows were rejected"), strconv.Quote(name), span(outcome.DeathWindow))
 		problem.Remedy = "read the error column of consumer_outbox_rejected, and correct the producer"
-		problem.sizes = map[string]int64{"rejected rows": backlog.Rejected}
 	}
 	return problem
 }

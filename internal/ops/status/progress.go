@@ -195,7 +195,9 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 		problem.Remedy = "look at the hosts of this process and at their logs"
 		problem.Command = command("hosts")
 	}
-	f.spreadOf(q).explain(&problem)
+	hasBottleneck := f.explainBottleneck(ctx, &problem, q, age)
+	spread := f.spreadOf(q)
+	spread.explain(&problem)
 	reason := f.reasonOfHosts(q.Process, age)
 	if reason != "" {
 		problem.Message += "; " + reason
@@ -211,6 +213,8 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 	case q.waitingFor(breaker.Reason).Jobs > 0 && !f.hasOpenBreaker(q.Process):
 		problem.Severity = Warning
 		problem.Remedy = "wait: the breaker has closed, and its jobs return within two minutes"
+	case problem.Severity == Warning:
+		f.noteShrinking(ctx, &problem, q, hasBottleneck || spread.lacksPartitions())
 	}
 	return problem
 }

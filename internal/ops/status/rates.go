@@ -25,6 +25,8 @@ type failureRate struct {
 	attempts int64
 	// failed includes the attempts after which the job has died, and retried does not.
 	failed, retried int64
+	// peakRetried is the most retries of one minute.
+	peakRetried int64
 	// completed is about outcome.RetryWindow.
 	completed int64
 	// hasJustCompleted is about latestMinutes.
@@ -37,7 +39,15 @@ func rateOf(minutes []history.Figures) (rate failureRate) {
 		rate.failed += m.Failed
 		rate.retried += m.Failed - m.Dead
 	}
+	rate.peakRetried = peakOf(minutes, func(m history.Figures) int64 { return m.Failed - m.Dead })
 	return rate
+}
+
+func peakOf(minutes []history.Figures, figure func(history.Figures) int64) (peak int64) {
+	for _, m := range minutes {
+		peak = max(peak, figure(m))
+	}
+	return peak
 }
 
 // isHigh leaves out dead jobs, because they are a problem of their own.
@@ -45,8 +55,10 @@ func (r failureRate) isHigh() bool {
 	return r.retried >= minFailures && float64(r.retried) >= minFailedShare*float64(r.attempts)
 }
 
-func (r failureRate) isTotal() bool {
-	return r.failed >= minFailures && float64(r.failed) >= totalFailedShare*float64(r.attempts)
+func (r failureRate) isTotal() bool { return r.failed >= minFailures && r.hasTotalShare() }
+
+func (r failureRate) hasTotalShare() bool {
+	return r.failed > 0 && float64(r.failed) >= totalFailedShare*float64(r.attempts)
 }
 
 // currentRate looks at a short period to notice a failure soon, and at a long one for a quiet queue.

@@ -64,8 +64,9 @@ type Problem struct {
 	explainedBy []string
 	outage      outage
 	cause       string
-	// See Sizes, HasLasted and Patience.
+	// See Sizes, IsTotal, HasLasted and Patience.
 	sizes     map[string]int64
+	isTotal   bool
 	hasLasted bool
 	patience  time.Duration
 }

@@ -28,6 +28,35 @@ func (f *facts) samplesWithin(ctx context.Context, q queue, period time.Duration
 	return slices.DeleteFunc(timeline.Points, func(p history.TimelinePoint) bool { return p.Ready == nil || timeline.To.Sub(p.At) > period })
 }
 
+// A backlog will soon be gone if that takes at most this many times backlog_warning.
+const soonGone = 6
+
+// noteShrinking keeps a backlog from being posted if it will soon be gone.
+func (f *facts) noteShrinking(ctx context.Context, problem *Problem, q queue, hasBottleneck bool) {
+	period := max(q.config.BacklogWarning, time.Minute)
+	due := q.due()
+	perSecond := 0.0
+	for _, sample := range f.samplesWithin(ctx, q, period) {
+		elapsed := time.Since(sample.At)
+		if elapsed >= period/2 { // A shorter period would take the pause between two bursts for a trend.
+			perSecond = max(perSecond, float64(*sample.Ready+orZero(sample.Running)-due)/elapsed.Seconds())
+		}
+	}
+	if perSecond == 0 {
+		return
+	}
+	remaining := seconds(float64(due) / perSecond)
+	problem.Message += "; at the present rate it is gone in about " + span(remaining)
+	soon := soonGone * q.config.BacklogWarning
+	if remaining > soon {
+		return
+	}
+	problem.patience = 2 * soon
+	if !hasBottleneck {
+		problem.Remedy = "wait; if such waits are normal, raise backlog_warning"
+	}
+}
+
 // mayHaveBeenRunning reports whether the oldest jobs were in a worker within backlog_warning. A job keeps its due time
 // when it is recovered after a crash, so its age includes its run.
 func (f *facts) mayHaveBeenRunning(ctx context.Context, q queue) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 )
 
@@ -25,6 +26,8 @@ func undoneWork(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if isCommon || (expired >= minExpiries && completed == 0) {
 			problem := expiryProblem(record, expired, completed)
 			problem.Severity = criticalIf(isCommon && share >= totalFailedShare)
+			problem.isTotal = share >= totalFailedShare
+			f.explainBottleneck(ctx, &problem, f.queueOf(record.Process), 0)
 			problems = append(problems, problem)
 		}
 		if len(record.Stalls) > 0 {
@@ -47,8 +50,9 @@ func expiryProblem(record *outcome.Failures, expired, completed int64) Problem {
 			expired, record.Type, record.Process, span(outcome.RetryWindow), completed),
 		Remedy: "give this type a process of its own, a higher priority or a later deadline, or add hosts",
 		Page:   page("history", "process", record.Process), Command: command("history", "--process="+record.Process, "--type="+record.Type),
-		key: typeKey(record.Process, record.Type) + ":expired", sizes: map[string]int64{"expired jobs": expired},
+		key: typeKey(record.Process, record.Type) + ":expired",
 	}
+	problem.sizes = map[string]int64{"expired jobs": peakOf(minutesOf(record.Tallies), func(m history.Figures) int64 { return m.Discarded })}
 	for _, t := range record.Tallies {
 		if t.Expired > 0 {
 			problem.Since = Earlier(problem.Since, t.Latest)

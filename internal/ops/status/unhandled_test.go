@@ -1,6 +1,7 @@
 package status
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -16,7 +17,9 @@ func TestOneJobThatWaitsForAHandlerIsReportedAfterTheBacklogWarning(t *testing.T
 		t.Run(setting, func(t *testing.T) {
 			defaults := "defaults: {unregistered: " + setting + ", retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h, jitter: 0}}\n"
 			onSite(t, twoProcesses+withState+withTracking+defaults, func(t *testing.T, s *site) {
-				s.Start(sim.Program{Registry: core.NewRegistry()})
+				registry := core.NewRegistry()
+				testenv.Must(t, registry.Handle("other", func(context.Context, *core.Job) error { return nil }))
+				s.Start(sim.Program{Registry: registry})
 				s.publishIDs("a")
 				sim.Advance(4 * time.Minute)
 				s.expect()

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// An incident is clearly worse if one of its sizes has grown tenfold, or if it has three times the problems.
+	// An incident is clearly worse if one of its sizes has grown tenfold. One without sizes needs three times the problems.
 	sizeGrowth    = 10
 	problemGrowth = 3
 
@@ -110,7 +110,8 @@ func (e *entry) nextEvent(problems []status.Problem, now time.Time) string {
 
 // isExceededBy reports whether the current problems of the incident are clearly worse than its description.
 func (e *entry) isExceededBy(problems []status.Problem) bool {
-	for name, size := range status.Sizes(problems) {
+	sizes := status.Sizes(problems)
+	for name, size := range sizes {
 		if size >= sizeGrowth*max(e.Sizes[name], 1) {
 			return true
 		}
@@ -118,7 +119,8 @@ func (e *entry) isExceededBy(problems []status.Problem) bool {
 	current := status.NewIncident(problems)
 	hasSpread := e.Processes != nil && slices.ContainsFunc(current.Processes, func(name string) bool { return !slices.Contains(e.Processes, name) })
 	isNowCritical := current.Severity == status.Critical && e.Severity != status.Critical
-	return hasSpread || isNowCritical || len(problems) >= problemGrowth*max(len(e.Problems), 1)
+	hasMultiplied := len(sizes) == 0 && len(problems) >= problemGrowth*max(len(e.Problems), 1)
+	return hasSpread || isNowCritical || hasMultiplied
 }
 
 // lowerSizes follows an incident that has shrunk, so that one which stays open for routine reasons cannot hide its

@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
@@ -118,11 +117,16 @@ func (n *notifier) noteListed(summary status.Summary, now time.Time) {
 	}
 }
 
+// isWanted reports whether the config asks for posts of a severity.
+func isWanted(s *host.Service, severity string) bool {
+	return severity == status.Critical || s.Config().NotifyFormat.Severity != status.Critical
+}
+
 // isWorthAPost is false for a problem that may be a blip, or the aftermath of another one.
 func (n *notifier) isWorthAPost(p status.Problem, now time.Time) bool {
 	_, wasHidden := n.hidden.lastAt[p.ID]
 	hasLasted := status.HasLasted(p) || now.Sub(n.listedSince[p.ID]) >= max(openAfter, status.Patience(p))
-	return hasLasted && !wasHidden
+	return hasLasted && !wasHidden && isWanted(n.service, p.Severity)
 }
 
 // follow gives each open incident its current problems, and returns the others. A problem stays with the incident
@@ -179,9 +183,8 @@ func (n *notifier) open(problems []status.Problem, now time.Time) {
 // end marks the incidents whose problems are all gone. One that is hidden or could not be checked is not gone.
 func (n *notifier) end(summary status.Summary, now time.Time) {
 	mayExist := func(id string) bool {
-		kind, _, _ := strings.Cut(id, ":")
 		_, listed := n.listedSince[id]
-		return listed || n.hidden.lastAt[id].Equal(now) || status.MayHaveMissed(summary, kind)
+		return listed || n.hidden.lastAt[id].Equal(now) || status.MayHaveMissed(summary, kindOf(id))
 	}
 	for id, e := range n.ledger.entries {
 		if !e.EndedAt.IsZero() {

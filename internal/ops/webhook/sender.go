@@ -54,12 +54,14 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 	for _, e := range entries {
 		_, isSetAside := s.setAside[e.ID]
 		event := dueEvent(e)
-		if isSetAside || event == "" {
+		isUnwanted := event == eventWorse && !isWanted(s.ledger.service, e.Severity)
+		if isSetAside || isUnwanted || event == "" {
 			continue
 		}
 		// The end of an incident that was posted closes the alert of a pager.
 		if event != eventEnded && s.ledger.isSilenced(e) {
-			if !e.EndedAt.IsZero() {
+			// It would otherwise be posted after a silence that ends before it has been absent for long enough.
+			if !e.Announced && !e.AbsentSince.IsZero() {
 				s.ledger.remove(e.ID)
 			}
 			continue

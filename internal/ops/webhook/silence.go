@@ -6,8 +6,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
@@ -21,6 +23,8 @@ type silence struct {
 	// Seen is the incident as the operator saw it.
 	Seen   entry         `json:"seen"`
 	Length time.Duration `json:"length"`
+	// IsPlanned means that no problem had the id of Seen. The silence then covers all ids that start with it.
+	IsPlanned bool `json:"planned,omitempty"`
 
 	// until is on the reader's clock.
 	until time.Time
@@ -42,10 +46,25 @@ func readSilences(ctx context.Context, store *state.Store, topic state.Topic) (a
 }
 
 func (s silence) covers(e entry) bool {
-	return time.Now().Before(s.until) && slices.ContainsFunc(s.Seen.Members, e.has)
+	if !time.Now().Before(s.until) {
+		return false
+	}
+	if !s.IsPlanned {
+		return slices.ContainsFunc(s.Seen.Members, e.has)
+	}
+	// An incident may include the effects of a planned problem, but no other problem of its kind.
+	isPlanned := func(id string) bool { return strings.HasPrefix(id+":", s.Seen.ID+":") }
+	isUnplanned := func(id string) bool { return kindOf(id) == s.Seen.Kind && !isPlanned(id) }
+	return slices.ContainsFunc(e.Members, isPlanned) && !slices.ContainsFunc(e.Members, isUnplanned)
+}
+
+func kindOf(problemID string) string {
+	kind, _, _ := strings.Cut(problemID, ":")
+	return kind
 }
 
 // Silence stops the posts about the incident that has a problem, and returns it. A length of 0 lifts its silence.
+// If no problem has the id, the silence is for a planned one, and the result has no Problems.
 func Silence(ctx context.Context, s *host.Service, problemID string, length time.Duration) (none status.Incident, _ error) {
 	url := s.Config().NotifyURL
 	if url == "" {
@@ -66,19 +85,55 @@ func Silence(ctx context.Context, s *host.Service, problemID string, length time
 	if err != nil {
 		return none, err
 	}
-	seen := newEntry(problems, time.Now(), time.Now())
-	seen.Problem = status.WithoutDetails(seen.Problem)
-	err = store.WriteReport(ctx, silencesOf(url), seen.ID, length, silence{Seen: seen, Length: length})
+	next := silence{Length: length, IsPlanned: len(problems) == 0}
+	if next.IsPlanned {
+		planned, err := plannedProblem(s.Config(), problemID)
+		if err != nil {
+			return none, err
+		}
+		problems = []status.Problem{planned}
+	}
+	next.Seen = newEntry(problems, time.Now(), time.Now())
+	next.Seen.Problem = status.WithoutDetails(next.Seen.Problem)
+	if next.IsPlanned || slices.ContainsFunc(problems, status.IsTotal) { // Becoming critical would be no news.
+		next.Seen.Severity = status.Critical
+	}
+	err = store.WriteReport(ctx, silencesOf(url), next.Seen.ID, length, next)
 	for _, other := range earlier {
-		if err == nil && other.Seen.ID != seen.ID && other.covers(seen) {
+		isReplaced := other.Seen.ID != next.Seen.ID && other.covers(next.Seen) && (length == 0 || !other.IsPlanned)
+		if err == nil && isReplaced {
 			err = store.WriteReport(ctx, silencesOf(url), other.Seen.ID, 0, nil)
 		}
 	}
 	incident := status.NewIncident(problems)
+	if next.IsPlanned {
+		incident.Problems = []string{}
+	}
 	if length > 0 {
 		incident.SilencedUntil = time.Now().Add(length)
 	}
 	return incident, err
+}
+
+// plannedProblem refuses an id that no problem of this config can start with, so that a typo is noticed.
+func plannedProblem(cfg *config.Config, id string) (status.Problem, error) {
+	subjects := []string{"state", "tracking"}
+	for _, p := range cfg.Processes {
+		subjects = append(subjects, p.Name)
+	}
+	for _, t := range cfg.Transports {
+		subjects = append(subjects, t.Name)
+	}
+	for _, schedule := range cfg.Schedules {
+		subjects = append(subjects, schedule.Name)
+	}
+	kind := kindOf(id)
+	isOfSubject := func(subject string) bool { return strings.HasPrefix(id+":", kind+":"+subject+":") }
+	if !slices.Contains(status.Kinds(), kind) || (id != kind && !slices.ContainsFunc(subjects, isOfSubject)) {
+		return status.Problem{}, host.Errorf(host.ErrInvalid, "no current problem has the id %q; the command status lists the ids. "+
+			"For a planned one, give its kind, alone or with a process, transport, store or schedule, as in no_worker:orders", id)
+	}
+	return status.Problem{ID: id, Kind: kind, Severity: status.Warning, Message: "no such problem exists yet", Page: "#/"}, nil
 }
 
 // findIncident also takes the id of a post, whose first problem may be gone.
@@ -93,11 +148,7 @@ func findIncident(ctx context.Context, s *host.Service, store *state.Store, id s
 			wanted = report.Value
 		}
 	}
-	problems := wanted.currentProblems(status.Check(ctx, s, nil).Problems)
-	if len(problems) == 0 {
-		return nil, host.Errorf(host.ErrInvalid, "no current problem has the id %q; the command status lists the ids", id)
-	}
-	return problems, nil
+	return wanted.currentProblems(status.Check(ctx, s, nil).Problems), nil
 }
 
 // currentProblems returns those of the incidents to which a member of the entry belongs.
@@ -110,9 +161,9 @@ func (e *entry) currentProblems(all []status.Problem) (own []status.Problem) {
 	return own
 }
 
-// loadSilences costs nothing while all is well. After an error the known silences stay in force.
+// loadSilences reads ahead of need, because a silence may be for an outage of the store. The known ones then stay in force.
 func (l *ledger) loadSilences(ctx context.Context) {
-	if len(l.entries) == 0 || l.store().Responsive() != nil {
+	if l.store().Responsive() != nil {
 		return
 	}
 	current, err := readSilences(ctx, l.store(), l.silenceTopic)
@@ -133,13 +184,13 @@ func (n *notifier) endSilences(ctx context.Context, all []status.Problem, now ti
 		if i < 0 {
 			continue
 		}
-		seen := l.silences[i].Seen
+		seen, isPlanned := l.silences[i].Seen, l.silences[i].IsPlanned
 		problems := e.currentProblems(all)
 		if len(problems) > 0 && !e.Announced { // The post that follows the silence needs current figures.
 			e.describe(problems, now)
 			l.put(e)
 		}
-		if len(problems) == 0 || !seen.isExceededBy(problems) {
+		if len(problems) == 0 || isPlanned || !seen.isExceededBy(problems) {
 			continue
 		}
 		l.silences = slices.Delete(l.silences, i, i+1)

@@ -24,7 +24,7 @@ type statusCache struct {
 const watchGap = 2 * time.Minute
 
 type silenceRequest struct {
-	ID    string `json:"id" minLength:"1" doc:"That of the incident, or of any of its problems."`
+	ID    string `json:"id" minLength:"1" doc:"That of the incident, or of any of its problems. For a planned one, the start of an id, such as no_worker:orders."`
 	ForMs int64  `json:"for_ms" minimum:"0" maximum:"2592000000" doc:"0 lifts the silence."`
 }
 

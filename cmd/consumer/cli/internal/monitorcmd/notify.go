@@ -58,8 +58,9 @@ func notifySilenceCommand(p *app.Program) *cobra.Command {
 		Use:   "silence ID",
 		Short: "Stop the posts about an incident for a time",
 		Long: "Stop the posts about an incident for a time. Its id is in the post, and in the output of status.\n\n" +
-			"The silence ends if the incident gets worse. The incident's end is still posted, and status keeps its exit code.",
-		Example: "  consumer notify silence paused:orders --for=2h\n  consumer notify silence paused:orders --for=0s",
+			"The silence ends if the incident gets worse. The incident's end is still posted, and status keeps its exit code.\n\n" +
+			"Before planned work, give the kind of problem that you expect, alone or with its subject. That silence lasts for its whole time.",
+		Example: "  consumer notify silence paused:orders --for=2h\n  consumer notify silence broker_down --for=30m\n  consumer notify silence paused:orders --for=0s",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return app.UsageErrorf("give the id of one incident, as status lists it")
@@ -107,5 +108,10 @@ func printSilence(w io.Writer, incident status.Incident) {
 		fmt.Fprintf(w, "%s is not silenced.\n", id)
 		return
 	}
-	fmt.Fprintf(w, "%s is silenced until %s, unless it gets worse.\n", id, incident.SilencedUntil.Local().Format(timeLayout))
+	until := incident.SilencedUntil.Local().Format(timeLayout)
+	if len(incident.Problems) == 0 {
+		fmt.Fprintf(w, "%s, with every id that starts with it, is silenced until %s.\n", id, until)
+		return
+	}
+	fmt.Fprintf(w, "%s is silenced until %s, unless it gets worse.\n", id, until)
 }
