@@ -117,7 +117,7 @@ func TestTheApprovalOfTheGuideRunsInANewProject(t *testing.T) {
 	t.Parallel()
 	lab := initLab(t)
 	env := []string{"REDIS_URL=" + embeddedURLs(startEmbedded(lab))["redis"]}
-	err := os.WriteFile(filepath.Join(lab.Dir, "order.yaml"), []byte(samples(t, "docs/guide/workflows.md", "yaml")[1]), 0o600)
+	err := os.WriteFile(filepath.Join(lab.Dir, "order.yaml"), []byte(samples(t, "docs/guide/approvals.md", "yaml")[0]), 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}

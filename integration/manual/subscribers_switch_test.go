@@ -246,6 +246,7 @@ func TestAReloadThatEndsAFanOutIsRefused(t *testing.T) {
 func TestWhatARemovedProcessLeavesIsReportedUntilItIsMovedOrAbandoned(t *testing.T) {
 	t.Parallel()
 	s := newSwitching(t, "rabbit")
+	s.header += "handlers: {other: {log: {}}}\n"
 	s.write("rabbit", "rabbit")
 	s.Append("  reports: {transport: redis, queue: reports}\n  exports: {transport: redis, queue: exports}\n  invoices: {transport: redis, queue: invoices}\n")
 	stop := startWorker(t, s.newWorker())
