@@ -22,7 +22,7 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	errs := make([]error, len(found))
 	for i, process := range f.config.Processes {
 		if len(f.onlyProcesses) == 0 || f.covers(process) {
-			checking.Go(func() { found[i], errs[i] = jobsLeftBehind(ctx, f.service, process) })
+			checking.Go(func() { found[i], errs[i] = f.jobsLeftBehind(ctx, process) })
 		}
 	}
 	checking.Wait()
@@ -37,7 +37,8 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	return problems, cmp.Or(errs...)
 }
 
-func jobsLeftBehind(ctx context.Context, s *host.Service, process *config.Process) (problems []Problem, _ error) {
+func (f *facts) jobsLeftBehind(ctx context.Context, process *config.Process) (problems []Problem, _ error) {
+	s := f.service
 	all, err := addresses.Of(ctx, s, process)
 	for _, old := range all {
 		if old.IsServed {
@@ -56,6 +57,9 @@ func jobsLeftBehind(ctx context.Context, s *host.Service, process *config.Proces
 		problems = append(problems, problem)
 	}
 	problems = append(problems, splitSubscribers(ctx, s, process)...)
+	if !f.covers(process) { // Its broker need not exist.
+		return problems, err
+	}
 	rerun, _ := addresses.FindRerun(ctx, s, process) // Other checks report a server that is down.
 	if rerun != nil {
 		problems = append(problems, Problem{
