@@ -78,6 +78,61 @@ func TestHourOfHealthyTrafficWithDeploysIsQuiet(t *testing.T) {
 	})
 }
 
+func TestHourOfNormalLifePostsNothingAndWarnsOnlyOfFailedAttempts(t *testing.T) {
+	t.Parallel()
+	var endpoint result
+	prepare := func(s *site) {
+		s.handlers["webhook"] = endpoint.handle
+		s.handlers["export"] = sleepFor(20 * time.Second)
+	}
+	processes := []process{{name: "shop"}, {name: "limited", keys: "rate_limit: {limit: 30, per: 1m}"}}
+	onSite(t, onTablesOrBoth, processes, prepare, func(s *site) {
+		deploy := func() {
+			for i, old := range s.hosts {
+				s.hosts[i] = s.start(s.usual...)
+				old.Stop()
+			}
+		}
+		login := "memory://shop"
+		scaleAfter := func(rotated string) func() {
+			return func() {
+				s.Config = strings.Replace(s.Config, login, rotated, 1)
+				login = rotated
+				s.hosts = append(s.hosts, s.start(s.usual...))
+			}
+		}
+		events := map[int]func(){
+			2:  deploy,
+			5:  func() { s.publish("shop", "export", 90) },
+			8:  deploy,
+			15: func() { s.publish("limited", "quick", 100) },
+			20: func() {
+				endpoint.set(errors.New("connection refused"))
+				s.publish("shop", "webhook", 3)
+			},
+			21: func() { endpoint.set(nil) },
+			25: func() { s.publish("shop", "quick", 500) },
+			30: scaleAfter("memory://first:one@shop"),
+			32: scaleAfter("memory://first:two@shop"),
+			34: scaleAfter("memory://second:two@shop"),
+			50: deploy,
+		}
+		s.every(10*time.Second, func() { s.publish("shop", "quick", 1) })
+		for minute := range 60 {
+			if event := events[minute]; event != nil {
+				event()
+			}
+			sim.Advance(time.Minute)
+		}
+		s.expectChat()
+		for line := range strings.Lines(s.Log.String()) {
+			if !strings.Contains(line, "level=INFO") && !strings.Contains(line, "msg=job.retry ") {
+				s.t.Errorf("logged: %s", line)
+			}
+		}
+	})
+}
+
 func TestJobsThatAreNormallyLongAreNoProblem(t *testing.T) {
 	t.Parallel()
 	length := 100 * time.Second
