@@ -20,7 +20,7 @@ const (
 	EventSuspect                               // a suspected poison job will run in isolation: Job, N recoveries
 	EventDeadOverflow                          // dead letters dropped by on_full: drop_oldest: N, IDs
 	EventPriorityIgnored                       // meta.priority on a process with priority none
-	EventStatus                                // the engine's status changed: Status
+	EventStatus                                // the engine's status changed, or it is still not ready, after 5 s and then each minute: Status
 	EventPublished                             // N jobs stored
 	EventDelayLate                             // a delayed job became ready: Wait is how late
 	EventRisks                                 // the current findings of one broker check: Cause names the check, Risks, N

@@ -3,12 +3,14 @@ package core_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // workerPool is a Reserver whose jobs take a second.
@@ -233,5 +235,49 @@ func TestReportDuringAShutdownDoesNotAnnounceTheShutdown(t *testing.T) {
 		}
 		s.wantOutcomes("j-0", core.OutcomeSuccess)
 		s.want("status events", len(s.events(core.EventStatus)), announced)
+	})
+}
+
+// bootingPool has no worker at first.
+type bootingPool struct{ *workerPool }
+
+func (p bootingPool) Attach(report func(error)) (detach func()) {
+	p.report = report
+	report(errBusy)
+	return func() {}
+}
+
+func TestAStartIsAnnouncedAsNotReadyOnlyAfterAMinute(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		pool := bootingPool{newWorkerPool(1, 1)}
+		registry := core.NewRegistry()
+		testenv.Must(s, registry.HandlePool("pooled", pool))
+		view, err := registry.View(nil)
+		testenv.Must(s, err)
+		s.start(nil, func(c *core.EngineConfig) { c.Handlers = view })
+		s.pass(59 * time.Second)
+		s.want("events of a normal start", len(s.events(core.EventStatus)), 0)
+		s.pass(2 * time.Second)
+		s.want("events of a slow start", len(s.events(core.EventStatus)), 1)
+	})
+}
+
+func TestAnEngineThatStaysNotReadySaysSoAfterFiveSecondsAndThenEachMinute(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		pool := newWorkerPool(1, 1)
+		s.start(nil, s.withPool(pool, nil))
+		s.pass(time.Second)
+		began := time.Now()
+		pool.report(errBusy)
+		s.pass(150 * time.Second)
+		pool.report(nil)
+		s.pass(time.Hour)
+		var got []string
+		for _, ev := range s.events(core.EventStatus)[1:] {
+			got = append(got, fmt.Sprint(ev.Time.Sub(began), " ", ev.Status.Ready))
+		}
+		if strings.Join(got, ", ") != "0s false, 5s false, 1m5s false, 2m5s false, 2m30s true" {
+			s.Errorf("got %q", got)
+		}
 	})
 }

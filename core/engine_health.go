@@ -3,6 +3,9 @@ package core
 import (
 	"cmp"
 	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/warn"
 )
 
 // operation is a step of a job's path that can fail for a while. The order is that of their
@@ -37,6 +40,10 @@ type health struct {
 	windingDown bool    // another engine is replacing this one
 	failure     error   // the error that ends Run
 	last        Status  // last emitted in an EventStatus
+	starting    bool    // the engine has not been ready yet, and has tried for less than warn.Reminder
+	reminded    bool    // the reminder has fired since the engine was last ready
+	// reminder announces the status again while the engine is not ready. It is nil until the source is open.
+	reminder *time.Timer
 }
 
 func (h *health) status() Status {
@@ -99,7 +106,8 @@ func (h *health) update(change func()) {
 	change()
 	haltChanged := h.haltedLocked() != wasHalted
 	status := h.statusLocked()
-	announce := h.opened && status != h.last
+	h.starting = h.starting && !status.Ready
+	announce := h.opened && status != h.last && !h.isWarmingUpLocked()
 	if announce {
 		h.last = status
 	}
@@ -109,7 +117,40 @@ func (h *health) update(change func()) {
 	}
 	if announce {
 		h.events.emit(&Event{Kind: EventStatus, Status: status})
+		h.scheduleReminder()
 	}
+}
+
+// isWarmingUpLocked reports whether a start waits only for workers, or for the source's first report. That is no news.
+func (h *health) isWarmingUpLocked() bool {
+	hasSourceFailed := !h.source.Ready && h.source.Reason != ""
+	return h.starting && !hasSourceFailed && cmp.Or(h.failure, cmp.Or(h.errs[:]...)) == nil
+}
+
+func (h *health) scheduleReminder() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.last.Ready || h.stopping:
+		h.reminded = false
+		h.reminder.Stop()
+	case h.reminded:
+		h.reminder.Reset(warn.Reminder)
+	default:
+		h.reminder.Reset(warn.Patience)
+	}
+}
+
+// remind announces that the engine is still not ready, which a source may report only once.
+func (h *health) remind() {
+	h.update(func() {
+		if h.last.Ready || h.stopping {
+			return
+		}
+		h.reminded = !h.starting
+		h.starting = false
+		h.last = Status{} // It differs from every status that has a reason.
+	})
 }
 
 // report records the latest result of an operation. A failure that only changes its text is not
@@ -143,7 +184,13 @@ func (h *health) setSource(s Status) {
 	})
 }
 
-func (h *health) setOpened() { h.update(func() { h.opened = true }) }
+func (h *health) setOpened() {
+	h.update(func() {
+		h.opened = true
+		h.starting = true
+		h.reminder = time.AfterFunc(warn.Reminder, h.remind)
+	})
+}
 
 func (h *health) setPaused(paused bool) { h.update(func() { h.paused = paused }) }
 
@@ -154,6 +201,9 @@ func (h *health) setStopping(windingDown bool) {
 	h.stopping = true
 	h.windingDown = windingDown
 	h.last = h.statusLocked() // or the next update would announce it
+	if h.reminder != nil {
+		h.reminder.Stop()
+	}
 }
 
 // fail starts a graceful shutdown after which Run returns err. The first error wins.

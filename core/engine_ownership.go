@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/warn"
 )
 
 // lossGroups cancels handlers when the source loses ownership of their deliveries, or is no longer sure
@@ -94,6 +96,7 @@ func renewLeases(ctx context.Context, s *settings, source Extender, inFlight *le
 	interval := max(source.LeaseDuration()/3, time.Millisecond)
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
+	var outage warn.Outage
 	for {
 		select {
 		case <-ctx.Done():
@@ -108,7 +111,7 @@ func renewLeases(ctx context.Context, s *settings, source Extender, inFlight *le
 		for i, err := range source.ExtendLease(call, deliveries) {
 			if err != nil {
 				// Not fatal: the driver closes Lost once the lease is over.
-				s.Logger.Warn("lease.extend", "process", s.Binding.Process, "ref", deliveries[i].Ref, "error", err)
+				outage.Failed(s.Logger).Warn("lease.extend", "process", s.Binding.Process, "ref", deliveries[i].Ref, "error", err)
 			}
 		}
 		cancel()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/warn"
 )
 
 // replica runs one engine at a time and replaces it when it exits.
@@ -25,6 +26,7 @@ type replica struct {
 	finished atomic.Int64 // deliveries that the previous engines have finished
 
 	subscription subscription
+	unreachable  warn.Outage
 
 	controlMu sync.Mutex // serializes applyControls, so that the latest state wins
 
@@ -64,6 +66,7 @@ func (r *replica) runOnce(ctx context.Context) (up time.Duration, err error) {
 			readySince.CompareAndSwap(nil, &now)
 			r.process.host.pastStart.Store(r.process.spec.Name, true)
 			r.tried.Store(true)
+			r.unreachable.Ended(r.logger).Info("process.reachable")
 		case e.Kind == core.EventFinished:
 			recycler.countJob(e)
 		case e.Kind == core.EventPanicked && e.Err != nil: // relayed events have no Err; the child calls the hook

@@ -90,7 +90,7 @@ func (r *replica) backOff(ctx context.Context, err error, failures failureCounts
 	delay := r.process.spec.Restart.delay(max(failures.unreachable, failures.exits))
 	text := MaskURL(err.Error())
 	if failures.unreachable > 0 {
-		r.logger.Warn("process.unreachable", "error", text, "tries", failures.unreachable, "delay_ms", delay.Milliseconds())
+		r.unreachable.FailedWith(text, r.logger).Warn("process.unreachable", "error", text, "tries", failures.unreachable, "delay_ms", delay.Milliseconds())
 	} else {
 		r.restarts.Add(1)
 		r.logger.Error("process.crashed", "error", text, "crashes", failures.exits, "delay_ms", delay.Milliseconds())

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
@@ -39,12 +40,13 @@ func (t *Tracker) skipCheck(now time.Time) {
 type health struct {
 	operation string
 	storehealth.Status
+	outage warn.Outage
 }
 
 // troubleOutlet lets a host report refused writes and slow lookups.
 type troubleOutlet = trouble.Outlet //nolint:unused // Another package calls its promoted method.
 
-// observe records the result of a store call and logs when the status changes.
+// observe records the result of a store call and logs an outage.
 func (t *Tracker) observe(h *health, err error, began time.Time) {
 	if t.running.Err() != nil {
 		return
@@ -52,11 +54,10 @@ func (t *Tracker) observe(h *health, err error, began time.Time) {
 	if h == &t.writes {
 		trouble.Tell(t, trouble.Store, err)
 	}
-	changed := h.Observe(err, began)
-	switch {
-	case changed && err != nil:
-		t.options.Logger.Warn("tracking.store_down", "operation", h.operation, "error", mask.URL(err.Error()))
-	case changed:
-		t.options.Logger.Info("tracking.store_up", "operation", h.operation, "dropped", t.Dropped())
+	h.Observe(err, began)
+	if err != nil {
+		h.outage.Failed(t.options.Logger).Warn("tracking.store_down", "operation", h.operation, "error", mask.URL(err.Error()))
+		return
 	}
+	h.outage.Ended(t.options.Logger).Info("tracking.store_up", "operation", h.operation, "dropped", t.Dropped())
 }

@@ -42,6 +42,8 @@ type messageLog struct {
 	counts map[string]int
 }
 
+func (l *messageLog) WithAttrs([]slog.Attr) slog.Handler { return l }
+
 func (*messageLog) Enabled(context.Context, slog.Level) bool { return true }
 
 func (l *messageLog) Handle(_ context.Context, r slog.Record) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -27,8 +28,8 @@ type indexer struct {
 	fields []jobmatch.Field
 
 	// Only maintain uses these.
-	pruneAt  time.Time
-	warnedAt time.Time
+	pruneAt time.Time
+	outage  warn.Outage
 }
 
 // startIndexer does nothing unless the options name a field.
@@ -59,15 +60,8 @@ func (x *indexer) maintain() {
 			err = x.prune(ctx, field, until)
 		}
 		if err != nil && x.running.Err() == nil {
-			x.warn("tracking.index_unavailable", "field", field.Name, "error", err.Error(), "detail", "filters on the field read every record")
+			x.outage.Failed(x.options.Logger).Warn("tracking.index_unavailable", "field", field.Name, "error", err.Error(), "detail", "filters on the field read every record")
 		}
-	}
-}
-
-func (x *indexer) warn(message string, attrs ...any) {
-	if time.Since(x.warnedAt) >= time.Minute {
-		x.warnedAt = time.Now()
-		x.options.Logger.Warn(message, attrs...)
 	}
 }
 
@@ -110,7 +104,7 @@ func (x *indexer) build(ctx context.Context, field jobmatch.Field, until time.Ti
 	c, err := x.catchUp(ctx, field)
 	if errors.Is(err, storage.ErrNotCovered) {
 		if c.Build != "" {
-			x.warn("tracking.index_rebuilding", "field", field.Name, "fix", "give all publishers and workers this release and the same tracking.index")
+			x.outage.Failed(x.options.Logger).Warn("tracking.index_rebuilding", "field", field.Name, "fix", "give all publishers and workers this release and the same tracking.index")
 		}
 		err = x.store.FieldIndexes().StartBuild(ctx, field.Name)
 		if err == nil {

@@ -27,6 +27,7 @@ type logListener struct {
 	logSuccess func(process string) bool
 	risks      riskLog
 	skips      skipLog
+	outages    outageLog
 }
 
 func (l *logListener) log(e *core.Event) {
@@ -34,31 +35,31 @@ func (l *logListener) log(e *core.Event) {
 	case core.EventFinished:
 		l.finished(e)
 	case core.EventTimedOut:
-		l.line(slog.LevelWarn, "job.timeout", e)
+		logEvent(l.logger, slog.LevelWarn, "job.timeout", e)
 	case core.EventStuck:
-		l.line(slog.LevelError, "job.stuck", e, stack(e))
+		logEvent(l.logger, slog.LevelError, "job.stuck", e, stack(e))
 	case core.EventStuckReturned:
-		l.line(slog.LevelInfo, "job.stuck_returned", e)
+		logEvent(l.logger, slog.LevelInfo, "job.stuck_returned", e)
 	case core.EventPanicked:
-		l.line(slog.LevelError, "job.panicked", e, stack(e))
+		logEvent(l.logger, slog.LevelError, "job.panicked", e, stack(e))
 	case core.EventStale:
-		l.line(slog.LevelWarn, "job.stale", e)
+		logEvent(l.logger, slog.LevelWarn, "job.stale", e)
 	case core.EventSuspect:
-		l.line(slog.LevelWarn, "job.suspect", e, slog.Int("found", e.N))
+		logEvent(l.logger, slog.LevelWarn, "job.suspect", e, slog.Int("found", e.N))
 	case core.EventSettleError:
-		l.line(slog.LevelWarn, "settle.failed", e, slog.Int("tries", e.N))
+		l.outages.settleFailed(l.logger, e)
 	case core.EventRedelivered:
-		l.line(slog.LevelWarn, "jobs.redelivered", e, slog.String("cause", e.Cause), slog.Int("jobs", e.N), firstIDs(e))
+		logEvent(l.logger, slog.LevelWarn, "jobs.redelivered", e, slog.String("cause", e.Cause), slog.Int("jobs", e.N), firstIDs(e))
 	case core.EventDeadOverflow: // log every ID: this is the only record of these jobs
-		l.line(slog.LevelError, "dead_letter.overflow", e, slog.Int("jobs", e.N), slog.Any("ids", e.IDs))
+		logEvent(l.logger, slog.LevelError, "dead_letter.overflow", e, slog.Int("jobs", e.N), slog.Any("ids", e.IDs))
 	case core.EventDataLost:
-		l.line(slog.LevelError, "broker.data_lost", e)
+		logEvent(l.logger, slog.LevelError, "broker.data_lost", e)
 	case core.EventRisks:
 		l.risks.update(l.logger, e)
 	case core.EventPrefetchRequeued:
-		l.line(slog.LevelDebug, "prefetch.requeued", e, slog.Int("jobs", e.N))
+		logEvent(l.logger, slog.LevelDebug, "prefetch.requeued", e, slog.Int("jobs", e.N))
 	case core.EventStatus:
-		l.status(e)
+		l.outages.status(l.logger, e)
 	}
 }
 
@@ -114,22 +115,11 @@ func (l *logListener) finished(e *core.Event) {
 	if e.Outcome == core.OutcomeRequeued || e.Outcome == core.OutcomeDeferred {
 		more = append(more, slog.Float64("delay_ms", milliseconds(e.Delay)))
 	}
-	l.line(level, message, e, more...)
+	logEvent(l.logger, level, message, e, more...)
 }
 
-func (l *logListener) status(e *core.Event) {
-	switch {
-	case e.Status.Ready && e.Status.Paused:
-		l.line(slog.LevelInfo, "process.paused", e)
-	case e.Status.Ready:
-		l.line(slog.LevelInfo, "process.ready", e)
-	default:
-		l.line(slog.LevelWarn, "process.not_ready", e, slog.String("reason", mask.URL(e.Status.Reason)))
-	}
-}
-
-// line logs an event with the common process, job, error and reason attributes.
-func (l *logListener) line(level slog.Level, message string, e *core.Event, more ...slog.Attr) {
+// logEvent logs an event with the common process, job, error and reason attributes.
+func logEvent(logger *slog.Logger, level slog.Level, message string, e *core.Event, more ...slog.Attr) {
 	attrs := make([]slog.Attr, 0, 12)
 	attrs = append(attrs, slog.String("process", e.Process), slog.String("transport", e.Transport), slog.String("queue", e.Queue))
 	if e.Job != nil {
@@ -148,7 +138,7 @@ func (l *logListener) line(level slog.Level, message string, e *core.Event, more
 	if e.Reason != "" {
 		attrs = append(attrs, slog.String("reason", e.Reason))
 	}
-	l.logger.LogAttrs(context.Background(), level, message, attrs...)
+	logger.LogAttrs(context.Background(), level, message, attrs...)
 }
 
 func stack(e *core.Event) slog.Attr { return slog.String("stack", string(e.Stack)) }

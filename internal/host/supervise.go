@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/warn"
 )
 
 // Bounds of the backoff between restarts of a feature's background work.
@@ -20,6 +21,7 @@ const (
 
 // supervise calls a.Run until it succeeds or ctx ends. It returns only setup errors.
 func supervise(ctx context.Context, a Attachment, logger *slog.Logger) error {
+	var outage warn.Outage
 	for failures := 1; ; failures++ {
 		started := time.Now()
 		err := runRecovered(ctx, a.Run)
@@ -32,7 +34,7 @@ func supervise(ctx context.Context, a Attachment, logger *slog.Logger) error {
 			failures = 1
 		}
 		delay := backoff.Policy{First: minRestartDelay, Limit: maxRestartDelay}.Step(failures)
-		logger.Error("feature.failed", "feature", a.Name, "error", Masked(err), "delay_ms", delay.Milliseconds())
+		outage.Failed(logger).Error("feature.failed", "feature", a.Name, "error", Masked(err), "delay_ms", delay.Milliseconds())
 		if !wait.Sleep(ctx, delay) {
 			return nil
 		}

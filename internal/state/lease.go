@@ -139,7 +139,7 @@ func (s *Store) ReleaseWith(claims []Claim, free func() error) {
 func (s *Store) Commit(ctx context.Context, claims ...Claim) {
 	atRisk := s.stopRenewing(claims)
 	if err := s.finishThroughOutage(ctx, claims); err != nil {
-		s.log.Warn("state.not_recorded", "jobId", claims[0].JobID, "jobs", len(claims), "error", err.Error())
+		s.unrecorded.Failed(s.log).Warn("state.not_recorded", "jobId", claims[0].JobID, "jobs", len(claims), "error", err.Error())
 		s.FinishLater(claims...)
 	}
 	s.freeAgain(atRisk)

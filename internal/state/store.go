@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/table"
@@ -76,10 +77,12 @@ type Store struct {
 	leases  leases
 	check   *Script // tells whether a server that refused a call has recovered
 
-	health   storehealth.Status
-	refusing atomic.Bool  // the last call got an error reply
-	probing  atomic.Bool  // see Up
-	probedAt atomic.Int64 // Unix milliseconds; see Probe
+	health     storehealth.Status
+	outage     warn.Outage
+	unrecorded warn.Outage  // of the outcomes that Commit leaves to the writer
+	refusing   atomic.Bool  // the last call got an error reply
+	probing    atomic.Bool  // see Up
+	probedAt   atomic.Int64 // Unix milliseconds; see Probe
 
 	mu         sync.Mutex
 	timedOutAt time.Time // zero unless the last call timed out
@@ -225,7 +228,13 @@ type storeError struct{ cause error }
 func (e storeError) Error() string   { return "state store: " + mask.URL(e.cause.Error()) }
 func (e storeError) Unwrap() []error { return []error{e.cause, core.ErrUnavailable} }
 
-// observe logs the start and the end of an outage.
+// IsStoreError reports whether a call of a store has failed with err.
+func IsStoreError(err error) bool {
+	_, isOwn := errors.AsType[storeError](err)
+	return isOwn
+}
+
+// observe records the result of a call, and logs an outage.
 func (s *Store) observe(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -235,13 +244,12 @@ func (s *Store) observe(err error) {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
 		s.timedOutAt = time.Now()
 	}
-	changed := s.health.Observe(err, time.Now())
-	switch {
-	case changed && err != nil:
-		s.log.Error(s.name+".unavailable", "error", mask.URL(err.Error()))
-	case changed:
-		s.log.Info(s.name + ".available")
+	s.health.Observe(err, time.Now())
+	if err != nil {
+		s.outage.Failed(s.log).Error(s.name+".unavailable", "error", mask.URL(err.Error()))
+		return
 	}
+	s.outage.Ended(s.log).Info(s.name + ".available")
 }
 
 // Outage reports whether the last call failed, and for how long calls have been failing.

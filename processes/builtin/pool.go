@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/warn"
 )
 
 // WorkerConfig describes a pool of resident workers.
@@ -61,6 +62,8 @@ type WorkerPool struct {
 	err     error       // why no job can run
 	queue   queue
 	history history
+
+	boots warn.Outage // of the workers that cannot start
 }
 
 var (

@@ -62,7 +62,7 @@ func (g *generation) supervise() {
 		}
 		failures++
 		delay := bootBackoff.Step(failures)
-		g.pool.cfg.Logger.Error("worker.boot_failed", "error", err.Error(), "tries", failures, "delay_ms", delay.Milliseconds())
+		g.pool.boots.FailedWith(err.Error(), g.pool.cfg.Logger).Error("worker.boot_failed", "error", err.Error(), "tries", failures, "delay_ms", delay.Milliseconds())
 		g.bootFailed(last, fmt.Errorf("worker cannot start: %w", err))
 		select {
 		case <-g.ctx.Done():

@@ -1,7 +1,9 @@
 package builtin
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -98,7 +100,7 @@ func (p *WorkerPool) chooseLocked(c caution) (*member, error) {
 			return nil, m.successorErr
 		}
 	}
-	if p.replaceSuspectLocked(fallback, "a job has one attempt left", time.Now()) {
+	if p.replaceSuspectLocked(fallback, slog.LevelInfo, "a job has one attempt left", time.Now()) {
 		return nil, nil
 	}
 	if !c.alone {
@@ -134,7 +136,7 @@ func (p *WorkerPool) recordLocked(m *member, t task, result error, now time.Time
 			h.failed = append(h.failed, id)
 		}
 		if p.isFailing(m) {
-			p.replaceSuspectLocked(m, "max_failures different jobs have failed in a row", now)
+			p.replaceSuspectLocked(m, slog.LevelWarn, "max_failures different jobs have failed in a row", now)
 		}
 	}
 }
@@ -147,7 +149,7 @@ func isUnexpected(result error) bool {
 
 // replaceSuspectLocked starts the replacement of a worker that may be broken, unless one is
 // starting or the backoff forbids it.
-func (p *WorkerPool) replaceSuspectLocked(m *member, reason string, now time.Time) bool {
+func (p *WorkerPool) replaceSuspectLocked(m *member, level slog.Level, reason string, now time.Time) bool {
 	h := &m.health
 	age := now.Sub(h.readyAt)
 	if isClosed(m.outgoing) || age < replacementDelay(h.futile) {
@@ -157,7 +159,7 @@ func (p *WorkerPool) replaceSuspectLocked(m *member, reason string, now time.Tim
 		h.futile = 0
 	}
 	h.futile++
-	p.cfg.Logger.Warn("worker.suspect", "pid", m.worker.pid.Load(), "reason", reason, "replacements", h.futile)
+	p.cfg.Logger.Log(context.Background(), level, "worker.suspect", "pid", m.worker.pid.Load(), "reason", reason, "replacements", h.futile)
 	m.replaceLocked()
 	return true
 }

@@ -1,4 +1,4 @@
-// Package warn logs the mistakes that a program may repeat with every job, without flooding the log.
+// Package warn logs what repeats without flooding the log: a mistake that a program makes with every job, and an outage.
 package warn
 
 import (

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
@@ -28,8 +28,8 @@ type saver struct {
 	open func() (store, error)
 	log  *slog.Logger
 
-	stream  *writer.Stream
-	failing atomic.Bool // the latest call has failed
+	stream *writer.Stream
+	outage warn.Outage
 
 	mu      sync.Mutex
 	pending map[*entry]struct{}
@@ -163,16 +163,14 @@ func (w *saver) remove(ctx context.Context, entries []*entry) error {
 	return err
 }
 
-// observe logs the start and the end of an outage.
+// observe logs an outage.
 func (w *saver) observe(ctx context.Context, err error) {
 	if err != nil && ctx.Err() != nil {
 		return
 	}
-	wasFailing := w.failing.Swap(err != nil)
-	switch {
-	case err != nil && !wasFailing:
-		w.log.Warn("checkpoint.unavailable", "error", host.Masked(err), "detail", "jobs go on, but may repeat more work after a crash")
-	case err == nil && wasFailing:
-		w.log.Info("checkpoint.available")
+	if err == nil {
+		w.outage.Ended(w.log).Info("checkpoint.available")
+		return
 	}
+	w.outage.Failed(w.log).Warn("checkpoint.unavailable", "error", host.Masked(err), "detail", "jobs go on, but may repeat more work after a crash")
 }

@@ -1,11 +1,13 @@
 package inserts
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -19,7 +21,7 @@ const (
 // retries keeps a backoff for each subject that fails.
 type retries struct {
 	log      *slog.Logger
-	failures map[subject]failure
+	failures map[subject]*failure
 }
 
 // subject is a transport, or the held or other jobs of one of its processes.
@@ -31,28 +33,31 @@ type subject struct {
 type failure struct {
 	count   int
 	retryAt time.Time
+	outage  warn.Outage
 }
 
 func newRetries(log *slog.Logger) *retries {
-	return &retries{log: log, failures: map[subject]failure{}}
+	return &retries{log: log, failures: map[subject]*failure{}}
 }
 
 // try makes a call unless its subject has just failed, so that one failure delays no other subject.
 func (r *retries) try(ctx context.Context, s subject, call func(context.Context) error) {
-	last := r.failures[s]
+	last := cmp.Or(r.failures[s], new(failure))
+	r.failures[s] = last
 	if time.Now().Before(last.retryAt) {
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	err := call(limited)
+	if err == nil {
+		last.outage.Ended(r.log).Info("inserts.recovered", "transport", s.transport)
+	}
 	if err == nil || ctx.Err() != nil {
-		delete(r.failures, s)
+		last.count = 0
 		return
 	}
-	if last.count == 0 {
-		r.log.Warn("inserts.error", "transport", s.transport, "error", host.Masked(err))
-	}
-	delay := backoff.Policy{First: minRetryDelay, Limit: maxRetryDelay}.Step(last.count + 1)
-	r.failures[s] = failure{count: last.count + 1, retryAt: time.Now().Add(delay)}
+	last.outage.Failed(r.log).Warn("inserts.error", "transport", s.transport, "error", host.Masked(err))
+	last.count++
+	last.retryAt = time.Now().Add(backoff.Policy{First: minRetryDelay, Limit: maxRetryDelay}.Step(last.count))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -22,9 +23,8 @@ type drain struct {
 	limit    int // the most rows in the next batch
 	held     heldRows
 	listTime time.Duration // how long the last listing of ids took
-	// reportedAt is when a failed row was last logged.
-	reportedAt time.Time
-	sawRows    bool
+	outage   warn.Outage
+	sawRows  bool
 }
 
 // run relays until no row is left or another relay takes over.
@@ -40,10 +40,13 @@ func (d *drain) run(ctx context.Context) {
 			slots = d.failing
 			d.held.queue = nil
 			failures++
-			d.backOff(ctx, failures, err, "process", d.process)
+			d.backOff(ctx, &d.outage, failures, err, "process", d.process)
 			continue
 		}
 		slots, failures = d.healthy, 0
+		if d.held.isEmpty() {
+			d.outage.Ended(d.log).Info("outbox.recovered", "process", d.process)
+		}
 		if more {
 			continue
 		}
@@ -101,16 +104,11 @@ func (d *drain) nextBatch(ctx context.Context, tx *sqldb.Tx) (batch []*row, more
 	return d.held.withoutBlocked(batch), true, err
 }
 
-// reportFailed counts a batch with failed rows as one error, and logs at most one a second.
+// reportFailed counts a batch with failed rows as one error.
 func (d *drain) reportFailed(ctx context.Context, batch []*row) {
 	i := slices.IndexFunc(batch, func(r *row) bool { return r.failed != nil })
 	if i < 0 {
 		return
 	}
-	if time.Since(d.reportedAt) < time.Second {
-		d.metrics.errors.Add(1)
-		return
-	}
-	d.reportedAt = time.Now()
-	d.report(ctx, batch[i].failed, "process", d.process, "heldRows", len(d.held.rows))
+	d.report(ctx, &d.outage, batch[i].failed, "process", d.process, "heldRows", len(d.held.rows))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -79,16 +80,18 @@ func (r *Relay) Run(ctx context.Context) {
 	group.Go(func() { r.listen(ctx) })
 	group.Go(func() { r.sampleLoop(ctx) })
 
+	var outage warn.Outage
 	unknown := unknownProcesses{}
 	polling := backoff.Policy{First: minPoll, Limit: r.opts.PollInterval}
 	for idlePolls, failures := 1, 0; ctx.Err() == nil; {
 		names, err := r.pendingProcesses(ctx)
 		if err != nil {
 			failures++
-			r.backOff(ctx, failures, sqldb.Wrap("read the outbox", err))
+			r.backOff(ctx, &outage, failures, sqldb.Wrap("read the outbox", err))
 			continue
 		}
 		failures = 0
+		outage.Ended(r.log).Info("outbox.recovered")
 		for _, name := range r.toDrain(names, unknown) {
 			_, running := r.draining.LoadOrStore(name, true)
 			if !running {
@@ -116,8 +119,8 @@ func (r *Relay) drainProcess(ctx context.Context, process string) {
 }
 
 // backOff reports the latest of some consecutive failures and sleeps.
-func (r *Relay) backOff(ctx context.Context, failures int, err error, attrs ...any) {
-	r.report(ctx, err, attrs...)
+func (r *Relay) backOff(ctx context.Context, outage *warn.Outage, failures int, err error, attrs ...any) {
+	r.report(ctx, outage, err, attrs...)
 	wait.Sleep(ctx, retryDelay(failures))
 }
 
@@ -125,10 +128,10 @@ func retryDelay(failures int) time.Duration {
 	return backoff.Policy{First: minBackoff, Limit: maxBackoff}.Step(failures)
 }
 
-func (r *Relay) report(ctx context.Context, err error, attrs ...any) {
+func (r *Relay) report(ctx context.Context, outage *warn.Outage, err error, attrs ...any) {
 	if ctx.Err() == nil {
 		r.metrics.errors.Add(1)
-		r.log.Error("outbox.error", append(attrs, "error", mask.URL(err.Error()))...)
+		outage.Failed(r.log).Error("outbox.error", append(attrs, "error", mask.URL(err.Error()))...)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
@@ -20,9 +21,7 @@ import (
 
 const (
 	// rejectedDelay is the wait before another attempt at a job that is invalid or too large.
-	rejectedDelay = 30 * time.Second
-	// logInterval is the least time between equal warnings about one shard.
-	logInterval     = 30 * time.Second
+	rejectedDelay   = 30 * time.Second
 	maxFailureBytes = 300
 )
 
@@ -35,8 +34,8 @@ type dispatcher struct {
 	log       *slog.Logger
 	failures  *failureWriter
 	isRunning atomic.Bool
-	logged    map[string]time.Time // the time at which each event was last logged
-	outage    failure              // the poller's latest error from the store
+	repeats   map[string]*warn.Outage // by log event
+	outage    failure                 // the poller's latest error from the store
 }
 
 // attempt is the work on one leased schedule. It updates the record's position and last run.
@@ -207,14 +206,16 @@ func (d *dispatcher) confirm(a *attempt, errs []error) {
 
 // report logs an event for many schedules in one line that names the first.
 func (d *dispatcher) report(level slog.Level, event string, names []string, args ...any) {
-	if len(names) == 0 || time.Since(d.logged[event]) < logInterval {
+	if len(names) == 0 {
 		return
 	}
-	if d.logged == nil {
-		d.logged = map[string]time.Time{}
+	if d.repeats == nil {
+		d.repeats = map[string]*warn.Outage{}
 	}
-	d.logged[event] = time.Now()
-	d.log.Log(context.Background(), level, event, append([]any{"schedule", names[0], "schedules", len(names)}, args...)...)
+	if d.repeats[event] == nil {
+		d.repeats[event] = new(warn.Outage)
+	}
+	d.repeats[event].Failed(d.log).Log(context.Background(), level, event, append([]any{"schedule", names[0], "schedules", len(names)}, args...)...)
 }
 
 // rejected reports whether the error concerns only this schedule.

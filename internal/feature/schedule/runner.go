@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -38,6 +39,7 @@ type runner struct {
 	failures *failureWriter
 	drops    failureStore // nil if the store keeps no failure lists
 
+	outage        warn.Outage
 	failure       string    // the latest error since the last successful step
 	position      time.Time // no tick up to this time is left to publish
 	lastHeartbeat time.Time // zero until the first one is stored
@@ -64,7 +66,9 @@ func (r *runner) run(ctx context.Context) {
 		case errors.Is(err, errBusy):
 			wait.Sleep(ctx, busyDelay)
 		case err != nil && ctx.Err() == nil:
-			r.log.Error("schedule.error", "error", mask.URL(err.Error()))
+			if !state.IsStoreError(err) { // The store logs its outage once for all schedules.
+				r.outage.Failed(r.log).Error("schedule.error", "error", mask.URL(err.Error()))
+			}
 			r.failures.note(r.schedule.Name, err.Error())
 			r.failure = err.Error()
 			failures++
@@ -72,6 +76,7 @@ func (r *runner) run(ctx context.Context) {
 		default:
 			failures = 0
 			r.failure = ""
+			r.outage.Ended(r.log).Info("schedule.recovered")
 			r.sleepUntil(ctx, r.table.Next(r.position))
 		}
 	}

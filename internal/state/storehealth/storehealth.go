@@ -27,17 +27,14 @@ type Status struct {
 	since time.Time
 }
 
-// Observe records the result of a call. It reports whether that starts or ends an outage, which
-// the caller then logs. A new outage is counted from at.
-func (s *Status) Observe(err error, at time.Time) (changed bool) {
+// Observe records the result of a call. A new outage is counted from at.
+func (s *Status) Observe(err error, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	hasFailed := err != nil
-	changed = s.down.Swap(hasFailed) != hasFailed
-	if changed {
+	if s.down.Swap(hasFailed) != hasFailed {
 		s.since = at
 	}
-	return changed
 }
 
 // Down reports whether the latest call failed.

@@ -11,15 +11,15 @@ import (
 
 var errRefused = errors.New("refused")
 
-func TestOnlyTheStartAndTheEndOfAnOutageAreChanges(t *testing.T) {
+func TestTheLatestCallDecidesWhetherAStoreIsDown(t *testing.T) {
 	var status Status
-	var changes, down []bool
+	var down []bool
 	for _, err := range []error{nil, errRefused, errRefused, nil, nil} {
-		changes = append(changes, status.Observe(err, time.Now()))
+		status.Observe(err, time.Now())
 		down = append(down, status.Down())
 	}
-	if !slices.Equal(changes, []bool{false, true, false, true, false}) || !slices.Equal(down, []bool{false, true, true, false, false}) {
-		t.Errorf("changes %v, down %v", changes, down)
+	if !slices.Equal(down, []bool{false, true, true, false, false}) {
+		t.Errorf("down %v", down)
 	}
 }
 

@@ -29,7 +29,12 @@ var (
 func (m *member) awaitJoin(ctx context.Context) error {
 	cfg := m.source.cfg
 	return m.health.AwaitJoin(ctx, m.joined, max(cfg.RebalanceTimeout, cfg.SessionTimeout)+cluster.AdminTimeout, func(err error) {
-		m.source.log.Warn("kafka.join", "group", cfg.ConsumerGroup(), "hint", "still waiting to join the group", "error", err)
+		log := m.source.log.With("group", cfg.ConsumerGroup(), "hint", "still waiting to join the group")
+		if err == nil { // In a deploy, the rebalance waits for the jobs of other members.
+			log.Info("kafka.join")
+			return
+		}
+		log.Warn("kafka.join", "error", err)
 	})
 }
 

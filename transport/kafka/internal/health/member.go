@@ -104,11 +104,11 @@ func (m *Member) PollError(topic string, err error) (isFetchError bool) {
 	return !isSessionError
 }
 
-// slowJoin is how long a join may take without a warning.
+// slowJoin is how long a join may take without a log line.
 const slowJoin = 5 * time.Second
 
 // AwaitJoin waits until joined is closed. The client retries by itself, so only a
-// *core.SetupError ends the wait before the timeout. warn receives the last error after slowJoin.
+// *core.SetupError ends the wait before the timeout. warn receives the last error, or nil, after slowJoin.
 func (m *Member) AwaitJoin(ctx context.Context, joined <-chan struct{}, timeout time.Duration, warn func(error)) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -118,7 +118,7 @@ func (m *Member) AwaitJoin(ctx context.Context, joined <-chan struct{}, timeout 
 		case <-joined:
 			return nil
 		case <-slow:
-			warn(cmp.Or(last, errors.New("no response yet")))
+			warn(last)
 		case last = <-m.errs:
 			if core.IsSetup(last) {
 				return last

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/warn"
 )
 
 // health passes a source's status and events to its engine, until the source is closed. It is safe for
@@ -74,5 +75,16 @@ func (h *health) close() {
 func (s *Source) warn(message string, args ...any) {
 	s.health.whileOpen(func(core.Notices) {
 		s.Binding.Logger.Warn(message, append([]any{"queue", s.Binding.Queue}, args...)...)
+	})
+}
+
+// logRecovery logs the failures of the look for orphaned jobs, unless the source's status tells of an outage.
+func (s *Source) logRecovery(outage *warn.Outage, err error) {
+	s.health.whileOpen(func(core.Notices) {
+		if err == nil {
+			outage.Ended(s.Binding.Logger).Info("the look for orphaned jobs works again", "queue", s.Binding.Queue)
+		} else if s.health.leaseErr == nil {
+			outage.Failed(s.Binding.Logger).Warn("look for orphaned jobs", "queue", s.Binding.Queue, "error", err)
+		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/lease"
 )
@@ -27,7 +28,7 @@ func newRecoverer(g *Group) *recoverer {
 func (r *recoverer) Hurry() { notify.Wake(r.hurried) }
 
 func (r *recoverer) run(ctx context.Context) {
-	failing := false
+	var outage warn.Outage
 	for next := lease.Forever; pause(ctx, next, r.hurried); {
 		sources := r.group.Sources.All()
 		next = renewalInterval(sources)
@@ -35,10 +36,9 @@ func (r *recoverer) run(ctx context.Context) {
 			continue
 		}
 		err := r.recover(ctx, sources)
-		if err != nil && !failing && ctx.Err() == nil {
-			sources[0].warn("look for orphaned jobs", "error", r.db.Wrap("recover jobs", err))
+		if ctx.Err() == nil {
+			sources[0].logRecovery(&outage, r.db.Wrap("recover jobs", err))
 		}
-		failing = err != nil
 	}
 }
 

@@ -53,6 +53,13 @@ func (r *Reporter) Report(c Component, err error) {
 	r.notifyLocked()
 }
 
+// IsReady reports whether the latest results of all components were successes.
+func (r *Reporter) IsReady() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return cmp.Or(r.errs[:]...) == nil
+}
+
 // RecheckPause makes FollowPause call RefreshPaused. It does not block.
 func (r *Reporter) RecheckPause() { notify.Wake(r.recheck) }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
@@ -42,6 +43,7 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 	k := m.q.Keys
 	watch := m.q.NewWatch(k.Slot)
 	defer watch.Close()
+	var outage warn.Outage
 	var cursor Cursor
 	var firstExpiry, leases int64
 	began := time.Now()
@@ -70,8 +72,10 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 			cursor, err = m.continueScan(ctx, cursor)
 		}
 		err = cmp.Or(err, mergeErr)
-		if err != nil && ctx.Err() == nil {
-			m.q.Binding.Logger.Warn("look for orphaned jobs", "queue", m.q.Binding.Queue, "error", err)
+		if err == nil {
+			outage.Ended(m.q.Binding.Logger).Info("the look for orphaned jobs works again", "queue", m.q.Binding.Queue)
+		} else if ctx.Err() == nil && m.health.IsReady() { // Otherwise the status tells of the outage.
+			outage.Failed(m.q.Binding.Logger).Warn("look for orphaned jobs", "queue", m.q.Binding.Queue, "error", err)
 		}
 		pause := m.untilNextRound(interval, firstExpiry)
 		if m.hasSpared {

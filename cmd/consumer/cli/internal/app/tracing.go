@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/tracing/otlp"
 	"github.com/goconsumer/consumer/internal/host"
@@ -31,7 +32,8 @@ func (p *Program) tracing(s *host.Service) (host.Attachment, error) {
 	}
 	// Go handlers start their spans with the global provider.
 	otel.SetTracerProvider(ownProvider{provider})
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { s.Logger().Warn("tracing.error", "error", host.Masked(err)) }))
+	var outage warn.Outage
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { outage.Failed(s.Logger()).Warn("tracing.error", "error", host.Masked(err)) }))
 	attachment := tracing.Attach(s, provider)
 	attachment.Close = func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, spanFlushTimeout)
