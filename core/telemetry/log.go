@@ -81,8 +81,11 @@ func (l *logListener) finished(e *core.Event) {
 		}
 	case core.OutcomeRequeued:
 		level, message = slog.LevelWarn, "job.retry"
-		if e.Reason == core.ReasonHeld {
+		switch e.Reason {
+		case core.ReasonHeld:
 			level, message = slog.LevelError, "job.held"
+		case core.ReasonReleased:
+			level, message = slog.LevelInfo, "job.released"
 		}
 	case core.OutcomeDead:
 		level, message = slog.LevelError, "job.dead"

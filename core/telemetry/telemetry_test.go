@@ -227,6 +227,8 @@ func TestEachOutcomeIsALineWithItsLevelAndFields(t *testing.T) {
 			`{"level":"DEBUG","msg":"job.done","outcome":"success","cost_ms":1.5}`},
 		"retry": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeRequeued, Next: 3, Delay: time.Second, ErrText: "later"},
 			`{"level":"WARN","msg":"job.retry","outcome":"requeued","cost_ms":0,"next_attempt":3,"delay_ms":1000,"error":"later"}`},
+		"release": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeRequeued, Reason: core.ReasonReleased, Next: 3, Delay: time.Second},
+			`{"level":"INFO","msg":"job.released","outcome":"requeued","cost_ms":0,"next_attempt":3,"delay_ms":1000,"reason":"released"}`},
 		"defer": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeDeferred, Next: 2, Delay: time.Second},
 			`{"level":"INFO","msg":"job.deferred","outcome":"deferred","cost_ms":0,"next_attempt":2,"delay_ms":1000}`},
 		"dead": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeDead, Reason: "failed", ErrText: "dial redis://:hush-hush@h:1"},

@@ -131,3 +131,20 @@ func TestManyDeadLettersAreGroupedAndStay(t *testing.T) {
 		s.expectDead(deadletter.Filter{Limit: 2}, "0", "1")
 	})
 }
+
+func TestAReleasedJobIsNoFailure(t *testing.T) {
+	t.Parallel()
+	lab := e2e.NewRedisPlay(t, "1")
+	lab.Edit("base_delay: 100ms", "base_delay: 1h, max_delay: 1h")
+	lab.Append("tracking: {transport: redis}\n")
+	s := newFailureSite(t, lab)
+	s.publish("limited", "mail", script{Retry: "released"})
+	s.publish("failed", "mail", script{Retry: "busy"})
+	s.work()
+	e2e.Eventually(t, time.Minute, "both jobs have run", func() bool {
+		return strings.Contains(s.log.String(), `"job.released"`) && strings.Contains(s.log.String(), `"job.retry"`)
+	})
+	if report := s.await(1, 0); report.Groups[0].Cause != "busy" || strings.Count(s.log.String(), `"job.retry"`) != 1 {
+		t.Errorf("got %+v and the log:\n%s", report, s.log)
+	}
+}

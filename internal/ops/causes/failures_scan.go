@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
@@ -167,7 +168,7 @@ func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budg
 	retrying := map[int64]bool{} // A retry that becomes due between the two reads is counted once.
 	err := s.readJobs(ctx, tracking.Query{Process: tally.process.Name, State: tracking.StateFailed}, budget, func(job tracking.Job) bool {
 		retrying[job.Seq] = true
-		if s.isInPeriod(job) {
+		if !wasReleased(job) && s.isInPeriod(job) {
 			tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
 		}
 		return true
@@ -190,12 +191,15 @@ func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budg
 		if lastRunFailed {
 			unstarted = 0
 		}
-		if lastRunFailed && !retrying[job.Seq] && s.isInPeriod(job) {
+		if lastRunFailed && !wasReleased(job) && !retrying[job.Seq] && s.isInPeriod(job) {
 			tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt, due: true, held: isHeld})
 		}
 		return isHeld || unstarted < maxUnstarted
 	})
 }
+
+// wasReleased reports whether a job's last run has stepped back without a failure. Its record is that of a retry.
+func wasReleased(job tracking.Job) bool { return job.Error == core.ReasonReleased }
 
 func (s *failureScan) isInPeriod(job tracking.Job) bool {
 	isBeforeEnd := s.query.Until.IsZero() || job.FailedAt.Before(s.query.Until)
