@@ -23,3 +23,12 @@ func Cancel(ctx context.Context) {
 func cancelled() Decision {
 	return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: ReasonCancelled, Error: ErrCancelled.Error()}
 }
+
+// cancellation is cancelled with the text of the task's rejection, if that wraps ErrCancelled.
+func (t *task) cancellation() Decision {
+	d := cancelled()
+	if errors.Is(t.rejected, ErrCancelled) {
+		d.Error = t.rejected.Error()
+	}
+	return d
+}

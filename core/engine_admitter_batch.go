@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 )
@@ -31,7 +32,7 @@ func (a *admitter) admitBatch(ctx context.Context, batch []*task) {
 	for _, t := range a.endCall(batch) {
 		switch {
 		case t.isCancelled():
-			a.engine.decide(t, cancelled())
+			a.engine.decide(t, t.cancellation())
 		case t.rejected != nil:
 			a.engine.decide(t, rejected(t, t.rejected))
 		default:
@@ -184,6 +185,9 @@ func (a *admitter) readmit(ctx context.Context, t *task) *Wait {
 func (t *task) takeRefusal(stage int) bool {
 	ticket := &t.tickets[stage]
 	if t.isCancelled() {
+		if errors.Is(ticket.rejected, ErrCancelled) {
+			t.rejected = ticket.rejected
+		}
 		return true
 	}
 	switch {

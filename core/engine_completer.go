@@ -200,7 +200,7 @@ func applyCancellations(batch []*task) {
 	for _, t := range batch {
 		if t.isCancelled() && t.decision.Outcome != OutcomeSuccess {
 			t.committed = t.committed && t.decision.Reason == ReasonCancelled
-			t.decision = cancelled()
+			t.decision = t.cancellation()
 			t.quiet = false
 		}
 	}

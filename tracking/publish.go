@@ -294,6 +294,22 @@ func (m *marker) cancels(s *subject) (cancelled bool, guess *publish) {
 	return s.below(m.floor) && !isFloorOfOthers, nil
 }
 
+// replaces reports whether a delivery is cancelled while its job lives on in a later message, as after a retry by an operator.
+func (m *marker) replaces(s *subject) bool {
+	if m == nil {
+		return false
+	}
+	isCurrent := func(p publish) bool { return p.current && !p.in.excludes(s) }
+	isOld := func(p publish) bool { return !p.foreign && !p.in.excludes(s) && p.covers(s) }
+	return slices.ContainsFunc(m.cancelled, isOld) && !slices.ContainsFunc(m.cancelled, isCurrent)
+}
+
+// replacedError is the cancellation of a delivery that a marker replaces.
+type replacedError struct{}
+
+func (replacedError) Error() string { return "a later message of the job has replaced this one" }
+func (replacedError) Unwrap() error { return core.ErrCancelled }
+
 // holdsBack reports whether a delivery must wait, because Republish may be about to cancel it. The replacement
 // need not: its revision is no earlier than the lock.
 func (m *marker) holdsBack(s *subject) bool {

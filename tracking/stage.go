@@ -82,6 +82,9 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	}
 	h.applyMarkers(markers, runs)
 	for _, r := range runs {
+		if markers[r.job.ID].replaces(&r.subject) {
+			r.ticket.Reject(replacedError{})
+		}
 		if markers[r.job.ID].holdsBack(&r.subject) {
 			r.ticket.Wait(core.Wait{Reason: reasonBeingChanged, Key: r.job.ID, Stay: true, Retry: heldRetry})
 		}

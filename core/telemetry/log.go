@@ -94,6 +94,10 @@ func (l *logListener) finished(e *core.Event) {
 		if isSkipped(e) {
 			level, message = l.skips.level(e), "job.skipped"
 		}
+		if isReplaced(e) {
+			message = "job.replaced"
+			e = withoutReason(e)
+		}
 	case core.OutcomeDeferred:
 		level, message = slog.LevelInfo, "job.deferred"
 		if e.Reason == core.ReasonPostponed {
@@ -119,6 +123,19 @@ func (l *logListener) finished(e *core.Event) {
 		more = append(more, slog.Float64("delay_ms", milliseconds(e.Delay)))
 	}
 	logEvent(l.logger, level, message, e, more...)
+}
+
+// isReplaced reports whether a delivery was cancelled because another message has taken its place. Only then does a
+// stage give a cancellation its own text.
+func isReplaced(e *core.Event) bool {
+	return e.Reason == core.ReasonCancelled && e.ErrText != "" && e.ErrText != core.ErrCancelled.Error()
+}
+
+func withoutReason(e *core.Event) *core.Event {
+	bare := *e
+	bare.Reason = ""
+	bare.ErrText = ""
+	return &bare
 }
 
 // logEvent logs an event with the common process, job, error and reason attributes.
