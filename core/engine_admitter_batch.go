@@ -121,12 +121,17 @@ func (a *admitter) present(ctx context.Context, batch []*task) (failed error) {
 // endsWithQuickStage reports whether the previous batch had a slow stage, and a quick one as its last.
 func (a *admitter) endsWithQuickStage() bool {
 	isSlow := func(call stageCall) bool { return call.took > admissionTTL }
+	return !isSlow(a.lastCall()) && slices.ContainsFunc(a.calls, isSlow)
+}
+
+// lastCall returns that of the last stage which the previous batch has reached.
+func (a *admitter) lastCall() stageCall {
 	for _, call := range slices.Backward(a.calls) {
 		if !call.endedAt.IsZero() {
-			return !isSlow(call) && slices.ContainsFunc(a.calls, isSlow)
+			return call
 		}
 	}
-	return false
+	return stageCall{}
 }
 
 // recheckEarlyStages asks the stages again whose answers have become stale while a slower one was at work. The first
@@ -137,6 +142,9 @@ func (a *admitter) recheckEarlyStages(ctx context.Context, passing []*task) {
 		return
 	}
 	a.unevenBatches++
+	if a.endsWithQuickStage() && a.lastCall().isStale() { // The repeat calls the stages in order, which mends that.
+		a.unevenBatches = 1
+	}
 	if a.unevenBatches == 1 {
 		return
 	}

@@ -65,3 +65,44 @@ func TestAnswersAreFreshAtTheStartBesideASlowStage(t *testing.T) {
 		})
 	}
 }
+
+func TestATokenIsFreshAfterTheSlowStageHasRefusedAnotherJob(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		slow := &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+			for _, ticket := range tickets {
+				time.Sleep(300 * time.Millisecond)
+				if ticket.Job().ID == "cancelled" {
+					ticket.Cancel()
+				}
+			}
+			return nil
+		}}
+		var askedAt time.Time
+		calls := 0
+		limit := &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+			for _, ticket := range tickets {
+				askedAt = time.Now()
+				if ticket.Job().ID != "job" {
+					continue
+				}
+				calls++
+				if calls == 2 {
+					ticket.Wait(core.Wait{Reason: "limit", Key: "tenant", Retry: 10 * time.Second})
+				}
+			}
+			return nil
+		}}
+		age := time.Hour
+		s.start(map[string]core.Handler{"job": func(context.Context, *core.Job) error {
+			age = time.Since(askedAt)
+			return nil
+		}}, withStage(slow), withStage(limit), func(c *core.EngineConfig) { c.Binding.Concurrency = 4 })
+		// After the first two, the stores count as slow rather than stalled.
+		for _, id := range []string{"first", "second", "cancelled", "job", "cancelled"} {
+			s.push(envelope(id, "job"))
+			s.pass(4 * time.Second)
+		}
+		s.pass(time.Minute)
+		s.want("age of the answer in ms", int(age.Milliseconds()), 0)
+	})
+}
