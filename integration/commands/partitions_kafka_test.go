@@ -35,5 +35,9 @@ func TestHostsWithoutAPartitionAreNamedBesideABacklog(t *testing.T) {
 		e2e.Eventually(t, time.Minute, "the problem", func() bool { return strings.Contains(problemsOf(l.Lab), "its 3 workers share 1 partition") })
 		l.wantProblem("no job is running on", true)
 		l.wantProblem("at least 3 partitions", true)
+
+		_, err := l.log.Server.Admin(t).UpdatePartitions(t.Context(), 6, l.queue)
+		testenv.Must(t, err)
+		e2e.Eventually(t, time.Minute, "the finding for retries", func() bool { return strings.Contains(doctor(), ".retry.due is 1, and the number") })
 	})
 }

@@ -129,6 +129,21 @@ func TestAnotherQueueNameMovesNoRecordOfTheTopicsThatAreStillRead(t *testing.T) 
 	l.Expect("move --process=play", 0, "0 ready, 1 delayed")
 }
 
+func TestOffsetsThatHaveExpiredWithoutAHostAreReportedBeforeItsStart(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newKafkaLab(t, e2e.NewKafka(t), "classic")
+	host := l.StartPlay()
+	l.Expect("publish --type=play.job --count=20 --process=play", 0)
+	e2e.Eventually(t, time.Minute, "the jobs", func() bool { return len(l.ReadLedger()) == 20 })
+	host.Stop(time.Minute)
+	l.wantProblem("has no offsets", false)
+	_, err := l.log.Server.Admin(t).DeleteGroup(t.Context(), l.queue)
+	testenv.Must(t, err)
+	e2e.Eventually(t, time.Minute, "the problem", func() bool { return strings.Contains(problemsOf(l.Lab), "for 20 jobs in queue") })
+	e2e.AwaitLog(t, time.Minute, l.StartPlay(), "address.new_group")
+}
+
 func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
@@ -146,6 +161,7 @@ func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {
 		l.Edit("  "+oldName+":\n", "  "+newName+":\n")
 		remedy := `set kafka.group: \"` + oldName
 		l.wantProblem(remedy, true)
+		l.wantProblem("a host would repeat finished jobs", true)
 		l.wantProblem("3 jobs wait in queue", true)
 		if _, stdout, _ := l.Run(e2e.Worker, "doctor", "-o", "json"); !strings.Contains(stdout, remedy) {
 			t.Errorf("doctor says:\n%s", stdout)

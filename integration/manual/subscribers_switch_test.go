@@ -205,6 +205,51 @@ func TestTheLinesOfARefusalKeepTheFanOut(t *testing.T) {
 	s.awaitAllEvents()
 }
 
+func TestAProducerWaitsForASubscriberThatStartsAtTheEndOfItsNewTopic(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	s := newSwitching(t, "rabbit", "kafka")
+	s.write("rabbit", "rabbit")
+	stop := startWorker(t, s.newWorker())
+	s.newProducer("rabbit")()
+	s.awaitAllEvents()
+	stop()
+	s.write("kafka", "kafka")
+	s.Edit("mail, partitions", "mail, start: latest, partitions")
+	s.expect("publish --process=billing --type=order.paid", cli.ExitConfig, "subscriber mail would miss this event")
+	startWorker(t, s.newWorker())
+	s.newProducer("kafka")()
+	s.awaitAllEvents()
+}
+
+func TestAHostDeclaresTheQueueOfASubscriberThatRunsElsewhere(t *testing.T) {
+	t.Parallel()
+	s := newSwitching(t, "rabbit")
+	s.write("rabbit", "rabbit")
+	s.Edit("queue: mail\n", "queue: mail\n    enabled: false\n")
+	startWorker(t, s.newWorker())
+	e2e.Eventually(t, patience, "the queue of mail exists", func() bool {
+		_, report, _ := s.Run(e2e.Stock, "stats", "--process=mail", "-o", "json")
+		return regexp.MustCompile(`"ready": ?0`).MatchString(report)
+	})
+}
+
+func TestTheDeadLettersOfARemovedProcessAreReported(t *testing.T) {
+	t.Parallel()
+	s := newSwitching(t)
+	s.Configure(s.header + "processes:\n  billing: {transport: redis, queue: billing}\n  mail: {transport: redis, queue: mail}\n")
+	stop := startWorker(t, s.newWorker())
+	s.command("publish --type=unknown --process=mail")
+	e2e.Eventually(t, patience, "the job is dead", func() bool { return strings.Contains(s.expect("dlq ls --process=mail", 0), "unknown") })
+	stop()
+	s.Edit("  mail: {transport: redis, queue: mail}\n", "")
+	s.expect("status -o json", cli.ExitFailed, "and 1 dead letter", "--to=PROCESS --dead")
+	s.expect("move --from=mail --to=billing --dead", 0, "1 dead")
+	if _, report, _ := s.Run(e2e.Stock, "status", "-o", "json"); strings.Contains(report, "process mail, which") {
+		t.Errorf("the moved dead letter is still reported:\n%s", report)
+	}
+}
+
 func TestASplitWithoutEvidenceIsOnlyWarnedOf(t *testing.T) {
 	t.Parallel()
 	s := newSwitching(t, "rabbit")
@@ -269,6 +314,7 @@ func TestWhatARemovedProcessLeavesIsReportedUntilItIsMovedOrAbandoned(t *testing
 		t.Errorf("a renamed process that has kept its queue is reported:\n%s", report)
 	}
 
+	s.expect("move --from=mail --to=billing", cli.ExitUsage, "run twice")
 	s.expect("move --from=reports --to=bills", 0, "1 delayed")
 	s.expect("move --process=exports --abandon --yes", 0, "abandoned")
 	s.expect("move --process=mail --abandon --yes", 0, "address.still_bound")

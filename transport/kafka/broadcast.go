@@ -25,3 +25,9 @@ func (d *Driver) ShareSource(a, b core.Binding) bool {
 func (*Driver) SubscriberKeys(process, source string) string {
 	return fmt.Sprintf("queue: %s, kafka: {group: %[1]s-%s, partitions: 8}", source, process)
 }
+
+// StartsAtEnd lets a producer wait for the first host of a subscriber. It is not for applications.
+func (d *Driver) StartsAtEnd(b core.Binding) bool {
+	o, _ := d.optionsOf(b) // The users of the binding report an error.
+	return o.Start == StartLatest
+}

@@ -49,10 +49,9 @@ func FindSplits(ctx context.Context, s *host.Service, p *config.Process) (splits
 		// The entries of release 0.7.0 list no subscribers.
 		isOnIntended := func(e entry) bool { return e.Address.Kind == intended }
 		ranAsIntended := anyHosted(own, isOnIntended) && anyHosted(theirs, isOnIntended)
-		wasHosted := anyHosted(theirs, func(entry) bool { return true })
 		split := Split{
 			Process: p, Peer: peer, service: s,
-			WereSubscribers: ranAsIntended || (isListed && wasHosted),
+			WereSubscribers: ranAsIntended || (isListed && wasHosted(theirs)),
 			IsRunning:       isHostedNow(s, p, own) && isHostedNow(s, peer, theirs),
 			SharesQueue:     s.Address(p).SameQueue(s.Address(peer)) && s.Locate(p).Server == s.Locate(peer).Server,
 		}
@@ -66,6 +65,10 @@ func FindSplits(ctx context.Context, s *host.Service, p *config.Process) (splits
 // anyHosted reports whether hosts have used an address that matches.
 func anyHosted(stored []state.Report[entry], matches func(entry) bool) bool {
 	return slices.ContainsFunc(stored, func(r state.Report[entry]) bool { return r.Value.ByHost && matches(r.Value) })
+}
+
+func wasHosted(stored []state.Report[entry]) bool {
+	return anyHosted(stored, func(entry) bool { return true })
 }
 
 func isHostedNow(s *host.Service, p *config.Process, stored []state.Report[entry]) bool {

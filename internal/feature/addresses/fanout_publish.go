@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
 )
 
 // fanOutGuard keeps the publishes to one process from missing a subscriber.
@@ -43,7 +44,10 @@ func (g *fanOutGuard) check(ctx context.Context) error {
 	}
 	err := checkFanOut(ctx, g.service, g.process)
 	if err == nil {
-		err = g.declareSubscribers(ctx)
+		err = checkLateStarts(ctx, g.service, g.process)
+	}
+	if err == nil {
+		err = declareSubscribers(ctx, g.service, g.process)
 	}
 	if err == nil {
 		err = ctx.Err() // An interrupted check has proved nothing.
@@ -52,20 +56,42 @@ func (g *fanOutGuard) check(ctx context.Context) error {
 	return err
 }
 
+// checkLateStarts refuses a publish that a subscriber would skip, because its hosts are still on another broker.
+func checkLateStarts(ctx context.Context, s *host.Service, p *config.Process) error {
+	driver, _ := s.CurrentDriver(p.Transport) // The publish reports an error.
+	starter, canStartLate := driver.(address.LateStarter)
+	peers := s.Subscribers(p.Name)
+	if !canStartLate || len(peers) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	for _, name := range slices.Concat(peers, []string{p.Name}) {
+		subscriber := s.Config().Process(name)
+		if subscriber == nil || !starter.StartsAtEnd(s.Binding(subscriber)) {
+			continue
+		}
+		stored, _ := read(ctx, s, name) // A store that fails is no evidence.
+		if wasHosted(stored) && !isHostedNow(s, subscriber, stored) {
+			return core.Setupf("subscriber %s would miss this event, because it starts at the end of queue %s and no host has run it there: "+
+				"remove its kafka.start, or deploy its hosts first", name, subscriber.Queue)
+		}
+	}
+	return nil
+}
+
 // declareSubscribers creates the queues of the subscribers whose hosts have yet to arrive. Unlike a log, an exchange
 // keeps nothing for them.
-func (g *fanOutGuard) declareSubscribers(ctx context.Context) error {
-	s := g.service
-	if g.process.Traits.BacklogPerProcess {
+func declareSubscribers(ctx context.Context, s *host.Service, p *config.Process) error {
+	if p.Traits.BacklogPerProcess {
 		return nil
 	}
 	reading, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	for _, name := range s.Subscribers(g.process.Name) {
+	for _, name := range s.Subscribers(p.Name) {
 		peer := s.Config().Process(name)
 		stored, _ := read(reading, s, name) // Without the store, the config decides.
-		isExpected := peer != nil && (peer.Enabled || anyHosted(stored, func(entry) bool { return true }))
-		if !isExpected || isHostedNow(s, peer, stored) {
+		if peer == nil || isHostedNow(s, peer, stored) {
 			continue
 		}
 		_, err := s.Port(ctx, name)

@@ -114,7 +114,16 @@ func (b *book) run(ctx context.Context, _ time.Time) error {
 		return nil
 	}
 	b.rememberHosted(ctx)
+	// Other programs' producers declare no subscriber.
+	undeclared := b.hosted()
+	declare := func() {
+		limited, cancel := context.WithTimeout(ctx, checkInterval)
+		defer cancel()
+		undeclared = slices.DeleteFunc(undeclared, func(p *config.Process) bool { return declareSubscribers(limited, b.service, p) == nil })
+	}
+	declare()
 	b.service.Poll(ctx, checkInterval, nil, func() time.Duration {
+		declare()
 		for _, p := range b.hosted() {
 			b.markPrevious(ctx, p)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
@@ -19,11 +20,14 @@ import (
 // rerunTimeout bounds the time for which the check delays the start of a host's processes.
 const rerunTimeout = 2 * time.Second
 
+// firstCommit is the time within which a new group has committed all its partitions.
+const firstCommit = 30 * time.Second
+
 // Rerun warns of a process whose first start will repeat finished jobs.
 type Rerun struct{ Message, Remedy string }
 
 // FindRerun returns nil unless the group of p is new to its queue, and the store knows a group that has run the
-// queue's jobs for p or for a process that the config lacks.
+// queue's jobs for p or for a process that the config lacks. That may be the same group, if its offsets have expired.
 func FindRerun(ctx context.Context, s *host.Service, p *config.Process) (*Rerun, error) {
 	driver, _ := s.CurrentDriver(p.Transport) // The driver's users report an error.
 	keeper, keepsFinished := driver.(address.PositionKeeper)
@@ -32,8 +36,11 @@ func FindRerun(ctx context.Context, s *host.Service, p *config.Process) (*Rerun,
 	}
 	own := s.Address(p)
 	stored, err := read(ctx, s, p.Name)
-	if err != nil || hasHosted(stored, own) {
+	if err != nil {
 		return nil, err
+	}
+	if hasHosted(stored, own) {
+		return findExpiry(ctx, s, p, keeper, stored)
 	}
 	_, groups, err := keeper.Positions(ctx, s.Binding(p))
 	for _, group := range groups {
@@ -49,6 +56,27 @@ func FindRerun(ctx context.Context, s *host.Service, p *config.Process) (*Rerun,
 		}
 	}
 	return nil, err
+}
+
+// findExpiry asks the broker only while no live host is ready, because workers keep their offsets alive.
+func findExpiry(ctx context.Context, s *host.Service, p *config.Process, keeper address.PositionKeeper, stored []state.Report[entry]) (*Rerun, error) {
+	isNew := slices.ContainsFunc(stored, func(r state.Report[entry]) bool { return r.Value.ID == s.AddressID(p) && r.Age < firstCommit })
+	overview, err := fleet.Read(ctx, s)
+	isReady := func(h fleet.HostStatus) bool {
+		return h.Health != fleet.HealthLost && slices.ContainsFunc(h.Processes, func(own fleet.HostProcess) bool { return own.Process == p.Name && own.Ready })
+	}
+	if isNew || err != nil || slices.ContainsFunc(overview.Hosts, isReady) {
+		return nil, err
+	}
+	progress, err := keeper.Progress(ctx, s.Binding(p), nil)
+	if err != nil || progress.Unplaced == 0 {
+		return nil, err
+	}
+	return &Rerun{
+		Message: fmt.Sprintf("Kafka has no offsets of group %q for %d jobs in queue %s, so process %s runs them even if they have finished before",
+			s.Address(p).Group, progress.Unplaced, p.Queue, p.Name),
+		Remedy: "if the offsets have expired, set kafka.start to the time at which its last host stopped, before one starts",
+	}, nil
 }
 
 // WasDefaultGroup reports whether hosts have used an address for a process that has the name of its group.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -15,9 +16,9 @@ const idlePatience = 10 * time.Second
 // spread describes how the live hosts share a queue whose partitions each have one reader.
 type spread struct {
 	partitions int
-	workers    int      // the replicas on all hosts
-	idleHosts  []string // They run no job, although another host does.
-	hasWaiting bool     // Ready alone may include the jobs that other hosts run.
+	workers    int            // the replicas on all hosts
+	idleHosts  []outcome.Host // They run no job, although another host does.
+	hasWaiting bool           // Ready alone may include the jobs that other hosts run.
 	// hasFullHost means that a host runs as many jobs as its slots or its partitions allow.
 	hasFullHost bool
 }
@@ -39,7 +40,7 @@ func (f *facts) spreadOf(q queue) (s spread) {
 		}
 		s.workers += p.Replicas
 		if p.Busy == 0 {
-			s.idleHosts = append(s.idleHosts, h.Name)
+			s.idleHosts = append(s.idleHosts, hostOf(h))
 		}
 		// Each replica has its own partitions and slots.
 		fillsReplica := p.Busy > 0 && p.Busy*p.Replicas >= p.Slots
@@ -56,7 +57,7 @@ func (s spread) lacksPartitions() bool {
 // explain adds the idle hosts to a backlog, which more hosts would not shorten.
 func (s spread) explain(problem *Problem) {
 	if len(s.idleHosts) > 0 {
-		problem.Message += "; no job is running on " + firstFew(s.idleHosts)
+		problem.Message += "; no job is running on " + hostNames(s.idleHosts)
 		problem.Remedy = "the jobs wait in the partitions of other hosts: raise the concurrency, or spread the jobs over more keys"
 	}
 	if s.workers > s.partitions {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/processes"
@@ -106,7 +107,7 @@ func (f *facts) withoutWorker() (map[string]bool, error) {
 // coldStart is the time that a platform may take to start the first host for a job.
 const coldStart = 2 * time.Minute
 
-func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ error) {
+func queuesWithoutWorker(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	unserved, hostsErr := f.unserved()
 	queues, queuesErr := f.countedQueues()
 	overview, _ := f.hosts()
@@ -124,6 +125,10 @@ func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ err
 		}
 		if f.config.Path == "" {
 			problem.Remedy = "start the service whose Worker consumes this queue; after a rename, move its jobs with move --from and --to"
+		}
+		if rerun, _ := addresses.FindRerun(ctx, f.service, q.config); rerun != nil { // Another problem has the details.
+			problem.Remedy = "a host would repeat finished jobs: " + rerun.Remedy
+			problem.Command = command("doctor", "--process="+q.Process)
 		}
 		if overview.Scope == fleet.ScopeHost { // another host may run it
 			problem.Severity = Warning

@@ -14,18 +14,24 @@ func removedProcessProblem(ctx context.Context, old addresses.Previous) Problem 
 		return Problem{}
 	}
 	counts, err := old.Count(ctx)
-	if err != nil || counts.Waiting == 0 { // Its queue may have been deleted.
+	if err != nil || counts.Waiting+counts.Dead == 0 { // Its queue may have been deleted.
 		return Problem{}
 	}
 	name := old.Process()
-	remedy := "move them with " + command("move", "--from="+name, "--to=PROCESS") + ", or give them up with " + command("move", "--process="+name, "--abandon")
+	move := command("move", "--from="+name, "--to=PROCESS")
+	left := count(counts.Waiting, "waiting job", "waiting jobs")
+	if counts.Dead > 0 {
+		move += " --dead"
+		left += " and " + count(counts.Dead, "dead letter", "dead letters")
+	}
+	remedy := "move them with " + move + ", or give them up with " + command("move", "--process="+name, "--abandon")
 	if old.GetsCopies {
-		remedy = "it is still bound, so it keeps filling: delete the queue at the broker; if its jobs must run, first " + command("move", "--from="+name, "--to=PROCESS")
+		remedy = "it is still bound, so it keeps filling: delete the queue at the broker; if no other subscriber does its work, first " + move + " --yes"
 	}
 	return Problem{
 		Severity: Warning, Subject: old.Address.Queue,
 		Message: fmt.Sprintf("process %s, which no host runs and the config lacks, has left %s in %s",
-			name, count(counts.Waiting, "waiting job", "waiting jobs"), old.Address.Describe()),
+			name, left, old.Address.Describe()),
 		Remedy:  remedy,
 		Page:    page("processes"),
 		Command: command("move", "--process="+name, "--abandon", "--dry-run"),

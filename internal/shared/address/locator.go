@@ -58,3 +58,8 @@ type SubscriberAdviser interface {
 	// of a source.
 	SubscriberKeys(process, source string) string
 }
+
+// LateStarter is implemented by drivers on which a new subscriber can skip what was published before its first start.
+type LateStarter interface {
+	StartsAtEnd(b core.Binding) bool
+}

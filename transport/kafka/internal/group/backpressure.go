@@ -132,10 +132,11 @@ func (p *partition) hasRoom() bool {
 // for every order of completion: as a bitmap, or with one more range per record in flight.
 //
 // This cannot block forever. The limit does not apply without records in flight or in-place
-// retries, nor to the lowest unfinished offset, which closes a gap.
+// retries, nor to the lowest unfinished offset, which closes a gap, nor to a retry, whose entry is
+// larger than its outcome.
 func (p *partition) fitsMetadata(offset int64) bool {
 	isIdle := p.inFlight == 0 && len(p.retries) == 0
-	if isIdle || offset == p.progress.Base {
+	if isIdle || offset == p.progress.Base || p.retries.Of(offset) != nil {
 		return true
 	}
 	room := int64(p.metadataRoom())

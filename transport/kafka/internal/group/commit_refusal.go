@@ -37,6 +37,7 @@ func (s *Source) shortenRefused(snaps snapshots) snapshots {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	shortened := snapshots{}
+	before := s.metadataLimit.Bytes()
 	for _, snap := range snaps {
 		if snap.err == nil {
 			s.metadataLimit.Accept(len(snap.metadata))
@@ -58,6 +59,10 @@ func (s *Source) shortenRefused(snaps snapshots) snapshots {
 			snap.part.metadataFull = true
 			shortened[tp] = snap
 		}
+	}
+	if limit := s.metadataLimit.Bytes(); limit < before {
+		s.log.Warn("kafka.metadata_limited", "bytes", limit, "detail", "fewer strict retries can wait in a partition before its new jobs stop",
+			"fix", "raise offset.metadata.max.bytes to 4096")
 	}
 	return shortened
 }

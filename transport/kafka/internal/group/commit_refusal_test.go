@@ -38,6 +38,9 @@ func TestCommitsFitTheLimitsOfTheBroker(t *testing.T) {
 			runFailingKeys(testqueue.NewOn(t, server, 1, kafka.Options{Protocol: protocol, RetryOrder: kafka.RetryStrict}))
 		})
 	})
+	t.Run("a job that always fails holds up no other key", func(t *testing.T) {
+		runBesideABadJob(testqueue.NewOn(t, server, 1, kafka.Options{RetryOrder: kafka.RetryStrict}))
+	})
 	t.Run("due jobs run side by side", func(t *testing.T) { runDueJobsAfterARefusal(testqueue.NewOn(t, server, 1, kafka.Options{})) })
 	t.Run("a commit of many partitions is divided", func(t *testing.T) {
 		const partitions = 60
@@ -58,14 +61,35 @@ func TestCommitsFitTheLimitsOfTheBroker(t *testing.T) {
 	})
 }
 
-func runFailingKeys(q *testqueue.Queue) {
-	const keys, failuresOfFirst = 200, 3
+func produceKeys(q *testqueue.Queue, keys int) {
 	q.Ordering = core.OrderingKey
 	var records []*kgo.Record
 	for i := range keys {
 		records = append(records, &kgo.Record{Topic: q.Topic, Key: fmt.Append(nil, i), Value: []byte(testqueue.Job(fmt.Sprint(i)))})
 	}
 	q.Produce(records...)
+}
+
+func runBesideABadJob(q *testqueue.Queue) {
+	const keys = 150
+	produceKeys(q, keys)
+	var succeeded atomic.Int64
+	q.StartWorker(func(_ context.Context, job *core.Job) error {
+		if job.ID == "0" {
+			return core.RetryAfter(time.Hour, errors.New("the job is bad"))
+		}
+		if job.Attempt == 1 {
+			return errors.New("the service is down")
+		}
+		succeeded.Add(1)
+		return nil
+	}, func(c *core.EngineConfig) { c.Retry.BaseDelay = time.Second })
+	testqueue.Eventually(q, "the other jobs have succeeded", func() bool { return succeeded.Load() == keys-1 })
+}
+
+func runFailingKeys(q *testqueue.Queue) {
+	const keys, failuresOfFirst = 200, 3
+	produceKeys(q, keys)
 	var runsOfFirst, succeeded atomic.Int64
 	q.StartWorker(func(_ context.Context, job *core.Job) error {
 		if job.ID == "0" {

@@ -121,7 +121,7 @@ func (p *partition) nextDispatchable(firstInBatch bool) *entry {
 
 // head returns the next ready entry. Strict order prefers the first one with a committed
 // reservation, so that a newly unblocked entry does not stall the others. If that one does not
-// fit the metadata, only the lowest offset can make progress.
+// fit the metadata, only the lowest offset and the retries can make progress.
 func (p *partition) head() *entry {
 	if p.strict {
 		i := slices.IndexFunc(p.ready, func(e *entry) bool { return e.dispatchable })
@@ -130,21 +130,21 @@ func (p *partition) head() *entry {
 		}
 	}
 	if p.kind == dueTopic && len(p.retries) > 0 && !p.fitsMetadata(p.ready[0].record.Offset) {
-		p.moveLowestToFront()
+		p.moveFittingToFront()
 	}
 	return p.ready[0]
 }
 
-// moveLowestToFront is for the due topic, whose ready entries are not in the order of their offsets.
-func (p *partition) moveLowestToFront() {
-	i := slices.IndexFunc(p.ready, func(e *entry) bool { return e.record.Offset == p.progress.Base })
+// moveFittingToFront is for the due topic, whose ready entries are not in the order of their offsets.
+func (p *partition) moveFittingToFront() {
+	i := slices.IndexFunc(p.ready, func(e *entry) bool { return p.fitsMetadata(e.record.Offset) })
 	if i <= 0 {
 		return
 	}
-	lowest := p.ready[i]
-	lowest.dueRank = p.ready[0].dueRank
+	fitting := p.ready[i]
+	fitting.dueRank = p.ready[0].dueRank
 	p.ready = slices.Delete(p.ready, i, i+1)
-	p.insertReady(lowest)
+	p.insertReady(fitting)
 }
 
 // dispatch moves e from ready to in flight.

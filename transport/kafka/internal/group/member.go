@@ -127,7 +127,7 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 	if cfg.NextProtocol {
 		opts = append(opts, kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.ServerSideBalancer())
 	} else {
-		opts = append(opts, kgo.Balancers(postponingBalancer{GroupBalancer: kgo.CooperativeStickyBalancer(), member: m}))
+		opts = append(opts, kgo.Balancers(postponingBalancer{GroupBalancer: dueBalancer{kgo.CooperativeStickyBalancer()}, member: m}))
 	}
 	s.mu.Lock()
 	s.peers = append(s.peers, m)

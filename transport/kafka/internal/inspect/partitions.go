@@ -45,6 +45,9 @@ func diagnosePartitions(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 		Fix: fmt.Sprintf("run kafka-topics.sh --bootstrap-server HOST:PORT --alter --topic %s --partitions %d, while no ordered jobs wait: keys then change their partitions",
 			names[0], max(2*workers, 2*partitions, cfg.Partitions)),
 	}
+	if len(existing[cfg.Due()].Partitions) <= partitions {
+		finding.Fix += "; do the same for " + cfg.Due()
+	}
 	if !cfg.OwnsJobTopic() {
 		finding.Fix = "raise concurrency, or ask the topic's owner for more partitions"
 	}
@@ -54,7 +57,17 @@ func diagnosePartitions(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 	case partitions > 1:
 		finding = passed(check, finding.Message)
 	}
-	return []transport.Finding{finding}
+	findings := []transport.Finding{finding}
+	due := len(existing[cfg.Due()].Partitions)
+	if due > 0 && due < min(workers, partitions) {
+		findings = append(findings, transport.Finding{
+			Check: check, Severity: transport.SeverityWarning,
+			Message:     fmt.Sprintf("the partition count of %s is %d, and the number of workers is %d", cfg.Due(), due, workers),
+			Consequence: "only one worker for each partition gets retries and delayed jobs",
+			Fix:         fmt.Sprintf("run kafka-topics.sh --bootstrap-server HOST:PORT --alter --topic %s --partitions %d", cfg.Due(), partitions),
+		})
+	}
+	return findings
 }
 
 // countReaders counts the members of the consumer group that subscribe to a wanted topic.

@@ -25,7 +25,7 @@ func openForMove(ctx context.Context, p *app.Program, flags moveFlags) (*host.Se
 		return service, nil
 	}
 	if isRemoved && flags.from != "" {
-		service, err = withRemovedProcess(ctx, p, service, flags.from)
+		service, err = withRemovedProcess(ctx, p, service, flags)
 		if err != nil {
 			return nil, err
 		}
@@ -39,15 +39,19 @@ func openForMove(ctx context.Context, p *app.Program, flags moveFlags) (*host.Se
 }
 
 // withRemovedProcess replaces a service by one whose config has a removed process, if the store knows its queue.
-func withRemovedProcess(ctx context.Context, p *app.Program, service *host.Service, name string) (*host.Service, error) {
-	all, _ := addresses.OfRemoved(ctx, service, name) // The process then stays unknown.
+func withRemovedProcess(ctx context.Context, p *app.Program, service *host.Service, flags moveFlags) (*host.Service, error) {
+	all, _ := addresses.OfRemoved(ctx, service, flags.from) // The process then stays unknown.
 	var source *config.Process
 	for _, old := range all {
 		if old.Queue == nil {
 			continue
 		}
 		counts, _ := old.Count(ctx) // The move reports an error.
-		if source == nil || counts.Waiting > 0 {
+		if old.GetsCopies && counts.Waiting > 0 && !flags.yes && !flags.DryRun {
+			service.Close()
+			return nil, app.UsageErrorf("%s is not moved: %s", old.Address.Describe(), addresses.CopiesRemedy)
+		}
+		if source == nil || counts.Waiting+counts.Dead > 0 {
 			source = old.Queue
 		}
 	}
