@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -25,6 +26,23 @@ const (
 	// updateOverhead is the memory of an update and its decoded job, in bytes.
 	updateOverhead = 768
 )
+
+// update is a jobrecord.Update on its way to the store.
+type update struct {
+	jobrecord.Update
+	// handler is the context of the job's run. It is nil if no handler has started.
+	handler context.Context
+
+	size   int // bytes counted against the buffer
+	queued bool
+	taken  bool // the writer has it, so it must not change
+}
+
+// awaitsOutcome reports whether the update is of a short run that has ended. Its outcome follows soon, and
+// one write can then store both.
+func (u *update) awaitsOutcome(now time.Time) bool {
+	return u.handler != nil && now.Sub(u.At) < mergeDelay && u.handler.Err() != nil
+}
 
 // buffer holds the updates that are not stored yet.
 //
@@ -53,7 +71,7 @@ type buffer struct {
 
 // openLocked buffers an update, or counts it as dropped and reports false.
 func (t *Tracker) openLocked(u *update) bool {
-	size := updateOverhead + len(u.job.ID) + len(u.job.Type) + len(u.job.Payload) + len(u.job.Meta.JSON()) + originSize(u.job)
+	size := updateOverhead + len(u.Job.ID) + len(u.Job.Type) + len(u.Job.Payload) + len(u.Job.Meta.JSON()) + originSize(u.Job)
 	if !t.reserveLocked(u, size) {
 		return false
 	}
@@ -252,10 +270,10 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 	ids := make([]string, 0, len(batch))
 	byID := make(map[string][]*update, len(batch))
 	for i, u := range batch {
-		if earlier := byID[u.job.ID]; earlier != nil {
-			byID[u.job.ID] = append(earlier, u)
+		if earlier := byID[u.Job.ID]; earlier != nil {
+			byID[u.Job.ID] = append(earlier, u)
 		} else {
-			byID[u.job.ID], ids = batch[i:i+1:i+1], append(ids, u.job.ID)
+			byID[u.Job.ID], ids = batch[i:i+1:i+1], append(ids, u.Job.ID)
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, t.allowForLatency(storeTimeout))
@@ -264,10 +282,10 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 	t.wrote.Store(true)
 	ids, err := t.writeFirstRuns(limited, ids, byID, now)
 	if err == nil {
-		onlyPublishes := !slices.ContainsFunc(batch, func(u *update) bool { return !u.isPublish() })
-		err = t.store.modifyGuessing(limited, ids, onlyPublishes, func(n *entry) {
-			for _, u := range byID[n.id] {
-				t.options.apply(n, u, now)
+		onlyPublishes := !slices.ContainsFunc(batch, func(u *update) bool { return !u.IsPublish() })
+		err = t.store.modifyGuessing(limited, ids, onlyPublishes, func(n *jobrecord.Entry) {
+			for _, u := range byID[n.ID] {
+				t.rules.Apply(n, &u.Update, now)
 			}
 		})
 	}

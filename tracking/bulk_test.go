@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -70,7 +71,7 @@ func testStaleMessagesAreCounted(t *testing.T, f *fixture) {
 }
 
 func testOftenReplacedJobCountsOnce(t *testing.T, f *fixture) {
-	const replacements = maxPublishes + 50
+	const replacements = jobrecord.MaxPublishes + 50
 	var messages []*core.Job
 	delay := func(job *core.Job) {
 		f.Published(f.ctx, "p", core.Outgoing{Job: job, Delay: time.Hour})
@@ -88,8 +89,8 @@ func testOftenReplacedJobCountsOnce(t *testing.T, f *fixture) {
 	testenv.Must(t, f.Emptied(f.ctx, "p", messages[:10]))
 	for _, job := range messages[10:replacements] {
 		drop := f.runUpdate("p", job, core.OutcomeDiscarded)
-		drop.ran = false
-		drop.reason = core.ReasonCancelled
+		drop.Ran = false
+		drop.Reason = core.ReasonCancelled
 		f.send(drop)
 	}
 	due, delayed, err := f.store.CountStale(f.ctx, "p", time.Now())
@@ -99,10 +100,10 @@ func testOftenReplacedJobCountsOnce(t *testing.T, f *fixture) {
 
 func testStaleMessagesAreForgotten(t *testing.T, f *fixture) {
 	f.record("gone", 0)
-	testenv.Must(t, f.store.modify(f.ctx, []string{"gone"}, func(n *entry) {
+	testenv.Must(t, f.store.modify(f.ctx, []string{"gone"}, func(n *jobrecord.Entry) {
 		past := time.Now().Add(-time.Minute)
-		testenv.Must(t, f.cancel(n.records[0], past))
-		f.options.touch(n.records[0], past)
+		testenv.Must(t, f.cancel(n.Records[0], past))
+		f.rules.Touch(n.Records[0], past)
 	}))
 	f.record("live", 0)
 	equal(t, "recorded jobs stay", f.reconciled(1, 0), [3]int64{1, 0, 0})
@@ -134,7 +135,7 @@ func testSelectVisitsEachJobOnce(t *testing.T, f *fixture) {
 func testSelectByIDAndCause(t *testing.T, f *fixture) {
 	for id, text := range map[string]string{"a": "order 17 is locked", "b": "order 4711 is locked", "c": "disk full"} {
 		start, end := f.runOf(id, 1, core.OutcomeDead)
-		end.attempt.Error = text
+		end.Attempt.Error = text
 		f.send(start, end)
 	}
 	cause := errtext.CauseID("t", "order 23 is locked")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 const (
@@ -65,8 +66,8 @@ func (r *run) askStore(ctx context.Context, timeout time.Duration) error {
 	if err != nil {
 		return core.Postpone(unconfirmedDelay, err)
 	}
-	r.tracker.applyMarkers(map[string]*marker{r.job.ID: n.marker()}, []*run{r})
-	if n.isLocked(time.Now()) {
+	r.tracker.applyMarkers(map[string]*jobrecord.Marker{r.Job.ID: n.Marker()}, []*run{r})
+	if n.IsLocked(time.Now()) {
 		return core.Postpone(unconfirmedDelay, errBeingReplaced)
 	}
 	return nil
@@ -86,7 +87,7 @@ func (h *hooks) skipsConfirmations() bool {
 	return h.skipsLookups() || (!h.required && h.writes.Outage() >= outageWait)
 }
 
-func (r *run) readAfterFlush(ctx context.Context, timeout time.Duration) (*entry, error) {
+func (r *run) readAfterFlush(ctx context.Context, timeout time.Duration) (*jobrecord.Entry, error) {
 	t := r.tracker
 	ctx, cancel := context.WithTimeout(ctx, t.allowForLatency(timeout))
 	defer cancel()
@@ -94,7 +95,7 @@ func (r *run) readAfterFlush(ctx context.Context, timeout time.Duration) (*entry
 	if err != nil {
 		return nil, err
 	}
-	n, err := t.store.read(ctx, r.job.ID)
+	n, err := t.store.read(ctx, r.Job.ID)
 	if err != nil {
 		return nil, storeError(err)
 	}
@@ -103,22 +104,13 @@ func (r *run) readAfterFlush(ctx context.Context, timeout time.Duration) (*entry
 
 // awaitUnlock returns the latest state of an entry that it could read. The new publish of a Republish
 // often starts a moment before the lock ends, and need not be postponed for that.
-func (t *Tracker) awaitUnlock(ctx context.Context, n *entry) *entry {
-	for n.isLocked(time.Now()) && wait.Sleep(ctx, lockPollInterval) {
-		later, err := t.store.read(ctx, n.id)
+func (t *Tracker) awaitUnlock(ctx context.Context, n *jobrecord.Entry) *jobrecord.Entry {
+	for n.IsLocked(time.Now()) && wait.Sleep(ctx, lockPollInterval) {
+		later, err := t.store.read(ctx, n.ID)
 		if err != nil {
 			break
 		}
 		n = later
 	}
 	return n
-}
-
-func (n *entry) isLocked(now time.Time) bool {
-	for _, e := range n.records {
-		if e.lockedUntil.After(now) {
-			return true
-		}
-	}
-	return false
 }

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -29,43 +31,39 @@ const (
 
 // change edits one visible record, waits for the store and returns the result. If fn fails,
 // nothing changes.
-func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e *edit, now time.Time) error) (*edit, error) {
+func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e *jobrecord.Edit, now time.Time) error) (*jobrecord.Edit, error) {
 	if err := t.Flush(ctx); err != nil {
 		return nil, err
 	}
 	for deadline := time.Now().Add(recordingGrace); ; {
-		var e *edit
-		var stored *marker
+		var e *jobrecord.Edit
+		var stored *jobrecord.Marker
 		refused := notFound(id)
-		err := t.store.modify(ctx, []string{id}, func(n *entry) {
-			now, records := time.Now(), n.visibleIn(t.scope)
-			if which == unfinishedRecord && slices.ContainsFunc(records, (*edit).unfinished) {
-				records = slices.DeleteFunc(records, func(e *edit) bool { return !e.unfinished() })
+		err := t.store.modify(ctx, []string{id}, func(n *jobrecord.Entry) {
+			now, records := time.Now(), n.VisibleIn(t.scope)
+			if which == unfinishedRecord && slices.ContainsFunc(records, (*jobrecord.Edit).Unfinished) {
+				records = slices.DeleteFunc(records, func(e *jobrecord.Edit) bool { return !e.Unfinished() })
 			}
-			e, refused = n.only(records)
+			e, refused = onlyRecord(n, records)
 			if refused == nil {
 				t.aim(n, e, t.scope)
 				refused = fn(e, now)
 			}
 			if refused == nil {
-				t.options.touch(e, now)
-				e, stored = new(*e), n.marker()
+				t.rules.Touch(e, now)
+				e, stored = new(*e), n.Marker()
 			}
 		})
 		switch {
 		case err != nil:
 			return nil, storeError(err)
 		case refused == nil:
-			t.applyMarkers(map[string]*marker{id: stored}, t.heldRuns())
+			t.applyMarkers(map[string]*jobrecord.Marker{id: stored}, t.heldRuns())
 			return e, nil
 		case !errors.Is(refused, ErrNotFound) || time.Now().After(deadline) || !wait.Sleep(ctx, writeDelay):
 			return nil, refused
 		}
 	}
-}
-
-func (e *edit) unfinished() bool {
-	return !e.State.Finished() || e.reach.isAwaited || slices.ContainsFunc(e.publishes, publish.live)
 }
 
 // Cancel stops the unfinished publishes of a job id, and frees their unique keys. A waiting job
@@ -78,9 +76,9 @@ func (t *Tracker) Cancel(ctx context.Context, id string) error {
 }
 
 func (t *Tracker) cancelOne(ctx context.Context, id string) error {
-	e, err := t.change(ctx, id, unfinishedRecord, func(e *edit, now time.Time) error {
-		if !e.unfinished() && e.Reason != core.ReasonCancelled {
-			return finishedError{wrongState(&e.record)}
+	e, err := t.change(ctx, id, unfinishedRecord, func(e *jobrecord.Edit, now time.Time) error {
+		if !e.Unfinished() && e.Reason != core.ReasonCancelled {
+			return finishedError{wrongState(&e.Record)}
 		}
 		// A repeat frees the keys of a discarded job, but cannot tell whether its notice was sent.
 		if t.notifier != nil && t.notifier.Wants(e.Process) {
@@ -92,37 +90,37 @@ func (t *Tracker) cancelOne(ctx context.Context, id string) error {
 		return err
 	}
 	errs := []error{nil}
-	return t.finishCancel(ctx, []*edit{e}, errs)
+	return t.finishCancel(ctx, []*jobrecord.Edit{e}, errs)
 }
 
-func (t *Tracker) cancel(e *edit, now time.Time) error {
+func (t *Tracker) cancel(e *jobrecord.Edit, now time.Time) error {
 	err := t.beginCancel(e, now)
 	if err == nil {
-		e.markCancelled(now)
+		e.MarkCancelled(now)
 	}
 	return err
 }
 
 // beginCancel keeps a job from starting, and leaves its state to finishCancel. So after an interruption, the filter
 // that has selected the job finds it again.
-func (t *Tracker) beginCancel(e *edit, now time.Time) error {
-	if err := e.checkUnlocked(now); err != nil || !e.unfinished() {
+func (t *Tracker) beginCancel(e *jobrecord.Edit, now time.Time) error {
+	if err := checkUnlocked(e, now); err != nil || !e.Unfinished() {
 		return err
 	}
-	e.reopenIfLost()
-	t.cancelPublishes(e, now)
+	e.ReopenIfLost()
+	t.rules.CancelPublishes(e, now)
 	e.Cancelled = e.Cancelled || !e.State.Finished()
 	return nil
 }
 
 // finishCancel frees what cancelled jobs hold, and then discards those that still look waiting. edits are copies of
 // their records, or nil. It stores the error of each job in errs, and returns one.
-func (t *Tracker) finishCancel(ctx context.Context, edits []*edit, errs []error) error {
+func (t *Tracker) finishCancel(ctx context.Context, edits []*jobrecord.Edit, errs []error) error {
 	waiting := map[int]Ref{}
 	for i, e := range edits {
-		if e != nil && e.withdrawn && !e.State.Finished() {
-			waiting[i] = refOf(&e.record, false)
-			e.markCancelled(time.Now())
+		if e != nil && e.Withdrawn && !e.State.Finished() {
+			waiting[i] = refOf(&e.Record, false)
+			e.MarkCancelled(time.Now())
 		}
 	}
 	t.announceCancelled(ctx, edits...)
@@ -135,33 +133,11 @@ func (t *Tracker) finishCancel(ctx context.Context, edits []*edit, errs []error)
 		}
 	}
 	// A job that has been removed or published again meanwhile needs nothing more.
-	_, _, err := t.changeAll(ctx, released, func(e *edit, _ Ref, now time.Time) error {
-		e.markCancelled(now)
+	_, _, err := t.changeAll(ctx, released, func(e *jobrecord.Edit, _ Ref, now time.Time) error {
+		e.MarkCancelled(now)
 		return nil
 	})
 	return cmp.Or(releaseErr, err)
-}
-
-func (t *Tracker) cancelPublishes(e *edit, now time.Time) {
-	e.floor = max(e.floor, e.forgottenBelow)
-	t.options.cancelForAll(e, now)
-	for i := range e.publishes {
-		if p := &e.publishes[i]; p.live() {
-			t.options.cancelPublish(e, p, now)
-		}
-	}
-	e.withdrawn = !e.State.Finished() && e.State != StateActive
-}
-
-// markCancelled discards a waiting job. A running one is left to its worker.
-func (e *edit) markCancelled(now time.Time) {
-	if e.State.Finished() {
-		return
-	}
-	e.Cancelled = true
-	if e.State != StateActive {
-		e.conclude(core.OutcomeDiscarded, core.ReasonCancelled, core.ErrCancelled.Error(), now)
-	}
 }
 
 // Withdraw cancels jobs for the feature that has published them, and does not call the function of
@@ -171,27 +147,27 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 	if err := t.Flush(ctx); err != nil {
 		return err
 	}
-	identities := make(map[string]identity, len(jobs))
+	identities := make(map[string]jobrecord.Identity, len(jobs))
 	for _, job := range jobs {
-		identities[job.ID], _ = identityOf(job)
+		identities[job.ID], _ = jobrecord.IdentityOf(job)
 	}
-	now, markers := time.Now(), map[string]*marker{}
-	err := t.store.modify(ctx, slices.Collect(maps.Keys(identities)), func(n *entry) {
-		named := identities[n.id]
-		for _, e := range n.records {
-			for i := range e.publishes {
-				p := &e.publishes[i]
-				if !p.live() || (!p.matches(&named) && p.revision >= before.UnixMicro()) {
+	now, markers := time.Now(), map[string]*jobrecord.Marker{}
+	err := t.store.modify(ctx, slices.Collect(maps.Keys(identities)), func(n *jobrecord.Entry) {
+		named := identities[n.ID]
+		for _, e := range n.Records {
+			for i := range e.Publishes {
+				p := &e.Publishes[i]
+				if !p.Live() || (!p.Matches(&named) && p.Revision >= before.UnixMicro()) {
 					continue
 				}
-				t.options.cancelPublish(e, p, now)
-				if p.current {
-					e.markCancelled(now)
+				t.rules.CancelPublish(e, p, now)
+				if p.Current {
+					e.MarkCancelled(now)
 				}
-				t.options.touch(e, now)
+				t.rules.Touch(e, now)
 			}
 		}
-		markers[n.id] = n.marker()
+		markers[n.ID] = n.Marker()
 	})
 	if err == nil {
 		t.applyMarkers(markers, t.heldRuns())
@@ -208,10 +184,10 @@ func (t *Tracker) Remove(ctx context.Context, id string) error {
 func (t *Tracker) removeOne(ctx context.Context, id string) error {
 	// The record stays until its unique keys are free, so that a failed call can be repeated.
 	for freed := false; ; freed = true {
-		e, err := t.change(ctx, id, anyRecord, func(e *edit, now time.Time) error {
+		e, err := t.change(ctx, id, anyRecord, func(e *jobrecord.Edit, now time.Time) error {
 			err := t.cancel(e, now)
 			if err == nil && (freed || !t.needsRelease(e)) {
-				e.remove(now)
+				e.Remove(now)
 			}
 			return err
 		})
@@ -219,7 +195,7 @@ func (t *Tracker) removeOne(ctx context.Context, id string) error {
 			return err
 		}
 		t.announceCancelled(ctx, e)
-		if e.removed {
+		if e.Removed {
 			return nil
 		}
 		if err := t.release(ctx, e); err != nil {
@@ -238,7 +214,7 @@ func (t *Tracker) FreeUniqueKeysWith(free func(ctx context.Context, process, key
 // workers do. Workers, clients and the command line set it themselves, before they use the tracker.
 func (t *Tracker) OnCancel(notify func(ctx context.Context, jobIDs []string)) { t.onCancel = notify }
 
-func (t *Tracker) announceCancelled(ctx context.Context, edits ...*edit) {
+func (t *Tracker) announceCancelled(ctx context.Context, edits ...*jobrecord.Edit) {
 	var ids []string
 	for _, e := range edits {
 		if e != nil && e.Cancelled && e.State == StateDiscarded {
@@ -250,39 +226,30 @@ func (t *Tracker) announceCancelled(ctx context.Context, edits ...*edit) {
 	}
 }
 
-// mayOwnKey reports whether p is cancelled and may still hold a unique key.
-func (e *edit) mayOwnKey(p publish) bool {
-	if p.tag == unknownTag {
-		// The base layout stores neither the key nor the flag.
-		return p.cancelled || (p.current && e.Reason == core.ReasonCancelled)
-	}
-	return p.cancelled && p.uniqueKey != ""
-}
-
-func (t *Tracker) needsRelease(e *edit) bool {
-	return t.owesNotice(e) || slices.ContainsFunc(e.publishes, e.mayOwnKey)
+func (t *Tracker) needsRelease(e *jobrecord.Edit) bool {
+	return t.owesNotice(e) || slices.ContainsFunc(e.Publishes, e.MayOwnKey)
 }
 
 // release frees what a cancelled job holds: its unique keys, and whatever its handler keeps for it.
-func (t *Tracker) release(ctx context.Context, e *edit) error {
+func (t *Tracker) release(ctx context.Context, e *jobrecord.Edit) error {
 	return errors.Join(t.sendNotice(ctx, e), t.freeKeys(ctx, e))
 }
 
-func (t *Tracker) freeKeys(ctx context.Context, e *edit) (err error) {
-	for _, p := range e.publishes {
-		if !e.mayOwnKey(p) {
+func (t *Tracker) freeKeys(ctx context.Context, e *jobrecord.Edit) (err error) {
+	for _, p := range e.Publishes {
+		if !e.MayOwnKey(p) {
 			continue
 		}
-		if p.current && p.tag == unknownTag {
+		if p.Current && p.Tag == jobrecord.UnknownTag {
 			var job *core.Job
-			job, err = t.storedJob(ctx, &e.record)
+			job, err = t.storedJob(ctx, &e.Record)
 			if err == nil {
-				p.uniqueKey = duplicate.UniqueKey(job)
-				p.uniqueIn = e.Process
+				p.UniqueKey = duplicate.UniqueKey(job)
+				p.UniqueIn = e.Process
 			}
 		}
 		if err == nil {
-			err = t.freeKey(ctx, p.uniqueIn, p.uniqueKey, e.ID)
+			err = t.freeKey(ctx, p.UniqueIn, p.UniqueKey, e.ID)
 		}
 		if err != nil {
 			return fmt.Errorf("job %q is cancelled, but repeat this to free its unique key: %w", e.ID, err)
@@ -314,12 +281,32 @@ func (t *Tracker) Purged(ctx context.Context, jobs []*core.Job) error {
 		return err
 	}
 	now := time.Now()
-	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
-		for _, e := range n.visibleIn(t.scope) {
-			if e.State != StateComplete && slices.ContainsFunc(byID[n.id], e.job().Describes) {
-				e.erase(now)
-				t.options.touch(e, now)
+	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *jobrecord.Entry) {
+		for _, e := range n.VisibleIn(t.scope) {
+			if e.State != StateComplete && slices.ContainsFunc(byID[n.ID], jobOf(&e.Record).Describes) {
+				e.Erase(now)
+				t.rules.Touch(e, now)
 			}
 		}
 	}))
+}
+
+// onlyRecord returns the record that a request means. One process has several only after a move, or for CloudEvents.
+func onlyRecord(n *jobrecord.Entry, records []*jobrecord.Edit) (*jobrecord.Edit, error) {
+	var processes []string
+	for _, e := range records {
+		processes = append(processes, e.Process)
+	}
+	processes = distinct(processes)
+	switch len(processes) {
+	case 0:
+		return nil, notFound(n.ID)
+	case 1:
+		return newest(records), nil
+	}
+	err := fmt.Errorf("%w: job %q is in %s; name the process", ErrAmbiguous, n.ID, strings.Join(processes, " and "))
+	if areOfOneEvent(records) {
+		return nil, subscribersError{err, processes}
+	}
+	return nil, err
 }

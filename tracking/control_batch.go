@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // keyWorkers is how many jobs free their unique keys at once. The state store batches the calls.
@@ -16,36 +17,36 @@ const keyWorkers = 32
 
 // changeAll is change for selected jobs. For each it returns a copy of the changed record, or an
 // error. After a store error, every job has that error and may or may not have changed.
-func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, time.Time) error) ([]*edit, []error, error) {
-	return t.editAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*jobrecord.Edit, Ref, time.Time) error) ([]*jobrecord.Edit, []error, error) {
+	return t.editAll(ctx, refs, func(e *jobrecord.Edit, ref Ref, now time.Time) error {
 		err := fn(e, ref, now)
 		if err == nil {
-			t.options.touch(e, now)
+			t.rules.Touch(e, now)
 		}
 		return err
 	})
 }
 
 // editAll is changeAll that stores only the records which fn marks as changed.
-func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, time.Time) error) ([]*edit, []error, error) {
-	edits, errs, byID := make([]*edit, len(refs)), make([]error, len(refs)), map[string][]int{}
+func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*jobrecord.Edit, Ref, time.Time) error) ([]*jobrecord.Edit, []error, error) {
+	edits, errs, byID := make([]*jobrecord.Edit, len(refs)), make([]error, len(refs)), map[string][]int{}
 	for i, ref := range refs {
 		errs[i], byID[ref.ID] = notFound(ref.ID), append(byID[ref.ID], i)
 	}
-	now, markers := time.Now(), map[string]*marker{}
-	err := t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
-		for _, i := range byID[n.id] {
-			e := n.at(refs[i].key)
+	now, markers := time.Now(), map[string]*jobrecord.Marker{}
+	err := t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *jobrecord.Entry) {
+		for _, i := range byID[n.ID] {
+			e := n.At(refs[i].key)
 			edits[i], errs[i] = nil, refs[i].check(e)
 			if errs[i] == nil {
 				t.aim(n, e, refs[i].named())
 				errs[i] = fn(e, refs[i], now)
 			}
 			if errs[i] == nil {
-				edits[i] = &edit{record: e.record, withdrawn: e.withdrawn}
+				edits[i] = &jobrecord.Edit{Record: e.Record, Withdrawn: e.Withdrawn}
 			}
 		}
-		markers[n.id] = n.marker()
+		markers[n.ID] = n.Marker()
 	})
 	err = storeError(err)
 	if err != nil {
@@ -56,28 +57,28 @@ func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, t
 }
 
 // check returns why e, which may be nil, differs from the job that was selected.
-func (r Ref) check(e *edit) error {
+func (r Ref) check(e *jobrecord.Edit) error {
 	switch {
-	case e == nil || !e.visible():
+	case e == nil || !e.Visible():
 		return notFound(r.ID)
 	case !r.anyPublish && r.isSupersededIn(e):
 		return publishedAgain(r.ID)
 	case r.byState && e.State != r.State:
-		return wrongState(&e.record)
+		return wrongState(&e.Record)
 	}
 	return nil
 }
 
-func (r Ref) isSupersededIn(e *edit) bool {
-	return e.current() != nil && !e.current().matches(&r.identity)
+func (r Ref) isSupersededIn(e *jobrecord.Edit) bool {
+	return e.Current() != nil && !e.Current().Matches(&r.identity)
 }
 
 // CancelAll is Cancel for a batch of selected jobs. It returns one error per job, and the error of
 // a store.
 func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
-	edits, errs, err := t.changeAll(ctx, refs, func(e *edit, _ Ref, now time.Time) error {
-		if !e.unfinished() {
-			return wrongState(&e.record)
+	edits, errs, err := t.changeAll(ctx, refs, func(e *jobrecord.Edit, _ Ref, now time.Time) error {
+		if !e.Unfinished() {
+			return wrongState(&e.Record)
 		}
 		return t.beginCancel(e, now)
 	})
@@ -90,13 +91,13 @@ func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
 // RemoveAll is Remove for a batch of selected jobs, with the results of CancelAll. It refuses a job
 // that has become a dead letter since, because the caller has not deleted that.
 func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
-	edits, errs, err := t.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+	edits, errs, err := t.changeAll(ctx, refs, func(e *jobrecord.Edit, ref Ref, now time.Time) error {
 		if e.State == StateDead && ref.State != StateDead {
-			return wrongState(&e.record)
+			return wrongState(&e.Record)
 		}
 		err := t.cancel(e, now)
 		if err == nil && !t.needsRelease(e) {
-			e.remove(now)
+			e.Remove(now)
 		}
 		return err
 	})
@@ -109,12 +110,12 @@ func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
 	var freed []Ref
 	var positions []int
 	for i, e := range edits {
-		if errs[i] == nil && !e.removed {
-			freed, positions = append(freed, refOf(&e.record, false)), append(positions, i)
+		if errs[i] == nil && !e.Removed {
+			freed, positions = append(freed, refOf(&e.Record, false)), append(positions, i)
 		}
 	}
-	_, later, err := t.changeAll(ctx, freed, func(e *edit, _ Ref, now time.Time) error {
-		e.remove(now)
+	_, later, err := t.changeAll(ctx, freed, func(e *jobrecord.Edit, _ Ref, now time.Time) error {
+		e.Remove(now)
 		return nil
 	})
 	for i, err := range later {
@@ -124,7 +125,7 @@ func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
 }
 
 // freeAllKeys frees the unique keys of cancelled jobs. It stores each error in errs and returns one.
-func (t *Tracker) freeAllKeys(ctx context.Context, edits []*edit, errs []error) error {
+func (t *Tracker) freeAllKeys(ctx context.Context, edits []*jobrecord.Edit, errs []error) error {
 	var calls sync.WaitGroup
 	slots, failures := make(chan struct{}, keyWorkers), make([]error, len(edits))
 	for i, e := range edits {
@@ -156,15 +157,15 @@ func (t *Tracker) AreCancelled(ctx context.Context, process string, jobs []*core
 	}
 	markers, err := t.store.markers(ctx, ids)
 	for i, job := range jobs {
-		cancelled[i], _ = markers[job.ID].cancels(new(t.undelivered(process, job)))
+		cancelled[i], _ = markers[job.ID].Cancels(new(t.undelivered(process, job)))
 	}
 	return cancelled, storeError(err)
 }
 
 // undelivered is subjectOf for a message that no worker holds.
-func (t *Tracker) undelivered(process string, job *core.Job) subject {
+func (t *Tracker) undelivered(process string, job *core.Job) jobrecord.Subject {
 	s := t.subjectOf(process, job)
-	s.runID = t.uniqueNow().UnixMicro()
+	s.RunID = t.uniqueNow().UnixMicro()
 	return s
 }
 
@@ -176,20 +177,20 @@ func (t *Tracker) Emptied(ctx context.Context, process string, jobs []*core.Job)
 	}
 	byID := make(map[string][]*update, len(jobs))
 	for _, job := range jobs {
-		u := &update{subject: t.undelivered(process, job), at: t.uniqueNow(), reason: ReasonEmptied}
-		u.attempt = Attempt{Outcome: core.OutcomeDiscarded, FinishedAt: u.at}
+		u := &update{Update: jobrecord.Update{Subject: t.undelivered(process, job), At: t.uniqueNow(), Reason: ReasonEmptied}}
+		u.Attempt = jobrecord.Attempt{Outcome: core.OutcomeDiscarded, FinishedAt: u.At}
 		byID[job.ID] = append(byID[job.ID], u)
 	}
 	now := time.Now()
-	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
-		for _, u := range byID[n.id] {
-			e, p := n.seenBy(&u.subject).find(u)
+	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *jobrecord.Entry) {
+		for _, u := range byID[n.ID] {
+			e, p := n.SeenBy(&u.Subject).Find(&u.Update)
 			if p == nil {
-				n.noteForgottenGone(&u.subject)
-			} else if !p.current || e.State != StateActive {
+				n.NoteForgottenGone(&u.Subject)
+			} else if !p.Current || e.State != StateActive {
 				// An active record of this publish is left alone, because a copy of the message is running.
-				u.maxAttempts = e.MaxAttempts
-				t.options.apply(n, u, now)
+				u.MaxAttempts = e.MaxAttempts
+				t.rules.Apply(n, &u.Update, now)
 			}
 		}
 	}))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -91,9 +92,9 @@ func TestCancelReadsTheKeyOfABaseLayoutRecordFromItsEnvelope(t *testing.T) {
 func TestRepeatOfACancelledPublishFreesItsKeyAgain(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		freed := r.watchKeys()
-		r.publishThrough(foreignJob("j", publishIDKey, "row-1", "uniqueKey", "k"))
+		r.publishThrough(foreignJob("j", jobrecord.PublishIDKey, "row-1", "uniqueKey", "k"))
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
-		r.publishThrough(foreignJob("j", publishIDKey, "row-1", "uniqueKey", "k"))
+		r.publishThrough(foreignJob("j", jobrecord.PublishIDKey, "row-1", "uniqueKey", "k"))
 		r.wantState("j", StateDiscarded)
 		equal(t, "freed", freed.keys, []string{"p/k", "p/k"})
 	})
@@ -248,12 +249,12 @@ func TestAJobThatSucceedsDespiteAnEarlyCancelKeepsItsReports(t *testing.T) {
 	start := f.runUpdate("p", job, "")
 	end := *start
 	testenv.Must(t, f.Cancel(f.ctx, "a"))
-	start.result = []byte("7")
-	start.progress = newProgress(1, 2, nil)
+	start.Result = []byte("7")
+	start.Progress = newProgress(1, 2, nil)
 	f.send(start)
-	end.attempt.Outcome = core.OutcomeSuccess
-	end.attempt.FinishedAt = start.at
-	end.attempt.version++
+	end.Attempt.Outcome = core.OutcomeSuccess
+	end.Attempt.FinishedAt = start.At
+	end.Attempt.Version++
 	f.send(&end)
 	got := f.get("a")
 	equal(t, "record", []any{got.State, string(got.Result), got.Progress.Total}, []any{StateComplete, "7", int64(2)})

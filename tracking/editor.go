@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -16,7 +17,7 @@ const lockedTries = 4
 // modify calls fn for each of the distinct ids and stores each entry atomically. After a conflict
 // with another writer it calls fn again with the newer entry. fn must not keep pointers to the
 // entry or its records, because their memory is reused.
-func (s entryStore) modify(ctx context.Context, ids []string, fn func(*entry)) error {
+func (s entryStore) modify(ctx context.Context, ids []string, fn func(*jobrecord.Entry)) error {
 	for tries := 1; ; tries++ {
 		err := s.modifyGuessing(ctx, ids, false, fn)
 		locked, isLocked := errors.AsType[*storage.LockedError](err)
@@ -28,12 +29,12 @@ func (s entryStore) modify(ctx context.Context, ids []string, fn func(*entry)) e
 }
 
 // modifyGuessing is modify, which saves a round trip if it is right that the ids are new.
-func (s entryStore) modifyGuessing(ctx context.Context, ids []string, likelyNew bool, fn func(*entry)) error {
+func (s entryStore) modifyGuessing(ctx context.Context, ids []string, likelyNew bool, fn func(*jobrecord.Entry)) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	var batches []*editBatch
-	err := s.Modify(ctx, ids, likelyNew, func(ids, entries []string) []storage.Change {
+	err := s.Modify(ctx, ids, likelyNew, func(ids []string, entries jobrecord.Source) []storage.Change {
 		batch := editBatches.Get().(*editBatch)
 		batches = append(batches, batch)
 		return batch.edit(ids, entries, fn)
@@ -51,12 +52,12 @@ func (s entryStore) modifyGuessing(ctx context.Context, ids []string, likelyNew 
 
 // deleteRecord returns the editor with which a full memory store gives up a record.
 func deleteRecord(key string) storage.Editor {
-	return func(ids, entries []string) []storage.Change {
-		return new(editBatch).edit(ids, entries, func(n *entry) {
-			e := n.at(key)
-			e.changed = true
-			e.removed = true
-			e.deleted = true
+	return func(ids []string, entries jobrecord.Source) []storage.Change {
+		return new(editBatch).edit(ids, entries, func(n *jobrecord.Entry) {
+			e := n.At(key)
+			e.Changed = true
+			e.Removed = true
+			e.Deleted = true
 		})
 	}
 }
@@ -72,29 +73,29 @@ type editBatch struct {
 
 // editSlot has one entry, with the facts from before its edit that a storage.Change needs.
 type editSlot struct {
-	entryMemory
+	jobrecord.EntryMemory
 	hadMarker bool
-	stale     []staleMessage
+	stale     []jobrecord.StaleMessage
 	rows      [1]storage.Row
 }
 
-// edit decodes entries, passes each to fn, and encodes those that have changed. It leaves entries in
-// an unknown format alone.
-func (b *editBatch) edit(ids, entries []string, fn func(*entry)) []storage.Change {
+// edit passes each entry to fn, and describes those that have changed. It leaves entries in an unknown format alone.
+func (b *editBatch) edit(ids []string, entries jobrecord.Source, fn func(*jobrecord.Entry)) []storage.Change {
 	b.changes = slices.Grow(b.changes[:0], len(ids))
 	b.slots = slices.Grow(b.slots[:0], len(ids))[:len(ids)]
 	for i, id := range ids {
 		slot := &b.slots[i]
-		n, err := slot.decode(id, entries[i])
+		n, err := slot.Read(id, entries, i)
 		if err != nil {
 			continue
 		}
-		slot.hadMarker = n.marker() != nil
-		slot.stale = n.staleMessages()
-		n.hadDue = !n.due().IsZero()
+		slot.hadMarker = n.Marker() != nil
+		slot.stale = n.StaleMessages()
+		n.HadDue = !n.Due().IsZero()
+		wasUnknown := n.Empty()
 		fn(n)
-		if n.changed() {
-			b.changes = append(b.changes, storage.Change{ID: id, Position: i, IsFirstPublish: entries[i] == "" && n.isOnlyPublished()})
+		if n.Changed() {
+			b.changes = append(b.changes, storage.Change{ID: id, Position: i, IsFirstPublish: wasUnknown && n.IsOnlyPublished()})
 			slot.describe(&b.changes[len(b.changes)-1])
 		}
 	}
@@ -103,32 +104,32 @@ func (b *editBatch) edit(ids, entries []string, fn func(*entry)) []storage.Chang
 
 // describe tells the store what the edit of the slot's entry means for its indexes.
 func (s *editSlot) describe(change *storage.Change) {
-	n := &s.entry
-	if !n.empty() {
-		change.Entry = codec.Encode(make([]byte, 0, 192), n, entryLayout)
+	n := &s.Entry
+	if !n.Empty() {
+		change.Entry = n
 	}
-	m := n.marker()
+	m := n.Marker()
 	if m != nil {
-		change.Marker = codec.Encode(nil, m, markerLayout)
+		change.Marker = codec.Encode(nil, m, jobrecord.MarkerLayout)
 	}
 	change.HadMarker = s.hadMarker
-	change.HadDue = n.hadDue
-	change.Due = n.due()
-	stale := n.staleMessages()
-	change.StaleRemoved = staleOnlyIn(s.stale, stale)
-	change.StaleAdded = staleOnlyIn(stale, s.stale)
+	change.HadDue = n.HadDue
+	change.Due = n.Due()
+	stale := n.StaleMessages()
+	change.StaleRemoved = jobrecord.StaleOnlyIn(s.stale, stale)
+	change.StaleAdded = jobrecord.StaleOnlyIn(stale, s.stale)
 	change.Rows = s.rows[:0]
-	for _, e := range n.records {
-		for _, gone := range e.goneStale {
+	for _, e := range n.Records {
+		for _, gone := range e.GoneStale {
 			// One edit may forget a publish and see its message go.
-			change.StaleAdded = slices.DeleteFunc(change.StaleAdded, func(m storage.StaleMessage) bool { return m.Name == gone.Name })
+			change.StaleAdded = slices.DeleteFunc(change.StaleAdded, func(m jobrecord.StaleMessage) bool { return m.Name == gone.Name })
 			change.StaleRemoved = append(change.StaleRemoved, gone)
 		}
-		if e.changed {
+		if e.Changed {
 			change.Rows = append(change.Rows, storage.Row{
-				Key: e.key(), Seq: e.Seq, SeqAt: e.seqAt, From: e.listedIn, To: e.index(),
-				Finished: e.State.Finished(), Removed: e.removed, Deleted: !e.stored(), HasLogs: e.hasLogs,
-				Envelope: e.envelope, Omitted: e.omitted(), Logs: e.logs, Events: e.events, Worked: e.worked,
+				Key: e.Key(), Record: &e.Record, From: e.ListedIn, To: e.Index(),
+				Finished: e.State.Finished(), Removed: e.Removed, Deleted: !e.Stored(), HasLogs: e.HasLogs,
+				Envelope: e.Envelope, Omitted: omittedIn(&e.Record), Logs: e.Logs, Events: e.Events, Worked: e.Worked,
 			})
 		}
 	}

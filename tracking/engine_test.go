@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -119,7 +120,7 @@ func TestLifeCycleWithDelayBackoffProgressLogAndResult(t *testing.T) {
 		Progress(ctx, 1, 4, map[string]int{"page": 1})
 		Log(ctx, "attempt %d", job.Attempt)
 		slog.New(LogHandler(ctx)).Info("sent", "n", 2)
-		time.Sleep(3 * activeLease)
+		time.Sleep(3 * jobrecord.ActiveLease)
 		return answer(ctx, job)
 	}, func(t *testing.T, s *system) {
 		events := s.subscribe(EventFilter{JobID: "j"})
@@ -130,7 +131,7 @@ func TestLifeCycleWithDelayBackoffProgressLogAndResult(t *testing.T) {
 		job, err := s.Wait(s.ctx, "j")
 		testenv.Must(t, err)
 		equal(t, "result", string(job.Result), "42")
-		equal(t, "duration", job.Attempts[1].Duration(), 3*activeLease)
+		equal(t, "duration", job.Attempts[1].Duration(), 3*jobrecord.ActiveLease)
 		equal(t, "log", s.logTexts("j"), []string{"attempt 2", "level=INFO msg=sent n=2"})
 		s.expect(events, EventEnqueue, EventPromotion, EventStart, EventFailedAttempt,
 			EventPromotion, EventStart, EventProgress, EventLog, EventComplete)
@@ -162,7 +163,7 @@ func TestCancelOutlivesRetentionAndSparesALaterJobWithTheSameID(t *testing.T) {
 		testenv.Must(t, s.Cancel(s.ctx, "j"))
 		s.publish("j", time.Second, nil)
 		s.after(2*time.Second, "j", StateComplete)
-		time.Sleep(2*time.Minute + redeliveryWindow)
+		time.Sleep(2*time.Minute + jobrecord.RedeliveryWindow)
 		equal(t, "handler calls", s.calls.Load(), 1)
 		left, err := s.store.load(s.ctx, []string{"j", "removed"})
 		testenv.Must(t, err)
@@ -192,7 +193,7 @@ type interleavedStore struct {
 	beforeLoad func()
 }
 
-func (s *interleavedStore) Load(ctx context.Context, keys []string) ([]storage.Loaded, error) {
+func (s *interleavedStore) Load(ctx context.Context, keys []string) (storage.Loaded, error) {
 	if hook := s.beforeLoad; hook != nil {
 		s.beforeLoad = nil
 		hook()
@@ -260,7 +261,7 @@ func TestOmittedPayloadsAndLargeResultsStayOutOfTheStore(t *testing.T) {
 		equal(t, "stored bytes", len(job.Payload)+len(job.Result), 0)
 		stored, err := s.loadKey(s.ctx, "j")
 		testenv.Must(t, err)
-		equal(t, "payload in the envelope", strings.Contains(string(stored.envelope), `"n"`), false)
+		equal(t, "payload in the envelope", strings.Contains(string(stored.Envelope), `"n"`), false)
 		equal(t, "log", s.logTexts("j"), []string{"result not stored: it has 102 bytes, tracking.max_value_size is 100"})
 		equal(t, "reason", job.Reason, ReasonResultNotStored)
 		equal(t, "error", job.Error, s.logTexts("j")[0])

@@ -3,6 +3,8 @@ package tracking
 import (
 	"errors"
 	"fmt"
+
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 var (
@@ -24,7 +26,7 @@ var (
 
 func notFound(id string) error { return fmt.Errorf("%w: %q", ErrNotFound, id) }
 
-func wrongState(r *record) error {
+func wrongState(r *jobrecord.Record) error {
 	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, r.State.Label())
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -90,7 +91,7 @@ func (t *Tracker) Subscribe(ctx context.Context, filter EventFilter) (<-chan Eve
 }
 
 // deliver sends the matching events. It reports false once ctx has ended.
-func deliver(ctx context.Context, out chan<- Event, events []storage.Event, filter EventFilter) bool {
+func deliver(ctx context.Context, out chan<- Event, events []jobrecord.Event, filter EventFilter) bool {
 	for _, stored := range events {
 		event := Event{
 			ID: stored.ID, Name: EventName(stored.Name), Time: stored.Time, JobID: stored.JobID, Process: stored.Process, Type: stored.Type,

@@ -11,8 +11,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // Extension returns the hooks that track the jobs of a process. Give it to the process's
@@ -42,26 +43,26 @@ type hooks struct {
 }
 
 // subjectOf describes a job, leaving out a payload or meta that must not be stored.
-func (t *Tracker) subjectOf(process string, job *core.Job) subject {
-	s := subject{job: job, process: process, place: addressbook.Locate(t, process), step: job.Attempt + job.Meta.Deferred()}
-	s.identity, s.repeatable = identityOf(job)
-	s.isEvent = job.Origin() != nil && job.Meta.Get("cloudevents") != nil
-	s.publisher = job.Meta.String(jobmeta.PublishedBy)
+func (t *Tracker) subjectOf(process string, job *core.Job) jobrecord.Subject {
+	s := jobrecord.Subject{Job: job, Process: process, Place: addressbook.Locate(t, process), Step: job.Attempt + job.Meta.Deferred()}
+	s.Identity, s.Repeatable = jobrecord.IdentityOf(job)
+	s.IsEvent = job.Origin() != nil && job.Meta.Get("cloudevents") != nil
+	s.Publisher = job.Meta.String(jobmeta.PublishedBy)
 	metaFits := len(job.Meta.JSON()) <= t.options.MaxValueSize
-	s.hasPayload = metaFits && !t.options.OmitPayloads && max(len(job.Payload), originSize(job)) <= t.options.MaxValueSize
-	if s.hasPayload {
+	s.HasPayload = metaFits && !t.options.OmitPayloads && max(len(job.Payload), originSize(job)) <= t.options.MaxValueSize
+	if s.HasPayload {
 		return s
 	}
-	refined := s.refinedRevision()
-	s.job = &core.Job{V: job.V, ID: job.ID, Type: job.Type, Attempt: job.Attempt, MaxAttempts: job.MaxAttempts, CreatedAt: job.CreatedAt}
-	if refined != s.revision {
-		s.job.SetCreated(time.UnixMicro(refined))
+	refined := s.RefinedRevision()
+	s.Job = &core.Job{V: job.V, ID: job.ID, Type: job.Type, Attempt: job.Attempt, MaxAttempts: job.MaxAttempts, CreatedAt: job.CreatedAt}
+	if refined != s.Revision {
+		s.Job.SetCreated(time.UnixMicro(refined))
 	}
-	s.metaOmitted = !metaFits
+	s.MetaOmitted = !metaFits
 	if metaFits {
-		s.job.Meta = job.Meta
+		s.Job.Meta = job.Meta
 		// This gives the job its own copy of the meta. The original would keep the whole body in memory.
-		setRevision(s.job, s.revision)
+		jobrecord.SetRevision(s.Job, s.Revision)
 	}
 	return s
 }
@@ -113,8 +114,8 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 
 func (h *hooks) setRevisions(jobs []core.Outgoing) {
 	for _, out := range jobs {
-		if out.Job.Meta.Get(revisionKey) == nil {
-			setRevision(out.Job, h.uniqueNow().UnixMicro())
+		if out.Job.Meta.Get(jobrecord.RevisionKey) == nil {
+			jobrecord.SetRevision(out.Job, h.uniqueNow().UnixMicro())
 		}
 	}
 }
@@ -122,9 +123,9 @@ func (h *hooks) setRevisions(jobs []core.Outgoing) {
 // freeRepeatedKeys frees the unique keys that repeats of cancelled publishes have taken again.
 func (h *hooks) freeRepeatedKeys(ctx context.Context, updates []*update) {
 	for _, u := range updates {
-		if u.foundCancelled {
-			if err := h.freeKey(ctx, h.process, duplicate.UniqueKey(u.job), u.job.ID); err != nil {
-				h.options.Logger.Warn("unique.not_freed", "jobId", u.job.ID, "error", err.Error())
+		if u.FoundCancelled {
+			if err := h.freeKey(ctx, h.process, duplicate.UniqueKey(u.Job), u.Job.ID); err != nil {
+				h.options.Logger.Warn("unique.not_freed", "jobId", u.Job.ID, "error", err.Error())
 			}
 		}
 	}
@@ -139,16 +140,16 @@ func (t *Tracker) Published(ctx context.Context, process string, out core.Outgoi
 // publishUpdate shares the payload with out.
 func (t *Tracker) publishUpdate(process string, out core.Outgoing) *update {
 	job, now := *out.Job, time.Now()
-	u := &update{subject: t.subjectOf(process, &job), at: now}
+	u := &update{Update: jobrecord.Update{Subject: t.subjectOf(process, &job), At: now}}
 	if out.Delay > 0 {
-		u.runAt = now.Add(out.Delay)
+		u.RunAt = now.Add(out.Delay)
 	}
 	return u
 }
 
 func (t *Tracker) published(ctx context.Context, process string, out core.Outgoing) *update {
 	u := t.publishUpdate(process, out)
-	u.job.Payload = bytes.Clone(u.job.Payload) // the caller may reuse its buffer
+	u.Job.Payload = bytes.Clone(u.Job.Payload) // the caller may reuse its buffer
 	t.awaitRoom(ctx)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -227,9 +228,9 @@ func (r *run) noteWaitingLocked(reason string) {
 	r.pending = nil
 	u := r.updateLocked()
 	if u != nil {
-		u.attempt.Outcome = core.OutcomeReleased
-		u.waiting = true
-		u.reason = reason
+		u.Attempt.Outcome = core.OutcomeReleased
+		u.Waiting = true
+		u.Reason = reason
 		// The update is queued now, because the job's outcome would otherwise be written first.
 		r.tracker.buffer.queue(u)
 	}

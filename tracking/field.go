@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -29,7 +30,7 @@ func (o Options) indexedFields() (fields []jobmatch.Field, err error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case name == "meta."+revisionKey: // storedEnvelope leaves it out
+		case name == "meta."+jobrecord.RevisionKey: // StoredEnvelope leaves it out
 			return nil, errors.New(name + " cannot be indexed")
 		case o.OmitPayloads && !field.IsMeta:
 			return nil, fmt.Errorf("%q cannot be indexed, because payloads are not stored", name)
@@ -62,8 +63,8 @@ func termsIn(fields []jobmatch.Field, envelope []byte, omitted storage.Omitted) 
 	return terms
 }
 
-func (r *record) omitted() storage.Omitted {
-	return storage.Omitted{Payload: !r.hasPayload, Meta: r.metaOmitted}
+func omittedIn(r *jobrecord.Record) storage.Omitted {
+	return storage.Omitted{Payload: !r.HasPayload, Meta: r.MetaOmitted}
 }
 
 // indexingBackend adds the terms of the indexed fields to each change.
@@ -82,7 +83,7 @@ func newIndexingBackend(backend storage.Backend, fields []jobmatch.Field) *index
 }
 
 func (b *indexingBackend) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
-	return b.Backend.Modify(ctx, ids, likelyNew, func(ids, entries []string) []storage.Change {
+	return b.Backend.Modify(ctx, ids, likelyNew, func(ids []string, entries jobrecord.Source) []storage.Change {
 		changes := edit(ids, entries)
 		b.addTerms(changes)
 		return changes
@@ -102,7 +103,7 @@ func (b *indexingBackend) addTerms(changes []storage.Change) {
 
 // loadListed returns the visible records of a field's entries, without its orphans. The key of an
 // orphan may belong to a later record.
-func (t *Tracker) loadListed(ctx context.Context, entries []storage.Listed) (records []*record, err error) {
+func (t *Tracker) loadListed(ctx context.Context, entries []storage.Listed) (records []*jobrecord.Record, err error) {
 	byKey, err := t.loadKeys(ctx, keysOf(entries))
 	for _, entry := range entries {
 		if r := byKey[entry.Key]; r != nil && r.Seq == entry.Seq {

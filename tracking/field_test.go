@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -233,7 +234,7 @@ func testBuildKeepsANewerTerm(t *testing.T, f *fixture) {
 	old, err := x.loadKey(x.ctx, "j")
 	testenv.Must(t, err)
 	x.enqueue("p", x.order("j", "2"))
-	late := storage.Posting{Listed: storage.Listed{Key: "j", Seq: old.Seq}, Envelope: old.envelope, Term: termOf("1e0")}
+	late := storage.Posting{Listed: storage.Listed{Key: "j", Seq: old.Seq}, Envelope: old.Envelope, Term: termOf("1e0")}
 	testenv.Must(t, x.store.FieldIndexes().SetTerms(x.ctx, "payload.orderId", []storage.Posting{late}))
 	x.wantLookup("payload.orderId=2", true, "j")
 }
@@ -263,7 +264,7 @@ func TestRedisScansWhileTheIndexHasLostTrack(t *testing.T) {
 	x.enqueue("p", x.order("d", "1"))
 	x.wantLookup("payload.orderId=1", false, "a", "b", "c", "d")
 	x.finishBuild()
-	x.maintainAfter(2 * inactiveRetention)
+	x.maintainAfter(2 * jobrecord.InactiveRetention)
 	equal(t, "keys", client.Keys(f.ctx, "*").Val(), []string{"{tracking}:counters"})
 }
 
@@ -325,7 +326,7 @@ func BenchmarkWhere(b *testing.B) {
 			began := time.Now()
 			for i := range records {
 				job := newJob(core.NewID(), "order.paid", fmt.Sprintf(`{"orderId":%d,"customer":"c-%d","total":19.5}`, i, i%1000))
-				setRevision(job, tracker.uniqueNow().UnixMicro())
+				jobrecord.SetRevision(job, tracker.uniqueNow().UnixMicro())
 				tracker.Published(ctx, "orders", core.Outgoing{Job: job})
 				if i%1000 == 999 {
 					testenv.Must(b, tracker.Flush(ctx))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -47,7 +48,7 @@ func comparePaths(t *testing.T, store Store) *pathComparison {
 		worked, err := b.WorkTime(c.ctx)
 		return worked.Round(10 * time.Millisecond), err // Only the memory store keeps nanoseconds.
 	})
-	testenv.Must(t, errorOf(m.Due(c.ctx, time.Now().Add(2*activeLease), 1000)))
+	testenv.Must(t, errorOf(m.Due(c.ctx, time.Now().Add(2*jobrecord.ActiveLease), 1000)))
 	return c
 }
 
@@ -61,21 +62,21 @@ func (c *pathComparison) runJob(id string) {
 	testenv.Must(c.t, c.Flush(c.ctx))
 	c.locate(places{"p": pick(r, "", "new", "\"<é\x00")})
 	start := c.runUpdate("p", job, "")
-	start.attempt.Worker = pick(r, "host:1", `"<é\x00`)
-	start.maxAttempts = r.IntN(3)
+	start.Attempt.Worker = pick(r, "host:1", `"<é\x00`)
+	start.MaxAttempts = r.IntN(3)
 	whole := *start
-	whole.attempt.Outcome = pick(r, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeDead)
-	whole.attempt.FinishedAt = start.at.Add(time.Duration(r.IntN(1e9)))
-	whole.result = pick(r, nil, nil, json.RawMessage(`{"a":  1}`), json.RawMessage(`"\u0000"`))
-	whole.checkpointed = pick(r, nil, nil, nil, nil, job.WithCheckpoint(core.Checkpoint{Value: json.RawMessage("1")}))
+	whole.Attempt.Outcome = pick(r, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeSuccess, core.OutcomeDead)
+	whole.Attempt.FinishedAt = start.At.Add(time.Duration(r.IntN(1e9)))
+	whole.Result = pick(r, nil, nil, json.RawMessage(`{"a":  1}`), json.RawMessage(`"\u0000"`))
+	whole.Checkpointed = pick(r, nil, nil, nil, nil, job.WithCheckpoint(core.Checkpoint{Value: json.RawMessage("1")}))
 	end := whole
-	end.attempt.version++
+	end.Attempt.Version++
 	for _, u := range pick(r, [][]*update{{&whole}, {start}, {start, &end}, {start, &end}, {&whole, &whole}, {start, start, &end}, {&end, start}}...) {
 		if r.IntN(3) == 0 {
 			c.disturb(job)
 		}
 		c.report(u)
-		agree(c.mirror, "record "+id, func(b storage.Backend) ([]storage.Loaded, error) { return b.Load(c.ctx, []string{id}) })
+		agreeOnRecords(c.ctx, c.mirror, id)
 	}
 }
 
@@ -83,8 +84,8 @@ func (c *pathComparison) runJob(id string) {
 func (c *pathComparison) disturb(job *core.Job) {
 	refs, _ := c.selected(Selection{IDs: []string{job.ID}, Process: "p"})
 	other := c.runUpdate("p", job, pick(c.random, "", core.OutcomeReleased, core.OutcomeRequeued, core.OutcomeSuccess))
-	other.at = other.at.Add(pick(c.random, 0, -time.Minute))
-	other.attempt.StartedAt = other.at
+	other.At = other.At.Add(pick(c.random, 0, -time.Minute))
+	other.Attempt.StartedAt = other.At
 	switch c.random.IntN(8) {
 	case 0:
 		testenv.Must(c.t, errorOf(c.CancelAll(c.ctx, refs)))
@@ -95,20 +96,20 @@ func (c *pathComparison) disturb(job *core.Job) {
 	case 3, 5:
 		c.send(other)
 	case 4: // The job waits in admission, before this run or after it.
-		other.ran = false
-		other.waiting = true
-		other.reason = "rate limit"
-		other.attempt.Outcome = core.OutcomeReleased
+		other.Ran = false
+		other.Waiting = true
+		other.Reason = "rate limit"
+		other.Attempt.Outcome = core.OutcomeReleased
 		c.send(other)
 	default:
-		testenv.Must(c.t, c.store.modify(c.ctx, []string{job.ID}, func(n *entry) {
-			e := n.records[0]
-			e.changed = true
+		testenv.Must(c.t, c.store.modify(c.ctx, []string{job.ID}, func(n *jobrecord.Entry) {
+			e := n.Records[0]
+			e.Changed = true
 			pick(c.random,
 				func() { e.Progress = *newProgress(1, 4, nil) },
 				func() { e.Result = json.RawMessage("7") },
 				func() { e.Error = "postponed" },
-				func() { e.reports++ },
+				func() { e.Reports++ },
 			)()
 		}))
 	}
@@ -119,7 +120,7 @@ func (c *pathComparison) report(u *update) {
 	byRules := c.store
 	database := c.mirror.second.Database()
 	if database != nil && u.isFirstRun() {
-		refused, err := database.WriteFirstRuns(c.ctx, []storage.FirstRun{c.options.firstRun(u, now)}, now)
+		refused, err := database.WriteFirstRuns(c.ctx, []storage.FirstRun{c.firstRun(u, now)}, now)
 		testenv.Must(c.t, err)
 		c.refused += len(refused)
 		if len(refused) == 0 {
@@ -127,7 +128,7 @@ func (c *pathComparison) report(u *update) {
 			byRules = entryStore{c.mirror.Backend}
 		}
 	}
-	testenv.Must(c.t, byRules.modify(c.ctx, []string{u.job.ID}, func(n *entry) { c.options.apply(n, u, now) }))
+	testenv.Must(c.t, byRules.modify(c.ctx, []string{u.Job.ID}, func(n *jobrecord.Entry) { c.rules.Apply(n, &u.Update, now) }))
 }
 
 func testShortPathsFollowTheRules(t *testing.T, db database) {
@@ -166,9 +167,9 @@ func testFirstRunsReadNoRecord(t *testing.T, db database) {
 		f.Published(f.ctx, "p", core.Outgoing{Job: job})
 		start := f.runUpdate("p", job, "")
 		end := *start
-		end.attempt.Outcome = core.OutcomeSuccess
-		end.attempt.FinishedAt = start.at
-		end.attempt.version++
+		end.Attempt.Outcome = core.OutcomeSuccess
+		end.Attempt.FinishedAt = start.At
+		end.Attempt.Version++
 		starts = append(starts, start)
 		ends = append(ends, &end)
 	}
@@ -177,10 +178,10 @@ func testFirstRunsReadNoRecord(t *testing.T, db database) {
 	equal(t, "reads for the starts", counter.reads, 0)
 	testenv.Must(t, f.Cancel(f.ctx, "280"))
 	counter.reads = 0
-	ends[7].attempt.Outcome = core.OutcomeDead
+	ends[7].Attempt.Outcome = core.OutcomeDead
 	f.send(ends...)
 	equal(t, "reads for the outcomes", counter.reads, 2)
-	equal(t, "cancellation found", ends[280].foundCancelled, true)
+	equal(t, "cancellation found", ends[280].FoundCancelled, true)
 	counts, err := f.Counts(f.ctx, "", "")
 	testenv.Must(t, err)
 	equal(t, "counts", []int64{counts[StateInactive], counts[StateActive], counts[StateComplete], counts[StateDead]}, []int64{0, 0, jobs - 1, 1})

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/goconsumer/consumer/tracking/internal/storage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 const (
@@ -85,7 +85,7 @@ func (t *Tracker) forecastIndex(ctx context.Context, process string, state State
 	}
 	bytes, age, err := t.measure(ctx, keysOf(middle))
 	perSecond := float64(newer) / max(age, shortestRateSpan).Seconds()
-	eventual := perSecond * t.options.retention(state).Seconds()
+	eventual := perSecond * t.rules.Retention(state).Seconds()
 	if state == StateComplete && t.options.MaxComplete > 0 {
 		eventual = min(eventual, float64(t.options.MaxComplete)+perSecond*surplusInterval.Seconds())
 	}
@@ -98,17 +98,17 @@ func (t *Tracker) measure(ctx context.Context, keys []string) (bytes float64, ag
 	if err != nil {
 		return 0, 0, err
 	}
-	for i, stored := range loaded {
-		n, err := decodeEntry(storage.IDOf(keys[i]), stored.Entry)
+	for i := range loaded.Envelopes {
+		n, err := jobrecord.Read(jobrecord.IDOf(keys[i]), loaded.Entries, i)
 		if err != nil {
 			return 0, 0, err
 		}
-		r := n.at(keys[i])
+		r := n.At(keys[i])
 		if r == nil || !r.State.Finished() {
 			continue
 		}
-		size := recordOverhead + keyCopies*len(keys[i]) + termOverhead*len(t.options.Index) + len(stored.Entry) + len(stored.Envelope)
-		if r.hasLogs {
+		size := recordOverhead + keyCopies*len(keys[i]) + termOverhead*len(t.options.Index) + len(n.Encode()) + len(loaded.Envelopes[i])
+		if r.HasLogs {
 			lines, err := t.store.Logs(ctx, keys[i])
 			if err != nil {
 				return 0, 0, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -21,14 +22,14 @@ func TestRevisionFallsBackToTheCreationTime(t *testing.T) {
 		job  *core.Job
 		want int64
 	}{
-		"tracked":  {foreignJob("j", revisionKey, 17), 17},
-		"replayed": {replayOf(foreignJob("j", revisionKey, 17)), 18},
+		"tracked":  {foreignJob("j", jobrecord.RevisionKey, 17), 17},
+		"replayed": {replayOf(foreignJob("j", jobrecord.RevisionKey, 17)), 18},
 		"foreign":  {foreignJob("j"), 1_700_000_000_000_000},
-		"damaged":  {foreignJob("j", revisionKey, "x"), 1_700_000_000_000_000},
+		"damaged":  {foreignJob("j", jobrecord.RevisionKey, "x"), 1_700_000_000_000_000},
 		"undated":  {&core.Job{ID: "j"}, 0},
 	} {
-		id, _ := identityOf(c.job)
-		equal(t, name, id.revision, c.want)
+		id, _ := jobrecord.IdentityOf(c.job)
+		equal(t, name, id.Revision, c.want)
 	}
 }
 
@@ -49,7 +50,7 @@ func TestEnvelopeIsStoredWithoutDefaultsAndShownWithItsIdentity(t *testing.T) {
 		job := r.enqueue("p", r.newPublish("j", "tenantId", "acme"))
 		stored, err := r.loadKey(r.ctx, "j")
 		testenv.Must(t, err)
-		equal(t, "start of the envelope", string(stored.envelope[:8]), `{"jobId"`)
+		equal(t, "start of the envelope", string(stored.Envelope[:8]), `{"jobId"`)
 		equal(t, "meta", string(r.get("j").Meta), string(job.Meta.JSON()))
 		equal(t, "attempts", r.get("j").Attempts, []Attempt{})
 
@@ -115,16 +116,16 @@ func TestPublisherAndWorkerMayNameOneQueueDifferently(t *testing.T) {
 func TestPublishesBeyondTheListAreCancelledByRevision(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		oldest := r.enqueue("p", r.newPublish("j"))
-		for range maxPublishes {
+		for range jobrecord.MaxPublishes {
 			r.enqueue("p", r.newPublish("j"))
 		}
 		n, err := r.store.read(r.ctx, "j")
 		testenv.Must(t, err)
-		equal(t, "remembered publishes", len(n.records[0].publishes), maxPublishes)
+		equal(t, "remembered publishes", len(n.Records[0].Publishes), jobrecord.MaxPublishes)
 		r.wantDropped([]*core.Job{oldest}, false)
 
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
-		longAgo := foreignJob("j", revisionKey, time.Now().Add(-time.Hour).UnixMicro())
+		longAgo := foreignJob("j", jobrecord.RevisionKey, time.Now().Add(-time.Hour).UnixMicro())
 		r.wantDropped([]*core.Job{oldest, r.newPublish("j"), replayOf(longAgo)}, true, false, false)
 	})
 }
@@ -134,7 +135,7 @@ func TestCancellationOutlivesItsPlaceInTheList(t *testing.T) {
 		cancelled := r.enqueue("p", r.newPublish("j"))
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
 		var latest *core.Job
-		for range maxPublishes {
+		for range jobrecord.MaxPublishes {
 			latest = r.enqueue("p", r.newPublish("j"))
 		}
 		r.ran("p", latest, core.OutcomeSuccess)
@@ -146,13 +147,13 @@ func TestCancellationOutlivesItsPlaceInTheList(t *testing.T) {
 
 func TestDropShortensACancellationUnlessThePublishCanBeRepeated(t *testing.T) {
 	withRig(t, Options{Retention: time.Minute}, func(t *testing.T, r *rig) {
-		jobs := []*core.Job{r.newPublish("once"), r.newPublish("repeatable", publishIDKey, "row-1")}
+		jobs := []*core.Job{r.newPublish("once"), r.newPublish("repeatable", jobrecord.PublishIDKey, "row-1")}
 		for _, job := range jobs {
 			r.enqueue("p", job)
 			testenv.Must(t, r.Cancel(r.ctx, job.ID))
 			r.ran("p", job, core.OutcomeDiscarded)
 		}
-		r.maintainAfter(2 * redeliveryWindow)
+		r.maintainAfter(2 * jobrecord.RedeliveryWindow)
 		r.wantDropped(jobs, false, true)
 	})
 }
@@ -162,7 +163,7 @@ func TestCancellationLastsUntilARetryThatWasScheduledAfterIt(t *testing.T) {
 		job := r.enqueue("p", r.newPublish("j"))
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
 		retry := r.runUpdate("p", job, core.OutcomeRequeued)
-		retry.runAt = time.Now().Add(60 * day)
+		retry.RunAt = time.Now().Add(60 * day)
 		r.send(retry)
 		r.maintainAfter(61 * day)
 		r.wantDropped([]*core.Job{job}, true)
@@ -177,14 +178,14 @@ func TestCancellationIsAlsoStoredInTheBaseLayout(t *testing.T) {
 			testenv.Must(t, err)
 			markers, err := r.store.markers(r.ctx, []string{id})
 			testenv.Must(t, err)
-			return n.records[0].outstanding, markers[id].cancelBelow
+			return n.Records[0].Outstanding, markers[id].CancelBelow
 		}
 		for _, job := range []*core.Job{r.newPublish("dated"), {ID: "undated", Type: "t", Attempt: 1}} {
-			id, _ := identityOf(r.enqueue("p", job))
+			id, _ := jobrecord.IdentityOf(r.enqueue("p", job))
 			testenv.Must(t, r.Cancel(r.ctx, job.ID))
 			outstanding, cancelBelow := stored(job.ID)
-			equal(t, "outstanding", outstanding, []int64{id.revision})
-			equal(t, "cancelBelow", cancelBelow, id.revision+1)
+			equal(t, "outstanding", outstanding, []int64{id.Revision})
+			equal(t, "cancelBelow", cancelBelow, id.Revision+1)
 
 			r.ran("p", job, core.OutcomeDiscarded)
 			outstanding, cancelBelow = stored(job.ID)
@@ -196,9 +197,9 @@ func TestCancellationIsAlsoStoredInTheBaseLayout(t *testing.T) {
 
 func TestBaseLayoutMarkerCancelsLowerRevisions(t *testing.T) {
 	t.Parallel()
-	var m marker
-	testenv.Must(t, codec.Decode("\x01\x14\x00", &m, markerLayout))
-	equal(t, "floor", m.floor, 10)
+	var m jobrecord.Marker
+	testenv.Must(t, codec.Decode("\x01\x14\x00", &m, jobrecord.MarkerLayout))
+	equal(t, "floor", m.Floor, 10)
 }
 
 func TestBaseLayoutRecordAdoptsTheIdentityOfItsFirstRun(t *testing.T) {
@@ -260,7 +261,7 @@ func TestDuplicateInheritsTheResultInEitherOrder(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		skip := func(job *core.Job) {
 			u := r.runUpdate("p", job, core.OutcomeSuccess)
-			u.ran, u.reason = false, reasonDuplicate
+			u.Ran, u.Reason = false, jobrecord.ReasonDuplicate
 			r.send(u)
 		}
 		r.succeeded(r.newPublish("in order"), "1")
@@ -307,8 +308,8 @@ func TestCancellationExpiresWhileAnotherProcessKeepsTheID(t *testing.T) {
 func TestRepeatWithoutAKeyLeavesThePublishItsKey(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		freed := r.watchKeys()
-		r.enqueue("p", foreignJob("j", publishIDKey, "row-1", "uniqueKey", "k"))
-		r.enqueue("p", foreignJob("j", publishIDKey, "row-1"))
+		r.enqueue("p", foreignJob("j", jobrecord.PublishIDKey, "row-1", "uniqueKey", "k"))
+		r.enqueue("p", foreignJob("j", jobrecord.PublishIDKey, "row-1"))
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
 		equal(t, "freed", freed.keys, []string{"p/k"})
 	})
@@ -343,8 +344,8 @@ func TestTwoPublishesThatStartAtOnceAreBothRuns(t *testing.T) {
 	other.Payload = []byte(`"other"`)
 	// Another host has the same name, and its clock shows the same time.
 	second := f.runUpdate("p", other, "")
-	second.at = first.at
-	second.attempt = first.attempt
+	second.At = first.At
+	second.Attempt = first.Attempt
 	f.send(first)
 	f.send(second)
 	f.wantState("j", StateActive)
@@ -356,7 +357,7 @@ func TestARecordShowsTheLaterOfTwoPublishesInOneSecond(t *testing.T) {
 		for _, offset := range []time.Duration{-100 * time.Millisecond, 100 * time.Millisecond} {
 			id := offset.String()
 			r.enqueue("p", r.newPublish(id))
-			inserted := foreignJob(id, publishIDKey, "row")
+			inserted := foreignJob(id, jobrecord.PublishIDKey, "row")
 			inserted.SetCreated(time.Now().Add(offset))
 			r.ran("p", inserted, core.OutcomeSuccess)
 			equal(t, "shows the job of "+id, r.get(id).Describes(inserted), offset > 0)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -83,9 +84,9 @@ func (x *indexer) catchUp(ctx context.Context, field jobmatch.Field) (storage.Co
 	}
 	for part := range slices.Chunk(distinct(ids), x.options.loadBatch()) {
 		var keys []string
-		err := x.store.modify(ctx, part, func(n *entry) { // nothing changes, so each id comes once
-			for _, e := range n.visibleIn("") {
-				keys = append(keys, e.key())
+		err := x.store.modify(ctx, part, func(n *jobrecord.Entry) { // nothing changes, so each id comes once
+			for _, e := range n.VisibleIn("") {
+				keys = append(keys, e.Key())
 			}
 		})
 		if err == nil {
@@ -148,8 +149,8 @@ func (x *indexer) index(ctx context.Context, field jobmatch.Field, keys []string
 	}
 	postings := make([]storage.Posting, 0, len(records))
 	for key, r := range records {
-		terms := termsIn([]jobmatch.Field{field}, r.envelope, r.omitted())
-		postings = append(postings, storage.Posting{Listed: storage.Listed{Key: key, Seq: r.Seq}, Envelope: r.envelope, Term: terms[0]})
+		terms := termsIn([]jobmatch.Field{field}, r.Envelope, omittedIn(r))
+		postings = append(postings, storage.Posting{Listed: storage.Listed{Key: key, Seq: r.Seq}, Envelope: r.Envelope, Term: terms[0]})
 	}
 	return x.store.FieldIndexes().SetTerms(ctx, field.Name, postings)
 }
@@ -168,7 +169,7 @@ func (x *indexer) prune(ctx context.Context, field jobmatch.Field, until time.Ti
 		}
 		size := len(sample)
 		orphans := slices.DeleteFunc(sample, func(entry storage.Listed) bool {
-			return slices.ContainsFunc(records, func(r *record) bool { return r.Seq == entry.Seq })
+			return slices.ContainsFunc(records, func(r *jobrecord.Record) bool { return r.Seq == entry.Seq })
 		})
 		if err := x.store.FieldIndexes().Unlist(ctx, field.Name, orphans); err != nil || len(orphans) < size/10 {
 			return err

@@ -34,15 +34,15 @@ func TestCancelSparesLaterMessagesWithoutATimestamp(t *testing.T) {
 func TestCancelCoversAForeignJobWhoseRetryWasNeverStored(t *testing.T) {
 	f := newFixture(t, NewMemoryStore(), Options{})
 	start, end := f.runOf("j", 1, core.OutcomeRequeued)
-	start.runID, end.runID = 1, 1
+	start.RunID, end.RunID = 1, 1
 	f.send(start, end)
 	testenv.Must(t, f.Cancel(f.ctx, "j"))
 	markers, err := f.store.markers(f.ctx, []string{"j"})
 	testenv.Must(t, err)
 	for _, redelivered := range []bool{true, false} {
-		delivery := start.subject
-		delivery.runID, delivery.redelivered = 2, redelivered
-		cancelled, _ := markers["j"].cancels(&delivery)
+		delivery := start.Subject
+		delivery.RunID, delivery.Redelivered = 2, redelivered
+		cancelled, _ := markers["j"].Cancels(&delivery)
 		equal(t, "cancelled", cancelled, redelivered)
 	}
 }
@@ -50,7 +50,7 @@ func TestCancelCoversAForeignJobWhoseRetryWasNeverStored(t *testing.T) {
 func TestRepeatedWriteDoesNotReviveACancelledForeignJob(t *testing.T) {
 	f := newFixture(t, NewMemoryStore(), Options{})
 	_, end := f.runOf("j", 1, core.OutcomeRequeued)
-	end.runID = 1
+	end.RunID = 1
 	f.send(end)
 	testenv.Must(t, f.Cancel(f.ctx, "j"))
 	f.send(end)
@@ -61,7 +61,7 @@ func TestRepeatedWriteDoesNotReviveACancelledForeignJob(t *testing.T) {
 func TestLateUpdateDoesNotReviveAFinishedForeignJob(t *testing.T) {
 	run := func(f *fixture, runID int64, attempt int, outcome core.Outcome) (start, end *update) {
 		start, end = f.runOf("j", attempt, outcome)
-		start.runID, end.runID, end.attempt.FinishedAt = runID, runID, end.at
+		start.RunID, end.RunID, end.Attempt.FinishedAt = runID, runID, end.At
 		return start, end
 	}
 	t.Run("cancelled", func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestLateUpdateDoesNotReviveAFinishedForeignJob(t *testing.T) {
 		f.send(start)
 		testenv.Must(t, f.Cancel(f.ctx, "j"))
 		_, drop := run(f, 3, 1, core.OutcomeDiscarded)
-		drop.redelivered = true
+		drop.Redelivered = true
 		f.send(drop, late)
 		equal(t, "state", f.get("j").State, StateDiscarded)
 	})

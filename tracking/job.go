@@ -8,41 +8,45 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/addressbook"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
-// State is a job's position in its life cycle.
-type State string
+// State is a job's position in its life cycle. It is a string with these methods:
+//
+//	Finished() bool // Whether it is complete, dead or discarded.
+//	Label() string  // The word of the dashboard and the command line: ready, delayed, running, retrying, completed, dead or discarded.
+type State = jobrecord.State
 
 // The states of a job. The package comment lists the transitions.
 const (
-	StateInactive  State = "inactive"  // waiting for a worker
-	StateDelayed   State = "delayed"   // the job is not due yet
-	StateActive    State = "active"    // a handler is running
-	StateFailed    State = "failed"    // the last attempt failed; the retry is not due yet
-	StateComplete  State = "complete"  // succeeded
-	StateDead      State = "dead"      // failed for good and became a dead letter
-	StateDiscarded State = "discarded" // cancelled, expired or discarded by its handler
+	StateInactive  State = jobrecord.StateInactive  // waiting for a worker
+	StateDelayed   State = jobrecord.StateDelayed   // the job is not due yet
+	StateActive    State = jobrecord.StateActive    // a handler is running
+	StateFailed    State = jobrecord.StateFailed    // the last attempt failed; the retry is not due yet
+	StateComplete  State = jobrecord.StateComplete  // succeeded
+	StateDead      State = jobrecord.StateDead      // failed for good and became a dead letter
+	StateDiscarded State = jobrecord.StateDiscarded // cancelled, expired or discarded by its handler
 )
+
+// Values of Job.Reason.
+const (
+	// ReasonResultNotStored marks a complete job whose handler gave a result that could not be stored. Its Error has the cause.
+	ReasonResultNotStored = jobrecord.ReasonResultNotStored
+	// ReasonLost marks a discarded job that has left its queue without a recorded outcome. It may have
+	// succeeded. If a worker reports the job after all, the record follows that.
+	ReasonLost = jobrecord.ReasonLost
+	// ReasonBlocking marks a job whose retry or deferral the later jobs of its key wait for.
+	ReasonBlocking = jobrecord.ReasonBlocking
+	// ReasonHeld marks a job that would be a dead letter without retry_order: hold.
+	ReasonHeld = jobrecord.ReasonHeld
+)
+
+// OutcomeLost is the outcome of an attempt whose worker crashed or lost the job.
+const OutcomeLost core.Outcome = jobrecord.OutcomeLost
 
 // States lists all states in life-cycle order.
 func States() []State {
 	return []State{StateInactive, StateDelayed, StateActive, StateFailed, StateComplete, StateDead, StateDiscarded}
-}
-
-// Label returns the word that the dashboard, the command line and errors use for s: ready, delayed,
-// running, retrying, completed, dead or discarded.
-func (s State) Label() string {
-	switch s {
-	case StateInactive:
-		return "ready"
-	case StateActive:
-		return "running"
-	case StateFailed:
-		return "retrying"
-	case StateComplete:
-		return "completed"
-	}
-	return string(s)
 }
 
 // ParseState reads a state's name or its label, in any case.
@@ -56,22 +60,6 @@ func ParseState(name string) (State, error) {
 		labels = append(labels, state.Label())
 	}
 	return "", fmt.Errorf("%w: state %q is not one of %s", ErrInvalid, name, strings.Join(labels, ", "))
-}
-
-// Finished reports whether s is complete, dead or discarded.
-func (s State) Finished() bool { return s.rank() > 0 }
-
-// rank decides between the final states of two copies of a job: the higher one wins.
-func (s State) rank() int {
-	switch s {
-	case StateDiscarded:
-		return 1
-	case StateDead:
-		return 2
-	case StateComplete:
-		return 3
-	}
-	return 0
 }
 
 // Job is the tracked state of one job.
@@ -108,7 +96,7 @@ type Job struct {
 	FailedAt   time.Time `json:"failed_at,omitzero"`
 	FinishedAt time.Time `json:"finished_at,omitzero"`
 
-	identity identity
+	identity jobrecord.Identity
 	addressLabel
 }
 
@@ -123,13 +111,6 @@ type JobProgress struct {
 	Data    json.RawMessage `json:"data,omitempty"`
 }
 
-// ReasonResultNotStored is the Reason of a complete job whose handler gave a result that could
-// not be stored. The job's Error has the cause.
-const ReasonResultNotStored = "result_not_stored"
-
-// OutcomeLost is the outcome of an attempt whose worker crashed or lost the job.
-const OutcomeLost core.Outcome = "lost"
-
 // Attempt is one run of a job's handler.
 type Attempt struct {
 	Number     int          `json:"number"`
@@ -138,9 +119,6 @@ type Attempt struct {
 	FinishedAt time.Time    `json:"finished_at,omitzero"`
 	Outcome    core.Outcome `json:"outcome,omitempty"` // empty while it runs
 	Error      string       `json:"error,omitempty"`
-
-	// version numbers the last update that was applied to the attempt, so that a duplicate is recognised.
-	version int
 }
 
 // Duration is the run time of a finished attempt, and 0 for a running one.
@@ -152,3 +130,13 @@ type LogLine struct {
 	Attempt int       `json:"attempt"`
 	Text    string    `json:"text"`
 }
+
+// Describes reports whether an envelope, such as that of a dead letter, comes from the publish
+// that j shows. j must have been read from a Tracker.
+func (j Job) Describes(envelope *core.Job) bool {
+	id, _ := jobrecord.IdentityOf(envelope)
+	return envelope.ID == j.ID && j.identity.Matches(&id)
+}
+
+// ResetIdentity makes an envelope that was published before, such as an exported one, a new publish.
+func ResetIdentity(job *core.Job) { job.Meta.Delete(jobrecord.RevisionKey, jobrecord.PublishIDKey) }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/shared/recordlink"
 )
 
@@ -22,16 +23,16 @@ func (t *Tracker) offerCalls() {
 
 func (t *Tracker) edited(ctx context.Context, process string, old, edited *core.Job) error {
 	before, after := t.subjectOf(process, old), t.subjectOf(process, edited)
-	return storeError(t.store.modify(ctx, []string{old.ID}, func(n *entry) {
-		for _, e := range n.visibleIn(process) {
-			p := e.current()
-			if p == nil || !p.matches(&before.identity) {
+	return storeError(t.store.modify(ctx, []string{old.ID}, func(n *jobrecord.Entry) {
+		for _, e := range n.VisibleIn(process) {
+			p := e.Current()
+			if p == nil || !p.Matches(&before.Identity) {
 				continue
 			}
-			p.tag = after.tag // A foreign job is known by its content.
-			e.envelope = after.storedEnvelope()
-			e.hasPayload = after.hasPayload
-			t.options.touch(e, time.Now())
+			p.Tag = after.Tag // A foreign job is known by its content.
+			e.Envelope = after.StoredEnvelope()
+			e.HasPayload = after.HasPayload
+			t.rules.Touch(e, time.Now())
 		}
 	}))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -95,14 +96,6 @@ func (q *Query) normalize() (from int64, err error) {
 		from = lastSeq
 	}
 	return from, nil
-}
-
-// index returns the zero index for a record that is not listed.
-func (r *record) index() storage.Index {
-	if !r.visible() {
-		return storage.Index{}
-	}
-	return storage.Index{Process: r.Process, Type: r.Type, State: string(r.State)}
 }
 
 // filter returns the part of q that a store can apply.
@@ -204,16 +197,16 @@ func (p *pageBuilder) full() bool {
 	return len(p.Jobs) == p.query.Limit || reachedMaxBytes
 }
 
-func (p *pageBuilder) consider(r *record) {
-	job := r.job()
+func (p *pageBuilder) consider(r *jobrecord.Record) {
+	job := jobOf(r)
 	isExactMatch := len(p.exact) > 0 && p.exact[0].Seq == job.Seq
-	if !r.visible() || isExactMatch || !p.query.matches(&job) {
+	if !r.Visible() || isExactMatch || !p.query.matches(&job) {
 		return
 	}
 	switch p.where.judge(r, &job) {
 	case meets:
 		p.Jobs = append(p.Jobs, job)
-		p.size += r.size()
+		p.size += sizeOf(r)
 	case unchecked:
 		p.Unchecked++
 	case differs:
@@ -238,9 +231,9 @@ func (t *Tracker) exactMatch(ctx context.Context, q Query) ([]Job, error) {
 	return []Job{job}, err
 }
 
-// size estimates the memory of a loaded record.
-func (r *record) size() int {
-	size := 512 + len(r.envelope) + len(r.Result) + len(r.Progress.Data) + len(r.Error)
+// sizeOf estimates the memory of a loaded record.
+func sizeOf(r *jobrecord.Record) int {
+	size := 512 + len(r.Envelope) + len(r.Result) + len(r.Progress.Data) + len(r.Error)
 	for _, a := range r.Attempts {
 		size += 128 + len(a.Error)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // slowLookupLimit consecutive lookups slower than slowLookup are reported. They are no outage.
@@ -17,7 +18,7 @@ const (
 var errSlow = errors.New("the store answers slowly")
 
 // lookUp returns the markers of jobs. Without ids it only checks the store.
-func (t *Tracker) lookUp(ctx context.Context, ids []string) (map[string]*marker, error) {
+func (t *Tracker) lookUp(ctx context.Context, ids []string) (map[string]*jobrecord.Marker, error) {
 	if len(ids) == 0 {
 		ids = []string{""}
 	}
@@ -35,9 +36,9 @@ func (t *Tracker) lookUp(ctx context.Context, ids []string) (map[string]*marker,
 
 // awaitMarkers gives the store outageWait to answer. The call may be on a connection that a failover has left
 // dead, so it is hedged: a short further call starts after each storeTimeout, and the first answer counts.
-func (t *Tracker) awaitMarkers(ctx context.Context, ids []string) (map[string]*marker, error) {
+func (t *Tracker) awaitMarkers(ctx context.Context, ids []string) (map[string]*jobrecord.Marker, error) {
 	type answer struct {
-		markers map[string]*marker
+		markers map[string]*jobrecord.Marker
 		err     error
 	}
 	answers := make(chan answer, 1)

@@ -6,15 +6,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 // A job is acknowledged even while the store is down, so its outcome can end with its host. A job can also leave
 // its queue without a worker. Its record would then wait for ever, and so would Wait.
-
-// ReasonLost is the Reason of a discarded job that has left its queue without a recorded outcome. It may have
-// succeeded. If a worker reports the job after all, the record follows that.
-const ReasonLost = "lost"
 
 const lostText = "the job has left its queue, but no outcome was recorded: it may have run"
 
@@ -23,7 +20,7 @@ const lostText = "the job has left its queue, but no outcome was recorded: it ma
 func (t *Tracker) FlushOutcomes(ctx context.Context) error {
 	t.mu.Lock()
 	hasOutcome := slices.ContainsFunc(t.buffer.updates, func(u *update) bool {
-		next, _ := transition(u.attempt.Outcome)
+		next, _ := jobrecord.Transition(u.Attempt.Outcome)
 		return next.Finished()
 	})
 	t.mu.Unlock()
@@ -46,7 +43,7 @@ func (t *Tracker) DiscardLost(ctx context.Context, process string, before time.T
 		if err != nil || len(page.Jobs) == 0 || !isIdle() {
 			return discarded, err
 		}
-		old := slices.DeleteFunc(page.Jobs, func(job Job) bool { return !later(job.UpdatedAt, job.RunAt).Before(before) })
+		old := slices.DeleteFunc(page.Jobs, func(job Job) bool { return !jobrecord.Later(job.UpdatedAt, job.RunAt).Before(before) })
 		lost, err := t.MarkLost(ctx, old)
 		discarded += len(lost)
 		if err != nil || page.Next == "" {
@@ -60,7 +57,7 @@ func (t *Tracker) DiscardLost(ctx context.Context, process string, before time.T
 // changed since it was read. Hosts call it themselves.
 func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ error) {
 	// After an outage, the other hosts need time to write what they have kept.
-	if t.contact.Unbroken(heartbeatInterval) < activeLease {
+	if t.contact.Unbroken(heartbeatInterval) < jobrecord.ActiveLease {
 		return nil, nil
 	}
 	for batch := range slices.Chunk(jobs, dueBatch) {
@@ -71,12 +68,12 @@ func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ er
 			bySeq[job.Seq] = job
 		}
 		now := time.Now()
-		err := t.store.modify(ctx, distinct(ids), func(n *entry) {
-			for _, e := range n.visibleIn("") {
+		err := t.store.modify(ctx, distinct(ids), func(n *jobrecord.Entry) {
+			for _, e := range n.VisibleIn("") {
 				read := bySeq[e.Seq]
 				if e.State == StateInactive && e.Process == read.Process && e.UpdatedAt.Equal(read.UpdatedAt) {
-					e.conclude(core.OutcomeDiscarded, ReasonLost, lostText, now)
-					t.options.touch(e, now)
+					e.Conclude(core.OutcomeDiscarded, ReasonLost, lostText, now)
+					t.rules.Touch(e, now)
 					lost = append(lost, e.ID)
 				}
 			}
@@ -86,25 +83,4 @@ func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ er
 		}
 	}
 	return distinct(lost), nil
-}
-
-// reopenIfSentAgain follows a sender that repeats a lost publish, as a workflow does with its step.
-func (o *Options) reopenIfSentAgain(e *edit, p *publish, u *update, now time.Time) {
-	isLost := e.visible() && e.Reason == ReasonLost
-	if isLost && p.current && !p.cancelled && !u.at.Before(e.FinishedAt) {
-		e.reopenIfLost()
-		e.address = u.place.Address
-		o.touch(e, now)
-	}
-}
-
-// reopenIfLost takes back MarkLost.
-func (e *edit) reopenIfLost() {
-	if e.State != StateDiscarded || e.Reason != ReasonLost {
-		return
-	}
-	e.State = StateInactive
-	e.Reason = ""
-	e.Error = ""
-	e.FinishedAt = time.Time{}
 }

@@ -3,6 +3,8 @@ package tracking
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 const (
@@ -53,7 +55,7 @@ func (t *Tracker) maintain(s *maintenanceTimes) {
 	}
 	listInterval := idleCheckInterval
 	if active {
-		listInterval = min(activeListInterval, t.options.retention(StateComplete))
+		listInterval = min(activeListInterval, t.rules.Retention(StateComplete))
 	}
 	if err == nil && (scanDue || now.Sub(s.listedAt) >= listInterval) {
 		s.listedAt = now
@@ -89,11 +91,11 @@ func (t *Tracker) handleDueBatch(ctx context.Context, now time.Time) (int, error
 		t.contact.Succeed(heartbeatInterval)
 	}
 	reachableFor := t.contact.Unbroken(heartbeatInterval)
-	return len(ids), t.store.modify(ctx, ids, func(n *entry) {
+	return len(ids), t.store.modify(ctx, ids, func(n *jobrecord.Entry) {
 		// The store has listed the id as due, even if none of its records has a due time.
-		n.hadDue = true
-		for _, e := range n.records {
-			t.options.expire(e, now, reachableFor)
+		n.HadDue = true
+		for _, e := range n.Records {
+			t.rules.Expire(e, now, reachableFor)
 		}
 	})
 }

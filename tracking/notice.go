@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // CancelNotifier tells handlers of the waiting jobs that are cancelled, which they would never see otherwise.
@@ -19,16 +20,16 @@ type CancelNotifier interface {
 // they use the tracker.
 func (t *Tracker) NotifyCancelledWith(notifier CancelNotifier) { t.notifier = notifier }
 
-func (t *Tracker) owesNotice(e *edit) bool {
-	return e.withdrawn && t.notifier != nil && t.notifier.Wants(e.Process)
+func (t *Tracker) owesNotice(e *jobrecord.Edit) bool {
+	return e.Withdrawn && t.notifier != nil && t.notifier.Wants(e.Process)
 }
 
-func (t *Tracker) sendNotice(ctx context.Context, e *edit) error {
+func (t *Tracker) sendNotice(ctx context.Context, e *jobrecord.Edit) error {
 	if !t.owesNotice(e) {
 		return nil
 	}
-	job, err := t.storedJob(ctx, &e.record)
-	if err == nil && e.removeOnComplete {
+	job, err := t.storedJob(ctx, &e.Record)
+	if err == nil && e.RemoveOnComplete {
 		err = job.Meta.Set("removeOnComplete", true)
 	}
 	if err == nil {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"log/slog"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // Options configure a Tracker. The zero value is valid.
@@ -41,20 +43,11 @@ const (
 	OutageWait OutagePolicy = "wait" // jobs wait without limit, and the process is not ready
 )
 
-// Limits of one record.
 const (
-	maxAttempts = 25
 	// maxTextBytes limits a log line or an error.
 	maxTextBytes = 2048
-	maxTypeBytes = 256
-)
 
-const (
-	// An active job returns to inactive when its worker has been silent for activeLease.
-	activeLease       = 15 * time.Second
-	heartbeatInterval = activeLease / 3
-
-	inactiveRetention = 30 * 24 * time.Hour
+	heartbeatInterval = jobrecord.ActiveLease / 3
 )
 
 func (o Options) withDefaults() Options {
@@ -62,16 +55,6 @@ func (o Options) withDefaults() Options {
 	o.MaxValueSize = cmp.Or(max(o.MaxValueSize, 0), 64<<10)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	return o
-}
-
-func (o *Options) retention(state State) time.Duration {
-	if d := o.StateRetention[state]; d > 0 {
-		return d
-	}
-	if state == StateInactive {
-		return inactiveRetention
-	}
-	return o.Retention
 }
 
 // loadBatch is how many records one call reads, so that their payloads total at most 4 MiB.

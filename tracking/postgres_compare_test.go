@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -22,21 +23,33 @@ type mirror struct {
 }
 
 func (m mirror) Modify(ctx context.Context, ids []string, _ bool, edit storage.Editor) error {
-	var want []string
-	var copied []storage.Change
-	testenv.Must(m.t, m.Backend.Modify(ctx, ids, false, func(ids, entries []string) []storage.Change {
-		changes := edit(ids, entries)
-		want, copied = entries, slices.Clone(changes)
-		for i := range copied { // the memory store puts its numbers into these
-			copied[i].Entry, copied[i].Rows = slices.Clone(copied[i].Entry), slices.Clone(copied[i].Rows)
-		}
+	return m.Backend.Modify(ctx, ids, false, func(ids []string, want jobrecord.Source) []storage.Change {
+		changes := edit(ids, want)
+		// The second store goes first, because the memory store puts its numbers into the changes.
+		testenv.Must(m.t, m.second.Modify(ctx, ids, false, func(_ []string, got jobrecord.Source) []storage.Change {
+			equal(m.t, "entries", bytesOf(m.t, got, len(ids)), bytesOf(m.t, want, len(ids)))
+			return changes
+		}))
 		return changes
-	}))
-	return m.second.Modify(ctx, ids, false, func(_, entries []string) []storage.Change {
-		for i := range entries {
-			equal(m.t, "entry", fmt.Sprintf("%q", entries[i]), fmt.Sprintf("%q", want[i]))
-		}
-		return copied
+	})
+}
+
+// bytesOf returns the entries of any store in one form.
+func bytesOf(t *testing.T, entries jobrecord.Source, count int) (quoted []string) {
+	for i := range count {
+		n, err := jobrecord.Read("", entries, i)
+		testenv.Must(t, err)
+		quoted = append(quoted, fmt.Sprintf("%q", n.Encode()))
+	}
+	return quoted
+}
+
+// agreeOnRecords compares the entries and envelopes of some keys.
+func agreeOnRecords(ctx context.Context, m mirror, keys ...string) {
+	m.t.Helper()
+	agree(m, fmt.Sprint("records ", keys), func(b storage.Backend) ([]string, error) {
+		loaded, err := b.Load(ctx, keys)
+		return append(bytesOf(m.t, loaded.Entries, len(loaded.Envelopes)), loaded.Envelopes...), err
 	})
 }
 
@@ -109,8 +122,8 @@ func changeAtRandom(f *fixture, r *rand.Rand, latest map[string]*core.Job) {
 		testenv.Must(f.t, f.store.ForgetStale(f.ctx, process, time.Now().Add(time.Minute)))
 	default:
 		u := f.runUpdate(process, job, pick(r, "", core.OutcomeSuccess, core.OutcomeRequeued, core.OutcomeDead, core.OutcomeDiscarded))
-		u.attempt.FinishedAt = u.at.Add(time.Second)
-		u.logs = slices.Repeat([]storage.LogLine{{Time: time.UnixMicro(r.Int64N(1e15)).UTC(), Attempt: 1, Text: id}}, r.IntN(3))
+		u.Attempt.FinishedAt = u.At.Add(time.Second)
+		u.Logs = slices.Repeat([]jobrecord.LogLine{{Time: time.UnixMicro(r.Int64N(1e15)).UTC(), Attempt: 1, Text: id}}, r.IntN(3))
 		f.send(u)
 	}
 }
@@ -139,13 +152,13 @@ func askAtRandom(m mirror, r *rand.Rand) {
 		})
 	default:
 		keys := append(keysOf(listed), "unknown")
-		agree(m, "records", func(b storage.Backend) ([]storage.Loaded, error) { return b.Load(ctx, keys) })
-		agree(m, "log", func(b storage.Backend) ([]storage.LogLine, error) { return b.Logs(ctx, keys[0]) })
+		agreeOnRecords(ctx, m, keys...)
+		agree(m, "log", func(b storage.Backend) ([]jobrecord.LogLine, error) { return b.Logs(ctx, keys[0]) })
 	}
 }
 
 // eventsAfter leaves out the ids, which each store chooses.
-func eventsAfter(t *testing.T, b storage.Backend, position string) (all []storage.Event) {
+func eventsAfter(t *testing.T, b storage.Backend, position string) (all []jobrecord.Event) {
 	for {
 		events, next, err := b.Events(t.Context(), position)
 		testenv.Must(t, err)

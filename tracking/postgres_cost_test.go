@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -30,10 +31,10 @@ func testPlansSurviveStatisticsOfNoRecord(t *testing.T, db database) {
 	x := newIndexed(t, NewPostgresStore(db))
 	x.finishBuild()
 	useEveryStatement(x, "first")
-	testenv.Must(t, x.store.modify(x.ctx, numbers(records), func(n *entry) {
-		u := x.runUpdate("p", x.order(n.id, n.id), core.OutcomeRequeued)
-		u.logs = []storage.LogLine{{Text: "line"}}
-		x.options.apply(n, u, time.Now())
+	testenv.Must(t, x.store.modify(x.ctx, numbers(records), func(n *jobrecord.Entry) {
+		u := x.runUpdate("p", x.order(n.ID, n.ID), core.OutcomeRequeued)
+		u.Logs = []jobrecord.LogLine{{Text: "line"}}
+		x.rules.Apply(n, &u.Update, time.Now())
 	}))
 	refs, _ := x.selected(Selection{Type: "t"})
 	_, err := x.CancelAll(x.ctx, refs[:records/2])
@@ -110,7 +111,7 @@ func BenchmarkPostgres(b *testing.B) {
 					for i, job := range some {
 						updates[i] = updateOf(job)
 					}
-					if !updates[0].isPublish() {
+					if !updates[0].IsPublish() {
 						testenv.Must(b, errorOf(f.lookUp(f.ctx, idsOfJobs(some))))
 					}
 					testenv.Must(b, f.write(f.ctx, updates))
@@ -118,7 +119,9 @@ func BenchmarkPostgres(b *testing.B) {
 				b.ReportMetric(float64((ownCPU(b)-client).Microseconds())/float64(b.N), phase+"-client-µs/job")
 				b.ReportMetric(float64((serverCPU(b, db)-server).Microseconds())/float64(b.N), phase+"-server-µs/job")
 			}
-			measure("publish", func(job *core.Job) *update { return &update{subject: f.subjectOf("orders", job), at: time.Now()} })
+			measure("publish", func(job *core.Job) *update {
+				return &update{Update: jobrecord.Update{Subject: f.subjectOf("orders", job), At: time.Now()}}
+			})
 			size, _ := strconv.ParseFloat(db.column(b, "SELECT pg_total_relation_size('{schema}.consumer_tracking_records')::text")[0], 64)
 			b.ReportMetric(size/float64(b.N), "B/job")
 			measure("run", func(job *core.Job) *update { return f.runUpdate("orders", job, core.OutcomeSuccess) })

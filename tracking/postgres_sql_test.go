@@ -23,10 +23,10 @@ func testJobsCanBeReadWithSQL(t *testing.T, db database) {
 	f := withoutLoops(t, NewPostgresStore(db), Options{})
 	job := f.enqueue("orders", f.order("order-7", "4711"))
 	failure := f.runUpdate("orders", job, core.OutcomeDead)
-	failure.attempt.Error = "card declined"
-	failure.reason = "permanent"
-	failure.progress = newProgress(1, 4, []byte(`{"page": 2}`))
-	failure.result = []byte(`{"charged": false}`)
+	failure.Attempt.Error = "card declined"
+	failure.Reason = "permanent"
+	failure.Progress = newProgress(1, 4, []byte(`{"page": 2}`))
+	failure.Result = []byte(`{"charged": false}`)
 	f.send(failure)
 	f.Published(f.ctx, "p", core.Outgoing{Job: f.newPublish("waiting"), Delay: time.Hour})
 	f.record("gone", 0)
@@ -60,12 +60,12 @@ func testValuesKeepTheirBytes(t *testing.T, db database) {
 		id := core.NewID()
 		job := f.order(id, value)
 		outcome := f.runUpdate("p", job, core.OutcomeSuccess)
-		outcome.result = job.Payload
-		outcome.progress = newProgress(1, 2, job.Payload)
+		outcome.Result = job.Payload
+		outcome.Progress = newProgress(1, 2, job.Payload)
 		f.send(outcome)
 		stored, err := f.loadKey(f.ctx, id)
 		testenv.Must(t, err)
-		equal(t, "envelope", string(stored.envelope), string(outcome.storedEnvelope()))
+		equal(t, "envelope", string(stored.Envelope), string(outcome.StoredEnvelope()))
 		equal(t, "values", []string{string(stored.Result), string(stored.Progress.Data)}, []string{string(job.Payload), string(job.Payload)})
 		seen := db.column(t, `SELECT coalesce(unnest, '') FROM {schema}.consumer_tracking_records,
 			unnest(ARRAY[job #>> '{payload,orderId}', result ->> 'orderId', progress_data ->> 'orderId']) WHERE id = '`+id+`'`)
@@ -113,7 +113,7 @@ func testSearchAgreesWithTheMemoryStore(t *testing.T, db database) {
 		job := want.order(strconv.Itoa(i), value, "tenant", pick(random, "acme", "other"), "priority", pick(random, "high", "normal"))
 		job.Payload = fmt.Appendf(nil, `{"orderId": %s, "items": [{"{schema}.'\\": %[1]s}]}`, value)
 		u := want.runUpdate(pick(random, "p", "q"), job, pick(random, core.OutcomeSuccess, core.OutcomeDead))
-		u.attempt.Error = pick(random, "", "Card declined")
+		u.Attempt.Error = pick(random, "", "Card declined")
 		want.send(u)
 		got.send(u)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -146,12 +147,12 @@ func testReadersMissNothingOfManyWriters(t *testing.T, db database) {
 				for _, n := range random.Perm(shared) {
 					jobs = append(jobs, f.order(strconv.Itoa(n), "2"))
 				}
-				err := modifyUntilUnlocked(f, idsOfJobs(jobs), round%2 == 0, func(n *entry) {
-					if n.empty() {
-						job := jobs[slices.Index(idsOfJobs(jobs), n.id)]
-						f.options.apply(n, &update{subject: f.subjectOf("p", job), at: time.Now()}, time.Now())
+				err := modifyUntilUnlocked(f, idsOfJobs(jobs), round%2 == 0, func(n *jobrecord.Entry) {
+					if n.Empty() {
+						job := jobs[slices.Index(idsOfJobs(jobs), n.ID)]
+						f.rules.Apply(n, &jobrecord.Update{Subject: f.subjectOf("p", job), At: time.Now()}, time.Now())
 					}
-					n.records[0].Attempt, n.records[0].changed = n.records[0].Attempt+1, true
+					n.Records[0].Attempt, n.Records[0].Changed = n.Records[0].Attempt+1, true
 				})
 				if err != nil {
 					t.Error(err)
@@ -177,7 +178,7 @@ func testReadersMissNothingOfManyWriters(t *testing.T, db database) {
 }
 
 // modifyUntilUnlocked repeats what a tracker would park.
-func modifyUntilUnlocked(f *fixture, ids []string, likelyNew bool, fn func(*entry)) error {
+func modifyUntilUnlocked(f *fixture, ids []string, likelyNew bool, fn func(*jobrecord.Entry)) error {
 	for {
 		err := f.store.modifyGuessing(f.ctx, ids, likelyNew, fn)
 		locked, isLocked := errors.AsType[*storage.LockedError](err)
@@ -207,7 +208,7 @@ func testAnyTextIsStored(t *testing.T, db database) {
 		job.Type = text
 		x.enqueue(text, job)
 		retry := x.runUpdate(text, job, core.OutcomeRequeued)
-		retry.attempt.Error, retry.logs = text, []storage.LogLine{{Text: text}}
+		retry.Attempt.Error, retry.Logs = text, []jobrecord.LogLine{{Text: text}}
 		x.send(retry)
 		got := x.get(text)
 		equal(t, "record", []string{got.ID, got.Process, got.Error, x.logTexts(text)[0]}, []string{text, text, text, text})
@@ -254,9 +255,9 @@ func testOldEventsAreDeleted(t *testing.T, db database) {
 	_, early, err := f.store.Events(f.ctx, "")
 	testenv.Must(t, err)
 	for range 32 {
-		testenv.Must(t, f.store.modify(f.ctx, []string{"j"}, func(n *entry) {
-			n.records[0].events = make([]storage.Event, 1000)
-			n.records[0].changed = true
+		testenv.Must(t, f.store.modify(f.ctx, []string{"j"}, func(n *jobrecord.Entry) {
+			n.Records[0].Events = make([]jobrecord.Event, 1000)
+			n.Records[0].Changed = true
 		}))
 	}
 	for range 2 { // The second call trims what the first has collected.

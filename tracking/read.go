@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/tracking/internal/storage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // flushForRead lets a read see this tracker's own updates. If writes fail, the read still
@@ -21,50 +21,50 @@ func (t *Tracker) flushForRead(ctx context.Context) {
 }
 
 // find returns the newest visible record of an id, without its envelope.
-func (t *Tracker) find(ctx context.Context, id string) (*record, error) {
+func (t *Tracker) find(ctx context.Context, id string) (*jobrecord.Record, error) {
 	t.flushForRead(ctx)
 	n, err := t.store.read(ctx, id)
 	if err != nil {
 		return nil, storeError(err)
 	}
-	records := n.visibleIn(t.scope)
+	records := n.VisibleIn(t.scope)
 	if len(records) == 0 {
 		return nil, notFound(id)
 	}
 	if t.scope == "" {
-		records = withoutCopies(records)
+		records = jobrecord.WithoutCopies(records)
 	}
-	return &newest(records).record, nil
+	return &newest(records).Record, nil
 }
 
 // loadKey returns a visible record with its envelope.
-func (t *Tracker) loadKey(ctx context.Context, key string) (*record, error) {
+func (t *Tracker) loadKey(ctx context.Context, key string) (*jobrecord.Record, error) {
 	records, err := t.store.load(ctx, []string{key})
-	if len(records) == 0 || !records[0].visible() {
-		return nil, cmp.Or(storeError(err), notFound(storage.IDOf(key)))
+	if len(records) == 0 || !records[0].Visible() {
+		return nil, cmp.Or(storeError(err), notFound(jobrecord.IDOf(key)))
 	}
 	return records[0], nil
 }
 
 // storedJob returns the envelope of the publish that r shows. It is ErrWrongState if a later
 // publish has replaced that envelope since r was read.
-func (t *Tracker) storedJob(ctx context.Context, r *record) (*core.Job, error) {
-	loaded, err := t.loadKey(ctx, r.key())
+func (t *Tracker) storedJob(ctx context.Context, r *jobrecord.Record) (*core.Job, error) {
+	loaded, err := t.loadKey(ctx, r.Key())
 	if err != nil {
 		return nil, err
 	}
-	return r.jobFrom(loaded)
+	return jobFrom(r, loaded)
 }
 
 // jobFrom is storedJob with the record as it was loaded later, or nil if it is gone.
-func (r *record) jobFrom(loaded *record) (*core.Job, error) {
+func jobFrom(r, loaded *jobrecord.Record) (*core.Job, error) {
 	if loaded == nil {
 		return nil, notFound(r.ID)
 	}
-	if want, got := r.current(), loaded.current(); want == nil || got == nil || !want.matches(&got.identity) {
+	if want, got := r.Current(), loaded.Current(); want == nil || got == nil || !want.Matches(&got.Identity) {
 		return nil, publishedAgain(r.ID)
 	}
-	job, err := core.Decode(loaded.envelope)
+	job, err := core.Decode(loaded.Envelope)
 	if err != nil {
 		return nil, fmt.Errorf("read stored job %q: %w", r.ID, err)
 	}
@@ -76,7 +76,7 @@ func (t *Tracker) getKey(ctx context.Context, key string) (Job, error) {
 	if err != nil {
 		return Job{}, err
 	}
-	return r.job(), nil
+	return jobOf(r), nil
 }
 
 // Resolve is Get before a change: an id that several processes use is ErrAmbiguous.
@@ -88,12 +88,12 @@ func (t *Tracker) Resolve(ctx context.Context, id string) (Job, error) {
 	if err != nil {
 		return Job{}, storeError(err)
 	}
-	e, err := n.only(n.visibleIn(t.scope))
+	e, err := onlyRecord(n, n.VisibleIn(t.scope))
 	if err != nil {
 		return Job{}, err
 	}
-	job, err := t.getKey(ctx, e.key())
-	if err == nil && t.isSharedWith(&e.record, t.scope) {
+	job, err := t.getKey(ctx, e.Key())
+	if err == nil && t.isSharedWith(&e.Record, t.scope) {
 		job.Process = t.scope
 	}
 	return job, err
@@ -105,7 +105,7 @@ func (t *Tracker) Get(ctx context.Context, id string) (Job, error) {
 	if err != nil {
 		return Job{}, err
 	}
-	return t.getKey(ctx, r.key())
+	return t.getKey(ctx, r.Key())
 }
 
 // GetBySeq returns the job with a numeric id, or ErrNotFound.
@@ -126,7 +126,7 @@ func (t *Tracker) Logs(ctx context.Context, id string) ([]LogLine, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored, err := t.store.Logs(ctx, r.key())
+	stored, err := t.store.Logs(ctx, r.Key())
 	lines := make([]LogLine, len(stored))
 	for i, line := range stored {
 		lines[i] = LogLine(line)
@@ -154,4 +154,19 @@ func (t *Tracker) WorkTime(ctx context.Context) (time.Duration, error) {
 	t.flushForRead(ctx)
 	total, err := t.store.WorkTime(ctx)
 	return total, storeError(err)
+}
+
+// idsOf returns the job id in each key.
+func idsOf(keys []string) []string {
+	ids := make([]string, len(keys))
+	for i, key := range keys {
+		ids[i] = jobrecord.IDOf(key)
+	}
+	return ids
+}
+
+func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }
+
+func newest(records []*jobrecord.Edit) *jobrecord.Edit {
+	return slices.MaxFunc(records, func(a, b *jobrecord.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
 }

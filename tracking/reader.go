@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -40,7 +41,7 @@ func (t *Tracker) readerFor(ctx context.Context, where conditions) *reader {
 }
 
 // next returns up to q.Limit candidates after the sequence number from, and their records.
-func (r *reader) next(ctx context.Context, q Query, from int64) (storage.Candidates, []*record, error) {
+func (r *reader) next(ctx context.Context, q Query, from int64) (storage.Candidates, []*jobrecord.Record, error) {
 	found, err := r.find(ctx, q, from)
 	if err != nil || len(found.Listed) == 0 {
 		return found, nil, err
@@ -51,7 +52,7 @@ func (r *reader) next(ctx context.Context, q Query, from int64) (storage.Candida
 	}
 	records, err := r.loadListed(ctx, found.Listed)
 	filter := q.filter()
-	return found, slices.DeleteFunc(records, func(r *record) bool { return !filter.Covers(r.index()) }), err
+	return found, slices.DeleteFunc(records, func(r *jobrecord.Record) bool { return !filter.Covers(r.Index()) }), err
 }
 
 func (r *reader) find(ctx context.Context, q Query, from int64) (found storage.Candidates, err error) {

@@ -10,9 +10,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
-	"github.com/goconsumer/consumer/tracking/internal/storage"
 	redisdriver "github.com/goconsumer/consumer/transport/redis"
 )
 
@@ -118,10 +118,10 @@ func TestRedisRequestsFitElastiCacheServerless(t *testing.T) {
 	for _, id := range ids[:commitBatch] {
 		f.record(id, 0)
 	}
-	lines := make([]storage.LogLine, 100)
-	testenv.Must(t, f.store.modify(f.ctx, ids, func(n *entry) {
-		for _, e := range n.records {
-			e.logs, e.changed = lines, e.stored()
+	lines := make([]jobrecord.LogLine, 100)
+	testenv.Must(t, f.store.modify(f.ctx, ids, func(n *jobrecord.Entry) {
+		for _, e := range n.Records {
+			e.Logs, e.Changed = lines, e.Stored()
 		}
 	}))
 	stored, err := f.store.Logs(f.ctx, ids[commitBatch-1])
@@ -138,9 +138,9 @@ func TestRedisAppliesAResentCommitOnce(t *testing.T) {
 	f := newFixture(t, NewRedisStore(client, ""), Options{})
 	f.record("j", 0)
 	edits := 0
-	testenv.Must(t, f.store.modify(f.ctx, []string{"j"}, func(n *entry) {
+	testenv.Must(t, f.store.modify(f.ctx, []string{"j"}, func(n *jobrecord.Entry) {
 		edits++
-		n.records[0].changed = edits < 10
+		n.Records[0].Changed = edits < 10
 	}))
 	equal(t, "edits", edits, 1)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -21,7 +22,7 @@ type Removal struct {
 	refs []Ref
 	errs []error
 	// markers has the cancellations of each job id, and met the ids for which Covers has seen a message.
-	markers map[string]*marker
+	markers map[string]*jobrecord.Marker
 	met     map[string]bool
 	// queued is the result of Queued.
 	queued map[string]time.Time
@@ -32,19 +33,19 @@ type Removal struct {
 
 // RefOf selects one job for BeginRemoval. It waits a moment for a job that a worker has yet to record.
 func (t *Tracker) RefOf(ctx context.Context, id string) (Ref, error) {
-	e, err := t.change(ctx, id, anyRecord, func(*edit, time.Time) error { return nil })
+	e, err := t.change(ctx, id, anyRecord, func(*jobrecord.Edit, time.Time) error { return nil })
 	if err != nil {
 		return Ref{}, err
 	}
-	ref := refOf(&e.record, false)
-	ref.forAll = e.reach.forAll
+	ref := refOf(&e.Record, false)
+	ref.forAll = e.Reach.ForAll
 	return ref, nil
 }
 
 // BeginRemoval cancels the unfinished publishes of selected jobs, and frees their unique keys. It refuses a
 // job that has become a dead letter since, because the caller has not deleted that.
 func (t *Tracker) BeginRemoval(ctx context.Context, refs []Ref) (*Removal, error) {
-	r := &Removal{tracker: t, markers: map[string]*marker{}, met: map[string]bool{}, queued: map[string]time.Time{}, failed: storage.IDSet{}}
+	r := &Removal{tracker: t, markers: map[string]*jobrecord.Marker{}, met: map[string]bool{}, queued: map[string]time.Time{}, failed: storage.IDSet{}}
 	for part := range slices.Chunk(refs, selectBatch) {
 		edits, errs, err := t.editAll(ctx, part, t.retract)
 		if err != nil {
@@ -63,22 +64,22 @@ func (t *Tracker) BeginRemoval(ctx context.Context, refs []Ref) (*Removal, error
 }
 
 // retract is cancel that changes nothing which a filter compares.
-func (t *Tracker) retract(e *edit, ref Ref, now time.Time) error {
+func (t *Tracker) retract(e *jobrecord.Edit, ref Ref, now time.Time) error {
 	if e.State == StateDead && ref.State != StateDead {
-		return wrongState(&e.record)
+		return wrongState(&e.Record)
 	}
-	err := e.checkUnlocked(now)
-	if err != nil || !e.unfinished() {
+	err := checkUnlocked(e, now)
+	if err != nil || !e.Unfinished() {
 		return err
 	}
-	t.cancelPublishes(e, now)
+	t.rules.CancelPublishes(e, now)
 	e.Cancelled = e.Cancelled || !e.State.Finished()
-	e.changed = true
+	e.Changed = true
 	return nil
 }
 
 // add takes a copy of a retracted record, and makes it look cancelled for those who are told of it.
-func (r *Removal) add(ref Ref, e *edit, refusal error) {
+func (r *Removal) add(ref Ref, e *jobrecord.Edit, refusal error) {
 	// A worker that drops the job changes its state, which must not stop the removal.
 	ref.byState = false
 	r.refs = append(r.refs, ref)
@@ -86,31 +87,31 @@ func (r *Removal) add(ref Ref, e *edit, refusal error) {
 	if refusal != nil {
 		return
 	}
-	if e.Error != "" || len(e.Attempts) > 1 || slices.ContainsFunc(e.Attempts, Attempt.mayFail) {
+	if e.Error != "" || len(e.Attempts) > 1 || slices.ContainsFunc(e.Attempts, mayFail) {
 		r.failed[ref.ID] = true
 	}
 	if e.State != StateComplete && !e.StartedAt.IsZero() {
 		r.interrupted = append(r.interrupted, ref.key)
 	}
-	for _, p := range e.publishes {
-		if !p.stale() {
+	for _, p := range e.Publishes {
+		if !p.Stale() {
 			continue
 		}
 		// These strings would keep the whole stored record in memory.
-		p.queue = strings.Clone(p.queue)
-		p.uniqueKey = ""
-		p.uniqueIn = ""
-		m := cmp.Or(r.markers[ref.ID], &marker{floor: e.floor})
-		m.cancelled = append(m.cancelled, p)
+		p.Queue = strings.Clone(p.Queue)
+		p.UniqueKey = ""
+		p.UniqueIn = ""
+		m := cmp.Or(r.markers[ref.ID], &jobrecord.Marker{Floor: e.Floor})
+		m.Cancelled = append(m.Cancelled, p)
 		r.markers[ref.ID] = m
-		r.queued[ref.Process] = later(r.queued[ref.Process], p.runAt)
+		r.queued[ref.Process] = jobrecord.Later(r.queued[ref.Process], p.RunAt)
 	}
-	e.markCancelled(time.Now())
+	e.MarkCancelled(time.Now())
 	// A notice of the cancellation has the payload, so its record must not stay.
-	e.removeOnComplete = true
+	e.RemoveOnComplete = true
 }
 
-func (a Attempt) mayFail() bool { return a.Outcome != core.OutcomeSuccess }
+func mayFail(a jobrecord.Attempt) bool { return a.Outcome != core.OutcomeSuccess }
 
 // Queued returns the processes whose queues may have messages of the jobs, each with the latest due time.
 func (r *Removal) Queued() map[string]time.Time { return r.queued }
@@ -123,8 +124,8 @@ func (r *Removal) Covers(process string, job *core.Job) bool {
 	}
 	s := r.tracker.undelivered(process, job)
 	// This also recognises a foreign job that a worker holds.
-	s.redelivered = true
-	covers, _ := m.cancels(&s)
+	s.Redelivered = true
+	covers, _ := m.Cancels(&s)
 	if covers {
 		r.met[strings.Clone(job.ID)] = true
 	}
@@ -141,7 +142,7 @@ func (r *Removal) EachInterrupted(ctx context.Context, visit func([]Job) error) 
 		}
 		var jobs []Job
 		for _, loaded := range records {
-			jobs = append(jobs, loaded.job())
+			jobs = append(jobs, jobOf(loaded))
 		}
 		err = visit(jobs)
 		if err != nil {
@@ -183,15 +184,15 @@ func (r *Removal) eraseRecords(ctx context.Context, positions []int, cleared []s
 		// The record may show a later publish by now, and must still learn which messages are gone.
 		refs[i].anyPublish = true
 	}
-	_, errs, err := r.tracker.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+	_, errs, err := r.tracker.changeAll(ctx, refs, func(e *jobrecord.Edit, ref Ref, now time.Time) error {
 		if slices.Contains(cleared, ref.Process) {
 			r.noteGone(e)
 		}
 		if ref.isSupersededIn(e) {
 			return publishedAgain(ref.ID)
 		}
-		e.markCancelled(now)
-		e.erase(now)
+		e.MarkCancelled(now)
+		e.Erase(now)
 		return nil
 	})
 	return errs, err
@@ -199,39 +200,22 @@ func (r *Removal) eraseRecords(ctx context.Context, positions []int, cleared []s
 
 // noteGone keeps the erased messages from being subtracted from the size of their queue. Their
 // cancellations stay, because an outbox or a failover can bring a message back.
-func (r *Removal) noteGone(e *edit) {
+func (r *Removal) noteGone(e *jobrecord.Edit) {
 	m := r.markers[e.ID]
 	if m == nil {
 		return
 	}
-	for i := range e.publishes {
-		p := &e.publishes[i]
-		isCovered := slices.ContainsFunc(m.cancelled, func(own publish) bool { return own.matches(&p.identity) })
+	for i := range e.Publishes {
+		p := &e.Publishes[i]
+		isCovered := slices.ContainsFunc(m.Cancelled, func(own jobrecord.Publish) bool { return own.Matches(&p.Identity) })
 		// This ends the cancellation of a foreign job, so its message must have been seen.
-		isGone := !p.foreign || r.met[e.ID]
-		if p.stale() && isCovered && isGone {
-			p.finished = true
-			e.changed = true
-			e.settleOutstanding(p.revision)
+		isGone := !p.Foreign || r.met[e.ID]
+		if p.Stale() && isCovered && isGone {
+			p.Finished = true
+			e.Changed = true
+			e.SettleOutstanding(p.Revision)
 		}
 	}
-}
-
-// erase is remove that also drops what callers of Wait could still read.
-func (e *edit) erase(now time.Time) {
-	if e.Reason != core.ReasonCancelled {
-		e.Error = ""
-	}
-	if e.State == StateComplete && e.Result != nil {
-		e.Reason = ReasonResultNotStored
-		e.Error = "the job has been removed"
-	}
-	e.Result = nil
-	e.earlierResult = nil
-	for i := range e.publishes {
-		e.publishes[i].uniqueKey = ""
-	}
-	e.remove(now)
 }
 
 func (t *Tracker) eraseErrors(ctx context.Context, ids storage.IDSet) error {

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/tracking/internal/storage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // Progress reports that done of total steps of the handler's job are finished, and
@@ -59,16 +59,16 @@ func (t *Tracker) SetProgress(ctx context.Context, id string, done, total int64,
 	if err := t.options.checkValue("progress data", data); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return t.reportByID(ctx, id, func(e *edit) report {
-		e.reports++
-		return report{progress: newProgress(done, total, data)}
+	return t.reportByID(ctx, id, func(e *jobrecord.Edit) jobrecord.Report {
+		e.Reports++
+		return jobrecord.Report{Progress: newProgress(done, total, data)}
 	})
 }
 
 // AddLog is Log for an unfinished job that runs elsewhere.
 func (t *Tracker) AddLog(ctx context.Context, id, text string) error {
-	return t.reportByID(ctx, id, func(e *edit) report {
-		return report{logs: []storage.LogLine{newLogLine(max(e.Attempt, 1), text)}}
+	return t.reportByID(ctx, id, func(e *jobrecord.Edit) jobrecord.Report {
+		return jobrecord.Report{Logs: []jobrecord.LogLine{newLogLine(max(e.Attempt, 1), text)}}
 	})
 }
 
@@ -77,16 +77,16 @@ func (t *Tracker) SetResult(ctx context.Context, id string, value json.RawMessag
 	if err := t.options.checkValue("result", value); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return t.reportByID(ctx, id, func(*edit) report { return report{result: value} })
+	return t.reportByID(ctx, id, func(*jobrecord.Edit) jobrecord.Report { return jobrecord.Report{Result: value} })
 }
 
 // reportByID also accepts waiting jobs, because a report can overtake the worker's start update.
-func (t *Tracker) reportByID(ctx context.Context, id string, build func(*edit) report) error {
-	_, err := t.change(ctx, id, unfinishedRecord, func(e *edit, now time.Time) error {
+func (t *Tracker) reportByID(ctx context.Context, id string, build func(*jobrecord.Edit) jobrecord.Report) error {
+	_, err := t.change(ctx, id, unfinishedRecord, func(e *jobrecord.Edit, now time.Time) error {
 		if e.State.Finished() {
-			return wrongState(&e.record)
+			return wrongState(&e.Record)
 		}
-		e.addReport(build(e), now)
+		e.AddReport(build(e), now)
 		return nil
 	})
 	return err
@@ -104,14 +104,14 @@ func (o *Options) checkValue(name string, value json.RawMessage) error {
 	return nil
 }
 
-func newProgress(done, total int64, data json.RawMessage) *JobProgress {
-	p := &JobProgress{Done: max(done, 0), Total: max(total, 0), Data: bytes.Clone(data)}
+func newProgress(done, total int64, data json.RawMessage) *jobrecord.Progress {
+	p := &jobrecord.Progress{Done: max(done, 0), Total: max(total, 0), Data: bytes.Clone(data)}
 	if total > 0 {
 		p.Percent = int(min(100*float64(p.Done)/float64(total), 100))
 	}
 	return p
 }
 
-func newLogLine(attempt int, text string) storage.LogLine {
-	return storage.LogLine{Time: time.Now().UTC(), Attempt: attempt, Text: strings.Clone(core.CutText(text, maxTextBytes))}
+func newLogLine(attempt int, text string) jobrecord.LogLine {
+	return jobrecord.LogLine{Time: time.Now().UTC(), Attempt: attempt, Text: strings.Clone(core.CutText(text, maxTextBytes))}
 }

@@ -11,20 +11,19 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 const (
-	// republishTimeout limits how long Republish locks a job.
-	republishTimeout = 30 * time.Second
 	// heldRetry is how often a worker looks at a job that a lock holds back.
 	heldRetry = 50 * time.Millisecond
 	// maxClockLead is how far the clock of another program may be ahead.
 	maxClockLead = time.Second
 )
 
-func (r *record) checkUnlocked(now time.Time) error {
-	if r.lockedUntil.After(now) {
+func checkUnlocked(r *jobrecord.Edit, now time.Time) error {
+	if r.LockedUntil.After(now) {
 		return fmt.Errorf("%w: job %q is being republished", ErrWrongState, r.ID)
 	}
 	return nil
@@ -35,25 +34,21 @@ func (r *record) checkUnlocked(now time.Time) error {
 // through a tracked publisher. The old publish is cancelled only after that, so an
 // interruption can run the job twice but cannot lose it. A job that starts meanwhile is ErrWrongState.
 func (t *Tracker) Republish(ctx context.Context, id string, publish func(context.Context, Job, *core.Job) error) error {
-	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
+	ctx, cancel := context.WithTimeout(ctx, jobrecord.RepublishTimeout)
 	defer cancel()
 	began := time.Now()
 	old, err := t.change(ctx, id, anyRecord, t.lock)
 	if err != nil {
 		return err
 	}
-	var next *core.Job
-	loaded, err := t.loadLocked(ctx, []*edit{old}, time.Since(began))
-	if err == nil {
-		next, err = loaded.unstartedJob(old)
+	errs := []error{nil}
+	err = t.replaceLocked(ctx, []*jobrecord.Edit{old}, errs, time.Since(began), func(ctx context.Context, batch []Replacement) []error {
+		return []error{publish(ctx, batch[0].Current, batch[0].Next)}
+	})
+	if errors.Is(err, errs[0]) {
+		return err
 	}
-	if err == nil {
-		next, err = t.nextRevision(&old.record, next)
-	}
-	if err == nil {
-		err = publish(ctx, old.Job, next)
-	}
-	return errors.Join(err, t.endRepublish(ctx, []*edit{old}, []error{err}))
+	return errors.Join(errs[0], err)
 }
 
 // Replacement is one job of RepublishAll.
@@ -67,19 +62,24 @@ type Replacement struct {
 // RepublishAll is Republish for a batch of selected jobs whose state has not changed since. publish
 // returns one error per replacement. The result is one error per job, and the store's error.
 func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(context.Context, []Replacement) []error) ([]error, error) {
-	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
+	ctx, cancel := context.WithTimeout(ctx, jobrecord.RepublishTimeout)
 	defer cancel()
 	began := time.Now()
-	olds, errs, err := t.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+	olds, errs, err := t.changeAll(ctx, refs, func(e *jobrecord.Edit, ref Ref, now time.Time) error {
 		if e.State != ref.State {
-			return wrongState(&e.record)
+			return wrongState(&e.Record)
 		}
 		return t.lock(e, now)
 	})
 	if err != nil {
 		return errs, err
 	}
-	loaded, err := t.loadLocked(ctx, olds, time.Since(began))
+	return errs, t.replaceLocked(ctx, olds, errs, time.Since(began), publish)
+}
+
+// replaceLocked publishes the locked jobs again, unlocks them, and stores their errors in errs. It skips those that are nil.
+func (t *Tracker) replaceLocked(ctx context.Context, olds []*jobrecord.Edit, errs []error, lockTime time.Duration, publish func(context.Context, []Replacement) []error) error {
+	loaded, err := t.loadLocked(ctx, olds, lockTime)
 	var batch []Replacement
 	var positions []int
 	for i, old := range olds {
@@ -92,10 +92,10 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 			next, errs[i] = loaded.unstartedJob(old)
 		}
 		if errs[i] == nil {
-			next, errs[i] = t.nextRevision(&old.record, next)
+			next, errs[i] = t.nextRevision(&old.Record, next)
 		}
 		if errs[i] == nil {
-			batch, positions = append(batch, Replacement{old.Job, next}), append(positions, i)
+			batch, positions = append(batch, Replacement{summaryOf(&old.Record), next}), append(positions, i)
 		}
 	}
 	if len(batch) > 0 {
@@ -103,52 +103,37 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 			errs[positions[i]] = err
 		}
 	}
-	return errs, cmp.Or(err, t.endRepublish(ctx, olds, errs))
+	return cmp.Or(err, t.endRepublish(ctx, olds, errs))
 }
 
 // lock keeps workers and other changes away from a job while it is republished.
-func (t *Tracker) lock(e *edit, now time.Time) error {
+func (t *Tracker) lock(e *jobrecord.Edit, now time.Time) error {
 	switch {
 	case e.State == StateActive:
-		return wrongState(&e.record)
-	case !e.hasPayload:
+		return wrongState(&e.Record)
+	case !e.HasPayload:
 		return fmt.Errorf("%w: the payload of job %q is not stored (see tracking.payloads and tracking.max_value_size)", ErrWrongState, e.ID)
 	}
-	err := e.checkUnlocked(now)
+	err := checkUnlocked(e, now)
 	if err != nil {
 		return err
 	}
-	t.options.completeRepublish(e, now)
-	// completeRepublish finds the old publish just before the new one.
-	i := slices.IndexFunc(e.publishes, func(p publish) bool { return p.current })
+	t.rules.CompleteRepublish(e, now)
+	// CompleteRepublish finds the old publish just before the new one.
+	i := slices.IndexFunc(e.Publishes, func(p jobrecord.Publish) bool { return p.Current })
 	if i >= 0 {
-		e.publishes = slices.Concat(e.publishes[:i], e.publishes[i+1:], e.publishes[i:i+1])
+		e.Publishes = slices.Concat(e.Publishes[:i], e.Publishes[i+1:], e.Publishes[i:i+1])
 	}
 	now = t.uniqueNow()
 	// The lock holds back the revisions before its start, which must include the current one.
-	lead := min(max(time.UnixMicro(e.revision+1).Sub(now), 0), maxClockLead)
-	e.lockedUntil = now.Add(lead + republishTimeout)
+	lead := min(max(time.UnixMicro(e.Revision+1).Sub(now), 0), maxClockLead)
+	e.LockedUntil = now.Add(lead + jobrecord.RepublishTimeout)
 	return nil
-}
-
-// lockedRevision is the revision of the publish that the record's lock is for.
-func (r *record) lockedRevision() int64 { return r.lockedUntil.Add(-republishTimeout).UnixMicro() }
-
-// completeRepublish cancels the old publish if the record is still locked, but shows the new one already. Its
-// publisher may have died before it could do so.
-func (o *Options) completeRepublish(e *edit, now time.Time) {
-	if e.lockedUntil.IsZero() || e.revision != e.lockedRevision() {
-		return
-	}
-	i := slices.IndexFunc(e.publishes, func(p publish) bool { return p.current })
-	if i > 0 && e.publishes[i-1].live() && e.publishes[i-1].revision < e.revision {
-		o.cancelPublish(e, &e.publishes[i-1], now)
-	}
 }
 
 // nextRevision turns the stored envelope of old into its replacement. A finished job gets all
 // its attempts back; a waiting one keeps its count.
-func (t *Tracker) nextRevision(old *record, job *core.Job) (_ *core.Job, err error) {
+func (t *Tracker) nextRevision(old *jobrecord.Record, job *core.Job) (_ *core.Job, err error) {
 	if old.State == StateComplete { // it would find nothing left to do
 		job = job.WithCheckpoint(core.Checkpoint{})
 	}
@@ -164,14 +149,14 @@ func (t *Tracker) nextRevision(old *record, job *core.Job) (_ *core.Job, err err
 		}
 	}
 	ResetIdentity(job)
-	setRevision(job, max(old.revision+1, old.lockedRevision()))
+	jobrecord.SetRevision(job, max(old.Revision+1, old.LockedRevision()))
 	return job, nil
 }
 
 // endRepublish unlocks the jobs that are not nil, and cancels the old publish of those without
 // an error. The new one may already have completed and been removed.
-func (t *Tracker) endRepublish(ctx context.Context, olds []*edit, errs []error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), republishTimeout)
+func (t *Tracker) endRepublish(ctx context.Context, olds []*jobrecord.Edit, errs []error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), jobrecord.RepublishTimeout)
 	defer cancel()
 	flushErr := t.Flush(ctx)
 	byID := map[string][]int{}
@@ -180,22 +165,22 @@ func (t *Tracker) endRepublish(ctx context.Context, olds []*edit, errs []error) 
 			byID[old.ID] = append(byID[old.ID], i)
 		}
 	}
-	now, markers := time.Now(), map[string]*marker{}
-	unlock := func(n *entry) {
-		for _, i := range byID[n.id] {
-			e := n.at(olds[i].key())
+	now, markers := time.Now(), map[string]*jobrecord.Marker{}
+	unlock := func(n *jobrecord.Entry) {
+		for _, i := range byID[n.ID] {
+			e := n.At(olds[i].Key())
 			if e == nil {
 				continue
 			}
-			e.lockedUntil = time.Time{}
-			for k := range e.publishes {
-				if p := &e.publishes[k]; errs[i] == nil && p.live() && p.matches(&olds[i].current().identity) {
-					t.options.cancelPublish(e, p, now)
+			e.LockedUntil = time.Time{}
+			for k := range e.Publishes {
+				if p := &e.Publishes[k]; errs[i] == nil && p.Live() && p.Matches(&olds[i].Current().Identity) {
+					t.rules.CancelPublish(e, p, now)
 				}
 			}
-			t.options.touch(e, now)
+			t.rules.Touch(e, now)
 		}
-		markers[n.id] = n.marker()
+		markers[n.ID] = n.Marker()
 	}
 	// Giving up would let both publishes run, so a short outage is waited for.
 	ids := slices.Collect(maps.Keys(byID))

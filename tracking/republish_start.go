@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/shared/recordlink"
 )
 
@@ -29,24 +30,24 @@ var errPromised = errors.New("the store must be asked before the job starts")
 
 // lockedRecords are records as they are after their locks, by key.
 type lockedRecords struct {
-	loaded map[string]*record
+	loaded map[string]*jobrecord.Record
 	// unanswered has the jobs whose workers have reported neither a start nor a promise.
-	unanswered []*edit
+	unanswered []*jobrecord.Edit
 }
 
 // loadLocked reads the records that are not nil again, once they show every run that their locks came too late for.
 // writeTime is how long the locks took to write.
-func (t *Tracker) loadLocked(ctx context.Context, olds []*edit, writeTime time.Duration) (l lockedRecords, err error) {
+func (t *Tracker) loadLocked(ctx context.Context, olds []*jobrecord.Edit, writeTime time.Duration) (l lockedRecords, err error) {
 	// A worker's report follows its lookup and the write in progress.
 	reportTime := 3 * writeTime
 	var keys []string
-	var due []*edit
+	var due []*jobrecord.Edit
 	for _, old := range olds {
 		if old == nil {
 			continue
 		}
-		keys = append(keys, old.key())
-		isDue := !old.isDelayed() || time.Until(old.RunAt) < maxClockLead
+		keys = append(keys, old.Key())
+		isDue := !old.IsDelayed() || time.Until(old.RunAt) < maxClockLead
 		if isDue && !old.State.Finished() {
 			due = append(due, old)
 		}
@@ -69,8 +70,8 @@ func (t *Tracker) loadLocked(ctx context.Context, olds []*edit, writeTime time.D
 }
 
 // heldByWorkers returns those of some jobs that have left their queues. For those of a broker that cannot tell, it waits for lag instead.
-func (t *Tracker) heldByWorkers(ctx context.Context, due []*edit, lag time.Duration) (held []*edit, _ error) {
-	byProcess := map[string][]*edit{}
+func (t *Tracker) heldByWorkers(ctx context.Context, due []*jobrecord.Edit, lag time.Duration) (held []*jobrecord.Edit, _ error) {
+	byProcess := map[string][]*jobrecord.Edit{}
 	for _, e := range due {
 		byProcess[e.Process] = append(byProcess[e.Process], e)
 	}
@@ -87,7 +88,7 @@ func (t *Tracker) heldByWorkers(ctx context.Context, due []*edit, lag time.Durat
 		} else if err != nil {
 			return nil, err
 		}
-		held = append(held, slices.DeleteFunc(jobs, func(e *edit) bool { return !ids[e.ID] })...)
+		held = append(held, slices.DeleteFunc(jobs, func(e *jobrecord.Edit) bool { return !ids[e.ID] })...)
 	}
 	if mayBeStarting && !wait.Sleep(ctx, lag) {
 		return nil, ctx.Err()
@@ -95,18 +96,18 @@ func (t *Tracker) heldByWorkers(ctx context.Context, due []*edit, lag time.Durat
 	return held, nil
 }
 
-func (l lockedRecords) hasAnswer(old *edit) bool {
-	now := l.loaded[old.key()]
+func (l lockedRecords) hasAnswer(old *jobrecord.Edit) bool {
+	now := l.loaded[old.Key()]
 	if now == nil || now.State.Finished() || !now.StartedAt.Equal(old.StartedAt) {
 		return true
 	}
-	return now.Reason == reasonBeingChanged && !now.stepAt.Equal(old.stepAt)
+	return now.Reason == reasonBeingChanged && !now.StepAt.Equal(old.StepAt)
 }
 
 // unstartedJob returns the envelope of a job, unless it has started or ended since old was read, or may have.
-func (l lockedRecords) unstartedJob(old *edit) (*core.Job, error) {
-	loaded := l.loaded[old.key()]
-	job, err := old.jobFrom(loaded)
+func (l lockedRecords) unstartedJob(old *jobrecord.Edit) (*core.Job, error) {
+	loaded := l.loaded[old.Key()]
+	job, err := jobFrom(&old.Record, loaded)
 	switch {
 	case err != nil:
 		return nil, err
@@ -121,9 +122,9 @@ func (l lockedRecords) unstartedJob(old *edit) (*core.Job, error) {
 }
 
 // promiseLocked answers a lock once, for a run that has not started.
-func (r *run) promiseLocked(m *marker) {
-	if m.holdsBack(&r.subject) && !r.promisedTo.Equal(m.lockedUntil) {
-		r.promisedTo = m.lockedUntil
+func (r *run) promiseLocked(m *jobrecord.Marker) {
+	if m.HoldsBack(&r.Subject) && !r.promisedTo.Equal(m.LockedUntil) {
+		r.promisedTo = m.LockedUntil
 		r.promisedAt = time.Now()
 		r.mustAsk = true
 		r.noteWaitingLocked(reasonBeingChanged)
@@ -133,12 +134,12 @@ func (r *run) promiseLocked(m *marker) {
 
 // lookUpBeforeStart is lookUp for runs that are about to start. It keeps the promises that were stored before it, so
 // that those runs need no call of their own between the engine's checks and their handlers.
-func (t *Tracker) lookUpBeforeStart(ctx context.Context, runs []*run) (map[string]*marker, error) {
+func (t *Tracker) lookUpBeforeStart(ctx context.Context, runs []*run) (map[string]*jobrecord.Marker, error) {
 	ids := make([]string, len(runs))
 	promisedAt := map[*run]time.Time{}
 	t.mu.Lock()
 	for i, r := range runs {
-		ids[i] = r.job.ID
+		ids[i] = r.Job.ID
 		if r.mustAsk && t.buffer.written >= r.promiseWritten {
 			promisedAt[r] = r.promisedAt
 		}
@@ -151,7 +152,7 @@ func (t *Tracker) lookUpBeforeStart(ctx context.Context, runs []*run) (map[strin
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for r, at := range promisedAt {
-		if r.promisedAt.Equal(at) && !markers[r.job.ID].holdsBack(&r.subject) {
+		if r.promisedAt.Equal(at) && !markers[r.Job.ID].HoldsBack(&r.Subject) {
 			r.mustAsk = false
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -28,17 +29,6 @@ var (
 	expiringStates = append(finishedStates[:], StateInactive)
 )
 
-// expires reports whether a record stays in the state until an update or the end of its retention.
-func (s State) expires() bool { return s == StateInactive || s.Finished() }
-
-// retainedSince is the start of a record's retention.
-func (r *record) retainedSince() time.Time {
-	if r.State.Finished() {
-		return r.FinishedAt
-	}
-	return r.UpdatedAt
-}
-
 // expireRecords deletes the records whose retention has ended.
 func (t *Tracker) expireRecords(now time.Time) {
 	t.maintenanceMu.Lock()
@@ -54,7 +44,7 @@ func (t *Tracker) expireRecords(now time.Time) {
 		for _, state := range expiringStates {
 			scan := retentionScan{process: process, state: state}
 			if hosted {
-				scan.retention = t.options.retention(state)
+				scan.retention = t.rules.Retention(state)
 			}
 			progress := t.scans[scan]
 			for !progress.resumeAt.After(now) && t.scanStep(ctx, scan, &progress, now) == nil {
@@ -91,7 +81,7 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 		_ = t.store.ForgetStale(ctx, scan.process, now.Add(-scan.retention)) // repeated in the next pass
 	}
 	if s.after == 0 {
-		s.earliest = now.Add(min(t.options.retention(scan.state), maxScanPause))
+		s.earliest = now.Add(min(t.rules.Retention(scan.state), maxScanPause))
 	}
 	expire := t.expireListed
 	if t.store.Database() != nil {
@@ -99,7 +89,7 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 	}
 	last, err := expire(ctx, scan, s, now)
 	if err == nil && last {
-		*s = scanState{resumeAt: later(s.earliest, now.Add(time.Duration(s.kept+1)*skipPause))}
+		*s = scanState{resumeAt: jobrecord.Later(s.earliest, now.Add(time.Duration(s.kept+1)*skipPause))}
 	}
 	return err
 }
@@ -121,13 +111,13 @@ func (t *Tracker) expireListed(ctx context.Context, scan retentionScan, s *scanS
 
 // expireEach reports whether a record was so young that no later one can have expired.
 func (t *Tracker) expireEach(ctx context.Context, scan retentionScan, s *scanState, now time.Time, found []storage.Listed) (metYoung bool, err error) {
-	err = t.modifyListed(ctx, found, scan.state, func(e *edit) {
-		retention := cmp.Or(scan.retention, e.due.Sub(e.retainedSince()))
-		expiry := e.retainedSince().Add(retention)
+	err = t.modifyListed(ctx, found, scan.state, func(e *jobrecord.Edit) {
+		retention := cmp.Or(scan.retention, e.Due.Sub(e.RetainedSince()))
+		expiry := e.RetainedSince().Add(retention)
 		switch {
 		case !expiry.After(now):
-			e.due = now
-			t.options.expire(e, now, t.contact.Unbroken(heartbeatInterval))
+			e.Due = now
+			t.rules.Expire(e, now, t.contact.Unbroken(heartbeatInterval))
 			return
 		case expiry.Before(s.earliest):
 			s.earliest = expiry
@@ -173,11 +163,11 @@ func (t *Tracker) expireInDatabase(ctx context.Context, scan retentionScan, s *s
 }
 
 // modifyListed edits those of the listed records that are still in a state.
-func (t *Tracker) modifyListed(ctx context.Context, found []storage.Listed, state State, fn func(*edit)) error {
+func (t *Tracker) modifyListed(ctx context.Context, found []storage.Listed, state State, fn func(*jobrecord.Edit)) error {
 	keys := keysOf(found)
-	return t.store.modify(ctx, distinct(idsOf(keys)), func(n *entry) {
-		for _, e := range n.records {
-			if e.visible() && e.State == state && (len(n.records) == 1 || slices.Contains(keys, e.key())) {
+	return t.store.modify(ctx, distinct(idsOf(keys)), func(n *jobrecord.Entry) {
+		for _, e := range n.Records {
+			if e.Visible() && e.State == state && (len(n.Records) == 1 || slices.Contains(keys, e.Key())) {
 				fn(e)
 			}
 		}

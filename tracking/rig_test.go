@@ -12,7 +12,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/tracking/internal/memstore"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -92,12 +94,12 @@ func (b *watchedBackend) Modify(ctx context.Context, ids []string, likelyNew boo
 	return err
 }
 
-func (b *watchedBackend) Read(ctx context.Context, id string) (string, error) {
-	return watched(b, "Read", func() (string, error) { return b.Backend.Read(ctx, id) })
+func (b *watchedBackend) Read(ctx context.Context, id string) (jobrecord.Source, error) {
+	return watched(b, "Read", func() (jobrecord.Source, error) { return b.Backend.Read(ctx, id) })
 }
 
-func (b *watchedBackend) Load(ctx context.Context, keys []string) ([]storage.Loaded, error) {
-	return watched(b, "Load", func() ([]storage.Loaded, error) { return b.Backend.Load(ctx, keys) })
+func (b *watchedBackend) Load(ctx context.Context, keys []string) (storage.Loaded, error) {
+	return watched(b, "Load", func() (storage.Loaded, error) { return b.Backend.Load(ctx, keys) })
 }
 
 func (b *watchedBackend) Markers(ctx context.Context, ids []string) ([]string, error) {
@@ -133,7 +135,7 @@ func foreignJob(id string, meta ...any) *core.Job {
 // newPublish is foreignJob with the identity that a tracked publisher gives it.
 func (f *fixture) newPublish(id string, meta ...any) *core.Job {
 	job := foreignJob(id, meta...)
-	setRevision(job, f.uniqueNow().UnixMicro())
+	jobrecord.SetRevision(job, f.uniqueNow().UnixMicro())
 	return job
 }
 
@@ -148,13 +150,13 @@ func (f *fixture) enqueue(process string, job *core.Job) *core.Job {
 // runUpdate returns what a worker reports about a new run of a job. An empty outcome is its start.
 func (f *fixture) runUpdate(process string, job *core.Job, outcome core.Outcome) *update {
 	now := f.uniqueNow()
-	u := &update{subject: f.subjectOf(process, job), at: now, ran: true, attempt: Attempt{Number: job.Attempt, StartedAt: now, version: 1}}
-	u.runID = now.UnixMicro()
+	u := &update{Update: jobrecord.Update{Subject: f.subjectOf(process, job), At: now, Ran: true, Attempt: jobrecord.Attempt{Number: job.Attempt, StartedAt: now, Version: 1}}}
+	u.RunID = now.UnixMicro()
 	if outcome != "" {
-		u.attempt.Outcome, u.attempt.FinishedAt = outcome, now
+		u.Attempt.Outcome, u.Attempt.FinishedAt = outcome, now
 	}
 	if outcome == core.OutcomeRequeued {
-		u.runAt = now.Add(time.Hour)
+		u.RunAt = now.Add(time.Hour)
 	}
 	return u
 }
@@ -168,7 +170,7 @@ func (f *fixture) ran(process string, job *core.Job, outcome core.Outcome) {
 // succeeded records a successful run in the process p.
 func (f *fixture) succeeded(job *core.Job, result string) {
 	u := f.runUpdate("p", job, core.OutcomeSuccess)
-	u.result = json.RawMessage(result)
+	u.Result = json.RawMessage(result)
 	f.send(u)
 }
 
@@ -199,16 +201,17 @@ func (f *fixture) in(process string) *fixture {
 }
 
 // rewrite replaces the stored bytes of an entry and nothing else.
-func (f *fixture) rewrite(id string, encode func(*entry) []byte) {
-	n, err := f.store.read(f.ctx, id)
-	testenv.Must(f.t, err)
-	change := storage.Change{ID: id, Entry: encode(n)}
-	testenv.Must(f.t, f.store.Modify(f.ctx, []string{id}, false, func(_, _ []string) []storage.Change { return []storage.Change{change} }))
+func (r *rig) rewrite(id string, encode func(*jobrecord.Entry) []byte) {
+	n, err := r.store.read(r.ctx, id)
+	testenv.Must(r.t, err)
+	r.backend.Backend.(*memstore.Store).Overwrite(id, encode(n))
 }
 
 // downgrade stores a record as a host does that knows only the base layout.
-func (f *fixture) downgrade(id string) {
-	f.rewrite(id, func(n *entry) []byte { return codec.Encode(nil, &n.records[0].record, recordLayout) })
+func (r *rig) downgrade(id string) {
+	r.rewrite(id, func(n *jobrecord.Entry) []byte {
+		return codec.Encode(nil, &n.Records[0].Record, jobrecord.RecordLayout)
+	})
 }
 
 // freedKeys collects the unique keys that the tracker frees, as process/key.

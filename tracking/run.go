@@ -8,6 +8,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -16,7 +18,7 @@ type run struct {
 	tracker *Tracker
 	// hooks belongs to the process that received the job.
 	hooks *hooks
-	subject
+	jobrecord.Subject
 	ticket *core.Ticket
 
 	// Guarded by tracker.mu.
@@ -26,7 +28,7 @@ type run struct {
 	renewed time.Time
 	pending *update
 	version int
-	// reports is the last value of marker.reports that the run has seen.
+	// reports is the last value of Marker.Reports that the run has seen.
 	reports   int64
 	cancelled bool
 	guessed   bool // cancelled because its content equals that of a cancelled foreign job
@@ -52,10 +54,10 @@ func (r *run) updateLocked() *update {
 	}
 	if r.pending == nil || r.pending.taken {
 		r.version++
-		r.pending = &update{
-			subject: r.subject, at: r.started, ran: r.ctx != nil, handler: r.ctx,
-			attempt: Attempt{Number: r.job.Attempt, Worker: r.tracker.worker, StartedAt: r.started, version: r.version},
-		}
+		r.pending = &update{handler: r.ctx, Update: jobrecord.Update{
+			Subject: r.Subject, At: r.started, Ran: r.ctx != nil,
+			Attempt: jobrecord.Attempt{Number: r.Job.Attempt, Worker: r.tracker.worker, StartedAt: r.started, Version: r.version},
+		}}
 		if !r.tracker.openLocked(r.pending) {
 			r.pending = nil
 		}
@@ -72,7 +74,7 @@ func (r *run) finish(cancel bool) *update {
 	defer func() { r.finished = true }()
 	if cancel {
 		r.cancelled = true
-		r.guessed = r.foreign && r.ctx == nil
+		r.guessed = r.Foreign && r.ctx == nil
 		r.ticket.Cancel()
 	}
 	switch {
@@ -83,8 +85,8 @@ func (r *run) finish(cancel bool) *update {
 	case end.Outcome == core.OutcomeSuccess && r.resultError != "":
 		end.Reason = ReasonResultNotStored
 		end.Error = r.resultError
-	case skippedAsDone(r.job, end):
-		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: reasonDuplicate}
+	case skippedAsDone(r.Job, end):
+		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: jobrecord.ReasonDuplicate}
 	}
 	r.finished = false // complete calls finish again if the first write finds the job cancelled
 	if r.ctx == nil {
@@ -102,18 +104,18 @@ func (r *run) finish(cancel bool) *update {
 	if u == nil {
 		return nil
 	}
-	a := &u.attempt
+	a := &u.Attempt
 	a.Outcome = end.Outcome
 	a.Error = errtext.Cut(end.Error, maxTextBytes)
 	a.FinishedAt = r.started.Add(end.Cost)
-	u.reason = end.Reason
-	u.failed = end.Spared
+	u.Reason = end.Reason
+	u.Failed = end.Spared
 	if end.Wait != nil {
-		u.heldBy = end.Wait.Reason
+		u.HeldBy = end.Wait.Reason
 	}
-	u.blocksKey = end.BlocksKey && end.Next != nil
+	u.BlocksKey = end.BlocksKey && end.Next != nil
 	if end.Next != nil && end.Reason != core.ReasonHeld {
-		u.runAt = a.FinishedAt.Add(end.Delay)
+		u.RunAt = a.FinishedAt.Add(end.Delay)
 	}
 	r.addCheckpointLocked(u, end)
 	t.buffer.queue(u)
@@ -123,28 +125,28 @@ func (r *run) finish(cancel bool) *update {
 // addCheckpointLocked has the record's envelope follow the job's checkpoint, so that a retry by an operator
 // keeps it. A complete job would start again from the beginning, so its record drops the checkpoint.
 func (r *run) addCheckpointLocked(u *update, end core.Completion) {
-	if end.Lost || !r.hasPayload {
+	if end.Lost || !r.HasPayload {
 		return
 	}
 	if end.Outcome == core.OutcomeSuccess {
 		// After a crash, the record can have a checkpoint that the delivered body lacks.
-		mayBeRecorded := r.redelivered && end.Checkpointed != nil
-		if mayBeRecorded || r.job.Checkpoint().Value != nil {
-			u.checkpointed = r.job.WithCheckpoint(core.Checkpoint{})
+		mayBeRecorded := r.Redelivered && end.Checkpointed != nil
+		if mayBeRecorded || r.Job.Checkpoint().Value != nil {
+			u.Checkpointed = r.Job.WithCheckpoint(core.Checkpoint{})
 		}
 		return
 	}
 	if end.Checkpointed != nil && r.tracker.reserveLocked(u, len(end.Checkpointed.Checkpoint().Value)) {
-		u.checkpointed = end.Checkpointed
+		u.Checkpointed = end.Checkpointed
 	}
 }
 
 // traceGuess notes in both logs that a message was dropped for its content.
 func (r *run) traceGuess(u *update) {
 	const detail = "dropped one message with the id, type and payload of a cancelled job; set meta.publishId to tell such jobs apart"
-	r.tracker.options.Logger.Warn("tracking.cancelled_by_content", "process", r.process, "jobId", r.job.ID, "detail", detail)
+	r.tracker.options.Logger.Warn("tracking.cancelled_by_content", "process", r.Process, "jobId", r.Job.ID, "detail", detail)
 	if u != nil {
-		u.logs = append(u.logs, newLogLine(r.job.Attempt, detail))
+		u.Logs = append(u.Logs, newLogLine(r.Job.Attempt, detail))
 	}
 }
 
@@ -157,11 +159,11 @@ func (r *run) Progress(done, total int64, data json.RawMessage) {
 	progress := newProgress(done, total, data)
 	r.amend(func(u *update) {
 		growth := len(data)
-		if u.progress != nil {
-			growth -= len(u.progress.Data)
+		if u.Progress != nil {
+			growth -= len(u.Progress.Data)
 		}
 		if r.tracker.reserveLocked(u, growth) {
-			u.progress = progress
+			u.Progress = progress
 		}
 	})
 }
@@ -169,14 +171,14 @@ func (r *run) Progress(done, total int64, data json.RawMessage) {
 // Log implements core.Reporter.
 func (r *run) Log(text string) {
 	const overhead = 64
-	line := newLogLine(r.job.Attempt, text)
+	line := newLogLine(r.Job.Attempt, text)
 	r.amend(func(u *update) {
-		kept, growth := u.logs, overhead+len(line.Text)
+		kept, growth := u.Logs, overhead+len(line.Text)
 		if len(kept) == storage.MaxLogLines {
 			kept, growth = kept[1:], len(line.Text)-len(kept[0].Text)
 		}
 		if r.tracker.reserveLocked(u, growth) {
-			u.logs = append(kept, line)
+			u.Logs = append(kept, line)
 		}
 	})
 }
@@ -192,8 +194,8 @@ func (r *run) Result(value json.RawMessage) {
 	// This error stays unless the buffer has room for the result.
 	r.ResultError("result not stored: the tracking buffer was full")
 	r.amend(func(u *update) {
-		if r.tracker.reserveLocked(u, len(value)-len(u.result)) {
-			u.result = value
+		if r.tracker.reserveLocked(u, len(value)-len(u.Result)) {
+			u.Result = value
 			r.resultError = ""
 		}
 	})
@@ -213,4 +215,10 @@ func (r *run) amend(change func(*update)) {
 	if u != nil {
 		change(u)
 	}
+}
+
+// skippedAsDone reports whether idempotency discarded a job as a duplicate of itself.
+func skippedAsDone(job *core.Job, end core.Completion) bool {
+	id, ok := duplicate.DoneBy(end)
+	return ok && id == job.ID
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/goconsumer/consumer/tracking/internal/storage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // A batch of selected jobs ends at either limit.
@@ -108,7 +108,7 @@ func (w *selector) byID(ctx context.Context, ids []string, skip func(error)) err
 		records, err := w.loadKeys(ctx, keys)
 		for i := 0; i < len(keys) && err == nil; i++ {
 			if r := records[keys[i]]; r == nil {
-				skip(notFound(storage.IDOf(keys[i])))
+				skip(notFound(jobrecord.IDOf(keys[i])))
 			} else if reason := w.check(r); reason != nil {
 				skip(reason)
 			} else {
@@ -126,15 +126,15 @@ func (w *selector) byID(ctx context.Context, ids []string, skip func(error)) err
 func (w *selector) keysOf(ctx context.Context, ids []string) (keys []string, refused []error, err error) {
 	// Only a cancellation and a removal accept running jobs.
 	coversSubscribers := slices.Contains(w.states, StateActive)
-	err = w.store.modify(ctx, ids, func(n *entry) { // nothing changes, so each id comes once
-		records := n.visibleIn(w.query.Process)
-		e, reason := n.only(records)
+	err = w.store.modify(ctx, ids, func(n *jobrecord.Entry) { // nothing changes, so each id comes once
+		records := n.VisibleIn(w.query.Process)
+		e, reason := onlyRecord(n, records)
 		switch {
 		case reason == nil:
-			keys = append(keys, e.key())
+			keys = append(keys, e.Key())
 		case coversSubscribers && areOfOneEvent(records):
 			for _, each := range records {
-				keys = append(keys, each.key())
+				keys = append(keys, each.Key())
 			}
 		default:
 			refused = append(refused, reason)
@@ -144,15 +144,15 @@ func (w *selector) keysOf(ctx context.Context, ids []string) (keys []string, ref
 }
 
 // loadKeys returns the visible records among keys, with their envelopes.
-func (t *Tracker) loadKeys(ctx context.Context, keys []string) (map[string]*record, error) {
+func (t *Tracker) loadKeys(ctx context.Context, keys []string) (map[string]*jobrecord.Record, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
 	records, err := t.store.load(ctx, keys)
-	byKey := make(map[string]*record, len(records))
+	byKey := make(map[string]*jobrecord.Record, len(records))
 	for _, r := range records {
-		if r.visible() {
-			byKey[r.key()] = r
+		if r.Visible() {
+			byKey[r.Key()] = r
 		}
 	}
 	return byKey, storeError(err)
@@ -169,17 +169,17 @@ func (e uncheckedError) Unwrap() error { return ErrUnchecked }
 func (e uncheckedError) Ref() Ref      { return e.ref }
 
 // check returns why a record is not selected, or nil.
-func (w *selector) check(r *record) error {
-	job := r.Job
+func (w *selector) check(r *jobrecord.Record) error {
+	job := summaryOf(r)
 	if w.query.Text != "" || w.where != nil {
-		job = r.job()
+		job = jobOf(r)
 	}
-	if r.belongsTo(w.query.Process) && w.query.Process != "" {
+	if r.BelongsTo(w.query.Process) && w.query.Process != "" {
 		job.Process = w.query.Process
 	}
 	compared := w.where.judge(r, &job)
 	switch {
-	case !r.visible():
+	case !r.Visible():
 		return notFound(r.ID)
 	case compared == differs || !w.query.matches(&job):
 		return fmt.Errorf("job %q does not match the filter", r.ID)
@@ -192,7 +192,7 @@ func (w *selector) check(r *record) error {
 }
 
 // refTo takes a state and a cause to mean one subscriber, because those differ between the records of an event.
-func (w *selector) refTo(r *record) Ref {
+func (w *selector) refTo(r *jobrecord.Record) Ref {
 	q := &w.query
 	ref := refOf(r, q.State != "")
 	ref.forAll = q.Process == "" && q.State == "" && q.Cause == ""
@@ -202,9 +202,9 @@ func (w *selector) refTo(r *record) Ref {
 	return ref
 }
 
-func (w *selector) add(r *record) error {
+func (w *selector) add(r *jobrecord.Record) error {
 	w.batch = append(w.batch, w.refTo(r))
-	w.bytes += r.size()
+	w.bytes += sizeOf(r)
 	if len(w.batch) < selectBatch && w.bytes < selectBatchBytes {
 		return nil
 	}

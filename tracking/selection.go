@@ -8,6 +8,7 @@ import (
 	"unique"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // MaxSelectedIDs is the largest length of Selection.IDs.
@@ -91,7 +92,7 @@ type Ref struct {
 	BlocksKey   bool // see Job.BlocksKey
 
 	key      string
-	identity identity
+	identity jobrecord.Identity
 	byState  bool // it was selected for its state
 	// forAll is set if the selection means the job in all its subscribers.
 	forAll bool
@@ -101,20 +102,20 @@ type Ref struct {
 
 // Describes is Job.Describes.
 func (r Ref) Describes(envelope *core.Job) bool {
-	id, _ := identityOf(envelope)
-	return envelope.ID == r.ID && r.identity.matches(&id)
+	id, _ := jobrecord.IdentityOf(envelope)
+	return envelope.ID == r.ID && r.identity.Matches(&id)
 }
 
 // refOf copies the strings of r, which would keep its whole stored value in memory.
-func refOf(r *record, byState bool) Ref {
+func refOf(r *jobrecord.Record, byState bool) Ref {
 	ref := Ref{
 		Process: unique.Make(r.Process).Value(), State: unique.Make(r.State).Value(), FinishedAt: r.FinishedAt,
-		BlocksKey: r.BlocksKey(), key: strings.Clone(r.key()), byState: byState,
+		BlocksKey: jobrecord.BlocksKey(r.Reason), key: strings.Clone(r.Key()), byState: byState,
 	}
 	ref.ID = ref.key[:len(r.ID)]
-	if r.current() != nil {
-		ref.identity = r.current().identity
-		ref.identity.queue = unique.Make(ref.identity.queue).Value()
+	if r.Current() != nil {
+		ref.identity = r.Current().Identity
+		ref.identity.Queue = unique.Make(ref.identity.Queue).Value()
 	}
 	return ref
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -90,12 +91,12 @@ func (t *Tracker) evict(ctx context.Context, states []State) bool {
 
 func (t *Tracker) evictListed(ctx context.Context, oldest []storage.Listed, state State) (evicted bool) {
 	now := time.Now()
-	err := t.modifyListed(ctx, oldest, state, func(e *edit) {
-		e.removed = true
+	err := t.modifyListed(ctx, oldest, state, func(e *jobrecord.Edit) {
+		e.Removed = true
 		e.Attempts = nil
-		e.due = e.FinishedAt.Add(evictedResultTime)
+		e.Due = e.FinishedAt.Add(evictedResultTime)
 		evicted = true
-		t.options.expire(e, now, t.contact.Unbroken(heartbeatInterval))
+		t.rules.Expire(e, now, t.contact.Unbroken(heartbeatInterval))
 	})
 	return evicted && err == nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -18,16 +19,16 @@ const outageWait = storage.LookupTimeout
 func (h *hooks) skipsLookups() bool { return !h.required && h.lookups.Outage() >= outageWait }
 
 // deliveryOf is subjectOf for a job that a worker holds.
-func (h *hooks) deliveryOf(ticket *core.Ticket) subject {
+func (h *hooks) deliveryOf(ticket *core.Ticket) jobrecord.Subject {
 	s, d := h.subjectOf(h.process, ticket.Job()), ticket.Delivery()
-	s.runID = rand.Int64() | 1
-	s.redelivered = ticket.Redelivered()
+	s.RunID = rand.Int64() | 1
+	s.Redelivered = ticket.Redelivered()
 	// A broker that is a log keeps the message for other readers.
-	s.repeatable = s.repeatable || d.Lane != "" || d.Ref != ""
-	s.maxAttempts = ticket.MaxAttempts()
-	if s.foreign {
+	s.Repeatable = s.Repeatable || d.Lane != "" || d.Ref != ""
+	s.MaxAttempts = ticket.MaxAttempts()
+	if s.Foreign {
 		transport, queue := ticket.Queue()
-		s.queue = transport + "/" + queue
+		s.Queue = transport + "/" + queue
 	}
 	return s
 }
@@ -39,7 +40,7 @@ func (h *hooks) runsOf(tickets []*core.Ticket) []*run {
 	for i, ticket := range tickets {
 		runs[i], _ = ticket.Value.(*run)
 		if runs[i] == nil {
-			runs[i] = &run{tracker: h.Tracker, hooks: h, ticket: ticket, subject: h.deliveryOf(ticket)}
+			runs[i] = &run{tracker: h.Tracker, hooks: h, ticket: ticket, Subject: h.deliveryOf(ticket)}
 			ticket.Value = runs[i]
 			added = append(added, runs[i])
 		}
@@ -82,11 +83,11 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	}
 	h.applyMarkers(markers, runs)
 	for _, r := range runs {
-		if markers[r.job.ID].replaces(&r.subject) {
+		if markers[r.Job.ID].Replaces(&r.Subject) {
 			r.ticket.Reject(replacedError{})
 		}
-		if markers[r.job.ID].holdsBack(&r.subject) {
-			r.ticket.Wait(core.Wait{Reason: reasonBeingChanged, Key: r.job.ID, Stay: true, Retry: heldRetry})
+		if markers[r.Job.ID].HoldsBack(&r.Subject) {
+			r.ticket.Wait(core.Wait{Reason: reasonBeingChanged, Key: r.Job.ID, Stay: true, Retry: heldRetry})
 		}
 	}
 	return storeError(err)
@@ -103,7 +104,7 @@ func (h *hooks) recheck(ctx context.Context, tickets []*core.Ticket) error {
 	}
 	markers, err := h.lookUpBeforeStart(ctx, runs)
 	h.applyMarkers(markers, runs)
-	if slices.ContainsFunc(runs, func(r *run) bool { return markers[r.job.ID].holdsBack(&r.subject) }) {
+	if slices.ContainsFunc(runs, func(r *run) bool { return markers[r.Job.ID].HoldsBack(&r.Subject) }) {
 		return errBeingReplaced
 	}
 	return storeError(err)
@@ -113,7 +114,7 @@ func (h *hooks) cancelled(ctx context.Context, tickets []*core.Ticket) []bool {
 	markers, _ := h.lookUp(ctx, jobIDs(tickets)) // the engine asks again
 	cancelled := make([]bool, len(tickets))
 	for i, ticket := range tickets {
-		cancelled[i], _ = markers[ticket.Job().ID].cancels(new(h.deliveryOf(ticket)))
+		cancelled[i], _ = markers[ticket.Job().ID].Cancels(new(h.deliveryOf(ticket)))
 	}
 	return cancelled
 }
@@ -139,11 +140,11 @@ func (h *hooks) complete(ctx context.Context, tickets []*core.Ticket) {
 		return
 	}
 	for i, u := range updates {
-		if u != nil && u.foundCancelled && u.reason != core.ReasonCancelled && u.attempt.Outcome != core.OutcomeSuccess {
+		if u != nil && u.FoundCancelled && u.Reason != core.ReasonCancelled && u.Attempt.Outcome != core.OutcomeSuccess {
 			runs[i].finish(true)
 		}
 	}
-	if slices.ContainsFunc(updates, func(u *update) bool { return u != nil && u.foundCancelled }) {
+	if slices.ContainsFunc(updates, func(u *update) bool { return u != nil && u.FoundCancelled }) {
 		h.commit(ctx)
 	}
 }
@@ -156,3 +157,10 @@ func (h *hooks) commit(ctx context.Context) bool {
 	err := storehealth.Retry(ctx, func() error { return h.flushQueued(ctx) }, h.writes.Prolonged)
 	return err == nil
 }
+
+// replacedError is the cancellation of a delivery that a marker replaces.
+type replacedError struct{}
+
+func (replacedError) Error() string { return "a later message of the job has replaced this one" }
+
+func (replacedError) Unwrap() error { return core.ErrCancelled }

@@ -2,74 +2,13 @@ package tracking
 
 import (
 	"context"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
-
-// A stale message belongs to a cancelled or replaced publish. It stays at the broker until a worker
-// drops it. Stores index these messages by due time, so that queue sizes can leave them out. The
-// index is derived from the records on each write, except that a message stays in it when its record
-// forgets the publish. A message that leaves the broker unseen, or
-// through a host that does not know the index, stays in it until Reconcile finds the queue idle.
-type staleMessage struct {
-	// The Due of the message is runAt, or the time of the write if that is later.
-	storage.StaleMessage
-	runAt int64 // Unix milliseconds
-}
 
 // goneAfter is how long past its due time a stale message may be missing from the broker's counts.
 const goneAfter = 10 * time.Second
-
-func (p publish) stale() bool { return p.cancelled && !p.finished }
-
-func (n *entry) staleMessages() (all []staleMessage) {
-	for _, e := range n.records {
-		if !e.stored() || e.Process == "" {
-			continue
-		}
-		for _, list := range [...][]publish{e.publishes, e.forgottenStale} {
-			for _, p := range list {
-				running := p.current && e.State == StateActive
-				if p.stale() && !running {
-					all = append(all, e.staleMessage(p))
-				}
-			}
-		}
-	}
-	return all
-}
-
-func (e *edit) staleMessage(p publish) staleMessage {
-	name := e.key() + storage.SlotSeparator + strconv.FormatInt(p.revision, 36) + ":" + strconv.FormatInt(p.tag, 36)
-	message := storage.StaleMessage{Process: e.Process, Name: name, Due: later(p.runAt, e.UpdatedAt).UnixMilli()}
-	return staleMessage{StaleMessage: message, runAt: p.runAt.UnixMilli()}
-}
-
-// noteForgottenGone takes a message out of the index, if it is of a publish that a record has forgotten.
-func (n *entry) noteForgottenGone(s *subject) {
-	for _, e := range n.records {
-		if e.stored() && e.Process != "" && s.below(e.floor) {
-			e.goneStale = append(e.goneStale, e.staleMessage(publish{identity: s.identity}).StaleMessage)
-			e.changed = true
-		}
-	}
-}
-
-// staleOnlyIn returns the messages of a list that the other list lacks. A later write to the same
-// record does not move a message's due time.
-func staleOnlyIn(list, other []staleMessage) (only []storage.StaleMessage) {
-	for _, m := range list {
-		isSame := func(o staleMessage) bool { return o.Name == m.Name && o.Process == m.Process && o.runAt == m.runAt }
-		if !slices.ContainsFunc(other, isSame) {
-			only = append(only, m.StaleMessage)
-		}
-	}
-	return only
-}
 
 // Reconcile removes the messages of cancelled and replaced jobs from the broker's Ready and Delayed
 // counts of a process, and counts due jobs as ready wherever the broker keeps them. It returns how

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/memstore"
 	"github.com/goconsumer/consumer/tracking/internal/pgstore"
 	"github.com/goconsumer/consumer/tracking/internal/redisstore"
@@ -70,48 +71,48 @@ func (t *Tracker) Uses(store Store) bool {
 	return location != "" && location == store.backend().Location()
 }
 
-// entryStore decodes the bytes of a backend. editor.go has the other direction.
+// entryStore reads the entries of a backend. editor.go changes them.
 type entryStore struct{ storage.Backend }
 
 func (s entryStore) backend() storage.Backend { return s.Backend }
 
 // read returns the entry of an id, without envelopes.
-func (s entryStore) read(ctx context.Context, id string) (*entry, error) {
-	data, err := s.Read(ctx, id)
+func (s entryStore) read(ctx context.Context, id string) (*jobrecord.Entry, error) {
+	stored, err := s.Read(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	return decodeEntry(id, data)
+	return jobrecord.Read(id, stored, 0)
 }
 
 // load returns the records that exist, in the order of keys, with their envelopes.
-func (s entryStore) load(ctx context.Context, keys []string) (records []*record, err error) {
+func (s entryStore) load(ctx context.Context, keys []string) (records []*jobrecord.Record, err error) {
 	loaded, err := s.Load(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
-	for i, stored := range loaded {
-		n, err := decodeEntry(storage.IDOf(keys[i]), stored.Entry)
+	for i := range loaded.Envelopes {
+		n, err := jobrecord.Read(jobrecord.IDOf(keys[i]), loaded.Entries, i)
 		if err != nil {
 			return nil, err
 		}
-		e := n.at(keys[i])
+		e := n.At(keys[i])
 		if e != nil {
-			e.envelope = []byte(stored.Envelope)
-			records = append(records, &e.record)
+			e.Envelope = []byte(loaded.Envelopes[i])
+			records = append(records, &e.Record)
 		}
 	}
 	return records, nil
 }
 
 // markers returns the markers of those ids that have one in a known format.
-func (s entryStore) markers(ctx context.Context, ids []string) (map[string]*marker, error) {
+func (s entryStore) markers(ctx context.Context, ids []string) (map[string]*jobrecord.Marker, error) {
 	values, err := s.Markers(ctx, ids)
-	markers := map[string]*marker{}
+	markers := map[string]*jobrecord.Marker{}
 	for i, data := range values {
 		if data != "" {
-			m := new(marker)
-			unreadable := codec.Decode(data, m, markerLayout)
+			m := new(jobrecord.Marker)
+			unreadable := codec.Decode(data, m, jobrecord.MarkerLayout)
 			if unreadable == nil {
 				markers[ids[i]] = m
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking/internal/memstore"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -84,10 +85,10 @@ func (f *fixture) record(id string, delay time.Duration) {
 func (f *fixture) runOf(id string, attempt int, outcome core.Outcome) (start, end *update) {
 	job, now := newJob(id, "t", "{}"), f.uniqueNow()
 	job.Attempt = attempt
-	start = &update{subject: f.subjectOf("p", job), at: now, ran: true, attempt: Attempt{Number: attempt, StartedAt: now, version: 1}}
+	start = &update{Update: jobrecord.Update{Subject: f.subjectOf("p", job), At: now, Ran: true, Attempt: jobrecord.Attempt{Number: attempt, StartedAt: now, Version: 1}}}
 	end = new(*start)
-	end.attempt.Outcome, end.attempt.FinishedAt, end.attempt.version = outcome, now.Add(time.Second), 2
-	end.runAt, end.logs = now.Add(time.Hour), []storage.LogLine{newLogLine(attempt, strconv.Itoa(attempt))}
+	end.Attempt.Outcome, end.Attempt.FinishedAt, end.Attempt.Version = outcome, now.Add(time.Second), 2
+	end.RunAt, end.Logs = now.Add(time.Hour), []jobrecord.LogLine{newLogLine(attempt, strconv.Itoa(attempt))}
 	return start, end
 }
 
@@ -137,7 +138,7 @@ func testShuffledUpdates(t *testing.T, f *fixture) {
 		id := strconv.Itoa(i)
 		start1, end1 := f.runOf(id, 1, core.OutcomeRequeued)
 		start2, end2 := f.runOf(id, 2, core.OutcomeSuccess)
-		updates := []*update{{subject: start1.subject, at: start1.at}, start1, end1, start2, end2}
+		updates := []*update{{Update: jobrecord.Update{Subject: start1.Subject, At: start1.At}}, start1, end1, start2, end2}
 		newest := 0
 		for _, n := range random.Perm(2 * len(updates)) {
 			f.send(updates[n/2])
@@ -169,7 +170,7 @@ func testRecordsOfOneID(t *testing.T, f *fixture) {
 	equal(t, "types", types, []string{"other"})
 	n, err := f.store.read(f.ctx, "j")
 	testenv.Must(t, err)
-	equal(t, "state of the first record", n.records[0].State, "")
+	equal(t, "state of the first record", n.Records[0].State, "")
 
 	f.ran("b", waiting, core.OutcomeSuccess)
 	f.maintainAfter(4 * day)
@@ -311,7 +312,7 @@ func testConcurrentWriters(t *testing.T, f *fixture) {
 	var writers sync.WaitGroup
 	for range 20 {
 		writers.Go(func() {
-			if err := f.store.modify(f.ctx, ids, func(n *entry) { n.records[0].Attempt, n.records[0].changed = n.records[0].Attempt+1, true }); err != nil {
+			if err := f.store.modify(f.ctx, ids, func(n *jobrecord.Entry) { n.Records[0].Attempt, n.Records[0].Changed = n.Records[0].Attempt+1, true }); err != nil {
 				t.Error(err)
 			}
 		})
@@ -325,7 +326,7 @@ func testConcurrentWriters(t *testing.T, f *fixture) {
 func testLogIsBounded(t *testing.T, f *fixture) {
 	start, end := f.runOf("j", 1, core.OutcomeSuccess)
 	for i := range storage.MaxLogLines + 5 {
-		start.logs = append(start.logs, newLogLine(1, fmt.Sprint("line ", i)))
+		start.Logs = append(start.Logs, newLogLine(1, fmt.Sprint("line ", i)))
 	}
 	f.send(start)
 	f.send(end)
@@ -344,7 +345,7 @@ func testLeaseExpiry(t *testing.T, f *fixture) {
 	events := f.subscribe(EventFilter{})
 	start, end := f.runOf("j", 1, core.OutcomeSuccess)
 	f.send(start)
-	f.maintainAfter(2 * activeLease)
+	f.maintainAfter(2 * jobrecord.ActiveLease)
 	equal(t, "state", f.expect(events, EventEnqueue, EventStart, EventError).State, StateInactive)
 	equal(t, "outcomes", outcomes(f.get("j")), []core.Outcome{OutcomeLost})
 	f.send(end) // the worker was only cut off
@@ -379,8 +380,11 @@ func testRetentionAndMarkers(t *testing.T, f *fixture) {
 
 func TestEditReportsOnlyChangedEntries(t *testing.T) {
 	t.Parallel()
-	changes := new(editBatch).edit([]string{"same", "changed"}, []string{recordV1, recordV1}, func(n *entry) {
-		n.records[0].changed = n.id == "changed"
+	entry := jobrecord.Entry{Records: []*jobrecord.Edit{{}}}
+	entry.Records[0].State = StateDead
+	stored := string(entry.Encode())
+	changes := new(editBatch).edit([]string{"same", "changed"}, jobrecord.Encoded{stored, stored}, func(n *jobrecord.Entry) {
+		n.Records[0].Changed = n.ID == "changed"
 	})
 	equal(t, "changes", []any{len(changes), changes[0].ID, changes[0].Position}, []any{1, "changed", 1})
 }

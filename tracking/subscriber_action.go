@@ -5,23 +5,15 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/goconsumer/consumer/internal/shared/addressbook"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
-// reach says how far the cancellation of a record goes.
-type reach struct {
-	// forAll is set if the request names no subscriber, and the broker can have several.
-	forAll bool
-	// isAwaited is set if, in addition, a known subscriber has yet to receive the current publish.
-	isAwaited bool
-}
-
 // aim prepares a record for a change by a request that has named a process, or none.
-func (t *Tracker) aim(n *entry, e *edit, named string) {
-	if t.isSharedWith(&e.record, named) {
-		e.origin = e.Process
+func (t *Tracker) aim(n *jobrecord.Entry, e *jobrecord.Edit, named string) {
+	if t.isSharedWith(&e.Record, named) {
+		e.PublishedAs = e.Process
 		e.Process = named
 	}
 	if named == e.Process && !t.actsForAll {
@@ -31,13 +23,13 @@ func (t *Tracker) aim(n *entry, e *edit, named string) {
 	if peers == nil {
 		return
 	}
-	e.reach.forAll = true
-	e.reach.isAwaited = slices.ContainsFunc(peers.Subscribers(e.Process), func(name string) bool { return t.isOnItsWay(n, e, name) })
+	e.Reach.ForAll = true
+	e.Reach.IsAwaited = slices.ContainsFunc(peers.Subscribers(e.Process), func(name string) bool { return t.isOnItsWay(n, e, name) })
 }
 
 // isSharedWith reports whether a record is that of an earlier release for two subscribers, and shows the other one.
-func (t *Tracker) isSharedWith(r *record, process string) bool {
-	return process != "" && r.origin == process && t.areSubscribers(process, r.Process)
+func (t *Tracker) isSharedWith(r *jobrecord.Record, process string) bool {
+	return process != "" && r.PublishedAs == process && t.areSubscribers(process, r.Process)
 }
 
 func (t *Tracker) areSubscribers(a, b string) bool {
@@ -46,32 +38,18 @@ func (t *Tracker) areSubscribers(a, b string) bool {
 }
 
 // isOnItsWay reports whether a subscriber may still receive the publish that the record of another one shows.
-func (t *Tracker) isOnItsWay(n *entry, e *edit, process string) bool {
-	p := e.current()
+func (t *Tracker) isOnItsWay(n *jobrecord.Entry, e *jobrecord.Edit, process string) bool {
+	p := e.Current()
 	// A delayed job reaches only one subscriber. The due time of a retry follows the first attempt.
 	wasDelayed := !e.RunAt.IsZero() && (len(e.Attempts) == 0 || e.RunAt.Before(e.Attempts[0].StartedAt))
-	if p == nil || wasDelayed || !e.visible() || !t.areSubscribers(process, e.Process) {
+	if p == nil || wasDelayed || !e.Visible() || !t.areSubscribers(process, e.Process) {
 		return false
 	}
-	hasArrived := func(other *edit) bool {
-		isOwn := other.belongsTo(process) || (other.isCopy && !t.areSubscribers(process, other.Process))
-		return isOwn && other.eventOf(p.identity) != nil
+	hasArrived := func(other *jobrecord.Edit) bool {
+		isOwn := other.BelongsTo(process) || (other.IsCopy && !t.areSubscribers(process, other.Process))
+		return isOwn && other.EventOf(p.Identity) != nil
 	}
-	return !slices.ContainsFunc(n.records, hasArrived)
-}
-
-// cancelForAll extends the cancellation that is about to be made to the subscribers that have no record yet.
-func (o *Options) cancelForAll(e *edit, now time.Time) {
-	for i := range e.publishes {
-		p := &e.publishes[i]
-		// A subscriber that has run a foreign job would take the next one with its content for the cancelled one.
-		isWaiting := e.reach.forAll && p.live() && !p.foreign
-		isAwaited := e.reach.isAwaited && p.current
-		if isWaiting || isAwaited {
-			p.forAll = true
-			o.cancelPublish(e, p, now)
-		}
-	}
+	return !slices.ContainsFunc(n.Records, hasArrived)
 }
 
 // subscribersError is ErrAmbiguous for the records of one event.
@@ -86,8 +64,8 @@ func (e subscribersError) Unwrap() error { return e.error }
 func (e subscribersError) Subscribers() []string { return e.processes }
 
 // areOfOneEvent reports whether all records but one are copies.
-func areOfOneEvent(records []*edit) bool {
-	return len(withoutCopies(slices.Clone(records))) == 1
+func areOfOneEvent(records []*jobrecord.Edit) bool {
+	return len(jobrecord.WithoutCopies(slices.Clone(records))) == 1
 }
 
 // forEachSubscriber repeats an action for each subscriber if its error says that there are several. The state of

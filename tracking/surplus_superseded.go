@@ -5,7 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // supersededPass applies Options.MaxComplete to the discarded records of a process. It deletes only those of jobs that a
@@ -52,15 +53,15 @@ func (t *Tracker) supersededStep(ctx context.Context, process string, pass *supe
 		pass.left = 0
 		return nil
 	}
-	err = t.modifyListed(ctx, oldest, StateDiscarded, func(e *edit) {
+	err = t.modifyListed(ctx, oldest, StateDiscarded, func(e *jobrecord.Edit) {
 		switch {
 		case !strings.HasPrefix(e.Error, duplicate.SupersededBy):
 			pass.kept++
 		case now.Sub(e.FinishedAt) < surplusRetention:
 			pass.isIncomplete = true
 		default:
-			e.due = now
-			t.options.expire(e, now, 0)
+			e.Due = now
+			t.rules.Expire(e, now, 0)
 		}
 	})
 	if err == nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -139,7 +139,7 @@ func TestLateJobsOutliveThoseThatEndedBeforeThem(t *testing.T) {
 			var updates []*update
 			for _, number := range numbers(n) {
 				u := f.runUpdate("p", f.newPublish(prefix+number), core.OutcomeSuccess)
-				u.attempt.FinishedAt = u.at.Add(after)
+				u.Attempt.FinishedAt = u.At.Add(after)
 				updates = append(updates, u)
 			}
 			f.send(updates...)
@@ -166,7 +166,7 @@ func TestMaxCompleteAlsoBoundsSupersededRecords(t *testing.T) {
 		r.finishMany(3, core.OutcomeDiscarded, 1)
 		for i := range 499 {
 			u := r.runUpdate("p", r.newPublish(strconv.Itoa(i)), core.OutcomeDiscarded)
-			u.attempt.Error = duplicate.SupersededBy + "last"
+			u.Attempt.Error = duplicate.SupersededBy + "last"
 			testenv.Must(t, r.write(r.ctx, []*update{u}))
 		}
 		time.Sleep(time.Minute)

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/shared/addressbook"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -43,6 +44,7 @@ type shared struct {
 	backend     storage.Backend
 	tables      tableCheck
 	options     Options
+	rules       jobrecord.Rules
 	worker      string
 	indexer     *indexer // nil if no field is indexed
 	freeUnique  func(ctx context.Context, process, key, jobID string) error
@@ -95,6 +97,7 @@ func New(store Store, options Options) *Tracker {
 		writer: writer.New(), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
+	t.rules = jobrecord.Rules{Default: t.options.Retention, ByState: t.options.StateRetention}
 	t.running, t.stop = context.WithCancel(context.Background())
 	t.bufferStream = t.writer.Stream(writer.Policy{Rest: writeDelay, MaxRetry: writeRetryDelay}, t.writeAged)
 	t.parkedStream = t.writer.Stream(writer.Policy{Delay: writeRetryDelay}, t.retryParked)
@@ -142,4 +145,17 @@ func (t *Tracker) every(interval time.Duration, task func()) {
 			task()
 		}
 	})
+}
+
+// uniqueNow returns the time in whole microseconds, later at every call. It identifies
+// revisions and runs even where the clock is coarse.
+func (t *Tracker) uniqueNow() time.Time {
+	now := time.Now().UnixMicro()
+	for {
+		last := t.clock.Load()
+		next := max(now, last+1)
+		if t.clock.CompareAndSwap(last, next) {
+			return time.UnixMicro(next)
+		}
+	}
 }

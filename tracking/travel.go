@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/pgstore"
 	"github.com/goconsumer/consumer/tracking/internal/redisstore"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -53,8 +54,8 @@ func (r *travellingRecords) changesFor(msgs []core.Message) []storage.Change {
 		}
 	}
 	now := time.Now()
-	changes := new(editBatch).edit(ids, make([]string, len(ids)), func(n *entry) {
-		r.options.apply(n, r.publishUpdate(r.process, r.byID[n.id]), now)
+	changes := new(editBatch).edit(ids, jobrecord.Encoded(nil), func(n *jobrecord.Entry) {
+		r.rules.Apply(n, &r.publishUpdate(r.process, r.byID[n.ID]).Update, now)
 	})
 	indexing, hasIndex := r.store.Backend.(*indexingBackend)
 	if hasIndex {
@@ -85,10 +86,10 @@ func (r *travellingRecords) AreIn(db pgsql.DB) bool {
 // Insert implements pgsql.JobRecords.
 func (r *travellingRecords) Insert(msgs []core.Message) (statements []pgsql.Statement, committed func()) {
 	changes := r.changesFor(msgs)
-	statements, conflicts, err := pgstore.Insert(changes)
-	if err != nil || len(changes) == 0 { // The later write reports an error.
+	if len(changes) == 0 {
 		return nil, func() {}
 	}
+	statements, conflicts := pgstore.Insert(changes)
 	return statements, func() {
 		for i := range changes {
 			r.stored[changes[i].ID] = true
@@ -151,14 +152,14 @@ func (r *travellingRecords) deleteOrphans(ctx context.Context) {
 	defer cancel()
 	now := time.Now()
 	// After an error they expire, as the record of any job that the broker has lost does.
-	_ = r.store.modify(ctx, r.orphans, func(n *entry) {
-		refused, _ := identityOf(r.byID[n.id].Job)
-		e := n.records[0]
-		isUntouched := len(e.publishes) == 1 && slices.ContainsFunc(e.publishes, func(p publish) bool { return p.matches(&refused) })
-		if isUntouched && e.visible() && len(e.Attempts) == 0 {
-			e.remove(now)
-			e.changed = true
-			e.deleted = true
+	_ = r.store.modify(ctx, r.orphans, func(n *jobrecord.Entry) {
+		refused, _ := jobrecord.IdentityOf(r.byID[n.ID].Job)
+		e := n.Records[0]
+		isUntouched := len(e.Publishes) == 1 && slices.ContainsFunc(e.Publishes, func(p jobrecord.Publish) bool { return p.Matches(&refused) })
+		if isUntouched && e.Visible() && len(e.Attempts) == 0 {
+			e.Remove(now)
+			e.Changed = true
+			e.Deleted = true
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // unknownJobGrace is how long Wait gives a job to appear in the store.
@@ -34,12 +35,12 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 		case err != nil || (r.State == "" && (buffering || t.writes.Down())):
 			since = time.Now()
 		case r.State == StateComplete:
-			return r.job(), nil
+			return jobOf(r), nil
 		case r.State.Finished() && r.Reason == ReasonLost:
-			return r.job(), fmt.Errorf("%w: %q is lost, and %w: %s", ErrFailed, id, ErrOutcomeUnknown, r.Error)
+			return jobOf(r), fmt.Errorf("%w: %q is lost, and %w: %s", ErrFailed, id, ErrOutcomeUnknown, r.Error)
 		case r.State.Finished():
-			return r.job(), fmt.Errorf("%w: %q is %s: %s", ErrFailed, id, r.State, cmp.Or(r.Error, r.Reason))
-		case r.removed || (r.State == "" && asked.Sub(since) > unknownJobGrace):
+			return jobOf(r), fmt.Errorf("%w: %q is %s: %s", ErrFailed, id, r.State, cmp.Or(r.Error, r.Reason))
+		case r.Removed || (r.State == "" && asked.Sub(since) > unknownJobGrace):
 			return Job{}, notFound(id)
 		}
 		if !wait.Sleep(ctx, pauses.Step(polls)) {
@@ -50,44 +51,44 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 
 // awaited returns the record that Wait follows, which is empty while there is none. The first
 // one found sets key, so that a later job of another process cannot take its place.
-func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*record, error) {
+func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*jobrecord.Record, error) {
 	n, err := t.store.read(ctx, id)
 	if err != nil {
 		return nil, storeError(err)
 	}
 	// The first record of an event may turn out to be that of another subscriber.
-	if followed := n.at(*key); followed != nil && followed.isCopy {
+	if followed := n.At(*key); followed != nil && followed.IsCopy {
 		*key = ""
 	}
-	records := slices.DeleteFunc(slices.Clone(n.records), func(e *edit) bool {
+	records := slices.DeleteFunc(slices.Clone(n.Records), func(e *jobrecord.Edit) bool {
 		if *key != "" {
-			return e.key() != *key
+			return e.Key() != *key
 		}
-		isOutOfScope := t.scope != "" && !e.belongsTo(t.scope)
+		isOutOfScope := t.scope != "" && !e.BelongsTo(t.scope)
 		return e.Process == "" || isOutOfScope
 	})
-	if len(records) == 0 && t.scope != "" && slices.ContainsFunc(n.records, func(e *edit) bool { return t.isOnItsWay(n, e, t.scope) }) {
-		return &record{Job: Job{State: StateInactive}}, nil
+	if len(records) == 0 && t.scope != "" && slices.ContainsFunc(n.Records, func(e *jobrecord.Edit) bool { return t.isOnItsWay(n, e, t.scope) }) {
+		return &jobrecord.Record{Summary: jobrecord.Summary{State: StateInactive}}, nil
 	}
 	if len(records) == 0 {
-		return &record{}, nil
+		return &jobrecord.Record{}, nil
 	}
-	if len(records) > 1 && slices.ContainsFunc(records, (*edit).visible) {
-		records = slices.DeleteFunc(records, func(e *edit) bool { return e.removed && !e.removeOnComplete })
+	if len(records) > 1 && slices.ContainsFunc(records, (*jobrecord.Edit).Visible) {
+		records = slices.DeleteFunc(records, func(e *jobrecord.Edit) bool { return e.Removed && !e.RemoveOnComplete })
 	}
 	if t.scope == "" {
-		records = withoutCopies(records)
+		records = jobrecord.WithoutCopies(records)
 	}
-	e, err := n.only(records)
+	e, err := onlyRecord(n, records)
 	if err != nil {
 		return nil, err
 	}
-	*key = e.key()
-	if e.visible() && e.State.Finished() {
+	*key = e.Key()
+	if e.Visible() && e.State.Finished() {
 		loaded, err := t.loadKey(ctx, *key)
 		if !errors.Is(err, ErrNotFound) {
 			return loaded, err
 		}
 	}
-	return &e.record, nil
+	return &e.Record, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -46,7 +47,7 @@ func TestWaitKeepsFollowingTheJobThatItFoundFirst(t *testing.T) {
 
 func TestWaitRefusesARecordOfALaterFormat(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
-		r.rewrite("j", func(*entry) []byte { return []byte("\x02later") })
+		r.rewrite("j", func(*jobrecord.Entry) []byte { return []byte("\x02later") })
 		wantError(t, errorOf(r.Wait(r.ctx, "j")), codec.ErrUnreadable)
 	})
 }
@@ -55,7 +56,7 @@ func TestWaitSaysThatTheOutcomeOfALostJobIsUnknown(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		for _, reason := range []string{ReasonLost, ReasonEmptied} {
 			u := r.runUpdate("p", r.newPublish(reason), core.OutcomeDiscarded)
-			u.reason = reason
+			u.Reason = reason
 			testenv.Must(t, r.write(r.ctx, []*update{u}))
 			_, err := r.Wait(r.ctx, reason)
 			wantError(t, err, ErrFailed)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 const watchInterval = 250 * time.Millisecond
@@ -17,7 +18,7 @@ func (t *Tracker) watch() {
 	ids, now := make([]string, len(runs)), time.Now()
 	t.mu.Lock()
 	for i, r := range runs {
-		ids[i] = r.job.ID
+		ids[i] = r.Job.ID
 		if r.ctx != nil && now.Sub(r.renewed) >= heartbeatInterval {
 			r.renewed = now
 			r.updateLocked()
@@ -37,20 +38,20 @@ func (t *Tracker) heldRuns() []*run {
 }
 
 // applyMarkers cancels runs, and restarts the time limit of those with new progress reports.
-func (t *Tracker) applyMarkers(markers map[string]*marker, runs []*run) {
+func (t *Tracker) applyMarkers(markers map[string]*jobrecord.Marker, runs []*run) {
 	if len(markers) == 0 {
 		return
 	}
 	var cancel, extend []context.Context
 	t.mu.Lock()
 	for _, r := range runs {
-		m := markers[r.job.ID]
+		m := markers[r.Job.ID]
 		if m == nil || r.finished {
 			continue
 		}
-		if cancelled, guess := m.cancels(&r.subject); cancelled && !r.cancelled {
-			r.spared = guess != nil && t.isDroppingLocked(r.job.ID, guess)
-			if !r.spared {
+		if cancelled, guess := m.Cancels(&r.Subject); cancelled && !r.cancelled {
+			r.Spared = guess != nil && t.isDroppingLocked(r.Job.ID, guess)
+			if !r.Spared {
 				r.cancelled = true
 				r.guessed = guess != nil
 				r.ticket.Cancel()
@@ -63,8 +64,8 @@ func (t *Tracker) applyMarkers(markers map[string]*marker, runs []*run) {
 		switch {
 		case r.cancelled:
 			cancel = append(cancel, r.ctx)
-		case m.reports != 0 && m.reports != r.reports:
-			r.reports = m.reports
+		case m.Reports != 0 && m.Reports != r.reports:
+			r.reports = m.Reports
 			extend = append(extend, r.ctx)
 		}
 	}
@@ -79,9 +80,9 @@ func (t *Tracker) applyMarkers(markers map[string]*marker, runs []*run) {
 
 // isDroppingLocked reports whether another run already stands for a cancelled foreign job.
 // One cancellation drops one of several identical messages.
-func (t *Tracker) isDroppingLocked(id string, p *publish) bool {
+func (t *Tracker) isDroppingLocked(id string, p *jobrecord.Publish) bool {
 	for _, r := range t.runs {
-		if r.cancelled && r.job.ID == id && p.covers(&r.subject) {
+		if r.cancelled && r.Job.ID == id && p.Covers(&r.Subject) {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // conditions are the parsed form of Query.Where.
@@ -30,11 +31,11 @@ const (
 )
 
 // judge compares a record, whose public view is job.
-func (all conditions) judge(r *record, job *Job) verdict {
+func (all conditions) judge(r *jobrecord.Record, job *Job) verdict {
 	result := meets
 	for _, c := range all {
 		switch {
-		case (c.IsMeta && r.metaOmitted) || (!c.IsMeta && !r.hasPayload):
+		case (c.IsMeta && r.MetaOmitted) || (!c.IsMeta && !r.HasPayload):
 			result = unchecked
 		case !c.Holds(job.Payload, job.Meta):
 			return differs

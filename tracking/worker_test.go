@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
@@ -64,7 +65,7 @@ func TestDuplicateOfItselfCompletesAndThatOfAnotherJobIsDiscarded(t *testing.T) 
 	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
 		s.publish("j", 0, nil)
 		s.publish("other", 0, nil)
-		equal(t, "reason", s.after(time.Second, "j", StateComplete).Reason, reasonDuplicate)
+		equal(t, "reason", s.after(time.Second, "j", StateComplete).Reason, jobrecord.ReasonDuplicate)
 		s.after(0, "other", StateDiscarded)
 	}, doneByJ)
 }
@@ -238,7 +239,7 @@ func TestOnlyAWaitEventChangesTheRecordOfAnAdmittedJob(t *testing.T) {
 func TestForeignJobIsToldApartByItsQueue(t *testing.T) {
 	withSystem(t, Options{}, block, func(t *testing.T, s *system) {
 		elsewhere := s.runUpdate("other", foreignJob("j"), "")
-		elsewhere.queue = "broker/other"
+		elsewhere.Queue = "broker/other"
 		s.send(elsewhere)
 		s.broker.Push("q", foreignJob("j").Append(nil))
 		time.Sleep(time.Second)

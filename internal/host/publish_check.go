@@ -10,8 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 const stateHint = "needs a state store: add a state section to the config file, or consumer.WithState"

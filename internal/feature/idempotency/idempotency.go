@@ -12,8 +12,8 @@ import (
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // retryDelay is how often a job checks a key that another job holds.

@@ -13,7 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 )
 
 // recentKeys is how many keys a replica remembers at most. A mistake in a program recurs, so a sample finds it.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/sqldb"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // partitionKey is a hash of an ordering key, which keeps held rows small. A collision only

@@ -10,8 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // freeWorkers is how many keys are freed at once. The store batches the calls.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // minExpiry is how long a key outlasts the due time of a job that never finishes, if no host sees

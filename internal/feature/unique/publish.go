@@ -13,8 +13,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // ErrDuplicate matches every *DuplicateError.

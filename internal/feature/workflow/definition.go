@@ -17,9 +17,9 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
-	"github.com/goconsumer/consumer/internal/state/duplicate"
 	"github.com/goconsumer/consumer/processes"
 )
 

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 const (
@@ -121,7 +122,7 @@ func (e *oldEntry) appendRows(rows []pgrecord.Row) ([]pgrecord.Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	records, err := pgrecord.Split(string(data))
+	records, err := jobrecord.Decode(e.ID, string(data))
 	if err != nil {
 		return nil, err
 	}

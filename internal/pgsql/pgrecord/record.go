@@ -1,59 +1,46 @@
 // Package pgrecord is the form of a tracking record in PostgreSQL: a row of consumer_tracking_records.
 // The tracking store and the migration of its earlier tables share it.
 //
-// The rules of tracking read and write the records of one job id as an entry, which the other stores
-// keep as bytes. Split turns an entry into records, and Join restores it exactly.
+// Entry.AppendRows encodes the records of one job id, and Rows reads them.
 package pgrecord
 
 import (
 	"strconv"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
-// Record is the job with an id in one process. Its fields are those of the rules' own record.
-type Record struct {
-	Slot                 int
-	Seq                  int64
-	Process, Type, State string
-	Priority             int
-
-	Attempt, MaxAttempts int
-	Attempts             []Attempt
-	Error, Reason        string
-	// Result and ProgressData are JSON.
-	Result, ProgressData        string
-	ProgressDone, ProgressTotal int64
-	ProgressPercent             int
-
-	CreatedAt, UpdatedAt, RunAt, StartedAt, FailedAt, FinishedAt time.Time
-
-	Cancelled, Removed, HasPayload, MetaOmitted, HasLogs bool
-
-	Revision    int64
-	Step        int
-	StepAt, Due time.Time
-	Control
+// attempt is an element of the column attempts.
+type attempt struct {
+	Number     int          `json:"number"`
+	Worker     string       `json:"worker"`
+	StartedAt  time.Time    `json:"started_at"`
+	FinishedAt time.Time    `json:"finished_at,omitzero"`
+	Outcome    core.Outcome `json:"outcome,omitempty"`
+	Error      string       `json:"error,omitempty"`
+	Version    int          `json:"version"`
 }
 
-// Attempt is an element of the column attempts.
-type Attempt struct {
-	Number     int       `json:"number"`
-	Worker     string    `json:"worker"`
-	StartedAt  time.Time `json:"started_at"`
-	FinishedAt time.Time `json:"finished_at,omitzero"`
-	Outcome    string    `json:"outcome,omitempty"`
-	Error      string    `json:"error,omitempty"`
-	Version    int       `json:"version"`
-}
-
-// Column returns the column attempts of a record that has only this attempt. Nearly every job needs one, so it
-// avoids reflection.
-func (a Attempt) Column() string {
+// AttemptsColumn returns the column attempts. Nearly every job needs one, so it avoids reflection.
+func AttemptsColumn(attempts ...jobrecord.Attempt) string {
+	if len(attempts) == 0 {
+		return ""
+	}
 	const usualBytes = 256
-	text := append(make([]byte, 0, usualBytes), `[{"number":`...)
+	text := append(make([]byte, 0, usualBytes), '[')
+	for i := range attempts {
+		text = append(appendAttempt(text, &attempts[i]), ',')
+	}
+	text[len(text)-1] = ']'
+	return string(text)
+}
+
+func appendAttempt(text []byte, a *jobrecord.Attempt) []byte {
+	text = append(text, `{"number":`...)
 	text = strconv.AppendInt(text, int64(a.Number), 10)
 	text = appendText(text, `,"worker":`, a.Worker)
 	text = appendTime(text, `,"started_at":`, a.StartedAt)
@@ -61,15 +48,14 @@ func (a Attempt) Column() string {
 		text = appendTime(text, `,"finished_at":`, a.FinishedAt)
 	}
 	if a.Outcome != "" {
-		text = appendText(text, `,"outcome":`, a.Outcome)
+		text = appendText(text, `,"outcome":`, string(a.Outcome))
 	}
 	if a.Error != "" {
 		text = appendText(text, `,"error":`, a.Error)
 	}
 	text = append(text, `,"version":`...)
 	text = strconv.AppendInt(text, int64(a.Version), 10)
-	text = append(text, "}]"...)
-	return string(text)
+	return append(text, '}')
 }
 
 func appendText(text []byte, prefix, value string) []byte {
@@ -84,9 +70,9 @@ func appendTime(text []byte, prefix string, at time.Time) []byte {
 	return append(text, '"')
 }
 
-// Control is the column control. It has only the address for a job that was published once and never cancelled.
-type Control struct {
-	Publishes []Publish `json:"publishes,omitzero"`
+// control is the column control. It has only the address for a job that was published once and never cancelled.
+type control struct {
+	Publishes []publish `json:"publishes,omitzero"`
 
 	Origin           string `json:"origin,omitempty"`
 	Publisher        string `json:"publisher,omitempty"`
@@ -119,8 +105,8 @@ func AddressColumn(address string) string {
 	return string(appendText(make([]byte, 0, usualBytes), `{"address":`, address)) + "}"
 }
 
-// Publish is one sending of a job id.
-type Publish struct {
+// publish is one sending of a job id.
+type publish struct {
 	Revision  int64     `json:"revision"`
 	Tag       int64     `json:"tag,omitempty"`
 	Current   bool      `json:"current,omitempty"`
@@ -138,31 +124,4 @@ type Publish struct {
 	// Owner is the id of the run that has the job, negated once the run has returned it. It is stored as holder.
 	Owner  int64     `json:"holder,omitempty"`
 	SeenAt time.Time `json:"seen_at,omitzero"`
-}
-
-// onlyPublish returns the publish that the columns imply, so that most rows need no list.
-func (r *Record) onlyPublish() Publish {
-	isFinished := r.State == "complete" || r.State == "dead" || r.State == "discarded"
-	if isFinished {
-		return Publish{Revision: r.Revision, Current: true, Finished: true}
-	}
-	return Publish{Revision: r.Revision, Current: true, RunAt: r.RunAt}
-}
-
-// convertTexts applies a function to the texts that end up in JSON.
-func (r *Record) convertTexts(convert func(string) string) {
-	for _, text := range []*string{&r.Origin, &r.Publisher, &r.EarlierResult, &r.ExactProcess, &r.Address} {
-		*text = convert(*text)
-	}
-	for i := range r.Attempts {
-		a := &r.Attempts[i]
-		a.Worker = convert(a.Worker)
-		a.Error = convert(a.Error)
-	}
-	for i := range r.Publishes {
-		p := &r.Publishes[i]
-		p.UniqueKey = convert(p.UniqueKey)
-		p.UniqueIn = convert(p.UniqueIn)
-		p.Queue = convert(p.Queue)
-	}
 }

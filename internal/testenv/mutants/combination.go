@@ -11,8 +11,8 @@ func combinationMutants() []mutant {
 			new: "\t\treturn true\n",
 		},
 		{
-			bug: "combination: a cancellation covers every older job with its id", file: "tracking/publish.go", pkg: pkg, test: test, says: violation,
-			old: "s.below(m.floor) && !isFloorOfOthers, nil", new: "s.revision < m.cancelBelow, nil",
+			bug: "combination: a cancellation covers every older job with its id", file: "internal/shared/jobrecord/marker.go", pkg: pkg, test: test, says: violation,
+			old: "s.below(m.Floor) && !isFloorOfOthers, nil", new: "s.Revision < m.CancelBelow, nil",
 		},
 		{
 			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/limiter.go", pkg: pkg, test: test, says: violation,

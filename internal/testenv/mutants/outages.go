@@ -63,9 +63,9 @@ func outageMutants() []mutant {
 			old: " && !st.InGrace()", new: "",
 		},
 		{
-			bug: "outage: a run is shown as lost", file: "tracking/lifecycle.go",
+			bug: "outage: a run is shown as lost", file: "internal/shared/jobrecord/lifecycle.go",
 			pkg: "./integration/combination", test: "TestARunIsShownAsLostOnlyALeaseAfterAnOutage",
-			old: "reachableFor < activeLease", new: "reachableFor < 0",
+			old: "reachableFor < ActiveLease", new: "reachableFor < 0",
 		},
 		{
 			bug: "outage: a host is shown as lost", file: "internal/feature/fleet/outage.go",

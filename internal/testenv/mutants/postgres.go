@@ -27,7 +27,7 @@ func postgresMutants() []mutant {
 		},
 		{
 			bug: "PostgreSQL: a job commits while it is rescheduled", file: "tracking/confirm.go", pkg: pkg, test: "TestAJobThatIsRescheduledAsItStartsCommitsOnce",
-			old: "if n.isLocked(time.Now())", new: "if n.isLocked(time.Now().Add(time.Hour))",
+			old: "if n.IsLocked(time.Now())", new: "if n.IsLocked(time.Now().Add(time.Hour))",
 		},
 		{
 			bug: "PostgreSQL: a stalled call gets one patrol", file: "internal/pgsql/pgxdb/watchdog.go", pkg: "./internal/state/table", test: "TestPostgres",

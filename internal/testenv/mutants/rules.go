@@ -37,9 +37,9 @@ func ruleFaults() []mutant {
 			new: "if mayBeStarting && !wait.Sleep(ctx, 0*lag) {",
 		},
 		{
-			says: "notice", bug: "only a running job gets a notice", file: "tracking/control.go",
-			old: "e.withdrawn = !e.State.Finished() && e.State != StateActive",
-			new: "e.withdrawn = e.State == StateActive",
+			says: "notice", bug: "only a running job gets a notice", file: "internal/shared/jobrecord/cancel.go",
+			old: "e.Withdrawn = !e.State.Finished() && e.State != StateActive",
+			new: "e.Withdrawn = e.State == StateActive",
 		},
 		{
 			says: "middleware", bug: "workflow steps skip the publish middleware", file: "internal/feature/workflow/middleware.go",

@@ -4,11 +4,11 @@ package memstore
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -31,13 +31,13 @@ type Store struct {
 	// order is sorted by sequence number. It includes blank rows until the next compaction.
 	order  []*row
 	fields map[string]*fieldIndex
-	sizes  map[storage.Index]int64
+	sizes  map[jobrecord.Index]int64
 	// stale maps a process and the name of a stale message to its due time in Unix milliseconds.
 	stale     map[string]map[string]int64
 	bytes     int
 	seq       int64
 	worked    time.Duration
-	stream    []storage.Event
+	stream    []jobrecord.Event
 	lastEvent int64
 }
 
@@ -51,11 +51,11 @@ type entry struct {
 // row lists one record and holds its contents.
 type row struct {
 	storage.Listed
-	index storage.Index
+	index jobrecord.Index
 	// finished reports that the record is finished or removed.
 	finished bool
 	envelope string
-	logs     []storage.LogLine
+	logs     []jobrecord.LogLine
 	size     int
 }
 
@@ -64,7 +64,7 @@ type row struct {
 func New(maxBytes int, deleteRecord func(key string) storage.Editor) *Store {
 	return &Store{
 		maxBytes: maxBytes, deleteRecord: deleteRecord,
-		entries: map[string]entry{}, rows: map[string]*row{}, sizes: map[storage.Index]int64{}, stale: map[string]map[string]int64{},
+		entries: map[string]entry{}, rows: map[string]*row{}, sizes: map[jobrecord.Index]int64{}, stale: map[string]map[string]int64{},
 		fields:    map[string]*fieldIndex{},
 		lastEvent: time.Now().UnixMicro(), // ids from before a restart then count as trimmed
 	}
@@ -82,30 +82,13 @@ func (s *Store) Modify(_ context.Context, ids []string, _ bool, edit storage.Edi
 }
 
 func (s *Store) modifyLocked(ids []string, edit storage.Editor) {
-	entries := make([]string, len(ids))
+	entries := make(jobrecord.Encoded, len(ids))
 	for i, id := range ids {
 		entries[i] = s.entries[id].data
 	}
 	changes := edit(ids, entries)
 	for i := range changes {
-		s.number(&changes[i])
 		s.apply(&changes[i])
-	}
-}
-
-// number gives the new records of a change their sequence numbers.
-func (s *Store) number(change *storage.Change) {
-	growth := 0
-	for i := range change.Rows {
-		r := &change.Rows[i]
-		if !r.IsNew() {
-			continue
-		}
-		s.seq++
-		r.Seq = s.seq
-		at, varint := r.SeqAt+growth, binary.AppendVarint(nil, r.Seq)
-		change.Entry = slices.Replace(change.Entry, at, at+1, varint...)
-		growth += len(varint) - 1
 	}
 }
 
@@ -113,18 +96,31 @@ func (s *Store) apply(change *storage.Change) {
 	s.updateStale(change)
 	for i := range change.Rows {
 		changed := &change.Rows[i]
+		if changed.IsNew() {
+			s.seq++
+			changed.Record.Seq = s.seq
+		}
 		before := s.rows[changed.Key]
 		s.put(changed)
 		s.updateFields(change.Fields, changed, before, s.rows[changed.Key])
 		s.publish(changed.Events)
 		s.worked += changed.Worked
 	}
-	s.bytes += len(change.Entry) - len(s.entries[change.ID].data)
+	s.bytes -= len(s.entries[change.ID].data)
 	if change.Entry == nil {
 		delete(s.entries, change.ID)
 		return
 	}
-	s.entries[change.ID] = entry{data: string(change.Entry), marker: string(change.Marker), due: change.Due}
+	data := change.Entry.Encode()
+	s.bytes += len(data)
+	s.entries[change.ID] = entry{data: string(data), marker: string(change.Marker), due: change.Due}
+}
+
+// Overwrite replaces the bytes of an entry and nothing else, so that a test can play another release.
+func (s *Store) Overwrite(id string, data []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.entries[id] = entry{data: string(data)}
 }
 
 func (s *Store) put(changed *storage.Row) {
@@ -137,11 +133,11 @@ func (s *Store) put(changed *storage.Row) {
 	if changed.Deleted {
 		return
 	}
-	if old.Seq != changed.Seq {
+	if old.Seq != changed.Record.Seq {
 		r = &row{}
 		s.order = append(s.order, r)
 	}
-	*r = row{Listed: storage.Listed{Key: changed.Key, Seq: changed.Seq}, index: changed.To, finished: changed.Finished || changed.Removed}
+	*r = row{Listed: storage.Listed{Key: changed.Key, Seq: changed.Record.Seq}, index: changed.To, finished: changed.Finished || changed.Removed}
 	if !changed.Removed {
 		r.envelope = cmp.Or(string(changed.Envelope), old.envelope)
 		r.logs = append(old.logs, changed.Logs...)
@@ -172,7 +168,7 @@ func (s *Store) drop(r *row) {
 // a cancelled job runs once its marker is lost.
 func (s *Store) compact() {
 	if s.bytes > s.maxBytes {
-		unmarked := func(r *row) bool { return s.entries[storage.IDOf(r.Key)].marker == "" }
+		unmarked := func(r *row) bool { return s.entries[jobrecord.IDOf(r.Key)].marker == "" }
 		// A removed record has no state.
 		s.evict(func(r *row) bool { return (r.index.State == "complete" || r.index.State == "") && unmarked(r) })
 		s.evict(func(r *row) bool { return r.finished && unmarked(r) })
@@ -191,12 +187,12 @@ func (s *Store) evict(allowed func(*row) bool) {
 			return
 		}
 		if r.Seq != 0 && allowed(r) {
-			s.modifyLocked([]string{storage.IDOf(r.Key)}, s.deleteRecord(r.Key))
+			s.modifyLocked([]string{jobrecord.IDOf(r.Key)}, s.deleteRecord(r.Key))
 		}
 	}
 }
 
-func (s *Store) publish(events []storage.Event) {
+func (s *Store) publish(events []jobrecord.Event) {
 	s.lastEvent += int64(len(events))
 	s.stream = append(s.stream, events...)
 	s.stream = s.stream[max(len(s.stream)-maxEvents, 0):]

@@ -7,27 +7,30 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // Read implements storage.Backend.
-func (s *Store) Read(_ context.Context, id string) (string, error) {
+func (s *Store) Read(_ context.Context, id string) (jobrecord.Source, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.entries[id].data, nil
+	return jobrecord.Encoded{s.entries[id].data}, nil
 }
 
 // Load implements storage.Backend.
-func (s *Store) Load(_ context.Context, keys []string) ([]storage.Loaded, error) {
+func (s *Store) Load(_ context.Context, keys []string) (storage.Loaded, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	loaded := make([]storage.Loaded, len(keys))
+	entries := make(jobrecord.Encoded, len(keys))
+	envelopes := make([]string, len(keys))
 	for i, key := range keys {
 		if r, ok := s.rows[key]; ok {
-			loaded[i] = storage.Loaded{Entry: s.entries[storage.IDOf(key)].data, Envelope: r.envelope}
+			entries[i] = s.entries[jobrecord.IDOf(key)].data
+			envelopes[i] = r.envelope
 		}
 	}
-	return loaded, nil
+	return storage.Loaded{Entries: entries, Envelopes: envelopes}, nil
 }
 
 // Markers implements storage.Backend.
@@ -54,7 +57,7 @@ func (s *Store) Due(_ context.Context, now time.Time, limit int) (ids []string, 
 }
 
 // Logs implements storage.Backend.
-func (s *Store) Logs(_ context.Context, key string) ([]storage.LogLine, error) {
+func (s *Store) Logs(_ context.Context, key string) ([]jobrecord.LogLine, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r, ok := s.rows[key]; ok {
@@ -64,7 +67,7 @@ func (s *Store) Logs(_ context.Context, key string) ([]storage.LogLine, error) {
 }
 
 // Events implements storage.Backend. An event's id is its number.
-func (s *Store) Events(_ context.Context, after string) (events []storage.Event, next string, err error) {
+func (s *Store) Events(_ context.Context, after string) (events []jobrecord.Event, next string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next = strconv.FormatInt(s.lastEvent, 10)
@@ -74,7 +77,7 @@ func (s *Store) Events(_ context.Context, after string) (events []storage.Event,
 	}
 	trimmed := s.lastEvent - int64(len(s.stream))
 	if position < trimmed || position > s.lastEvent {
-		events, position = []storage.Event{{Name: storage.EventGap}}, trimmed
+		events, position = []jobrecord.Event{{Name: storage.EventGap}}, trimmed
 	}
 	for _, event := range s.stream[position-trimmed:] {
 		position++
@@ -123,21 +126,21 @@ func (s *Store) Counts(_ context.Context, filter storage.Filter) (map[string]int
 
 // Types implements storage.Backend.
 func (s *Store) Types(context.Context) ([]string, error) {
-	return s.names(func(i storage.Index) string { return i.Type }), nil
+	return s.names(func(i jobrecord.Index) string { return i.Type }), nil
 }
 
 // Processes implements storage.Backend.
 func (s *Store) Processes(context.Context) ([]string, error) {
-	return s.names(func(i storage.Index) string { return i.Process }), nil
+	return s.names(func(i jobrecord.Index) string { return i.Process }), nil
 }
 
 // names returns the distinct values of one field of the indexes that have records.
-func (s *Store) names(field func(storage.Index) string) []string {
+func (s *Store) names(field func(jobrecord.Index) string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	names := []string{}
 	for i := range s.sizes {
-		if i != (storage.Index{}) {
+		if i != (jobrecord.Index{}) {
 			names = append(names, field(i))
 		}
 	}

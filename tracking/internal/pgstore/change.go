@@ -6,6 +6,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -25,7 +26,7 @@ type changeRow struct {
 	entries, lists, deltas []int32
 
 	// These describe the lists, which are numbered from 1.
-	numbers                  map[storage.Index]int32
+	numbers                  map[jobrecord.Index]int32
 	processes, types, states []string
 }
 
@@ -48,8 +49,8 @@ func (c *changeRow) add(change *storage.Change) {
 	c.workedMicros = append(c.workedMicros, worked)
 }
 
-func (c *changeRow) move(entry int32, list storage.Index, delta int32) {
-	if list == (storage.Index{}) {
+func (c *changeRow) move(entry int32, list jobrecord.Index, delta int32) {
+	if list == (jobrecord.Index{}) {
 		return
 	}
 	if c.numbers[list] == 0 {
@@ -57,7 +58,7 @@ func (c *changeRow) move(entry int32, list storage.Index, delta int32) {
 		c.types = append(c.types, pgrecord.Name(list.Type))
 		c.states = append(c.states, list.State)
 		if c.numbers == nil {
-			c.numbers = map[storage.Index]int32{}
+			c.numbers = map[jobrecord.Index]int32{}
 		}
 		c.numbers[list] = int32(len(c.states))
 	}
@@ -84,10 +85,10 @@ func encodeEvents(rows []storage.Row) []byte {
 }
 
 // decodeEvents returns none for damaged bytes.
-func decodeEvents(data []byte) (events []storage.Event) {
-	err := codec.Decode(codec.Header+string(data), &events, func(c *codec.Codec, events *[]storage.Event) {
+func decodeEvents(data []byte) (events []jobrecord.Event) {
+	err := codec.Decode(codec.Header+string(data), &events, func(c *codec.Codec, events *[]jobrecord.Event) {
 		for !c.AtEnd() && !c.Corrupt() {
-			var event storage.Event
+			var event jobrecord.Event
 			storage.EventLayout(c, &event)
 			*events = append(*events, event)
 		}

@@ -2,23 +2,23 @@ package pgstore
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // claimTime is how long Due keeps an id from other hosts. It covers two calls that time out.
 const claimTime = 4 * time.Second
 
-// unreadable stands for an entry whose JSON somebody has damaged. No format has its version.
-const unreadable = "\x00"
-
 // snapshot is what a writer takes to be stored under some ids.
 type snapshot struct {
-	ids, entries []string
-	versions     []version
+	ids      []string
+	entries  pgrecord.Rows
+	versions []version
 }
 
 // version identifies the first row of an entry as a writer has read it. It is zero if there was none.
@@ -31,48 +31,19 @@ type version struct {
 func (v version) exists() bool { return v.ctid != "" }
 
 func emptySnapshot(ids []string) snapshot {
-	return snapshot{ids: ids, entries: make([]string, len(ids)), versions: make([]version, len(ids))}
+	return snapshot{ids: ids, entries: make(pgrecord.Rows, len(ids)), versions: make([]version, len(ids))}
 }
 
-// entryReader joins consecutive rows into entries.
-type entryReader struct {
-	// n is the position of the row's id among the wanted ones, from 1.
-	n   int64
-	row pgrecord.Row
-
-	entries []string
-	records []pgrecord.Record
-	current int64
-	damaged bool
-}
-
-// read returns a statement whose result has n, columns of its own, and pgrecord.RecordColumns. It calls
-// visit for each row. The caller calls finish afterwards.
-func (r *entryReader) read(query pgsql.Statement, own []any, visit func()) pgsql.Statement {
-	targets := append(append([]any{&r.n}, own...), r.row.Targets()...)
-	return eachRow(query, targets, func() {
-		if r.n != r.current {
-			r.finish()
-		}
-		record, err := r.row.Record()
-		r.current = r.n
-		r.damaged = r.damaged || err != nil
-		if len(r.records) == 0 && record.Slot != 0 { // Somebody has deleted the first row.
-			r.records = append(r.records, pgrecord.Record{})
-		}
-		r.records = append(r.records, record)
-		visit()
+// readRows returns a statement that adds each row to its entry, and then calls visit. Its result has the position of the
+// row's id from 1, columns of its own, and pgrecord.RecordColumns.
+func readRows(query pgsql.Statement, entries pgrecord.Rows, own []any, visit func(position int, slot int32)) pgsql.Statement {
+	var n int64
+	var row pgrecord.Row
+	return eachRow(query, slices.Concat([]any{&n}, own, row.Targets()), func() {
+		entries[n-1] = append(entries[n-1], row)
+		visit(int(n-1), row.Slot)
+		row = pgrecord.Row{} // The next scan must not reuse its memory.
 	})
-}
-
-func (r *entryReader) finish() {
-	if r.damaged {
-		r.entries[r.current-1] = unreadable
-	} else if len(r.records) > 0 {
-		r.entries[r.current-1] = pgrecord.Join(r.records)
-	}
-	r.records = r.records[:0]
-	r.damaged = false
 }
 
 const (
@@ -87,44 +58,39 @@ const (
 
 func (s *Store) readEntries(ctx context.Context, ids []string) (snapshot, error) {
 	known := emptySnapshot(ids)
-	reader := entryReader{entries: known.entries}
 	var v version
-	err := pgsql.Run(ctx, s.db, reader.read(pgsql.Exec(selectEntries, pgrecord.Names(ids)), []any{&v.ctid, &v.xmin}, func() {
-		if reader.row.Slot == 0 {
-			known.versions[reader.n-1] = v
+	query := pgsql.Exec(selectEntries, pgrecord.Names(ids))
+	err := pgsql.Run(ctx, s.db, readRows(query, known.entries, []any{&v.ctid, &v.xmin}, func(position int, slot int32) {
+		if slot == 0 {
+			known.versions[position] = v
 		}
 	}))
-	reader.finish()
 	return known, err
 }
 
 // Read implements storage.Backend.
-func (s *Store) Read(ctx context.Context, id string) (string, error) {
+func (s *Store) Read(ctx context.Context, id string) (jobrecord.Source, error) {
 	known, err := s.readEntries(ctx, []string{id})
-	return known.entries[0], err
+	return known.entries, err
 }
 
 // Load implements storage.Backend.
-func (s *Store) Load(ctx context.Context, keys []string) ([]storage.Loaded, error) {
+func (s *Store) Load(ctx context.Context, keys []string) (storage.Loaded, error) {
 	ids := make([]string, len(keys))
 	slots := make([]int32, len(keys))
 	for i, key := range keys {
-		ids[i] = pgrecord.Name(storage.IDOf(key))
+		ids[i] = pgrecord.Name(jobrecord.IDOf(key))
 		slots[i] = slotOf(key)
 	}
-	loaded := make([]storage.Loaded, len(keys))
-	reader := entryReader{entries: make([]string, len(keys))}
+	entries := make(pgrecord.Rows, len(keys))
+	envelopes := make([]string, len(keys))
 	var envelope []byte
-	err := pgsql.Run(ctx, s.db, reader.read(pgsql.Exec(selectRecords, ids, slots), []any{&envelope}, func() {
+	err := pgsql.Run(ctx, s.db, readRows(pgsql.Exec(selectRecords, ids, slots), entries, []any{&envelope}, func(position int, _ int32) {
 		if envelope != nil {
-			loaded[reader.n-1].Envelope = string(envelope)
+			envelopes[position] = string(envelope)
 		}
 	}))
-	reader.finish()
-	for i, entry := range reader.entries {
-		loaded[i].Entry = entry
-	}
-	return loaded, err
+	return storage.Loaded{Entries: entries, Envelopes: envelopes}, err
 }
 
 const selectMarkers = `SELECT k.n, found.marker FROM unnest($1::text[]) WITH ORDINALITY k(id, n),

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -31,7 +32,7 @@ const (
 )
 
 // Events implements storage.Backend.
-func (s *Store) Events(ctx context.Context, after string) (events []storage.Event, next string, err error) {
+func (s *Store) Events(ctx context.Context, after string) (events []jobrecord.Event, next string, err error) {
 	if after == "" {
 		next, err = s.endOfEvents(ctx)
 		return nil, next, err
@@ -51,7 +52,7 @@ func (s *Store) Events(ctx context.Context, after string) (events []storage.Even
 	_, err = s.collect(ctx, eachRow(query, []any{&position, &previous, &data}, func() {
 		continues := position == from || (hasWholeRow && previous == from)
 		if next == after && !continues {
-			events = append(events, storage.Event{Name: storage.EventGap})
+			events = append(events, jobrecord.Event{Name: storage.EventGap})
 		}
 		for i, event := range decodeEvents(data) {
 			event.ID = eventID(position, i)

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -89,8 +90,8 @@ func arrayOf[T any](runs []storage.FirstRun, order []int32, value func(*storage.
 	return values
 }
 
-func startOf(run *storage.FirstRun) pgrecord.Attempt {
-	return pgrecord.Attempt{Number: 1, Version: 1, Worker: run.Worker, StartedAt: run.StartedAt}
+func startOf(run *storage.FirstRun) jobrecord.Attempt {
+	return jobrecord.Attempt{Number: 1, Version: 1, Worker: run.Worker, StartedAt: run.StartedAt}
 }
 
 // attemptsBefore returns what the column attempts must hold for the run to apply.
@@ -98,7 +99,7 @@ func attemptsBefore(run *storage.FirstRun) string {
 	if !run.FollowsStart {
 		return ""
 	}
-	return startOf(run).Column()
+	return pgrecord.AttemptsColumn(startOf(run))
 }
 
 func attemptsAfter(run *storage.FirstRun) string {
@@ -108,7 +109,7 @@ func attemptsAfter(run *storage.FirstRun) string {
 	}
 	if !run.FinishedAt.IsZero() {
 		attempt.FinishedAt = run.FinishedAt
-		attempt.Outcome = string(core.OutcomeSuccess)
+		attempt.Outcome = core.OutcomeSuccess
 	}
-	return attempt.Column()
+	return pgrecord.AttemptsColumn(attempt)
 }

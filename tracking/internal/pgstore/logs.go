@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -78,13 +79,13 @@ func (c *logChanges) statements() (statements []pgsql.Statement) {
 }
 
 // Logs implements storage.Backend.
-func (s *Store) Logs(ctx context.Context, key string) (lines []storage.LogLine, err error) {
-	id := storage.IDOf(key)
+func (s *Store) Logs(ctx context.Context, key string) (lines []jobrecord.LogLine, err error) {
+	id := jobrecord.IDOf(key)
 	var at *time.Time
 	var attempt int
 	var text string
 	err = pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectLines, pgrecord.Name(id), slotOf(key)), []any{&at, &attempt, &text}, func() {
-		line := storage.LogLine{Attempt: attempt, Text: pgsql.FromText(text)}
+		line := jobrecord.LogLine{Attempt: attempt, Text: pgsql.FromText(text)}
 		if at != nil {
 			line.Time = at.UTC()
 		}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -26,7 +27,7 @@ const (
 // Modify uses optimistic locking: an entry is written only if its first row is still the one that was read.
 func (s *Store) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
 	var editing sync.Mutex
-	editAlone := func(ids, entries []string) []storage.Change {
+	editAlone := func(ids []string, entries jobrecord.Source) []storage.Change {
 		editing.Lock()
 		defer editing.Unlock()
 		return edit(ids, entries)
@@ -86,11 +87,8 @@ func (m *modification) commit(ctx context.Context, changes []storage.Change, ver
 	if len(changes) == 0 {
 		return nil
 	}
-	statements, conflicts, err := statementsFor(changes, versions, wait)
-	if err != nil {
-		return err
-	}
-	err = pgsql.Run(ctx, m.store.db, statements...)
+	statements, conflicts := statementsFor(changes, versions, wait)
+	err := pgsql.Run(ctx, m.store.db, statements...)
 	if err == nil {
 		m.conflicts = append(m.conflicts, conflicts()...)
 		return nil

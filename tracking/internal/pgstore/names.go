@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/tracking/internal/storage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // slotOf returns the slot in a record's key.
 func slotOf(key string) int32 {
-	_, suffix, _ := strings.Cut(key, storage.SlotSeparator)
+	_, suffix, _ := strings.Cut(key, jobrecord.SlotSeparator)
 	slot, _ := strconv.ParseInt(suffix, 10, 32) // The first record of an id has none.
 	return int32(slot)
 }
@@ -21,7 +21,7 @@ func keyOf(storedID string, slot int32) string {
 	if slot == 0 {
 		return id
 	}
-	return id + storage.SlotSeparator + strconv.Itoa(int(slot))
+	return id + jobrecord.SlotSeparator + strconv.Itoa(int(slot))
 }
 
 // rowKeys are primary keys of the records, as the arguments of a statement. Each belongs to an entry of a write.

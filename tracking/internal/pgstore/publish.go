@@ -15,7 +15,7 @@ func (s *Store) Uses(db pgsql.DB) bool { return s.db == db }
 
 // Insert returns the statements that store new entries in a publisher's transaction. After its commit,
 // conflicts returns the ids that were not new.
-func Insert(changes []storage.Change) (statements []pgsql.Statement, conflicts func() []string, err error) {
+func Insert(changes []storage.Change) (statements []pgsql.Statement, conflicts func() []string) {
 	return statementsFor(changes, make([]version, len(changes)), lockWait)
 }
 
@@ -23,11 +23,8 @@ func Insert(changes []storage.Change) (statements []pgsql.Statement, conflicts f
 var insertOneSQL string
 
 // insertOne is statementsFor for the first publish of one id.
-func insertOne(change *storage.Change, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string, err error) {
-	rows, err := appendRows(nil, change)
-	if err != nil {
-		return nil, nil, err
-	}
+func insertOne(change *storage.Change, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string) {
+	rows := appendRows(nil, change)
 	r := newRecordOf(&rows[0])
 	insert := pgsql.Exec(insertOneSQL, r.ID, r.LongID, r.Process, r.Type, r.State, r.Priority, r.Attempt, r.MaxAttempts, r.Job, r.ExactJob,
 		r.HasPayload, r.HasMeta, r.CreatedAt, r.UpdatedAt, r.RunAt, r.DueAt, r.RecheckAt, r.Revision, r.Control, encodeEvents(change.Rows))
@@ -38,7 +35,7 @@ func insertOne(change *storage.Change, lockWait time.Duration) (statements []pgs
 		}
 		return []string{change.ID}
 	}
-	return []pgsql.Statement{pgsql.LimitLockWait(lockWait), insert}, conflicts, nil
+	return []pgsql.Statement{pgsql.LimitLockWait(lockWait), insert}, conflicts
 }
 
 // newRecord is an element of the argument of consumer_add_records. It has what a publish can set.
@@ -70,10 +67,7 @@ type newRecord struct {
 func InsertJSON(changes []storage.Change) ([]byte, error) {
 	records := make([]newRecord, len(changes))
 	for i := range changes {
-		rows, err := appendRows(nil, &changes[i])
-		if err != nil {
-			return nil, err
-		}
+		rows := appendRows(nil, &changes[i])
 		records[i] = newRecordOf(&rows[0])
 		records[i].Events = encodeEvents(changes[i].Rows)
 	}
@@ -85,7 +79,7 @@ func newRecordOf(row *pgrecord.Row) newRecord {
 		if at.Unix() == 0 {
 			return nil
 		}
-		return new(at.Truncate(time.Microsecond))
+		return &at
 	}
 	return newRecord{
 		ID: row.ID, LongID: row.LongID, Process: row.Process, Type: row.Type, State: row.State, Priority: row.Priority,

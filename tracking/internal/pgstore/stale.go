@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -34,7 +35,7 @@ func (c *staleChanges) add(entry int32, change *storage.Change) {
 	}
 }
 
-func (c *staleChanges) set(m storage.StaleMessage, change staleChange) {
+func (c *staleChanges) set(m jobrecord.StaleMessage, change staleChange) {
 	if c.messages == nil {
 		c.messages = map[staleKey]staleChange{}
 	}

@@ -3,7 +3,6 @@ package pgstore
 import (
 	"cmp"
 	_ "embed"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,19 +73,16 @@ func (g *rowGroup) add(entry int32, row *pgrecord.Row) {
 }
 
 // statementsFor returns one transaction for some changes. After its commit, conflicts returns the ids that it has left out.
-func statementsFor(changes []storage.Change, versions []version, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string, err error) {
+func statementsFor(changes []storage.Change, versions []version, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string) {
 	if len(changes) == 1 && changes[0].IsFirstPublish {
 		return insertOne(&changes[0], lockWait)
 	}
-	w, err := newWrite(changes, versions)
-	if err != nil {
-		return nil, nil, err
-	}
-	return w.statements(lockWait), w.conflictingIDs, nil
+	w := newWrite(changes, versions)
+	return w.statements(lockWait), w.conflictingIDs
 }
 
 // newWrite takes the versions by Change.Position.
-func newWrite(changes []storage.Change, versions []version) (*write, error) {
+func newWrite(changes []storage.Change, versions []version) *write {
 	w := &write{changes: changes}
 	var known []int
 	var rows []pgrecord.Row
@@ -107,39 +103,27 @@ func newWrite(changes []storage.Change, versions []version) (*write, error) {
 		}
 	}
 	for _, i := range order {
-		var err error
-		rows, err = appendRows(rows[:0], &changes[i])
-		if err != nil {
-			return nil, err
-		}
+		rows = appendRows(rows[:0], &changes[i])
 		w.add(int32(i+1), rows, versions[changes[i].Position])
 	}
-	return w, nil
+	return w
 }
 
 // appendRows adds the rows of an entry. Those that are to be deleted have no state.
-func appendRows(rows []pgrecord.Row, change *storage.Change) ([]pgrecord.Row, error) {
-	records := make([]pgrecord.Record, 1)
-	if change.Entry != nil {
-		var err error
-		records, err = pgrecord.Split(string(change.Entry))
-		if err != nil {
-			return nil, fmt.Errorf("job %q: %w", change.ID, err)
-		}
-	}
+func appendRows(rows []pgrecord.Row, change *storage.Change) []pgrecord.Row {
 	entry := pgrecord.Entry{ID: change.ID, Marker: change.Marker, RecheckAt: change.Due}
-	rows = entry.AppendRows(rows, records)
+	rows = entry.AppendRows(rows, change.Entry)
 	for i := range change.Rows {
 		changed := &change.Rows[i]
 		slot := slotOf(changed.Key)
 		at := slices.IndexFunc(rows, func(row pgrecord.Row) bool { return row.Slot == slot })
 		if at < 0 {
-			rows = pgrecord.Entry{ID: change.ID}.AppendRows(rows, []pgrecord.Record{{Slot: int(slot)}})
+			rows = append(rows, entry.Placeholder(slot))
 		} else if !isGone(changed) {
 			rows[at].SetJob(changed.Envelope)
 		}
 	}
-	return rows, nil
+	return rows
 }
 
 func (w *write) add(entry int32, rows []pgrecord.Row, read version) {

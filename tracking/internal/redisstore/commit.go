@@ -38,14 +38,18 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 	c := commit{prefix: prefix, keys: []string{prefix + keyJobs, prefix + keyEvents, prefix + keyProbe}, args: make([]any, 4, 96+9*len(changes))}
 	expected, rows := make([]byte, 0, len(noStamp)*len(changes)), make([]row, 0, len(changes))
 	var created []createdRecord
+	encoded := make([][]byte, len(changes))
 	for i := range changes {
 		change := &changes[i]
+		if change.Entry != nil {
+			encoded[i] = change.Entry.Encode()
+		}
 		expected = append(expected, stamps[change.Position]...)
 		c.args = append(c.args, &change.ID)
 		for j := range change.Rows {
-			r := row{Row: &change.Rows[j], member: &change.ID, number: change.Rows[j].Seq}
+			r := row{Row: &change.Rows[j], member: &change.ID, number: change.Rows[j].Record.Seq}
 			if r.IsNew() {
-				created = append(created, createdRecord{i, r.SeqAt})
+				created = append(created, createdRecord{i, r.Record.SeqAt})
 				r.number = int64(len(created))
 			}
 			if r.Key != change.ID {
@@ -56,7 +60,7 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 	}
 	c.ids = span{4, len(c.args)}
 	stamp := newStamp()
-	entries := c.addEntries(changes, stamp)
+	entries := c.addEntries(changes, encoded, stamp)
 	c.addStale(changes)
 	c.addIndexes(rows)
 	c.addContents(rows)
@@ -122,7 +126,7 @@ func (c *commit) add(command, key string, args ...any) {
 }
 
 // addEntries returns the position of each entry in args.
-func (c *commit) addEntries(changes []storage.Change, stamp []byte) (positions []int) {
+func (c *commit) addEntries(changes []storage.Change, encoded [][]byte, stamp []byte) (positions []int) {
 	var deleted, due, notDue, marked, unmarked []any
 	values, positions := make([]any, 0, 2*len(changes)), make([]int, len(changes))
 	for i := range changes {
@@ -131,7 +135,7 @@ func (c *commit) addEntries(changes []storage.Change, stamp []byte) (positions [
 		if change.Entry == nil {
 			deleted = append(deleted, id)
 		} else {
-			values = append(values, id, append(change.Entry, stamp...))
+			values = append(values, id, append(encoded[i], stamp...))
 			positions[i] = len(c.args) + len(values) - 1
 		}
 		if !change.Due.IsZero() {

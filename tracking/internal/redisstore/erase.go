@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -16,7 +17,7 @@ func (s *store) EraseErrors(ctx context.Context, ids storage.IDSet) error {
 		entries, err := s.client.XRange(ctx, stream, "-", "+").Result()
 		var args []any
 		for _, entry := range entries {
-			var events []storage.Event
+			var events []jobrecord.Event
 			data, _ := entry.Values[streamField].(string)
 			unreadable := codec.Decode(data, &events, storage.EventsLayout)
 			if unreadable == nil && ids.EraseErrors(events) {

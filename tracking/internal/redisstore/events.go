@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -23,7 +24,7 @@ var redisEventID = regexp.MustCompile(`^(\d{1,18}-\d{1,18})-(\d{1,5})$`)
 
 func endOfEntry(id string) string { return id + "-" + strconv.Itoa(math.MaxUint16) }
 
-func (s *store) Events(ctx context.Context, after string) (events []storage.Event, next string, err error) {
+func (s *store) Events(ctx context.Context, after string) (events []jobrecord.Event, next string, err error) {
 	if after == "" {
 		last, err := s.client.XRevRangeN(ctx, s.prefix+keyEvents, "+", "-", 1).Result()
 		if len(last) == 0 {
@@ -42,10 +43,10 @@ func (s *store) Events(ctx context.Context, after string) (events []storage.Even
 		return nil, after, err
 	}
 	if from != streamStart && entries[0].ID != from {
-		events = append(events, storage.Event{Name: storage.EventGap})
+		events = append(events, jobrecord.Event{Name: storage.EventGap})
 	}
 	for _, entry := range entries {
-		var batch []storage.Event
+		var batch []jobrecord.Event
 		data, _ := entry.Values[streamField].(string)
 		if err := codec.Decode(data, &batch, storage.EventsLayout); err != nil {
 			continue // written in a later format

@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -62,7 +63,7 @@ func (s *store) Coverage(ctx context.Context, field string) (storage.Coverage, e
 }
 
 func (s *store) StartBuild(ctx context.Context, field string) error {
-	noEvents := codec.Encode(nil, new([]storage.Event), storage.EventsLayout)
+	noEvents := codec.Encode(nil, new([]jobrecord.Event), storage.EventsLayout)
 	return s.onField(ctx, field, "start", fieldLifetime.Milliseconds(), buildMark(rand.Text(), storage.MaxSeq), streamField, noEvents).Err()
 }
 
@@ -82,13 +83,13 @@ func (s *store) Missed(ctx context.Context, c storage.Coverage) (ids []string, e
 			return nil, storage.ErrNotCovered
 		}
 		for _, entry := range entries[1:] {
-			var events []storage.Event
+			var events []jobrecord.Event
 			data, _ := entry.Values[streamField].(string)
 			if err := codec.Decode(data, &events, storage.EventsLayout); err != nil {
 				return nil, storage.ErrNotCovered
 			}
 			for _, event := range events {
-				if event.Name == storage.EventEnqueue {
+				if event.Name == jobrecord.EventEnqueue {
 					ids = append(ids, event.JobID)
 				}
 			}

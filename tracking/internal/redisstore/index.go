@@ -9,11 +9,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
-// index is a storage.Index with the names of its keys.
-type index storage.Index
+// index is a jobrecord.Index with the names of its keys.
+type index jobrecord.Index
 
 // stored returns the two sorted sets that list a job: one for its process and state, and
 // one that also has its type. A query merges the sets that it covers, so its cost depends
@@ -50,7 +51,7 @@ func (s *store) indexes(ctx context.Context, filter storage.Filter) (found []ind
 	}
 	for _, process := range processes {
 		for _, state := range filter.States {
-			i := storage.Index{Process: process, Type: filter.Type, State: state}
+			i := jobrecord.Index{Process: process, Type: filter.Type, State: state}
 			if filter.Covers(i) {
 				found = append(found, index(i))
 			}

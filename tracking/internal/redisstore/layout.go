@@ -2,10 +2,10 @@ package redisstore
 
 import (
 	"github.com/goconsumer/consumer/internal/base/codec"
-	"github.com/goconsumer/consumer/tracking/internal/storage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
-func logLayout(c *codec.Codec, l *storage.LogLine) {
+func logLayout(c *codec.Codec, l *jobrecord.LogLine) {
 	codec.Times(c, &l.Time)
 	codec.Ints(c, &l.Attempt)
 	codec.Texts(c, &l.Text)

@@ -6,15 +6,16 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // Later releases must still read these values, and earlier ones must read what this one writes.
 func TestLogLinesAndEventsKeepFormatVersion1(t *testing.T) {
 	at := time.UnixMicro(3).UTC()
-	checkLayout(t, "\x01\x06\x04\x02t", storage.LogLine{Time: at, Attempt: 2, Text: "t"}, logLayout)
-	event := storage.Event{Name: "n", JobID: "j", Process: "p", Type: "t", State: "s", Error: "e", Attempt: 1, Progress: 2, Time: at}
-	checkLayout(t, "\x01\x02"+"\x02n\x02j\x02p\x02t\x02s\x02e\x02\x04\x06", []storage.Event{event}, storage.EventsLayout)
+	checkLayout(t, "\x01\x06\x04\x02t", jobrecord.LogLine{Time: at, Attempt: 2, Text: "t"}, logLayout)
+	event := jobrecord.Event{Name: "n", JobID: "j", Process: "p", Type: "t", State: "s", Error: "e", Attempt: 1, Progress: 2, Time: at}
+	checkLayout(t, "\x01\x02"+"\x02n\x02j\x02p\x02t\x02s\x02e\x02\x04\x06", []jobrecord.Event{event}, storage.EventsLayout)
 }
 
 func checkLayout[T any](t *testing.T, stored string, value T, layout func(*codec.Codec, *T)) {

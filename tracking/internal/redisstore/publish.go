@@ -67,8 +67,9 @@ func newInsert(prefix string, changes []storage.Change) commitCall {
 	for i := range keys {
 		keys[i] = prefix + keys[i]
 	}
-	head := change.Entry[:record.SeqAt]
-	tail := slices.Concat(change.Entry[record.SeqAt+1:], newStamp())
+	entry := change.Entry.Encode()
+	head := entry[:record.Record.SeqAt]
+	tail := append(entry[record.Record.SeqAt+1:], newStamp()...)
 	event := codec.Encode(make([]byte, 0, usualEventBytes), &record.Events, storage.EventsLayout)
 	args := []any{&change.ID, head, tail, record.Envelope, event, streamEntries, streamField, byState, byType}
 	return commitCall{script: insertScript, changes: changes, keys: keys, args: args}

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -61,20 +62,21 @@ type store struct {
 	lookups *store
 }
 
-func (s *store) Read(ctx context.Context, id string) (string, error) {
+func (s *store) Read(ctx context.Context, id string) (jobrecord.Source, error) {
 	values, err := s.client.HMGet(ctx, s.prefix+keyJobs, id).Result()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	entry, _ := splitStamp(values[0])
-	return entry, nil
+	return jobrecord.Encoded{entry}, nil
 }
 
-func (s *store) Load(ctx context.Context, keys []string) (loaded []storage.Loaded, err error) {
+func (s *store) Load(ctx context.Context, keys []string) (loaded storage.Loaded, err error) {
+	var encoded jobrecord.Encoded
 	for part := range slices.Chunk(keys, state.MaxArguments) {
 		ids := make([]string, len(part))
 		for i, key := range part {
-			ids[i] = storage.IDOf(key)
+			ids[i] = jobrecord.IDOf(key)
 		}
 		var entries, envelopes *redis.SliceCmd
 		err := s.readTogether(ctx, func(pipe redis.Pipeliner) {
@@ -82,14 +84,16 @@ func (s *store) Load(ctx context.Context, keys []string) (loaded []storage.Loade
 			envelopes = pipe.HMGet(ctx, s.prefix+keyEnvelopes, part...)
 		})
 		if err != nil {
-			return nil, err
+			return storage.Loaded{}, err
 		}
 		for i, value := range entries.Val() {
 			entry, _ := splitStamp(value)
 			envelope, _ := envelopes.Val()[i].(string)
-			loaded = append(loaded, storage.Loaded{Entry: entry, Envelope: envelope})
+			encoded = append(encoded, entry)
+			loaded.Envelopes = append(loaded.Envelopes, envelope)
 		}
 	}
+	loaded.Entries = encoded
 	return loaded, nil
 }
 
@@ -133,9 +137,9 @@ func (s *store) Due(ctx context.Context, now time.Time, limit int) ([]string, er
 	return claimDue.Run(ctx, s.client, []string{s.prefix + keyDue}, now.UnixMilli(), retryAt.UnixMilli(), limit).StringSlice()
 }
 
-func (s *store) Logs(ctx context.Context, key string) ([]storage.LogLine, error) {
+func (s *store) Logs(ctx context.Context, key string) ([]jobrecord.LogLine, error) {
 	values, err := s.client.LRange(ctx, s.prefix+keyLog+key, 0, -1).Result()
-	lines := make([]storage.LogLine, len(values))
+	lines := make([]jobrecord.LogLine, len(values))
 	for i := 0; i < len(values) && err == nil; i++ {
 		err = codec.Decode(values[i], &lines[i], logLayout)
 	}

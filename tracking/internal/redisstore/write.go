@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -75,7 +76,7 @@ func (s *store) tryModify(ctx context.Context, known snapshot, size int, edit st
 		to := min(from+commitBatch, len(known.ids))
 		part := known.slice(from, to)
 		var calls []commitCall
-		for batch := range slices.Chunk(edit(part.ids, part.entries), size) {
+		for batch := range slices.Chunk(edit(part.ids, jobrecord.Encoded(part.entries)), size) {
 			calls = appendCommits(calls, s.prefix, batch, part.stamps)
 		}
 		writing.Wait()

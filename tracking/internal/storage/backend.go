@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // LookupTimeout is how long a caller of Backend.Markers may wait for the answer.
@@ -24,22 +26,22 @@ type Backend interface {
 	// Modify passes the entries of distinct ids to edit, and applies each Change atomically. If
 	// another writer has changed an entry meanwhile, Modify edits the newer entry. The calls of edit
 	// do not overlap. After an error any of the changes may have been applied, and the store may
-	// still be reading them. likelyNew lets it pass "" for each entry first, in place of a read. edit
-	// must then change every entry that is "". The error can be a *LockedError.
+	// still be reading them. likelyNew lets it pass empty entries first, in place of a read. edit
+	// must then change every empty entry. The error can be a *LockedError.
 	Modify(ctx context.Context, ids []string, likelyNew bool, edit Editor) error
-	// Read returns the entry of an id, or "".
-	Read(ctx context.Context, id string) (string, error)
-	// Load returns one result for each record key. Its entry and envelope are from the same moment.
-	Load(ctx context.Context, keys []string) ([]Loaded, error)
+	// Read returns the entry of an id, as the only one of a source.
+	Read(ctx context.Context, id string) (jobrecord.Source, error)
+	// Load reads the entry and the envelope of each record key at the same moment.
+	Load(ctx context.Context, keys []string) (Loaded, error)
 	// Markers returns the marker of each id, or "".
 	Markers(ctx context.Context, ids []string) ([]string, error)
 	// Due returns up to limit ids whose due time has passed.
 	Due(ctx context.Context, now time.Time, limit int) ([]string, error)
 	// Logs returns the last MaxLogLines lines of a record.
-	Logs(ctx context.Context, key string) ([]LogLine, error)
+	Logs(ctx context.Context, key string) ([]jobrecord.LogLine, error)
 	// Events returns some events after a position, and the next position. The empty position is the
 	// end of the stream.
-	Events(ctx context.Context, after string) (events []Event, next string, err error)
+	Events(ctx context.Context, after string) (events []jobrecord.Event, next string, err error)
 	// EraseErrors deletes the error texts from the events of some job ids. All events keep their positions.
 	EraseErrors(ctx context.Context, ids IDSet) error
 
@@ -82,8 +84,11 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("an open transaction has locked the record of job %q", e.IDs[0])
 }
 
-// Editor returns the changes to some entries, in their order. An unknown id has the entry "".
-type Editor func(ids, entries []string) []Change
+// Editor returns the changes to some entries, in their order. It leaves those alone that cannot be read.
+type Editor func(ids []string, stored jobrecord.Source) []Change
 
-// Loaded is the entry that contains a record, and that record's envelope. Either may be empty.
-type Loaded struct{ Entry, Envelope string }
+// Loaded has the entry and the envelope of each record key. Either may be empty.
+type Loaded struct {
+	Entries   jobrecord.Source
+	Envelopes []string
+}

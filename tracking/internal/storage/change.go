@@ -1,29 +1,20 @@
 package storage
 
 import (
-	"strings"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // MaxLogLines is the number of lines that a store keeps for one record.
 const MaxLogLines = 1000
-
-// SlotSeparator follows the job id in the key of every record of an entry but the first, whose key
-// is the id. It cannot occur in UTF-8.
-const SlotSeparator = "\xff\x00"
-
-// IDOf returns the job id in a record's key.
-func IDOf(key string) string {
-	id, _, _ := strings.Cut(key, SlotSeparator)
-	return id
-}
 
 // Change replaces the entry of one job id. A store copies what it keeps, except for strings.
 type Change struct {
 	ID string
 	// Position is the index of ID in the arguments of the Editor.
 	Position int
-	Entry    []byte // nil deletes the entry; the store may append to it
+	Entry    *jobrecord.Entry // nil deletes the entry
 	// IsFirstPublish reports that the id was unknown, and that the entry has one publish and nothing else.
 	IsFirstPublish bool
 
@@ -39,17 +30,15 @@ type Change struct {
 	// Fields names the fields whose indexes the writer updates. It is the same in all changes of a writer.
 	Fields []string
 
-	StaleRemoved, StaleAdded []StaleMessage // removals apply first
+	StaleRemoved, StaleAdded []jobrecord.StaleMessage // removals apply first
 }
 
 // Row is the change to one record of an entry.
 type Row struct {
 	Key string
-	// Seq is 0 for a new record. The store gives it the next sequence number, and puts that into
-	// Change.Entry: as a signed varint, in place of the byte at SeqAt.
-	Seq      int64
-	SeqAt    int
-	From, To Index // the zero Index if it is not listed
+	// Record is part of Change.Entry, unless it is deleted. Its Seq is 0 if it is new, and the store then numbers it.
+	Record   *jobrecord.Record
+	From, To jobrecord.Index // the zero Index if it is not listed
 
 	Finished bool // a full store evicts finished records first
 	Removed  bool // its envelope and log are deleted
@@ -60,40 +49,16 @@ type Row struct {
 	Omitted  Omitted
 	// Terms has the term of Envelope for each of Change.Fields.
 	Terms  []Term
-	Logs   []LogLine
-	Events []Event
+	Logs   []jobrecord.LogLine
+	Events []jobrecord.Event
 	Worked time.Duration
 }
 
 // IsNew reports whether the store must number the record.
-func (r *Row) IsNew() bool { return r.Seq == 0 && !r.Deleted }
+func (r *Row) IsNew() bool { return r.Record.Seq == 0 && !r.Deleted }
 
 // Omitted names the parts of a job that its stored envelope lacks.
 type Omitted struct{ Payload, Meta bool }
 
-// StaleMessage is a message at the broker that no worker will run.
-type StaleMessage struct {
-	Process, Name string
-	Due           int64 // Unix milliseconds
-}
-
-// LogLine is one line of a job's log.
-type LogLine struct {
-	Time    time.Time
-	Attempt int
-	Text    string
-}
-
-// Event is one change of a job. The store sets its ID.
-type Event struct {
-	ID                                       string
-	Name, JobID, Process, Type, State, Error string
-	Attempt, Progress                        int
-	Time                                     time.Time
-}
-
 // EventGap is the name of the event that a store returns in place of those that it has trimmed.
 const EventGap = "gap"
-
-// EventEnqueue is the name of an event that accompanies every new envelope, in all releases.
-const EventEnqueue = "enqueue"

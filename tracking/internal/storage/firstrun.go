@@ -1,6 +1,10 @@
 package storage
 
-import "time"
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+)
 
 // FirstRun is the start or the success of a job's first attempt, or both. It applies only to the record of a job that was
 // published once, and that nothing else has changed since.
@@ -19,5 +23,5 @@ type FirstRun struct {
 	Result     []byte
 	// Due is the end of the run's lease, or of the finished record's retention.
 	Due    time.Time
-	Events []Event
+	Events []jobrecord.Event
 }

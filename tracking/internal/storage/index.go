@@ -3,10 +3,9 @@ package storage
 import (
 	"cmp"
 	"slices"
-)
 
-// Index names the records that share a process, type and state.
-type Index struct{ Process, Type, State string }
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+)
 
 // Filter selects indexes. An empty process or type matches all.
 type Filter struct {
@@ -15,7 +14,7 @@ type Filter struct {
 }
 
 // Covers reports whether f selects an index.
-func (f *Filter) Covers(i Index) bool {
+func (f *Filter) Covers(i jobrecord.Index) bool {
 	return (f.Process == "" || f.Process == i.Process) && (f.Type == "" || f.Type == i.Type) && slices.Contains(f.States, i.State)
 }
 

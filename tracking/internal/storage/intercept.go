@@ -3,6 +3,8 @@ package storage
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // Intercept returns a backend that passes Modify, WriteFirstRuns, Read, Markers, Due and Check through around.
@@ -31,8 +33,8 @@ func (s intercepted) Modify(ctx context.Context, ids []string, likelyNew bool, e
 	return s.around(ctx, func() error { return s.Backend.Modify(ctx, ids, likelyNew, edit) })
 }
 
-func (s intercepted) Read(ctx context.Context, id string) (string, error) {
-	return callThrough(ctx, s, func() (string, error) { return s.Backend.Read(ctx, id) })
+func (s intercepted) Read(ctx context.Context, id string) (jobrecord.Source, error) {
+	return callThrough(ctx, s, func() (jobrecord.Source, error) { return s.Backend.Read(ctx, id) })
 }
 
 func (s intercepted) Markers(ctx context.Context, ids []string) ([]string, error) {
