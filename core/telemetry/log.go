@@ -42,14 +42,14 @@ func (l *logListener) log(e *core.Event) {
 		logEvent(l.logger, slog.LevelInfo, "job.stuck_returned", e)
 	case core.EventPanicked:
 		logEvent(l.logger, slog.LevelError, "job.panicked", e, stack(e))
-	case core.EventStale:
-		logEvent(l.logger, slog.LevelWarn, "job.stale", e)
+	case core.EventStale: // Each job in flight has one after a connection is replaced.
+		logEvent(l.logger, slog.LevelInfo, "job.stale", e)
 	case core.EventSuspect:
 		logEvent(l.logger, slog.LevelWarn, "job.suspect", e, slog.Int("found", e.N))
 	case core.EventSettleError:
 		l.outages.settleFailed(l.logger, e)
 	case core.EventRedelivered:
-		logEvent(l.logger, slog.LevelWarn, "jobs.redelivered", e, slog.String("cause", e.Cause), slog.Int("jobs", e.N), firstIDs(e))
+		logEvent(l.logger, redeliveryLevel(e), "jobs.redelivered", e, slog.String("cause", e.Cause), slog.Int("jobs", e.N), firstIDs(e))
 	case core.EventDeadOverflow: // log every ID: this is the only record of these jobs
 		logEvent(l.logger, slog.LevelError, "dead_letter.overflow", e, slog.Int("jobs", e.N), slog.Any("ids", e.IDs))
 	case core.EventDataLost:
@@ -61,6 +61,15 @@ func (l *logListener) log(e *core.Event) {
 	case core.EventStatus:
 		l.outages.status(l.logger, e)
 	}
+}
+
+// redeliveryLevel warns if the driver names the jobs, or the worker that has left them. A bare count may follow from a
+// deploy, as on RabbitMQ.
+func redeliveryLevel(e *core.Event) slog.Level {
+	if e.Reason == "" && len(e.IDs) == 0 {
+		return slog.LevelInfo
+	}
+	return slog.LevelWarn
 }
 
 // firstIDs returns up to maxIDs job IDs, or an empty attribute if the broker reported only a

@@ -292,6 +292,9 @@ func TestRedeliveredJobsAreNamedWhereTheyAreKnown(t *testing.T) {
 	if ids := fmt.Sprint(lines[0]["ids"]); ids != "[a b]" {
 		t.Errorf("ids are %s", ids)
 	}
+	if lines[0]["level"] != "WARN" || lines[1]["level"] != "INFO" {
+		t.Errorf("want a warning only for the jobs that are known: %v", lines)
+	}
 	if ids, named := lines[1]["ids"]; named || lines[1]["jobs"] != 2.0 {
 		t.Errorf("ids of unknown jobs are %v: %v", ids, lines[1])
 	}

@@ -95,7 +95,7 @@ func TestOutageOfTheStoreIsNotShownAsLostHosts(t *testing.T) {
 	if f := l.await(console, "the store answers", func(consumer.Fleet) bool { return true }); !hasHealth("ok", "ok", "ok")(f) {
 		t.Errorf("the first answer after the outage is %+v", f)
 	}
-	if slices.ContainsFunc(hosts, func(p *e2e.Program) bool { return len(p.Entries("fleet.unavailable")) != 1 }) {
+	if slices.ContainsFunc(hosts, func(p *e2e.Program) bool { return len(p.Outages("fleet.unavailable")) != 1 }) {
 		t.Error("a host did not log the outage exactly once")
 	}
 }

@@ -208,7 +208,7 @@ func TestCountsWaitForMissingPermissions(t *testing.T) {
 	l.Extend("idempotency: {ttl: 1h}")
 	host := l.Work()
 	l.AwaitSuccess(limit, l.Push("play", "play.job", 0, 200, payload(`{"ms":200}`))...) // lasts for several flushes
-	if n := len(host.Entries("fleet.unavailable")); n != 1 {
+	if n := len(host.Outages("fleet.unavailable")); n != 1 {
 		t.Errorf("the missing permission was logged %d times", n)
 	}
 	if s := get[stats](t, host, "/stats"); s.Scope != "host" || s.Reason == "" {

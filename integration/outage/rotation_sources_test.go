@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"slices"
 	"context"
 	"errors"
 	"fmt"
@@ -127,7 +128,9 @@ func TestAChildThatStartsWithRevokedAndExpiredCredentialsWaitsForNewOnes(t *test
 	if err := syscall.Kill(l.ReadLedger()[0].PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	e2e.Eventually(t, time.Minute, "new children are refused", func() bool { return len(s.host.Entries("process.unreachable")) >= 3 })
+	e2e.Eventually(t, time.Minute, "new children are refused", func() bool {
+		return slices.ContainsFunc(s.host.Entries("process.unreachable"), func(e e2e.LogEntry) bool { return e.Count >= 3 })
+	})
 	files.deliver()
 	s.wantWork()
 	if crashes := s.host.Entries("process.crashed"); len(crashes) != 1 {

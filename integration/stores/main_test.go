@@ -101,7 +101,7 @@ func (l *lab) checkStateOutage(cause string, repair func()) {
 	if status, _ := e2e.Get(host.AdminAddr(), "/readyz"); status != http.StatusServiceUnavailable {
 		t.Errorf("/readyz answers %d during the outage", status)
 	}
-	if n := len(host.Entries("state.unavailable")); n != 1 {
+	if n := len(host.Outages("state.unavailable")); n != 1 {
 		t.Errorf("the outage was logged %d times", n)
 	}
 	e2e.SameIDs(t, "runs during the outage", l.RunIDs(), nil)

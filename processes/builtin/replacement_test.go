@@ -35,7 +35,13 @@ func (g gate) set(state string) {
 }
 
 func (g gate) before(script string) string {
-	return `while :; do case $(cat ` + g.path + `) in open) break;; broken) echo syntax error; exit 1;; esac; sleep 0.01; done; ` + script
+	return `while :; do case $(cat ` + g.path + `) in open) break;; broken) echo >>` + g.path + `.failed; echo syntax error; exit 1;; esac; sleep 0.01; done; ` + script
+}
+
+// failures counts the workers that have found the gate broken.
+func (g gate) failures() int {
+	lines, _ := os.ReadFile(g.path + ".failed")
+	return len(lines)
 }
 
 // fragile is a worker of protocol 1. After a job "break" it fails every job, and it always fails a job "bad".
@@ -68,7 +74,10 @@ func TestWorkerAtMaxJobsWorksUntilItsReplacementIsReady(t *testing.T) {
 	}
 	keepsWorking()
 	g.set("broken")
-	p.awaitLog(2, "worker.boot_failed", "syntax error")
+	waitFor(t, func() bool { return g.failures() >= 3 })
+	if n := p.log.count("worker.boot_failed", "syntax error"); n != 1 {
+		t.Errorf("the same failure was logged %d times", n)
+	}
 	keepsWorking()
 	g.set("open")
 	waitFor(t, func() bool { return !alive(old) })

@@ -48,6 +48,7 @@ func (b *Buffer) Tail() string {
 type LogEntry struct {
 	Time                        time.Time
 	Msg, Process, Fault, Reason string
+	Count                       int
 	Restarted, Started, Stopped []string
 }
 
@@ -62,4 +63,10 @@ func (p *Program) Entries(messages ...string) []LogEntry {
 		}
 	}
 	return found
+}
+
+// Outages is Entries for the first line of each outage. Its later lines have a count.
+func (p *Program) Outages(messages ...string) []LogEntry {
+	p.t.Helper()
+	return slices.DeleteFunc(p.Entries(messages...), func(e LogEntry) bool { return e.Count > 0 })
 }

@@ -457,7 +457,7 @@ func TestStoreThatHangsDoesNotStopAJobAndCatchesUpLater(t *testing.T) {
 		sim.Advance(time.Second / 2)
 		w.store.Hangs.Store(true)
 		sim.Advance(time.Minute)
-		if s.stepsDone() < int(time.Minute/stepTime) || s.Log.Count("checkpoint.unavailable") != 1 {
+		if s.stepsDone() < int(time.Minute/stepTime) || s.Log.Count("level=WARN", "checkpoint.unavailable") != 1 {
 			t.Errorf("the job did %d steps in a minute, and the log is:\n%s", s.stepsDone(), &s.Log)
 		}
 		w.store.Hangs.Store(false)

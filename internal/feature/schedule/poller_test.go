@@ -126,7 +126,7 @@ func TestThreeHostsPublishEachTickOnceDespiteACrashAndAStoreOutage(t *testing.T)
 		s.expect(8*time.Second, "")
 		s.State.Down.Store(false)
 		s.expect(4*time.Second, "s_000016@000022 s_000020@000022 s_000024@000024")
-		if n := s.logged("schedules.unavailable"); n != 3 {
+		if n := s.Log.Count("level=ERROR", "schedules.unavailable"); n != 3 {
 			t.Errorf("three hosts logged the outage %d times", n)
 		}
 	})
