@@ -26,8 +26,13 @@ const selectLocker = `SELECT a.pid, count(*)
 func (d *Driver) describeLocks(ctx context.Context, queue string) string {
 	var pid, jobs int64
 	err := broker.Read(ctx, dbOf(d).Work, pgsql.Exec(selectLocker, queue, minLockSeconds).Into(&pid, &jobs))
-	if err != nil || jobs == 0 {
+	if err != nil {
 		return ""
+	}
+	if jobs == 0 {
+		var lock string
+		_ = pgsql.RunAlone(ctx, dbOf(d).Work, pgsql.Exec(pgsql.SelectTableLock(dbOf(d).Schema)).Into(&lock)) // It stays empty after an error.
+		return lock
 	}
 	return fmt.Sprintf("an open transaction of PostgreSQL's process %d has locked %d of the oldest jobs", pid, jobs)
 }

@@ -213,11 +213,8 @@ func (a *agent) follow(ctx context.Context) {
 	}
 }
 
-// beat writes a heartbeat, unless the host cannot read its overrides.
+// beat writes a heartbeat. It does so even while polls fail, because blocked writes may have taken their connections.
 func (a *agent) beat(ctx context.Context, to store) error {
-	if a.failing.Load() {
-		return nil
-	}
 	a.mu.Lock()
 	a.reported = a.observe()
 	beat := a.describe(a.reported)

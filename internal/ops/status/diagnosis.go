@@ -55,7 +55,7 @@ func (f *facts) diagnose(ctx context.Context, transport string, cause error) err
 	if database.LacksStandby(ctx) {
 		return pgsql.ErrNoStandby
 	}
-	return cause
+	return cmp.Or(f.tableLock(ctx, transport), cause)
 }
 
 var remedies = map[trouble.Cause]string{
@@ -70,6 +70,9 @@ var remedies = map[trouble.Cause]string{
 func remedyOf(err error) string {
 	if errors.Is(err, errPoolFull) {
 		return "end the long transactions that fill the pool, or raise its size; if it is empty, the pooler cannot reach PostgreSQL"
+	}
+	if isTableLock(err) {
+		return tableLockRemedy
 	}
 	return cmp.Or(pgsql.Remedy(err), remedies[trouble.CauseOf(err)], "start or unblock the server, or correct its address or permissions")
 }

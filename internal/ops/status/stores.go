@@ -150,6 +150,9 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 		if trouble.CauseOf(cause) == trouble.NoConnections {
 			event = store.title + noConnectionLeft
 		}
+		if isTableLock(cause) {
+			event = store.title + " is blocked"
+		}
 		problems = append(problems, Problem{
 			Severity: Critical, Subject: store.subject, Since: store.since,
 			Message: fmt.Sprintf("%s, so %s: %s", event, store.effect, describe(cause)),

@@ -82,19 +82,24 @@ func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
 }
 
 // failingPublishes covers the causes that brokersFull does not.
-func failingPublishes(_ context.Context, f *facts) (problems []Problem, _ error) {
+func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	for _, endpoint := range f.config.Transports {
 		e, found := f.evidenceOfBroker(endpoint.Name, func(c trouble.Cause) bool { return !c.RefusesWrites() && c != trouble.Lost })
 		if !found {
 			continue
 		}
-		problems = append(problems, Problem{
+		problem := Problem{
 			Severity: Critical, Subject: endpoint.Name, Processes: e.subjects, Since: e.First,
 			Message: fmt.Sprintf("jobs cannot be published to transport %s: %s", endpoint.Name, e.err()),
 			Remedy:  "restore the connection of those hosts to the broker, or remove the cause of its refusal",
 			Page:    page("hosts"), Command: command("doctor", "--process="+e.Subject),
 			key: endpoint.Name + ":publish", explainedBy: f.brokerProblems(e.Subject),
-		})
+		}
+		if lock := f.tableLock(ctx, endpoint.Name); lock != nil {
+			problem.Message += "; " + lock.Error()
+			problem.Remedy = tableLockRemedy
+		}
+		problems = append(problems, problem)
 	}
 	return problems, nil
 }

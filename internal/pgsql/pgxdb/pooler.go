@@ -43,6 +43,21 @@ func (db *DB) LacksStandby(ctx context.Context) bool {
 	return err == nil && len(results[0].Rows) > 0
 }
 
+// TableLock describes the lock that stops the writes to one of the tables, or returns "". It needs no connection of
+// the pool, which those writes may have filled.
+func (db *DB) TableLock(ctx context.Context) string {
+	conn, err := db.connectBesidePool(ctx, db.pool.Config().ConnConfig)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = conn.Close(ctx) }()
+	results, err := conn.Exec(ctx, pgsql.SelectTableLock(db.schema)).ReadAll()
+	if err != nil || len(results[0].Rows) == 0 {
+		return ""
+	}
+	return string(results[0].Rows[0][0])
+}
+
 func (db *DB) connectBesidePool(ctx context.Context, config *pgx.ConnConfig) (*pgconn.PgConn, error) {
 	prepare := db.pool.Config().BeforeConnect
 	if prepare != nil {

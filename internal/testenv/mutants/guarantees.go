@@ -5,6 +5,11 @@ func guaranteeMutants() []mutant {
 	const combination, violation = "./integration/combination", `rule "`
 	return []mutant{
 		{
+			bug: "guarantees: heartbeats stop while the poll of the overrides fails", file: "internal/feature/fleet/agent.go",
+			pkg: "./integration/postgres", test: "TestHeartbeatsAndLeasesGoOnWhileAnIndexLocksATable/consumer_tracking_records", says: "the host is lost",
+			old: "to store) error {\n", new: "to store) error {\n\tif a.failing.Load() {\n\t\treturn nil\n\t}\n",
+		},
+		{
 			bug: "guarantees: a slow store counts as down", file: "tracking/stage.go", pkg: combination, test: "TestVirtualClock/slow", says: violation,
 			old: "!h.required && h.lookups.Outage() >= outageWait }", new: "!h.required && (h.isSlow() || h.lookups.Outage() >= outageWait) }",
 		},
