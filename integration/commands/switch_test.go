@@ -324,13 +324,16 @@ func TestAMoveFromARenamedQueueThatIsStillBoundNeedsConsent(t *testing.T) {
 	l.Expect("move --process=play", 0, "moved 0 jobs")
 }
 
-func TestErasureNeedsNoBrokerOfAProcessThatWasNeverUsed(t *testing.T) {
+func TestErasureNeitherNeedsNorMentionsTheBrokerOfAProcessThatWasNeverUsed(t *testing.T) {
 	t.Parallel()
 	store := e2e.Open(t, "Redis")
 	l := e2e.NewBareLab(t, store)
 	l.Configure(switchConfig("play", store) + "  spare: {transport: down, queue: spare, enabled: false}\n")
-	l.Edit("transports:\n", "transports:\n  down: {url: 'amqp://"+e2e.FreeAddress(t)+"'}\n")
-	l.Expect("erase --where=payload.id=7 --yes", 0, "dead letters of spare")
+	l.Edit("transports:\n", "transports:\n  down: {url: 'amqp://"+e2e.FreeAddress(t)+"'}\n  log: {url: 'kafka://"+e2e.FreeAddress(t)+"'}\n",
+		"  spare:", "  spare-topic: {enabled: false, transport: log, queue: spare}\n  spare:")
+	if printed := l.Expect("erase --where=payload.id=7 --yes", 0, "erased 0 jobs"); strings.Contains(printed, "spare") {
+		t.Errorf("the report is about unused processes:\n%s", printed)
+	}
 	l.Edit(", enabled: false", "")
 	l.Expect("erase --where=payload.id=7 --yes", 69)
 }

@@ -52,9 +52,13 @@ func (c *contentSearch) run(ctx context.Context) error {
 	names, err := c.processNames(ctx)
 	failures = cmp.Or(failures, err)
 	for _, name := range names {
+		messagesErr := c.removeMessages(ctx, name)
+		lettersErr := c.removeLetters(ctx, name)
+		if c.selection.Process == "" && c.isUnused(ctx, name) { // Its broker may not even exist.
+			continue
+		}
 		c.processes[name] = true
-		failures = errors.Join(failures, c.explain(ctx, "messages", name, c.removeMessages(ctx, name)))
-		failures = errors.Join(failures, c.explain(ctx, "dead letters", name, c.removeLetters(ctx, name)))
+		failures = errors.Join(failures, c.explain("messages", name, messagesErr), c.explain("dead letters", name, lettersErr))
 	}
 	// A job is skipped if it has died or was published again just as its turn came.
 	report := &c.bulk.report
@@ -93,11 +97,10 @@ func (c *contentSearch) processNames(ctx context.Context) (names []string, err e
 }
 
 // explain turns an error that a repeat would meet again into a note.
-func (c *contentSearch) explain(ctx context.Context, place, process string, err error) error {
+func (c *contentSearch) explain(place, process string, err error) error {
 	isImpossible := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrUnknownProcess)
 	isExcused := isOutOfReach(err) && !c.needsAccess
-	isUnused := err != nil && c.selection.Process == "" && c.isUnused(ctx, process)
-	if isImpossible || isExcused || isUnused {
+	if isImpossible || isExcused {
 		c.NoteUnsearched("the %s of %s that have no record: %s", place, process, host.Masked(err))
 	} else if err != nil {
 		return fmt.Errorf("%s of %s: %w", place, process, err)
