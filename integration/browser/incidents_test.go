@@ -6,8 +6,6 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -28,16 +26,10 @@ func (b browser) testIncidents(t *testing.T) {
 	e2e.AwaitReadiness(t, address, http.StatusOK, webtest.Patience)
 	api := webtest.Client{T: t, Base: "http://" + address}
 	p := b.open(&webtest.Site{Client: api}, "")
-	auditBoth := func(name string) {
-		p.do(chromedp.EmulateViewport(1280, 800))
-		p.checkAccessibility(name)
-		p.do(chromedp.EmulateViewport(390, 844))
-		p.checkAccessibility(name + "-phone")
-	}
 	const green = ".problems [data-tone=green]"
 	p.seeTile("Running", 0)
 	p.see(green, "No problems")
-	auditBoth("healthy")
+	p.auditBoth("healthy")
 
 	api.Call("POST /api/v1/jobs", `{"id":"long","type":"play.job","payload":{"ms":3600000}}`, http.StatusCreated)
 	api.Call("POST /api/v1/jobs", `{"type":"play.job"}`, http.StatusCreated)
@@ -49,39 +41,39 @@ func (b browser) testIncidents(t *testing.T) {
 	p.press(".problems button", "Show the remedy")
 	p.see(".problems .alert", "Warning since ")
 	p.press(".problems button", "Silence")
-	auditBoth("silence")
+	p.auditBoth("silence")
 	p.press("dialog button", "Silence")
 	p.see(".problems .alert", "silenced until")
-	auditBoth("silenced")
+	p.auditBoth("silenced")
 	p.press(".problems button", "Lift silence")
 	p.see(".problems button", "Silence")
 	api.Await("/api/v1/audit?q=silence&limit=1", `{"items":[{"action":"silence-incident","outcome":"ok"}]}`)
 	p.press(".problems a", "Show schedules")
 	p.see("td .badge[data-tone=red]", "failing")
-	auditBoth("schedule")
+	p.auditBoth("schedule")
 	p.visit("history")
 	p.seeTile("Dead", 1)
 	p.see(".legend", "Mean:Completed")
-	auditBoth("history")
+	p.auditBoth("history")
 
 	api.Call("POST /api/v1/fleet/processes/play/pause", "", http.StatusOK)
 	host.Kill()
 	p.visit("")
 	p.see(".problems .alert", "Process play has 1 job and no live worker")
 	p.seeTile("Running", 0)
-	auditBoth("lost")
+	p.auditBoth("lost")
 	p.until(`document.querySelector(".tiles").getBoundingClientRect().bottom < innerHeight`)
 	p.press(".problems button", "Show all 3 problems")
 	p.see(".problems code", "consumer resume --all-hosts --process=play")
 	p.until(element(".sidebar .count", "1 lost") + "?.offsetWidth > 0")
 	p.visit("job?id=long")
 	p.see(".timeline", "duration unknown")
-	auditBoth("attempt")
+	p.auditBoth("attempt")
 
 	p.visit("")
 	store.Kill()
 	p.see(".problems .alert", "cannot reach the state store")
 	p.see(".problems .note", "Not checked: lost hosts")
 	p.seeCount(".alert", 1)
-	auditBoth("outage")
+	p.auditBoth("outage")
 }

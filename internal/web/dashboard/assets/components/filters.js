@@ -3,15 +3,22 @@ import { hidesContents, rights } from "../lib/api.js";
 import { compact } from "../lib/format.js";
 import { refresh } from "../lib/live.js";
 import { link, navigate, route } from "../lib/router.js";
-import { html, useLayoutEffect, useState, withFields } from "../lib/view.js";
+import { html, useLayoutEffect, useRef, useState, withFields } from "../lib/view.js";
 import { Note } from "./display.js";
 
 /** @import { Children } from "../lib/view.js" */
 
-/** @param {{children: Children}} props */
-export function Filters({ children }) {
+/** @param {{children: Children, folds?: string[]}} props A phone shows only the search, unless a field of folds is in use. */
+export function Filters({ children, folds = [] }) {
+  const { query } = route.use();
+  const [unfolded, setUnfolded] = useState(false);
+  const isFolded = folds.length > 0 && !unfolded && !folds.some((name) => query[name]);
   const apply = withFields((fields) => navigate(route.value.page, { ...route.value.query, ...fields, cursor: "" }));
-  return html`<form class="filters" role="search" onSubmit=${apply} onChange=${apply}>${children}<button onClick=${refresh}>Filter</button></form>`;
+  return html`<form class="filters ${isFolded ? "folded" : ""}" role="search" onSubmit=${apply} onChange=${apply}>
+    ${children}
+    <button onClick=${refresh}>Filter</button>
+    ${isFolded && html`<button type="button" class="phone-only" onClick=${() => setUnfolded(true)}>More filters</button>`}
+  </form>`;
 }
 
 /**
@@ -66,7 +73,10 @@ export function Choice({ name, label, options = [], format = String }) {
 /** @param {{name: string, current: string, tabs: {value: string, label: string, count?: number | null}[]}} props */
 export function Tabs({ name, current, tabs }) {
   const { page, query } = route.use();
-  return html`<nav class="tabs" aria-label=${`Filter by ${name}`}>
+  const nav = useRef(/** @type {HTMLElement | null} */ (null));
+  // A phone has the tabs in one row that scrolls.
+  useLayoutEffect(() => void nav.current?.querySelector("[aria-current=true]")?.scrollIntoView({ block: "nearest", inline: "center" }), [current]);
+  return html`<nav class="tabs" ref=${nav} aria-label=${`Filter by ${name}`}>
     ${tabs.map((tab) => html`
       <a key=${tab.value} href=${link(page, { ...query, [name]: tab.value, cursor: "" })} aria-current=${tab.value === current}>
         ${tab.label} ${"count" in tab && html`<span class="count">${compact(tab.count)}</span>`}

@@ -67,7 +67,8 @@ function Item({ problem, canSilence }) {
   const { severity, message, remedy, page, command, since, silenced_until: until } = problem;
   const title = `${capitalize(severity)}${since ? ` since ${dated(since)}` : ""}${until ? `, silenced until ${dated(until)}` : ""}:`;
   const pageName = page.slice("#/".length).split("?")[0].replaceAll("-", " ");
-  return html`<${Alert} tone=${severity === "critical" ? "red" : "amber"} title=${title}>
+  const activeTone = severity === "critical" ? "red" : "amber";
+  return html`<${Alert} tone=${until ? "muted" : activeTone} title=${title}>
     ${capitalize(message)}.
     <span class="remedy">
       <span>${capitalize(remedy)}.</span><a href=${page}>Show ${pageName}</a><code>${command}</code>
@@ -99,7 +100,9 @@ export function Problems({ kinds, canSilence }) {
   /** @type {Resource<StatusSummary>} */
   const status = useResource("status", every(reloadMs));
   const [expanded, setExpanded] = useState(false);
-  const problems = (kinds ? status.data?.problems.filter((p) => kinds.includes(p.kind)) : status.data?.incidents) ?? [];
+  const found = (kinds ? status.data?.problems.filter((p) => kinds.includes(p.kind)) : status.data?.incidents) ?? [];
+  // A folded list shows only its start, which a silenced problem must not take.
+  const problems = [...found.filter((p) => !p.silenced_until), ...found.filter((p) => p.silenced_until)];
   if (kinds && !problems.length) return null;
   const shown = expanded ? problems : problems.slice(0, shownAtFirst);
   const more = problems.length > 1 ? `Show all ${problems.length} problems` : "Show the remedy";

@@ -45,10 +45,11 @@ export function WaitReason({ job, fleet }) {
   const blocked = obstacle(useProcesses()?.find((p) => p.process === job.process), allHosts(fleet));
   const { reason } = job;
   const due = html`<${Time} at=${job.run_at} />`;
+  const tense = Date.parse(job.run_at ?? "") < Date.now() ? "was" : "is";
   return html`<${Note} title="Why it waits:">
     ${reason && `${capitalize(reason)}. `}
-    ${job.state === "failed" && job.run_at && html`Attempt ${job.attempt} failed. The next one is due ${due}.`}
-    ${job.state === "delayed" && html`It is due ${due}.`}
+    ${job.state === "failed" && job.run_at && html`Attempt ${job.attempt} failed. The next one ${tense} due ${due}.`}
+    ${job.state === "delayed" && html`It ${tense} due ${due}.`}
     ${job.state === "inactive" && !reason && (blocked ?? "No worker has started it yet.")}
     ${reason?.includes("concurrency limit") && html`<${LimitUsage} job=${job} />`}
     ${reason === "circuit breaker" && html`<a href=${link("processes")}>See why it is open</a>`}

@@ -132,7 +132,7 @@ export function DeadLettersPage({ info, query }) {
   return html`
     <${PageHeader} title="Dead letters" subtitle="Jobs that run again only when you replay them."><button onClick=${refresh}>Refresh</button><//>
     <${Tabs} name="process" current=${process} tabs=${processes.map((p) => ({ value: p.process, label: p.process, count: p.dead }))} />
-    <${Filters}>
+    <${Filters} folds=${["type", "where", "reason", "since"]}>
       <${ContentSearch} name="error" label="Search errors" />
       <${Search} name="type" label="Type, such as order.*" />
       <${Where} />

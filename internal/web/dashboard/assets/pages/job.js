@@ -100,7 +100,7 @@ function Summary({ job }) {
       Priority: priorities.get(job.priority),
       Attempt: attemptCount(job),
       Created: time(job.created_at),
-      Runs: isScheduled(job) ? time(job.run_at) : undefined,
+      Due: isScheduled(job) ? time(job.run_at) : undefined,
       Started: time(job.started_at),
       Finished: time(job.finished_at),
     }} />

@@ -6,7 +6,7 @@ import { openForm, SelectField } from "../components/form.js";
 import { NewJob } from "../components/new-job.js";
 import { checkboxes, Pager, rowsInUse, table } from "../components/table.js";
 import { hidesContents } from "../lib/api.js";
-import { errorSummary, jsonText, plural, sum } from "../lib/format.js";
+import { duration, errorSummary, jsonText, plural, sum } from "../lib/format.js";
 import { attemptCount, isScheduled, isWaiting, priorities, stateLabel, states } from "../lib/job.js";
 import { useProcesses, useResource } from "../lib/live.js";
 import { link, navigate, withQuery } from "../lib/router.js";
@@ -28,12 +28,30 @@ function details(job) {
   return html`<code class="clamp muted">${jsonText(job.payload, { indent: false }).slice(0, 200)}</code>`;
 }
 
+/** @param {Job} job */
+function nextRun({ run_at: at }) {
+  const overdue = Math.trunc((Date.now() - Date.parse(at ?? "")) / 1000);
+  return overdue > 0 ? `due for ${duration(overdue)}` : html`runs <${Time} at=${at} />`;
+}
+
+/**
+ * The time of the latest attempt, which may still be running.
+ * @param {Job} job
+ */
+function runTime(job) {
+  const latest = job.attempts?.at(-1);
+  if (!latest || (!latest.finished_at && job.state !== "active")) return "";
+  const end = latest.finished_at ? Date.parse(latest.finished_at) : Date.now();
+  return duration(Math.max(end - Date.parse(latest.started_at), 0) / 1000);
+}
+
 /** @type {Column<Job>[]} */
 const columns = [
   { name: "Job", kind: "title", cell: (job) => html`<a href=${link("job", { id: job.id, process: job.process })}>${job.type}</a><small><code>${job.id}</code></small>` },
-  { name: "State", cell: (job) => html`<${JobState} state=${job.state} />${isScheduled(job) && html`<small>runs <${Time} at=${job.run_at} /></small>`}` },
+  { name: "State", cell: (job) => html`<${JobState} state=${job.state} />${isScheduled(job) && html`<small>${nextRun(job)}</small>`}` },
   { name: "Process", cell: (job) => html`${job.process}${job.priority !== 0 && html`<small>${priorities.get(job.priority)} priority</small>`}` },
   { name: "Details", kind: "text", cell: details },
+  { name: "Run time", kind: "number", cell: runTime },
   { name: "Created", kind: "number", cell: (job) => html`<${Time} at=${job.created_at} />${job.attempt > 1 && html`<small>attempt ${attemptCount(job)}</small>`}` },
 ];
 
@@ -47,8 +65,8 @@ const actions = [
 /** @param {Job} job */
 const keyOf = (job) => `${job.process} ${job.id}`;
 
-/** @param {{jobs: Job[], filter: Query, readOnly: boolean}} props */
-function Rows({ jobs, filter, readOnly }) {
+/** @param {{jobs: Job[], filter: Query, isWhole: boolean, readOnly: boolean}} props isWhole means that there is no other page. */
+function Rows({ jobs, filter, isWhole, readOnly }) {
   const [checked, setChecked] = useState(/** @type {string[]} */ ([]));
   if (readOnly) return table(jobs, keyOf, columns);
   const selected = jobs.filter((job) => checked.includes(keyOf(job)));
@@ -56,6 +74,11 @@ function Rows({ jobs, filter, readOnly }) {
   const bodies = !selected.length ? [{ ...asBody(filter), all: true }] : [...new Set(selected.map((job) => job.process))]
     .map((process) => ({ ...asBody(filter), process, ids: selected.filter((job) => job.process === process).map((job) => job.id) }));
   const scope = selected.length ? "selected" : Object.values(filter).some(Boolean) ? "all matching" : "all";
+  // A completed job runs again only if it is selected.
+  const mayMatchCompleted = jobs.some((job) => job.state === "complete") || (!filter.state && !isWhole);
+  const offered = actions
+    .filter((a) => !a.except.includes(filter.state ?? ""))
+    .filter((a) => a.verb !== "Retry" || selected.length > 0 || !mayMatchCompleted);
   /** @param {typeof actions[number]} action */
   async function run(action) {
     const text = await runBulk({ ...action, steps: bodies.map((body) => ({ url: `job-actions/${action.verb.toLowerCase()}`, body })) });
@@ -63,9 +86,9 @@ function Rows({ jobs, filter, readOnly }) {
     return text;
   }
   return html`
-    <header>
+    <header class=${selected.length ? "" : "unselected"}>
       <span class="muted">${selected.length ? `${selected.length} selected` : `${jobs.length} shown, newest first`}</span>
-      <div class="row">${actions.filter((a) => !a.except.includes(filter.state ?? "")).map((a) => html`
+      <div class="row">${offered.map((a) => html`
         <${Action} key=${a.verb} kind=${a.verb === "Remove" ? "danger" : undefined} run=${() => run(a)}>${a.verb} ${scope}<//>`)}
       </div>
     </header>
@@ -82,9 +105,9 @@ function JobList({ query: { state, process, type, priority, q, where, cause, cur
   return html`
   ${unchecked > 0 && html`<${Note} title=${`${plural(unchecked, "job")} could not be compared.`}>The payload or meta is not stored.<//>`}
   ${next && shown.length > 0 && shown.length < pageSize && html`<${Note} title="There may be more matches.">The next page searches older jobs.<//>`}
-  <section class="card">
+  <section class="card jobs">
     ${loaded(page, ({ items, next_cursor }) => {
-      if (items.length) return html`<${Rows} jobs=${items} filter=${filter} readOnly=${readOnly} />`;
+      if (items.length) return html`<${Rows} jobs=${items} filter=${filter} isWhole=${!cursor && !next_cursor} readOnly=${readOnly} />`;
       if (next_cursor) return html`<${Empty} icon="jobs" title="No match so far">The next page searches older jobs.<//>`;
       if (scans || type || process) return html`<${Empty} icon="jobs" title="No matching jobs">Try a wider filter.<//>`;
       if (state) return html`<${Empty} icon="jobs" title="No ${stateLabel(state).toLowerCase()} jobs">This list updates by itself.<//>`;
@@ -114,7 +137,7 @@ function TrackedJobs({ query, processes, readOnly, allProcesses }) {
   ];
   return html`
     <${Tabs} name="state" current=${query.state ?? ""} tabs=${tabs} />
-    <${Filters}>
+    <${Filters} folds=${["where", "process", "type", "priority"]}>
       <${ContentSearch} name="q" label="Search id, payload, meta or error" />
       <${Where} />
       <${Choice} name="process" label="Process" options=${processes} />
