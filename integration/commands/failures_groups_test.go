@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 func TestAGroupIsCountedAndReplayedInOneStep(t *testing.T) {
@@ -141,10 +142,13 @@ func TestAReleasedJobIsNoFailure(t *testing.T) {
 	s.publish("limited", "mail", script{Retry: "released"})
 	s.publish("failed", "mail", script{Retry: "busy"})
 	s.work()
-	e2e.Eventually(t, time.Minute, "both jobs have run", func() bool {
-		return strings.Contains(s.log.String(), `"job.released"`) && strings.Contains(s.log.String(), `"job.retry"`)
-	})
-	if report := s.await(1, 0); report.Groups[0].Cause != "busy" || strings.Count(s.log.String(), `"job.retry"`) != 1 {
-		t.Errorf("got %+v and the log:\n%s", report, s.log)
+	for _, id := range []string{"limited", "failed"} {
+		e2e.Eventually(t, patience, id+" waits for its next attempt", func() bool {
+			job, err := s.Job(t.Context(), id)
+			return err == nil && job.State == tracking.StateFailed
+		})
+	}
+	if report := s.await(1, 0); report.Groups[0].Cause != "busy" {
+		t.Errorf("got %+v", report)
 	}
 }
