@@ -14,7 +14,7 @@ type outages struct{ readiness, settling warn.Outage }
 
 // outageLog logs the readiness of processes, and the settlements that fail.
 type outageLog struct {
-	byProcess sync.Map // of *outages
+	byProcess sync.Map // Each value is an *outages.
 }
 
 func (l *outageLog) of(e *core.Event) *outages {

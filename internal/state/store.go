@@ -79,7 +79,7 @@ type Store struct {
 
 	health     storehealth.Status
 	outage     warn.Outage
-	unrecorded warn.Outage  // of the outcomes that Commit leaves to the writer
+	unrecorded warn.Outage  // It counts the outcomes that Commit leaves to the writer.
 	refusing   atomic.Bool  // the last call got an error reply
 	probing    atomic.Bool  // see Up
 	probedAt   atomic.Int64 // Unix milliseconds; see Probe

@@ -63,7 +63,7 @@ type WorkerPool struct {
 	queue   queue
 	history history
 
-	boots warn.Outage // of the workers that cannot start
+	boots warn.Outage // It counts the workers that cannot start.
 }
 
 var (

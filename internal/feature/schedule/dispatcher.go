@@ -34,7 +34,7 @@ type dispatcher struct {
 	log       *slog.Logger
 	failures  *failureWriter
 	isRunning atomic.Bool
-	repeats   map[string]*warn.Outage // by log event
+	repeats   map[string]*warn.Outage // The keys are log events.
 	outage    failure                 // the poller's latest error from the store
 }
 
