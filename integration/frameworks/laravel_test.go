@@ -136,6 +136,19 @@ func (l laravel) expectGap(subject string, n int, least time.Duration) {
 	}
 }
 
+// Middleware such as RateLimited releases a job in the same way.
+func TestLaravelReleaseLogsNoWarning(t *testing.T) {
+	eachLaravelDriver(t, func(t *testing.T, site laravel, _ string) {
+		host := site.start()
+		site.dispatch("limited", "release,release,succeed", `"tries":3`)
+		site.expect("limited", "1 release", "2 release", "3 succeed")
+		e2e.Eventually(t, Patience, "both releases are logged", func() bool { return len(host.Logged("job.released")) == 2 })
+		if log := host.Stderr.String(); strings.Contains(log, `"level":"WARN"`) {
+			t.Errorf("the host has warned:\n%s", log)
+		}
+	})
+}
+
 func TestLaravelJobsRunUnchanged(t *testing.T) {
 	const outOfStock, overLimit = "failed: out of stock", "failed: over the limit"
 	eachLaravelDriver(t, func(t *testing.T, site laravel, connection string) {
