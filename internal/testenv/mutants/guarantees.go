@@ -6,7 +6,7 @@ func guaranteeMutants() []mutant {
 	return []mutant{
 		{
 			bug: "guarantees: heartbeats stop while the poll of the overrides fails", file: "internal/feature/fleet/agent.go",
-			pkg: "./integration/postgres", test: "TestHeartbeatsAndLeasesGoOnWhileAnIndexLocksATable/consumer_tracking_records", says: "the host is lost",
+			pkg: "./internal/feature/fleet", test: "TestHeartbeatsGoOnWhileOnlyRenewalsGetAConnection", says: "the host is lost",
 			old: "to store) error {\n", new: "to store) error {\n\tif a.failing.Load() {\n\t\treturn nil\n\t}\n",
 		},
 		{
