@@ -162,7 +162,7 @@ func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {
 		remedy := `set kafka.group: \"` + oldName
 		l.wantProblem(remedy, true)
 		l.wantProblem("a host would repeat finished jobs", true)
-		l.wantProblem("3 jobs wait in queue", true)
+		l.wantProblem("has left 3 waiting jobs", true)
 		if _, stdout, _ := l.Run(e2e.Worker, "doctor", "-o", "json"); !strings.Contains(stdout, remedy) {
 			t.Errorf("doctor says:\n%s", stdout)
 		}
@@ -177,7 +177,7 @@ func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {
 		if entries := host.Entries("address.new_group", "process.ready"); entries[0].Msg != "address.new_group" {
 			t.Errorf("the host has logged %+v", entries)
 		}
-		l.wantProblem("3 jobs wait in queue", true)
+		l.wantProblem("has left 3 waiting jobs", true)
 		l.Append("  rescue: {transport: kafka, enabled: false, queue: " + l.queue + ", kafka: {group: " + oldName + ", topic_pattern: _}}\n")
 		l.Expect("move --from=rescue --to="+newName, 0, "0 ready, 3 delayed")
 	})
