@@ -243,6 +243,11 @@ func TestTheDeadLettersOfARemovedProcessAreReported(t *testing.T) {
 	e2e.Eventually(t, patience, "the job is dead", func() bool { return strings.Contains(s.expect("dlq ls --process=mail", 0), "unknown") })
 	stop()
 	s.Edit("  mail: {transport: redis, queue: mail}\n", "")
+	// A new store without hosts looks like one that has just lost them, so status first gives them time to return.
+	e2e.Eventually(t, 2*patience, "status finds a problem", func() bool {
+		code, _, _ := s.Run(e2e.Stock, "status")
+		return code == cli.ExitFailed
+	})
 	s.expect("status -o json", cli.ExitFailed, "and 1 dead letter", "--to=PROCESS --dead")
 	s.expect("move --from=mail --to=billing --dead", 0, "1 dead")
 	if _, report, _ := s.Run(e2e.Stock, "status", "-o", "json"); strings.Contains(report, "process mail, which") {
