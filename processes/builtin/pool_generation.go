@@ -155,6 +155,7 @@ func (g *generation) watch(m *member) {
 		case <-w.changed:
 		case <-ticks:
 			p.countTick(m)
+			p.countStoppedTick(m)
 		case <-w.exited:
 			exited = true
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/procfs"
 )
 
 // minWorkerLife is the time after its hello from which a worker may retire without having run a job.
@@ -47,6 +48,8 @@ type worker struct {
 	helloWasLate atomic.Bool
 	jobs         atomic.Int64           // number of jobs sent to it
 	quietTicks   atomic.Int64           // heartbeat ticks since its latest message
+	stoppedTicks atomic.Int64           // heartbeat ticks since its process was stopped
+	activity     procfs.Activity        // the sample of the latest tick, which only generation.watch uses
 	retiredEarly atomic.Bool            // set before retirement is
 	retirement   atomic.Pointer[string] // the reason, if it has asked to be replaced
 	exitExpected atomic.Bool            // the host has ended it, or it has retired
@@ -69,6 +72,7 @@ type hello struct {
 	attempts    int  // see WorkerPool.DefaultAttempts
 	multiplexed bool // protocol 3
 	concurrency int
+	offered     int // its own concurrency, which may exceed that of the pool
 	cancels     bool
 	stopSignal  bool
 	heartbeat   time.Duration // the interval that an attached worker offers, or 0

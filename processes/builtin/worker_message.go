@@ -79,7 +79,8 @@ func (w *worker) greetLocked(l *line) {
 		h.multiplexed = true
 		h.cancels = l.cancels
 		h.stopSignal = l.stopSignal && !w.isAttached
-		h.concurrency = min(max(l.concurrency, 1), w.concurrency)
+		h.offered = max(l.concurrency, 1)
+		h.concurrency = min(h.offered, w.concurrency)
 	}
 	if w.isAttached {
 		w.pid.Store(int64(l.pid))

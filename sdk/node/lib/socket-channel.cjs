@@ -1,5 +1,6 @@
 // The connection between an application and the host that it has started.
 "use strict";
+const { performance } = require("node:perf_hooks");
 // An application's tests may replace the global timers, which must not stop the heartbeats.
 const { clearInterval, setInterval } = require("node:timers");
 const { readLines } = require("./channel.cjs");
@@ -13,6 +14,7 @@ class SocketChannel {
   hostKeepsCheckpoints = true;
   answersRequests = true;
   #socket;
+  #beatAt = performance.now();
 
   /** @param {import("node:net").Socket} socket */
   constructor(socket) {
@@ -21,7 +23,7 @@ class SocketChannel {
     socket.on("error", () => {});
     this.send(JSON.stringify({ concurrency: maxConcurrency, cancel: true, pid: process.pid, heartbeatMs }));
     // They come from the event loop, because a job could not start while that is blocked.
-    const heartbeats = setInterval(() => this.send('{"heartbeat":true}'), heartbeatMs).unref();
+    const heartbeats = setInterval(() => this.#beat(), heartbeatMs).unref();
     socket.on("close", () => clearInterval(heartbeats));
   }
 
@@ -31,7 +33,11 @@ class SocketChannel {
    * @returns {Promise<void>}
    */
   listen(onLine) {
-    readLines(this.#socket, onLine);
+    readLines(this.#socket, (line) => {
+      // After a freeze, the socket may hold jobs that the host has taken back. A write then fails at once.
+      if (performance.now() - this.#beatAt > 2 * heartbeatMs) this.#beat();
+      if (!this.#socket.errored) onLine(line);
+    });
     return new Promise((resolve) => this.#socket.on("end", resolve).on("close", () => resolve()));
   }
 
@@ -61,6 +67,11 @@ class SocketChannel {
   }
 
   flush = () => this.#socket.uncork();
+
+  #beat() {
+    this.#beatAt = performance.now();
+    this.send('{"heartbeat":true}');
+  }
 
   /** @param {string} json */
   #write(json) {

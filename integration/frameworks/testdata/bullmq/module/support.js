@@ -9,8 +9,8 @@ const connection = JSON.parse(process.env.CONNECTION);
 // This directory has a worker entry.
 process.env.CONSUMER_PROCESSORS = "on";
 
-async function until(check) {
-  const deadline = Date.now() + 50_000;
+async function until(check, patienceMs = 50_000) {
+  const deadline = Date.now() + patienceMs;
   while (!(await check())) {
     ok(Date.now() < deadline, `gave up waiting for ${check}`);
     await sleep(10);
