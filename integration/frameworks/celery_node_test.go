@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -284,6 +285,28 @@ func TestACeleryNodeSendsNoTaskToAFrozenWorker(t *testing.T) {
 	evaluate(a, `for _ in range(6): app.send_task("shop.tasks.where")`)
 	a.awaitNotes("index", 7)
 	testenv.Must(a.t, syscall.Kill(int(e2e.Number(pid)), syscall.SIGCONT))
+	stopGracefully(a, node)
+}
+
+func TestACeleryNodeReplacesAFrozenWorkerThatHasNotReadItsTask(t *testing.T) {
+	testenv.Full(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports unread input")
+	}
+	t.Parallel()
+	a := newCeleryNode(t, nil)
+	node := a.start(celeryNode + " -c 1")
+	awaitResult(a, send(a, "where", "{}"), `["SUCCESS", null]`)
+	_, pid, _ := strings.Cut(a.noted("index")[0], "pid ")
+	// One program does both, because the host sends no task to a worker that has been silent for 3 s.
+	got := evaluate(a, `import os, signal
+assert any(not app.control.broadcast("active", reply=True, limit=1, timeout=60)[0].popitem()[1] for _ in range(1000))
+os.kill(`+pid+`, signal.SIGSTOP)
+print(tasks.add.delay(1, 2).get(90))`)
+	if got != "3" {
+		t.Errorf("got %q", got)
+	}
+	e2e.AwaitLog(t, Patience, node, "has not read its task")
 	stopGracefully(a, node)
 }
 

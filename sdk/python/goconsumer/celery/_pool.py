@@ -23,6 +23,9 @@ GRACE_S = 2
 # The time for a dismissed worker to run its hooks. Its replacement waits meanwhile, so
 # this is half of the host's boot_timeout.
 EXIT_S = 30
+# The time for an idle worker to read its task. No time limit applies until it has.
+READ_S = 30
+_TASK = re.compile(rb'\{"run":\d+,"job":')
 _CANCEL = re.compile(rb'\{"run":(\d+),"cancel":"(cancelled|timeout|shutdown)"')
 _PEEK_BYTES = 256
 
@@ -38,6 +41,9 @@ class _Child:
     # Such a child only reports how its predecessor's task was stopped.
     is_reporter: bool
     dismissed_at: float = 0
+    # The start of the input at the last check, and when that was first seen.
+    unread: bytes = b""
+    unread_since: float = 0
 
 
 class Pool:
@@ -161,6 +167,18 @@ def _watch(child: _Child) -> None:
             _process.kill_group(child.pid)
     elif running:
         _enforce(child, running, unread, now)
+    else:
+        _kill_if_frozen(child, unread, now)
+
+
+def _kill_if_frozen(child: _Child, unread: bytes, now: float) -> None:
+    """The host gives an unread task to another worker, and counts no attempt."""
+    if unread != child.unread:
+        child.unread = unread
+        child.unread_since = now
+    elif _TASK.match(unread) and now > child.unread_since + READ_S:
+        logger.error("Worker %d has not read its task for %d s", child.pid, READ_S)
+        _process.kill_group(child.pid)
 
 
 def _enforce(child: _Child, running: Running, unread: bytes, now: float) -> None:
