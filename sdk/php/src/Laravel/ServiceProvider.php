@@ -21,7 +21,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
 
     public function register(): void
     {
-        WorkerName::adopt();
+        AddOns::introduceWorker($this->app);
         $this->app->singleton(Worker::class);
         $this->app->singleton(DeadLetters::class);
         $config = $this->app->make('config');
@@ -51,7 +51,6 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         $this->commands([
             RunCommand::class, OperatorCommand::class, MoveCommand::class, ConfigCommand::class, WorkCommand::class,
         ]);
-        WorkerName::renameCommand();
         $events = $this->app->make('events');
         $events->listen(CommandStarting::class, [DeadLetters::class, 'commandStarting']);
         $events->listen(JobRetryRequested::class, [DeadLetters::class, 'retryRequested']);

@@ -122,7 +122,7 @@ final class WorkCommand extends Command
 
     private function startSentinel(Worker $worker, Channel $channel, bool $trapsSignals): void
     {
-        $this->sentinel = new Sentinel($channel, [PHP_BINARY, ...WorkerName::originalArguments()], $trapsSignals);
+        $this->sentinel = new Sentinel($channel, [PHP_BINARY, ...$_SERVER['argv']], $trapsSignals);
         $this->laravel->instance(Sentinel::class, $this->sentinel);
         $this->laravel->bindIf(CallQueuedHandler::class, WatchedHandler::class);
         $worker->use($this->sentinel->watch(...));

@@ -8,6 +8,7 @@ use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Support\Facades\Event;
+use Laravel\Nightwatch\Hooks\CommandStartingListener;
 
 /** Notes under the subject "command" how a process that has run a job was named. */
 final class CommandLog
@@ -19,6 +20,8 @@ final class CommandLog
     public function listen(): void
     {
         $this->names[] = 'boots as ' . ($_SERVER['argv'][1] ?? '');
+        $this->names[] = 'Telescope ignores ' . implode(',', config('telescope.ignore_commands', []));
+        Event::listen(CommandStarting::class, (new CommandStartingListener($this->noteForNightwatch(...)))(...));
         Event::listen(function (CommandStarting|CommandFinished $event): void {
             $this->names[] = class_basename($event) . " $event->command";
         });
@@ -30,5 +33,10 @@ final class CommandLog
                 Notes::add('command', $name);
             }
         });
+    }
+
+    private function noteForNightwatch(string $command): void
+    {
+        $this->names[] = "Nightwatch records $command";
     }
 }
