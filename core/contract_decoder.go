@@ -35,14 +35,6 @@ type QueueSplitter interface {
 	LowerQueues(queue string) []string
 }
 
-// OversizeReporter is implemented by decoders whose producers wait for a result that only the handler can store.
-type OversizeReporter interface {
-	// OversizeNotice returns a small job that tells the handler of a message above limit bytes, or nil. The
-	// engine publishes it before the message becomes a dead letter with the error cause. It may change m as
-	// Decode may, and fetching waits for it.
-	OversizeNotice(m *Origin, limit int, cause string) *Job
-}
-
 // ErrDecodeLater is wrapped by a [Decoder] that needs a service which is down. The process is not
 // ready, and the message waits without using an attempt. So do the later ones of its partition, or
 // else of its queue.

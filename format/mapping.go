@@ -137,10 +137,7 @@ func (s metaSource) encode(value core.Field) []byte {
 	return value.AppendJSON(make([]byte, 0, len(value.Value)+len(`""`)))
 }
 
-var (
-	_ core.QueueSplitter    = (*mapper)(nil)
-	_ core.OversizeReporter = (*mapper)(nil)
-)
+var _ core.QueueSplitter = (*mapper)(nil)
 
 // Decode implements core.Decoder. Every source reads the job as the format has returned it.
 func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
@@ -249,9 +246,14 @@ func (d *mapper) Check(ctx context.Context) (service string, err error) {
 	return "", nil
 }
 
-// OversizeNotice implements core.OversizeReporter.
+// oversizeReporter is a decoder that tells its handler of a message above max_size.
+type oversizeReporter interface {
+	OversizeNotice(m *core.Origin, limit int, cause string) *core.Job
+}
+
+// OversizeNotice passes on the notice of the format, if that has one. The engine calls it.
 func (d *mapper) OversizeNotice(m *core.Origin, limit int, cause string) *core.Job {
-	if reporter, ok := d.inner.(core.OversizeReporter); ok {
+	if reporter, ok := d.inner.(oversizeReporter); ok {
 		return reporter.OversizeNotice(m, limit, cause)
 	}
 	return nil

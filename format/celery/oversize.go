@@ -17,9 +17,7 @@ type oversizeNotice struct {
 	Canvas     json.RawMessage `json:"canvas"` // the chain, chord and errbacks; null if they are unreadable or too large
 }
 
-var _ core.OversizeReporter = workerDecoder{}
-
-// OversizeNotice implements core.OversizeReporter.
+// OversizeNotice returns the job that fails a task above limit bytes, or nil if m is no task. The engine calls it.
 func (workerDecoder) OversizeNotice(m *core.Origin, limit int, cause string) *core.Job {
 	body, err := unpack(m)
 	if err != nil || m.Headers.Text("task") == "" || m.Headers.Text("id") == "" {
