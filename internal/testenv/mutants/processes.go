@@ -21,6 +21,11 @@ func processMutants() []mutant {
 			old: "	created, err := m.newProcesses(setup)\n	if err != nil {\n", new: "	created, err := m.newProcesses(setup)\n	if err != nil && len(created) == 0 {\n",
 		},
 		{
+			bug: "a worker whose event loop is blocked loses its jobs", file: "processes/builtin/worker_frozen.go", pkg: pkg + "/builtin",
+			test: "TestWorkerKeepsItsCallUnlessItIsStoppedAndOwesHeartbeats",
+			old:  "	if !w.activity.Stopped || w.activity != previous {\n", new: "	if w.activity != previous {\n",
+		},
+		{
 			bug: "a child outlives its parent", file: "processes/child_link.go", pkg: pkg, test: "TestOrphanedChildAbortsAndRequeuesItsJobs",
 			old: "			m.Abort()\n			return\n", new: "			return\n",
 		},
