@@ -86,7 +86,7 @@ func mergeSections(base, addition map[string]any) {
 func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
 	t.Parallel()
 	// These pages have a workflow, or add to a config that an application makes. Other tests follow them.
-	others := []string{"workflows.md", "laravel.md", "celery.md"}
+	others := []string{"workflows.md", "approvals.md", "laravel.md", "celery.md"}
 	variables := map[string]string{"DATABASE_URL": "postgres://db/shop", "DB_PASSWORD": "secret"}
 	options := config.Options{Transports: all.Transports(), Formats: formats.Formats(), LookupEnv: func(name string) (string, bool) {
 		if strings.HasSuffix(name, "_TOKEN") {

@@ -76,11 +76,14 @@ func (f *facts) mayHaveBeenRunning(ctx context.Context, q queue) bool {
 	})
 }
 
+// shortestTrend lets the hosts report a batch in full before its middle sample. Their lag would look like growth.
+const shortestTrend = 30 * time.Second
+
 // outrunLimit finds a limit that lets fewer jobs through than arrive. A batch waits long too, but its backlog shrinks.
 func (f *facts) outrunLimit(ctx context.Context, q queue) (_ Problem, found bool) {
 	waited := seconds(max(orZero(q.Waiting).OldestSeconds, orZero(q.OldestSeconds)))
 	isLimited := q.waitingFor(concurrency.Reason).Jobs+q.waitingFor(ratelimit.Reason).Jobs > 0
-	if !isLimited || waited <= q.config.BacklogWarning {
+	if !isLimited || waited <= max(q.config.BacklogWarning, shortestTrend) {
 		return Problem{}, false
 	}
 	samples := f.samplesWithin(ctx, q, waited)
