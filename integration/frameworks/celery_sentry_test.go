@@ -1,6 +1,7 @@
 package frameworks
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -40,7 +41,11 @@ def hang(): time.sleep(600)`)
 		evaluate(a, `for result in [tasks.charge.delay(card) for card in range(10)]: result.get(60, propagate=False)`)
 		t.Log("a hard time limit is reported outside the task's worker")
 		evaluate(a, `tasks.hang.delay().get(60, propagate=False)`)
+		evaluate(a, `app.send_task("shop.missing").get(60, propagate=False)`)
 		stopGracefully(a, node)
+		if !strings.Contains(node.Stderr.String(), "Received unregistered task of type") {
+			t.Errorf("the log lacks the unregistered task:\n%s", node.Stderr.Tail())
+		}
 		sentry.want(`card \d is declined`, 10)
 		sentry.want(`a task has run for 1 s`, 1)
 	})

@@ -41,6 +41,8 @@ func TestAddOnsOfNestJSBehaveAsThePageSays(t *testing.T) {
 		app, sentry := startGenerated(on(t), "NODE_OPTIONS=--import=./sentry.js")
 		app.post("/mail/bounce")
 		sentry.await(`"value":"mail \d has bounced"`, 5)
+		t.Log("the user that one job has set is not on the errors of the others")
+		sentry.want(`"user":\{"id":"first-customer"`, 1)
 	})
 	t.Run("OpenTelemetryGetsTheSpansOfProcessors", func(t *testing.T) {
 		app, backend := startGenerated(on(t), "NODE_OPTIONS=--import=./telemetry.js")

@@ -5,7 +5,7 @@ const { Batch } = require("./batch.cjs");
 const { context } = require("./context.cjs");
 const { Hold, Outcome, Yielded } = require("./outcome.cjs");
 const { describe } = require("./reply.cjs");
-const { reportToSentry } = require("./sentry.cjs");
+const { inSentryScope, reportToSentry } = require("./sentry.cjs");
 
 /** @import { Call } from "./call.cjs" */
 /** @import { Job } from "./job.cjs" */
@@ -55,7 +55,7 @@ class Dispatcher {
       if (replies[index]) continue;
       if (!route) replies[index] = { status: "UNREGISTERED", error: `the worker has no handler for job type ${job.type}` };
       else if (route.bulk) await this.#runBatch(call, route, routes, replies);
-      else replies[index] = await context.run({ call, job }, () => this.#attempt(job, route.handler));
+      else replies[index] = await this.#attemptInContext(call, job, route.handler);
     }
     return replies;
   }
@@ -78,10 +78,20 @@ class Dispatcher {
     const own = [...call.jobs.entries()].filter(([index]) => routes[index] === route);
     for (const [, job] of own) batch.expect(job);
     const attempts = own.map(async ([index, job]) => {
-      replies[index] = await context.run({ call, job }, () => this.#attempt(job, () => batch.join(job)));
+      replies[index] = await this.#attemptInContext(call, job, () => batch.join(job));
       batch.stopExpecting(job);
     });
     await Promise.all(attempts);
+  }
+
+  /**
+   * @param {Call} call
+   * @param {Job} job
+   * @param {(job: Job) => unknown} handler
+   * @returns {Promise<Reply>}
+   */
+  #attemptInContext(call, job, handler) {
+    return context.run({ call, job }, () => inSentryScope(() => this.#attempt(job, handler)));
   }
 
   /**

@@ -4,10 +4,25 @@
 
 /** @import { Job } from "./job.cjs" */
 
-function currentScope() {
+function sentryState() {
   const root = /** @type {any} */ (globalThis).__SENTRY__;
-  const carrier = root?.[root.version];
-  return carrier?.acs?.getCurrentScope() ?? carrier?.defaultCurrentScope;
+  return root?.[root.version];
+}
+
+function currentScope() {
+  const state = sentryState();
+  return state?.acs?.getCurrentScope() ?? state?.defaultCurrentScope;
+}
+
+/**
+ * Keeps a job's tags, user and breadcrumbs apart from those of other jobs.
+ * @template T
+ * @param {() => T} runJob
+ * @returns {T}
+ */
+function inSentryScope(runJob) {
+  const scopes = sentryState()?.acs;
+  return scopes?.withIsolationScope ? scopes.withIsolationScope(runJob) : runJob();
 }
 
 /**
@@ -30,4 +45,5 @@ async function flushSentry() {
 }
 
 exports.flushSentry = flushSentry;
+exports.inSentryScope = inSentryScope;
 exports.reportToSentry = reportToSentry;

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from billiard.compat import mem_rss
 from celery import signals
 from celery.exceptions import NotRegistered
+from celery.utils.log import worker_logger as logger
 from celery.utils.time import rate
 from kombu import Message
 
@@ -143,6 +144,8 @@ class Handler:
     def _report_unknown(self, name: str, message: Message) -> None:
         task_id = message.headers["id"]
         error = NotRegistered(name)
+        # Error trackers learn of it only from this record.
+        logger.error("Received unregistered task of type %r", name, exc_info=error)
         request = SimpleNamespace(
             name=name,
             root_id=message.headers.get("root_id"),

@@ -3,6 +3,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { Controller, Get, Module, Param, Post, Scope } from "@nestjs/common";
 import { trace } from "@opentelemetry/api";
+import { setUser } from "@sentry/nestjs";
 import { BullModule, InjectQueue, Job, OnWorkerEvent, Processor, Queue, WorkerHost } from "goconsumer/nestjs";
 
 function note(topic: string, line: string): void {
@@ -13,6 +14,7 @@ function note(topic: string, line: string): void {
 class MailProcessor extends WorkerHost {
   async process(job: Job<{ number: number }>): Promise<void> {
     trace.getTracer("shop").startSpan(`render mail ${job.data.number}`).end();
+    if (job.name === "bounce" && job.data.number === 0) setUser({ id: "first-customer" });
     if (job.name === "bounce") throw new Error(`mail ${job.data.number} has bounced`);
     note("ran", `${this.worker.name} ${this.worker.concurrency}`);
   }
