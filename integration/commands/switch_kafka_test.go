@@ -141,7 +141,34 @@ func TestOffsetsThatHaveExpiredWithoutAHostAreReportedBeforeItsStart(t *testing.
 	_, err := l.log.Server.Admin(t).DeleteGroup(t.Context(), l.queue)
 	testenv.Must(t, err)
 	e2e.Eventually(t, time.Minute, "the problem", func() bool { return strings.Contains(problemsOf(l.Lab), "for 20 jobs in queue") })
+	l.Append("  other: {transport: kafka, queue: other-" + l.queue + ", enabled: false}\n")
+	l.Expect("move --from=play --to=other", 2, "20 of the jobs", "may have run already")
 	e2e.AwaitLog(t, time.Minute, l.StartPlay(), "address.new_group")
+}
+
+func TestAProcessThatStartsAtTheEndOfANewTopicTakesJobsOnceItHasAPosition(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	eachKafkaProtocol(t, func(t *testing.T, protocol string) {
+		const publish = "publish --type=play.job --process=play"
+		l := newKafkaLab(t, e2e.NewKafka(t), protocol)
+		host := l.StartPlay()
+		l.AwaitSuccess(time.Minute, l.producer().PublishMany("old", 1)...)
+		host.Stop(time.Minute)
+		l.changeTopic()
+		l.Edit("partitions: 2", "start: latest, partitions: 2")
+		l.Expect(publish, 78, "has no position there yet")
+
+		host = l.StartPlay()
+		e2e.AwaitLog(t, time.Minute, host, "process.ready")
+		l.AwaitSuccess(time.Minute, l.producer().PublishMany("new", 4)...)
+		host.Stop(time.Minute)
+
+		t.Log("the stored address of a host is no position")
+		_, err := l.log.Server.Admin(t).DeleteGroup(t.Context(), l.queue)
+		testenv.Must(t, err)
+		l.Expect(publish, 78, "has no position there yet")
+	})
 }
 
 func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {

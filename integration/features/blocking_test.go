@@ -2,6 +2,7 @@ package features
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
@@ -70,6 +72,25 @@ func TestStatusNamesADeferredJobThatHoldsUpOthersAmongManyBlockedKeys(t *testing
 		wantRuns(t, l.ReadLedger()[10:])
 		l.Cancel("deferred")
 		wantRuns(t, l.awaitRuns(12)[10:], later...)
+	})
+}
+
+func TestTheJobsAfterManyBlockedKeysHaveAnAge(t *testing.T) {
+	eachStrict(t, func(t *testing.T, b e2e.Broker) {
+		l := newStrictLab(t, b, "retry_order: strict")
+		for i := range 20 {
+			l.Publish(fmt.Sprint("failing", i), `{"do":["RETRY"]}`, consumer.Key(fmt.Sprint("failing", i)))
+		}
+		host := l.work()
+		l.AwaitCount("", tracking.StateFailed, 20)
+		host.Stop(limit)
+		l.Publish("free", `{}`, consumer.Key("free"))
+		e2e.Eventually(t, limit, "the job is a second old", func() bool {
+			var stats []observe.ProcessStats
+			_, stdout, _ := l.Run(e2e.Worker, "stats", "-o", "json")
+			testenv.Must(t, json.Unmarshal([]byte(stdout), &stats))
+			return stats[0].OldestSeconds != nil && *stats[0].OldestSeconds >= 1
+		})
 	})
 }
 

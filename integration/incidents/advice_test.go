@@ -74,7 +74,7 @@ func TestTooFewResidentWorkersAreNamed(t *testing.T) {
 	onResidentWorkers(t, func(s *site) {
 		s.publish("imports", "csv.import", 20)
 		sim.Advance(2 * time.Minute)
-		s.expectAdvice("old_backlog:imports", "all resident workers", "raise the count")
+		s.expectAdvice("old_backlog:imports", "all resident workers", "raise the count", "if they hang")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
@@ -88,14 +89,15 @@ func (s *Service) maintainState(ctx context.Context) error {
 		}
 	}
 	owner := state.NewOwner()
+	var outage warn.Outage
 	s.Poll(ctx, 0, nil, func() time.Duration {
-		s.expireState(ctx, owner)
+		s.expireState(ctx, owner, &outage)
 		return expireInterval
 	})
 	return nil
 }
 
-func (s *Service) expireState(ctx context.Context, owner string) {
+func (s *Service) expireState(ctx context.Context, owner string, outage *warn.Outage) {
 	cfg := s.StateConfig() // a reload can add the store
 	if cfg.State == nil {
 		return
@@ -109,7 +111,9 @@ func (s *Service) expireState(ctx context.Context, owner string) {
 		return
 	}
 	err = table.Expire(ctx, db)
-	if err != nil && ctx.Err() == nil {
-		s.Logger().Warn(expireFailedEvent, "error", Masked(err))
+	if err == nil {
+		outage.Ended(s.Logger()).Info("state.swept")
+	} else if ctx.Err() == nil {
+		outage.Failed(s.Logger()).Warn(expireFailedEvent, "error", Masked(err))
 	}
 }

@@ -84,6 +84,10 @@ func (d *Driver) OptionsAt(b core.Binding, stored json.RawMessage, isShared bool
 // Positions keeps a move from taking finished jobs for waiting ones. It is not for applications.
 func (d *Driver) Positions(ctx context.Context, b core.Binding) (hasOwn bool, others []string, err error) {
 	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
+		if cfg.Share { // It has no offsets to read.
+			hasOwn = true
+			return nil
+		}
 		commits, err := cfg.Commits(ctx, adm)
 		hasOwn = hasPosition(commits, cfg.Set)
 		if err != nil || hasOwn {

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // fanOutGuard keeps the publishes to one process from missing a subscriber.
@@ -60,24 +61,38 @@ func (g *fanOutGuard) check(ctx context.Context) error {
 func checkLateStarts(ctx context.Context, s *host.Service, p *config.Process) error {
 	driver, _ := s.CurrentDriver(p.Transport) // The publish reports an error.
 	starter, canStartLate := driver.(address.LateStarter)
-	peers := s.Subscribers(p.Name)
-	if !canStartLate || len(peers) == 0 {
+	if !canStartLate {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	for _, name := range slices.Concat(peers, []string{p.Name}) {
+	for _, name := range slices.Concat(s.Subscribers(p.Name), []string{p.Name}) {
 		subscriber := s.Config().Process(name)
 		if subscriber == nil || !starter.StartsAtEnd(s.Binding(subscriber)) {
 			continue
 		}
 		stored, _ := read(ctx, s, name) // A store that fails is no evidence.
-		if wasHosted(stored) && !isHostedNow(s, subscriber, stored) {
-			return core.Setupf("subscriber %s would miss this event, because it starts at the end of queue %s and no host has run it there: "+
-				"remove its kafka.start, or deploy its hosts first", name, subscriber.Queue)
+		hasMoved := anyHosted(stored, func(e entry) bool { return !isAddressOf(s, subscriber, e) })
+		if hasMoved && !hasPosition(ctx, s, subscriber, stored) {
+			return core.Setupf("subscriber %s would miss this event, because it starts at the end of queue %s and has no position there yet: "+
+				"remove its kafka.start, or wait until one of its hosts is ready there", name, subscriber.Queue)
 		}
 	}
 	return nil
+}
+
+// hasPosition also asks the broker, because a host stores its address before it has joined its group.
+func hasPosition(ctx context.Context, s *host.Service, p *config.Process, stored []state.Report[entry]) bool {
+	if !isHostedNow(s, p, stored) {
+		return false
+	}
+	driver, _ := s.CurrentDriver(p.Transport) // The publish reports an error.
+	keeper, keepsPositions := driver.(address.PositionKeeper)
+	if !keepsPositions {
+		return true
+	}
+	hasOwn, _, err := keeper.Positions(ctx, s.Binding(p))
+	return hasOwn || err != nil
 }
 
 // declareSubscribers creates the queues of the subscribers whose hosts have yet to arrive. Unlike a log, an exchange

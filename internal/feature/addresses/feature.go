@@ -61,7 +61,7 @@ func (b *book) extend(p *config.Process) core.Extension {
 		if !isKnown && isLasting(b.service, p) {
 			b.noteProducer(p)
 		}
-		if len(b.service.Config().Processes) < 2 {
+		if len(b.service.Config().Processes) < 2 && !p.Traits.BacklogPerProcess {
 			return next
 		}
 		guard, _ := b.guards.LoadOrStore(p, &fanOutGuard{service: b.service, process: p, turn: make(chan struct{}, 1)})

@@ -75,7 +75,7 @@ func findExpiry(ctx context.Context, s *host.Service, p *config.Process, keeper 
 	return &Rerun{
 		Message: fmt.Sprintf("Kafka has no offsets of group %q for %d jobs in queue %s, so process %s runs them even if they have finished before",
 			s.Address(p).Group, progress.Unplaced, p.Queue, p.Name),
-		Remedy: "if the offsets have expired, set kafka.start to the time at which its last host stopped, before one starts",
+		Remedy: "let them run, or before a host starts set kafka.start to a time before the oldest job that still waits; all jobs before that time are skipped",
 	}, nil
 }
 
@@ -83,6 +83,12 @@ func findExpiry(ctx context.Context, s *host.Service, p *config.Process, keeper 
 func WasDefaultGroup(ctx context.Context, s *host.Service, a address.Address) bool {
 	stored, _ := read(ctx, s, a.Group) // Without the store, the process is unknown.
 	return hasHosted(stored, a)
+}
+
+// WasHosted reports whether hosts have run a process at its present address.
+func WasHosted(ctx context.Context, s *host.Service, p *config.Process) bool {
+	stored, _ := read(ctx, s, p.Name) // Without the store, that is unknown.
+	return hasHosted(stored, s.Address(p))
 }
 
 func hasHosted(stored []state.Report[entry], a address.Address) bool {

@@ -63,7 +63,7 @@ func (e *SignalError) Error() string {
 	case model.EndedByCancellation:
 		return subject + " was cancelled"
 	}
-	return subject + " was skipped"
+	return subject + " was skipped, so the signal comes too late: the workflow has gone on without it"
 }
 
 // Unwrap returns tracking.ErrWrongState.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 )
@@ -69,7 +70,7 @@ func (m *move) countDoubtful(ctx context.Context, keeper address.PositionKeeper)
 		return m.previous.Doubtful(ctx)
 	}
 	progress, err := keeper.Progress(ctx, m.service.Binding(m.from), nil)
-	return progress.Doubtful(false), err
+	return progress.Doubtful(addresses.WasHosted(ctx, m.service, m.from)), err
 }
 
 func (m *move) isAnotherSubscriber(own address.Address, groupName string) bool {

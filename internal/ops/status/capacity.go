@@ -15,13 +15,14 @@ import (
 // bottleneck is a reason for slow work that more concurrency would not remove. An empty command keeps the problem's.
 type bottleneck struct{ fact, remedy, command string }
 
-// explainBottleneck replaces the advice to add capacity, and reports false if it knows no better one. age is the
-// wait of the oldest job, or 0.
+// explainBottleneck replaces the advice to add capacity, and reports whether it has found a cause other than too few
+// workers. age is the wait of the oldest job, or 0.
 func (f *facts) explainBottleneck(ctx context.Context, problem *Problem, q queue, age time.Duration) bool {
 	if q.config == nil {
 		return false
 	}
-	candidates := []bottleneck{f.sharedWorkers(q), f.lowOverride(q), f.urgentJobs(ctx, q, age), f.fewWorkers(q)}
+	fewWorkers := f.fewWorkers(q)
+	candidates := []bottleneck{f.sharedWorkers(q), f.lowOverride(q), f.urgentJobs(ctx, q, age), fewWorkers}
 	i := slices.IndexFunc(candidates, func(b bottleneck) bool { return b.fact != "" })
 	if i < 0 {
 		return false
@@ -31,7 +32,7 @@ func (f *facts) explainBottleneck(ctx context.Context, problem *Problem, q queue
 	if candidates[i].command != "" {
 		problem.Command = candidates[i].command
 	}
-	return true
+	return candidates[i] != fewWorkers
 }
 
 func (f *facts) lowOverride(q queue) bottleneck {

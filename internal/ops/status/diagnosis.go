@@ -74,7 +74,7 @@ func remedyOf(err error) string {
 	if isTableLock(err) {
 		return tableLockRemedy
 	}
-	return cmp.Or(pgsql.Remedy(err), remedies[trouble.CauseOf(err)], "start or unblock the server, or correct its address or permissions")
+	return cmp.Or(pgsql.Remedy(err), remedies[trouble.CauseOf(err)], "start or unblock the server, or correct its address, login or permissions")
 }
 
 // cannotReach claims no more than one host can know, because it may be the one that is cut off.

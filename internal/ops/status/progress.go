@@ -213,6 +213,10 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 	case q.waitingFor(breaker.Reason).Jobs > 0 && !f.hasOpenBreaker(q.Process):
 		problem.Severity = Warning
 		problem.Remedy = "wait: the breaker has closed, and its jobs return within two minutes"
+	case problem.Severity == Warning && orZero(q.Running) > 0 && f.stalledFor(ctx, q) > q.config.BacklogWarning:
+		problem.Message += "; none of its running jobs has finished in that time"
+		problem.Remedy = "if they hang, cancel them or restart their hosts; otherwise " + problem.Remedy
+		problem.Command = command("hosts")
 	case problem.Severity == Warning:
 		f.noteShrinking(ctx, &problem, q, hasBottleneck || spread.lacksPartitions())
 	}

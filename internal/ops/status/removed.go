@@ -26,7 +26,12 @@ func removedProcessProblem(ctx context.Context, old addresses.Previous) Problem 
 	}
 	remedy := "move them with " + move + ", or give them up with " + command("move", "--process="+name, "--abandon")
 	if old.GetsCopies {
-		remedy = "it is still bound, so it keeps filling: delete the queue at the broker; if no other subscriber does its work, first " + move + " --yes"
+		remedy = "it is still bound, so it keeps filling: remove its bindings at the broker; unless its jobs are unwanted, run " + move +
+			" --yes, which repeats the events that both queues have received; then delete the queue"
+	}
+	doubtful, _ := old.Doubtful(ctx) // Count has just reached the broker, and move checks again.
+	if doubtful > 0 {
+		remedy = fmt.Sprintf("%d may have run already, because Kafka has no offsets for them; %s", doubtful, remedy)
 	}
 	return Problem{
 		Severity: Warning, Subject: old.Address.Queue,

@@ -65,6 +65,8 @@ func isFirstAttempt(r offsets.Retry) bool {
 type keyScan struct {
 	*offline
 	blocked []*core.BlockedKey
+	// oldestFree is the age in seconds of the oldest unfinished job that no key holds up.
+	oldestFree float64
 }
 
 // read scans one of some partitions, which share the limits.
@@ -98,26 +100,35 @@ func (s *keyScan) add(ctx context.Context, p *partition, r *kgo.Record, byKey ma
 		return
 	}
 	key, isOrdered := p.strictKey(e.record)
-	if !isOrdered {
-		return
-	}
 	switch {
-	case byKey[key] != nil:
+	case isOrdered && byKey[key] != nil:
 		byKey[key].Behind++
-	case e.retry != nil:
+	case e.retry == nil:
+		s.oldestFree = max(s.oldestFree, ageInSeconds(r))
+	case isOrdered:
 		blocked := &core.BlockedKey{Key: key, JobID: s.source.cfg.Binding.JobIDOf(ctx, e.delivery()), Held: e.isHeld()}
 		if key == "" { // The whole partition is ordered.
 			blocked.Key = string(p.lane)
 		}
-		if r.Timestamp.UnixMilli() > 0 {
-			blocked.Seconds = max(time.Since(r.Timestamp).Seconds(), 0)
-		}
+		blocked.Seconds = ageInSeconds(r)
 		byKey[key] = blocked
 		s.blocked = append(s.blocked, blocked)
 	}
 }
 
+// ageInSeconds is 0 for a record without a timestamp.
+func ageInSeconds(r *kgo.Record) float64 {
+	if r.Timestamp.UnixMilli() <= 0 {
+		return 0
+	}
+	return max(time.Since(r.Timestamp).Seconds(), 0)
+}
+
 func (s *keyScan) summarize(stats *core.QueueStats) {
+	// Many retries can fill the commit metadata, and then the jobs of other keys wait too.
+	if stats.OldestSeconds != nil {
+		stats.OldestSeconds = new(max(*stats.OldestSeconds, s.oldestFree))
+	}
 	var backlogs []core.KeyBacklog
 	var blocked []core.BlockedKey
 	for _, k := range s.blocked {
