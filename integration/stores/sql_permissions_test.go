@@ -64,8 +64,9 @@ func testCannotDelete(t *testing.T, server *testsql.Server) {
 			app = server.Connect(t, app.URLWith(o.params))
 			commit(t, db, job("1", ""))
 			db.Exec(strings.ReplaceAll(o.statement, "$user", user))
-			startRelay(t, app, to)
-			to.awaitLog(t, o.cause, 2)
+			metrics := startRelay(t, app, to)
+			to.awaitLog(t, o.cause)
+			awaitSecondFailure(t, metrics)
 			if code := wantFindings(newSQLLab(t, broker, app), o.cause); code == 0 || len(to.published()) > 0 || db.IsEmpty("consumer_outbox") {
 				t.Errorf("doctor exits %d; published %d jobs", code, len(to.published()))
 			}
@@ -82,12 +83,13 @@ func testDeleteRevoked(t *testing.T, server *testsql.Server) {
 		revoke = "ALTER TABLE consumer_outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON consumer_outbox FOR SELECT USING (true)"
 		grant, cause = "CREATE POLICY d ON consumer_outbox FOR DELETE USING (true)", "row-level security"
 	}
-	startRelay(t, app, to)
+	metrics := startRelay(t, app, to)
 	commit(t, db, job("1", ""))
 	awaitRelayed(t, db)
 	db.Exec(revoke)
 	commit(t, db, job("2", ""))
-	to.awaitLog(t, cause, 2)
+	to.awaitLog(t, cause)
+	awaitSecondFailure(t, metrics)
 	db.Exec(grant)
 	awaitRelayed(t, db)
 	if len(to.published()) != 2 {
@@ -101,7 +103,7 @@ func testCannotReject(t *testing.T, server *testsql.Server) {
 	app, user := db.NewUser(grantsWithout(missing)...)
 	commit(t, db, "{", job("1", ""))
 	startRelay(t, app, to)
-	to.awaitLog(t, "insert into consumer_outbox_rejected", 1)
+	to.awaitLog(t, "insert into consumer_outbox_rejected")
 	commit(t, db, job("2", ""))
 	to.awaitIDs(t, 2)
 	db.Exec("GRANT " + missing + " TO " + user)

@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -55,12 +56,20 @@ func (g *target) Write(line []byte) (int, error) {
 	return g.log.Write(line)
 }
 
-func (g *target) awaitLog(t *testing.T, text string, times int) {
+func (g *target) awaitLog(t *testing.T, text string) {
 	t.Helper()
 	e2e.Eventually(t, time.Minute, "log lines with "+text, func() bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		return strings.Count(g.log.String(), text) >= times
+		return strings.Contains(g.log.String(), text)
+	})
+}
+
+// awaitSecondFailure counts by the metric, because the log repeats an error only once a minute.
+func awaitSecondFailure(t *testing.T, metrics *outbox.Metrics) {
+	t.Helper()
+	e2e.Eventually(t, time.Minute, "a second failure of the relay", func() bool {
+		return slices.ContainsFunc(metrics.Read(), func(m host.Metric) bool { return m.Name == "consumer_outbox_errors_total" && m.Value >= 2 })
 	})
 }
 

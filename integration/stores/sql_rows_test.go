@@ -73,8 +73,9 @@ func testOrderedQueueWaits(t *testing.T, server *testsql.Server) {
 	var up atomic.Bool
 	db, to := server.Migrated(t), &target{refuse: refuseUntil(&up), route: outbox.Route{Ordered: true}}
 	commit(t, db, job("1", keyK), job("2", keyK), job("3", keyL), job("4", unique), job("5", ""))
-	startRelay(t, db, to)
-	to.awaitLog(t, "publish job 4", 2)
+	metrics := startRelay(t, db, to)
+	to.awaitLog(t, "publish job 4")
+	awaitSecondFailure(t, metrics)
 	up.Store(true)
 	if ids := to.awaitIDs(t, 5); strings.Join(ids, "") != "12345" {
 		t.Errorf("published %q", ids)
@@ -86,7 +87,7 @@ func testUnknownProcess(t *testing.T, server *testsql.Server) {
 	commit(t, db, slices.Repeat([]string{job("1", "")}, 100)...)
 	db.Exec("UPDATE consumer_outbox SET created_at = '2020-01-01'") // all hosts were down
 	startRelay(t, db, old)
-	old.awaitLog(t, "outbox.unknown_process", 1)
+	old.awaitLog(t, "outbox.unknown_process")
 	db.Exec(insert, "b", job("2", ""))
 	old.awaitIDs(t, 1)
 	startRelay(t, db, current)

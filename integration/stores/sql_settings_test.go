@@ -265,7 +265,7 @@ func testSwitchover(t *testing.T, server *testsql.Server) {
 
 	old.Exec("SET GLOBAL read_only = 1")
 	defer old.Exec("SET GLOBAL read_only = 0")
-	to.awaitLog(t, "read_only is on", 1)
+	to.awaitLog(t, "read_only is on")
 	commit(t, primary, job("after", ""))
 	commit(t, old, job("after", "")) // as replication would
 	proxy.Redirect(next.Addr())
