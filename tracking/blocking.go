@@ -54,7 +54,7 @@ func (h *hooks) resumed(ctx context.Context, tickets []*core.Ticket) []bool {
 		}
 		records := n.VisibleIn(h.process)
 		resumed[i] = slices.ContainsFunc(records, func(e *jobrecord.Edit) bool { return e.Reason == jobrecord.ReasonResumed })
-		looksReady := len(records) == 1 && records[0].State == StateInactive && records[0].Reason == ""
+		looksReady := len(records) == 1 && records[0].State == jobrecord.StateInactive && records[0].Reason == ""
 		if n.Empty() || looksReady {
 			h.recordBlocker(tickets[i])
 		}

@@ -217,7 +217,7 @@ func (t *Tracker) OnCancel(notify func(ctx context.Context, jobIDs []string)) { 
 func (t *Tracker) announceCancelled(ctx context.Context, edits ...*jobrecord.Edit) {
 	var ids []string
 	for _, e := range edits {
-		if e != nil && e.Cancelled && e.State == StateDiscarded {
+		if e != nil && e.Cancelled && e.State == jobrecord.StateDiscarded {
 			ids = append(ids, e.ID)
 		}
 	}
@@ -283,7 +283,7 @@ func (t *Tracker) Purged(ctx context.Context, jobs []*core.Job) error {
 	now := time.Now()
 	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *jobrecord.Entry) {
 		for _, e := range n.VisibleIn(t.scope) {
-			if e.State != StateComplete && slices.ContainsFunc(byID[n.ID], jobOf(&e.Record).Describes) {
+			if e.State != jobrecord.StateComplete && slices.ContainsFunc(byID[n.ID], jobOf(&e.Record).Describes) {
 				e.Erase(now)
 				t.rules.Touch(e, now)
 			}

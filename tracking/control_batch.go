@@ -63,7 +63,7 @@ func (r Ref) check(e *jobrecord.Edit) error {
 		return notFound(r.ID)
 	case !r.anyPublish && r.isSupersededIn(e):
 		return publishedAgain(r.ID)
-	case r.byState && e.State != r.State:
+	case r.byState && State(e.State) != r.State:
 		return wrongState(&e.Record)
 	}
 	return nil
@@ -92,7 +92,7 @@ func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
 // that has become a dead letter since, because the caller has not deleted that.
 func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
 	edits, errs, err := t.changeAll(ctx, refs, func(e *jobrecord.Edit, ref Ref, now time.Time) error {
-		if e.State == StateDead && ref.State != StateDead {
+		if e.State == jobrecord.StateDead && ref.State != StateDead {
 			return wrongState(&e.Record)
 		}
 		err := t.cancel(e, now)
@@ -187,7 +187,7 @@ func (t *Tracker) Emptied(ctx context.Context, process string, jobs []*core.Job)
 			e, p := n.SeenBy(&u.Subject).Find(&u.Update)
 			if p == nil {
 				n.NoteForgottenGone(&u.Subject)
-			} else if !p.Current || e.State != StateActive {
+			} else if !p.Current || e.State != jobrecord.StateActive {
 				// An active record of this publish is left alone, because a copy of the message is running.
 				u.MaxAttempts = e.MaxAttempts
 				t.rules.Apply(n, &u.Update, now)

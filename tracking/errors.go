@@ -27,7 +27,7 @@ var (
 func notFound(id string) error { return fmt.Errorf("%w: %q", ErrNotFound, id) }
 
 func wrongState(r *jobrecord.Record) error {
-	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, r.State.Label())
+	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, State(r.State).Label())
 }
 
 func publishedAgain(id string) error {

@@ -74,7 +74,7 @@ func (t *Tracker) firstRun(u *update, now time.Time) storage.FirstRun {
 	if u.Attempt.Outcome == core.OutcomeSuccess {
 		run.FinishedAt = u.Attempt.FinishedAt
 		run.Result = u.Result
-		run.Due = run.FinishedAt.Add(t.rules.Retention(StateComplete))
+		run.Due = run.FinishedAt.Add(t.rules.Retention(jobrecord.StateComplete))
 		emit(EventComplete, StateComplete, 100, run.FinishedAt)
 	}
 	return run

@@ -11,21 +11,18 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
-// State is a job's position in its life cycle. It is a string with these methods:
-//
-//	Finished() bool // Whether it is complete, dead or discarded.
-//	Label() string  // The word of the dashboard and the command line: ready, delayed, running, retrying, completed, dead or discarded.
-type State = jobrecord.State
+// State is a job's position in its life cycle.
+type State string
 
 // The states of a job. The package comment lists the transitions.
 const (
-	StateInactive  State = jobrecord.StateInactive  // waiting for a worker
-	StateDelayed   State = jobrecord.StateDelayed   // the job is not due yet
-	StateActive    State = jobrecord.StateActive    // a handler is running
-	StateFailed    State = jobrecord.StateFailed    // the last attempt failed; the retry is not due yet
-	StateComplete  State = jobrecord.StateComplete  // succeeded
-	StateDead      State = jobrecord.StateDead      // failed for good and became a dead letter
-	StateDiscarded State = jobrecord.StateDiscarded // cancelled, expired or discarded by its handler
+	StateInactive  = State(jobrecord.StateInactive)  // waiting for a worker
+	StateDelayed   = State(jobrecord.StateDelayed)   // the job is not due yet
+	StateActive    = State(jobrecord.StateActive)    // a handler is running
+	StateFailed    = State(jobrecord.StateFailed)    // the last attempt failed; the retry is not due yet
+	StateComplete  = State(jobrecord.StateComplete)  // succeeded
+	StateDead      = State(jobrecord.StateDead)      // failed for good and became a dead letter
+	StateDiscarded = State(jobrecord.StateDiscarded) // cancelled, expired or discarded by its handler
 )
 
 // Values of Job.Reason.
@@ -48,6 +45,25 @@ const OutcomeLost core.Outcome = jobrecord.OutcomeLost
 func States() []State {
 	return []State{StateInactive, StateDelayed, StateActive, StateFailed, StateComplete, StateDead, StateDiscarded}
 }
+
+// Label returns the word that the dashboard, the command line and errors use for s: ready, delayed,
+// running, retrying, completed, dead or discarded.
+func (s State) Label() string {
+	switch s {
+	case StateInactive:
+		return "ready"
+	case StateActive:
+		return "running"
+	case StateFailed:
+		return "retrying"
+	case StateComplete:
+		return "completed"
+	}
+	return string(s)
+}
+
+// Finished reports whether s is complete, dead or discarded.
+func (s State) Finished() bool { return jobrecord.State(s).Finished() }
 
 // ParseState reads a state's name or its label, in any case.
 func ParseState(name string) (State, error) {

@@ -71,7 +71,7 @@ func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ er
 		err := t.store.modify(ctx, distinct(ids), func(n *jobrecord.Entry) {
 			for _, e := range n.VisibleIn("") {
 				read := bySeq[e.Seq]
-				if e.State == StateInactive && e.Process == read.Process && e.UpdatedAt.Equal(read.UpdatedAt) {
+				if e.State == jobrecord.StateInactive && e.Process == read.Process && e.UpdatedAt.Equal(read.UpdatedAt) {
 					e.Conclude(core.OutcomeDiscarded, ReasonLost, lostText, now)
 					t.rules.Touch(e, now)
 					lost = append(lost, e.ID)

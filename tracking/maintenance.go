@@ -55,7 +55,7 @@ func (t *Tracker) maintain(s *maintenanceTimes) {
 	}
 	listInterval := idleCheckInterval
 	if active {
-		listInterval = min(activeListInterval, t.rules.Retention(StateComplete))
+		listInterval = min(activeListInterval, t.rules.Retention(jobrecord.StateComplete))
 	}
 	if err == nil && (scanDue || now.Sub(s.listedAt) >= listInterval) {
 		s.listedAt = now

@@ -65,7 +65,7 @@ func (t *Tracker) BeginRemoval(ctx context.Context, refs []Ref) (*Removal, error
 
 // retract is cancel that changes nothing which a filter compares.
 func (t *Tracker) retract(e *jobrecord.Edit, ref Ref, now time.Time) error {
-	if e.State == StateDead && ref.State != StateDead {
+	if e.State == jobrecord.StateDead && ref.State != StateDead {
 		return wrongState(&e.Record)
 	}
 	err := checkUnlocked(e, now)
@@ -90,7 +90,7 @@ func (r *Removal) add(ref Ref, e *jobrecord.Edit, refusal error) {
 	if e.Error != "" || len(e.Attempts) > 1 || slices.ContainsFunc(e.Attempts, mayFail) {
 		r.failed[ref.ID] = true
 	}
-	if e.State != StateComplete && !e.StartedAt.IsZero() {
+	if e.State != jobrecord.StateComplete && !e.StartedAt.IsZero() {
 		r.interrupted = append(r.interrupted, ref.key)
 	}
 	for _, p := range e.Publishes {

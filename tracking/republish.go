@@ -66,7 +66,7 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 	defer cancel()
 	began := time.Now()
 	olds, errs, err := t.changeAll(ctx, refs, func(e *jobrecord.Edit, ref Ref, now time.Time) error {
-		if e.State != ref.State {
+		if State(e.State) != ref.State {
 			return wrongState(&e.Record)
 		}
 		return t.lock(e, now)
@@ -109,7 +109,7 @@ func (t *Tracker) replaceLocked(ctx context.Context, olds []*jobrecord.Edit, err
 // lock keeps workers and other changes away from a job while it is republished.
 func (t *Tracker) lock(e *jobrecord.Edit, now time.Time) error {
 	switch {
-	case e.State == StateActive:
+	case e.State == jobrecord.StateActive:
 		return wrongState(&e.Record)
 	case !e.HasPayload:
 		return fmt.Errorf("%w: the payload of job %q is not stored (see tracking.payloads and tracking.max_value_size)", ErrWrongState, e.ID)
@@ -134,7 +134,7 @@ func (t *Tracker) lock(e *jobrecord.Edit, now time.Time) error {
 // nextRevision turns the stored envelope of old into its replacement. A finished job gets all
 // its attempts back; a waiting one keeps its count.
 func (t *Tracker) nextRevision(old *jobrecord.Record, job *core.Job) (_ *core.Job, err error) {
-	if old.State == StateComplete { // it would find nothing left to do
+	if old.State == jobrecord.StateComplete { // it would find nothing left to do
 		job = job.WithCheckpoint(core.Checkpoint{})
 	}
 	if old.State.Finished() {

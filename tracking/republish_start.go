@@ -113,7 +113,7 @@ func (l lockedRecords) unstartedJob(old *jobrecord.Edit) (*core.Job, error) {
 		return nil, err
 	case !loaded.StartedAt.Equal(old.StartedAt):
 		return nil, fmt.Errorf("%w: job %q has just started", ErrWrongState, old.ID)
-	case loaded.State == StateActive, loaded.State.Finished() != old.State.Finished():
+	case loaded.State == jobrecord.StateActive, loaded.State.Finished() != old.State.Finished():
 		return nil, wrongState(loaded)
 	case slices.Contains(l.unanswered, old):
 		return nil, fmt.Errorf("%w: a worker has taken job %q, and may have started it", ErrWrongState, old.ID)

@@ -44,7 +44,7 @@ func (t *Tracker) expireRecords(now time.Time) {
 		for _, state := range expiringStates {
 			scan := retentionScan{process: process, state: state}
 			if hosted {
-				scan.retention = t.rules.Retention(state)
+				scan.retention = t.rules.Retention(jobrecord.State(state))
 			}
 			progress := t.scans[scan]
 			for !progress.resumeAt.After(now) && t.scanStep(ctx, scan, &progress, now) == nil {
@@ -81,7 +81,7 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 		_ = t.store.ForgetStale(ctx, scan.process, now.Add(-scan.retention)) // repeated in the next pass
 	}
 	if s.after == 0 {
-		s.earliest = now.Add(min(t.rules.Retention(scan.state), maxScanPause))
+		s.earliest = now.Add(min(t.rules.Retention(jobrecord.State(scan.state)), maxScanPause))
 	}
 	expire := t.expireListed
 	if t.store.Database() != nil {
@@ -167,7 +167,7 @@ func (t *Tracker) modifyListed(ctx context.Context, found []storage.Listed, stat
 	keys := keysOf(found)
 	return t.store.modify(ctx, distinct(idsOf(keys)), func(n *jobrecord.Entry) {
 		for _, e := range n.Records {
-			if e.Visible() && e.State == state && (len(n.Records) == 1 || slices.Contains(keys, e.Key())) {
+			if e.Visible() && State(e.State) == state && (len(n.Records) == 1 || slices.Contains(keys, e.Key())) {
 				fn(e)
 			}
 		}

@@ -183,7 +183,7 @@ func (w *selector) check(r *jobrecord.Record) error {
 		return notFound(r.ID)
 	case compared == differs || !w.query.matches(&job):
 		return fmt.Errorf("job %q does not match the filter", r.ID)
-	case !slices.Contains(w.states, r.State):
+	case !slices.Contains(w.states, State(r.State)):
 		return wrongState(r)
 	case compared == unchecked:
 		return uncheckedError{refOf(r, w.query.State != "")}

@@ -109,7 +109,7 @@ func (r Ref) Describes(envelope *core.Job) bool {
 // refOf copies the strings of r, which would keep its whole stored value in memory.
 func refOf(r *jobrecord.Record, byState bool) Ref {
 	ref := Ref{
-		Process: unique.Make(r.Process).Value(), State: unique.Make(r.State).Value(), FinishedAt: r.FinishedAt,
+		Process: unique.Make(r.Process).Value(), State: unique.Make(State(r.State)).Value(), FinishedAt: r.FinishedAt,
 		BlocksKey: jobrecord.BlocksKey(r.Reason), key: strings.Clone(r.Key()), byState: byState,
 	}
 	ref.ID = ref.key[:len(r.ID)]

@@ -381,7 +381,7 @@ func testRetentionAndMarkers(t *testing.T, f *fixture) {
 func TestEditReportsOnlyChangedEntries(t *testing.T) {
 	t.Parallel()
 	entry := jobrecord.Entry{Records: []*jobrecord.Edit{{}}}
-	entry.Records[0].State = StateDead
+	entry.Records[0].State = jobrecord.StateDead
 	stored := string(entry.Encode())
 	changes := new(editBatch).edit([]string{"same", "changed"}, jobrecord.Encoded{stored, stored}, func(n *jobrecord.Entry) {
 		n.Records[0].Changed = n.ID == "changed"

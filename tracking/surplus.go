@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -141,7 +142,7 @@ func (t *Tracker) beginSurplusPass(process string, pass *surplusPass) error {
 	}
 	firstEnd := pass.beganAt
 	for _, r := range records {
-		if r.State == StateComplete && r.FinishedAt.Before(firstEnd) {
+		if r.State == jobrecord.StateComplete && r.FinishedAt.Before(firstEnd) {
 			firstEnd = r.FinishedAt
 		}
 	}

@@ -97,7 +97,10 @@ func New(store Store, options Options) *Tracker {
 		writer: writer.New(), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
-	t.rules = jobrecord.Rules{Default: t.options.Retention, ByState: t.options.StateRetention}
+	t.rules = jobrecord.Rules{Default: t.options.Retention, ByState: map[jobrecord.State]time.Duration{}}
+	for state, retention := range t.options.StateRetention {
+		t.rules.ByState[jobrecord.State(state)] = retention
+	}
 	t.running, t.stop = context.WithCancel(context.Background())
 	t.bufferStream = t.writer.Stream(writer.Policy{Rest: writeDelay, MaxRetry: writeRetryDelay}, t.writeAged)
 	t.parkedStream = t.writer.Stream(writer.Policy{Delay: writeRetryDelay}, t.retryParked)

@@ -12,7 +12,7 @@ import (
 // summaryOf returns the public view of a record, without what its envelope has.
 func summaryOf(r *jobrecord.Record) Job {
 	job := Job{
-		ID: r.ID, Seq: r.Seq, Process: r.Process, Type: r.Type, State: r.State, Priority: r.Priority,
+		ID: r.ID, Seq: r.Seq, Process: r.Process, Type: r.Type, State: State(r.State), Priority: r.Priority,
 		Result: r.Result, Progress: JobProgress(r.Progress), Attempt: r.Attempt, MaxAttempts: r.MaxAttempts,
 		Error: r.Error, Reason: r.Reason, Cancelled: r.Cancelled, Attempts: make([]Attempt, len(r.Attempts)),
 		CreatedAt: r.CreatedAt, UpdatedAt: r.UpdatedAt, RunAt: r.RunAt, StartedAt: r.StartedAt, FailedAt: r.FailedAt, FinishedAt: r.FinishedAt,
@@ -38,7 +38,7 @@ func jobOf(r *jobrecord.Record) Job {
 		if r.HasPayload {
 			job.Payload = encodable(envelope.Payload)
 		}
-		if r.State != StateComplete {
+		if r.State != jobrecord.StateComplete {
 			job.Checkpoint = encodable(envelope.Checkpoint().Value)
 		}
 		if envelope.Origin() != nil {

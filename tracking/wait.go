@@ -34,7 +34,7 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 			return Job{}, err
 		case err != nil || (r.State == "" && (buffering || t.writes.Down())):
 			since = time.Now()
-		case r.State == StateComplete:
+		case r.State == jobrecord.StateComplete:
 			return jobOf(r), nil
 		case r.State.Finished() && r.Reason == ReasonLost:
 			return jobOf(r), fmt.Errorf("%w: %q is lost, and %w: %s", ErrFailed, id, ErrOutcomeUnknown, r.Error)
@@ -68,7 +68,7 @@ func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*jobreco
 		return e.Process == "" || isOutOfScope
 	})
 	if len(records) == 0 && t.scope != "" && slices.ContainsFunc(n.Records, func(e *jobrecord.Edit) bool { return t.isOnItsWay(n, e, t.scope) }) {
-		return &jobrecord.Record{Summary: jobrecord.Summary{State: StateInactive}}, nil
+		return &jobrecord.Record{Summary: jobrecord.Summary{State: jobrecord.StateInactive}}, nil
 	}
 	if len(records) == 0 {
 		return &jobrecord.Record{}, nil

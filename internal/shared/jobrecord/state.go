@@ -16,22 +16,6 @@ const (
 	StateDiscarded State = "discarded"
 )
 
-// Label returns the word that the dashboard, the command line and errors use for s: ready, delayed,
-// running, retrying, completed, dead or discarded.
-func (s State) Label() string {
-	switch s {
-	case StateInactive:
-		return "ready"
-	case StateActive:
-		return "running"
-	case StateFailed:
-		return "retrying"
-	case StateComplete:
-		return "completed"
-	}
-	return string(s)
-}
-
 // Finished reports whether s is complete, dead or discarded.
 func (s State) Finished() bool { return s.rank() > 0 }
 
