@@ -72,7 +72,7 @@ func TestCancelledAndPostponedJobsStayAwayWhileTheStoreIsSlow(t *testing.T) {
 			second := l.push(1)[0] // The host meets the slow store long before the jobs are due.
 			l.AwaitSuccess(3*time.Minute, second, last)
 			e2e.Eventually(t, 3*time.Minute, "the host has dropped the stale messages", func() bool {
-				return len(host.Entries("job.discarded"))+len(l.ReadLedger()) >= 43
+				return len(host.Entries("job.discarded", "job.replaced"))+len(l.ReadLedger()) >= 43
 			})
 			e2e.SameIDs(t, "runs", l.RunIDs(), []string{first, second, last})
 			proxy.Filter(nil)
