@@ -79,16 +79,20 @@ func TestWorkGoesOnWithANewUserAfterTheOldOneIsRevoked(t *testing.T) {
 // awaitLockout returns once publishes fail as in an outage, and the status names the cause.
 func (s *rotatingHost) awaitLockout() {
 	s.T.Helper()
-	// RabbitMQ keeps the permissions of a channel for up to a minute.
 	e2e.Eventually(s.T, 2*time.Minute, "a publish fails, and the status says why", func() bool {
 		s.jobs++
 		status, body := postJob(s.host.AdminAddr(), fmt.Sprint("job-", s.jobs), "{}")
 		if status != http.StatusCreated && status != http.StatusBadGateway {
 			s.T.Fatalf("a publish was answered with %d: %s", status, body)
 		}
+		if status == http.StatusCreated {
+			// RabbitMQ keeps the permissions of a channel until that has been idle for a second or more.
+			<-time.After(3 * time.Second)
+			return false
+		}
 		_, report := e2e.Get(s.host.AdminAddr(), "/api/v1/status")
 		_, problems, _ := strings.Cut(report, `"severity":"critical"`)
-		return status == http.StatusBadGateway && lockout.MatchString(problems)
+		return lockout.MatchString(problems)
 	})
 }
 
