@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 // life is a healthy deployment, whose broker and state store have logins in files.
@@ -24,6 +25,7 @@ type life struct {
 	brokerURL string
 	store     *secrets
 	hosts     []*e2e.Program
+	producer  e2e.Producer
 	ids       []string
 }
 
@@ -84,9 +86,10 @@ func newLife(t *testing.T, users accounts) *life {
 	writeText(t, l.brokerURL, users.add("first"))
 	l.Edit(users.broker.URL(), "file:"+l.brokerURL, "transports:\n", "transports:\n  store: {"+l.store.entry()+"}\n",
 		"concurrency: 8", "concurrency: 4", "{type: fixed, max_attempts: 3, base_delay: 100ms, jitter: 0}", "{max_attempts: 25, base_delay: 1s}")
-	l.Configure(strings.ReplaceAll(l.ReadConfig(), ": 2s", ": 30s"))
+	l.Configure(strings.NewReplacer("session_timeout: 2s", "partitions: 8", ": 2s", ": 30s").Replace(l.ReadConfig()))
 	l.Extend("backlog_warning: 1m")
 	l.Append(fmt.Sprintf("state: {transport: store}\ntracking: {transport: %s}\nnotify: {url: %q}\n", tracking, chat.URL))
+	l.producer = e2e.NewProducer(t, l.Connect(all.Transports()))
 	return l
 }
 
@@ -97,7 +100,11 @@ func (l *life) startHost() {
 }
 
 func (l *life) push(jobs int, payload string) {
-	l.ids = append(l.ids, l.Push("play", "play.job", len(l.ids), jobs, func(int) string { return payload })...)
+	for range jobs {
+		id := fmt.Sprint("job-", len(l.ids))
+		l.producer.Publish(id, payload)
+		l.ids = append(l.ids, id)
+	}
 }
 
 func (l *life) live(length time.Duration) {
@@ -127,6 +134,7 @@ func (l *life) wantQuietLogs() {
 			switch {
 			case entry.Msg == "job.retry":
 				failures++
+			case entry.Msg == "broker.risk": // The servers of tests do keep their data unsafely.
 			case err != nil || entry.Level == "WARN" || entry.Level == "ERROR":
 				l.T.Errorf("logged: %s", line)
 			}
