@@ -45,6 +45,7 @@ func comparisons() []*comparison {
 		{family: "readme-postgres", rows: published, contenders: workers, values: rate},
 		{family: "readme-amqp", rows: drained, contenders: []string{plainWorker}, values: rate},
 		{family: "readme-kafka", rows: drained, contenders: []string{plainWorker}, values: []string{"jobs_per_s", "own_cpu_us_per_job"}},
+		{family: "kafka", rows: []string{"enqueue 64"}, contenders: []string{bare}, values: rate},
 		{family: "steady-redis", rows: ordinary, contenders: []string{trackedWorker}, values: cost},
 		{family: "steady-postgres", rows: ordinary, contenders: []string{trackedWorker}, values: cost},
 		{family: "redis", rows: []string{"latency"}, contenders: []string{bare}, values: []string{"p50_ms"}},
