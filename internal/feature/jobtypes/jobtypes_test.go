@@ -67,7 +67,7 @@ func (f fleet) isKept(jobType string) bool {
 func TestAJobWaitsForAHostThatHasJustBecomeReady(t *testing.T) {
 	for _, setting := range []string{"skip", "dead"} {
 		run(t, setting, func(t *testing.T, f fleet) {
-			f.start(sim.Program{}, nil, "order.paid")
+			older := f.start(sim.Program{}, nil, "order.paid")
 			if f.isKept("order.refunded") {
 				t.Errorf("%s: a job waits although no host handles it", setting)
 			}
@@ -75,6 +75,8 @@ func TestAJobWaitsForAHostThatHasJustBecomeReady(t *testing.T) {
 			if !f.isKept("order.refunded") || f.isKept("order.viewed") {
 				t.Errorf("%s: want only the new type to wait", setting)
 			}
+			// The memory broker may give a due job to the same host every time.
+			older.Stop()
 			testenv.Must(t, newer.Manager().Resume(t.Context(), "billing"))
 			sim.Advance(time.Hour)
 			hasEnded := f.broker.Held("billing").Waiting() == 0
