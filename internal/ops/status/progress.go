@@ -208,6 +208,9 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 		problem.Message += fmt.Sprintf("; job %s of type %s has been running for %s", strconv.Quote(job.ID), strconv.Quote(job.Type), span(seconds(job.RunningSeconds)))
 		problem.Remedy = "if that job hangs, cancel it or restart its host, and set a shorter handler_timeout; otherwise " + problem.Remedy
 		problem.Command = command("hosts")
+	case problem.Severity == Critical && q.config.Traits.BacklogPerProcess && orZero(q.Keys).BlockedKeys > 0:
+		problem.Remedy = "many failing jobs with a strict order fill Kafka's commit metadata, which stops their partition: " +
+			"fix or cancel them; if they are few, " + problem.Remedy
 	case q.Blocked != "":
 		problem.Remedy = "make that transaction commit or abort"
 	case q.waitingFor(breaker.Reason).Jobs > 0 && !f.hasOpenBreaker(q.Process):
