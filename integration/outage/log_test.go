@@ -11,8 +11,6 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
-	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
 // logLine is a line of a host's log. A line that is not JSON, as from a client library, counts as a warning.
@@ -84,12 +82,7 @@ func TestAWrongPasswordLogsAFewLinesWithACount(t *testing.T) {
 func TestStartsDeploysAndARotationLogNoWarning(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T) accounts{
-		"PostgreSQL": func(t *testing.T) accounts { return postgresAccounts(t, testsql.Postgres) },
-		"Redis":      redisAccounts,
-		"RabbitMQ":   func(t *testing.T) accounts { return rabbitMQAccounts(t, testrabbit.V3) },
-		"Kafka":      kafkaAccounts,
-	} {
+	for name, start := range accountsOnEachBroker {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			users, file := start(t), filepath.Join(t.TempDir(), "url")

@@ -1,7 +1,6 @@
 package outage
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,8 +12,6 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
-	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/transport/all"
 )
 
@@ -35,12 +32,7 @@ func TestTenMinutesOfNormalLifePostNothingAndWarnOnlyOfFailedAttempts(t *testing
 		t.Skip("it takes over ten minutes: set CONSUMER_ACCEPTANCE=full")
 	}
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T) accounts{
-		"PostgreSQL": func(t *testing.T) accounts { return postgresAccounts(t, testsql.Postgres) },
-		"Redis":      redisAccounts,
-		"RabbitMQ":   func(t *testing.T) accounts { return rabbitMQAccounts(t, testrabbit.V3) },
-		"Kafka":      kafkaAccounts,
-	} {
+	for name, start := range accountsOnEachBroker {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newLife(t, start(t))
@@ -128,16 +120,9 @@ func (l *life) rotate() {
 func (l *life) wantQuietLogs() {
 	failures := 0
 	for _, host := range l.hosts {
-		for line := range strings.Lines(host.Stderr.String()) {
-			var entry struct{ Level, Msg string }
-			err := json.Unmarshal([]byte(line), &entry)
-			switch {
-			case entry.Msg == "job.retry":
-				failures++
-			case entry.Msg == "broker.risk": // The servers of tests do keep their data unsafely.
-			case err != nil || entry.Level == "WARN" || entry.Level == "ERROR":
-				l.T.Errorf("logged: %s", line)
-			}
+		failures += len(host.Entries("job.retry"))
+		for _, warning := range warningsOf(linesOf(host)) {
+			l.T.Errorf("logged: %s", warning)
 		}
 	}
 	if failures != 3*6 {

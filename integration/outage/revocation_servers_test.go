@@ -23,6 +23,13 @@ type accounts struct {
 	revoke func(user string)
 }
 
+var accountsOnEachBroker = map[string]func(*testing.T) accounts{
+	"PostgreSQL": func(t *testing.T) accounts { return postgresAccounts(t, testsql.Postgres) },
+	"Redis":      redisAccounts,
+	"RabbitMQ":   func(t *testing.T) accounts { return rabbitMQAccounts(t, testrabbit.V3) },
+	"Kafka":      kafkaAccounts,
+}
+
 func postgresAccounts(t *testing.T, kind testsql.Kind) accounts {
 	testenv.Transport(t, "postgres")
 	b := e2e.NewPostgresOn(t, testsql.Start(t, kind))

@@ -209,7 +209,7 @@ func (d *demo) printIntro() {
 	fmt.Fprintln(d.out)
 }
 
-// conclusion has the name of the program in its verbs.
+// conclusion is a format string that takes the program's name.
 const conclusion = `
 The same handlers ran on two brokers, and no job was lost. Errors, panics and
 timeouts were retried. The jobs that were made to fail for good are kept as dead
