@@ -60,7 +60,15 @@ func (c *runContext) cause() error {
 
 func (c *runContext) Done() <-chan struct{} { return c.inner().Done() }
 
-func (c *runContext) Err() error { return c.inner().Err() }
+// Err derives no context once the handler has returned, because tracking asks that about every job of a backlog.
+func (c *runContext) Err() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended && c.stop == nil {
+		return context.Canceled
+	}
+	return c.innerLocked().Err()
+}
 
 // Deadline returns the current deadline, which Extend can change.
 func (c *runContext) Deadline() (time.Time, bool) {
