@@ -102,7 +102,8 @@ func (d *Driver) clusterOf(own Options) *cluster.Config {
 			config.SASL = d.tokens.Mechanism(o.OAuth.TokenFile, o.OAuth.TokenCommand, o.OAuth.Extensions)
 		}
 		if codec, ok := codecOf(o.Compression); ok {
-			config.Overrides = []kgo.Opt{kgo.ProducerBatchCompression(codec)}
+			// A compressor would take precedence over the codec.
+			config.Overrides = []kgo.Opt{kgo.WithCompressor(nil), kgo.ProducerBatchCompression(codec)}
 		}
 	}
 	return &config

@@ -63,7 +63,8 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 }
 
 func (p *publisher) open() {
-	p.client, p.openErr = p.cfg.Client("publisher", producer.Options(p.maxBytes, producer.PublishTimeout)...)
+	options := append(producer.Options(p.maxBytes, producer.PublishTimeout), producer.Compression())
+	p.client, p.openErr = p.cfg.Client("publisher", options...)
 	if p.openErr == nil {
 		p.sender = producer.NewSender(p.cfg.Cluster, p.cfg.Binding, p.client, producer.PublishTimeout)
 	}
