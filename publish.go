@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/stack"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
@@ -58,6 +59,7 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Requ
 
 // publish writes the id of each request into ids.
 func publish(ctx context.Context, c *Client, service *host.Service, queue string, requests []Request, ids []string) error {
+	stack.Grow() // A web server publishes on a new goroutine.
 	jobs, err := prepare(service, queue, requests)
 	if err != nil {
 		return err

@@ -68,9 +68,5 @@ func (h *hooks) recordBlocker(ticket *core.Ticket) {
 	job, now := ticket.Job(), h.uniqueNow()
 	u := &update{Update: jobrecord.Update{Subject: h.deliveryOf(ticket), At: now, BlocksKey: true}}
 	u.Attempt = jobrecord.Attempt{Number: job.Attempt, Outcome: core.OutcomeRequeued, Error: job.Meta.String("lastError"), FinishedAt: now}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.openLocked(u) {
-		h.buffer.queue(u)
-	}
+	h.queue(u)
 }

@@ -82,6 +82,15 @@ func (t *Tracker) openLocked(u *update) bool {
 	return true
 }
 
+// queue buffers an update for the next write.
+func (t *Tracker) queue(u *update) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.openLocked(u) {
+		t.buffer.queue(u)
+	}
+}
+
 // queue makes an open update part of the next write.
 func (b *buffer) queue(u *update) {
 	if !u.queued {
@@ -236,10 +245,17 @@ func (t *Tracker) writeUnlocked(ctx context.Context, batch []*update, size int) 
 	t.mu.Unlock()
 	defer t.mu.Lock()
 	err := t.write(ctx, batch)
-	if err == nil && t.space.allowance.Add(-int64(size)) < 0 {
-		t.makeSpace(ctx)
+	if err == nil {
+		t.useSpace(ctx, size)
 	}
 	return err
+}
+
+// useSpace counts written bytes, and checks the store's free memory once they exceed the allowance.
+func (t *Tracker) useSpace(ctx context.Context, size int) {
+	if t.space.allowance.Add(-int64(size)) < 0 {
+		t.makeSpace(ctx)
+	}
 }
 
 // next returns the oldest updates that fit into one write.

@@ -94,7 +94,8 @@ func (b *editBatch) edit(ids []string, entries jobrecord.Source, fn func(*jobrec
 		n.HadDue = !n.Due().IsZero()
 		wasUnknown := n.Empty()
 		fn(n)
-		if n.Changed() {
+		staysUnknown := wasUnknown && n.Empty()
+		if n.Changed() && !staysUnknown {
 			b.changes = append(b.changes, storage.Change{ID: id, Position: i, IsFirstPublish: wasUnknown && n.IsOnlyPublished()})
 			slot.describe(&b.changes[len(b.changes)-1])
 		}

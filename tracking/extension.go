@@ -1,7 +1,6 @@
 package tracking
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/addressbook"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
-	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -40,6 +37,7 @@ type hooks struct {
 	required bool // jobs wait for the store without limit
 
 	finishesInTx atomic.Bool // a handler has called core.FinishInTx
+	overlaps     atomic.Bool // see publishRecords.Overlap
 }
 
 // subjectOf describes a job, leaving out a payload or meta that must not be stored.
@@ -78,85 +76,6 @@ func originSize(job *core.Job) int {
 		size += len(header.Name) + len(header.Value)
 	}
 	return size
-}
-
-// publish gives jobs their identity, and records the confirmed ones before it returns.
-func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
-	return func(ctx context.Context, jobs []core.Outgoing) []error {
-		if copublish.IsInTransaction(ctx) {
-			return h.publishInTransaction(ctx, jobs, next)
-		}
-		h.setRevisions(jobs)
-		records := &travellingRecords{hooks: h, jobs: jobs}
-		h.publishing.Add(1)
-		defer h.publishing.Add(-1)
-		errs := next(records.attachTo(ctx), jobs)
-		records.finish(ctx)
-		updates := make([]*update, 0, len(jobs)-len(records.stored))
-		for i, out := range jobs {
-			// The worker of an undecoded job gives it an id, and records it.
-			hasFailed := errs != nil && errs[i] != nil
-			if hasFailed || records.stored[out.Job.ID] || out.Job.Type == core.TypeUndecoded {
-				continue
-			}
-			if h.space.full.Load() && !h.required { // Its worker records it.
-				h.dropped.Add(1)
-				continue
-			}
-			updates = append(updates, h.published(ctx, h.process, out))
-		}
-		if len(updates) > 0 && h.flushIfHealthy(ctx) {
-			h.freeRepeatedKeys(ctx, updates)
-		}
-		return errs
-	}
-}
-
-func (h *hooks) setRevisions(jobs []core.Outgoing) {
-	for _, out := range jobs {
-		if out.Job.Meta.Get(jobrecord.RevisionKey) == nil {
-			jobrecord.SetRevision(out.Job, h.uniqueNow().UnixMicro())
-		}
-	}
-}
-
-// freeRepeatedKeys frees the unique keys that repeats of cancelled publishes have taken again.
-func (h *hooks) freeRepeatedKeys(ctx context.Context, updates []*update) {
-	for _, u := range updates {
-		if u.FoundCancelled {
-			if err := h.freeKey(ctx, h.process, duplicate.UniqueKey(u.Job), u.Job.ID); err != nil {
-				h.options.Logger.Warn("unique.not_freed", "jobId", u.Job.ID, "error", err.Error())
-			}
-		}
-	}
-}
-
-// Published records a job that reached a queue without passing the Extension, such as a
-// replayed dead letter. Flush waits for the record.
-func (t *Tracker) Published(ctx context.Context, process string, out core.Outgoing) {
-	t.published(ctx, process, out)
-}
-
-// publishUpdate shares the payload with out.
-func (t *Tracker) publishUpdate(process string, out core.Outgoing) *update {
-	job, now := *out.Job, time.Now()
-	u := &update{Update: jobrecord.Update{Subject: t.subjectOf(process, &job), At: now}}
-	if out.Delay > 0 {
-		u.RunAt = now.Add(out.Delay)
-	}
-	return u
-}
-
-func (t *Tracker) published(ctx context.Context, process string, out core.Outgoing) *update {
-	u := t.publishUpdate(process, out)
-	u.Job.Payload = bytes.Clone(u.Job.Payload) // the caller may reuse its buffer
-	t.awaitRoom(ctx)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.openLocked(u) {
-		t.buffer.queue(u)
-	}
-	return u
 }
 
 func (t *Tracker) trackHandler(next core.Handler) core.Handler {

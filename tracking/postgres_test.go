@@ -281,7 +281,7 @@ func testLateCommitIsNotMissed(t *testing.T, db database) {
 	f := newFixture(t, NewPostgresStore(db), Options{})
 	events := f.subscribe(EventFilter{})
 	late := f.order("late", "1")
-	records := &travellingRecords{hooks: &hooks{Tracker: f.Tracker, process: "p"}, jobs: []core.Outgoing{{Job: late}}}
+	records := (&hooks{Tracker: f.Tracker, process: "p"}).beginPublish([]core.Outgoing{{Job: late}})
 	statements, _ := records.Insert([]core.Message{{ID: late.ID}})
 	tx := pgsql.Begin(db.connect(t))
 	defer tx.Close()

@@ -51,7 +51,7 @@ func checkSubscribersInAnyOrder(f *fixture) {
 		f.locate(topic{isOneConfig: i%2 == 0})
 		job := f.newPublish(fmt.Sprint("event", i))
 		updates := []*update{
-			f.publishUpdate("billing", core.Outgoing{Job: job}),
+			{Update: f.publishUpdate("billing", core.Outgoing{Job: job})},
 			f.runUpdate("billing", job, core.OutcomeRequeued), f.runUpdate("billing", job, core.OutcomeDead), f.runUpdate("mail", job, core.OutcomeSuccess),
 		}
 		for _, position := range random.Perm(len(updates)) {

@@ -42,6 +42,7 @@ type shared struct {
 	store entryStore
 	// backend is the store without the indexer, for the records that travel with their jobs.
 	backend     storage.Backend
+	hasServer   bool // the store is not in memory
 	tables      tableCheck
 	options     Options
 	rules       jobrecord.Rules
@@ -97,6 +98,7 @@ func New(store Store, options Options) *Tracker {
 		writer: writer.New(), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
+	t.hasServer = t.store.Location() != ""
 	t.rules = jobrecord.Rules{Default: t.options.Retention, ByState: map[jobrecord.State]time.Duration{}}
 	for state, retention := range t.options.StateRetention {
 		t.rules.ByState[jobrecord.State(state)] = retention

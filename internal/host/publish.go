@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -68,7 +69,7 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 		s.notePublish(name, err)
 		return nil, nil, err
 	}
-	publisher, err := s.PublisherThrough(process, watchedPort{port, s, name}, s.Extensions(process),
+	publisher, err := s.PublisherThrough(process, watchedPort{copublish.Port(port), s, name}, s.Extensions(process),
 		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit))
 	if err != nil {
 		closeQuietly(port)

@@ -13,6 +13,14 @@ import (
 // finds the publish that the update is about, or adds it. Only an update of the publish that the
 // record shows can change the state. Any other adds at most an attempt and its log lines.
 func (r *Rules) Apply(n *Entry, u *Update, now time.Time) {
+	u.Created = n.Empty()
+	if u.Status == PublishRefused {
+		n.deleteRefused(u, now)
+		return
+	}
+	if u.Status == PublishPending && !u.Created {
+		return
+	}
 	n = n.SeenBy(&u.Subject)
 	e, p := n.Find(u)
 	isNew := p == nil
@@ -52,6 +60,16 @@ func (r *Rules) Apply(n *Entry, u *Update, now time.Time) {
 		r.reopenIfSentAgain(e, p, u, now)
 	} else {
 		r.applyRun(e, p, u, now)
+	}
+}
+
+// deleteRefused keeps a record that anyone has changed since: the broker may have stored the job, and lost only its reply.
+func (n *Entry) deleteRefused(u *Update, now time.Time) {
+	e, p := n.Find(u)
+	if p != nil && p.Live() && len(e.Publishes) == 1 && e.Visible() && e.Step == 0 && !n.IsLocked(now) {
+		e.Remove(now)
+		e.Changed = true
+		e.Deleted = true
 	}
 }
 

@@ -45,9 +45,10 @@ type Update struct {
 	Report
 	// At is the time of the publish, of the handler's start, or of a decision that was made without a handler.
 	At      time.Time
-	Ran     bool    // a handler started
-	Waiting bool    // its worker holds it in admission
-	Attempt Attempt // zero for a publish
+	Ran     bool          // a handler started
+	Waiting bool          // its worker holds it in admission
+	Attempt Attempt       // zero for a publish
+	Status  PublishStatus // only for a publish
 	Reason  string
 	HeldBy  string    // why the job was postponed although it is due
 	Failed  bool      // the run has failed, although the job keeps its attempt
@@ -60,7 +61,21 @@ type Update struct {
 
 	// FoundCancelled is a result: Apply sets it if the job is cancelled.
 	FoundCancelled bool
+	// Created is a result: Apply sets it if the id was new.
+	Created bool
 }
+
+// PublishStatus is the broker's answer to a publish.
+type PublishStatus int
+
+const (
+	// PublishConfirmed means that the broker has the job.
+	PublishConfirmed PublishStatus = iota
+	// PublishPending precedes the answer. It records only a new id, because nothing can undo a change to a known one.
+	PublishPending
+	// PublishRefused deletes the record that was written before the answer.
+	PublishRefused
+)
 
 // IsPublish reports whether the update is a publisher's.
 func (u *Update) IsPublish() bool { return !u.Ran && u.Attempt.Outcome == "" }

@@ -87,8 +87,8 @@ func (m *modification) commit(ctx context.Context, changes []storage.Change, ver
 	if len(changes) == 0 {
 		return nil
 	}
-	statements, conflicts := statementsFor(changes, versions, wait)
-	err := pgsql.Run(ctx, m.store.db, statements...)
+	statements, conflicts := statementsFor(changes, versions)
+	err := pgsql.Run(ctx, m.store.db, slices.Insert(statements, 0, pgsql.LimitLockWait(wait))...)
 	if err == nil {
 		m.conflicts = append(m.conflicts, conflicts()...)
 		return nil

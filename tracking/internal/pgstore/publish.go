@@ -16,14 +16,14 @@ func (s *Store) Uses(db pgsql.DB) bool { return s.db == db }
 // Insert returns the statements that store new entries in a publisher's transaction. After its commit,
 // conflicts returns the ids that were not new.
 func Insert(changes []storage.Change) (statements []pgsql.Statement, conflicts func() []string) {
-	return statementsFor(changes, make([]version, len(changes)), lockWait)
+	return statementsFor(changes, make([]version, len(changes)))
 }
 
 //go:embed sql/insert_one.sql
 var insertOneSQL string
 
 // insertOne is statementsFor for the first publish of one id.
-func insertOne(change *storage.Change, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string) {
+func insertOne(change *storage.Change) (statements []pgsql.Statement, conflicts func() []string) {
 	rows := appendRows(nil, change)
 	r := newRecordOf(&rows[0])
 	insert := pgsql.Exec(insertOneSQL, r.ID, r.LongID, r.Process, r.Type, r.State, r.Priority, r.Attempt, r.MaxAttempts, r.Job, r.ExactJob,
@@ -35,7 +35,7 @@ func insertOne(change *storage.Change, lockWait time.Duration) (statements []pgs
 		}
 		return []string{change.ID}
 	}
-	return []pgsql.Statement{pgsql.LimitLockWait(lockWait), insert}, conflicts
+	return []pgsql.Statement{insert}, conflicts
 }
 
 // newRecord is an element of the argument of consumer_add_records. It has what a publish can set.

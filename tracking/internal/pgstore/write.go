@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
@@ -73,12 +72,12 @@ func (g *rowGroup) add(entry int32, row *pgrecord.Row) {
 }
 
 // statementsFor returns one transaction for some changes. After its commit, conflicts returns the ids that it has left out.
-func statementsFor(changes []storage.Change, versions []version, lockWait time.Duration) (statements []pgsql.Statement, conflicts func() []string) {
+func statementsFor(changes []storage.Change, versions []version) (statements []pgsql.Statement, conflicts func() []string) {
 	if len(changes) == 1 && changes[0].IsFirstPublish {
-		return insertOne(&changes[0], lockWait)
+		return insertOne(&changes[0])
 	}
 	w := newWrite(changes, versions)
-	return w.statements(lockWait), w.conflictingIDs
+	return w.statements(), w.conflictingIDs
 }
 
 // newWrite takes the versions by Change.Position.
@@ -156,9 +155,7 @@ func (w *write) add(entry int32, rows []pgrecord.Row, read version) {
 	w.stale.add(entry, change)
 }
 
-// statements wait for a locked row up to a limit.
-func (w *write) statements(lockWait time.Duration) []pgsql.Statement {
-	statements := []pgsql.Statement{pgsql.LimitLockWait(lockWait)}
+func (w *write) statements() (statements []pgsql.Statement) {
 	if len(w.updated.rows) > 0 {
 		statements = append(statements, updateFirsts.Of(w.updated.rows, w.updated.entries, w.updated.ctids, w.updated.versions).Into(&w.conflicts))
 	}

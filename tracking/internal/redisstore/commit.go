@@ -1,7 +1,8 @@
 package redisstore
 
 import (
-	"crypto/rand"
+	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -71,11 +72,7 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 	return c.keys, append(c.args, c.commands...)
 }
 
-func newStamp() []byte {
-	stamp := make([]byte, len(noStamp))
-	_, _ = rand.Read(stamp) // It never fails.
-	return stamp
-}
+func newStamp() []byte { return binary.LittleEndian.AppendUint64(nil, rand.Uint64()) }
 
 // commitCall is one run of commitScript or insertScript.
 type commitCall struct {

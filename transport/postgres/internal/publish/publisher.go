@@ -21,6 +21,7 @@ type Publisher struct {
 	Announce func(queue string)
 	Queue    string
 	binding  core.Binding
+	groups   *groupCommit
 	// refusedAt is when the server last refused to file jobs, or nil.
 	refusedAt atomic.Pointer[time.Time]
 
@@ -30,7 +31,9 @@ type Publisher struct {
 
 // New returns a publisher for a valid binding.
 func New(db *broker.Database, b core.Binding, announce func(queue string)) *Publisher {
-	return &Publisher{DB: db, Announce: announce, Queue: b.Queue, binding: b}
+	p := &Publisher{DB: db, Announce: announce, Queue: b.Queue, binding: b}
+	p.groups = newGroupCommit(p.commit)
+	return p
 }
 
 // Publish stores each batch of messages in a transaction. After a failure it sends no further batch.
@@ -88,27 +91,49 @@ func (p *Publisher) store(ctx context.Context, msgs []core.Message) error {
 // storeWithRecords writes the jobs' records in the same transaction, if they belong in this schema. A fault of
 // their tables does not fail the publish.
 func (p *Publisher) storeWithRecords(ctx context.Context, jobs pgsql.Statement, msgs []core.Message) error {
+	statements := []pgsql.Statement{jobs}
+	committed := func() {}
 	records, tracked := copublish.From[pgsql.JobRecords](ctx)
-	if !tracked || !records.AreIn(p.DB.Stores) {
-		return p.commit(ctx, jobs)
+	if tracked && records.AreIn(p.DB.Stores) {
+		var inserts []pgsql.Statement
+		inserts, committed = records.Insert(msgs)
+		statements = append(statements, inserts...)
 	}
-	statements, committed := records.Insert(msgs)
-	err := p.commit(ctx, append([]pgsql.Statement{jobs}, statements...)...)
+	var err error
+	if p.fitsGroup(msgs, statements) {
+		err = p.groups.commit(ctx, statements)
+	} else {
+		err = p.commit(ctx, statements)
+	}
 	if err == nil {
 		committed()
 	}
-	if pgsql.IsRefusal(err) {
-		return p.commit(ctx, jobs)
+	if pgsql.IsRefusal(err) && len(statements) > 1 {
+		return p.commit(ctx, statements[:1])
 	}
 	return err
 }
 
-func (p *Publisher) commit(ctx context.Context, statements ...pgsql.Statement) error {
+// fitsGroup is false for a keyed queue, whose callers would lock keys in no order. It is also false for a record that takes
+// several statements, because those pass their results through a setting of the transaction.
+func (p *Publisher) fitsGroup(msgs []core.Message, statements []pgsql.Statement) bool {
+	isSmall := len(msgs) == 1 && len(msgs[0].Body) <= maxGroupedBody
+	return isSmall && len(statements) <= 2 && !p.binding.IsKeyed()
+}
+
+// recordLockWait limits the wait for a record that another transaction is inserting. It is below deadlock_timeout.
+const recordLockWait = 250 * time.Millisecond
+
+// commit limits the wait for locks unless it has only the jobs of one caller. The others can be sent again without the rest.
+func (p *Publisher) commit(ctx context.Context, statements []pgsql.Statement) error {
 	ctx, cancel := context.WithTimeout(ctx, broker.CommandTimeout)
 	defer cancel()
 	tx := pgsql.Begin(p.DB.Shared)
 	defer tx.Close()
 	tx.AllowSilence(broker.CommandTimeout) // A large job takes long to send, and no other job waits for a new row.
+	if len(statements) > 1 {
+		tx.Queue(pgsql.LimitLockWait(recordLockWait))
+	}
 	return tx.Commit(ctx, statements...)
 }
 
