@@ -1,25 +1,36 @@
 package tracking
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // places is a book with the address of each process.
 type places map[string]string
 
-func (p places) Locate(process string) addressbook.Place {
-	return addressbook.Place{Address: p[process]}
+func (p places) Locate(process string) jobrecord.Place {
+	return jobrecord.Place{Address: p[process]}
 }
 
-// locate replaces the view of the fixture, because the tracker's loops may be reading the first one.
-func (f *fixture) locate(book addressbook.Book) {
-	f.Tracker = f.In("")
-	addressbook.Set(f.Tracker, book)
+type locator interface {
+	Locate(process string) jobrecord.Place
 }
+
+// placesHost is a host that knows only addresses.
+type placesHost struct{ locator }
+
+func (placesHost) HeldIDs(context.Context, string) (map[string]bool, error) {
+	return nil, errors.ErrUnsupported
+}
+func (placesHost) WantsNotices(string) bool                           { return false }
+func (placesHost) Release(context.Context, []*jobrecord.Cancellation) {}
+
+func (f *fixture) usePlaces(l locator) { f.Tracker = f.WithHost(placesHost{l}) }
 
 func TestRecordHasTheAddressWhereItsJobWasLastSeen(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
@@ -28,19 +39,19 @@ func TestRecordHasTheAddressWhereItsJobWasLastSeen(t *testing.T) {
 			page, err := r.List(r.ctx, Query{})
 			testenv.Must(t, err)
 			equal(t, "records", len(page.Jobs), 1)
-			equal(t, "address", addressbook.AddressOf(page.Jobs[0]), address)
+			equal(t, "address", page.Jobs[0].Address(), address)
 		}
-		r.locate(places{"p": "published"})
+		r.usePlaces(places{"p": "published"})
 		job := r.enqueue("p", r.newPublish("j"))
 		want("published")
 
-		r.locate(places{"p": "received"})
+		r.usePlaces(places{"p": "received"})
 		r.ran("p", job, core.OutcomeRequeued)
-		r.locate(places{"p": "published"})
+		r.usePlaces(places{"p": "published"})
 		r.enqueue("p", job) // The publisher's report is late.
 		want("received")
 
-		r.locate(places{"p": "moved"})
+		r.usePlaces(places{"p": "moved"})
 		testenv.Must(t, r.Moved(r.ctx, "p", "p", []string{"j"}))
 		want("moved")
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -29,6 +28,19 @@ const (
 	unfinishedRecord target = true
 )
 
+// modifyAndApply is entryStore.modify for a change of markers, which the runs of this program then get at once.
+func (t *Tracker) modifyAndApply(ctx context.Context, ids []string, fn func(n *jobrecord.Entry, now time.Time)) error {
+	markers := map[string]*jobrecord.Marker{}
+	err := t.store.modify(ctx, ids, func(n *jobrecord.Entry) {
+		fn(n, time.Now())
+		markers[n.ID] = n.Marker()
+	})
+	if err == nil {
+		t.applyMarkers(markers, t.heldRuns())
+	}
+	return storeError(err)
+}
+
 // change edits one visible record, waits for the store and returns the result. If fn fails,
 // nothing changes.
 func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e *jobrecord.Edit, now time.Time) error) (*jobrecord.Edit, error) {
@@ -37,10 +49,9 @@ func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e
 	}
 	for deadline := time.Now().Add(recordingGrace); ; {
 		var e *jobrecord.Edit
-		var stored *jobrecord.Marker
 		refused := notFound(id)
-		err := t.store.modify(ctx, []string{id}, func(n *jobrecord.Entry) {
-			now, records := time.Now(), n.VisibleIn(t.scope)
+		err := t.modifyAndApply(ctx, []string{id}, func(n *jobrecord.Entry, now time.Time) {
+			records := n.VisibleIn(t.scope)
 			if which == unfinishedRecord && slices.ContainsFunc(records, (*jobrecord.Edit).Unfinished) {
 				records = slices.DeleteFunc(records, func(e *jobrecord.Edit) bool { return !e.Unfinished() })
 			}
@@ -51,14 +62,13 @@ func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e
 			}
 			if refused == nil {
 				t.rules.Touch(e, now)
-				e, stored = new(*e), n.Marker()
+				e = new(*e)
 			}
 		})
 		switch {
 		case err != nil:
-			return nil, storeError(err)
+			return nil, err
 		case refused == nil:
-			t.applyMarkers(map[string]*jobrecord.Marker{id: stored}, t.heldRuns())
 			return e, nil
 		case !errors.Is(refused, ErrNotFound) || time.Now().After(deadline) || !wait.Sleep(ctx, writeDelay):
 			return nil, refused
@@ -81,7 +91,7 @@ func (t *Tracker) cancelOne(ctx context.Context, id string) error {
 			return finishedError{wrongState(&e.Record)}
 		}
 		// A repeat frees the keys of a discarded job, but cannot tell whether its notice was sent.
-		if t.notifier != nil && t.notifier.Wants(e.Process) {
+		if t.wantsNotices(e.Process) {
 			return t.beginCancel(e, now)
 		}
 		return t.cancel(e, now)
@@ -89,8 +99,7 @@ func (t *Tracker) cancelOne(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	errs := []error{nil}
-	return t.finishCancel(ctx, []*jobrecord.Edit{e}, errs)
+	return t.finishCancel(ctx, []*jobrecord.Edit{e}, []error{nil})
 }
 
 func (t *Tracker) cancel(e *jobrecord.Edit, now time.Time) error {
@@ -123,8 +132,7 @@ func (t *Tracker) finishCancel(ctx context.Context, edits []*jobrecord.Edit, err
 			e.MarkCancelled(time.Now())
 		}
 	}
-	t.announceCancelled(ctx, edits...)
-	releaseErr := t.freeAllKeys(ctx, edits, errs)
+	releaseErr := t.release(ctx, edits, errs)
 	var released []Ref
 	for i, err := range errs {
 		ref, isWaiting := waiting[i]
@@ -140,8 +148,8 @@ func (t *Tracker) finishCancel(ctx context.Context, edits []*jobrecord.Edit, err
 	return cmp.Or(releaseErr, err)
 }
 
-// Withdraw cancels jobs for the feature that has published them, and does not call the function of
-// OnCancel. It cancels the publish that each envelope identifies, and those of its id that were made
+// Withdraw cancels jobs for the feature that has published them, and tells no other
+// feature. It cancels the publish that each envelope identifies, and those of its id that were made
 // before a time. A later publish of the id runs. Unknown jobs are skipped.
 func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Time) error {
 	if err := t.Flush(ctx); err != nil {
@@ -151,8 +159,7 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 	for _, job := range jobs {
 		identities[job.ID], _ = jobrecord.IdentityOf(job)
 	}
-	now, markers := time.Now(), map[string]*jobrecord.Marker{}
-	err := t.store.modify(ctx, slices.Collect(maps.Keys(identities)), func(n *jobrecord.Entry) {
+	return t.modifyAndApply(ctx, slices.Collect(maps.Keys(identities)), func(n *jobrecord.Entry, now time.Time) {
 		named := identities[n.ID]
 		for _, e := range n.Records {
 			for i := range e.Publishes {
@@ -167,12 +174,7 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 				t.rules.Touch(e, now)
 			}
 		}
-		markers[n.ID] = n.Marker()
 	})
-	if err == nil {
-		t.applyMarkers(markers, t.heldRuns())
-	}
-	return storeError(err)
 }
 
 // Remove cancels a job if it is unfinished, and deletes its record and log. It does not
@@ -194,75 +196,11 @@ func (t *Tracker) removeOne(ctx context.Context, id string) error {
 		if err != nil {
 			return err
 		}
-		t.announceCancelled(ctx, e)
-		if e.Removed {
-			return nil
-		}
-		if err := t.release(ctx, e); err != nil {
+		err = t.release(ctx, []*jobrecord.Edit{e}, []error{nil})
+		if err != nil || e.Removed {
 			return err
 		}
 	}
-}
-
-// FreeUniqueKeysWith sets the function that frees the unique key of a cancelled job. Workers,
-// clients and the command line set it themselves, before they use the tracker.
-func (t *Tracker) FreeUniqueKeysWith(free func(ctx context.Context, process, key, jobID string) error) {
-	t.freeUnique = free
-}
-
-// OnCancel sets a function that learns of the waiting jobs that this tracker cancels, before their
-// workers do. Workers, clients and the command line set it themselves, before they use the tracker.
-func (t *Tracker) OnCancel(notify func(ctx context.Context, jobIDs []string)) { t.onCancel = notify }
-
-func (t *Tracker) announceCancelled(ctx context.Context, edits ...*jobrecord.Edit) {
-	var ids []string
-	for _, e := range edits {
-		if e != nil && e.Cancelled && e.State == jobrecord.StateDiscarded {
-			ids = append(ids, e.ID)
-		}
-	}
-	if len(ids) > 0 && t.onCancel != nil {
-		t.onCancel(ctx, ids)
-	}
-}
-
-func (t *Tracker) needsRelease(e *jobrecord.Edit) bool {
-	return t.owesNotice(e) || slices.ContainsFunc(e.Publishes, e.MayOwnKey)
-}
-
-// release frees what a cancelled job holds: its unique keys, and whatever its handler keeps for it.
-func (t *Tracker) release(ctx context.Context, e *jobrecord.Edit) error {
-	return errors.Join(t.sendNotice(ctx, e), t.freeKeys(ctx, e))
-}
-
-func (t *Tracker) freeKeys(ctx context.Context, e *jobrecord.Edit) (err error) {
-	for _, p := range e.Publishes {
-		if !e.MayOwnKey(p) {
-			continue
-		}
-		if p.Current && p.Tag == jobrecord.UnknownTag {
-			var job *core.Job
-			job, err = t.storedJob(ctx, &e.Record)
-			if err == nil {
-				p.UniqueKey = duplicate.UniqueKey(job)
-				p.UniqueIn = e.Process
-			}
-		}
-		if err == nil {
-			err = t.freeKey(ctx, p.UniqueIn, p.UniqueKey, e.ID)
-		}
-		if err != nil {
-			return fmt.Errorf("job %q is cancelled, but repeat this to free its unique key: %w", e.ID, err)
-		}
-	}
-	return nil
-}
-
-func (t *Tracker) freeKey(ctx context.Context, process, key, id string) error {
-	if key == "" || t.freeUnique == nil {
-		return nil
-	}
-	return t.freeUnique(ctx, process, key, id)
 }
 
 // Purged removes the records of jobs whose dead letters were deleted.

@@ -5,15 +5,11 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
-
-// keyWorkers is how many jobs free their unique keys at once. The state store batches the calls.
-const keyWorkers = 32
 
 // changeAll is change for selected jobs. For each it returns a copy of the changed record, or an
 // error. After a store error, every job has that error and may or may not have changed.
@@ -33,8 +29,7 @@ func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*jobrecord.Ed
 	for i, ref := range refs {
 		errs[i], byID[ref.ID] = notFound(ref.ID), append(byID[ref.ID], i)
 	}
-	now, markers := time.Now(), map[string]*jobrecord.Marker{}
-	err := t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *jobrecord.Entry) {
+	err := t.modifyAndApply(ctx, slices.Collect(maps.Keys(byID)), func(n *jobrecord.Entry, now time.Time) {
 		for _, i := range byID[n.ID] {
 			e := n.At(refs[i].key)
 			edits[i], errs[i] = nil, refs[i].check(e)
@@ -46,13 +41,10 @@ func (t *Tracker) editAll(ctx context.Context, refs []Ref, fn func(*jobrecord.Ed
 				edits[i] = &jobrecord.Edit{Record: e.Record, Withdrawn: e.Withdrawn}
 			}
 		}
-		markers[n.ID] = n.Marker()
 	})
-	err = storeError(err)
 	if err != nil {
 		return nil, slices.Repeat([]error{err}, len(refs)), err
 	}
-	t.applyMarkers(markers, t.heldRuns())
 	return edits, errs, nil
 }
 
@@ -104,9 +96,8 @@ func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
 	if err != nil {
 		return errs, err
 	}
-	t.announceCancelled(ctx, edits...)
 	// The other records stay until their unique keys are free, so that a failed call can be repeated.
-	keysErr := t.freeAllKeys(ctx, edits, errs)
+	keysErr := t.release(ctx, edits, errs)
 	var freed []Ref
 	var positions []int
 	for i, e := range edits {
@@ -122,25 +113,6 @@ func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
 		errs[positions[i]] = err
 	}
 	return errs, cmp.Or(keysErr, err)
-}
-
-// freeAllKeys frees the unique keys of cancelled jobs. It stores each error in errs and returns one.
-func (t *Tracker) freeAllKeys(ctx context.Context, edits []*jobrecord.Edit, errs []error) error {
-	var calls sync.WaitGroup
-	slots, failures := make(chan struct{}, keyWorkers), make([]error, len(edits))
-	for i, e := range edits {
-		if e == nil || !t.needsRelease(e) {
-			continue
-		}
-		slots <- struct{}{}
-		calls.Go(func() {
-			defer func() { <-slots }()
-			failures[i] = t.release(ctx, e)
-			errs[i] = failures[i]
-		})
-	}
-	calls.Wait()
-	return cmp.Or(failures...)
 }
 
 // ReasonEmptied is the Reason of a job that was discarded because its queue was emptied.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -42,7 +41,7 @@ type hooks struct {
 
 // subjectOf describes a job, leaving out a payload or meta that must not be stored.
 func (t *Tracker) subjectOf(process string, job *core.Job) jobrecord.Subject {
-	s := jobrecord.Subject{Job: job, Process: process, Place: addressbook.Locate(t, process), Step: job.Attempt + job.Meta.Deferred()}
+	s := jobrecord.Subject{Job: job, Process: process, Place: t.locate(process), Step: job.Attempt + job.Meta.Deferred()}
 	s.Identity, s.Repeatable = jobrecord.IdentityOf(job)
 	s.IsEvent = job.Origin() != nil && job.Meta.Get("cloudevents") != nil
 	s.Publisher = job.Meta.String(jobmeta.PublishedBy)

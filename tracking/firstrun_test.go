@@ -57,10 +57,10 @@ func (c *pathComparison) runJob(id string) {
 	r := c.random
 	job := c.order(id, "1", pick(r, nil, nil, nil, []any{"priority", "high"}, []any{"uniqueKey", id}, []any{"removeOnComplete", true})...)
 	job.Type = pick(r, "t", "t", "nul\x00")
-	c.locate(places{"p": pick(r, "", "old", "new")})
+	c.usePlaces(places{"p": pick(r, "", "old", "new")})
 	c.Published(c.ctx, pick(r, "p", "p", "p", "p", "q"), core.Outgoing{Job: job, Delay: pick(r, 0, 0, 0, 0, time.Hour)})
 	testenv.Must(c.t, c.Flush(c.ctx))
-	c.locate(places{"p": pick(r, "", "new", "\"<é\x00")})
+	c.usePlaces(places{"p": pick(r, "", "new", "\"<é\x00")})
 	start := c.runUpdate("p", job, "")
 	start.Attempt.Worker = pick(r, "host:1", `"<é\x00`)
 	start.MaxAttempts = r.IntN(3)
@@ -160,7 +160,7 @@ func testFirstRunsReadNoRecord(t *testing.T, db database) {
 	const jobs = 300 // They take two transactions.
 	counter := &readCounter{Backend: NewPostgresStore(db).backend()}
 	f := withoutLoops(t, entryStore{counter}, Options{})
-	f.locate(places{"p": "main"})
+	f.usePlaces(places{"p": "main"})
 	var starts, ends []*update
 	for _, id := range numbers(jobs) {
 		job := f.order(id, id)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -113,11 +112,12 @@ type Job struct {
 	FinishedAt time.Time `json:"finished_at,omitzero"`
 
 	identity jobrecord.Identity
-	addressLabel
+	address  string
 }
 
-// addressLabel keeps the embedded field unexported.
-type addressLabel = addressbook.Label
+// Address returns the broker and queue at which the job was last seen, or "" if that is unknown. Hosts compare it with
+// their config, and its form may change.
+func (j Job) Address() string { return j.address }
 
 // JobProgress is the latest progress report of a job.
 type JobProgress struct {

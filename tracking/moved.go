@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -15,7 +15,7 @@ func (t *Tracker) Moved(ctx context.Context, from, to string, ids []string) erro
 		return err
 	}
 	now := time.Now()
-	address := addressbook.Locate(t, to).Address
+	address := t.locate(to).Address
 	return storeError(t.store.modify(ctx, distinct(ids), func(n *jobrecord.Entry) {
 		for _, e := range n.Records {
 			if e.Process == from && from != to && n.HasCopyIn(to, e) {
@@ -36,6 +36,23 @@ func (t *Tracker) Moved(ctx context.Context, from, to string, ids []string) erro
 					e.Publishes[i].Queue = ""
 				}
 			}
+		}
+	}))
+}
+
+// Edited gives the record of a waiting message the envelope that has taken its place. Hosts call it themselves.
+func (t *Tracker) Edited(ctx context.Context, process string, old, edited *core.Job) error {
+	before, after := t.subjectOf(process, old), t.subjectOf(process, edited)
+	return storeError(t.store.modify(ctx, []string{old.ID}, func(n *jobrecord.Entry) {
+		for _, e := range n.VisibleIn(process) {
+			p := e.Current()
+			if p == nil || !p.Matches(&before.Identity) {
+				continue
+			}
+			p.Tag = after.Tag // A foreign job is known by its content.
+			e.Envelope = after.StoredEnvelope()
+			e.HasPayload = after.HasPayload
+			t.rules.Touch(e, time.Now())
 		}
 	}))
 }

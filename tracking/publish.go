@@ -51,10 +51,14 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 // freeRepeatedKeys frees the unique keys that repeats of cancelled publishes have taken again.
 func (h *hooks) freeRepeatedKeys(ctx context.Context, updates []*update) {
 	for _, u := range updates {
-		if u.FoundCancelled {
-			if err := h.freeKey(ctx, h.process, duplicate.UniqueKey(u.Job), u.Job.ID); err != nil {
-				h.options.Logger.Warn("unique.not_freed", "jobId", u.Job.ID, "error", err.Error())
-			}
+		key := jobrecord.UniqueKey{Process: h.process, Key: duplicate.UniqueKey(u.Job)}
+		if !u.FoundCancelled || key.Key == "" {
+			continue
+		}
+		job := &jobrecord.Cancellation{Process: h.process, ID: u.Job.ID, Keys: []jobrecord.UniqueKey{key}}
+		h.passOn(ctx, []*jobrecord.Cancellation{job})
+		if job.KeyErr != nil {
+			h.options.Logger.Warn("unique.not_freed", "jobId", job.ID, "error", job.KeyErr.Error())
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (r *publishRecords) Overlap(ctx context.Context, msgs []core.Message, send 
 		}()
 	}
 	errs := send()
-	r.overlaps.Store(errs == nil && !r.sharesServer && r.hasServer)
+	r.overlaps.Store(errs == nil && !r.sharesServer)
 	isFlushed := len(updates) > 0 && <-flushed
 	for i, u := range updates {
 		state := &r.states[r.positions[u.Job.ID]]

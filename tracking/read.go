@@ -46,17 +46,8 @@ func (t *Tracker) loadKey(ctx context.Context, key string) (*jobrecord.Record, e
 	return records[0], nil
 }
 
-// storedJob returns the envelope of the publish that r shows. It is ErrWrongState if a later
-// publish has replaced that envelope since r was read.
-func (t *Tracker) storedJob(ctx context.Context, r *jobrecord.Record) (*core.Job, error) {
-	loaded, err := t.loadKey(ctx, r.Key())
-	if err != nil {
-		return nil, err
-	}
-	return jobFrom(r, loaded)
-}
-
-// jobFrom is storedJob with the record as it was loaded later, or nil if it is gone.
+// jobFrom returns the envelope of the publish that r shows. loaded is the same record as it was read later, or nil if it
+// is gone. The error is ErrWrongState if a later publish has replaced the envelope meanwhile.
 func jobFrom(r, loaded *jobrecord.Record) (*core.Job, error) {
 	if loaded == nil {
 		return nil, notFound(r.ID)
@@ -147,6 +138,12 @@ func (t *Tracker) Types(ctx context.Context) ([]string, error) {
 	types, err := t.store.Types(ctx)
 	slices.Sort(types)
 	return slices.Compact(types), storeError(err)
+}
+
+// Processes returns the names of the processes that have records.
+func (t *Tracker) Processes(ctx context.Context) ([]string, error) {
+	names, err := t.store.Processes(ctx)
+	return names, storeError(err)
 }
 
 // WorkTime returns the total run time of all attempts that the store has ever recorded.

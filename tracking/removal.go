@@ -54,8 +54,7 @@ func (t *Tracker) BeginRemoval(ctx context.Context, refs []Ref) (*Removal, error
 		for i, e := range edits {
 			r.add(part[i], e, errs[i])
 		}
-		t.announceCancelled(ctx, edits...)
-		err = t.freeAllKeys(ctx, edits, errs)
+		err = t.release(ctx, edits, errs)
 		if err != nil {
 			return nil, err
 		}

@@ -165,8 +165,7 @@ func (t *Tracker) endRepublish(ctx context.Context, olds []*jobrecord.Edit, errs
 			byID[old.ID] = append(byID[old.ID], i)
 		}
 	}
-	now, markers := time.Now(), map[string]*jobrecord.Marker{}
-	unlock := func(n *jobrecord.Entry) {
+	unlock := func(n *jobrecord.Entry, now time.Time) {
 		for _, i := range byID[n.ID] {
 			e := n.At(olds[i].Key())
 			if e == nil {
@@ -180,22 +179,19 @@ func (t *Tracker) endRepublish(ctx context.Context, olds []*jobrecord.Edit, errs
 			}
 			t.rules.Touch(e, now)
 		}
-		markers[n.ID] = n.Marker()
 	}
 	// Giving up would let both publishes run, so a short outage is waited for.
 	ids := slices.Collect(maps.Keys(byID))
+	began := time.Now()
 	isRetry := false
 	write := func() error {
 		if isRetry {
 			flushErr = t.Flush(ctx)
 		}
 		isRetry = true
-		return t.store.modify(ctx, ids, unlock)
+		return t.modifyAndApply(ctx, ids, unlock)
 	}
-	giveUp := func() bool { return !slices.Contains(errs, nil) || time.Since(now) >= storehealth.Patience }
+	giveUp := func() bool { return !slices.Contains(errs, nil) || time.Since(began) >= storehealth.Patience }
 	err := storehealth.Retry(ctx, write, giveUp)
-	if err == nil {
-		t.applyMarkers(markers, t.heldRuns())
-	}
-	return errors.Join(flushErr, storeError(err))
+	return errors.Join(flushErr, err)
 }

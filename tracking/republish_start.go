@@ -10,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
-	"github.com/goconsumer/consumer/internal/shared/recordlink"
 )
 
 // A worker records a start in the background, so a record that Republish has locked may belong to a running job. A job
@@ -75,13 +74,12 @@ func (t *Tracker) heldByWorkers(ctx context.Context, due []*jobrecord.Edit, lag 
 	for _, e := range due {
 		byProcess[e.Process] = append(byProcess[e.Process], e)
 	}
-	heldIDs := recordlink.Of(t).HeldIDs
 	mayBeStarting := false
 	for process, jobs := range byProcess {
 		var ids map[string]bool
 		err := errors.ErrUnsupported
-		if heldIDs != nil {
-			ids, err = heldIDs(ctx, process)
+		if t.host != nil {
+			ids, err = t.host.HeldIDs(ctx, process)
 		}
 		if errors.Is(err, errors.ErrUnsupported) {
 			mayBeStarting = true

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -19,7 +18,7 @@ func (t *Tracker) aim(n *jobrecord.Entry, e *jobrecord.Edit, named string) {
 	if named == e.Process && !t.actsForAll {
 		return
 	}
-	peers := addressbook.Locate(t, e.Process).Peers
+	peers := t.locate(e.Process).Peers
 	if peers == nil {
 		return
 	}
@@ -33,7 +32,7 @@ func (t *Tracker) isSharedWith(r *jobrecord.Record, process string) bool {
 }
 
 func (t *Tracker) areSubscribers(a, b string) bool {
-	peers := addressbook.Locate(t, a).Peers
+	peers := t.locate(a).Peers
 	return peers != nil && slices.Contains(peers.Subscribers(a), b)
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -20,11 +20,11 @@ type topic struct {
 	isOneConfig bool
 }
 
-func (b topic) Locate(process string) addressbook.Place {
+func (b topic) Locate(process string) jobrecord.Place {
 	if process == "invoices" {
 		process = "billing"
 	}
-	return addressbook.Place{Address: "main/kafka/events/" + process, Peers: b}
+	return jobrecord.Place{Address: "main/kafka/events/" + process, Peers: b}
 }
 
 func (b topic) Subscribers(process string) []string {
@@ -48,7 +48,7 @@ func (f *fixture) wantDroppedIn(process string, job *core.Job, want bool) {
 func checkSubscribersInAnyOrder(f *fixture) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 60 {
-		f.locate(topic{isOneConfig: i%2 == 0})
+		f.usePlaces(topic{isOneConfig: i%2 == 0})
 		job := f.newPublish(fmt.Sprint("event", i))
 		updates := []*update{
 			{Update: f.publishUpdate("billing", core.Outgoing{Job: job})},
@@ -79,7 +79,7 @@ func testSubscribersOnPostgres(t *testing.T, db database) {
 
 func TestNamesForOneQueueShareARecord(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
-		r.locate(topic{isOneConfig: true})
+		r.usePlaces(topic{isOneConfig: true})
 		for _, name := range []string{"invoices", "producer"} {
 			job := r.enqueue(name, r.newPublish(name))
 			r.ran("billing", job, core.OutcomeSuccess)
@@ -93,7 +93,7 @@ func TestNamesForOneQueueShareARecord(t *testing.T) {
 }
 
 func checkCancellationsOfSubscribers(f *fixture) {
-	f.locate(topic{isOneConfig: true})
+	f.usePlaces(topic{isOneConfig: true})
 	for i, newJob := range []func(string, ...any) *core.Job{f.newPublish, foreignJob} {
 		for _, isBehind := range []bool{false, true} {
 			for _, scope := range []string{"", "billing"} {
@@ -119,7 +119,7 @@ func TestACancellationCoversAllSubscribersUnlessItNamesOne(t *testing.T) {
 
 func TestARemovedEventStaysRemovedInASubscriberThatIsDaysBehind(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
-		r.locate(topic{isOneConfig: true})
+		r.usePlaces(topic{isOneConfig: true})
 		job := r.enqueue("billing", r.newPublish("j"))
 		r.ran("billing", job, core.OutcomeSuccess)
 		testenv.Must(t, r.Remove(r.ctx, "j"))
@@ -132,7 +132,7 @@ func TestARemovedEventStaysRemovedInASubscriberThatIsDaysBehind(t *testing.T) {
 
 func TestWaitOutlastsTheBacklogOfASubscriber(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
-		r.locate(topic{isOneConfig: true})
+		r.usePlaces(topic{isOneConfig: true})
 		job := r.enqueue("billing", r.newPublish("j"))
 		time.AfterFunc(time.Minute, func() { r.ran("mail", job, core.OutcomeSuccess) })
 		testenv.Must(t, errorOf(r.In("mail").Wait(r.ctx, "j")))
@@ -150,7 +150,7 @@ func TestASharedRecordOfAnEarlierReleaseServesTheNamedSubscriber(t *testing.T) {
 		cancelled := r.enqueue("billing", r.newPublish("cancelled"))
 		testenv.Must(t, r.Cancel(r.ctx, "cancelled"))
 
-		r.locate(topic{isOneConfig: true})
+		r.usePlaces(topic{isOneConfig: true})
 		r.wantDroppedIn("mail", cancelled, true)
 		for _, name := range []string{"billing", "mail"} {
 			testenv.Must(t, r.In(name).Republish(r.ctx, "j", func(_ context.Context, current Job, _ *core.Job) error {

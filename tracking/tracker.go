@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/writer"
@@ -26,14 +25,11 @@ const storeTimeout = 2 * time.Second
 // concurrent use. Any number of trackers may share a store.
 type Tracker struct {
 	*shared
-	bookHolder
-	scope string // the process that ids refer to; "" = any
+	host  jobrecord.Host // nil unless WithHost has made the view
+	scope string         // the process that ids refer to; "" = any
 	// actsForAll marks a view whose scope the request has not named.
 	actsForAll bool
 }
-
-// bookHolder keeps the embedded field unexported.
-type bookHolder = addressbook.Holder
 
 // shared is what the views of a Tracker have in common.
 type shared struct {
@@ -41,17 +37,13 @@ type shared struct {
 
 	store entryStore
 	// backend is the store without the indexer, for the records that travel with their jobs.
-	backend     storage.Backend
-	hasServer   bool // the store is not in memory
-	tables      tableCheck
-	options     Options
-	rules       jobrecord.Rules
-	worker      string
-	indexer     *indexer // nil if no field is indexed
-	freeUnique  func(ctx context.Context, process, key, jobID string) error
-	onCancel    func(ctx context.Context, jobIDs []string)
-	notifier    CancelNotifier
-	programLink //nolint:unused // Another package calls its promoted method.
+	backend   storage.Backend
+	tables    tableCheck
+	options   Options
+	rules     jobrecord.Rules
+	worker    string
+	indexer   *indexer // nil if no field is indexed
+	callbacks callbacks
 
 	running context.Context // ends at Close
 	stop    context.CancelFunc
@@ -98,7 +90,6 @@ func New(store Store, options Options) *Tracker {
 		writer: writer.New(), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
-	t.hasServer = t.store.Location() != ""
 	t.rules = jobrecord.Rules{Default: t.options.Retention, ByState: map[jobrecord.State]time.Duration{}}
 	for state, retention := range t.options.StateRetention {
 		t.rules.ByState[jobrecord.State(state)] = retention
@@ -107,7 +98,6 @@ func New(store Store, options Options) *Tracker {
 	t.bufferStream = t.writer.Stream(writer.Policy{Rest: writeDelay, MaxRetry: writeRetryDelay}, t.writeAged)
 	t.parkedStream = t.writer.Stream(writer.Policy{Delay: writeRetryDelay}, t.retryParked)
 	t.startIndexer()
-	t.offerCalls()
 	t.every(watchInterval, t.watch)
 	times := &maintenanceTimes{activeAt: time.Now()}
 	t.every(maintenanceInterval, func() { t.maintain(times) })
@@ -141,7 +131,7 @@ func (t *Tracker) flushAtExit(ctx context.Context) error {
 // that several processes use reads as the newest job, and is ErrAmbiguous for Wait and changes.
 // Of the subscribers of one event, reads and Wait use the one that it was published to, and Cancel and Remove cover all.
 func (t *Tracker) In(process string) *Tracker {
-	return &Tracker{shared: t.shared, bookHolder: t.bookHolder, scope: process}
+	return &Tracker{shared: t.shared, host: t.host, scope: process}
 }
 
 func (t *Tracker) every(interval time.Duration, task func()) {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -26,7 +25,7 @@ func summaryOf(r *jobrecord.Record) Job {
 // jobOf returns the public view of a loaded record.
 func jobOf(r *jobrecord.Record) Job {
 	job := summaryOf(r)
-	job.addressLabel = addressbook.NewLabel(r.Address)
+	job.address = r.Address
 	if p := r.Current(); p != nil {
 		job.identity = p.Identity
 	}

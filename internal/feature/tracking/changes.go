@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/recordlink"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -17,17 +16,7 @@ import (
 const moveWait = 10 * time.Second
 
 type changes struct {
-	service *host.Service
 	tracker *tracking.Tracker
-}
-
-// newChanges also leads the tracker's cancellations onto the path, because applications call Tracker.Cancel directly.
-func newChanges(s *host.Service, tracker *tracking.Tracker) changes {
-	c := changes{service: s, tracker: tracker}
-	tracker.OnCancel(c.cancelledWaiting)
-	tracker.FreeUniqueKeysWith(c.cancelledWithKey)
-	recordlink.Of(tracker).HeldIDs = c.heldIDs
-	return c
 }
 
 func (c changes) answer(kind host.ChangeKind) host.Answer {
@@ -46,26 +35,6 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 		return host.Answer{Check: c.findStale, Prepare: c.erase}
 	}
 	return host.Answer{}
-}
-
-// cancelledWaiting ignores an error, because the workers that drop the jobs make up for it.
-func (c changes) cancelledWaiting(ctx context.Context, ids []string) {
-	jobs := make([]*host.ChangedJob, len(ids))
-	for i, id := range ids {
-		jobs[i] = &host.ChangedJob{Old: &core.Job{ID: id}}
-	}
-	_ = c.cancelled(ctx, "", jobs...)
-}
-
-func (c changes) cancelledWithKey(ctx context.Context, process, key, id string) error {
-	job := &core.Job{ID: id}
-	_ = job.Meta.Set("uniqueKey", key) // A string always encodes.
-	return c.cancelled(ctx, process, &host.ChangedJob{Old: job, MayBeRunning: true})
-}
-
-func (c changes) cancelled(ctx context.Context, process string, jobs ...*host.ChangedJob) error {
-	change := host.Change{Kind: host.Cancel, Place: host.InRecords, Process: process}
-	return c.service.Change(ctx, change, func(path *host.Path) error { return path.Begin(ctx, jobs) })
 }
 
 func (c changes) findStale(ctx context.Context, change *host.Change) error {
@@ -109,7 +78,7 @@ func (c changes) recordEdits(ctx context.Context, change *host.Change) (err erro
 		return c.recordReplays(ctx, change)
 	}
 	for _, job := range change.Jobs {
-		err = errors.Join(err, recordlink.Of(c.tracker).Edited(ctx, change.Process, job.Old, job.New))
+		err = errors.Join(err, c.tracker.Edited(ctx, change.Process, job.Old, job.New))
 	}
 	return err
 }

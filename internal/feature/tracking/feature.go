@@ -14,7 +14,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -44,12 +43,10 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	}
 	options := cfg.Options
 	options.Logger = cmp.Or(options.Logger, s.Logger())
-	tracker = tracking.New(store, options)
-	tracker.NotifyCancelledWith(notifier{service: s})
-	addresses := &book{service: s, worked: map[string]bool{}}
-	addressbook.Set(tracker, addresses)
+	program := &trackerHost{service: s, worked: map[string]bool{}}
+	tracker = tracking.New(store, options).WithHost(program)
 	a.Value = tracker
-	a.Changes = newChanges(s, tracker).answer
+	a.Changes = changes{tracker: tracker}.answer
 	a.Run = func(ctx context.Context) error {
 		if cfg.Store != nil {
 			return verifyGivenStore(ctx, tracker)
@@ -59,7 +56,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.asker())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
 	a.Extend = func(p *config.Process) core.Extension {
-		return addresses.viewFor(tracker, p).ExtensionWith(p.Name, outagePolicy(s, tracker, p))
+		return program.viewFor(tracker, p).ExtensionWith(p.Name, outagePolicy(s, tracker, p))
 	}
 	a.Metrics = s.WithHostLabel(func() []host.Metric { return metrics(tracker) })
 	a.Close = func(ctx context.Context) error { return errors.Join(tracker.Close(ctx), closeStore()) }

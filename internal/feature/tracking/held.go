@@ -13,21 +13,21 @@ type holder interface {
 	HeldJobs(ctx context.Context, b core.Binding, visit func(transport.StoredJob)) error
 }
 
-// heldIDs implements recordlink.Calls.HeldIDs. Hosts with an earlier config may still work at a previous address.
-func (c changes) heldIDs(ctx context.Context, process string) (map[string]bool, error) {
-	queues, err := c.service.Queues(ctx, process)
+// HeldIDs implements jobrecord.Host. Hosts with an earlier config may still work at a previous address.
+func (h *trackerHost) HeldIDs(ctx context.Context, process string) (map[string]bool, error) {
+	queues, err := h.service.Queues(ctx, process)
 	if err != nil {
 		return nil, errors.ErrUnsupported
 	}
 	ids := map[string]bool{}
 	for _, queue := range queues {
-		driver, _ := c.service.CurrentDriver(queue.Transport) // The publish reports an error.
+		driver, _ := h.service.CurrentDriver(queue.Transport) // The publish reports an error.
 		broker, knows := driver.(holder)
 		if !knows {
 			return nil, errors.ErrUnsupported
 		}
 		parser := queue.Parser()
-		err := broker.HeldJobs(ctx, c.service.Binding(queue), func(stored transport.StoredJob) {
+		err := broker.HeldJobs(ctx, h.service.Binding(queue), func(stored transport.StoredJob) {
 			job, err := parser.Parse(ctx, stored.Delivery())
 			if err == nil {
 				ids[job.ID] = true

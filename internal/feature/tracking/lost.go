@@ -8,7 +8,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -75,7 +74,7 @@ func (r readyRecords) overdue(ctx context.Context, process string, before time.T
 func jobOf(record tracking.Job) reconcile.Job {
 	return reconcile.Job{
 		ID:      record.ID,
-		Address: new(address.Parse(addressbook.AddressOf(record))),
+		Address: new(address.Parse(record.Address())),
 		Due:     slices.MaxFunc([]time.Time{record.UpdatedAt, record.RunAt}, time.Time.Compare),
 		Value:   tracking.Job{ID: record.ID, Seq: record.Seq, Process: record.Process, UpdatedAt: record.UpdatedAt},
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/recordlink"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -33,7 +33,7 @@ func (c *contentSearch) removeNotices(ctx context.Context) error {
 	for _, condition := range c.Conditions {
 		inPayload = append(inPayload, "payload."+condition.String())
 	}
-	notices := tracking.Selection{Process: c.selection.Process, Type: recordlink.NoticeType, Where: strings.Join(inPayload, " ")}
+	notices := tracking.Selection{Process: c.selection.Process, Type: jobmeta.NoticeType, Where: strings.Join(inPayload, " ")}
 	return c.bulk.Select(ctx, notices, tracking.States(), func(refs []tracking.Ref) error {
 		var handled []string
 		for _, ref := range refs {

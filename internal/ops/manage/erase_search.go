@@ -13,7 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/recordlink"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -84,7 +84,7 @@ func (c *contentSearch) processNames(ctx context.Context) (names []string, err e
 		return []string{c.selection.Process}, nil
 	}
 	if c.bulk.Tracker != nil {
-		names, err = recordlink.Of(c.bulk.Tracker).Processes(ctx)
+		names, err = c.bulk.Tracker.Processes(ctx)
 	}
 	for _, process := range c.service.Config().Processes {
 		names = append(names, process.Name)
@@ -198,7 +198,7 @@ func (c *contentSearch) removeLetters(ctx context.Context, process string) error
 
 // subjectOf returns the cancelled job in a notice, and any other job as it is.
 func subjectOf(job *core.Job) *core.Job {
-	if job.Type != recordlink.NoticeType {
+	if job.Type != jobmeta.NoticeType {
 		return job
 	}
 	cancelled, err := core.Decode(job.Payload)

@@ -18,3 +18,6 @@ func IsReserved(name string) bool {
 	}
 	return false
 }
+
+// NoticeType is the type of the job whose payload is the envelope of a cancelled one.
+const NoticeType = "consumer.cancelled"

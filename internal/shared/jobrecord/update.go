@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/addressbook"
 )
 
 // Subject is the job that an update is about.
@@ -16,7 +15,7 @@ type Subject struct {
 	HasPayload  bool
 	MetaOmitted bool
 	Process     string
-	Place       addressbook.Place
+	Place       Place
 	Publisher   string // see Record.Publisher
 	Step        int    // attempts plus deferrals
 	Identity
