@@ -54,7 +54,8 @@ func TestLibrariesHaveTheVersionOfTheirRelease(t *testing.T) {
 			t.Errorf("%s has version %s, and node/package.json %s", path, versionIn(path), version)
 		}
 	}
-	releases := regexp.MustCompile(`(?m)^## (.+)`).FindAllStringSubmatch(read(t, "../CHANGELOG.md"), -1)
+	// A date may follow the version.
+	releases := regexp.MustCompile(`(?m)^## (\S+)`).FindAllStringSubmatch(read(t, "../CHANGELOG.md"), -1)
 	if latest := releases[0][1]; latest != "Unreleased" && latest != version {
 		t.Errorf("the libraries of release %s have version %s", latest, version)
 	}

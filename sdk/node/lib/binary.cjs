@@ -6,6 +6,8 @@ const { basename, delimiter, join } = require("node:path");
 
 const program = process.platform === "win32" ? "consumer.exe" : "consumer";
 const platformPackage = `goconsumer-${process.platform}-${process.arch}`;
+const release = /^consumer v?(\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.?\d+)?) /;
+const stages = ["alpha", "beta", "rc", ""];
 
 /** @returns {string} the path of the program in this platform's package, or else in PATH */
 function findBinary() {
@@ -50,10 +52,20 @@ function isProgram(path) {
  */
 function warnIfOlder(path) {
   const own = JSON.parse(readFileSync(join(__dirname, "../package.json"), "utf8")).version;
-  const found = spawnSync(path, ["version"], { encoding: "utf8" }).stdout?.match(/^consumer v?(\d+\.\d+\.\d+) /)?.[1];
-  if (found && found.localeCompare(own.replace(/-.*/, ""), "en", { numeric: true }) < 0) {
+  const found = spawnSync(path, ["version"], { encoding: "utf8" }).stdout?.match(release)?.[1];
+  if (found && sortKey(found).localeCompare(sortKey(own), "en", { numeric: true }) < 0) {
     process.emitWarning(`${path} has version ${found}, but this library needs ${own} or later`);
   }
+}
+
+/**
+ * Sorts 1.0.0-rc.1 before 1.0.0-rc.2, and both before 1.0.0.
+ * @param {string} version
+ */
+function sortKey(version) {
+  const numbers = version.match(/\d+/g) ?? [];
+  const stage = version.replace(/[^a-z]/g, "");
+  return [...numbers.slice(0, 3), stages.indexOf(stage), ...numbers.slice(3)].join(".");
 }
 
 exports.findBinary = findBinary;

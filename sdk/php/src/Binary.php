@@ -7,6 +7,8 @@ namespace GoConsumer;
 /** @internal Checks the program consumer. */
 final class Binary
 {
+    private const RELEASE = '/^consumer v?(\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.?\d+)?) /';
+
     public static function libraryVersion(): string
     {
         return json_decode(file_get_contents(__DIR__ . '/../composer.json'))->version;
@@ -20,7 +22,7 @@ final class Binary
         if ($process === false) {
             return;
         }
-        $hasNumber = preg_match('/^consumer v?(\d+\.\d+\.\d+) /', stream_get_contents($pipes[1]), $found);
+        $hasNumber = preg_match(self::RELEASE, stream_get_contents($pipes[1]), $found);
         proc_close($process);
         if ($hasNumber && version_compare($found[1], $own, '<')) {
             fwrite(STDERR, "warning: $path has version $found[1], but this library needs $own or later\n");

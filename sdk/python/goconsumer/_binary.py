@@ -7,7 +7,10 @@ import sys
 from importlib import metadata
 from pathlib import Path
 
-VERSION = "0.8.0"
+VERSION = "1.0.0-rc.1"
+
+_RELEASE = r"\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.?\d+)?"
+_STAGES = ["alpha", "beta", "rc", ""]
 
 
 class BinaryError(Exception):
@@ -44,8 +47,8 @@ def _packaged() -> str | None:
 def _warn_if_older(program: str) -> None:
     """A newer program keeps all that we need. A build from source has no number."""
     output = subprocess.run([program, "version"], capture_output=True, text=True).stdout
-    found = re.match(r"consumer v?(\d+\.\d+\.\d+) ", output)
-    if found and _numbers(found[1]) < _numbers(VERSION):
+    found = re.match(f"consumer v?({_RELEASE}) ", output)
+    if found and _sort_key(found[1]) < _sort_key(VERSION):
         print(
             f"warning: {program} has version {found[1]}, but this library needs "
             f"{VERSION} or later",
@@ -53,5 +56,8 @@ def _warn_if_older(program: str) -> None:
         )
 
 
-def _numbers(version: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", version)[:3]]
+def _sort_key(version: str) -> list[int]:
+    """Sort 1.0.0-rc.1 before 1.0.0-rc.2, and both before 1.0.0."""
+    numbers = [int(number) for number in re.findall(r"\d+", version)]
+    stage = re.sub(r"[^a-z]", "", version)
+    return [*numbers[:3], _STAGES.index(stage), *numbers[3:]]
