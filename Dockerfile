@@ -10,7 +10,9 @@ RUN go mod download
 COPY . .
 ARG VERSION=dev
 RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w -X main.version=${VERSION}" -o /consumer ./cmd/consumer
-RUN mkdir /rootfs && mkdir -m 1777 /rootfs/tmp
+RUN mkdir -p /rootfs/usr/share/doc/consumer && mkdir -m 1777 /rootfs/tmp
+RUN cp LICENSE /rootfs/usr/share/doc/consumer
+RUN CGO_ENABLED=0 scripts/licences.sh >/rootfs/usr/share/doc/consumer/THIRD_PARTY_LICENSES
 
 FROM scratch
 COPY --from=build /rootfs/ /

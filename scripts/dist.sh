@@ -4,6 +4,7 @@
 # TARGETS narrows the platforms, and VERSION replaces the version of the libraries' manifests.
 # DIST_CGO=1 lets a test reuse Go's build cache; its binary is not static.
 # An archive has the binary and the files of archive.txt: the manual, and all that it links to.
+# Every archive and package with the binary also has THIRD_PARTY_LICENSES, from licences.sh.
 . "$(dirname "$0")/common.sh"
 
 for tool in npm composer python3; do
@@ -25,6 +26,7 @@ out=$(cd "${1:-dist}" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 release=$work/release
+licences=$release/THIRD_PARTY_LICENSES
 
 python_tools=(wheel==0.45.1 flit_core==3.12.0)
 export PYTHONPATH=$cache/tools/${python_tools[0]}-${python_tools[1]}
@@ -53,6 +55,7 @@ pack_wheel() {
 	unpacked=$(echo "$dir"/*)
 	mkdir -p "$unpacked/${unpacked##*/}.data/scripts"
 	cp "$1" "$unpacked/${unpacked##*/}.data/scripts"
+	cp "$licences" "$unpacked"/*.dist-info
 	python3 -m wheel pack --dest-dir "$dir" "$unpacked" >/dev/null
 	python3 -m wheel tags --remove --platform-tag "$2" "$dir"/*.whl
 	mv "$dir"/*.whl "$out"
@@ -62,7 +65,7 @@ pack_wheel() {
 pack_npm() {
 	local dir
 	dir=$(mktemp -d "$work/XXXXXX")
-	cp "$1" LICENSE "$dir"
+	cp "$1" LICENSE "$licences" "$dir"
 	cat >"$dir/package.json" <<-JSON
 		{
 		  "name": "goconsumer-$2-$3", "version": "$version", "description": "The program consumer for goconsumer",
@@ -91,7 +94,9 @@ pack_platform() {
 	windows_amd64) tags=win_amd64 binary+=.exe ;;
 	*) say "unknown target $1" && exit 2 ;;
 	esac
-	CGO_ENABLED=${DIST_CGO:-0} GOOS=$os GOARCH=$arch go build -trimpath -ldflags "-s -w -X main.version=$version" -o "$binary" ./cmd/consumer
+	local platform=(CGO_ENABLED="${DIST_CGO:-0}" GOOS="$os" GOARCH="$arch")
+	env "${platform[@]}" scripts/licences.sh >"$licences"
+	env "${platform[@]}" go build -trimpath -ldflags "-s -w -X main.version=$version" -o "$binary" ./cmd/consumer
 	pack_archive "$1"
 	pack_wheel "$binary" "$tags"
 	pack_npm "$binary" "${os/windows/win32}" "${arch/amd64/x64}"
