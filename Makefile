@@ -129,6 +129,10 @@ bench-once: ## run every Go benchmark once to check that it works
 lint: ## run the linters in scripts/lint
 	@scripts/lint.sh
 
+.PHONY: vulncheck
+vulncheck: ## look for known vulnerabilities with govulncheck; ARGS='-db file:///DIR' uses a local database
+	@scripts/vulncheck.sh $(ARGS)
+
 .PHONY: up
 up: ## start Redis, RabbitMQ, Kafka and PostgreSQL in containers on their default ports
 	docker compose up --detach --wait
