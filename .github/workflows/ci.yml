@@ -24,14 +24,15 @@ jobs:
       CONSUMER_REQUIRE_BROKERS: redis,amqp,kafka,postgres
       CONSUMER_TEST_CHROMIUM: google-chrome # AppArmor denies the runner's Chromium its sandbox
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # make compat builds the baseline release
-      - uses: actions/setup-go@v5
+          persist-credentials: false
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
           cache-dependency-path: "**/go.sum"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: ~/.cache/consumer
           key: tools-${{ strategy.job-index }}-${{ hashFiles('scripts/**') }}
