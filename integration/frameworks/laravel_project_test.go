@@ -195,7 +195,7 @@ func (p *project) install(connection string) {
 	testenv.Must(p.t, err)
 	p.run(`composer archive --no-interaction --format=tar --dir="$PWD/packages" --working-dir=` + filepath.Join(root, "sdk/php"))
 	p.run("composer config repositories.consumer artifact packages")
-	p.run("composer require --no-interaction --no-audit goconsumer/consumer")
+	p.run("composer require --no-interaction --no-audit goconsumer/consumer:@RC")
 	// Laravel's Composer script does this.
 	p.run("php artisan package:discover")
 	p.write(".env", p.read(".env")+"QUEUE_CONNECTION="+connection+"\n")

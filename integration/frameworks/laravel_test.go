@@ -62,7 +62,7 @@ func installLaravel(s *Site, connection string) {
 		s.Env = append(s.Env, "CACHE_DRIVER=redis")
 	}
 	s.Run("composer", "config", "repositories.consumer", fmt.Sprintf(`{"type":"path","url":%q,"options":{"symlink":false}}`, s.Library("php")))
-	s.Run("composer", "require", "--no-interaction", "--no-audit", "goconsumer/consumer")
+	s.Run("composer", "require", "--no-interaction", "--no-audit", "goconsumer/consumer:@RC")
 	s.t.Log(s.Run("php", "artisan", "--version"))
 }
 

@@ -59,7 +59,7 @@ func install(t *testing.T, language scaffold.Language) (dir string) {
 	case "php":
 		writeFile(t, filepath.Join(dir, "composer.json"), fmt.Sprintf(
 			`{"repositories":[{"packagist.org":false},{"type":"path","url":%q,"options":{"symlink":false}}]}`, source))
-		execute(t, dir, "", "composer", "require", "--no-interaction", "--no-audit", "goconsumer/consumer")
+		execute(t, dir, "", "composer", "require", "--no-interaction", "--no-audit", "goconsumer/consumer:@RC")
 	case "python":
 		execute(t, dir, "", "pip3", "install", "--disable-pip-version-check", "--target=.", source)
 	case "node":
