@@ -4,7 +4,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,6 +42,37 @@ func TestAPublishWritesJobAndRecordTogether(t *testing.T) {
 		l.Publish()
 		if !l.sharesATransaction() {
 			t.Error("the record has a transaction of its own")
+		}
+	})
+}
+
+func TestConcurrentPublishesShareTransactionsAndFailApart(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		l.DB.Exec(`ALTER TABLE consumer_jobs ADD CHECK (position('"refused"'::bytea IN body) = 0)`)
+		client := l.client()
+		ids, errs := make([]string, 256), make([]error, 256)
+		const refused = 100
+		var callers sync.WaitGroup
+		for i := range ids {
+			ids[i] = fmt.Sprint("job-", i)
+			if i == refused {
+				ids[i] = "refused"
+			}
+			callers.Go(func() {
+				_, errs[i] = client.Publish(t.Context(), "play", "play.job", []byte(`{}`), consumer.ID(ids[i]))
+			})
+		}
+		callers.Wait()
+		if errs[refused] == nil || !l.DB.IsEmpty("consumer_tracking_records WHERE id = 'refused'") {
+			t.Errorf("the refused job has a record, or no error: %v", errs[refused])
+		}
+		testenv.Must(t, errors.Join(slices.Delete(errs, refused, refused+1)...))
+		e2e.SameIDs(t, "jobs", l.Lab.Contents("play").Ready, slices.Delete(ids, refused, refused+1))
+		if l.DB.IsEmpty("(SELECT FROM consumer_tracking_records HAVING count(*) = 255) complete") {
+			t.Error("some jobs have no record")
+		}
+		if l.DB.IsEmpty("(SELECT FROM consumer_jobs GROUP BY xmin::text HAVING count(*) > 1) shared") {
+			t.Error("each job has a transaction of its own")
 		}
 	})
 }

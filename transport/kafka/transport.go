@@ -69,7 +69,7 @@ func configKeys() []schema.Key {
 		{Name: "rebalance_timeout", Type: schema.Duration(time.Second), Default: d.RebalanceTimeout,
 			Doc: "How long a rebalance waits for a member. Running jobs get half of it, and with protocol classic all of it before that."},
 		{Name: "compression", Type: schema.Enum("none", "gzip", "snappy", "lz4", "zstd"),
-			Doc: "Codec of produced records. The default is snappy, and zstd for replays and oversized records."},
+			Doc: "Codec of produced records. By default, new jobs use snappy in batches of 1 KiB or more, and replays and oversized records use zstd."},
 		{Name: "oauth", Doc: "OAUTHBEARER login, instead of the URL's user and password.", Keys: []schema.Key{
 			{Name: "token_file", Type: schema.NonEmpty(), Doc: "File with the token, read at every login."},
 			{Name: "token_command", List: schema.String(), Unexpanded: true, Doc: "Program and arguments that print the token."},
