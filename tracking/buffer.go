@@ -14,7 +14,9 @@ const (
 	// writeDelay lets the start, reports and end of a short job merge into one write.
 	writeDelay = 25 * time.Millisecond
 	// mergeDelay is the same for a job that has ended and waits for a store that is behind.
-	mergeDelay      = time.Second
+	mergeDelay = time.Second
+	// briefMergeDelay replaces it while the store keeps up. The start is then still stored within startLag.
+	briefMergeDelay = 150 * time.Millisecond
 	writeRetryDelay = 500 * time.Millisecond
 	writeBatch      = 512
 	writeBatchBytes = 1 << 20
@@ -40,8 +42,8 @@ type update struct {
 
 // awaitsOutcome reports whether the update is of a short run that has ended. Its outcome follows soon, and
 // one write can then store both.
-func (u *update) awaitsOutcome(now time.Time) bool {
-	return u.handler != nil && now.Sub(u.At) < mergeDelay && u.handler.Err() != nil
+func (u *update) awaitsOutcome(now time.Time, limit time.Duration) bool {
+	return u.handler != nil && now.Sub(u.At) < limit && u.handler.Err() != nil
 }
 
 // buffer holds the updates that are not stored yet.
@@ -169,13 +171,17 @@ func (t *Tracker) writeAged(context.Context) error {
 	return nil
 }
 
-// queueAgedLocked queues the updates that have waited for writeDelay. While the store is behind, it keeps
-// those of ended jobs open for their outcome: a second write for each would put the store further behind.
+// queueAgedLocked queues the updates that have waited for writeDelay. It keeps those of ended jobs open for their
+// outcome, and for longer while the store is behind: a second write for each would put it further behind.
 func (t *Tracker) queueAgedLocked() {
 	b, now := &t.buffer, time.Now()
-	canMerge := len(b.updates) > 0 && b.bytes < bufferMax/2
+	hasRoom := b.bytes < bufferMax/2
+	limit := briefMergeDelay
+	if len(b.updates) > 0 {
+		limit = mergeDelay
+	}
 	for _, u := range b.ageing {
-		if canMerge && !u.queued && u.awaitsOutcome(now) {
+		if hasRoom && !u.queued && u.awaitsOutcome(now, limit) {
 			b.open = append(b.open, u)
 		} else {
 			b.queue(u)

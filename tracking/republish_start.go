@@ -21,7 +21,7 @@ const (
 	// promiseWait is how long Republish waits for it.
 	promiseWait = 8 * watchInterval
 	// startLag stands in if the broker cannot name the jobs. The engine allows 200 ms from an admission to the
-	// start, whose update then waits for up to twice writeDelay.
+	// start, whose update then waits for up to briefMergeDelay and three times writeDelay.
 	startLag = 500 * time.Millisecond
 )
 

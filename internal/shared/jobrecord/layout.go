@@ -25,7 +25,7 @@ func Decode(id, data string) (*Entry, error) { return Read(id, Encoded{data}, 0)
 
 // Encode returns the bytes of an entry, and sets SeqAt of its records.
 func (n *Entry) Encode() []byte {
-	const usualBytes = 192
+	const usualBytes = 256
 	return codec.Encode(make([]byte, 0, usualBytes), n, entryLayout)
 }
 

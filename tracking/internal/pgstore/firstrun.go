@@ -23,7 +23,7 @@ var firstRunsSQL string
 func (s *Store) WriteFirstRuns(ctx context.Context, runs []storage.FirstRun, now time.Time) (refused []string, err error) {
 	isStored := make([]bool, len(runs))
 	var parts errgroup.Group
-	parts.SetLimit(partsAtOnce)
+	parts.SetLimit(storage.PartsAtOnce)
 	for from := 0; from < len(runs); from += commitBatch {
 		part := runs[from:min(from+commitBatch, len(runs))]
 		parts.Go(func() error { return s.commitFirstRuns(ctx, part, now, isStored[from:]) })

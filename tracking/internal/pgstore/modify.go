@@ -6,18 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 const (
 	// commitBatch bounds the time for which a writer keeps rows locked.
 	commitBatch = 256
-	// partsAtOnce lets client and server work at the same time.
-	partsAtOnce = 2
 	// lockWait is how long a write waits for a row of another transaction. It is below deadlock_timeout.
 	lockWait = 250 * time.Millisecond
 	// shortLockWait is for the search for that row.
@@ -26,29 +21,16 @@ const (
 
 // Modify uses optimistic locking: an entry is written only if its first row is still the one that was read.
 func (s *Store) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
-	var editing sync.Mutex
-	editAlone := func(ids []string, entries jobrecord.Source) []storage.Change {
-		editing.Lock()
-		defer editing.Unlock()
-		return edit(ids, entries)
-	}
-	// New records are numbered in their order.
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(partsAtOnce)
-	if likelyNew {
-		group.SetLimit(1)
-	}
-	var parts []*modification
-	for part := range slices.Chunk(ids, commitBatch) {
-		m := &modification{store: s, edit: editAlone}
-		parts = append(parts, m)
-		group.Go(func() error { return m.apply(ctx, part, likelyNew) })
-	}
-	err := group.Wait()
+	var mu sync.Mutex
 	var locked []string
-	for _, m := range parts {
+	err := storage.ModifyInParts(ctx, ids, commitBatch, likelyNew, edit, func(ctx context.Context, part []string, edit storage.Editor) error {
+		m := &modification{store: s, edit: edit}
+		err := m.apply(ctx, part, likelyNew)
+		mu.Lock()
+		defer mu.Unlock()
 		locked = append(locked, m.locked...)
-	}
+		return err
+	})
 	if err == nil && len(locked) > 0 {
 		return &storage.LockedError{IDs: locked}
 	}

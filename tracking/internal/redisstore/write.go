@@ -48,7 +48,13 @@ func (s *snapshot) slice(from, to int) snapshot {
 // Modify uses optimistic locking: a batch is committed only if each of its entries still has the
 // stamp that it was read with. Batches that conflict are retried in smaller ones, so one busy entry
 // cannot hold up the others.
-func (s *store) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) (err error) {
+func (s *store) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
+	return storage.ModifyInParts(ctx, ids, 2*commitBatch, likelyNew, edit, func(ctx context.Context, part []string, edit storage.Editor) error {
+		return s.modifyPart(ctx, part, likelyNew, edit)
+	})
+}
+
+func (s *store) modifyPart(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) (err error) {
 	values := make([]any, len(ids))
 	if !likelyNew {
 		values, err = s.readFields(ctx, keyJobs, ids)
