@@ -50,8 +50,8 @@ type plan struct {
 	stopsOnOutage bool
 	// changesOrder starts a plain queue with a strict order, and any other without an order.
 	changesOrder bool
-	// hasReserves starts more hosts than are on duty; see package rota.
-	hasReserves bool
+	// hasBackups starts more hosts than the preferred ones; see package wakeorder.
+	hasBackups bool
 	// hasSlowStore gives the tracking store a delay, under on_outage: run.
 	hasSlowStore bool
 }
@@ -91,9 +91,9 @@ var fullPlans = []plan{
 	{broker: "PostgreSQL", stores: onBroker, queue: strictQueue, changesOrder: true},
 	{broker: "PostgreSQL", stores: onBroker, queue: plainQueue, changesOrder: true},
 
-	{broker: "Redis", stores: "Redis", queue: levelsQueue, actions: []action{actCrash, actOutage}, hasReserves: true},
-	{broker: "Redis", stores: onBroker, queue: strictQueue, actions: []action{actOutage, actCrash}, hasReserves: true},
-	{broker: "PostgreSQL", stores: onBroker, queue: fairQueue, actions: []action{actCrash, actOutage}, hasReserves: true},
+	{broker: "Redis", stores: "Redis", queue: levelsQueue, actions: []action{actCrash, actOutage}, hasBackups: true},
+	{broker: "Redis", stores: onBroker, queue: strictQueue, actions: []action{actOutage, actCrash}, hasBackups: true},
+	{broker: "PostgreSQL", stores: onBroker, queue: fairQueue, actions: []action{actCrash, actOutage}, hasBackups: true},
 
 	{broker: "Kafka", stores: "Redis", queue: plainQueue, hasSlowStore: true},
 	{broker: "Redis", stores: "PostgreSQL", queue: levelsQueue, hasSlowStore: true},
@@ -214,7 +214,7 @@ func (p plan) addAction(s *scenario, a action, from int) {
 
 func (p plan) adapt(s *settings, b e2e.Broker) {
 	s.hosts = 2
-	if p.hasReserves {
+	if p.hasBackups {
 		s.hosts = 5
 	}
 	s.fleet = true

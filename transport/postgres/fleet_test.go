@@ -23,8 +23,8 @@ func (f *fixture) addSilentWorkers(n int) {
 		SELECT n, $1, 'silent', '1 hour', now() + '1 hour' FROM generate_series(1, $2::int) n`, f.binding.Queue, n)
 }
 
-// learnPlace renews the lease, which tells the worker of the others.
-func (w *worker) learnPlace() {
+// learnPosition renews the lease, which tells the worker of the others.
+func (w *worker) learnPosition() {
 	testenv.Must(w.t, consume.NewKeeper(groupOf(w.driver)).Renew(w.t.Context(), []*consume.Source{w.Source}, patience))
 }
 
@@ -65,7 +65,7 @@ func TestAPublishDoesNotMakeEveryWorkerClaim(t *testing.T) {
 			workers = append(workers, w)
 		}
 		for _, w := range workers {
-			w.learnPlace()
+			w.learnPosition()
 			inBackground(t, func(ctx context.Context) {
 				for ctx.Err() == nil {
 					deliveries, _ := w.Receive(ctx, 16)
@@ -80,18 +80,18 @@ func TestAPublishDoesNotMakeEveryWorkerClaim(t *testing.T) {
 			publishTo(t, publisher, f.binding, core.Message{Body: []byte(envelope(fmt.Sprint(i), ""))})
 			await(t, "the job is finished", func() bool { return finished.Load() > i })
 		}
-		// On a loaded machine, some reserves step in as well.
+		// On a loaded machine, some backups claim as well.
 		if n := claims.Load(); n < jobs || n > jobs*hosts*2/3 {
 			t.Errorf("%d workers have made %d claims for %d jobs", hosts, n, jobs)
 		}
 	})
 }
 
-func TestAJobStartsAlthoughTheWorkersOnDutyAreSilent(t *testing.T) {
+func TestAJobStartsAlthoughThePreferredWorkersAreSilent(t *testing.T) {
 	onPlainAndKeyedQueues(t, testsql.PostgresKinds, func(t *testing.T, f *fixture) {
 		f.addSilentWorkers(1000)
 		w := f.worker(f.open(steady))
-		w.learnPlace()
+		w.learnPosition()
 		for _, due := range []string{"now() + interval '100 ms'", "now()"} {
 			w.apply(done(w.receiveWhenIdle(func() { f.insert(due, envelope("a", "")) }))...)
 		}
@@ -109,7 +109,7 @@ func TestAWorkerThatMeetsABurstCallsTheOthers(t *testing.T) {
 		})
 		await(t, "the test listens", isListening.Load)
 		w := f.worker(f.open(steady))
-		w.learnPlace()
+		w.learnPosition()
 		f.insert("now()", envelope("a", ""), envelope("b", ""))
 		w.receive(1)
 		await(t, "the worker calls for help", isCalled.Load)

@@ -52,7 +52,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	unblock := q.CanUnblock(ctx)
 	config := claim.Config{Block: o.Block, Poll: o.DelayPoll, Reconcile: o.Sweep, Unblock: unblock}
 	s.startReceiver(config)
-	s.promoter = &delay.Promoter{Queue: q, Clock: &s.leases.Clock, Duty: &s.leases.Duty, Health: s.health, Poll: o.DelayPoll, Block: o.Block, Unblock: unblock}
+	s.promoter = &delay.Promoter{Queue: q, Clock: &s.leases.Clock, WakeOrder: &s.leases.WakeOrder, Health: s.health, Poll: o.DelayPoll, Block: o.Block, Unblock: unblock}
 	reportRisks := func(ctx context.Context) { doctor.ReportRisks(ctx, q, n, &d.evictionOnce, d.riskInterval/6) }
 	reportRisks(ctx)
 	d.warnOfFailover(q, o)
@@ -60,10 +60,10 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	s.health.RefreshPaused(background)
 	s.maintenance.Go(func() { s.health.FollowPause(background) })
 	s.maintenance.Go(func() { s.leases.RunRecovery(background, o.Sweep) })
-	s.maintenance.Go(func() { s.leases.FollowPlace(background) })
+	s.maintenance.Go(func() { s.leases.TrackPosition(background) })
 	s.maintenance.Go(func() { s.promoter.Run(background) })
 	if q.Keys.Keyed {
-		s.maintenance.Go(func() { claim.RunIntake(background, q, &s.leases.Duty, s.health, config) })
+		s.maintenance.Go(func() { claim.RunIntake(background, q, &s.leases.WakeOrder, s.health, config) })
 	}
 	s.maintenance.Go(func() {
 		for wait.Sleep(background, d.riskInterval) {

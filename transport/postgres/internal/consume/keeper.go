@@ -145,12 +145,12 @@ func (k *keeper) Renew(ctx context.Context, sources []*Source, interval time.Dur
 		leaseIDs = append(leaseIDs, l.ID)
 	}
 	var renewed []int64
-	var places, workers []int
+	var positions, workers []int
 	var serverTime time.Time
 	var hasExpired bool
 	k.contact.Try()
 	began := time.Now()
-	err := tx.Commit(ctx, pgsql.Exec(renewLeases, leaseIDs).Into(&serverTime, &hasExpired, &renewed, &places, &workers))
+	err := tx.Commit(ctx, pgsql.Exec(renewLeases, leaseIDs).Into(&serverTime, &hasExpired, &renewed, &positions, &workers))
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (k *keeper) Renew(ctx context.Context, sources []*Source, interval time.Dur
 		i := slices.Index(renewed, r.lease.ID)
 		r.finish(began, i >= 0)
 		if i >= 0 {
-			r.source.rota.Set(places[i], workers[i], serverTime)
+			r.source.wakeOrder.SetPosition(positions[i], workers[i], serverTime)
 		}
 	}
 	tx.Close()

@@ -39,7 +39,7 @@ func (w *watcher) listen(ctx context.Context) {
 	}
 }
 
-// notice handles a notification, which every host gets. An idle source that is not on duty leaves the job to the others,
+// notice handles a notification, which every host gets. An idle source that is a backup leaves the job to the others,
 // and a poll wakes it if none has taken it.
 func (w *watcher) notice(payload string) {
 	queue, needsAll := strings.CutPrefix(payload, helpPrefix)
@@ -60,7 +60,7 @@ func (s *Source) answer(needsAll bool) time.Duration {
 	if needsAll {
 		s.knowsOfBurst.Store(true)
 	} else if s.Idle.Load() {
-		delay := s.rota.Answer(0, s.options.Poll)
+		delay := s.wakeOrder.ClaimDelay(0, s.options.Poll)
 		if delay > 0 {
 			return delay
 		}

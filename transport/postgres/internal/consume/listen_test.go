@@ -11,22 +11,22 @@ import (
 func TestWhoAnswersANotification(t *testing.T) {
 	const poll = 200 * time.Millisecond
 	for name, c := range map[string]struct {
-		place     int
+		position  int
 		payload   string
 		isWoken   bool
 		pollAfter time.Duration
 	}{
-		"on duty":       {place: 1, payload: "q", isWoken: true, pollAfter: followUpDelay},
-		"first reserve": {place: 2, payload: "q", pollAfter: 10 * time.Millisecond},
-		"last reserve":  {place: 499, payload: "q", pollAfter: poll},
-		"call for help": {place: 499, payload: helpPrefix + "q", isWoken: true, pollAfter: followUpDelay},
+		"preferred":     {position: 1, payload: "q", isWoken: true, pollAfter: followUpDelay},
+		"first backup":  {position: 2, payload: "q", pollAfter: 10 * time.Millisecond},
+		"last backup":   {position: 499, payload: "q", pollAfter: poll},
+		"call for help": {position: 499, payload: helpPrefix + "q", isWoken: true, pollAfter: followUpDelay},
 		"another queue": {payload: "other", pollAfter: poll},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := NewGroup(nil, nil, nil)
 			s := &Source{Binding: core.Binding{Queue: "q"}, options: Timing{Poll: poll}, Woken: make(chan struct{}, 1)}
 			s.Idle.Store(true)
-			s.rota.Set(c.place, 500, time.Unix(0, 0))
+			s.wakeOrder.SetPosition(c.position, 500, time.Unix(0, 0))
 			g.Sources.add(s)
 			began := time.Now()
 			g.watcher.notice(c.payload)

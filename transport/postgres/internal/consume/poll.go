@@ -73,7 +73,7 @@ func (w *watcher) poll(ctx context.Context, sources []*Source, horizon time.Dura
 			s.Cursor.Rewind()
 			s.wake()
 		} else if left != lease.Forever {
-			nextDue = min(nextDue, left+s.rota.Answer(left, s.options.Poll))
+			nextDue = min(nextDue, left+s.wakeOrder.ClaimDelay(left, s.options.Poll))
 		}
 	}
 	w.callForHelp(ctx, slices.DeleteFunc(filled, func(s *Source) bool { return states.nextJob(s, keyed) > 0 }))

@@ -42,8 +42,8 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 	s.receiving.Lock()
 	defer s.receiving.Unlock()
 	defer s.Idle.Store(false)
-	// In a fleet, the next job is for the workers on duty, so a further claim would most likely be empty.
-	if s.hasEmptied && len(s.Woken) == 0 && s.rota.HasReserves() && s.group.watcher.isListening.Load() {
+	// In a fleet, the next job is for the preferred workers, so a further claim would most likely be empty.
+	if s.hasEmptied && len(s.Woken) == 0 && s.wakeOrder.HasBackups() && s.group.watcher.isListening.Load() {
 		s.awaitJobs(ctx, true)
 	}
 	for ctx.Err() == nil && s.fetching.Err() == nil {
@@ -57,7 +57,7 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		default:
 		}
 		deliveries, isRescan, err := s.Claim(ctx, min(limit, broker.MaxBatch))
-		s.rota.NoteClaim(len(deliveries) > 0)
+		s.wakeOrder.NoteClaim(len(deliveries) > 0)
 		isFull := fillsClaim(deliveries, limit)
 		s.hasEmptied = s.Keys == nil && isRescan && len(deliveries) > 0 && !isFull
 		failedBefore := s.failing
@@ -108,10 +108,10 @@ func (s *Source) awaitJobs(ctx context.Context, isRescan bool) {
 }
 
 // noteActive follows a claim that has found jobs. The first full one may have met a burst, of which only the
-// workers on duty know.
+// preferred workers know.
 func (s *Source) noteActive(isFull bool) {
 	s.active.Store(true)
-	if !isFull || !s.rota.HasReserves() {
+	if !isFull || !s.wakeOrder.HasBackups() {
 		return
 	}
 	wasKnown := s.knowsOfBurst.Swap(true)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
-	"github.com/goconsumer/consumer/internal/base/rota"
+	"github.com/goconsumer/consumer/internal/base/wakeorder"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
@@ -33,8 +33,8 @@ type Source struct {
 	Woken        chan struct{} // capacity 1
 	Idle         atomic.Bool   // Receive waits for the watcher
 	// active reports that there have been jobs since the source was last idle.
-	active atomic.Bool
-	rota   rota.Rota
+	active    atomic.Bool
+	wakeOrder wakeorder.Order
 	// mayNeedHelp asks the next poll to call all workers if the queue still has jobs.
 	mayNeedHelp atomic.Bool
 	// knowsOfBurst is set from a full claim or a call for help until the source is idle.

@@ -17,7 +17,7 @@ import (
 
 // watcher wakes the idle sources of a driver when their queues have jobs, and tells all sources about pauses.
 //
-// A notification wakes the sources on duty at once. But there is none behind a pooler, for a job that becomes due, or
+// A notification wakes the preferred sources at once. But there is none behind a pooler, for a job that becomes due, or
 // from a transaction that overlaps another one. So the watcher also polls, with one statement for all
 // queues: often after any sign of activity, and then less and less often.
 type watcher struct {

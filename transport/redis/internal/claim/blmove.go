@@ -44,15 +44,15 @@ func (r *Receiver) expectedWait(timeout time.Duration) time.Duration {
 // awaitInterruption returns when a BLMOVE of c has to end.
 func (r *Receiver) awaitInterruption(ctx context.Context, c *lease.Consumer, priorityJob *atomic.Bool) {
 	changed := r.watcher.changed
-	var rested <-chan time.Time
+	var delayEnded <-chan time.Time
 	for {
 		select {
 		case <-changed:
 			priorityJob.Store(true)
 			changed = nil
-			rested = time.After(r.leases.Duty.RestBeforeClaim())
+			delayEnded = time.After(r.leases.WakeOrder.ClaimDelay())
 			continue
-		case <-rested:
+		case <-delayEnded:
 		case <-c.Lost():
 		case <-r.fetching.Done():
 		case <-ctx.Done():
@@ -144,7 +144,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	return r.deliver([]any{move.Val()}, []int{k.ReadyNumber()}, mayExist(crashes))
 }
 
-// giveWay keeps a normal job from overtaking a priority job that this source was leaving to those on duty.
+// giveWay keeps a normal job from overtaking a priority job that this source was leaving to the preferred sources.
 func (r *Receiver) giveWay(body any) (isKept bool, err error) {
 	k := r.q.Keys
 	higher := k.Lists[:k.ReadyNumber()-1]

@@ -31,7 +31,7 @@ var errOvertaken = errors.New("another worker has taken the jobs")
 
 // RunIntake files the jobs of a keyed queue's ready lists under their keys, until ctx ends. It does not depend
 // on free slots, so a job does not wait behind a backlog that has arrived earlier.
-func RunIntake(ctx context.Context, q *broker.Queue, duty *lease.Duty, h *health.Reporter, config Config) {
+func RunIntake(ctx context.Context, q *broker.Queue, wakeOrder *lease.WakeOrder, h *health.Reporter, config Config) {
 	watcher := newListWatcher(q.Keys.PriorityLists())
 	conn, config := newBlockingConn(q, config, watcher)
 	defer conn.Close()
@@ -40,7 +40,7 @@ func RunIntake(ctx context.Context, q *broker.Queue, duty *lease.Duty, h *health
 		if err == nil && filed == 0 {
 			h.Report(health.Intake, nil)
 			awaitReadyJob(ctx, q, conn, watcher, config)
-			wait.Sleep(ctx, duty.Rest(0))
+			wait.Sleep(ctx, wakeOrder.Delay(0))
 		}
 		switch {
 		case ctx.Err() != nil:

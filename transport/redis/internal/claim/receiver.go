@@ -99,7 +99,7 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 		jobs, err := r.reconcile(ctx)
 		if err == nil && len(jobs) == 0 {
 			jobs, err = r.claimBatch(limit)
-			r.leases.Duty.NoteClaim(len(jobs) > 0)
+			r.leases.WakeOrder.NoteClaim(len(jobs) > 0)
 		}
 		if err == nil && len(jobs) == 0 {
 			// The success is reported now, because the wait may be long.

@@ -15,7 +15,7 @@ import (
 // listWatcher uses CLIENT TRACKING to detect jobs in the priority lists while BLMOVE blocks
 // on the normal list. The blocking connection reads the lists with EXISTS, and the server
 // pushes an invalidation when one changes. That costs one command per BLMOVE, and nothing
-// while the source is busy. Every idle source gets the push, and lease.Duty says when it claims.
+// while the source is busy. Every idle source gets the push, and lease.WakeOrder says when it claims.
 //
 // One BLMOVE per list could claim five jobs for one slot, or would need four interrupts
 // per job. A wake-up list could wake a busy source instead of an idle one, and other

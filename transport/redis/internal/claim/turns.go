@@ -159,7 +159,7 @@ func (r *Receiver) listenForSignals() {
 			wait.Sleep(r.fetching, min(r.config.Poll, broker.ShortBlock))
 		}
 		if len(streams) > 0 {
-			wait.Sleep(r.fetching, r.leases.Duty.RestBeforeClaim())
+			wait.Sleep(r.fetching, r.leases.WakeOrder.ClaimDelay())
 		}
 		r.NoticeTurn()
 	}

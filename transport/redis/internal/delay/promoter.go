@@ -28,13 +28,13 @@ const (
 // Promoter sleeps until the next known due time. Scripts that add an earlier job push to
 // the wake-up list, and polling finds the jobs of other producers.
 type Promoter struct {
-	Queue   *broker.Queue
-	Clock   *lease.Clock
-	Duty    *lease.Duty
-	Health  *health.Reporter
-	Poll    time.Duration
-	Block   time.Duration // the source's BLMOVE timeout
-	Unblock bool          // the server allows CLIENT UNBLOCK
+	Queue     *broker.Queue
+	Clock     *lease.Clock
+	WakeOrder *lease.WakeOrder
+	Health    *health.Reporter
+	Poll      time.Duration
+	Block     time.Duration // the source's BLMOVE timeout
+	Unblock   bool          // the server allows CLIENT UNBLOCK
 }
 
 // Run promotes jobs until ctx ends.
@@ -133,8 +133,8 @@ func (p *Promoter) promoteDue(ctx context.Context, dueSoon bool) (time.Duration,
 // sleepBefore returns how long to sleep if the next job is due after dueIn.
 func (p *Promoter) sleepBefore(dueIn time.Duration) time.Duration {
 	if dueIn < p.Poll {
-		if rest := p.Duty.Rest(dueIn); rest > 0 {
-			return min(dueIn+rest, p.Poll)
+		if delay := p.WakeOrder.Delay(dueIn); delay > 0 {
+			return min(dueIn+delay, p.Poll)
 		}
 	}
 	if dueIn >= 2*warmUp {

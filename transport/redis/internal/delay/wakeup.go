@@ -37,7 +37,7 @@ func (p *Promoter) listen(ctx context.Context, wakeups chan struct{}) {
 		}
 		select {
 		case <-watch.Changed():
-			wait.Sleep(ctx, p.Duty.Rest(0))
+			wait.Sleep(ctx, p.WakeOrder.Delay(0))
 		case <-ctx.Done():
 		}
 	}

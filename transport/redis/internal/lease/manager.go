@@ -22,8 +22,8 @@ import (
 // Manager holds the lease of one source. After losing it, the source continues under a new
 // consumer id, so late commands cannot affect recovered jobs. It is safe for concurrent use.
 type Manager struct {
-	Clock Clock
-	Duty  Duty
+	Clock     Clock
+	WakeOrder WakeOrder
 	// Opening is interrupted when a source of the driver fails to reach the server at its start. It may be nil.
 	Opening *leasetime.Contact
 
@@ -43,7 +43,7 @@ type Manager struct {
 // NewManager returns a manager without a consumer. block is the timeout of BLMOVE.
 func NewManager(q *broker.Queue, h *health.Reporter, ttl, block time.Duration) *Manager {
 	m := &Manager{q: q, health: h, ttl: ttl, moveWindow: block + time.Second, renewedByWait: make(chan struct{}, 1)}
-	m.Duty.isUsed = make(chan struct{}, 1)
+	m.WakeOrder.isUsed = make(chan struct{}, 1)
 	m.contact.Try()
 	return m
 }

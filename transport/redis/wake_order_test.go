@@ -81,7 +81,7 @@ func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			f := newIdleFleet(newFixture(t), kind, sources)
-			f.pass(10) // The sources learn their places.
+			f.pass(10) // The sources learn their positions.
 			began := time.Now()
 			before := callsOf(t.Context(), "evalsha", f.raw)
 			f.pass(jobs)
@@ -96,7 +96,7 @@ func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
 	}
 }
 
-func TestAJobArrivesAlthoughTheSourcesOnDutyAreGone(t *testing.T) {
+func TestAJobArrivesAlthoughThePreferredSourcesAreGone(t *testing.T) {
 	t.Parallel()
 	for kind := range announcedJobs {
 		t.Run(kind, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestAJobArrivesAlthoughTheSourcesOnDutyAreGone(t *testing.T) {
 	}
 }
 
-// addSilentSources adds the leases of so many sources that the real ones are hardly ever on duty.
+// addSilentSources adds the leases of so many sources that the real ones are hardly ever preferred.
 func (f *idleFleet) addSilentSources() {
 	tomorrow := float64(time.Now().Add(24 * time.Hour).UnixMilli())
 	for i := range 500 {
@@ -116,11 +116,11 @@ func (f *idleFleet) addSilentSources() {
 	}
 }
 
-func TestANormalJobDoesNotOvertakeOneThatIsLeftToTheSourcesOnDuty(t *testing.T) {
+func TestANormalJobDoesNotOvertakeOneThatIsLeftToThePreferredSources(t *testing.T) {
 	t.Parallel()
 	f := newIdleFleet(newFixture(t), "priority", 1)
 	f.addSilentSources()
-	f.pass(2) // The source learns its place.
+	f.pass(2) // The source learns its position.
 	source := f.sources[0]
 	keys := source.queue.Keys
 	high := keys.Lists[keys.ListFor(core.PriorityHigh)-1]
@@ -147,7 +147,7 @@ func TestAJobThatGivesWayArrivesOnceAfterALostReply(t *testing.T) {
 			proxy := w.proxied()
 			f := newIdleFleet(w, "priority", 1)
 			f.addSilentSources()
-			f.pass(2) // The source learns its place.
+			f.pass(2) // The source learns its position.
 			testenv.Must(t, f.raw.ScriptFlush(t.Context()).Err())
 			if isLoaded {
 				testenv.Must(t, script.GiveWay.Load(t.Context(), f.raw).Err())
