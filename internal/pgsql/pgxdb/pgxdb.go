@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/goconsumer/consumer/internal/base/elastic"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/poolsize"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -37,7 +37,7 @@ type source struct {
 
 	// These are nil on an application's pool. servers is also nil for a single server.
 	budget   *budget
-	gate     *elastic.Gate
+	limiter  *poolsize.Limiter
 	servers  *serverList
 	watchdog *watchdog
 	// open ends with Close.
@@ -89,7 +89,7 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 	config = config.Copy()
 	config.MinConns = 0
 	config.MinIdleConns = 0
-	config.MaxConnIdleTime = time.Hour // The gate decides when a connection is spare.
+	config.MaxConnIdleTime = time.Hour // The limiter decides when a connection is spare.
 	config.HealthCheckPeriod = time.Hour
 	config.ConnConfig.OnNotification = nil // An application's callback would take our notifications.
 	if config.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && config.ConnConfig.DescriptionCacheCapacity > 0 {
@@ -114,7 +114,7 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 		return nil, err
 	}
 	s.open, s.close = context.WithCancel(context.Background())
-	s.gate = elastic.NewGate(patience, s.closeSpare)
+	s.limiter = poolsize.NewLimiter(growAfter, s.closeSpare)
 	s.watchdog = newWatchdog(&DB{source: s, use: Urgent})
 	return &DB{source: s}, nil
 }
@@ -128,7 +128,7 @@ func (db *DB) Close() {
 		return
 	}
 	db.close()
-	db.gate.Close()
+	db.limiter.Close()
 	db.servers.close()
 	db.pool.Close()
 }

@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// patience is how long callers wait for an open connection before the pool opens another.
-const patience = 100 * time.Millisecond
+// growAfter is how long callers wait for an open connection before the pool opens another.
+const growAfter = 100 * time.Millisecond
 
-// longLine is the wait for the budget at which a pool opens all its connections, well before calls time out.
-const longLine = 3 * patience
+// longBudgetWait is the wait for the budget at which a pool opens all its connections, well before calls time out.
+const longBudgetWait = 3 * growAfter
 
 // awaitTurn waits until the caller may take a connection from the pool. The budget sets the most connections, and the
-// gate keeps the pool below that while it has little to do. The caller then calls endTurn.
+// limiter keeps the pool below that while it has little to do. The caller then calls endTurn.
 func (db *DB) awaitTurn(ctx context.Context) error {
 	if db.budget == nil {
 		return nil
 	}
 	began := time.Now()
 	err := db.budget.take(ctx, db.use)
-	if time.Since(began) >= longLine {
-		db.gate.OpenWide()
+	if time.Since(began) >= longBudgetWait {
+		db.limiter.LiftLimit()
 	}
 	if err == nil {
-		err = db.gate.Enter(ctx, db.use == Urgent)
+		err = db.limiter.Acquire(ctx, db.use == Urgent)
 		if err == nil {
 			return nil
 		}
@@ -35,7 +35,7 @@ func (db *DB) awaitTurn(ctx context.Context) error {
 
 func (db *DB) endTurn() {
 	if db.budget != nil {
-		db.gate.Leave()
+		db.limiter.Release()
 		db.budget.give(db.use)
 	}
 }

@@ -8,15 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/elastic"
+	"github.com/goconsumer/consumer/internal/base/poolsize"
 )
 
 func TestAStartUsesTheWholeBudgetOnlyIfItsCallsWaitLong(t *testing.T) {
 	const roundTrip = 50 * time.Millisecond
-	for calls, want := range map[int]int{10: elastic.MinWidth, 120: DefaultPoolSize - 2} {
+	for calls, want := range map[int]int{10: poolsize.MinLimit, 120: DefaultPoolSize - 2} {
 		synctest.Test(t, func(t *testing.T) {
-			db := &DB{source: &source{budget: &budget{size: DefaultPoolSize}, gate: elastic.NewGate(patience, func(int) {})}}
-			defer db.gate.Close()
+			db := &DB{source: &source{budget: &budget{size: DefaultPoolSize}, limiter: poolsize.NewLimiter(growAfter, func(int) {})}}
+			defer db.limiter.Close()
 			var all sync.WaitGroup
 			var inside atomic.Int64
 			atOnce := make([]int, calls)

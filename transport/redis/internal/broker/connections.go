@@ -15,7 +15,7 @@ func (p *Pool) OpenConnections() int { return p.Endpoint.sockets.Open() }
 // LimitBurst bounds the connections of a new pool, which would otherwise open one for each call of a burst.
 func (p *Pool) LimitBurst(connections int) {
 	if p.master != nil {
-		p.master.gate.Hold(connections)
+		p.master.limiter.PinLimit(connections)
 	}
 }
 

@@ -6,12 +6,12 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/goconsumer/consumer/internal/base/elastic"
+	"github.com/goconsumer/consumer/internal/base/poolsize"
 )
 
 const (
-	// growthPatience is how long commands wait for an open connection before the pool opens another.
-	growthPatience = 50 * time.Millisecond
+	// growAfter is how long commands wait for an open connection before the pool opens another.
+	growAfter = 50 * time.Millisecond
 	// poolUsers are the driver, the state store and the tracking store.
 	poolUsers = 3
 )
@@ -28,15 +28,15 @@ func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx,
 type nodePool struct {
 	// bare has none of the hooks that limit commands.
 	bare     *goredis.Client
-	gate     *elastic.Gate
+	limiter  *poolsize.Limiter
 	endpoint *Endpoint
 }
 
 // newNodePool must precede the client's hooks. Its timer ends by itself once the client is unused.
 func newNodePool(client *goredis.Client, endpoint *Endpoint) *nodePool {
 	n := &nodePool{bare: client.WithTimeout(CommandTimeout), endpoint: endpoint}
-	n.gate = elastic.NewGate(growthPatience, n.closeSpare)
-	n.gate.OpenWide() // A command such as status makes all its calls at once, and has little time.
+	n.limiter = poolsize.NewLimiter(growAfter, n.closeSpare)
+	n.limiter.LiftLimit() // A command such as status makes all its calls at once, and has little time.
 	return n
 }
 
@@ -67,11 +67,11 @@ func (n *nodePool) limit(size int) hook {
 			return failAll(cmds, err)
 		}
 		defer func() { <-places }()
-		err = n.gate.Enter(ctx, ctx.Value(urgentKey{}) != nil)
+		err = n.limiter.Acquire(ctx, ctx.Value(urgentKey{}) != nil)
 		if err != nil {
 			return failAll(cmds, err)
 		}
-		defer n.gate.Leave()
+		defer n.limiter.Release()
 		err = n.sendAdmitted(ctx, cmds, send)
 		if err != nil {
 			n.endpoint.noteDenials(ctx, cmds)
@@ -104,7 +104,7 @@ func failAll(cmds []goredis.Cmder, err error) error {
 }
 
 // closeSpare closes idle connections until the pool has no more than it needs. An idle worker can go without a
-// pooled command for longer than the gate waits, so the pool is never emptied.
+// pooled command for longer than the limiter waits, so the pool is never emptied.
 //
 // go-redis has no call for this, but drops a connection that fails. The server closes it at the first QUIT, which
 // every user may send, and so the second one fails.
@@ -112,7 +112,7 @@ func (n *nodePool) closeSpare(needed int) {
 	ctx, cancel := context.WithTimeout(context.Background(), CommandTimeout)
 	defer cancel()
 	stats := n.bare.PoolStats()
-	spare := int(stats.TotalConns) - max(needed, elastic.MinWidth)
+	spare := int(stats.TotalConns) - max(needed, poolsize.MinLimit)
 	for range min(spare, int(stats.IdleConns)) {
 		pipe := n.bare.Pipeline()
 		pipe.Do(ctx, "QUIT")

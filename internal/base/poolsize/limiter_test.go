@@ -1,4 +1,4 @@
-package elastic
+package poolsize
 
 import (
 	"context"
@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-const patience = 100 * time.Millisecond
+const growAfter = 100 * time.Millisecond
 
 // pool opens a connection whenever all are in use, as real ones do.
 type pool struct {
-	gate                *Gate
+	limiter             *Limiter
 	mu                  sync.Mutex
 	inUse, open, opened int
 }
 
-// withPool runs a test on a pool that is past its start.
+// withPool runs a test on a pool that is past its warm-up.
 func withPool(t *testing.T, test func(*testing.T, *pool)) {
 	withNewPool(t, func(t *testing.T, p *pool) {
-		p.run(1, startCalls, 0)
+		p.run(1, warmUpCalls, 0)
 		test(t, p)
 	})
 }
@@ -30,8 +30,8 @@ func withPool(t *testing.T, test func(*testing.T, *pool)) {
 func withNewPool(t *testing.T, test func(*testing.T, *pool)) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pool{}
-		p.gate = NewGate(patience, func(needed int) { p.change(func() { p.open = min(p.open, needed) }) })
-		defer p.gate.Close()
+		p.limiter = NewLimiter(growAfter, func(needed int) { p.change(func() { p.open = min(p.open, needed) }) })
+		defer p.limiter.Close()
 		test(t, p)
 	})
 }
@@ -52,11 +52,11 @@ func (p *pool) run(callers, calls int, takes time.Duration) {
 	for range callers {
 		all.Go(func() {
 			for range calls {
-				_ = p.gate.Enter(context.Background(), false)
+				_ = p.limiter.Acquire(context.Background(), false)
 				p.change(func() { p.inUse++ })
 				time.Sleep(takes)
 				p.change(func() { p.inUse-- })
-				p.gate.Leave()
+				p.limiter.Release()
 			}
 		})
 	}
@@ -111,66 +111,66 @@ func TestAPoolKeepsItsConnectionsBetweenFrequentBursts(t *testing.T) {
 	})
 }
 
-func TestStalledCallsWidenTheGateStepByStep(t *testing.T) {
+func TestStalledCallsRaiseTheLimitStepByStep(t *testing.T) {
 	withPool(t, func(t *testing.T, p *pool) {
 		var calls sync.WaitGroup
 		calls.Go(func() { p.run(6, 1, 10*period+time.Second) })
-		time.Sleep(patience / 2)
+		time.Sleep(growAfter / 2)
 		for _, open := range []int{2, 3, 4, 6} {
 			p.want(t, open, open)
-			time.Sleep(patience)
+			time.Sleep(growAfter)
 		}
 		calls.Wait()
 		p.want(t, 6, 6)
 	})
 }
 
-func TestUrgentCallersWaitForNoLongerThanThePatience(t *testing.T) {
+func TestUrgentCallersWaitForNoLongerThanGrowAfter(t *testing.T) {
 	withPool(t, func(t *testing.T, p *pool) {
 		var calls sync.WaitGroup
 		defer calls.Wait()
 		calls.Go(func() { p.run(20, 1, time.Minute) })
-		time.Sleep(patience / 2)
+		time.Sleep(growAfter / 2)
 		var admitted atomic.Int32
 		for range 3 {
 			calls.Go(func() {
-				_ = p.gate.Enter(t.Context(), true)
+				_ = p.limiter.Acquire(t.Context(), true)
 				admitted.Add(1)
 			})
 		}
-		time.Sleep(patience)
+		time.Sleep(growAfter)
 		synctest.Wait()
 		if admitted.Load() != 3 {
-			t.Errorf("%d of 3 have a place", admitted.Load())
+			t.Errorf("%d of 3 have a slot", admitted.Load())
 		}
 		p.want(t, 2, 2)
 	})
 }
 
-func TestACallerThatGivesUpKeepsNoPlace(t *testing.T) {
+func TestACallerThatGivesUpKeepsNoSlot(t *testing.T) {
 	withPool(t, func(t *testing.T, p *pool) {
-		for range MinWidth {
-			_ = p.gate.Enter(t.Context(), false)
+		for range MinLimit {
+			_ = p.limiter.Acquire(t.Context(), false)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience/2)
+		ctx, cancel := context.WithTimeout(t.Context(), growAfter/2)
 		defer cancel()
-		err := p.gate.Enter(ctx, false)
+		err := p.limiter.Acquire(ctx, false)
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v", err)
 		}
-		admittedTooLate := p.gate.join(t.Context(), false)
-		p.gate.Leave()
-		p.gate.withdraw(admittedTooLate)
-		if p.gate.join(t.Context(), false) != nil || p.gate.join(t.Context(), false) == nil {
-			t.Error("want exactly one free place")
+		admittedTooLate := p.limiter.acquireOrEnqueue(t.Context(), false)
+		p.limiter.Release()
+		p.limiter.cancelWait(admittedTooLate)
+		if p.limiter.acquireOrEnqueue(t.Context(), false) != nil || p.limiter.acquireOrEnqueue(t.Context(), false) == nil {
+			t.Error("want exactly one free slot")
 		}
 	})
 }
 
-func TestAClosedGateLeavesThePoolAlone(t *testing.T) {
+func TestAClosedLimiterLeavesThePoolAlone(t *testing.T) {
 	withPool(t, func(t *testing.T, p *pool) {
 		p.idle(1)
-		p.gate.Close()
+		p.limiter.Close()
 		time.Sleep(3 * period)
 		p.want(t, 2, 2)
 	})
@@ -178,58 +178,58 @@ func TestAClosedGateLeavesThePoolAlone(t *testing.T) {
 
 func TestASlowStartOpensNoFurtherConnection(t *testing.T) {
 	withNewPool(t, func(t *testing.T, p *pool) {
-		p.run(40, 2, 2*patience)
+		p.run(40, 2, 2*growAfter)
 		p.want(t, 2, 2)
 		p.idle(2)
-		p.run(3, 1, 2*patience)
+		p.run(3, 1, 2*growAfter)
 		p.want(t, 3, 3)
 	})
 }
 
 func TestAStalledStartOpensAFurtherConnection(t *testing.T) {
 	withNewPool(t, func(t *testing.T, p *pool) {
-		p.run(4, 1, (startPatience+2)*patience)
+		p.run(4, 1, (warmUpFactor+2)*growAfter)
 		p.want(t, 3, 3)
 	})
 }
 
-func TestAGateThatStartsWideDelaysNoBurstAndThenShrinks(t *testing.T) {
+func TestALiftedLimitDelaysNoBurstAndThenShrinks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		needed := make(chan int, 1)
-		gate := NewGate(patience, func(n int) { needed <- n })
-		defer gate.Close()
-		gate.OpenWide()
+		limiter := NewLimiter(growAfter, func(n int) { needed <- n })
+		defer limiter.Close()
+		limiter.LiftLimit()
 		began := time.Now()
 		const burst = 20
 		for range burst {
-			if err := gate.Enter(t.Context(), false); err != nil {
+			if err := limiter.Acquire(t.Context(), false); err != nil {
 				t.Fatal(err)
 			}
 		}
 		waited := time.Since(began)
 		for range burst {
-			gate.Leave()
+			limiter.Release()
 		}
 		kept := <-needed
-		if waited != 0 || kept != MinWidth {
-			t.Errorf("the burst waited %s and left %d connections, want no wait and %d", waited, kept, MinWidth)
+		if waited != 0 || kept != MinLimit {
+			t.Errorf("the burst waited %s and left %d connections, want no wait and %d", waited, kept, MinLimit)
 		}
 	})
 }
 
-func TestAHoldLastsOnlyForTheFirstPeriod(t *testing.T) {
+func TestAPinnedLimitLastsOnlyForTheFirstPeriod(t *testing.T) {
 	withNewPool(t, func(t *testing.T, p *pool) {
-		p.gate.OpenWide()
-		p.gate.Hold(0)
-		p.run(4, 1, 10*patience)
+		p.limiter.LiftLimit()
+		p.limiter.PinLimit(0)
+		p.run(4, 1, 10*growAfter)
 		p.want(t, 2, 2)
-		p.gate.Hold(4)
+		p.limiter.PinLimit(4)
 		p.run(100, 1, time.Millisecond)
 		p.want(t, 4, 4)
 		p.run(7, 1000, 10*time.Millisecond)
 		p.want(t, 7, 7)
-		p.gate.Hold(0)
+		p.limiter.PinLimit(0)
 		began := time.Now()
 		p.run(7, 1, time.Millisecond)
 		if took := time.Since(began); took != time.Millisecond {
@@ -238,21 +238,21 @@ func TestAHoldLastsOnlyForTheFirstPeriod(t *testing.T) {
 	})
 }
 
-func TestACallWithLittleTimeLeftGoesFirstAtTheStart(t *testing.T) {
+func TestACallWithLittleTimeLeftGoesFirstDuringTheWarmUp(t *testing.T) {
 	withNewPool(t, func(t *testing.T, p *pool) {
 		var others sync.WaitGroup
 		defer others.Wait()
-		others.Go(func() { p.run(10, 8, patience) })
+		others.Go(func() { p.run(10, 8, growAfter) })
 		synctest.Wait()
-		ctx, cancel := context.WithTimeout(t.Context(), 15*patience)
+		ctx, cancel := context.WithTimeout(t.Context(), 15*growAfter)
 		defer cancel()
 		for turn := range 6 {
-			err := p.gate.Enter(ctx, false)
+			err := p.limiter.Acquire(ctx, false)
 			if err != nil {
 				t.Fatalf("turn %d: %v", turn, err)
 			}
-			time.Sleep(patience)
-			p.gate.Leave()
+			time.Sleep(growAfter)
+			p.limiter.Release()
 		}
 		p.want(t, 2, 2)
 	})
