@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
-	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
@@ -43,8 +43,8 @@ type health struct {
 	outage warn.Outage
 }
 
-// troubleOutlet lets a host report refused writes and slow lookups.
-type troubleOutlet = trouble.Outlet //nolint:unused // Another package calls its promoted method.
+// writeErrorReporter lets a host report refused writes and slow lookups.
+type writeErrorReporter = writeerr.Reporter //nolint:unused // Another package calls its promoted method.
 
 // observe records the result of a store call and logs an outage.
 func (t *Tracker) observe(h *health, err error, began time.Time) {
@@ -52,7 +52,7 @@ func (t *Tracker) observe(h *health, err error, began time.Time) {
 		return
 	}
 	if h == &t.writes {
-		trouble.Tell(t, trouble.Store, err)
+		writeerr.Report(t, writeerr.Store, err)
 	}
 	h.Observe(err, began)
 	if err != nil {

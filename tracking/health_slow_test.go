@@ -9,22 +9,22 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 func TestSlowLookupsAreAWarningAndNoOutage(t *testing.T) {
 	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
-		var journal trouble.Journal
+		var journal writeerr.Journal
 		journal.Watch(s.host.Tracker, "tracking")
 		s.latency.Store(int64(slowLookup))
 		s.publish("j", 0, nil)
 		s.after(2*outageWait, "j", StateComplete)
-		equal(t, "troubles", len(journal.Current()), 1)
+		equal(t, "write errors", len(journal.Current()), 1)
 		equal(t, "outages", s.host.logged("tracking.store_down"), 0)
 		s.latency.Store(0)
 		time.Sleep(time.Second)
-		equal(t, "troubles after a quick answer", len(journal.Current()), 0)
+		equal(t, "write errors after a quick answer", len(journal.Current()), 0)
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -72,9 +72,9 @@ func (t *Tracker) noteLookupTime(took time.Duration) {
 	t.lookupTime.Store(int64(took))
 	if took < slowLookup {
 		t.slowLookups.Store(0)
-		trouble.Tell(t, trouble.Lookup, nil)
+		writeerr.Report(t, writeerr.Lookup, nil)
 	} else if t.slowLookups.Add(1) >= slowLookupLimit {
-		trouble.Tell(t, trouble.Lookup, errSlow)
+		writeerr.Report(t, writeerr.Lookup, errSlow)
 	}
 }
 

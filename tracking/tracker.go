@@ -33,7 +33,7 @@ type Tracker struct {
 
 // shared is what the views of a Tracker have in common.
 type shared struct {
-	troubleOutlet //nolint:unused // Another package calls its promoted method.
+	writeErrorReporter //nolint:unused // Another package calls its promoted method.
 
 	store entryStore
 	// backend is the store without the indexer, for the records that travel with their jobs.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
-	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
@@ -81,7 +81,7 @@ type Service struct {
 	credentials credentialPool
 	publishers  publisherPool
 	undeclared  sync.Map // results of Options.Undeclared by name
-	troubles    trouble.Journal
+	writeErrors writeerr.Journal
 	mistakes    *warn.Log
 	lifetime    *lifetime
 	closed      atomic.Bool
@@ -107,8 +107,8 @@ func Open(cfg *config.Config, opts Options) (*Service, error) {
 			return nil, err
 		}
 		s.attachments = append(s.attachments, attachment)
-		if store, ok := attachment.Value.(trouble.Source); ok {
-			s.troubles.Watch(store, attachment.Name)
+		if store, ok := attachment.Value.(writeerr.Source); ok {
+			s.writeErrors.Watch(store, attachment.Name)
 		}
 	}
 	return s, nil

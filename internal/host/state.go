@@ -88,7 +88,7 @@ func (s *Service) State() (*state.Store, error) {
 			return nil, err
 		}
 		s.state.store = state.NewWithWriter(backend, s.state.writer, s.Logger())
-		s.troubles.Watch(s.state.store, "state")
+		s.writeErrors.Watch(s.state.store, "state")
 	}
 	return s.state.store, nil
 }
@@ -133,7 +133,7 @@ func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 	}
 	if s.state.fleet == nil {
 		s.state.fleet = store.Separate("fleet")
-		s.troubles.Watch(s.state.fleet, "state")
+		s.writeErrors.Watch(s.state.fleet, "state")
 	}
 	return s.state.fleet, shared, nil
 }

@@ -3,11 +3,11 @@ package pgsql
 import (
 	"errors"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 )
 
 // ErrNoStandby is why a server that answers reads confirms no write.
-var ErrNoStandby = trouble.Mark(trouble.NoStandby, errors.New("PostgreSQL answers, but its commits wait for a synchronous standby"))
+var ErrNoStandby = writeerr.Mark(writeerr.NoStandby, errors.New("PostgreSQL answers, but its commits wait for a synchronous standby"))
 
 // LacksStandby is an SQL condition for ErrNoStandby. Without the role pg_monitor, the state of a standby and the
 // waits of other users are null.

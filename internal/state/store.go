@@ -16,8 +16,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
-	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/table"
@@ -67,7 +67,7 @@ type Call struct {
 // Store adds health and leases to a Backend. It is safe for concurrent use.
 type Store struct {
 	claimStore
-	trouble.Outlet
+	writeerr.Reporter
 	*common
 	scripts ScriptRunner // either this or tables is set
 	tables  table.DB
@@ -198,7 +198,7 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 	deadline, limits := ctx.Deadline()
 	if ctx.Err() == nil && (!limits || time.Now().Before(deadline)) {
 		s.observe(status)
-		trouble.Tell(s, trouble.Store, status)
+		writeerr.Report(s, writeerr.Store, status)
 		// Another store may only lack a permission that leases do not need.
 		if s.isRoot || !isErrorReply(status) {
 			s.grace.observe(&s.grace.calls, began, status)

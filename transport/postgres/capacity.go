@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -24,7 +24,7 @@ func (d *Driver) Full(ctx context.Context, _ []core.Binding) (cause string, err 
 	case err != nil:
 		return "", dbOf(d).Wrap("check for space", err)
 	case standby:
-		return "", trouble.Mark(trouble.ReadOnly, fmt.Errorf("postgres at %s is a standby; connect to the primary", dbOf(d).Address))
+		return "", writeerr.Mark(writeerr.ReadOnly, fmt.Errorf("postgres at %s is a standby; connect to the primary", dbOf(d).Address))
 	case lacksStandby:
 		return "", pgsql.ErrNoStandby
 	case readOnly:

@@ -15,11 +15,11 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// Feature reports the failures of the processes that a host or its child runs, and the troubles of any program.
+// Feature reports the failures of the processes that a host or its child runs, and the write errors of any program.
 func Feature(s *host.Service) (host.Attachment, error) {
 	all := &reporters{service: s, byProcess: map[string]*reporter{}}
 	own := all.of("")
-	s.Troubles().OnChange(func() {
+	s.WriteErrors().OnChange(func() {
 		own.mu.Lock()
 		defer own.mu.Unlock()
 		own.noteChange()

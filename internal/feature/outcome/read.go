@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -16,13 +16,13 @@ import (
 type Reports struct {
 	// Types is sorted by process and type.
 	Types []*Failures
-	// Troubles has the oldest first.
-	Troubles []Trouble
+	// WriteErrors has the oldest first.
+	WriteErrors []WriteError
 }
 
-// Trouble is a series of failed writes of one program.
-type Trouble struct {
-	trouble.Trouble
+// WriteError is a series of failed writes of one program.
+type WriteError struct {
+	writeerr.Series
 	Host Host
 }
 
@@ -46,25 +46,25 @@ func ReadAll(ctx context.Context, s *host.Service) (Reports, error) {
 	own, isReporting := host.Lookup[*reporter](s)
 	for _, stored := range reports {
 		if !isReporting || stored.Value.Owner != own.owner {
-			all.Troubles = append(all.Troubles, troublesOf(stored, now)...)
+			all.WriteErrors = append(all.WriteErrors, writeErrorsOf(stored, now)...)
 		}
 	}
-	slices.SortStableFunc(all.Troubles, func(a, b Trouble) int { return a.First.Compare(b.First) })
+	slices.SortStableFunc(all.WriteErrors, func(a, b WriteError) int { return a.First.Compare(b.First) })
 	return all, err
 }
 
-// ReadOwn returns the troubles of this program, which need no store.
+// ReadOwn returns the write errors of this program, which need no store.
 func ReadOwn(s *host.Service) (own Reports) {
-	for _, t := range s.Troubles().Current() {
-		own.Troubles = append(own.Troubles, Trouble{t, hostOf(s)})
+	for _, t := range s.WriteErrors().Current() {
+		own.WriteErrors = append(own.WriteErrors, WriteError{Series: t, Host: hostOf(s)})
 	}
 	return own
 }
 
-// HasUnreportedTroubles reports whether this program has troubles of which it cannot tell the others.
-func HasUnreportedTroubles(s *host.Service) bool {
+// HasUnreportedWriteErrors reports whether this program has write errors that it cannot report to other programs.
+func HasUnreportedWriteErrors(s *host.Service) bool {
 	own, isReporting := host.Lookup[*reporter](s)
-	return isReporting && own.isRefused.Load() && len(s.Troubles().Current()) > 0
+	return isReporting && own.isRefused.Load() && len(s.WriteErrors().Current()) > 0
 }
 
 // clockOffset returns what turns the times of a report into the reader's.
@@ -72,13 +72,13 @@ func clockOffset(stored state.Report[report], now time.Time) time.Duration {
 	return now.Add(-stored.Age).Sub(stored.Value.At)
 }
 
-func troublesOf(stored state.Report[report], now time.Time) (current []Trouble) {
+func writeErrorsOf(stored state.Report[report], now time.Time) (current []WriteError) {
 	offset := clockOffset(stored, now)
-	for _, t := range stored.Value.Troubles {
+	for _, t := range stored.Value.WriteErrors {
 		t.First = t.First.Add(offset)
 		t.Latest = t.Latest.Add(offset)
-		if t.Until().After(now) {
-			current = append(current, Trouble{t, stored.Value.Host})
+		if t.ExpiresAt().After(now) {
+			current = append(current, WriteError{Series: t, Host: stored.Value.Host})
 		}
 	}
 	return current

@@ -13,7 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
@@ -34,15 +34,15 @@ var topic = state.Topic{Kind: "outcomes", Name: "all"}
 
 // report is the stored form of a reporter. Its times are on the clock of its host.
 type report struct {
-	At       time.Time         `json:"at"`
-	Types    []*Failures       `json:"types"`
-	Host     Host              `json:"host"`
-	Troubles []trouble.Trouble `json:"troubles,omitempty"`
+	At          time.Time         `json:"at"`
+	Types       []*Failures       `json:"types"`
+	Host        Host              `json:"host"`
+	WriteErrors []writeerr.Series `json:"troubles,omitempty"`
 	// Owner lets a program replace its stored report with its current one.
 	Owner string `json:"owner"`
 }
 
-// reporter records the failures of one process, or without a process the troubles of the program. It
+// reporter records the failures of one process, or without a process the write errors of the program. It
 // writes only while some are not stored.
 type reporter struct {
 	service *host.Service
@@ -82,12 +82,12 @@ func (r *reporter) listen(e *core.Event) {
 	case core.EventNoProgress:
 		r.followProgress(e, e.Wait)
 	case core.EventDataLost:
-		r.service.Troubles().Note(trouble.Keep, r.process, trouble.Mark(trouble.Lost, e.Err))
+		r.service.WriteErrors().Note(writeerr.Keep, r.process, writeerr.Mark(writeerr.Lost, e.Err))
 	case core.EventSettleError:
 		// Any other cause keeps the process from being ready. So does a database of dead letters, which is not the broker.
 		process := r.service.Config().Process(r.process)
-		if process != nil && process.DeadDatabase.URL == "" && trouble.CauseOf(e.Err) == trouble.DiskFull {
-			r.service.Troubles().Note(trouble.Settle, r.process, e.Err)
+		if process != nil && process.DeadDatabase.URL == "" && writeerr.CauseOf(e.Err) == writeerr.DiskFull {
+			r.service.WriteErrors().Note(writeerr.Settle, r.process, e.Err)
 		}
 	}
 }
@@ -260,10 +260,10 @@ func (r *reporter) snapshot() (next report, lifetime time.Duration) {
 	defer r.mu.Unlock()
 	next = report{At: time.Now(), Host: hostOf(r.service), Owner: r.owner}
 	if r.process == "" {
-		next.Troubles = r.service.Troubles().Current()
+		next.WriteErrors = r.service.WriteErrors().Current()
 	}
-	for _, t := range next.Troubles {
-		lifetime = max(lifetime, t.Until().Sub(next.At))
+	for _, t := range next.WriteErrors {
+		lifetime = max(lifetime, t.ExpiresAt().Sub(next.At))
 	}
 	for jobType, record := range r.types {
 		until := record.expire(next.At)

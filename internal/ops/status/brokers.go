@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -59,20 +59,20 @@ func brokersDown(ctx context.Context, f *facts) (problems []Problem, unknown err
 
 func (f *facts) brokerOutage(b broker, err error) Problem {
 	title := "the broker of transport " + b.name
-	cause := trouble.CauseOf(err)
+	cause := writeerr.CauseOf(err)
 	problem := Problem{
 		Severity: Critical, Subject: b.name, Processes: namesOf(b.queues), Message: title + " is unavailable",
 		Remedy: remedyOf(err), Page: page("processes"), Command: command("doctor", "--process="+b.queues[0].Process),
 		outage: f.outageOf(b.name, cause),
 	}
-	if cause == trouble.Unreachable {
+	if cause == writeerr.Unreachable {
 		problem.Message = f.cannotReach(title)
 	}
-	if cause == trouble.NoConnections {
+	if cause == writeerr.NoConnections {
 		problem.Message = title + noConnectionLeft
 	}
 	others := f.othersFetching(b.name)
-	if others > 0 && (cause == trouble.Unreachable || cause == trouble.Unknown) {
+	if others > 0 && (cause == writeerr.Unreachable || cause == writeerr.Unknown) {
 		problem.Severity = Warning
 		problem.Message = f.cannotReach(title) + ", while " + count(others, "other host can", "other hosts can")
 	}
@@ -88,7 +88,7 @@ func (f *facts) isBrokerDown(name string) bool {
 	return slices.ContainsFunc(f.brokers(), func(b broker) bool { return b.name == name && b.isDown() })
 }
 
-func (f *facts) outageOf(transport string, cause trouble.Cause) outage {
+func (f *facts) outageOf(transport string, cause writeerr.Cause) outage {
 	return outage{user: "the queues of transport " + transport, server: serverOf(f.config, transport), cause: cause, broker: true}
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -29,9 +29,9 @@ func brokersFull(_ context.Context, f *facts) (problems []Problem, unknown error
 			}
 			continue
 		}
-		cause := trouble.CauseOf(refusal)
+		cause := writeerr.CauseOf(refusal)
 		condition := "full"
-		if cause == trouble.ReadOnly {
+		if cause == writeerr.ReadOnly {
 			condition = "read-only"
 		}
 		problems = append(problems, Problem{
@@ -46,7 +46,7 @@ func brokersFull(_ context.Context, f *facts) (problems []Problem, unknown error
 
 // refusalOf returns why a broker takes no jobs, or nil. It asks the hosts, the stores on that server and the probe.
 func (f *facts) refusalOf(transport string) (since time.Time, _ error) {
-	if e, found := f.evidenceOfBroker(transport, trouble.Cause.RefusesWrites); found {
+	if e, found := f.evidenceOfBroker(transport, writeerr.Cause.RefusesWrites); found {
 		return e.First, e.err()
 	}
 	for _, store := range f.stores() {
@@ -54,7 +54,7 @@ func (f *facts) refusalOf(transport string) (since time.Time, _ error) {
 			return store.since, store.refusal
 		}
 	}
-	if err := f.writeProbes()[transport]; err != nil && trouble.CauseOf(err).RefusesWrites() {
+	if err := f.writeProbes()[transport]; err != nil && writeerr.CauseOf(err).RefusesWrites() {
 		return since, err
 	}
 	return since, nil
@@ -103,7 +103,7 @@ func probeWrite(ctx context.Context, f *facts, name string) error {
 	defer cancel()
 	cause, err := checker.Full(ctx, bindings)
 	if cause != "" {
-		return trouble.Mark(trouble.Full, errors.New(cause))
+		return writeerr.Mark(writeerr.Full, errors.New(cause))
 	}
 	return err
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
@@ -65,8 +65,8 @@ func DescribeHosts(ctx context.Context, s *host.Service) (fleet.Overview, error)
 			degrade(&overview, culprit, record.Process, fmt.Sprintf("fails the jobs of type %q, which succeed on other hosts", record.Type))
 		}
 	}
-	for _, t := range reports.Troubles {
-		if t.Action != trouble.Keep && t.Action != trouble.Lookup {
+	for _, t := range reports.WriteErrors {
+		if t.Action != writeerr.Keep && t.Action != writeerr.Lookup {
 			degrade(&overview, t.Host, "", "has failed to write: "+shorten(t.Error))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/connlimit"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -31,7 +31,7 @@ type silentDatabase interface {
 
 // diagnose replaces the error of a server that has not answered, if a new connection shows the cause.
 func (f *facts) diagnose(ctx context.Context, transport string, cause error) error {
-	if rootCause(trouble.CauseOf(cause)) != trouble.Unreachable {
+	if rootCause(writeerr.CauseOf(cause)) != writeerr.Unreachable {
 		return cause
 	}
 	driver, _ := f.service.CurrentDriver(transport) // Without a driver there is no pool.
@@ -58,13 +58,13 @@ func (f *facts) diagnose(ctx context.Context, transport string, cause error) err
 	return cmp.Or(f.tableLock(ctx, transport), cause)
 }
 
-var remedies = map[trouble.Cause]string{
-	trouble.Unreachable:   "start or unblock the server, or restore that host's connection to it",
-	trouble.NoConnections: redisRemedy,
-	trouble.Full:          "give it more memory or disk space, or purge dead letters",
-	trouble.DiskFull:      "free or add disk space",
-	trouble.ReadOnly:      "connect to the primary server, or let it take writes again",
-	trouble.NoStandby:     "start the standby, or remove it from synchronous_standby_names",
+var remedies = map[writeerr.Cause]string{
+	writeerr.Unreachable:   "start or unblock the server, or restore that host's connection to it",
+	writeerr.NoConnections: redisRemedy,
+	writeerr.Full:          "give it more memory or disk space, or purge dead letters",
+	writeerr.DiskFull:      "free or add disk space",
+	writeerr.ReadOnly:      "connect to the primary server, or let it take writes again",
+	writeerr.NoStandby:     "start the standby, or remove it from synchronous_standby_names",
 }
 
 func remedyOf(err error) string {
@@ -74,7 +74,7 @@ func remedyOf(err error) string {
 	if isTableLock(err) {
 		return tableLockRemedy
 	}
-	return cmp.Or(pgsql.Remedy(err), remedies[trouble.CauseOf(err)], "start or unblock the server, or correct its address, login or permissions")
+	return cmp.Or(pgsql.Remedy(err), remedies[writeerr.CauseOf(err)], "start or unblock the server, or correct its address, login or permissions")
 }
 
 // cannotReach claims no more than one host can know, because it may be the one that is cut off.

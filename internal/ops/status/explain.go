@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -36,7 +36,7 @@ func separate(all []Problem) (listed []Problem, hidden []string) {
 type outage struct {
 	user   string // For example "the state store".
 	server string // It is empty if the address is unknown.
-	cause  trouble.Cause
+	cause  writeerr.Cause
 	broker bool
 }
 
@@ -85,12 +85,12 @@ func joinOutages(all []Problem) {
 }
 
 // rootCause returns one value for the causes that the users of a server may report for the same outage.
-func rootCause(cause trouble.Cause) trouble.Cause {
+func rootCause(cause writeerr.Cause) writeerr.Cause {
 	switch {
 	case cause.RefusesWrites():
-		return trouble.Full
-	case cause == trouble.Unknown, cause == trouble.NoStandby:
-		return trouble.Unreachable
+		return writeerr.Full
+	case cause == writeerr.Unknown, cause == writeerr.NoStandby:
+		return writeerr.Unreachable
 	}
 	return cause
 }

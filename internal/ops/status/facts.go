@@ -64,7 +64,7 @@ func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 		}
 		overview, err := fleet.Read(ctx, s)
 		anyReports := slices.ContainsFunc(overview.Hosts, func(h fleet.HostStatus) bool { return h.Health != fleet.HealthLost })
-		if !anyReports && f.withTroubles(f.stateStore()).full {
+		if !anyReports && f.withWriteErrors(f.stateStore()).full {
 			return fleet.Overview{}, errStateFull
 		}
 		return overview, err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
@@ -178,7 +178,7 @@ func TestFailedWorkflowEndsWithItsRetry(t *testing.T) {
 func TestOneServerIsOneProblemUnlessTheCausesDiffer(t *testing.T) {
 	t.Parallel()
 	down := func(id, server string, err error) Problem {
-		return Problem{ID: id, outage: outage{user: id, server: server, cause: trouble.CauseOf(err), broker: id == "queues"}}
+		return Problem{ID: id, outage: outage{user: id, server: server, cause: writeerr.CauseOf(err), broker: id == "queues"}}
 	}
 	refused := errors.New("dial tcp 10.0.0.1:6379: connect: connection refused")
 	queues := down("queues", "a", fmt.Errorf("count: %w", context.DeadlineExceeded))

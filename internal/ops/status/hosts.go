@@ -77,8 +77,8 @@ func lostHosts(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	return problems, err
 }
 
-// troubleOf says why a process of a live host does not do all its work, or returns "".
-func troubleOf(p fleet.HostProcess) string {
+// faultOf says why a process of a live host does not do all its work, or returns "".
+func faultOf(p fleet.HostProcess) string {
 	switch {
 	case p.State == string(processes.StateFailed):
 		return shorten(p.Reason)
@@ -112,17 +112,17 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 			if p.Ready {
 				t.fetching++
 			}
-			if trouble := troubleOf(p); trouble != "" {
+			if fault := faultOf(p); fault != "" {
 				t.failing = append(t.failing, hostOf(h))
-				if strings.Contains(trouble, state.GraceReason) {
+				if strings.Contains(fault, state.GraceReason) {
 					t.inGrace = true
 				}
 				t.transport = p.Transport
 				if p.Stuck > 0 || p.State == string(processes.StateFailed) {
 					t.lasting = true
-					t.example = trouble
+					t.example = fault
 				} else if !t.lasting {
-					t.example = trouble
+					t.example = fault
 				}
 			}
 			tallies[p.Process] = t
@@ -194,7 +194,7 @@ func hasLasted(overview fleet.Overview, difference fleet.Warning) bool {
 	return inMinority && inMajority
 }
 
-// hasOnlyFailingHosts reports whether live hosts have a process, but it is in trouble and not ready on each.
+// hasOnlyFailingHosts reports whether live hosts have a process, but it has a fault and is not ready on each.
 func (f *facts) hasOnlyFailingHosts(process string) bool {
 	overview, _ := f.hosts()
 	failing := false
@@ -203,7 +203,7 @@ func (f *facts) hasOnlyFailingHosts(process string) bool {
 			if p.Process != process || h.Health == fleet.HealthLost {
 				continue
 			}
-			if p.Ready || troubleOf(p) == "" {
+			if p.Ready || faultOf(p) == "" {
 				return false
 			}
 			failing = true

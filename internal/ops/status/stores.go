@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
@@ -42,14 +42,14 @@ func (h storeHealth) judge(err error) storeHealth {
 	if err == nil {
 		return h
 	}
-	cause := trouble.CauseOf(err)
+	cause := writeerr.CauseOf(err)
 	if cause.RefusesWrites() {
 		h.refusal = err
 	}
 	switch {
 	case errors.Is(err, host.ErrEmbedded):
 		h.unknown = fmt.Errorf("%s is inside a host: use that host's dashboard or REST API", h.title)
-	case cause == trouble.Full, cause == trouble.DiskFull:
+	case cause == writeerr.Full, cause == writeerr.DiskFull:
 		h.full = true
 	default:
 		h.down = err
@@ -130,7 +130,7 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 	all := make([]storeHealth, len(probes))
 	var group sync.WaitGroup
 	for i, probe := range probes {
-		group.Go(func() { all[i] = f.withTroubles(probe()) })
+		group.Go(func() { all[i] = f.withWriteErrors(probe()) })
 	}
 	group.Wait()
 	return all
@@ -144,10 +144,10 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 		}
 		cause := f.diagnose(ctx, store.transport, store.down)
 		event := store.title + " is down"
-		if trouble.CauseOf(cause) == trouble.Unreachable {
+		if writeerr.CauseOf(cause) == writeerr.Unreachable {
 			event = f.cannotReach(store.title)
 		}
-		if trouble.CauseOf(cause) == trouble.NoConnections {
+		if writeerr.CauseOf(cause) == writeerr.NoConnections {
 			event = store.title + noConnectionLeft
 		}
 		if isTableLock(cause) {
@@ -157,7 +157,7 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 			Severity: Critical, Subject: store.subject, Since: store.since,
 			Message: fmt.Sprintf("%s, so %s: %s", event, store.effect, describe(cause)),
 			Remedy:  remedyOf(cause), Page: page("processes"), Command: command("doctor"),
-			outage: outage{user: store.title, server: store.server, cause: trouble.CauseOf(cause)},
+			outage: outage{user: store.title, server: store.server, cause: writeerr.CauseOf(cause)},
 		})
 	}
 	return problems, unknown
@@ -172,7 +172,7 @@ func storesFull(_ context.Context, f *facts) (problems []Problem, unknown error)
 		problem := Problem{
 			Severity: Critical, Subject: store.subject, Message: store.title + " is full", Since: store.since,
 			Remedy: "raise maxmemory, or free memory", Page: page("processes"), Command: command("doctor"),
-			outage: outage{user: store.title, server: store.server, cause: trouble.Full},
+			outage: outage{user: store.title, server: store.server, cause: writeerr.Full},
 		}
 		if store.refusal != nil {
 			problem.Message += ": " + describe(store.refusal)

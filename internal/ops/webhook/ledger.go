@@ -95,7 +95,7 @@ func (l *ledger) takeLease(ctx context.Context) bool {
 	}
 	l.wasSender = isSender
 	// The owner of the lease cannot post what this host has failed to tell it.
-	return isSender || outcome.HasUnreportedTroubles(l.service)
+	return isSender || outcome.HasUnreportedWriteErrors(l.service)
 }
 
 // load takes over the stored entries. A host that keeps the lease knows that nobody else has removed

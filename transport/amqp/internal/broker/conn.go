@@ -10,7 +10,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 )
 
 // Time limits for the broker. An unanswered call closes its connection, as a missed
@@ -63,7 +63,7 @@ func (c *Conn) BlockedBy() string {
 // Blocked returns an error during an alarm that blocks publishing.
 func (c *Conn) Blocked() error {
 	if b := c.blocked.Load(); b != nil {
-		return trouble.Mark(trouble.Full, fmt.Errorf("the broker blocks publishers: %s", b.reason))
+		return writeerr.Mark(writeerr.Full, fmt.Errorf("the broker blocks publishers: %s", b.reason))
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 )
 
 // OpenConnections counts those of this pool and its clients. It misses the ones that an application's dialer has opened.
@@ -30,8 +30,8 @@ func (q *Queue) Refusal(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	greeting, _, _ := bufio.NewReader(conn).ReadLine()
-	if !bytes.HasPrefix(greeting, []byte("-"+trouble.MaxClientsReply)) {
+	if !bytes.HasPrefix(greeting, []byte("-"+writeerr.MaxClientsReply)) {
 		return nil
 	}
-	return trouble.Mark(trouble.NoConnections, fmt.Errorf("redis at %s answered: %s", poolOf(q).Endpoint, greeting[1:]))
+	return writeerr.Mark(writeerr.NoConnections, fmt.Errorf("redis at %s answered: %s", poolOf(q).Endpoint, greeting[1:]))
 }

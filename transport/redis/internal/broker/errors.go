@@ -12,7 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/tlsdial"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 )
 
 // IsReply reports whether err is an error reply of the server. After any other error, the
@@ -76,7 +76,7 @@ func transientReply(err error) (fix string, down bool) {
 		{"MISCONF ", "; make room on its disk; its log says why it cannot save", false},
 		{"BUSY ", "; wait for the running script, or end it with SCRIPT KILL", true},
 		{"LOADING ", "; wait until it has loaded its data", true},
-		{trouble.MaxClientsReply, "; raise its maxclients, or close connections", true},
+		{writeerr.MaxClientsReply, "; raise its maxclients, or close connections", true},
 		{"CLUSTERDOWN ", "", true},
 		{"MASTERDOWN ", "", true},
 		{"TRYAGAIN ", "", true},

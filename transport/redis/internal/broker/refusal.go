@@ -8,8 +8,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/base/backoff"
-	"github.com/goconsumer/consumer/internal/base/trouble"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 )
 
 // maxRefusals bounds the wait for one of the pool's open connections to about two seconds.
@@ -26,7 +26,7 @@ type admittedCall struct {
 
 func (c *admittedCall) shakeHands(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
 	err := send(ctx, cmds)
-	if indexError(cmds, trouble.MaxClientsReply) >= 0 {
+	if indexError(cmds, writeerr.MaxClientsReply) >= 0 {
 		c.wasRefused.Store(true)
 	}
 	return err

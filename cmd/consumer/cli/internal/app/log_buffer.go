@@ -7,11 +7,11 @@ import (
 	"regexp"
 
 	"github.com/goconsumer/consumer/internal/base/logbuffer"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-var errLogUnread = trouble.Mark(trouble.Lost, errors.New("nothing was reading stderr"))
+var errLogUnread = writeerr.Mark(writeerr.Lost, errors.New("nothing was reading stderr"))
 
 // vitalLine matches the lines of the audit trail and of dead letters, as JSON or text. They may be the only record.
 var vitalLine = regexp.MustCompile(`^.{0,100}\bmsg"?[:=]"?(audit\.|job\.dead|job\.held|dead[_ ]letter)`)
@@ -42,7 +42,7 @@ func (p *Program) reportDroppedLines(s *host.Service) (host.Attachment, error) {
 	if p.logBuffer == nil {
 		return host.Attachment{}, nil
 	}
-	stop := p.logBuffer.OnDrop(func() { s.Troubles().Note(trouble.Log, "", errLogUnread) })
+	stop := p.logBuffer.OnDrop(func() { s.WriteErrors().Note(writeerr.Log, "", errLogUnread) })
 	return host.Attachment{Name: "log", Close: func(context.Context) error {
 		stop()
 		return nil

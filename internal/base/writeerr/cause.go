@@ -1,5 +1,5 @@
-// Package trouble names the causes for which writes fail, and keeps the recent failures of one OS process.
-package trouble
+// Package writeerr classifies failed writes by their cause, and keeps the recent failures of one OS process.
+package writeerr
 
 import (
 	"cmp"
@@ -27,7 +27,7 @@ const (
 	Refused   Cause = "refused"    // The server has answered with any other error.
 	// NoConnections means that the server has reached a limit of connections.
 	NoConnections Cause = "no_connections"
-	// Lost means that data is gone, which no later success makes up for.
+	// Lost means that data is gone. A later success does not bring it back.
 	Lost Cause = "lost"
 )
 
@@ -41,8 +41,8 @@ type markedError struct {
 
 func (e markedError) Unwrap() error { return e.error }
 
-// Mark gives a cause to an error that has no code, and keeps its text.
-func Mark(cause Cause, err error) error { return markedError{err, cause} }
+// Mark attaches a cause to an error that has no error code. The error's text stays the same.
+func Mark(cause Cause, err error) error { return markedError{error: err, cause: cause} }
 
 type sqlError interface {
 	error
@@ -54,7 +54,7 @@ type redisError interface {
 	RedisError()
 }
 
-// byCode has the SQLSTATEs of PostgreSQL and the error codes of Redis.
+// byCode maps the SQLSTATEs of PostgreSQL and the error codes of Redis to causes.
 var byCode = map[string]Cause{"53100": DiskFull, "53300": NoConnections, "25006": ReadOnly, "OOM": Full, "MISCONF": Full, "READONLY": ReadOnly}
 
 // MaxClientsReply starts the error of a Redis that has reached maxclients, which has no code of its own.
@@ -81,7 +81,8 @@ func CauseOf(err error) Cause {
 	return Unknown
 }
 
-// causeOfReply reads the code that starts a reply. Redis 6 quotes the reply of a script's command after a dash.
+// causeOfReply classifies a Redis error by the code at its start, as in "OOM command not allowed". If a command in a
+// script fails, Redis 6 puts the code after a dash instead, as in "ERR Error running script: -OOM command not allowed".
 func causeOfReply(reply string) Cause {
 	if strings.HasPrefix(reply, MaxClientsReply) {
 		return NoConnections

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 )
 
@@ -18,23 +18,23 @@ func readReports(ctx context.Context, f *facts) (outcome.Reports, error) {
 	return outcome.ReadAll(ctx, f.service)
 }
 
-// evidence sums up some troubles. Its Trouble is the oldest, with the count of all.
+// evidence sums up several series of write errors. Its Series is the oldest one, with the count of all.
 type evidence struct {
-	trouble.Trouble
+	writeerr.Series
 	hosts    []outcome.Host
 	subjects []string
 }
 
-func (f *facts) evidenceOf(selects func(trouble.Trouble) bool) (e evidence, found bool) {
+func (f *facts) evidenceOf(selects func(writeerr.Series) bool) (e evidence, found bool) {
 	reports, _ := f.reports()
-	for _, t := range reports.Troubles {
-		if !selects(t.Trouble) {
+	for _, t := range reports.WriteErrors {
+		if !selects(t.Series) {
 			continue
 		}
 		if found {
 			e.Count += t.Count
 		} else {
-			e.Trouble = t.Trouble
+			e.Series = t.Series
 		}
 		found = true
 		e.hosts = append(e.hosts, t.Host)
@@ -44,21 +44,21 @@ func (f *facts) evidenceOf(selects func(trouble.Trouble) bool) (e evidence, foun
 	return e, found
 }
 
-func (f *facts) evidenceOfBroker(transport string, selects func(trouble.Cause) bool) (_ evidence, found bool) {
-	return f.evidenceOf(func(t trouble.Trouble) bool {
+func (f *facts) evidenceOfBroker(transport string, selects func(writeerr.Cause) bool) (_ evidence, found bool) {
+	return f.evidenceOf(func(t writeerr.Series) bool {
 		process := f.config.Process(t.Subject)
-		return t.Action != trouble.Store && process != nil && process.Transport == transport && selects(t.Cause)
+		return t.Action != writeerr.Store && process != nil && process.Transport == transport && selects(t.Cause)
 	})
 }
 
 // err stands for the failed writes as the error of a probe would.
 func (e evidence) err() error {
-	return trouble.Mark(e.Cause, fmt.Errorf("%s failed on %s with: %s", count(e.Count, "write", "writes"), hostNames(e.hosts), shorten(e.Error)))
+	return writeerr.Mark(e.Cause, fmt.Errorf("%s failed on %s with: %s", count(e.Count, "write", "writes"), hostNames(e.hosts), shorten(e.Error)))
 }
 
-// withTroubles corrects the health of a store that has passed its probe.
-func (f *facts) withTroubles(h storeHealth) storeHealth {
-	e, found := f.evidenceOf(func(t trouble.Trouble) bool { return t.Action == trouble.Store && t.Subject == h.subject })
+// withWriteErrors corrects the health of a store that has passed its probe.
+func (f *facts) withWriteErrors(h storeHealth) storeHealth {
+	e, found := f.evidenceOf(func(t writeerr.Series) bool { return t.Action == writeerr.Store && t.Subject == h.subject })
 	if found && h.down == nil && !h.full {
 		h = h.judge(e.err())
 	}
@@ -68,7 +68,7 @@ func (f *facts) withTroubles(h storeHealth) storeHealth {
 
 // slowLookups reports a tracking store that passes its probe, but holds jobs up.
 func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
-	e, found := f.evidenceOf(func(t trouble.Trouble) bool { return t.Action == trouble.Lookup })
+	e, found := f.evidenceOf(func(t writeerr.Series) bool { return t.Action == writeerr.Lookup })
 	if !found || f.trackingStore().down != nil {
 		return nil, nil
 	}
@@ -84,7 +84,7 @@ func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
 // failingPublishes covers the causes that brokersFull does not.
 func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	for _, endpoint := range f.config.Transports {
-		e, found := f.evidenceOfBroker(endpoint.Name, func(c trouble.Cause) bool { return !c.RefusesWrites() && c != trouble.Lost })
+		e, found := f.evidenceOfBroker(endpoint.Name, func(c writeerr.Cause) bool { return !c.RefusesWrites() && c != writeerr.Lost })
 		if !found {
 			continue
 		}
@@ -106,7 +106,7 @@ func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ erro
 
 func lostData(_ context.Context, f *facts) (problems []Problem, _ error) {
 	for _, endpoint := range f.config.Transports {
-		e, found := f.evidenceOfBroker(endpoint.Name, func(c trouble.Cause) bool { return c == trouble.Lost })
+		e, found := f.evidenceOfBroker(endpoint.Name, func(c writeerr.Cause) bool { return c == writeerr.Lost })
 		if !found {
 			continue
 		}
@@ -122,7 +122,7 @@ func lostData(_ context.Context, f *facts) (problems []Problem, _ error) {
 }
 
 func unreadLogs(_ context.Context, f *facts) ([]Problem, error) {
-	e, found := f.evidenceOf(func(t trouble.Trouble) bool { return t.Action == trouble.Log })
+	e, found := f.evidenceOf(func(t writeerr.Series) bool { return t.Action == writeerr.Log })
 	if !found {
 		return nil, nil
 	}

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/trouble"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 )
 
-// Troubles returns the recent failed writes of this program.
-func (s *Service) Troubles() *trouble.Journal { return &s.troubles }
+// WriteErrors returns the recent failed writes of this program.
+func (s *Service) WriteErrors() *writeerr.Journal { return &s.writeErrors }
 
 // watchedPort records whether the broker takes the jobs of a process.
 type watchedPort struct {
@@ -28,13 +28,13 @@ func (p watchedPort) Publish(ctx context.Context, messages []core.Message) []err
 
 func (s *Service) notePublish(process string, err error) {
 	if err == nil || s.blamesBroker(err) {
-		s.troubles.Note(trouble.Publish, process, err)
+		s.writeErrors.Note(writeerr.Publish, process, err)
 	}
 }
 
 func (s *Service) blamesBroker(err error) bool {
 	if s.Role() == RoleClient { // Its own network or login says nothing about the deployment.
-		return trouble.CauseOf(err).RefusesWrites()
+		return writeerr.CauseOf(err).RefusesWrites()
 	}
 	ofCaller := []error{context.Canceled, core.ErrTooLarge, core.ErrNotSent, core.ErrClosed, errors.ErrUnsupported}
 	return !slices.ContainsFunc(ofCaller, func(class error) bool { return errors.Is(err, class) })
