@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
+	"github.com/goconsumer/consumer/internal/feature/connloss"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
@@ -24,7 +25,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
-	"github.com/goconsumer/consumer/internal/feature/witness"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -49,7 +49,7 @@ func Features(sql databases.Options) []host.Feature {
 		ratelimit.Feature,
 		workflow.Feature,
 		checkpoint.Feature,
-		witness.Feature,
+		connloss.Feature,
 		databases.Feature(sql),
 		outbox.Feature,
 		inserts.Feature,

@@ -34,7 +34,7 @@ func outageMutants() []mutant {
 		},
 		{
 			bug: "outage: a loss is reported only when its handler returns", file: "core/engine_ownership.go",
-			pkg: "./internal/feature/witness", test: "TestLostConnectionsAreNoCrashesAndLeaveNoKey",
+			pkg: "./internal/feature/connloss", test: "TestLostConnectionsAreNoCrashesAndLeaveNoKey",
 			old: "\t\treportLosses()\n", new: "",
 		},
 		{

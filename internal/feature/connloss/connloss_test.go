@@ -1,4 +1,4 @@
-package witness
+package connloss
 
 import (
 	"context"
@@ -138,7 +138,7 @@ func TestAHostHasTimeToReportItsLoss(t *testing.T) {
 	})
 }
 
-func TestAPoisonJobDiesAsSoonAsWithoutAWitness(t *testing.T) {
+func TestAPoisonJobDiesAsSoonAsWithoutTheFeature(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		const runs = 8
 		for range runs {
@@ -173,7 +173,7 @@ func TestAFirstDeliveryMakesNoCall(t *testing.T) {
 	})
 }
 
-func TestOnlyAStoreThatHostsShareGivesAWitness(t *testing.T) {
+func TestOnlyAStoreThatHostsShareGivesACrashCounter(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		for name, edit := range map[string]func(*config.Config){
 			"no store":       func(cfg *config.Config) { cfg.State = nil },
@@ -181,19 +181,19 @@ func TestOnlyAStoreThatHostsShareGivesAWitness(t *testing.T) {
 		} {
 			attachment, err := Feature(s.OpenForTest(sim.Program{Edit: edit}))
 			if err != nil || attachment.Extend(new(config.Process)).Witness != nil {
-				t.Errorf("a host with %s has a witness, or an error: %v", name, err)
+				t.Errorf("a host with %s has a crash counter, or an error: %v", name, err)
 			}
 		}
 	})
 }
 
-// timeTakes returns a function that passes a message with one crash to a witness, requeues it, and says how long that took.
+// timeTakes returns a function that passes a message with one crash to a crash counter, requeues it, and says how long that took.
 func (s *site) timeTakes(backend *sim.Store) func(message string, tolerated int) time.Duration {
 	store, err := s.OpenForTest(sim.Program{State: backend}).State()
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	w := newWitness(store, "p")
+	w := newCrashCounter(store, "p")
 	return func(message string, tolerated int) time.Duration {
 		began := time.Now()
 		custody := &core.Custody{Message: message, Crashes: 1, Tolerated: tolerated}

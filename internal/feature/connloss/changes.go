@@ -1,4 +1,4 @@
-package witness
+package connloss
 
 import "github.com/goconsumer/consumer/internal/host"
 
