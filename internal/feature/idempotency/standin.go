@@ -62,7 +62,7 @@ type standInWait struct {
 
 func newStandIns(service *host.Service) *standIns {
 	s := &standIns{service: service, waits: map[standInWait]time.Time{}}
-	s.reconciler = reconcile.Join(service, reconcile.Asker{Processes: s.processes, Overdue: s.awaited, Act: s.act, IsLocal: true})
+	s.reconciler = reconcile.Join(service, reconcile.Participant{Processes: s.processes, Overdue: s.awaited, Act: s.act, IsLocal: true})
 	return s
 }
 

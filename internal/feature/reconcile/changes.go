@@ -8,8 +8,9 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// A move holds each batch where RabbitMQ does not count it, and a look knows no address of another process.
-// So a move announces itself, and no job of its source is gone meanwhile.
+// A scan can miss a job that is being moved. RabbitMQ does not count the batch that a move holds, and a scan does not
+// read the addresses of another process. So a move announces itself in the state store. Meanwhile no job of its source
+// process counts as gone.
 
 func movingTopic(process string) state.Topic { return state.Topic{Kind: "moving", Name: process} }
 
@@ -31,7 +32,7 @@ func (r *Reconciler) answerChange(kind host.ChangeKind) host.Answer {
 	return host.Answer{Prepare: a.renew, Finish: a.end}
 }
 
-// announcement is that of one move.
+// announcement is the report that marks one move as running.
 type announcement struct {
 	service   *host.Service
 	owner     string
@@ -41,7 +42,7 @@ type announcement struct {
 func (a *announcement) renew(ctx context.Context, c *host.Change) error {
 	if time.Since(a.renewedAt) > Interval {
 		a.renewedAt = time.Now()
-		a.write(ctx, c.Process, longRest)
+		a.write(ctx, c.Process, maxCooldown)
 	}
 	return nil
 }

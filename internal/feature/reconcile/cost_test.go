@@ -22,8 +22,8 @@ import (
 	"github.com/goconsumer/consumer/transport/redis"
 )
 
-// BenchmarkSurvey reports the time of one look at a backlog that is draining, and the share of the time for which a
-// fleet looks. It fails if the last job counts as gone.
+// BenchmarkSurvey reports the time of one scan of a backlog that is draining, and the share of the time for which a
+// fleet scans. It fails if the last job counts as gone.
 func BenchmarkSurvey(b *testing.B) {
 	testenv.Full(b)
 	servers := map[string]func(*testing.B) string{
@@ -36,18 +36,18 @@ func BenchmarkSurvey(b *testing.B) {
 		for _, jobs := range []int{maxSearched, 1_000_000} {
 			b.Run(fmt.Sprintf("%s/%d", name, jobs), func(b *testing.B) {
 				r := startDraining(b, start(b), jobs)
-				var seen *look
+				var seen *scan
 				for b.Loop() {
 					var err error
-					seen, err = r.look(b.Context(), r.service.Config().Process("p"))
+					seen, err = r.scanProcess(b.Context(), r.service.Config().Process("p"))
 					testenv.Must(b, err)
 					survey := Survey{first: seen, second: seen}
 					if survey.Verdict(Job{ID: strconv.Itoa(jobs - 1)}) == Gone {
 						b.Fatal("a waiting job counts as gone")
 					}
 				}
-				twoLooks := 2 * b.Elapsed().Seconds() / float64(b.N)
-				b.ReportMetric(100*twoLooks/(seen.rest()+Interval).Seconds(), "%-of-time")
+				twoScans := 2 * b.Elapsed().Seconds() / float64(b.N)
+				b.ReportMetric(100*twoScans/(seen.cooldown()+Interval).Seconds(), "%-of-time")
 			})
 		}
 	}

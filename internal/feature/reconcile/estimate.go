@@ -10,9 +10,9 @@ import (
 )
 
 // This file judges a queue by its counts. They are not read at one instant and some are seconds old, so only two
-// looks together are evidence. A backlog is none, and neither is a pause, since a paused queue keeps its jobs.
+// scans together prove that a job is gone. A backlog proves nothing. Neither does a pause, since a paused queue keeps its jobs.
 
-// shortBacklog is the most ready jobs that a guess may take for overtaken.
+// shortBacklog is the most ready jobs for which headDue guesses, if the queue does not deliver its jobs in order.
 const shortBacklog = 1000
 
 // roster has the workers of all processes.
@@ -23,7 +23,7 @@ type roster struct {
 	currentID string
 }
 
-// workers describes those that may hold the jobs of a queue.
+// workers sums up the workers that may hold the jobs of a queue.
 type workers struct {
 	isPrevious    bool // the queue is at a previous address
 	seesAll       bool // the other fields cover all hosts, and not only this one
@@ -83,7 +83,7 @@ func hasBacklog(queue *config.Process, stats core.QueueStats, w workers) bool {
 }
 
 // isEmpty reports whether no job is ready. A job that is due stays among the delayed ones until a
-// worker moves it, so delayed jobs leave doubt unless one is fetching.
+// worker moves it, so delayed jobs may be due unless a worker is fetching.
 func isEmpty(stats core.QueueStats, w workers) bool {
 	if stats.Ready == nil || *stats.Ready > 0 {
 		return false

@@ -1,12 +1,12 @@
-// Package reconcile says whether an overdue job is present, gone or unknown. Features that hold something for a job
-// ask it, and have no detector of their own.
+// Package reconcile says whether an overdue job is present, gone or unknown. A feature that keeps state for a job,
+// such as a unique key, joins as a Participant and needs no detector of its own.
 //
-// One host at a time surveys a process:
+// A survey is one check of a process. Only one host at a time runs it:
 //
-//	look at every address ─► features list their overdue jobs ─► wait ─► look again ─► features act
+//	scan every address ─► participants list their overdue jobs ─► wait ─► scan again ─► participants act
 //
-// A look searches a short queue on Redis or PostgreSQL. Of any other queue it can tell only that it is idle.
-// A job is gone if neither look has left a place where it could be.
+// A scan reads the messages of a short queue on Redis or PostgreSQL. For any other queue it has only counts, which can
+// prove that the queue is idle. A job is gone if both scans would have found it, and neither did.
 package reconcile
 
 import (
@@ -24,24 +24,24 @@ import (
 )
 
 const (
-	// Interval is the time between the two looks of a survey. It exceeds that between heartbeats.
+	// Interval is the time between the two scans of a survey. It is longer than the time between two heartbeats.
 	Interval = 4 * time.Second
 	// pollInterval applies while no feature has an overdue job.
 	pollInterval = 10 * time.Second
-	// surveyTimeout is also how long the turn of a crashed host lasts.
+	// surveyTimeout limits a survey. It is also how long the lease of a crashed host lasts.
 	surveyTimeout = 30 * time.Second
-	// maxLooks bounds the looks at once. RabbitMQ and Kafka open a connection for each.
-	maxLooks = 4
+	// maxScans limits the concurrent scans. RabbitMQ and Kafka open a connection for each.
+	maxScans = 4
 )
 
-// Asker is a feature's side of the reconciler. Its functions may run concurrently for different processes. They drop
-// their errors, because the next survey repeats the work.
-type Asker struct {
-	// Processes returns those that may have an overdue job. It is called every few seconds.
+// Participant holds the callbacks of a feature that uses the reconciler. They may run concurrently for different
+// processes. They drop their errors, because the next survey repeats the work.
+type Participant struct {
+	// Processes returns the processes that may have an overdue job. It is called every few seconds.
 	Processes func(ctx context.Context) []string
-	// Overdue returns about limit of the oldest jobs that were due before a time. If it is nil, Act gets every survey.
+	// Overdue returns about limit of the oldest jobs that were due before a time. If it is nil, Act is called after every survey.
 	Overdue func(ctx context.Context, process string, before time.Time, limit int) []Job
-	// Act gets those of the jobs that the first look has not found.
+	// Act receives the overdue jobs that the first scan has not found.
 	Act func(ctx context.Context, survey *Survey, jobs []Job)
 	// IsLocal means that only this program knows the jobs, so the survey of another host does not cover them.
 	IsLocal bool
@@ -49,12 +49,12 @@ type Asker struct {
 
 // Reconciler runs the surveys of one program. A nil Reconciler does nothing.
 type Reconciler struct {
-	service *host.Service
-	askers  []Asker // read-only after host.Open
-	starts  starts
-	woken   chan struct{} // capacity 1
-	looking chan struct{} // a semaphore
-	// inProgress is the set of turns that this program is taking, or resting from.
+	service      *host.Service
+	participants []Participant // read-only after host.Open
+	starts       starts
+	woken        chan struct{} // capacity 1
+	scanSlots    chan struct{} // a semaphore
+	// inProgress is the set of targets that this program is surveying, or whose cooldown it is waiting for.
 	inProgress sync.Map
 
 	// A child process has no background work of its own, so Wake starts the loop there.
@@ -62,25 +62,25 @@ type Reconciler struct {
 	stopChild func()
 }
 
-// Feature must precede the features that ask.
+// Feature must precede the features that call Join.
 func Feature(s *host.Service) (host.Attachment, error) {
-	r := &Reconciler{service: s, woken: make(chan struct{}, 1), looking: make(chan struct{}, maxLooks), stopChild: func() {}}
+	r := &Reconciler{service: s, woken: make(chan struct{}, 1), scanSlots: make(chan struct{}, maxScans), stopChild: func() {}}
 	return host.Attachment{
 		Name: "reconcile", Value: r, Run: r.run, Close: r.close, Changes: r.answerChange,
 		Extend: func(p *config.Process) core.Extension { return core.Extension{Listener: r.starts.listener(p.Name)} },
 	}, nil
 }
 
-// Join adds an asker while its feature is being attached.
-func Join(s *host.Service, asker Asker) *Reconciler {
+// Join adds a participant while its feature is being attached.
+func Join(s *host.Service, participant Participant) *Reconciler {
 	r, isAttached := host.Lookup[*Reconciler](s)
-	if isAttached && (asker.IsLocal || s.Role() == host.RoleHost) {
-		r.askers = append(r.askers, asker)
+	if isAttached && (participant.IsLocal || s.Role() == host.RoleHost) {
+		r.participants = append(r.participants, participant)
 	}
 	return r
 }
 
-// Wake tells an idle reconciler that an asker has a process.
+// Wake tells an idle reconciler that a participant has a process.
 func (r *Reconciler) Wake() {
 	if r == nil {
 		return
@@ -110,72 +110,77 @@ func (r *Reconciler) close(context.Context) error {
 func (r *Reconciler) run(ctx context.Context) error {
 	var surveys sync.WaitGroup
 	defer surveys.Wait()
-	var restUntil time.Time
+	var nextPoll time.Time
 	r.service.Poll(ctx, pollInterval, r.woken, func() time.Duration {
-		if rest := time.Until(restUntil); rest > 0 { // Wake is only for an idle reconciler.
-			return rest
+		if remaining := time.Until(nextPoll); remaining > 0 { // Wake is only for an idle reconciler.
+			return remaining
 		}
-		asked := r.collect(ctx)
-		for t, askers := range asked {
+		targets := r.collect(ctx)
+		for t, participants := range targets {
 			_, isTaken := r.inProgress.LoadOrStore(t, true)
 			if isTaken {
 				continue
 			}
 			surveys.Go(func() {
 				defer r.inProgress.Delete(t)
-				wait.Sleep(ctx, r.takeTurn(ctx, t, askers))
+				cooldown := r.surveyUnderLease(ctx, t, participants)
+				wait.Sleep(ctx, cooldown)
 			})
 		}
-		if len(asked) == 0 {
+		if len(targets) == 0 {
 			return pollInterval
 		}
-		restUntil = time.Now().Add(pollInterval / 2)
+		nextPoll = time.Now().Add(pollInterval / 2)
 		return pollInterval / 2
 	})
 	return nil
 }
 
-// turn is what one host at a time may survey.
-type turn struct {
+// target is the subject of a survey. Each target has its own lease.
+type target struct {
 	process string
 	isLocal bool
 }
 
-func (r *Reconciler) collect(ctx context.Context) map[turn][]Asker {
-	asked := map[turn][]Asker{}
-	for _, asker := range r.askers {
+// collect returns the targets that may have an overdue job, each with its participants.
+func (r *Reconciler) collect(ctx context.Context) map[target][]Participant {
+	targets := map[target][]Participant{}
+	for _, participant := range r.participants {
 		limited, cancel := context.WithTimeout(ctx, Interval)
-		for _, process := range asker.Processes(limited) {
-			t := turn{process: process, isLocal: asker.IsLocal}
-			asked[t] = append(asked[t], asker)
+		for _, process := range participant.Processes(limited) {
+			t := target{process: process, isLocal: participant.IsLocal}
+			targets[t] = append(targets[t], participant)
 		}
 		cancel()
 	}
-	return asked
+	return targets
 }
 
-// takeTurn surveys a process unless another host does, and returns how long this host leaves it alone.
-func (r *Reconciler) takeTurn(ctx context.Context, t turn, askers []Asker) time.Duration {
+// surveyUnderLease surveys a target unless another host has its lease. It returns how long this host waits before it
+// tries again.
+func (r *Reconciler) surveyUnderLease(ctx context.Context, t target, participants []Participant) time.Duration {
 	process := r.service.Config().Process(t.process)
 	lease := state.Claim{Key: state.Key("reconcile", t.process, strconv.FormatBool(t.isLocal)), Owner: state.NewOwner()}
-	if process == nil || !r.hold(ctx, lease, surveyTimeout) {
+	if process == nil || !r.holdLease(ctx, lease, surveyTimeout) {
 		return 0
 	}
 	limited, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	rest, err := r.survey(limited, process, askers)
-	// A host that stops, or alone cannot reach the broker, leaves the next turn to the others.
+	cooldown, err := r.survey(limited, process, participants)
+	// Keep the lease for the cooldown. After an error the cooldown is 0, so another host can take over from one that
+	// is stopping or cannot reach the broker.
 	releasing, cancelRelease := context.WithTimeout(context.WithoutCancel(ctx), 250*time.Millisecond)
 	defer cancelRelease()
-	r.hold(releasing, lease, max(rest, time.Millisecond))
+	r.holdLease(releasing, lease, max(cooldown, time.Millisecond))
 	if err != nil {
 		return pollInterval
 	}
-	return rest
+	return cooldown
 }
 
-// hold takes or renews a lease. Hosts that cannot have one work side by side.
-func (r *Reconciler) hold(ctx context.Context, lease state.Claim, duration time.Duration) bool {
+// holdLease acquires or renews a lease, and reports whether this host may survey. Without a state store, or without
+// permission to use it, every host may.
+func (r *Reconciler) holdLease(ctx context.Context, lease state.Claim, duration time.Duration) bool {
 	if r.service.StateConfig().State == nil {
 		return true
 	}

@@ -20,7 +20,7 @@ const (
 
 var errTooLong = errors.New("the queue is too long to search")
 
-// Message is what a search keeps of a job.
+// Message holds the fields of a queued job that a search keeps.
 type Message struct {
 	ID      string
 	Attempt int
@@ -30,8 +30,8 @@ type Message struct {
 	created, due time.Time
 }
 
-// search adds the messages of a queue to a look, and reports whether it has read all.
-func (r *Reconciler) search(ctx context.Context, l *look, queue *config.Process, stats core.QueueStats) bool {
+// search adds the messages of a queue to a scan, and reports whether it has read all of them.
+func (r *Reconciler) search(ctx context.Context, s *scan, queue *config.Process, stats core.QueueStats) bool {
 	driver, _ := r.service.CurrentDriver(queue.Transport) // It has just counted the queue.
 	searcher, canSearch := driver.(transport.Searcher)
 	if !canSearch || valueOf(stats.Ready)+valueOf(stats.Delayed)+valueOf(stats.InFlight) > maxSearched {
@@ -55,12 +55,12 @@ func (r *Reconciler) search(ctx context.Context, l *look, queue *config.Process,
 		if job != nil {
 			m := Message{ID: strings.Clone(job.ID), Attempt: cmp.Or(stored.Attempt, job.Attempt), Saves: job.Checkpoint().Saves, due: stored.Due}
 			m.created, _ = job.Created()
-			l.messages[m.ID] = append(l.messages[m.ID], m)
+			s.messages[m.ID] = append(s.messages[m.ID], m)
 		}
 		return nil
 	})
 	if errors.Is(err, errTooLong) {
-		l.size += maxSearched
+		s.size += maxSearched
 	}
 	return err == nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// starts remembers when the job was due that each process has started last in this program. The zero
+// starts remembers, for each process, the due time of the latest job that this program has started. The zero
 // value is ready for use.
 type starts struct {
 	// byProcess maps a name to an *atomic.Int64 with Unix milliseconds.

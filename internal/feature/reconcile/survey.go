@@ -11,113 +11,129 @@ import (
 )
 
 const (
-	// arrivalGrace is the time for a job that is due to reach its queue, and for clocks that differ.
+	// arrivalGrace is how long a job must have been due to count as overdue. It allows for the job's way to its queue,
+	// and for clock skew.
 	arrivalGrace = 10 * time.Second
-	// overtakenFor is how much older than every ready job of its queue a job must be to look lost.
+	// overtakenFor is how much older than the oldest ready job a job must be to become a suspect.
 	overtakenFor = 5 * time.Minute
-	// fewJobs is the limit of a feature's list if no job can be gone.
-	fewJobs = 10
+	// incompleteScanLimit limits a participant's list after an incomplete scan. No job can be Gone then, so a sample suffices.
+	incompleteScanLimit = 10
 )
 
 // Verdict says whether a job still has a message.
 type Verdict int
 
-// Unknown must never end a job. It allows only repairs that are safe if the job is present.
 const (
+	// Unknown means that the scans prove nothing. A participant must never end such a job. It may only make repairs
+	// that are safe if the job is present.
 	Unknown Verdict = iota
+	// Present means that a scan has found a message of the job.
 	Present
+	// Gone means that both scans would have found a message of the job, and neither did.
 	Gone
 )
 
-// Job is an overdue job of a feature.
+// Job is an overdue job of a participant.
 type Job struct {
 	ID string
-	// Matches replaces ID for a feature that knows the job in another way.
+	// Matches identifies the job's messages if the participant does not know the job's id. It then replaces ID.
 	Matches func(Message) bool
-	// Address is where the job was published or last received, for a job that has a record. It points to the zero value
-	// if the record is from a release without addresses.
+	// Address is where the job was published or last received. It is nil for a job without a tracking record. It points to
+	// the zero value if the record is from a release without addresses.
 	Address *address.Address
 	Due     time.Time
-	// Value is the feature's own.
+	// Value is for the participant's own use.
 	Value any
 }
 
-// Survey is what two looks have shown of a process.
+// Survey is the result of two scans of a process, which are at least Interval apart.
 type Survey struct {
 	Process string
-	// Limit is the one that Asker.Overdue was given.
+	// Limit is the limit that was passed to Participant.Overdue.
 	Limit         int
-	first, second *look
+	first, second *scan
 }
 
-// survey returns how long all hosts leave the process alone.
-func (r *Reconciler) survey(ctx context.Context, process *config.Process, askers []Asker) (rest time.Duration, _ error) {
-	first, err := r.look(ctx, process)
+// survey scans a process twice, and lets the participants act on the result. It skips the second scan if no participant
+// needs it. It returns how long all hosts wait before the next survey of the process.
+func (r *Reconciler) survey(ctx context.Context, process *config.Process, participants []Participant) (cooldown time.Duration, _ error) {
+	first, err := r.scanProcess(ctx, process)
 	if err != nil {
 		return 0, err
 	}
-	limit := fewJobs
+	limit := incompleteScanLimit
 	if first.isComplete {
 		limit = len(first.messages) + maxSearched
 	}
-	// The lists precede a look, because the record of a job in a long transaction is old when it appears.
+	// List the jobs before the second scan. A job from a long transaction looks overdue as soon as it commits. If it
+	// committed after both scans and was then listed, it would count as gone.
 	s := &Survey{Process: process.Name, Limit: limit, first: first}
 	var actions []func()
-	for _, asker := range askers {
-		var jobs []Job
-		if asker.Overdue != nil {
-			jobs = asker.Overdue(ctx, process.Name, first.began.Add(-arrivalGrace), limit)
-			jobs = slices.DeleteFunc(jobs, first.has)
+	for _, participant := range participants {
+		var missing []Job
+		if participant.Overdue != nil {
+			overdue := participant.Overdue(ctx, process.Name, first.began.Add(-arrivalGrace), limit)
+			missing = slices.DeleteFunc(overdue, first.has)
 		}
-		if asker.Overdue == nil || len(jobs) > 0 {
-			actions = append(actions, func() { asker.Act(ctx, s, jobs) })
+		if participant.Overdue == nil || len(missing) > 0 {
+			actions = append(actions, func() { participant.Act(ctx, s, missing) })
 		}
 	}
 	if len(actions) == 0 {
-		return first.rest(), nil
+		return first.cooldown(), nil
 	}
 	wait.Sleep(ctx, Interval)
-	s.second, err = r.look(ctx, process)
+	s.second, err = r.scanProcess(ctx, process)
 	if err != nil {
 		return 0, err
 	}
 	for _, act := range actions {
 		act()
 	}
-	return s.second.rest(), nil
+	return s.second.cooldown(), nil
 }
 
-// Verdict judges a job that was listed for this survey.
+// Verdict judges a job that Participant.Overdue has listed for this survey.
 func (s *Survey) Verdict(job Job) Verdict {
 	switch {
 	case s.first.has(job) || s.second.has(job):
 		return Present
-	case s.isAbsent(job) && s.first.covers(job) && s.second.covers(job):
+	case s.wouldFind(job) && s.first.covers(job) && s.second.covers(job):
 		return Gone
 	}
 	return Unknown
 }
 
-// isAbsent reports whether a job is at none of the known addresses.
-func (s *Survey) isAbsent(job Job) bool { return s.first.rulesOut(job) && s.second.rulesOut(job) }
+// wouldFind reports whether both scans are sure to have found a job if the job is at one of the scanned addresses.
+func (s *Survey) wouldFind(job Job) bool { return s.first.wouldFind(job) && s.second.wouldFind(job) }
 
-// IsSuspect reports whether a job whose verdict is Unknown deserves an operator's attention.
+// IsSuspect reports whether a job has the verdict Unknown, but is probably lost. An operator should check such a job.
+// There are two cases:
+//
+//   - The job is at none of the scanned addresses, but its record names another address.
+//   - Much younger jobs have overtaken it, and nothing explains why it would still wait. For example, the job was due
+//     at 12:00, and the oldest ready job at 12:06.
 func (s *Survey) IsSuspect(job Job) bool {
-	mayWait := s.first.mayHoldBack && s.second.mayHoldBack
-	isOvertaken := s.PassedAt().After(job.Due.Add(overtakenFor)) && !mayWait && !s.second.hasUnexplainedDelayed
-	return s.Verdict(job) == Unknown && (s.isAbsent(job) || isOvertaken)
+	mayBeHidden := s.first.mayHideOlderJobs && s.second.mayHideOlderJobs
+	isMuchOlder := s.OldestReadyDue().After(job.Due.Add(overtakenFor))
+	isOvertaken := isMuchOlder && !mayBeHidden && !s.second.hasUnexplainedDelayed
+	return s.Verdict(job) == Unknown && (s.wouldFind(job) || isOvertaken)
 }
 
-// GoneBefore is Verdict for a feature that compares due times in its store. Its jobs that were due before the result
-// are gone. isOwn tells their ids.
+// GoneBefore replaces Verdict for a participant that lists no jobs, and compares due times in its store instead.
+// The participant's jobs that were due before the result are gone. isOwn reports whether an id belongs to the participant.
+// The result is the zero time if a scan was incomplete.
 func (s *Survey) GoneBefore(isOwn func(id string) bool) time.Time {
 	return earlier(s.first.goneBefore(isOwn), s.second.goneBefore(isOwn))
 }
 
-// PassedAt returns a time before which no ready job seems to have become due. An older job may still be on a host.
-func (s *Survey) PassedAt() time.Time { return earlier(s.first.passedAt, s.second.passedAt) }
+// OldestReadyDue estimates when the oldest ready job became due. A host may still hold an older job.
+// The result is the start of the survey if no job was ready, and the zero time if there is no estimate.
+func (s *Survey) OldestReadyDue() time.Time {
+	return earlier(s.first.oldestReadyDue, s.second.oldestReadyDue)
+}
 
-// HadNoBacklog reports whether workers had fetched every ready job at one of the looks.
+// HadNoBacklog reports whether the workers had fetched every ready job during at least one of the scans.
 func (s *Survey) HadNoBacklog() bool { return !s.first.hasBacklog || !s.second.hasBacklog }
 
 func earlier(a, b time.Time) time.Time {

@@ -25,7 +25,7 @@ state: {store: memory}
 processes: {p: {transport: a, queue: q, concurrency: 1, handler_timeout: 0s, shutdown_timeout: 1s}}
 `
 
-// site runs hosts whose one asker wants to know about some jobs.
+// site runs hosts whose one participant wants to know about some jobs.
 type site struct {
 	*sim.World
 	broker *drivertest.Memory
@@ -42,13 +42,13 @@ func onSite(t *testing.T, canSearch bool, test func(*testing.T, *site)) {
 		s := &site{World: w, broker: w.AddBroker("a", shape)}
 		w.AddBroker("b", shape)
 		w.Config = siteConfig
-		w.Features = []host.Feature{addresses.Feature, Feature, fleet.Feature, s.ask}
+		w.Features = []host.Feature{addresses.Feature, Feature, fleet.Feature, s.join}
 		test(t, s)
 	})
 }
 
-func (s *site) ask(service *host.Service) (host.Attachment, error) {
-	Join(service, Asker{
+func (s *site) join(service *host.Service) (host.Attachment, error) {
+	Join(service, Participant{
 		Processes: func(context.Context) []string { return []string{"p", "unknown"} },
 		Overdue:   func(context.Context, string, time.Time, int) []Job { return []Job{{ID: "missing"}} },
 		Act: func(_ context.Context, survey *Survey, _ []Job) {
@@ -179,7 +179,7 @@ func TestARecordIsJudgedOnlyAtItsOwnAddress(t *testing.T) {
 	})
 }
 
-func TestAJobIsLookedForAtAPreviousAddress(t *testing.T) {
+func TestAJobIsFoundAtAPreviousAddress(t *testing.T) {
 	for canSearch, waiting := range map[bool]Verdict{true: Present, false: Unknown} {
 		onSite(t, canSearch, func(_ *testing.T, s *site) {
 			old := s.start()
@@ -222,10 +222,10 @@ func TestOneHostAtATimeSurveysAProcess(t *testing.T) {
 			t.Fatalf("%d surveys", len(surveys))
 		}
 		for i, later := range surveys[1:] {
-			rest := later.first.began.Sub(surveys[i].second.began)
+			cooldown := later.first.began.Sub(surveys[i].second.began)
 			apart := later.second.began.Sub(later.first.began)
-			if rest < busyRest || apart < Interval {
-				t.Errorf("a survey began %s after another, with looks %s apart", rest, apart)
+			if cooldown < minCooldown || apart < Interval {
+				t.Errorf("a survey began %s after another, with scans %s apart", cooldown, apart)
 			}
 		}
 	})
@@ -249,13 +249,13 @@ func TestNoJobIsGoneWhileAMoveHoldsABatch(t *testing.T) {
 	})
 }
 
-func TestAHostWithoutAStateStoreSurveysAndRests(t *testing.T) {
+func TestAHostWithoutAStateStoreSurveysWithACooldown(t *testing.T) {
 	onSite(t, true, func(t *testing.T, s *site) {
 		s.Config = strings.Replace(siteConfig, "state: {store: memory}", "", 1)
 		s.push(2)
 		s.start()
 		s.want(Job{ID: "missing"}, Gone)
-		if n := len(s.during()); n > int(2*time.Minute/busyRest) {
+		if n := len(s.during()); n > int(2*time.Minute/minCooldown) {
 			t.Errorf("%d surveys in two minutes", n)
 		}
 	})

@@ -53,7 +53,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return s.VerifyTables(ctx, startup, cfg.Transport, pgsql.Tracking)
 	}
-	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.asker())
+	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.participant())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
 	a.Extend = func(p *config.Process) core.Extension {
 		return program.viewFor(tracker, p).ExtensionWith(p.Name, outagePolicy(s, tracker, p))

@@ -29,8 +29,8 @@ type readyRecords struct {
 	tracker *tracking.Tracker
 }
 
-func (r readyRecords) asker() reconcile.Asker {
-	return reconcile.Asker{Processes: r.processes, Overdue: r.overdue, Act: r.act}
+func (r readyRecords) participant() reconcile.Participant {
+	return reconcile.Participant{Processes: r.processes, Overdue: r.overdue, Act: r.act}
 }
 
 func (r readyRecords) processes(ctx context.Context) (names []string) {

@@ -15,8 +15,8 @@ const (
 	freeBatch  = 250
 )
 
-func (w *watcher) asker() reconcile.Asker {
-	return reconcile.Asker{Processes: w.processes, Overdue: w.overdue, Act: w.free}
+func (w *watcher) participant() reconcile.Participant {
+	return reconcile.Participant{Processes: w.processes, Overdue: w.overdue, Act: w.free}
 }
 
 // openQuiet is for calls that an account without unique jobs may be denied. Its result is nil without a state store.

@@ -22,7 +22,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	_, tracked := host.Lookup[*tracking.Tracker](s)
 	var warn sync.Once
 	w := newWatcher(s)
-	reconcile.Join(s, w.asker())
+	reconcile.Join(s, w.participant())
 	a := host.Attachment{Name: "unique"}
 	a.Value = w
 	a.Changes = w.answerChange

@@ -72,7 +72,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	w.confirmed = writer.NewQueue(s.Writer(), writer.Policy{Delay: confirmDelay}, writer.Bounds{Pending: maxUnconfirmed, Batch: maxUnconfirmed}, w.confirmAll)
 	w.earlyReports = s.Writer().Stream(writer.Policy{Delay: earlyWait}, w.reportEarly)
 	w.watched.Store(new([]string))
-	w.reconciler = reconcile.Join(s, w.asker())
+	w.reconciler = reconcile.Join(s, w.participant())
 	w.tracker, _ = host.Lookup[*tracking.Tracker](s)
 	a := host.FollowConfig(s, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
 	a.Value = w

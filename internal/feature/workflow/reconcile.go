@@ -22,14 +22,14 @@ const (
 	deadSearchLifetime = 3 * time.Second
 )
 
-// asker has no list of jobs, because the store compares the due times of its steps with those of a report.
-func (w *Workflows) asker() reconcile.Asker {
-	return reconcile.Asker{
+// participant has no list of jobs, because the store compares the due times of its steps with those of a report.
+func (w *Workflows) participant() reconcile.Participant {
+	return reconcile.Participant{
 		Processes: func(context.Context) []string { return *w.watched.Load() },
 		Act: func(ctx context.Context, survey *reconcile.Survey, _ []reconcile.Job) {
 			st, err := w.open()
 			if err == nil {
-				report := model.QueueReport{Process: survey.Process, IdleAt: survey.GoneBefore(IsStepID), EmptyAt: survey.PassedAt()}
+				report := model.QueueReport{Process: survey.Process, IdleAt: survey.GoneBefore(IsStepID), EmptyAt: survey.OldestReadyDue()}
 				_ = st.Report(ctx, []model.QueueReport{report}) // The store logs its errors.
 			}
 		},
