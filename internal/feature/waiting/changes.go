@@ -9,18 +9,26 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// removalsOf names the reports about postponed jobs that have left the queue of a process early.
+// This file keeps the count of waiting jobs right when an operator deletes or moves jobs.
+//
+// A job is postponed if it is due, but a limit has sent it back to the broker with a delay. Its engine reports it until
+// that delay ends, and does not learn that the job was removed. So the operation stores a report of the postponed jobs
+// that it has removed, and readers subtract that report. For example, the engines report 100 postponed jobs, and an
+// operator moves 30 of them to another process. Readers then show 70.
+
+// removalsOf returns the topic of the reports about postponed jobs that were removed from the queue of a process.
 func removalsOf(process string) state.Topic { return state.Topic{Kind: "removed", Name: process} }
 
 type changes struct{ service *host.Service }
 
+// answer returns the steps that this feature adds to one operation.
 func (c changes) answer(kind host.ChangeKind) host.Answer {
 	r := &removal{service: c.service}
 	switch kind {
 	case host.Empty, host.Erase:
-		return host.Answer{Commit: r.add, Finish: r.store}
+		return host.Answer{Commit: r.countBatch, Finish: r.writeReport}
 	case host.Move:
-		return host.Answer{Prepare: c.endPostponements, Commit: r.add, Finish: r.store}
+		return host.Answer{Prepare: c.clearLimitDelays, Commit: r.countBatch, Finish: r.writeReport}
 	case host.Cancel, host.Retry, host.Reschedule:
 		return host.Answer{Unaffected: "the old message stays at the broker, and a reader leaves out the stale ones"}
 	case host.Edit, host.Replay:
@@ -29,45 +37,55 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 	return host.Answer{}
 }
 
-// postponedSince returns the due time of a job that the broker holds back although it is due.
+// postponedSince returns the due time in a job's envelope, and whether the job is postponed. For example, at 12:01 a job
+// is postponed if its envelope says 12:00 and the broker will deliver it at 12:05.
 func postponedSince(job *host.ChangedJob) (due time.Time, isPostponed bool) {
 	now := time.Now()
-	due, known := job.Old.DueAt()
-	return due, known && !due.After(now) && job.Due.After(now)
+	due, hasDueTime := job.Old.DueAt()
+	isDue := hasDueTime && !due.After(now)
+	isDelayedAtBroker := job.Due.After(now)
+	return due, isDue && isDelayedAtBroker
 }
 
-// endPostponements makes the jobs ready that a limit of the source has held back. The target applies its own.
-func (c changes) endPostponements(_ context.Context, change *host.Change) error {
+// clearLimitDelays makes postponed jobs ready when they are moved. Their delay comes from a limit of the source process,
+// and the target process applies its own limits.
+func (c changes) clearLimitDelays(_ context.Context, change *host.Change) error {
 	source, err := c.service.Process(change.Process)
-	// A library can delay a job without rewriting its envelope.
-	if err != nil || !source.HoldsJobs() || source.Library != "" {
+	if err != nil {
 		return err
+	}
+	// A library can delay a job without rewriting its envelope. Such a job only looks postponed.
+	if !source.HoldsJobs() || source.Library != "" {
+		return nil
 	}
 	for _, job := range change.Jobs {
 		_, isPostponed := postponedSince(job)
-		if isPostponed && statesItsDelay(job.Old) {
+		if isPostponed && hasReliableDueTime(job.Old) {
 			job.Delay = 0
 		}
 	}
 	return nil
 }
 
-// statesItsDelay reports whether a job comes from a producer that writes meta.dueAt when it delays one. A delayed job of
-// any other looks postponed, and must not run early. Our producers also write the creation time in microseconds.
-func statesItsDelay(job *core.Job) bool {
+// hasReliableDueTime reports whether a job's producer writes meta.dueAt whenever it delays a job. Other producers delay
+// a job only at the broker. That job looks postponed, but must not run early.
+//
+// A job without meta.dueAt can still come from one of our producers. They write the creation time in microseconds as well,
+// and DueAt then returns that finer time, which differs from Created.
+func hasReliableDueTime(job *core.Job) bool {
 	due, _ := job.DueAt()
 	created, _ := job.Created()
 	return job.Meta.Get("dueAt") != nil || !due.Equal(created)
 }
 
-// removal tallies the postponed jobs that one operation deletes from a queue or moves away. The engines
-// report those until their return time, so readers subtract this tally.
+// removal counts the postponed jobs that one operation deletes from a queue or moves away.
 type removal struct {
 	service *host.Service
 	tally   tally
 }
 
-func (r *removal) add(_ context.Context, c *host.Change) error {
+// countBatch adds the postponed jobs of one batch. It skips a job that stays in its process and keeps its delay.
+func (r *removal) countBatch(_ context.Context, c *host.Change) error {
 	if r.tally == nil {
 		r.tally = tally{}
 	}
@@ -81,8 +99,9 @@ func (r *removal) add(_ context.Context, c *host.Change) error {
 	return nil
 }
 
-// store writes the tally. After an error, which the store logs, the jobs count until their return time.
-func (r *removal) store(ctx context.Context, c *host.Change) {
+// writeReport stores the count for the readers. If the write fails, the store logs the error. The removed jobs then count
+// as waiting until their delays would have ended.
+func (r *removal) writeReport(ctx context.Context, c *host.Change) {
 	store, _, err := r.service.FleetStore()
 	if err != nil || len(r.tally) == 0 {
 		return
