@@ -63,7 +63,7 @@ func TestAUsersPackageHasASmallObjectFile(t *testing.T) {
 
 func TestOnlyCallersOfGoRedisCompileItsMethods(t *testing.T) {
 	callers := []string{
-		"/tracking", "/tracking/internal/redisstore", "/internal/state", "/internal/feature/tracking", "/internal/base/lend",
+		"/tracking", "/tracking/internal/redisstore", "/internal/state", "/internal/feature/tracking",
 		"/transport/redis", "/transport/redis/embedded", "/transport/redis/internal/broker", "/transport/redis/internal/claim", "/transport/redis/internal/delay",
 	}
 	// The compiler repeats the client's methods for this type.

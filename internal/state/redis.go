@@ -10,7 +10,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -47,11 +46,32 @@ func NewRedis(client redis.UniversalClient, prefix string, overdraft bool) *Redi
 	return newRedis(client, client.Close, prefix, overdraft)
 }
 
+// RedisDriver is a driver whose Redis server can hold the stores. A user's own driver needs only this method.
+type RedisDriver interface {
+	NewClient() redis.UniversalClient
+}
+
+// clientSharer is a RedisDriver that shares its connections with the stores, as that of package transport/redis does.
+type clientSharer interface {
+	SharedClient() (client redis.UniversalClient, release func() error)
+}
+
+// RedisClientOf returns a client for a store. The client uses the driver's connections if the driver shares them.
+// The store calls release instead of the client's Close.
+func RedisClientOf(driver RedisDriver) (client redis.UniversalClient, release func() error) {
+	sharer, canShare := driver.(clientSharer)
+	if canShare {
+		return sharer.SharedClient()
+	}
+	client = driver.NewClient()
+	return client, client.Close
+}
+
 // IsRedisDriver reports whether OnRedis takes a driver.
 //
 //go:noinline
 func IsRedisDriver(driver core.Driver) bool {
-	_, isRedis := driver.(lend.Driver)
+	_, isRedis := driver.(RedisDriver)
 	return isRedis
 }
 
@@ -61,7 +81,7 @@ func IsRedisDriver(driver core.Driver) bool {
 //
 //go:noinline
 func OnRedis(driver core.Driver, prefix string, overdraft bool) Backend {
-	client, release := lend.Client(driver.(lend.Driver))
+	client, release := RedisClientOf(driver.(RedisDriver))
 	return newRedis(client, release, prefix, overdraft)
 }
 

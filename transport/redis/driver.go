@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
-	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
@@ -20,11 +19,8 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/publish"
 )
 
-// These keep the embedded fields unexported.
-type (
-	credentialsHolder = secret.Holder
-	lender            = lend.Lender
-)
+// credentialsHolder keeps the embedded field unexported.
+type credentialsHolder = secret.Holder
 
 // Driver is a Redis endpoint. Its sources and publishers share one connection pool per
 // node, and one connection on which the node reports changes. Each source also has a connection
@@ -32,7 +28,6 @@ type (
 type Driver struct {
 	credentialsHolder
 	connectionGauge
-	lender
 	options Options
 	pool    *broker.Pool
 	idle    *idleQueues
@@ -77,7 +72,7 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	pool := broker.NewPool(e, options.Pool, options.TLS)
 	d := &Driver{
 		credentialsHolder: secret.Hold(options.Credentials),
-		options:           options, pool: pool, lender: lend.From(pool),
+		options:           options, pool: pool,
 		idle: &idleQueues{countsByIdentity: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
 		finders: new(sync.Map),
 	}

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -17,7 +16,7 @@ func TestStoresUseTheDriversConnections(t *testing.T) {
 	own, err := d.pool.ForSlot(0).ClientID(t.Context()).Result()
 	testenv.Must(t, err)
 	for range 2 {
-		client, release := lend.Client(d)
+		client, release := d.SharedClient()
 		id, err := client.ClientID(t.Context()).Result()
 		if id != own || err != nil {
 			t.Errorf("a store has connection %d, and the driver %d: %v", id, own, err)
@@ -33,7 +32,7 @@ func TestAPoolGrowsToEachUsersLimitAndShrinksAgain(t *testing.T) {
 	const size = 4
 	d := w.driver(Options{Pool: size})
 	connections := func() int { return strings.Count(w.raw.ClientList(t.Context()).Val(), "name=pooled") }
-	store, _ := lend.Client(d)
+	store, _ := d.SharedClient()
 	var calls sync.WaitGroup
 	for range 3 * size {
 		calls.Go(func() { store.BLPop(t.Context(), time.Minute, "stalled") })
@@ -58,7 +57,7 @@ func TestAPoolGrowsToEachUsersLimitAndShrinksAgain(t *testing.T) {
 func TestACommandWaitsForAnOpenConnectionIfTheServerGrantsNoFurtherOne(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	store, _ := lend.Client(w.driver(Options{}))
+	store, _ := w.driver(Options{}).SharedClient()
 	var calls sync.WaitGroup
 	calls.Go(func() { store.BLPop(t.Context(), time.Minute, "busy") })
 	w.blocked(1)

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/lend"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -82,7 +82,7 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 	if ok {
 		return tracking.NewPostgresStore(database), keepOpen, nil
 	}
-	client, release := lend.Client(server.(lend.Driver))
+	client, release := state.RedisClientOf(server.(state.RedisDriver))
 	return tracking.NewRedisStore(client, cfg.Prefix), release, nil
 }
 
@@ -116,8 +116,8 @@ func outagePolicy(s *host.Service, tracker *tracking.Tracker, p *config.Process)
 		driver, _ := s.CurrentDriver(transport) // the code that uses the driver reports the error
 		return host.HostsStores(driver) && (transport == cfg.Transport || isStoredOn(tracker, driver))
 	}
-	state := s.StateConfig().State
-	waitsForState := state != nil && p.NeedsState() && holdsStore(state.Transport)
+	stateConfig := s.StateConfig().State
+	waitsForState := stateConfig != nil && p.NeedsState() && holdsStore(stateConfig.Transport)
 	if waitsForState || (cfg.OnOutage == "" && holdsStore(p.Transport)) {
 		return tracking.OutageWait
 	}
@@ -129,7 +129,7 @@ func isStoredOn(tracker *tracking.Tracker, driver core.Driver) bool {
 	switch server := driver.(type) {
 	case host.SQLDriver:
 		return tracker.StoredOnPostgres(server)
-	case lend.Driver:
+	case state.RedisDriver:
 		client := server.NewClient()
 		defer func() { _ = client.Close() }() // it never connects
 		return tracker.StoredOn(client)

@@ -107,9 +107,9 @@ func (p *Pool) NewClient() goredis.UniversalClient {
 	return client
 }
 
-// Lend returns a client for a store, which calls release in place of the client's Close. It uses the driver's
+// SharedClient returns a client for a store, which calls release in place of the client's Close. It uses the driver's
 // connections, except on a Cluster, where it needs go-redis's routing.
-func (p *Pool) Lend() (client goredis.UniversalClient, release func() error) {
+func (p *Pool) SharedClient() (client goredis.UniversalClient, release func() error) {
 	size := p.Endpoint.Options.PoolSize
 	if p.master != nil {
 		return p.master.newUser(size), func() error { return nil }
