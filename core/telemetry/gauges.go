@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/asof"
 )
 
 const (
@@ -41,13 +40,23 @@ func (m *Metrics) WatchProcesses(fn func() []ProcessSample) {
 // call inspect at most once a second and wait up to a second for it. They then export the
 // latest result, unless it is older than 30 s.
 func (m *Metrics) WatchQueue(process string, inspect func(ctx context.Context) (core.QueueStats, error)) {
+	m.WatchQueueSamples(process, func(ctx context.Context) (core.QueueStats, time.Time, error) {
+		stats, err := inspect(ctx)
+		return stats, time.Now(), err
+	})
+}
+
+// WatchQueueSamples is like WatchQueue, for a caller whose statistics may be older than the call. A host uses it, because
+// the hosts of a fleet share their counts. inspect also returns when the statistics were taken, and their exported age
+// counts from that time. The zero time means now.
+func (m *Metrics) WatchQueueSamples(process string, inspect func(ctx context.Context) (core.QueueStats, time.Time, error)) {
 	m.startAtZero(process)
 	m.gauges.mu.Lock()
 	defer m.gauges.mu.Unlock()
 	m.gauges.queues = append(m.gauges.queues, &queue{process: process, inspect: inspect})
 }
 
-// UnwatchQueue undoes WatchQueue.
+// UnwatchQueue undoes WatchQueue or WatchQueueSamples.
 func (m *Metrics) UnwatchQueue(process string) {
 	m.risks.DeletePartialMatch(prometheus.Labels{"process": process})
 	m.gauges.mu.Lock()
@@ -157,7 +166,7 @@ func (g *gauges) collectQueues(queues []*queue, out chan<- prometheus.Metric) {
 // queue caches the statistics of one queue.
 type queue struct {
 	process string
-	inspect func(ctx context.Context) (core.QueueStats, error)
+	inspect func(ctx context.Context) (core.QueueStats, time.Time, error)
 
 	mu        sync.Mutex
 	startedAt time.Time
@@ -197,7 +206,7 @@ func (q *queue) inspectOnce() (stats core.QueueStats, at time.Time, ok bool) {
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
 	defer cancel()
-	stats, err := q.inspect(asof.Into(ctx, &at))
+	stats, at, err := q.inspect(ctx)
 	return stats, cmp.Or(at, time.Now()), err == nil
 }
 

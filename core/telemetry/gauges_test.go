@@ -45,3 +45,19 @@ func TestFrozenBrokersShareOneScrapeDeadline(t *testing.T) {
 		time.Sleep(time.Minute) // lets the inspections time out
 	})
 }
+
+func TestTheAgeOfASampleCountsFromWhenItWasTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := telemetry.NewMetrics()
+		takenAt := map[string]time.Time{"shared": time.Now().Add(-7 * time.Second), "undated": {}}
+		for process, at := range takenAt {
+			m.WatchQueueSamples(process, func(context.Context) (core.QueueStats, time.Time, error) { return core.QueueStats{}, at, nil })
+		}
+		got := scrape(t, m)
+		for _, series := range []string{`{process="shared"} 7`, `{process="undated"} 0`} {
+			if !strings.Contains(got, "consumer_queue_sample_age_seconds"+series) {
+				t.Errorf("%s is missing", series)
+			}
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/telemetry"
@@ -66,7 +67,7 @@ type Exporter interface {
 	Listener() core.Listener
 	ExpectTypes(process string, types ...string)
 	WatchProcesses(func() []telemetry.ProcessSample)
-	WatchQueue(process string, inspect func(context.Context) (core.QueueStats, error))
+	WatchQueueSamples(process string, inspect func(context.Context) (core.QueueStats, time.Time, error))
 	UnwatchQueue(process string)
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/asof"
 )
 
 // QueueSample is the result of Stats at some time. Readers share it, so they change nothing that it points to.
@@ -75,9 +74,8 @@ func (freshSamples) Expire() {}
 
 // WatchQueue exports the latest sample of a process.
 func (s *Service) WatchQueue(metrics Exporter, process string) {
-	metrics.WatchQueue(process, func(ctx context.Context) (core.QueueStats, error) {
+	metrics.WatchQueueSamples(process, func(ctx context.Context) (core.QueueStats, time.Time, error) {
 		sample := s.Samples().Latest(ctx, process)
-		asof.Set(ctx, sample.At)
-		return sample.Stats, sample.Err
+		return sample.Stats, sample.At, sample.Err
 	})
 }
