@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/goconsumer/consumer/core/internal/goroutine"
 )
 
 // middlewareWait is how long a call waits for the next job that is still in its middleware. The
@@ -226,7 +224,7 @@ func (c *bulkCall) invoke(entries []*bulkEntry) (end callEnd) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.goid.Store(goroutine.ID())
+		w.goid.Store(goroutineID())
 		returned := false
 		defer func() {
 			if !returned {

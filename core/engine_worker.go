@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/goconsumer/consumer/core/internal/goroutine"
-	"github.com/goconsumer/consumer/core/internal/lazytimer"
 	"github.com/goconsumer/consumer/internal/base/fault"
 )
 
@@ -29,7 +27,7 @@ type worker struct {
 	// while abandoned jobs are decided, so that the late handler finds them decided.
 	mu      sync.Mutex
 	current atomic.Pointer[run] // nil while the worker is idle; written under mu
-	timer   lazytimer.Timer
+	timer   lazyTimer
 }
 
 // run is one use of a slot: the call of one job's handler, or one bulk call.
@@ -55,13 +53,13 @@ type run struct {
 
 func newWorker(r *runner) *worker {
 	w := &worker{runner: r}
-	w.timer = lazytimer.New(w.onDeadline)
+	w.timer = newLazyTimer(w.onDeadline)
 	return w
 }
 
 func (w *worker) loop() {
-	w.goid.Store(goroutine.ID())
-	defer w.timer.Stop()
+	w.goid.Store(goroutineID())
+	defer w.timer.stop()
 	for alive := true; alive; {
 		work, ok := w.runner.queue.pop()
 		switch {

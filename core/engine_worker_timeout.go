@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/goconsumer/consumer/core/internal/goroutine"
 )
 
 // onDeadline enforces the time limit: it cancels the handler at the deadline, and abandons it after
@@ -14,7 +12,7 @@ import (
 func (w *worker) onDeadline() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.timer.Fired()
+	w.timer.fired()
 	r := w.current.Load()
 	if r == nil || r.limit == 0 {
 		return
@@ -22,7 +20,7 @@ func (w *worker) onDeadline() {
 	deadline := time.Unix(0, r.deadline.Load())
 	switch {
 	case time.Now().Before(deadline):
-		w.timer.Set(deadline)
+		w.timer.set(deadline)
 	case !r.timedOut:
 		w.timeOutLocked(r)
 	case r.keepsSlot.Load():
@@ -101,7 +99,7 @@ func (w *worker) reportStuckLocked(r *run) int {
 	r.stuck = true
 	stuck := int(w.runner.stuck.Add(1))
 	w.runner.events.emitTask(EventStuck, r.tasks[0], func(ev *Event) {
-		ev.Stack = goroutine.Stack(w.goid.Load())
+		ev.Stack = goroutineStack(w.goid.Load())
 		ev.N = stuck
 	})
 	return stuck
@@ -155,5 +153,5 @@ func (r *run) isAbandoned() bool {
 
 func (r *run) setDeadlineLocked(at time.Time) {
 	r.deadline.Store(at.UnixNano())
-	r.worker.timer.Set(at)
+	r.worker.timer.set(at)
 }

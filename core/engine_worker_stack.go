@@ -1,5 +1,4 @@
-// Package goroutine finds the stack trace of one goroutine, to report a stuck handler.
-package goroutine
+package core
 
 import (
 	"bytes"
@@ -8,8 +7,8 @@ import (
 	"strconv"
 )
 
-// ID returns the calling goroutine's ID, which the runtime exposes only in stack traces.
-func ID() int64 {
+// goroutineID returns the calling goroutine's ID, which the runtime exposes only in stack traces.
+func goroutineID() int64 {
 	var buf [64]byte
 	header := buf[:runtime.Stack(buf[:], false)]
 	fields := bytes.Fields(header)
@@ -20,8 +19,9 @@ func ID() int64 {
 	return id
 }
 
-// Stack returns a goroutine's stack trace, or nil if it is not in the first 1 MiB of a full dump.
-func Stack(goid int64) []byte {
+// goroutineStack returns a goroutine's stack trace, for the report of a stuck handler. It returns nil if the trace is
+// not in the first 1 MiB of a full dump.
+func goroutineStack(goid int64) []byte {
 	buf := make([]byte, 1<<20)
 	buf = buf[:runtime.Stack(buf, true)]
 	for block := range bytes.SplitSeq(buf, []byte("\n\n")) {
