@@ -6,7 +6,6 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/goconsumer/consumer/internal/base/logbuffer"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -18,7 +17,7 @@ var vitalLine = regexp.MustCompile(`^.{0,100}\bmsg"?[:=]"?(audit\.|job\.dead|job
 
 // BufferLog keeps a stderr that nobody reads from stopping the program. Call it before OpenLog.
 func (p *Program) BufferLog() {
-	p.logBuffer = logbuffer.New(p.Process.Stderr, vitalLine.Match)
+	p.logBuffer = newBufferedLog(p.Process.Stderr, vitalLine.Match)
 	p.LogWriter = p.logBuffer
 }
 

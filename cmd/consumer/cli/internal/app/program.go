@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/internal/base/logbuffer"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/feature/manifest"
 )
@@ -42,7 +41,7 @@ type Program struct {
 	// OpenLog sets LogWriter and logger. Each Write to LogWriter is one whole line.
 	LogWriter io.Writer
 	Logger    *slog.Logger
-	logBuffer *logbuffer.Writer // nil unless the command keeps running
+	logBuffer *bufferedLog // nil unless the command keeps running
 }
 
 // Notice prints a remark on stderr.

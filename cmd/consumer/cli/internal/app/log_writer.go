@@ -1,5 +1,4 @@
-// Package logbuffer keeps a program working while nobody reads its log.
-package logbuffer
+package app
 
 import (
 	"bytes"
@@ -9,15 +8,17 @@ import (
 )
 
 const (
-	// stallTime is how long one write may take before the reader counts as stalled.
-	stallTime = time.Second
-	// capacity bounds the buffered bytes. Vital lines may use as much again.
-	capacity = 4 << 20
+	// logStallTime is how long one write may take before the reader counts as stalled.
+	logStallTime = time.Second
+	// logCapacity bounds the buffered bytes. Vital lines may use as much again.
+	logCapacity = 4 << 20
 )
 
-// Writer passes on whole lines in order. While the reader keeps up, Write returns once its line is written, so that
-// a crash loses none. From a stall until the reader has caught up, lines wait in memory. It is safe for concurrent use.
-type Writer struct {
+// bufferedLog keeps a program working while nobody reads its log. It passes on whole lines in order.
+//
+// While the reader keeps up, Write returns once its line is written, so that a crash loses none.
+// From a stall until the reader has caught up, lines wait in memory. It is safe for concurrent use.
+type bufferedLog struct {
 	out     io.Writer
 	isVital func(line []byte) bool
 	// onDrop has a *func() as the key of each watcher.
@@ -33,21 +34,21 @@ type Writer struct {
 	isStalled, isBehind bool
 }
 
-// New returns a Writer that drops vital lines last.
-func New(out io.Writer, isVital func(line []byte) bool) *Writer {
-	w := &Writer{out: out, isVital: isVital}
+// newBufferedLog returns a bufferedLog that drops vital lines last.
+func newBufferedLog(out io.Writer, isVital func(line []byte) bool) *bufferedLog {
+	w := &bufferedLog{out: out, isVital: isVital}
 	w.changed = sync.NewCond(&w.mu)
 	return w
 }
 
 // OnDrop calls notify for each dropped line, until stop is called.
-func (w *Writer) OnDrop(notify func()) (stop func()) {
+func (w *bufferedLog) OnDrop(notify func()) (stop func()) {
 	w.onDrop.Store(&notify, nil)
 	return func() { w.onDrop.Delete(&notify) }
 }
 
 // Write takes one line. It never fails, because a log has nowhere to report that.
-func (w *Writer) Write(line []byte) (int, error) {
+func (w *bufferedLog) Write(line []byte) (int, error) {
 	isKept := w.add(line)
 	if !isKept {
 		for notify := range w.onDrop.Range {
@@ -57,7 +58,7 @@ func (w *Writer) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func (w *Writer) add(line []byte) (isKept bool) {
+func (w *bufferedLog) add(line []byte) (isKept bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for !w.hasRoomLocked(line) {
@@ -78,18 +79,18 @@ func (w *Writer) add(line []byte) (isKept bool) {
 	return true
 }
 
-func (w *Writer) hasRoomLocked(line []byte) bool {
-	return w.size < capacity || (w.size < 2*capacity && w.isVital(line))
+func (w *bufferedLog) hasRoomLocked(line []byte) bool {
+	return w.size < logCapacity || (w.size < 2*logCapacity && w.isVital(line))
 }
 
-func (w *Writer) drain() {
+func (w *bufferedLog) drain() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.lines) > 0 {
 		line := w.lines[0]
 		position := w.written
 		w.mu.Unlock()
-		alarm := time.AfterFunc(stallTime, func() { w.markStalled(position) })
+		alarm := time.AfterFunc(logStallTime, func() { w.markStalled(position) })
 		_, _ = w.out.Write(line)
 		alarm.Stop()
 		w.mu.Lock()
@@ -103,7 +104,7 @@ func (w *Writer) drain() {
 	w.isBehind = false
 }
 
-func (w *Writer) markStalled(position int) {
+func (w *bufferedLog) markStalled(position int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.written == position {
@@ -114,7 +115,7 @@ func (w *Writer) markStalled(position int) {
 }
 
 // Flush waits until the lines so far are written, or the reader is stalled.
-func (w *Writer) Flush() {
+func (w *bufferedLog) Flush() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	position := w.written + len(w.lines)
