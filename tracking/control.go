@@ -164,7 +164,7 @@ func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Ti
 		for _, e := range n.Records {
 			for i := range e.Publishes {
 				p := &e.Publishes[i]
-				if !p.Live() || (!p.Matches(&named) && p.Revision >= before.UnixMicro()) {
+				if !p.CanStart() || (!p.Matches(&named) && p.Revision >= before.UnixMicro()) {
 					continue
 				}
 				t.rules.CancelPublish(e, p, now)

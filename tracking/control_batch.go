@@ -158,7 +158,7 @@ func (t *Tracker) Emptied(ctx context.Context, process string, jobs []*core.Job)
 		for _, u := range byID[n.ID] {
 			e, p := n.SeenBy(&u.Subject).Find(&u.Update)
 			if p == nil {
-				n.NoteForgottenGone(&u.Subject)
+				n.UnindexPrunedMessage(&u.Subject)
 			} else if !p.Current || e.State != jobrecord.StateActive {
 				// An active record of this publish is left alone, because a copy of the message is running.
 				u.MaxAttempts = e.MaxAttempts

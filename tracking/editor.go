@@ -121,7 +121,7 @@ func (s *editSlot) describe(change *storage.Change) {
 	change.StaleAdded = jobrecord.StaleOnlyIn(stale, s.stale)
 	change.Rows = s.rows[:0]
 	for _, e := range n.Records {
-		for _, gone := range e.GoneStale {
+		for _, gone := range e.DroppedStale {
 			// One edit may forget a publish and see its message go.
 			change.StaleAdded = slices.DeleteFunc(change.StaleAdded, func(m jobrecord.StaleMessage) bool { return m.Name == gone.Name })
 			change.StaleRemoved = append(change.StaleRemoved, gone)

@@ -38,7 +38,7 @@ func (t *Tracker) RefOf(ctx context.Context, id string) (Ref, error) {
 		return Ref{}, err
 	}
 	ref := refOf(&e.Record, false)
-	ref.forAll = e.Reach.ForAll
+	ref.forAll = e.CancelScope.ForAll
 	return ref, nil
 }
 
@@ -212,7 +212,7 @@ func (r *Removal) noteGone(e *jobrecord.Edit) {
 		if p.Stale() && isCovered && isGone {
 			p.Finished = true
 			e.Changed = true
-			e.SettleOutstanding(p.Revision)
+			e.RemoveOutstanding(p.Revision)
 		}
 	}
 }

@@ -173,7 +173,7 @@ func (t *Tracker) endRepublish(ctx context.Context, olds []*jobrecord.Edit, errs
 			}
 			e.LockedUntil = time.Time{}
 			for k := range e.Publishes {
-				if p := &e.Publishes[k]; errs[i] == nil && p.Live() && p.Matches(&olds[i].Current().Identity) {
+				if p := &e.Publishes[k]; errs[i] == nil && p.CanStart() && p.Matches(&olds[i].Current().Identity) {
 					t.rules.CancelPublish(e, p, now)
 				}
 			}

@@ -111,7 +111,7 @@ func (r *run) finish(cancel bool) *update {
 	u.Reason = end.Reason
 	u.Failed = end.Spared
 	if end.Wait != nil {
-		u.HeldBy = end.Wait.Reason
+		u.WaitReason = end.Wait.Reason
 	}
 	u.BlocksKey = end.BlocksKey && end.Next != nil
 	if end.Next != nil && end.Reason != core.ReasonHeld {

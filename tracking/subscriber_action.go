@@ -22,8 +22,8 @@ func (t *Tracker) aim(n *jobrecord.Entry, e *jobrecord.Edit, named string) {
 	if peers == nil {
 		return
 	}
-	e.Reach.ForAll = true
-	e.Reach.IsAwaited = slices.ContainsFunc(peers.Subscribers(e.Process), func(name string) bool { return t.isOnItsWay(n, e, name) })
+	e.CancelScope.ForAll = true
+	e.CancelScope.IsAwaited = slices.ContainsFunc(peers.Subscribers(e.Process), func(name string) bool { return t.isOnItsWay(n, e, name) })
 }
 
 // isSharedWith reports whether a record is that of an earlier release for two subscribers, and shows the other one.

@@ -50,8 +50,8 @@ func (t *Tracker) applyMarkers(markers map[string]*jobrecord.Marker, runs []*run
 			continue
 		}
 		if cancelled, guess := m.Cancels(&r.Subject); cancelled && !r.cancelled {
-			r.Spared = guess != nil && t.isDroppingLocked(r.Job.ID, guess)
-			if !r.Spared {
+			r.ExemptFromCancel = guess != nil && t.isDroppingLocked(r.Job.ID, guess)
+			if !r.ExemptFromCancel {
 				r.cancelled = true
 				r.guessed = guess != nil
 				r.ticket.Cancel()
@@ -82,7 +82,7 @@ func (t *Tracker) applyMarkers(markers map[string]*jobrecord.Marker, runs []*run
 // One cancellation drops one of several identical messages.
 func (t *Tracker) isDroppingLocked(id string, p *jobrecord.Publish) bool {
 	for _, r := range t.runs {
-		if r.cancelled && r.Job.ID == id && p.Covers(&r.Subject) {
+		if r.cancelled && r.Job.ID == id && p.Cancels(&r.Subject) {
 			return true
 		}
 	}

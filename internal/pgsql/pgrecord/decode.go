@@ -53,7 +53,7 @@ func (row *Row) read(r *jobrecord.Record) error {
 		Revision: row.Revision, Step: int(row.Step), StepAt: stored(row.StepAt), Due: stored(row.DueAt),
 		PublishedAs: pgsql.FromText(c.Origin), Publisher: pgsql.FromText(c.Publisher), Address: pgsql.FromText(c.Address),
 		EarlierResult: exactOr(nil, pgsql.FromText(c.EarlierResult)), RemoveOnComplete: c.RemoveOnComplete, IsCopy: c.IsCopy, Reports: c.Reports,
-		Floor: c.Floor, ForgottenBelow: c.ForgottenBelow, CancelBelow: c.CancelBelow, Outstanding: c.Outstanding,
+		Floor: c.Floor, PrunedBelow: c.ForgottenBelow, CancelBelow: c.CancelBelow, Outstanding: c.Outstanding,
 		MarkerUntil: stored(c.MarkerUntil), LockedUntil: stored(c.LockedUntil),
 	}
 	if r.State == "" { // The row is only a placeholder, and its number is that of a deleted record.

@@ -81,7 +81,7 @@ func controlOf(r *jobrecord.Record) control {
 	c := control{
 		Origin: pgsql.Text(r.PublishedAs), Publisher: pgsql.Text(r.Publisher), EarlierResult: pgsql.Text(string(r.EarlierResult)),
 		RemoveOnComplete: r.RemoveOnComplete, IsCopy: r.IsCopy, Reports: r.Reports,
-		Floor: r.Floor, ForgottenBelow: r.ForgottenBelow, CancelBelow: r.CancelBelow,
+		Floor: r.Floor, ForgottenBelow: r.PrunedBelow, CancelBelow: r.CancelBelow,
 		MarkerUntil: stored(r.MarkerUntil), LockedUntil: stored(r.LockedUntil), ExactProcess: pgsql.Text(ifCut(r.Process)),
 	}
 	if len(r.Outstanding) > 0 {

@@ -9,7 +9,7 @@ import (
 
 // Unfinished reports whether a cancellation would have something to stop.
 func (e *Edit) Unfinished() bool {
-	return !e.State.Finished() || e.Reach.IsAwaited || slices.ContainsFunc(e.Publishes, Publish.Live)
+	return !e.State.Finished() || e.CancelScope.IsAwaited || slices.ContainsFunc(e.Publishes, Publish.CanStart)
 }
 
 // MarkCancelled discards a waiting job. A running one is left to its worker.
@@ -54,8 +54,8 @@ func (r *Record) cancelledUntil() (until time.Time) {
 	return until
 }
 
-// reach says how far the cancellation of a record goes.
-type reach struct {
+// cancelScope says how far the cancellation of a record goes.
+type cancelScope struct {
 	// ForAll is set if the request names no subscriber, and the broker can have several.
 	ForAll bool
 	// IsAwaited is set if, in addition, a known subscriber has yet to receive the current publish.
@@ -67,8 +67,8 @@ func (r *Rules) cancelForAll(e *Edit, now time.Time) {
 	for i := range e.Publishes {
 		p := &e.Publishes[i]
 		// A subscriber that has run a foreign job would take the next one with its content for the cancelled one.
-		isWaiting := e.Reach.ForAll && p.Live() && !p.Foreign
-		isAwaited := e.Reach.IsAwaited && p.Current
+		isWaiting := e.CancelScope.ForAll && p.CanStart() && !p.Foreign
+		isAwaited := e.CancelScope.IsAwaited && p.Current
 		if isWaiting || isAwaited {
 			p.ForAll = true
 			r.CancelPublish(e, p, now)
@@ -78,10 +78,10 @@ func (r *Rules) cancelForAll(e *Edit, now time.Time) {
 
 // CancelPublishes stops all unfinished publishes of a record from starting.
 func (r *Rules) CancelPublishes(e *Edit, now time.Time) {
-	e.Floor = max(e.Floor, e.ForgottenBelow)
+	e.Floor = max(e.Floor, e.PrunedBelow)
 	r.cancelForAll(e, now)
 	for i := range e.Publishes {
-		if p := &e.Publishes[i]; p.Live() {
+		if p := &e.Publishes[i]; p.CanStart() {
 			r.CancelPublish(e, p, now)
 		}
 	}
@@ -91,14 +91,14 @@ func (r *Rules) CancelPublishes(e *Edit, now time.Time) {
 // LockedRevision is the revision of the publish that the record's lock is for.
 func (r *Record) LockedRevision() int64 { return r.LockedUntil.Add(-RepublishTimeout).UnixMicro() }
 
-// CompleteRepublish cancels the old publish if the record is still locked, but shows the new one already. Its
+// CompleteRepublish cancels the old publish if the record is still locked, but the new one is current already. Its
 // publisher may have died before it could do so.
 func (r *Rules) CompleteRepublish(e *Edit, now time.Time) {
 	if e.LockedUntil.IsZero() || e.Revision != e.LockedRevision() {
 		return
 	}
 	i := slices.IndexFunc(e.Publishes, func(p Publish) bool { return p.Current })
-	if i > 0 && e.Publishes[i-1].Live() && e.Publishes[i-1].Revision < e.Revision {
+	if i > 0 && e.Publishes[i-1].CanStart() && e.Publishes[i-1].Revision < e.Revision {
 		r.CancelPublish(e, &e.Publishes[i-1], now)
 	}
 }

@@ -27,8 +27,8 @@ func (r *Record) Key() string {
 }
 
 // At returns the record with a key, or nil.
-func (n *Entry) At(key string) *Edit {
-	for _, e := range n.Records {
+func (entry *Entry) At(key string) *Edit {
+	for _, e := range entry.Records {
 		if e.State != "" && e.Key() == key {
 			return e
 		}
@@ -37,28 +37,28 @@ func (n *Entry) At(key string) *Edit {
 }
 
 // Changed reports whether the store must write the entry.
-func (n *Entry) Changed() bool {
-	return slices.ContainsFunc(n.Records, func(e *Edit) bool { return e.Changed })
+func (entry *Entry) Changed() bool {
+	return slices.ContainsFunc(entry.Records, func(e *Edit) bool { return e.Changed })
 }
 
 // IsOnlyPublished reports whether the edit of a new entry was a single publish. Whatever else happens to a job adds an event,
 // a step or a second publish.
-func (n *Entry) IsOnlyPublished() bool {
-	e := n.Records[0]
+func (entry *Entry) IsOnlyPublished() bool {
+	e := entry.Records[0]
 	hasOneEvent := len(e.Events) == 1 && e.Events[0].Name == EventEnqueue
-	return len(n.Records) == 1 && hasOneEvent && len(e.Publishes) == 1 && e.Step == 0 && len(e.Attempts) == 0
+	return len(entry.Records) == 1 && hasOneEvent && len(e.Publishes) == 1 && e.Step == 0 && len(e.Attempts) == 0
 }
 
 // Stored reports whether the record exists after the edit.
 func (e *Edit) Stored() bool { return e.State != "" && !e.Deleted }
 
 // Empty reports whether no record exists after the edit.
-func (n *Entry) Empty() bool { return !slices.ContainsFunc(n.Records, (*Edit).Stored) }
+func (entry *Entry) Empty() bool { return !slices.ContainsFunc(entry.Records, (*Edit).Stored) }
 
 // Due returns when maintenance next handles the entry, or the zero time. Listed records that
 // can only expire need no such time: retention finds them through their index.
-func (n *Entry) Due() (due time.Time) {
-	for _, e := range n.Records {
+func (entry *Entry) Due() (due time.Time) {
+	for _, e := range entry.Records {
 		if e.Stored() && (e.Removed || !e.State.expires()) && (due.IsZero() || e.Due.Before(due)) {
 			due = e.Due
 		}
@@ -72,15 +72,15 @@ func (r *Record) BelongsTo(process string) bool {
 }
 
 // recordFor returns the record that a new publish to a process joins.
-func (n *Entry) recordFor(process string) *Edit {
-	i := slices.IndexFunc(n.Records, func(e *Edit) bool { return e.BelongsTo(process) })
+func (entry *Entry) recordFor(process string) *Edit {
+	i := slices.IndexFunc(entry.Records, func(e *Edit) bool { return e.BelongsTo(process) })
 	if i < 0 {
-		i = slices.IndexFunc(n.Records, func(e *Edit) bool { return e.Process == "" })
+		i = slices.IndexFunc(entry.Records, func(e *Edit) bool { return e.Process == "" })
 	}
 	if i >= 0 {
-		return n.Records[i]
+		return entry.Records[i]
 	}
-	return n.addRecord()
+	return entry.addRecord()
 }
 
 // maxEventRecords bounds the records of a producer that gives all its events one id.
@@ -88,9 +88,9 @@ const maxEventRecords = 16
 
 // recordForEvent is recordFor for a CloudEvent, whose id is unique only within its source. A new event therefore
 // leaves the records alone that may still need an operator. A retry or replay joins the record that it comes from.
-func (n *Entry) recordForEvent(u *Update, now time.Time) *Edit {
+func (entry *Entry) recordForEvent(u *Update, now time.Time) *Edit {
 	isNew := u.Foreign && u.Job.Meta.Replayed() == 0
-	i := slices.IndexFunc(n.Records, func(e *Edit) bool {
+	i := slices.IndexFunc(entry.Records, func(e *Edit) bool {
 		if isNew {
 			hasEnded := !e.Visible() || e.State == StateComplete || e.State == StateDiscarded
 			return hasEnded && (e.Process == "" || e.BelongsTo(u.Process))
@@ -100,31 +100,31 @@ func (n *Entry) recordForEvent(u *Update, now time.Time) *Edit {
 	})
 	switch {
 	case i >= 0:
-		return n.Records[i]
-	case isNew && len(n.Records) < maxEventRecords:
-		return n.addRecord()
+		return entry.Records[i]
+	case isNew && len(entry.Records) < maxEventRecords:
+		return entry.addRecord()
 	}
-	return n.recordFor(u.Process)
+	return entry.recordFor(u.Process)
 }
 
-func (n *Entry) addRecord() *Edit {
-	if n.whole != nil {
-		n.Records = append(n.Records, n.whole.addRecord())
-		return n.Records[len(n.Records)-1]
+func (entry *Entry) addRecord() *Edit {
+	if entry.whole != nil {
+		entry.Records = append(entry.Records, entry.whole.addRecord())
+		return entry.Records[len(entry.Records)-1]
 	}
 	e := &Edit{}
-	e.ID = n.ID
-	e.Slot = n.Records[len(n.Records)-1].Slot + 1
-	n.Records = append(n.Records, e)
+	e.ID = entry.ID
+	e.Slot = entry.Records[len(entry.Records)-1].Slot + 1
+	entry.Records = append(entry.Records, e)
 	return e
 }
 
 // replayedFrom returns the dead record that follows its replay to another process, or nil.
-func (n *Entry) replayedFrom(u *Update) *Edit {
-	if u.Job.Meta.Replayed() == 0 || len(n.VisibleIn(u.Process)) > 0 {
+func (entry *Entry) replayedFrom(u *Update) *Edit {
+	if u.Job.Meta.Replayed() == 0 || len(entry.VisibleIn(u.Process)) > 0 {
 		return nil
 	}
-	for _, e := range n.Records {
+	for _, e := range entry.Records {
 		if e.State == StateDead && e.Revision == u.Revision-1 {
 			return e
 		}
@@ -133,15 +133,15 @@ func (n *Entry) replayedFrom(u *Update) *Edit {
 }
 
 // VisibleIn returns the listed records of a process, or of all if it is empty.
-func (n *Entry) VisibleIn(process string) []*Edit {
-	return slices.DeleteFunc(slices.Clone(n.Records), func(e *Edit) bool {
+func (entry *Entry) VisibleIn(process string) []*Edit {
+	return slices.DeleteFunc(slices.Clone(entry.Records), func(e *Edit) bool {
 		return !e.Visible() || (process != "" && !e.BelongsTo(process))
 	})
 }
 
 // IsLocked reports whether a record is being published again.
-func (n *Entry) IsLocked(now time.Time) bool {
-	for _, e := range n.Records {
+func (entry *Entry) IsLocked(now time.Time) bool {
+	for _, e := range entry.Records {
 		if e.LockedUntil.After(now) {
 			return true
 		}

@@ -13,31 +13,31 @@ import (
 type Encoded []string
 
 // Fill implements Source.
-func (entries Encoded) Fill(i int, n *Entry) error {
+func (entries Encoded) Fill(i int, entry *Entry) error {
 	if entries == nil || entries[i] == "" {
 		return nil
 	}
-	return codec.Decode(entries[i], n, entryLayout)
+	return codec.Decode(entries[i], entry, entryLayout)
 }
 
 // Decode reads the result of Entry.Encode.
 func Decode(id, data string) (*Entry, error) { return Read(id, Encoded{data}, 0) }
 
-// Encode returns the bytes of an entry, and sets SeqAt of its records.
-func (n *Entry) Encode() []byte {
+// Encode returns the bytes of an entry, and sets SeqOffset of its records.
+func (entry *Entry) Encode() []byte {
 	const usualBytes = 192
-	return codec.Encode(make([]byte, 0, usualBytes), n, entryLayout)
+	return codec.Encode(make([]byte, 0, usualBytes), entry, entryLayout)
 }
 
-func entryLayout(c *codec.Codec, n *Entry) {
-	first := n.First()
+func entryLayout(c *codec.Codec, entry *Entry) {
+	first := entry.First()
 	RecordLayout(c, first)
 	if c.AtEnd() {
 		first.deriveExtension()
 		return
 	}
 	extraLayout(c, first)
-	others := slices.DeleteFunc(slices.Clone(n.Records[1:]), func(e *Edit) bool { return !e.Stored() })
+	others := slices.DeleteFunc(slices.Clone(entry.Records[1:]), func(e *Edit) bool { return !e.Stored() })
 	codec.Items(c, &others, func(c *codec.Codec, e **Edit) {
 		if c.Reading() {
 			*e = &Edit{}
@@ -47,7 +47,7 @@ func entryLayout(c *codec.Codec, n *Entry) {
 		extraLayout(c, &(*e).Record)
 	})
 	if c.Reading() {
-		n.Records = append(n.Records, others...)
+		entry.Records = append(entry.Records, others...)
 	}
 	var room [2]*Record
 	records := append(room[:0], first)
@@ -79,7 +79,7 @@ func trailerLayout(c *codec.Codec, records []*Record) {
 // covers all lower revisions.
 func (r *Record) deriveExtension() {
 	r.Floor = r.CancelBelow
-	r.ForgottenBelow = r.Revision
+	r.PrunedBelow = r.Revision
 	foreign := r.Revision%1000 == 0 || undated(r.Revision) // createdAt has no microseconds
 	r.Publishes = []Publish{{
 		Identity: Identity{Revision: r.Revision, Tag: UnknownTag, Foreign: foreign},
@@ -89,7 +89,7 @@ func (r *Record) deriveExtension() {
 
 // RecordLayout is the base layout of a record.
 func RecordLayout(c *codec.Codec, r *Record) {
-	r.SeqAt = c.Written()
+	r.SeqOffset = c.Written()
 	codec.Ints(c, &r.Seq, &r.Revision, &r.Progress.Done, &r.Progress.Total)
 	codec.Ints(c, &r.Attempt, &r.MaxAttempts, &r.Progress.Percent, &r.Step, (*int)(&r.Priority))
 	codec.Texts(c, &r.Process, &r.Type, (*string)(&r.State), &r.Error, &r.Reason)
@@ -109,7 +109,7 @@ func RecordLayout(c *codec.Codec, r *Record) {
 // extraLayout has the fields of a record that follow the base layout.
 func extraLayout(c *codec.Codec, r *Record) {
 	codec.Texts(c, &r.PublishedAs)
-	codec.Ints(c, &r.Floor, &r.ForgottenBelow)
+	codec.Ints(c, &r.Floor, &r.PrunedBelow)
 	codec.Items(c, &r.Publishes, func(c *codec.Codec, p *Publish) { publishLayout(c, p, r.Revision) })
 }
 

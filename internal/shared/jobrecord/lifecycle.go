@@ -112,7 +112,7 @@ func (r *Rules) Expire(e *Edit, now time.Time, reachableFor time.Duration) {
 	case e.Visible() && e.State == StateActive && reachableFor < ActiveLease:
 		e.Due = now.Add(ActiveLease - reachableFor)
 	case e.Visible() && e.State == StateActive:
-		e.closeLostAttempts(time.Time{})
+		e.markOpenAttemptsLost(time.Time{})
 		e.Conclude(OutcomeLost, "", "the worker stopped reporting", now)
 		r.Touch(e, now)
 	case e.Visible() && e.IsDelayed():

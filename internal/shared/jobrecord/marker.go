@@ -16,9 +16,9 @@ type Marker struct {
 }
 
 // Marker returns nil if workers need nothing from the entry.
-func (n *Entry) Marker() *Marker {
+func (entry *Entry) Marker() *Marker {
 	var m Marker
-	for _, e := range n.Records {
+	for _, e := range entry.Records {
 		if e.Deleted {
 			continue
 		}
@@ -61,7 +61,7 @@ func (m *Marker) Cancels(s *Subject) (cancelled bool, guess *Publish) {
 			isCancelledForAll = isCancelledForAll || p.cancelsForAll(s)
 			continue
 		}
-		if p.Covers(s) {
+		if p.Cancels(s) {
 			if p.Foreign && p.Owner != s.RunID {
 				guess = p
 			}
@@ -73,7 +73,7 @@ func (m *Marker) Cancels(s *Subject) (cancelled bool, guess *Publish) {
 		return true, nil
 	}
 	isFloorOfOthers := others > 0 && others == len(m.Cancelled)
-	return s.below(m.Floor) && !isFloorOfOthers, nil
+	return s.isBelowFloor(m.Floor) && !isFloorOfOthers, nil
 }
 
 // Replaces reports whether a delivery is cancelled while its job lives on in a later message, as after a retry by an operator.
@@ -82,7 +82,7 @@ func (m *Marker) Replaces(s *Subject) bool {
 		return false
 	}
 	isCurrent := func(p Publish) bool { return p.Current && !p.In.excludes(s) }
-	isOld := func(p Publish) bool { return !p.Foreign && !p.In.excludes(s) && p.Covers(s) }
+	isOld := func(p Publish) bool { return !p.Foreign && !p.In.excludes(s) && p.Cancels(s) }
 	return slices.ContainsFunc(m.Cancelled, isOld) && !slices.ContainsFunc(m.Cancelled, isCurrent)
 }
 
@@ -92,9 +92,9 @@ func (m *Marker) HoldsBack(s *Subject) bool {
 	return m != nil && m.LockedUntil.After(time.Now()) && s.Revision < m.LockedUntil.Add(-RepublishTimeout).UnixMicro()
 }
 
-// below reports whether a job is in the cancelled range of revisions. The revision of a replay
+// isBelowFloor reports whether a job is in the cancelled range of revisions. The revision of a replay
 // or of an undated job does not say when it was published.
-func (s *Subject) below(floor int64) bool {
+func (s *Subject) isBelowFloor(floor int64) bool {
 	if s.Job.Meta.Replayed() > 0 || undated(s.Revision) {
 		return s.Revision == floor-1
 	}

@@ -9,71 +9,75 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// Apply merges an update into an entry. Updates arrive late, twice and out of order, so it first
-// finds the publish that the update is about, or adds it. Only an update of the publish that the
-// record shows can change the state. Any other adds at most an attempt and its log lines.
-func (r *Rules) Apply(n *Entry, u *Update, now time.Time) {
-	u.Created = n.Empty()
+// Apply merges an update into an entry. Updates arrive late, twice and out of order.
+//
+// Apply first finds the publish that the update is about, or adds it. Only an update of the current publish can change
+// the record's state. An update of another publish adds at most an attempt and its log lines.
+func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
+	u.Created = entry.Empty()
 	if u.Status == PublishRefused {
-		n.deleteRefused(u, now)
+		entry.deleteRefused(u, now)
 		return
 	}
 	if u.Status == PublishPending && !u.Created {
 		return
 	}
-	n = n.SeenBy(&u.Subject)
-	e, p := n.Find(u)
+	entry = entry.SeenBy(&u.Subject)
+	e, p := entry.Find(u)
 	isNew := p == nil
-	// The record may have forgotten a cancelled publish. Its drop can take two updates, of which the first adds it again.
+	// A pruned publish leaves the stale index when a worker drops its message. A drop can take two updates, and the first
+	// lists the publish again. The index then follows the list, so the second update must not remove the message here.
 	isListedAsCancelled := p != nil && p.Cancelled
 	if u.state().Finished() && !isListedAsCancelled {
-		n.NoteForgottenGone(&u.Subject)
+		entry.UnindexPrunedMessage(&u.Subject)
 	}
 	if isNew {
-		outlived := n.outlived(u)
-		if outlived != nil {
-			r.addLateAttempt(outlived, u, now)
+		newer := entry.recordSeenAfter(u)
+		if newer != nil {
+			r.addLateAttempt(newer, u, now)
 			return
 		}
-		e = n.recordForNewPublish(u, now)
+		e = entry.recordForNewPublish(u, now)
 		p = r.addPublishOf(e, u, now)
 	}
 	if isNew || u.IsPublish() {
-		n.chooseOriginal(e, u)
+		entry.chooseOriginal(e, u)
 	}
 	if isNew {
-		r.inheritCancellation(n, e, p, now)
+		r.inheritCancellation(entry, e, p, now)
 	}
 	// The unique key belongs to the process that the job was published to.
 	if isNew && !u.IsPublish() && !e.IsCopy {
-		e.adoptUniqueKey(p, u)
+		e.assignUniqueKeyIfFree(p, u)
 	}
-	// The record lists only so many publishes. Its floor covers the cancelled ones that it has forgotten.
-	u.FoundCancelled = p.Cancelled || u.below(e.Floor)
-	// A record without a list of publishes has no unique key, so the worker supplies it.
-	namesUniqueKey := u.IsPublish() || p.Tag == UnknownTag
-	if namesUniqueKey && !p.Cancelled {
-		e.takeUniqueKey(p, u)
+	// The floor cancels the publishes that the record has pruned.
+	u.FoundCancelled = p.Cancelled || u.isBelowFloor(e.Floor)
+	// The base layout stores no unique key, so the worker's update supplies it.
+	suppliesUniqueKey := u.IsPublish() || p.Tag == UnknownTag
+	if suppliesUniqueKey && !p.Cancelled {
+		e.assignUniqueKey(p, u)
 	}
 	if u.IsPublish() {
-		e.notePublisher(p, u)
+		e.recordPublishedAs(p, u)
 		r.reopenIfSentAgain(e, p, u, now)
 	} else {
-		r.applyRun(e, p, u, now)
+		r.applyWorkerUpdate(e, p, u, now)
 	}
 }
 
-// deleteRefused keeps a record that anyone has changed since: the broker may have stored the job, and lost only its reply.
-func (n *Entry) deleteRefused(u *Update, now time.Time) {
-	e, p := n.Find(u)
-	if p != nil && p.Live() && len(e.Publishes) == 1 && e.Visible() && e.Step == 0 && !n.IsLocked(now) {
+// deleteRefused deletes the record of a failed publish. It keeps a record that a worker or an operator has changed,
+// because the broker may have stored the job and lost only its reply.
+func (entry *Entry) deleteRefused(u *Update, now time.Time) {
+	e, p := entry.Find(u)
+	isUntouched := p != nil && p.CanStart() && len(e.Publishes) == 1 && e.Visible() && e.Step == 0
+	if isUntouched && !entry.IsLocked(now) {
 		e.Remove(now)
 		e.Changed = true
 		e.Deleted = true
 	}
 }
 
-// addLateAttempt adds a run to the history of a record that has moved on since.
+// addLateAttempt adds a run that is reported late to the record's history. It does not change the state.
 func (r *Rules) addLateAttempt(e *Edit, u *Update, now time.Time) {
 	if !u.Ran || e.Removed {
 		return
@@ -84,55 +88,56 @@ func (r *Rules) addLateAttempt(e *Edit, u *Update, now time.Time) {
 	}
 }
 
-// recordForNewPublish returns the record that a publish joins when no record lists it.
-func (n *Entry) recordForNewPublish(u *Update, now time.Time) *Edit {
-	dead := cmp.Or(n.whole, n).replayedFrom(u)
+// recordForNewPublish chooses or adds the record for a publish that no record lists.
+func (entry *Entry) recordForNewPublish(u *Update, now time.Time) *Edit {
+	allSubscribers := cmp.Or(entry.whole, entry)
+	dead := allSubscribers.replayedFrom(u)
 	switch {
 	case dead != nil:
 		return dead
 	case u.IsEvent:
-		return n.recordForEvent(u, now)
+		return entry.recordForEvent(u, now)
 	}
-	return n.recordFor(u.Process)
+	return entry.recordFor(u.Process)
 }
 
-// addPublishOf lists the publish that an update is about. The record shows it if it is the latest.
+// addPublishOf adds the update's publish to the record's list. The publish becomes current if it is the latest.
 func (r *Rules) addPublishOf(e *Edit, u *Update, now time.Time) *Publish {
 	p := e.addPublish(u.Identity)
-	if e.supersededBy(u, now) {
-		e.show(p, u)
+	if e.isSupersededBy(u, now) {
+		e.makeCurrent(p, u)
 	}
 	p.RunAt = u.RunAt
 	r.Touch(e, now)
 	return p
 }
 
-// notePublisher adds the publisher's name for the queue to a record that the worker has written first, under another name.
-func (e *Edit) notePublisher(p *Publish, u *Update) {
+// recordPublishedAs stores the publisher's name for the process, if the worker has created the record under another name.
+func (e *Edit) recordPublishedAs(p *Publish, u *Update) {
 	if p.Current && e.Visible() && !e.BelongsTo(u.Process) {
 		e.PublishedAs = u.Process
 		e.Changed = true
 	}
 }
 
-// applyRun merges a worker's update into its publish, and then into the record.
-func (r *Rules) applyRun(e *Edit, p *Publish, u *Update, now time.Time) {
+// applyWorkerUpdate merges a worker's update into its publish, and then into the record.
+func (r *Rules) applyWorkerUpdate(e *Edit, p *Publish, u *Update, now time.Time) {
 	// The base layout stores no identity, so the publish takes that of the worker's job.
 	if p.Tag == UnknownTag {
 		p.Identity = u.Identity
 	}
-	// This is read first, because follow may finish the publish.
-	dropped := p.Cancelled && !p.Finished
-	r.follow(p, u, u.state(), now)
-	// A drop changes no state, but it corrects the address that a producer has assumed.
-	if dropped && p.Current && e.Address != "" {
+	// Read this first, because updatePublish may mark the publish as finished.
+	isDrop := p.Cancelled && !p.Finished
+	r.updatePublish(p, u, u.state(), now)
+	// A drop changes no state. It does replace the address that the publisher has assumed with the worker's.
+	if isDrop && p.Current && e.Address != "" {
 		e.Address = u.Place.Address
 	}
 	if u.state().Finished() {
-		e.SettleOutstanding(p.Revision)
+		e.RemoveOutstanding(p.Revision)
 	}
 	if !e.Removed {
-		e.mergeRun(p, u, dropped, now)
+		e.mergeRun(p, u, isDrop, now)
 	}
 	if p.Current && u.Ran {
 		r.CompleteRepublish(e, now)
@@ -141,20 +146,21 @@ func (r *Rules) applyRun(e *Edit, p *Publish, u *Update, now time.Time) {
 	r.Touch(e, now)
 }
 
-// mergeRun records the attempt in a worker's update of p, and then its state or only its log lines.
-// dropped reports that p was cancelled and unfinished before the update.
-func (e *Edit) mergeRun(p *Publish, u *Update, dropped bool, now time.Time) {
+// mergeRun merges a worker's update of p into the record. It stores the attempt. It then applies the state transition,
+// or only the log lines if the update is out of date. isDrop reports that p was cancelled and unfinished before the update.
+func (e *Edit) mergeRun(p *Publish, u *Update, isDrop bool, now time.Time) {
 	state := u.state()
 	// A worker's report proves that the job was not lost after all.
 	if p.Current {
 		e.ReopenIfLost()
 	}
-	// Two runs with the same worker name and start time look like one, but a publish's first run and a final outcome count.
-	begins := p.Current && e.State == StateInactive && e.StepAt.IsZero()
-	concludes := p.Current && state.rank() > e.State.rank()
+	// An update whose attempt the history already has is ignored as a repeat. Two runs with the same worker name and start
+	// time also look like a repeat. So the first run of a publish and a higher final state always apply.
+	isFirstRun := p.Current && e.State == StateInactive && e.StepAt.IsZero()
+	raisesFinalState := p.Current && state.rank() > e.State.rank()
 	if u.Ran {
 		isNew := e.recordAttempt(u.Attempt)
-		if !isNew && !begins && !concludes {
+		if !isNew && !isFirstRun && !raisesFinalState {
 			return
 		}
 	}
@@ -162,49 +168,50 @@ func (e *Edit) mergeRun(p *Publish, u *Update, dropped bool, now time.Time) {
 		e.followBlocker(u)
 	}
 	switch {
-	case p.Current && e.accepts(u, state):
-		e.advance(u, now)
-	case u.Ran || dropped:
+	case p.Current && e.allowsTransition(u, state):
+		e.applyTransition(u, now)
+	case u.Ran || isDrop:
 		kept := Report{Logs: u.Logs}
 		if p.Current && e.Cancelled && e.State == StateDiscarded {
-			// The job was cancelled before its start was recorded. It can still succeed, and reports each value only once.
+			// The job was cancelled before its start was recorded, and it can still succeed.
+			// Keep its progress and result too, because the worker sends each only once.
 			kept = u.Report
 		}
 		e.AddReport(kept, now)
-		// The drop deletes the checkpoint that a crash has left in the state store, and an operator may still retry the job.
-		if dropped && p.Current {
-			e.keepCheckpoint(u)
+		// A drop deletes the checkpoint that a crashed run has left in the state store. The record keeps it for an operator's retry.
+		if isDrop && p.Current {
+			e.storeCheckpoint(u)
 		}
 	}
 }
 
-// SettleOutstanding notes that a revision has left the broker.
-func (e *Edit) SettleOutstanding(revision int64) {
+// RemoveOutstanding records that the message of a revision has left the broker.
+func (e *Edit) RemoveOutstanding(revision int64) {
 	e.Outstanding = slices.DeleteFunc(e.Outstanding, func(r int64) bool { return r == revision })
 	if len(e.Outstanding) == 0 && undated(e.CancelBelow) {
-		// Later jobs with this id have the same revision, and must run.
+		// All undated jobs with this id have the same revision. End the cancellation, so that later ones can run.
 		e.CancelBelow = 0
 		e.Floor = 0
 	}
 }
 
-// supersededBy reports whether a publish that the record did not know is its latest. A lower
-// revision can be: a replay keeps its old one, and the publishers' clocks may differ.
-func (e *Edit) supersededBy(u *Update, now time.Time) bool {
+// isSupersededBy reports whether the update's publish, which the record did not list, replaces the current one.
+// A lower revision can do so too: a replay keeps its old publish time, and the publishers' clocks may differ.
+func (e *Edit) isSupersededBy(u *Update, now time.Time) bool {
 	switch {
-	case u.below(e.Floor):
+	case u.isBelowFloor(e.Floor):
 		return false
 	case !e.Visible() || u.RefinedRevision() >= e.Revision:
 		return true
 	}
 	// The revision is lower, so only the time can tell a new publish from a late report of an old one.
-	isFreshPublish := u.IsPublish() && now.Sub(u.At) < freshPublish
-	followsTheEnd := e.State.Finished() && !u.At.Before(e.FinishedAt)
-	return isFreshPublish || followsTheEnd
+	isFreshPublish := u.IsPublish() && now.Sub(u.At) < publishReportDelay
+	isAfterFinish := e.State.Finished() && !u.At.Before(e.FinishedAt)
+	return isFreshPublish || isAfterFinish
 }
 
-// show resets a record for a new publish. History and cancellations stay.
-func (e *Edit) show(p *Publish, u *Update) {
+// makeCurrent makes p the current publish and resets the record's state for it. The attempts and cancellations stay.
+func (e *Edit) makeCurrent(p *Publish, u *Update) {
 	if previous := e.Current(); previous != nil {
 		previous.Current = false
 	}
@@ -216,7 +223,8 @@ func (e *Edit) show(p *Publish, u *Update) {
 	if e.Result != nil {
 		e.EarlierResult = e.Result
 	}
-	if u.Publisher != "" && u.Publisher != e.Publisher { // A token must not inherit somebody else's result.
+	// One API token must not read the result of a job that another has published.
+	if u.Publisher != "" && u.Publisher != e.Publisher {
 		e.EarlierResult = nil
 	}
 	e.Publisher = u.Publisher
@@ -249,13 +257,13 @@ func (e *Edit) show(p *Publish, u *Update) {
 	e.emit(EventEnqueue, u.At)
 }
 
-// RemovesOnComplete also accepts a string, which publish --meta writes.
+// RemovesOnComplete reports whether meta.removeOnComplete is true. It also accepts the string "true", which publish --meta writes.
 func RemovesOnComplete(job *core.Job) bool {
 	return strings.Trim(string(job.Meta.Get("removeOnComplete")), `"`) == "true"
 }
 
-// createdAt is the publish time in the revision, if that is plausible. A foreign job may have no timestamp,
-// and a publisher's clock may be ahead.
+// createdAt returns the publish time in the revision, or the update's time if that is implausible.
+// A foreign job may have no timestamp, and a publisher's clock may be ahead.
 func createdAt(u *Update) time.Time {
 	if published := time.UnixMicro(u.Revision); published.Year() >= 2000 && published.Before(u.At) {
 		return published
@@ -285,15 +293,16 @@ func (e *Edit) recordAttempt(a Attempt) bool {
 	return true
 }
 
-// accepts reports whether u may move the record to state. Final states are ordered by their rank.
-// Other updates are ordered by their step and then by the start of their run, so a late report of
-// an earlier attempt cannot undo a later one.
-func (e *Edit) accepts(u *Update, state State) bool {
+// allowsTransition reports whether u may move the record to state.
+//
+// A final state replaces any unfinished state, and a final state of a lower rank. Other updates are ordered by their
+// step, and then by the start of their run. For example, the failure of step 1 is ignored once step 2 has started.
+func (e *Edit) allowsTransition(u *Update, state State) bool {
 	switch {
 	case state.Finished() || e.State.Finished():
 		return state.rank() > e.State.rank()
 	case !u.Ran && e.State == StateActive && u.Step == e.Step:
-		// A second copy of the job waits, which must not hide the one that runs.
+		// A duplicate delivery waits while the first one runs. The record stays active.
 		return false
 	}
 	order := cmp.Or(cmp.Compare(u.Step, e.Step), u.At.Compare(e.StepAt))
@@ -302,9 +311,9 @@ func (e *Edit) accepts(u *Update, state State) bool {
 	return order > 0 || continuesRun
 }
 
-// advance applies the start, reports and outcome in an accepted update.
-func (e *Edit) advance(u *Update, now time.Time) {
-	// The record moves to the worker's name for the queue, and must still be found under the publisher's.
+// applyTransition applies the start, reports and outcome of an update that allowsTransition has accepted.
+func (e *Edit) applyTransition(u *Update, now time.Time) {
+	// The record takes the worker's name for the process. PublishedAs keeps the publisher's name, so that lookups by it still work.
 	if e.Process != u.Process && (e.PublishedAs == "" || e.PublishedAs == u.Process) {
 		e.PublishedAs = e.Process
 	}
@@ -313,9 +322,9 @@ func (e *Edit) advance(u *Update, now time.Time) {
 	e.MaxAttempts = cmp.Or(u.MaxAttempts, u.Job.MaxAttempts)
 	e.Step = u.Step
 	e.StepAt = u.At
-	e.closeLostAttempts(u.At)
+	e.markOpenAttemptsLost(u.At)
 	if u.Ran {
-		e.Promote(u.At) // the worker was faster than maintenance
+		e.Promote(u.At) // The job can start before maintenance has ended its delay.
 		e.State = StateActive
 		e.Attempt = u.Attempt.Number
 		e.Reason = ""
@@ -328,7 +337,7 @@ func (e *Edit) advance(u *Update, now time.Time) {
 	if u.Attempt.Outcome == "" {
 		return
 	}
-	e.keepCheckpoint(u)
+	e.storeCheckpoint(u)
 	if !u.RunAt.IsZero() {
 		e.RunAt = u.RunAt
 	}
@@ -342,20 +351,21 @@ func (e *Edit) advance(u *Update, now time.Time) {
 		e.Reason = u.Reason
 	case u.BlocksKey:
 		e.blockKey(u)
-	case u.HeldBy != "" && u.Ran:
-		e.Conclude(core.OutcomeReleased, u.HeldBy, u.Attempt.Error, u.Attempt.FinishedAt)
-		// No handler has run in the next two cases, so the error of the last attempt stays.
-	case u.HeldBy != "":
-		e.Conclude(core.OutcomeReleased, u.HeldBy, e.Error, u.Attempt.FinishedAt)
-	case !u.Ran && u.Reason == core.ReasonPostponed: // its text says why it waits
+	case u.WaitReason != "" && u.Ran:
+		e.Conclude(core.OutcomeReleased, u.WaitReason, u.Attempt.Error, u.Attempt.FinishedAt)
+	case u.WaitReason != "":
+		// No handler has run, so the error of the last attempt stays.
+		e.Conclude(core.OutcomeReleased, u.WaitReason, e.Error, u.Attempt.FinishedAt)
+	case !u.Ran && u.Reason == core.ReasonPostponed:
+		// No handler has run here either. The update's error text says why the job waits, and becomes the reason.
 		e.Conclude(u.Attempt.Outcome, u.Attempt.Error, e.Error, u.Attempt.FinishedAt)
 	default:
 		e.Conclude(u.Attempt.Outcome, u.Reason, u.Attempt.Error, u.Attempt.FinishedAt)
 	}
 }
 
-// keepCheckpoint stores the envelope with the run's checkpoint, so that an operator's retry continues from there.
-func (e *Edit) keepCheckpoint(u *Update) {
+// storeCheckpoint stores the envelope with the run's checkpoint, so that an operator's retry continues from there.
+func (e *Edit) storeCheckpoint(u *Update) {
 	if u.Checkpointed != nil {
 		latest := u.Subject
 		latest.Job = u.Checkpointed
@@ -363,9 +373,9 @@ func (e *Edit) keepCheckpoint(u *Update) {
 	}
 }
 
-// closeLostAttempts marks open runs as lost, except the one that started at current. A
-// later update from such a run corrects this.
-func (e *Edit) closeLostAttempts(current time.Time) {
+// markOpenAttemptsLost marks the attempts without an outcome as lost, except the one that started at current.
+// A later update of such an attempt replaces the mark.
+func (e *Edit) markOpenAttemptsLost(current time.Time) {
 	for i := range e.Attempts {
 		if a := &e.Attempts[i]; a.Outcome == "" && !a.StartedAt.Equal(current) {
 			a.Outcome = OutcomeLost

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// A record remembers this many publishes. It forgets finished ones first.
+	// MaxPublishes limits the publishes that a record lists. Finished ones are pruned first.
 	MaxPublishes = 100
-	// keptFinished is how many finished ones it keeps, to recognise their late updates.
-	keptFinished = 4
-	// RedeliveryWindow is the least time that a cancellation outlives the drop of its job.
+	// recentPublishes is how many of the latest publishes stay listed when they are finished, so that their late updates are recognised.
+	recentPublishes = 4
+	// RedeliveryWindow is how long a cancellation stays after a worker has dropped the message, in case the broker delivers it again.
 	RedeliveryWindow = time.Hour
 )
 
-// Publish is what a record knows about one publish of its job id.
+// Publish is the state of one sending of a job id.
 type Publish struct {
 	Identity
-	Current   bool // the record shows this one
+	Current   bool // the record has the state of this publish
 	Finished  bool // a worker has given it a final outcome
 	Cancelled bool
 	// ForAll extends the cancellation to the subscribers that have no record of the publish yet.
 	ForAll bool
-	// In is the subscriber that has cancelled the publish. Only a marker has it.
+	// In is the subscriber in which the publish is cancelled. It is set only in a Marker.
 	In subscriber
 
 	// RunAt is the end of the latest delay.
@@ -36,25 +36,26 @@ type Publish struct {
 	// UniqueKey is the unique key that the publish owns. UniqueIn is the process in which it took the key.
 	UniqueKey, UniqueIn string
 
-	// The remaining fields tell a foreign job from a later one with the same content.
+	// The remaining fields distinguish a foreign job from a later one with the same content.
 
-	// Step is the least number of attempts plus deferrals that its next delivery can have.
+	// Step is the lowest step that the next delivery can have.
 	Step int
-	// Owner says where the job is. It is the positive id of a run while a worker has the job, and
-	// the negated id after that run has returned it to the broker. It is 0 before the first run.
-	// Keeping the id lets a repeated update of that run be recognised.
+	// Owner is the id of the latest run, and its sign says where the job is. It is 0 before the first run, 7 while run 7
+	// has the job, and -7 after run 7 has returned the job to the broker. A repeated update of run 7 is recognised by that.
 	Owner int64
-	// SeenAt is the latest start or end of its runs. A run that began earlier cannot be a later job.
+	// SeenAt is the latest start or end of a run. A run that began before it cannot belong to a later job.
 	SeenAt time.Time
 }
 
-// Live reports whether a worker may still start the publish.
-func (p Publish) Live() bool { return !p.Finished && !p.Cancelled }
+// CanStart reports whether a worker may still start the publish.
+func (p Publish) CanStart() bool { return !p.Finished && !p.Cancelled }
 
-// Covers reports whether p is cancelled and is the publish that s was delivered from. A foreign job
-// has no identity of its own, so a delivery with the same content counts only if the cancelled job
-// could be there: it must not have been dropped yet, and its step cannot have gone down.
-func (p *Publish) Covers(s *Subject) bool {
+// Cancels reports whether p is cancelled and s is a delivery of p.
+//
+// A foreign job is identified only by its content, and a later job with the same content must run. So s counts as p only
+// if no worker has dropped p yet, and if the step of s fits. For example, p is cancelled while it waits for its retry
+// at step 2. A delivery at step 2 is that retry and is dropped. A first delivery at step 1 is a new job and runs.
+func (p *Publish) Cancels(s *Subject) bool {
 	switch {
 	case !p.Cancelled || !p.Matches(&s.Identity):
 		return false
@@ -63,9 +64,11 @@ func (p *Publish) Covers(s *Subject) bool {
 	case p.Owner == s.RunID || p.Owner == -s.RunID:
 		// This run has the job, or had it last.
 		return true
-	case p.Finished || s.Spared: // the cancellation has been used up by another message
+	case p.Finished || s.ExemptFromCancel:
+		// One cancellation drops one message, and another message was that one.
 		return false
-	case s.Step < p.Step: // its worker may have crashed after recording a retry that it never stored
+	case s.Step < p.Step:
+		// A worker may have recorded a retry, and crashed before it stored the retry at the broker.
 		return s.Redelivered && s.Step == p.Step-1
 	}
 	// While a worker holds the job, the same step arrives again only if the broker has taken it back.
@@ -73,12 +76,13 @@ func (p *Publish) Covers(s *Subject) bool {
 	return atBroker || s.Step > p.Step || s.Redelivered
 }
 
-// Find returns the publish that an update is about, with its record.
-func (n *Entry) Find(u *Update) (record *Edit, found *Publish) {
-	for _, e := range n.Records {
+// Find returns the publish that an update is about, with its record. Both are nil if no record lists the publish.
+// A cancelled publish wins over other matches.
+func (entry *Entry) Find(u *Update) (record *Edit, found *Publish) {
+	for _, e := range entry.Records {
 		for i := range e.Publishes {
 			p := &e.Publishes[i]
-			if p.Covers(&u.Subject) {
+			if p.Cancels(&u.Subject) {
 				return e, p
 			}
 			if p.Cancelled || !p.Matches(&u.Identity) {
@@ -87,7 +91,7 @@ func (n *Entry) Find(u *Update) (record *Edit, found *Publish) {
 			// A new run after the end of a foreign job means that the producer has sent the same content again.
 			isNewRun := u.RunID != 0 && u.RunID != p.Owner && !u.Redelivered && !u.At.Before(p.SeenAt)
 			isSentAgain := p.Foreign && p.Finished && isNewRun
-			// An undated publish matches every revision, so it must not displace the one that has this revision.
+			// An undated publish matches every revision. A publish with the exact revision is the better match.
 			isWeakerMatch := p.Foreign && found != nil && found.Revision == u.Revision && p.Revision != u.Revision
 			if !isSentAgain && !isWeakerMatch {
 				record, found = e, p
@@ -97,19 +101,20 @@ func (n *Entry) Find(u *Update) (record *Edit, found *Publish) {
 	return record, found
 }
 
-// outlived returns the record of a foreign job that was seen after u's run began, or
-// nil. The run was probably an earlier delivery of that job, and nothing would finish it as a new
-// publish. If it was another job, its final outcome still records it.
-func (n *Entry) outlived(u *Update) *Edit {
+// recordSeenAfter returns the record of a foreign job that was seen after u's run began, or nil.
+//
+// Such a run is probably an earlier delivery of that job. If Apply added it as a new publish, no update would ever finish
+// that publish. If the run does belong to another job, the update with its final outcome adds the publish.
+func (entry *Entry) recordSeenAfter(u *Update) *Edit {
 	if u.IsPublish() || u.state().Finished() {
 		return nil
 	}
 	isSeenLater := func(p Publish) bool {
-		// The first run of an undated job may be reported after its retry, which has a date.
+		// Matches is not symmetric: the first run of an undated job may be reported after its retry, which has a timestamp.
 		isSameJob := p.Matches(&u.Identity) || u.Matches(&p.Identity)
 		return isSameJob && u.At.Before(p.SeenAt)
 	}
-	for _, e := range n.Records {
+	for _, e := range entry.Records {
 		if slices.ContainsFunc(e.Publishes, isSeenLater) {
 			return e
 		}
@@ -117,31 +122,44 @@ func (n *Entry) outlived(u *Update) *Edit {
 	return nil
 }
 
-// addPublish makes room for a publish and adds it. Those that are forgotten while they may
-// still be delivered are covered by a range of revisions instead.
+// addPublish prunes the list of publishes and appends a new one.
 func (e *Edit) addPublish(id Identity) *Publish {
-	surplus := len(e.Publishes) - keptFinished
-	e.Publishes = slices.DeleteFunc(e.Publishes, func(p Publish) bool {
-		surplus--
-		return surplus >= 0 && p.Finished && !p.Cancelled && !p.Current
-	})
+	e.pruneFinished()
 	if len(e.Publishes) >= MaxPublishes {
-		i := slices.IndexFunc(e.Publishes, func(p Publish) bool { return !p.Current })
-		if p := e.Publishes[i]; p.Live() {
-			e.ForgottenBelow = max(e.ForgottenBelow, p.Revision+1)
-		} else if !p.Finished {
-			e.Floor = max(e.Floor, p.Revision+1)
-			e.forgottenStale = append(e.forgottenStale, p)
-		}
-		e.MarkerUntil = Later(e.MarkerUntil, e.Publishes[i].RunAt.Add(InactiveRetention))
-		e.Publishes = slices.Delete(e.Publishes, i, i+1)
+		e.pruneOldest()
 	}
 	e.Publishes = append(e.Publishes, Publish{Identity: id})
 	return &e.Publishes[len(e.Publishes)-1]
 }
 
-// takeUniqueKey makes p the only owner of its job's unique key.
-func (e *Edit) takeUniqueKey(p *Publish, u *Update) {
+// pruneFinished removes the finished publishes from the list, except the recent, cancelled and current ones.
+func (e *Edit) pruneFinished() {
+	older := len(e.Publishes) - recentPublishes
+	e.Publishes = slices.DeleteFunc(e.Publishes, func(p Publish) bool {
+		isOld := older > 0
+		older--
+		return isOld && p.Finished && !p.Cancelled && !p.Current
+	})
+}
+
+// pruneOldest removes the oldest publish that is not current. Its message may still be at the broker,
+// so a range of revisions takes its place; see Record.PrunedBelow.
+func (e *Edit) pruneOldest() {
+	i := slices.IndexFunc(e.Publishes, func(p Publish) bool { return !p.Current })
+	oldest := e.Publishes[i]
+	switch {
+	case oldest.CanStart():
+		e.PrunedBelow = max(e.PrunedBelow, oldest.Revision+1)
+	case oldest.Stale():
+		e.Floor = max(e.Floor, oldest.Revision+1)
+		e.prunedStale = append(e.prunedStale, oldest)
+	}
+	e.MarkerUntil = Later(e.MarkerUntil, oldest.RunAt.Add(InactiveRetention))
+	e.Publishes = slices.Delete(e.Publishes, i, i+1)
+}
+
+// assignUniqueKey makes p the only owner of its job's unique key.
+func (e *Edit) assignUniqueKey(p *Publish, u *Update) {
 	key := duplicate.UniqueKey(u.Job)
 	if key == "" {
 		return
@@ -156,48 +174,56 @@ func (e *Edit) takeUniqueKey(p *Publish, u *Update) {
 	e.Changed = true
 }
 
-// adoptUniqueKey is takeUniqueKey for a publish that a worker reports first, for example because its
-// publisher could not reach the store. It leaves the key to another unfinished publish, which may be the later one.
-func (e *Edit) adoptUniqueKey(p *Publish, u *Update) {
+// assignUniqueKeyIfFree is assignUniqueKey for a publish that a worker reports first, for example because its publisher
+// could not reach the store. If another unfinished publish has the key, that one may be newer and keeps it.
+func (e *Edit) assignUniqueKeyIfFree(p *Publish, u *Update) {
 	key := duplicate.UniqueKey(u.Job)
-	isTaken := slices.ContainsFunc(e.Publishes, func(other Publish) bool { return other.Live() && other.UniqueKey == key })
+	isTaken := slices.ContainsFunc(e.Publishes, func(other Publish) bool { return other.CanStart() && other.UniqueKey == key })
 	if key == "" || isTaken || p.Foreign {
 		return
 	}
-	e.takeUniqueKey(p, u)
+	e.assignUniqueKey(p, u)
 	if _, origin, owned := duplicate.UniqueOwner(u.Job); owned {
 		p.UniqueIn = origin
 	}
 }
 
-// follow applies a worker's update to the publish that it is about.
-func (r *Rules) follow(p *Publish, u *Update, state State, now time.Time) {
+// updatePublish applies a worker's update to p. state is the state to which the update leads.
+func (r *Rules) updatePublish(p *Publish, u *Update, state State, now time.Time) {
 	p.RunAt = Later(p.RunAt, u.RunAt)
 	if p.Cancelled {
 		p.Until = Later(p.Until, p.RunAt.Add(r.Retention(StateInactive)))
 	}
 	if p.Foreign && !p.Finished {
-		p.SeenAt = Later(p.SeenAt, Later(u.At, u.Attempt.FinishedAt))
-	}
-	repeated := p.Owner < 0 && p.Owner == -u.RunID // this run has already returned the job
-	if p.Foreign && !p.Finished && u.Step >= p.Step && !repeated {
-		p.Step = u.Step
-		p.Owner = u.RunID
-		returnsToBroker := u.Attempt.Outcome != "" && !u.Waiting && !state.Finished()
-		if returnsToBroker && !p.Cancelled {
-			p.Owner = -u.RunID
-			if !u.RunAt.IsZero() && u.Reason != core.ReasonPostponed {
-				// A retry or a deferral comes back at the next step.
-				p.Step++
-			}
-		}
+		p.trackForeignRun(u, state)
 	}
 	if !state.Finished() {
 		return
 	}
 	p.Finished = true
-	// Another subscriber may be far behind.
+	// After a drop, the cancellation only has to cover a redelivery. It keeps its full length if another
+	// subscriber may be far behind, or if the publish may be sent again.
 	if p.Cancelled && !p.ForAll && (p.Foreign || !u.Repeatable) {
 		p.Until = now.Add(min(RedeliveryWindow, r.Retention(StateInactive)))
+	}
+}
+
+// trackForeignRun updates SeenAt, Step and Owner of an unfinished foreign publish.
+func (p *Publish) trackForeignRun(u *Update, state State) {
+	p.SeenAt = Later(p.SeenAt, Later(u.At, u.Attempt.FinishedAt))
+	hasReturnedJob := p.Owner < 0 && p.Owner == -u.RunID
+	if u.Step < p.Step || hasReturnedJob { // The update is late or repeated.
+		return
+	}
+	p.Step = u.Step
+	p.Owner = u.RunID
+	returnsToBroker := u.Attempt.Outcome != "" && !u.Waiting && !state.Finished()
+	if !returnsToBroker || p.Cancelled {
+		return
+	}
+	p.Owner = -u.RunID
+	isRetryOrDeferral := !u.RunAt.IsZero() && u.Reason != core.ReasonPostponed
+	if isRetryOrDeferral {
+		p.Step++
 	}
 }

@@ -41,47 +41,48 @@ type Attempt struct {
 	StartedAt, FinishedAt time.Time
 	Outcome               core.Outcome
 	Error                 string
-	// Version numbers the last update that was applied to the attempt, so that a duplicate is recognised.
+	// Version is the number of the last update that was applied to the attempt. A repeated update has no higher one.
 	Version int
 }
 
 func (a Attempt) duration() time.Duration { return max(a.FinishedAt.Sub(a.StartedAt), 0) }
 
-// Record is a job with its bookkeeping.
+// Record is the stored state of a job in one process: the Summary, and the fields that the rules need.
 type Record struct {
 	Summary
-	// Slot tells apart the records of an entry.
+	// Slot is the number of the record within its entry. The first has 0.
 	Slot int
-	// SeqAt is the offset of Seq in the result of Entry.Encode. A new record has one byte there, for a script to replace.
-	SeqAt       int
+	// SeqOffset is the position of Seq in the result of Entry.Encode. A new record has a placeholder of one byte there,
+	// which a Redis script replaces.
+	SeqOffset   int
 	PublishedAs string    // the publisher's name for Process, if that differs
 	Publishes   []Publish // oldest first
-	Reports     int64     // progress reports made by id; each restarts the handler's time limit
+	Reports     int64     // counts calls of Tracker.SetProgress; each restarts the handler's time limit
 
 	// Revision is the revision of the current publish.
 	Revision int64
-	// Step is the attempts plus deferrals of the run that set the state. The runs of a revision are ordered by Step and then
-	// by StepAt.
-	Step int
-	// StepAt is the start of the run that set the state.
+	// Step and StepAt are the step and the start time of the run that set the state.
+	// The runs of a publish are ordered by Step, and then by StepAt.
+	Step   int
 	StepAt time.Time
 	// Due is the time at which maintenance next handles the record.
 	Due time.Time
 
-	// A removed record is invisible. It stays for its marker, and so that a late update
-	// does not recreate the job.
+	// Removed hides the record from users. The record stays in the store to keep its cancellations,
+	// and to prevent a late update from recreating the job.
 	Removed          bool
 	RemoveOnComplete bool
 	HasPayload       bool
 	HasLogs          bool
 	MetaOmitted      bool // the meta was too large to store
 
-	// Publishes that are missing from the list are cancelled by revision.
-	ForgottenBelow int64     // lower revisions may be missing
-	Floor          int64     // lower revisions are cancelled
-	MarkerUntil    time.Time // the cancellation by floor ends at this time
+	// The next three fields cancel publishes that have been pruned from the list. For example, pruning the waiting
+	// revision 100 sets PrunedBelow to 101. A later cancellation raises Floor to 101, so workers drop revision 100.
+	PrunedBelow int64     // lower revisions may have been pruned before they ended
+	Floor       int64     // lower revisions are cancelled
+	MarkerUntil time.Time // the cancellation by Floor ends at this time
 
-	// Hosts that do not know the publish list cancel by these.
+	// CancelBelow is the highest cancelled revision plus one. Hosts that know only the base layout drop all lower revisions.
 	CancelBelow int64
 	Outstanding []int64 // cancelled revisions that are still at the broker
 
@@ -91,22 +92,22 @@ type Record struct {
 	// EarlierResult is the result of an earlier revision; see inheritResult.
 	EarlierResult json.RawMessage
 
-	// Publisher is meta.publishedBy. The record has it too, because it can outlive the envelope.
+	// Publisher is a copy of meta.publishedBy, because the record can outlive the envelope.
 	Publisher string
 
-	// Address is where the current publish was last seen. It is empty if an earlier release has written the record.
+	// Address is the queue in which the current publish was last seen. It is empty if an earlier release has written the record.
 	Address string
 	// IsCopy marks the record of a subscriber that the job was not published to.
 	IsCopy bool
 
-	// Envelope is stored apart from the record. A tracker fills it when it loads a record, but not for an edit.
+	// Envelope is the encoded job, which is stored separately. A tracker loads it for a read, but not for an edit.
 	Envelope []byte
 }
 
 // Visible reports whether the record exists and is not removed.
 func (r *Record) Visible() bool { return r.State != "" && !r.Removed }
 
-// Current returns the publish that the record shows, or nil.
+// Current returns the publish whose state the record has, or nil.
 func (r *Record) Current() *Publish {
 	if i := slices.IndexFunc(r.Publishes, func(p Publish) bool { return p.Current }); i >= 0 {
 		return &r.Publishes[i]
@@ -114,30 +115,34 @@ func (r *Record) Current() *Publish {
 	return nil
 }
 
-// Edit is a record being changed. An unknown job has only its ID. Setting Envelope
-// replaces the stored one. Stores drop the envelope and log of a removed record, and
-// give a record without Seq the next number.
+// Edit is a record during a change, with the side effects that the store must write too.
+//
+// The Edit of an unknown job has only an ID. Setting Envelope replaces the stored envelope. The store deletes the
+// envelope and log of a removed record. It gives the next sequence number to a record without Seq.
 type Edit struct {
 	Record
 	// ListedIn is the index that listed the record before the edit.
 	ListedIn Index
 	// Changed tells the store to write the edit.
 	Changed bool
-	// Deleted tells the store to delete the record. It counts only if Changed is set.
+	// Deleted tells the store to delete the record. It is ignored unless Changed is set.
 	Deleted bool
-	Logs    []LogLine
-	Events  []Event
-	Worked  time.Duration
+	Logs    []LogLine     // the lines to append
+	Events  []Event       // the events to append
+	Worked  time.Duration // the handler time to add to the total
 
-	// These change the index of stale messages for publishes that were dropped from the record.
-	forgottenStale []Publish
-	GoneStale      []StaleMessage
+	// prunedStale has the cancelled publishes that this edit has pruned. Their messages stay in the stale index.
+	prunedStale []Publish
+	// DroppedStale has the messages of pruned publishes that have left the broker. The store removes them from that index.
+	DroppedStale []StaleMessage
 
-	Reach     reach
-	Withdrawn bool // This change has cancelled the job while it was waiting.
+	// CancelScope says which subscribers a cancellation in this edit applies to.
+	CancelScope cancelScope
+	// Withdrawn reports that this edit has cancelled the job while it was waiting.
+	Withdrawn bool
 }
 
-// Index returns the zero index for a record that is not listed.
+// Index returns the index that lists the record. It is zero if the record is not visible.
 func (r *Record) Index() Index {
 	if !r.Visible() {
 		return Index{}
@@ -145,7 +150,7 @@ func (r *Record) Index() Index {
 	return Index{Process: r.Process, Type: r.Type, State: string(r.State)}
 }
 
-// RetainedSince is the start of a record's retention.
+// RetainedSince returns the start of the record's retention period.
 func (r *Record) RetainedSince() time.Time {
 	if r.State.Finished() {
 		return r.FinishedAt

@@ -12,8 +12,8 @@ const (
 
 	// maxAttempts limits the runs that a record lists.
 	maxAttempts = 25
-	// freshPublish is the time within which a publisher stores its update, unless the store is away.
-	freshPublish = 2 * time.Second
+	// publishReportDelay is the time within which a publisher stores its update, unless the store is down.
+	publishReportDelay = 2 * time.Second
 	// InactiveRetention is the default for ready jobs.
 	InactiveRetention = 30 * 24 * time.Hour
 )

@@ -4,8 +4,8 @@ import "fmt"
 
 // Source has the entries that a store has read, in the store's own form.
 type Source interface {
-	// Fill sets the records of n to those of entry i. n has one blank record, which stays for an unknown id.
-	Fill(i int, n *Entry) error
+	// Fill sets the records of entry to those of entry i. entry has one blank record, which stays for an unknown id.
+	Fill(i int, entry *Entry) error
 }
 
 // Read returns entry i of a source.
@@ -24,25 +24,25 @@ type EntryMemory struct {
 
 // Read is the function Read into m, which must be zero.
 func (m *EntryMemory) Read(id string, source Source, i int) (*Entry, error) {
-	n := &m.Entry
+	entry := &m.Entry
 	m.first.Events = m.events[:0]
 	m.records[0] = &m.first
-	n.ID = id
-	n.Records = m.records[:]
-	if err := source.Fill(i, n); err != nil {
+	entry.ID = id
+	entry.Records = m.records[:]
+	if err := source.Fill(i, entry); err != nil {
 		return nil, fmt.Errorf("job %q: %w", id, err)
 	}
-	for _, e := range n.Records {
+	for _, e := range entry.Records {
 		e.ID = id
 		e.ListedIn = e.Index()
 	}
-	return n, nil
+	return entry, nil
 }
 
 // First returns the record that a store keeps in slot 0. A deleted one leaves a placeholder without a state.
-func (n *Entry) First() *Record {
-	if n.Records[0].Deleted {
-		return &Record{Due: n.Due()}
+func (entry *Entry) First() *Record {
+	if entry.Records[0].Deleted {
+		return &Record{Due: entry.Due()}
 	}
-	return &n.Records[0].Record
+	return &entry.Records[0].Record
 }

@@ -8,7 +8,7 @@ import (
 // StaleMessage belongs to a cancelled or replaced publish. It stays at the broker until a worker
 // drops it. Stores index these messages by due time, so that queue sizes can leave them out. The
 // index is derived from the records on each write, except that a message stays in it when its record
-// forgets the publish. A message that leaves the broker unseen, or through a host that does not know
+// prunes the publish. A message that leaves the broker unseen, or through a host that does not know
 // the index, stays in it until a tracker finds the queue idle.
 type StaleMessage struct {
 	Process, Name string
@@ -21,12 +21,12 @@ type StaleMessage struct {
 func (p Publish) Stale() bool { return p.Cancelled && !p.Finished }
 
 // StaleMessages returns what the index must have for the entry.
-func (n *Entry) StaleMessages() (all []StaleMessage) {
-	for _, e := range n.Records {
+func (entry *Entry) StaleMessages() (all []StaleMessage) {
+	for _, e := range entry.Records {
 		if !e.Stored() || e.Process == "" {
 			continue
 		}
-		for _, list := range [...][]Publish{e.Publishes, e.forgottenStale} {
+		for _, list := range [...][]Publish{e.Publishes, e.prunedStale} {
 			for _, p := range list {
 				running := p.Current && e.State == StateActive
 				if p.Stale() && !running {
@@ -43,11 +43,11 @@ func (e *Edit) staleMessage(p Publish) StaleMessage {
 	return StaleMessage{Process: e.Process, Name: name, Due: Later(p.RunAt, e.UpdatedAt).UnixMilli(), runAt: p.RunAt.UnixMilli()}
 }
 
-// NoteForgottenGone takes a message out of the index, if it is of a publish that a record has forgotten.
-func (n *Entry) NoteForgottenGone(s *Subject) {
-	for _, e := range n.Records {
-		if e.Stored() && e.Process != "" && s.below(e.Floor) {
-			e.GoneStale = append(e.GoneStale, e.staleMessage(Publish{Identity: s.Identity}))
+// UnindexPrunedMessage removes a message from the stale index, if a record has pruned its publish.
+func (entry *Entry) UnindexPrunedMessage(s *Subject) {
+	for _, e := range entry.Records {
+		if e.Stored() && e.Process != "" && s.isBelowFloor(e.Floor) {
+			e.DroppedStale = append(e.DroppedStale, e.staleMessage(Publish{Identity: s.Identity}))
 			e.Changed = true
 		}
 	}

@@ -45,7 +45,7 @@ func areNeighbours(a, b string) bool {
 }
 
 // isOfAnother reports whether a record belongs to another subscriber than a job does.
-func (n *Entry) isOfAnother(e *Edit, s *Subject) bool {
+func (entry *Entry) isOfAnother(e *Edit, s *Subject) bool {
 	if s.Place.Peers == nil || e.Process == s.Process || e.State == "" {
 		return false
 	}
@@ -54,16 +54,16 @@ func (n *Entry) isOfAnother(e *Edit, s *Subject) bool {
 		isApart := own.IsCopy || e.IsCopy || own.EventOf(s.Identity) != nil
 		return own.Process == s.Process && isApart
 	}
-	return slices.ContainsFunc(n.Records, isOwn) || e.subscriber().excludes(s)
+	return slices.ContainsFunc(entry.Records, isOwn) || e.subscriber().excludes(s)
 }
 
 // SeenBy returns the entry without the records of other subscribers.
-func (n *Entry) SeenBy(s *Subject) *Entry {
-	isOfAnother := func(e *Edit) bool { return n.isOfAnother(e, s) }
-	if !slices.ContainsFunc(n.Records, isOfAnother) {
-		return n
+func (entry *Entry) SeenBy(s *Subject) *Entry {
+	isOfAnother := func(e *Edit) bool { return entry.isOfAnother(e, s) }
+	if !slices.ContainsFunc(entry.Records, isOfAnother) {
+		return entry
 	}
-	return &Entry{ID: n.ID, Records: slices.DeleteFunc(slices.Clone(n.Records), isOfAnother), whole: n}
+	return &Entry{ID: entry.ID, Records: slices.DeleteFunc(slices.Clone(entry.Records), isOfAnother), whole: entry}
 }
 
 // EventOf returns the latest publish with an identity, in whichever queue, or nil.
@@ -78,16 +78,16 @@ func (r *Record) EventOf(id Identity) *Publish {
 }
 
 // othersWith returns the records that a view from SeenBy leaves out, and that list a publish.
-func (n *Entry) othersWith(id Identity) []*Edit {
-	if n.whole == nil {
+func (entry *Entry) othersWith(id Identity) []*Edit {
+	if entry.whole == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(n.whole.Records), func(e *Edit) bool { return slices.Contains(n.Records, e) || e.EventOf(id) == nil })
+	return slices.DeleteFunc(slices.Clone(entry.whole.Records), func(e *Edit) bool { return slices.Contains(entry.Records, e) || e.EventOf(id) == nil })
 }
 
 // chooseOriginal follows the publisher's update of e, or a worker's first one. They come in any order.
-func (n *Entry) chooseOriginal(e *Edit, u *Update) {
-	others := n.othersWith(u.Identity)
+func (entry *Entry) chooseOriginal(e *Edit, u *Update) {
+	others := entry.othersWith(u.Identity)
 	// The replays of two subscribers have one identity, but are no common event.
 	if len(others) == 0 || u.Job.Meta.Replayed() > 0 {
 		return
@@ -122,12 +122,12 @@ func WithoutCopies(records []*Edit) []*Edit {
 }
 
 // inheritCancellation cancels or removes the new publish p of e, if that was done for all subscribers before this one received it.
-func (r *Rules) inheritCancellation(n *Entry, e *Edit, p *Publish, now time.Time) {
+func (r *Rules) inheritCancellation(entry *Entry, e *Edit, p *Publish, now time.Time) {
 	// One cancellation drops one foreign message in each queue.
 	if slices.ContainsFunc(e.Publishes, func(earlier Publish) bool { return earlier.Cancelled && earlier.Matches(&p.Identity) }) {
 		return
 	}
-	for _, other := range n.othersWith(p.Identity) {
+	for _, other := range entry.othersWith(p.Identity) {
 		if !other.EventOf(p.Identity).ForAll {
 			continue
 		}
@@ -150,12 +150,12 @@ func (p *Publish) cancelsForAll(s *Subject) bool {
 }
 
 // HasCopyIn reports whether another subscriber has a record of a waiting job. A move to it leaves only that one.
-func (n *Entry) HasCopyIn(process string, e *Edit) bool {
+func (entry *Entry) HasCopyIn(process string, e *Edit) bool {
 	p := e.Current()
 	if p == nil || !e.Visible() || e.State.Finished() {
 		return false
 	}
-	return slices.ContainsFunc(n.Records, func(other *Edit) bool {
+	return slices.ContainsFunc(entry.Records, func(other *Edit) bool {
 		return other.Process == process && (other.IsCopy || e.IsCopy) && other.EventOf(p.Identity) != nil
 	})
 }

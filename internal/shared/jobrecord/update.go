@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// Subject is the job that an update is about.
+// Subject describes the job that an update is about, as its publisher or worker has it.
 type Subject struct {
 	Job         *core.Job // read only, and cut to the size limits
 	HasPayload  bool
@@ -19,48 +19,49 @@ type Subject struct {
 	Publisher   string // see Record.Publisher
 	Step        int    // attempts plus deferrals
 	Identity
-	IsEvent    bool // it is a CloudEvent
-	Repeatable bool // it can be delivered again long after it has finished
+	IsEvent    bool // the job is a CloudEvent
+	Repeatable bool // the job can be delivered again long after it has finished
 
 	// RunID identifies the run. It is 0 for a publish.
 	RunID int64
 	// MaxAttempts is the limit that the worker's retry policy gives the job.
 	MaxAttempts int
 	Redelivered bool
-	// Spared reports that an identical foreign job is dropped instead of this one.
-	Spared bool
+	// ExemptFromCancel lets this foreign job run, because the worker already drops an identical message for the cancellation.
+	ExemptFromCancel bool
 }
 
-// Report is what a handler has reported since the last update.
+// Report has a handler's progress, result and log lines since the last update.
 type Report struct {
 	Progress *Progress
 	Result   json.RawMessage
 	Logs     []LogLine
 }
 
-// Update is what a publisher or a worker has seen of a job. Applying it twice has no effect.
+// Update is one observation of a job: a publish, or the start, reports and outcome of a run.
+// Applying it a second time has no effect.
 type Update struct {
 	Subject
 	Report
-	// At is the time of the publish, of the handler's start, or of a decision that was made without a handler.
-	At      time.Time
-	Ran     bool          // a handler started
-	Waiting bool          // its worker holds it in admission
-	Attempt Attempt       // zero for a publish
-	Status  PublishStatus // only for a publish
-	Reason  string
-	HeldBy  string    // why the job was postponed although it is due
-	Failed  bool      // the run has failed, although the job keeps its attempt
-	RunAt   time.Time // end of the delay that follows
+	// At is the time of the publish or of the handler's start. For a run without a handler, it is the time of the worker's decision.
+	At         time.Time
+	Ran        bool          // a handler started
+	Waiting    bool          // the worker holds the job, which may not start yet
+	Attempt    Attempt       // zero for a publish
+	Status     PublishStatus // only for a publish
+	Reason     string
+	WaitReason string    // why a job that is due was postponed, such as for a limit
+	Failed     bool      // the run has failed without using an attempt
+	RunAt      time.Time // the end of the delay that follows the publish or run
 	// BlocksKey reports that the later jobs of its ordering key wait for the job.
 	BlocksKey bool
 
-	// Checkpointed is the job with the checkpoint that its run has left. It is nil if that is unchanged.
+	// Checkpointed is the job with the checkpoint that the run has saved. It is nil if the checkpoint is unchanged.
 	Checkpointed *core.Job
 
-	// FoundCancelled is a result: Apply sets it if the job is cancelled.
+	// FoundCancelled is an output of Apply. It reports that the publish is cancelled.
 	FoundCancelled bool
-	// Created is a result: Apply sets it if the id was new.
+	// Created is an output of Apply. It reports that the id had no record.
 	Created bool
 }
 
@@ -70,13 +71,14 @@ type PublishStatus int
 const (
 	// PublishConfirmed means that the broker has the job.
 	PublishConfirmed PublishStatus = iota
-	// PublishPending precedes the answer. It records only a new id, because nothing can undo a change to a known one.
+	// PublishPending means that the broker has not answered yet. Apply ignores it for a known id,
+	// because it could not undo the change after a refusal.
 	PublishPending
-	// PublishRefused deletes the record that was written before the answer.
+	// PublishRefused means that the publish has failed. Apply deletes the record that PublishPending has created.
 	PublishRefused
 )
 
-// IsPublish reports whether the update is a publisher's.
+// IsPublish reports whether the update comes from a publisher, and not from a worker.
 func (u *Update) IsPublish() bool { return !u.Ran && u.Attempt.Outcome == "" }
 
 // state returns the state to which a worker's update leads.
@@ -85,19 +87,29 @@ func (u *Update) state() State {
 	return state
 }
 
-// StoredEnvelope leaves out the members that are defaults or that the record has, which are a
-// fifth of a small job.
+// StoredEnvelope returns the job's envelope without the members that have their default or that the record has too.
+// They are a fifth of a small job. For example, with other members left out:
+//
+//	{"v":1,"jobId":"a","meta":{"x":1,"trackingRev":100},"attempt":1,...}
+//	{"jobId":"a","meta":{"x":1},...}
 func (s *Subject) StoredEnvelope() []byte {
 	body := s.Job.As(core.FormatJob).Append(nil)
 	if bytes.HasPrefix(body, []byte(`{"v":1,`)) {
 		body = body[len(`{"v":1`):]
 		body[0] = '{'
 	}
-	member := append(strconv.AppendInt(append(make([]byte, 0, 64), `"`+RevisionKey+`":`...), s.Revision, 10), '}')
-	tail := append(member, `,"attempt":1,`...)
-	if s.Tag != RevisionTag || s.Job.Attempt != 1 || !bytes.HasSuffix(s.Job.Meta.JSON(), member) || bytes.Count(body, tail) != 1 {
+
+	// The revision and the attempt are removed together, and only if they are adjacent.
+	endOfMeta := append(make([]byte, 0, 64), `"`+RevisionKey+`":`...)
+	endOfMeta = strconv.AppendInt(endOfMeta, s.Revision, 10)
+	endOfMeta = append(endOfMeta, '}')
+	redundant := append(endOfMeta, `,"attempt":1,`...)
+	isPlainFirstAttempt := s.Tag == RevisionTag && s.Job.Attempt == 1
+	if !isPlainFirstAttempt || !bytes.HasSuffix(s.Job.Meta.JSON(), endOfMeta) || bytes.Count(body, redundant) != 1 {
 		return body
 	}
-	before, after, _ := bytes.Cut(body, tail)
-	return append(append(bytes.TrimRight(before, ", \t\r\n"), "},"...), after...)
+	before, after, _ := bytes.Cut(body, redundant)
+	stored := bytes.TrimRight(before, ", \t\r\n")
+	stored = append(stored, "},"...)
+	return append(stored, after...)
 }

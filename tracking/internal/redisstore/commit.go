@@ -50,7 +50,7 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 		for j := range change.Rows {
 			r := row{Row: &change.Rows[j], member: &change.ID, number: change.Rows[j].Record.Seq}
 			if r.IsNew() {
-				created = append(created, createdRecord{i, r.Record.SeqAt})
+				created = append(created, createdRecord{i, r.Record.SeqOffset})
 				r.number = int64(len(created))
 			}
 			if r.Key != change.ID {

@@ -68,8 +68,8 @@ func newInsert(prefix string, changes []storage.Change) commitCall {
 		keys[i] = prefix + keys[i]
 	}
 	entry := change.Entry.Encode()
-	head := entry[:record.Record.SeqAt]
-	tail := append(entry[record.Record.SeqAt+1:], newStamp()...)
+	head := entry[:record.Record.SeqOffset]
+	tail := append(entry[record.Record.SeqOffset+1:], newStamp()...)
 	event := codec.Encode(make([]byte, 0, usualEventBytes), &record.Events, storage.EventsLayout)
 	args := []any{&change.ID, head, tail, record.Envelope, event, streamEntries, streamField, byState, byType}
 	return commitCall{script: insertScript, changes: changes, keys: keys, args: args}
