@@ -105,7 +105,7 @@ func (s *Settler) settleChunk(items []item, done func(i int, err error)) {
 		err = s.failRecords(items)
 	}
 	if err == nil {
-		err = s.send(c, fault.RedisSettleAsked, &call{args: args, givesTurns: s.givesTurns(items), apply: func(r script.Reply) {
+		err = s.send(c, fault.RedisSettleAsked, &call{args: args, makesKeysClaimable: s.makesKeysClaimable(items), apply: func(r script.Reply) {
 			if len(r.Dropped) > 0 {
 				s.notices.Event(&core.Event{Kind: core.EventDeadOverflow, N: len(r.Dropped), IDs: r.Dropped})
 			}
@@ -158,20 +158,21 @@ func (s *Settler) encodeArgs(c *lease.Consumer, items []item) ([]any, error) {
 // encode returns the item's operation as settle.lua defines it. A release without progress keeps
 // the job's crash count, and every other settlement clears it.
 func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err error) {
-	clearCount, moveCount := "", ""
+	var clearCount, moveCount string // suffixes of the operation
 	if it.d.Found.N > 0 {
-		clearCount, moveCount = "+", ">"
+		clearCount = suffixClearCrashes
+		moveCount = suffixMoveCrashes
 	}
 	if it.Progressed {
 		moveCount = clearCount
 	}
-	if it.returnsToKey(k) {
-		op, next = it.encodeReturn(k, moveCount)
+	if it.requeuesAtFront(k) {
+		op, next = it.encodeRequeueAtFront(k, moveCount)
 		return op, next, script.Micros(it.Delay), nil
 	}
 	switch it.Verdict {
 	case core.VerdictDone:
-		return "d" + clearCount, "", 0, nil
+		return opDone + clearCount, "", 0, nil
 	case core.VerdictRetry, core.VerdictDefer:
 		body := it.Next
 		if body == nil {
@@ -179,9 +180,9 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 		}
 		body = k.WithPHPFields(k.WithListPriority(body, it.d.List), 1)
 		if keyqueue.DelayOutsideKey(&it.Settlement) <= 0 {
-			return "r" + clearCount, body, int64(k.ListForJob(body)), nil
+			return opPushBack + clearCount, body, int64(k.ListForJob(body)), nil
 		}
-		return "w" + clearCount, body, script.Micros(it.Delay), nil
+		return opDelay + clearCount, body, script.Micros(it.Delay), nil
 	case core.VerdictDead:
 		if it.Dead == nil {
 			return "", nil, 0, errors.New("dead-letter settlement has no record")
@@ -189,7 +190,7 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 		if it.Dead.Job == nil {
 			arg = 1
 		}
-		return "x" + clearCount, deadletter.Append(nil, k.RecordWithListPriority(it.Dead, it.d.List)), arg, nil
+		return opDeadLetter + clearCount, deadletter.Append(nil, k.RecordWithListPriority(it.Dead, it.d.List)), arg, nil
 	case core.VerdictRelease:
 		next = it.d.Claimed // undoes an Isolate that ran but returned an error
 		if it.Next != nil {
@@ -202,7 +203,7 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 		if next == it.d.Stored && !it.Progressed {
 			moveCount = ""
 		}
-		return "b" + moveCount, next, int64(list), nil
+		return opPushFront + moveCount, next, int64(list), nil
 	}
 	return "", nil, 0, fmt.Errorf("unknown verdict %d", it.Verdict)
 }

@@ -36,11 +36,11 @@ func (s *Settler) isolate(d *lease.Delivery, counted []byte) (*core.Delivery, er
 	if known, err := knownResult(d); known {
 		return nil, err
 	}
-	op := "i"
+	op := opIsolate
 	if d.Found.N > 0 {
-		op = "i>"
+		op = opIsolate + suffixMoveCrashes
 	}
-	old, next := d.Stored, withBody(s.q.Keys, d, counted)
+	old, next := d.Stored, elementWithBody(s.q.Keys, d, counted)
 	c.Track(next)
 	var rejected error
 	args := []any{c.ID, nil, 0, 0, 0, s.q.Keys.ScoreUnit, op, old, next, 0}

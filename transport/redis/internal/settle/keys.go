@@ -9,9 +9,13 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
 )
 
+// This file settles the jobs of a keyed queue. Such a queue keeps its jobs in groups, one for each key and priority.
+// Its processing list has entries: each is a job's body behind a header that names the group. See script/keys.lua.
+
+// entryOf returns a delivery's element of the processing list. The queue must be keyed.
 func entryOf(d *lease.Delivery) keyspace.Entry { return keyspace.Entry(d.Stored.(string)) }
 
-// storedBody returns the job that the processing list has for a delivery.
+// storedBody returns a delivery's body as the processing list has it, without the header of an entry.
 func storedBody(k *keyspace.Keys, d *lease.Delivery) string {
 	if k.Keyed {
 		return entryOf(d).Body()
@@ -19,38 +23,55 @@ func storedBody(k *keyspace.Keys, d *lease.Delivery) string {
 	return d.Stored.(string)
 }
 
-// withBody returns the element of the processing list that has an envelope in place of a delivery's body.
-func withBody(k *keyspace.Keys, d *lease.Delivery, envelope []byte) any {
+// elementWithBody returns a delivery's element of the processing list, with envelope as its body. An entry keeps its header.
+func elementWithBody(k *keyspace.Keys, d *lease.Delivery, envelope []byte) any {
 	if k.Keyed {
 		return entryOf(d).WithBody(envelope)
 	}
 	return string(envelope)
 }
 
-// returnsToKey reports whether the job goes to the front of its group. A job that was filed before its queue had an
-// ordering does not hold up its group.
-func (it *item) returnsToKey(k *keyspace.Keys) bool {
-	return k.Keyed && (it.Verdict == core.VerdictRelease || (it.StaysFirst && entryOf(it.d).IsOrdered()))
+// requeuesAtFront reports whether the job returns to the front of its group. A released job always does.
+// A retry or deferral with StaysFirst does so only if its entry is ordered. An entry is not ordered
+// if it was stored before the queue had an ordering.
+func (it *item) requeuesAtFront(k *keyspace.Keys) bool {
+	if !k.Keyed {
+		return false
+	}
+	if it.Verdict == core.VerdictRelease {
+		return true
+	}
+	return it.StaysFirst && entryOf(it.d).IsOrdered()
 }
 
-// encodeReturn is encode for such a job.
-func (it *item) encodeReturn(k *keyspace.Keys, moveCount string) (op string, next any) {
-	next = it.d.Claimed // This undoes an Isolate that ran but returned an error.
+// encodeRequeueAtFront returns the operation and the new entry of a job that returns to the front of its group.
+// crashSuffix is the suffix for a released job whose entry changes.
+func (it *item) encodeRequeueAtFront(k *keyspace.Keys, crashSuffix string) (op string, next any) {
+	// Restoring the entry as it was claimed undoes an Isolate that ran but returned an error.
+	next = it.d.Claimed
 	if it.Next != nil {
-		next = withBody(k, it.d, it.Next)
+		next = elementWithBody(k, it.d, it.Next)
 	}
 	switch {
 	case it.BlocksKey, it.Verdict == core.VerdictRetry:
-		return "H+" + keyqueue.JobID(it.Next), next
+		return opGroupBlock + suffixClearCrashes + keyqueue.JobID(it.Next), next
 	case it.Verdict == core.VerdictDefer:
-		return "h+" + keyqueue.JobID(it.Next), next
+		return opGroupHold + suffixClearCrashes + keyqueue.JobID(it.Next), next
 	case next == it.d.Stored:
-		return "f", next
+		// The entry is unchanged, so its crash count stays under the same hash.
+		return opGroupFront, next
 	}
-	return "f" + moveCount, next
+	return opGroupFront + crashSuffix, next
 }
 
-func (s *Settler) givesTurns(items []item) bool {
+// makesKeysClaimable reports whether settling items may make a key claimable, at once or after a delay. That happens when a job
+// returns to its group, and when an ordered job ends, which lets the next job of its key start.
+func (s *Settler) makesKeysClaimable(items []item) bool {
 	k := s.q.Keys
-	return k.Keyed && slices.ContainsFunc(items, func(it item) bool { return it.returnsToKey(k) || entryOf(it.d).IsOrdered() })
+	if !k.Keyed {
+		return false
+	}
+	return slices.ContainsFunc(items, func(it item) bool {
+		return it.requeuesAtFront(k) || entryOf(it.d).IsOrdered()
+	})
 }

@@ -46,10 +46,10 @@ type Settler struct {
 }
 
 type call struct {
-	args       []any
-	mayHaveRun bool
-	givesTurns bool               // a key of a keyed queue may get a turn or a rest
-	apply      func(script.Reply) // runs at most once
+	args               []any
+	mayHaveRun         bool
+	makesKeysClaimable bool               // a key of a keyed queue may become claimable, at once or after a delay
+	apply              func(script.Reply) // runs at most once
 }
 
 // TurnReceiver is the receiver of the same source. The settler of a keyed queue calls it.
@@ -96,8 +96,8 @@ func (s *Settler) send(c *lease.Consumer, before fault.Point, p *call) error {
 	}
 	s.sequence++
 	p.args[1] = s.sequence
-	if p.givesTurns && s.receiver.AwaitsTurn() {
-		p.args = append(p.args, "q")
+	if p.makesKeysClaimable && s.receiver.AwaitsTurn() {
+		p.args = append(p.args, argSkipSignal)
 	}
 	maps.DeleteFunc(s.pending, func(owner *lease.Consumer, _ *call) bool { return owner.IsLost() })
 	s.pending[c] = p
@@ -136,7 +136,7 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 		}
 		if err == nil {
 			delete(s.pending, c)
-			if p.givesTurns {
+			if p.makesKeysClaimable {
 				s.receiver.NoticeTurn()
 			}
 			p.apply(script.ParseReply(result.([]any)))
