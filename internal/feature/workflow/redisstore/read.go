@@ -21,7 +21,7 @@ var (
 	withdrawnScript = loadScript("withdrawn")
 )
 
-func (s *scripts) Header(ctx context.Context, id string) (*model.Header, error) {
+func (s *store) Header(ctx context.Context, id string) (*model.Header, error) {
 	replies, err := s.Run(ctx, describeScript, state.Call{Key: storeKey, Args: []string{id}})
 	if len(replies) == 0 {
 		return nil, err
@@ -29,7 +29,7 @@ func (s *scripts) Header(ctx context.Context, id string) (*model.Header, error) 
 	return parseHeader(replies)
 }
 
-func (s *scripts) Headers(ctx context.Context, q model.Listing) (found []*model.Header, counts model.Totals, err error) {
+func (s *store) Headers(ctx context.Context, q model.Listing) (found []*model.Header, counts model.Totals, err error) {
 	list, before := string(q.State), "+inf"
 	switch {
 	case q.Stalled:
@@ -78,11 +78,11 @@ func parseTotals(f []string) model.Totals {
 }
 
 // readSome returns the values of at least the first of some fields. A missing one is empty.
-func (s *scripts) readSome(ctx context.Context, run string, fields []string) ([]string, error) {
+func (s *store) readSome(ctx context.Context, run string, fields []string) ([]string, error) {
 	return s.Run(ctx, readScript, state.Call{Key: storeKey + runKey(run), Args: fields[:min(len(fields), readFields)]})
 }
 
-func (s *scripts) Indexes(ctx context.Context, run string, names []string) ([]int, error) {
+func (s *store) Indexes(ctx context.Context, run string, names []string) ([]int, error) {
 	fields := make([]string, len(names))
 	for i, name := range names {
 		fields[i] = "n:" + name
@@ -100,7 +100,7 @@ func (s *scripts) Indexes(ctx context.Context, run string, names []string) ([]in
 	return indexes, nil
 }
 
-func (s *scripts) Steps(ctx context.Context, run string, indexes []int, wanted model.StepParts, visit func(model.StoredStep) bool) error {
+func (s *store) Steps(ctx context.Context, run string, indexes []int, wanted model.StepParts, visit func(model.StoredStep) bool) error {
 	letters := "sp" + model.Flag(wanted.Attempt, "o") + model.Flag(wanted.Result, "r") + model.Flag(wanted.Needs, "e") + model.Flag(wanted.Added, "c") + model.Flag(wanted.Fallback, "f") + model.Flag(wanted.Job, "j")
 	// A reply can end within a step. values keeps that step's fields for the next reply.
 	var values []string
@@ -158,7 +158,7 @@ func parseStep(r model.Ref, letters string, values []string) model.StoredStep {
 	return s
 }
 
-func (s *scripts) CountWithdrawn(ctx context.Context, process string, goneAfter time.Duration) (due, delayed int64, err error) {
+func (s *store) CountWithdrawn(ctx context.Context, process string, goneAfter time.Duration) (due, delayed int64, err error) {
 	replies, err := s.Run(ctx, withdrawnScript, state.Call{Key: storeKey + ":withdrawn:" + process, Args: []string{model.Micros(goneAfter)}})
 	if err != nil {
 		return 0, 0, err
