@@ -85,16 +85,6 @@ func RetryAfter(delay time.Duration, cause error) error { return core.RetryAfter
 // failed, but cannot go on yet. After QueueConfig.MaxDefers times it counts as a retry.
 func DeferAfter(delay time.Duration, cause error) error { return core.DeferAfter(delay, cause) }
 
-// Defer is [DeferAfter] with the retry policy's delay.
-//
-// Deprecated: Use [DeferAfter], and name the delay.
-func Defer(cause error) error { return core.Defer(cause) }
-
-// Postpone is [DeferAfter] without the limit of QueueConfig.MaxDefers.
-//
-// Deprecated: Use [DeferAfter] with a higher limit, so that no job can wait for ever.
-func Postpone(delay time.Duration, cause error) error { return core.Postpone(delay, cause) }
-
 // Stopping returns a channel that is closed when the worker begins to shut down. A handler that would
 // outlast the shutdown timeout can then return [ErrStopping], which requeues its job without using an
 // attempt. The channel is nil outside a handler.

@@ -3,7 +3,10 @@ package tracking
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
@@ -65,4 +68,52 @@ func (c *callbacks) release(ctx context.Context, jobs []*jobrecord.Cancellation)
 	if len(waiting) > 0 && c.onCancel != nil {
 		c.onCancel(ctx, waiting)
 	}
+}
+
+// Result is consumer.SetResult, except that it logs a value that cannot be encoded instead of returning
+// an error.
+//
+// Deprecated: Use consumer.SetResult, and return its error.
+func Result(ctx context.Context, value any) {
+	raw, err := json.Marshal(value)
+	if err != nil {
+		cause := "result not stored: " + err.Error()
+		core.ReportLog(ctx, cause)
+		core.ReportResultError(ctx, cause)
+		return
+	}
+	core.ReportResult(ctx, raw)
+}
+
+// DiscardLost ends the records of a process whose jobs have been ready since before a time, and returns their number.
+// isIdle must report whether neither the queue nor a worker has a job now. It is called after each batch has
+// been listed, because the record of a job in a long transaction is old when it appears.
+//
+// Deprecated: Use [Tracker.MarkLost], which needs no idle queue.
+func (t *Tracker) DiscardLost(ctx context.Context, process string, before time.Time, isIdle func() bool) (discarded int, _ error) {
+	query := Query{Process: process, State: StateInactive, Ascending: true, Limit: dueBatch}
+	for {
+		page, err := t.List(ctx, query)
+		if err != nil || len(page.Jobs) == 0 || !isIdle() {
+			return discarded, err
+		}
+		old := slices.DeleteFunc(page.Jobs, func(job Job) bool { return !jobrecord.Later(job.UpdatedAt, job.RunAt).Before(before) })
+		lost, err := t.MarkLost(ctx, old)
+		discarded += len(lost)
+		if err != nil || page.Next == "" {
+			return discarded, err
+		}
+		query.Cursor = page.Next
+	}
+}
+
+// keyIsInEnvelope is true for a cancelled record in the base layout, which stores no unique key.
+func keyIsInEnvelope(e *jobrecord.Edit) bool {
+	p := e.Current()
+	return p != nil && p.Tag == jobrecord.UnknownTag && e.MayOwnKey(*p)
+}
+
+// isSharedWith reports whether a record is that of an earlier release for two subscribers, and shows the other one.
+func (t *Tracker) isSharedWith(r *jobrecord.Record, process string) bool {
+	return process != "" && r.PublishedAs == process && t.areSubscribers(process, r.Process)
 }

@@ -72,12 +72,6 @@ func (t *Tracker) passOn(ctx context.Context, jobs []*jobrecord.Cancellation) {
 	t.callbacks.release(ctx, jobs)
 }
 
-// keyIsInEnvelope is true for a cancelled record in the base layout, which stores no unique key.
-func keyIsInEnvelope(e *jobrecord.Edit) bool {
-	p := e.Current()
-	return p != nil && p.Tag == jobrecord.UnknownTag && e.MayOwnKey(*p)
-}
-
 // cancellationOf takes the envelope from the record that release has loaded, if the job needs it.
 func (t *Tracker) cancellationOf(e *jobrecord.Edit, loaded *jobrecord.Record, loadErr error) *jobrecord.Cancellation {
 	job := &jobrecord.Cancellation{Process: e.Process, ID: e.ID, WasWaiting: e.Cancelled && e.State == jobrecord.StateDiscarded}

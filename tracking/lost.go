@@ -31,28 +31,6 @@ func (t *Tracker) FlushOutcomes(ctx context.Context) error {
 	return storehealth.Retry(ctx, func() error { return t.Flush(ctx) }, nil)
 }
 
-// DiscardLost ends the records of a process whose jobs have been ready since before a time, and returns their number.
-// isIdle must report whether neither the queue nor a worker has a job now. It is called after each batch has
-// been listed, because the record of a job in a long transaction is old when it appears.
-//
-// Deprecated: Use [Tracker.MarkLost], which needs no idle queue.
-func (t *Tracker) DiscardLost(ctx context.Context, process string, before time.Time, isIdle func() bool) (discarded int, _ error) {
-	query := Query{Process: process, State: StateInactive, Ascending: true, Limit: dueBatch}
-	for {
-		page, err := t.List(ctx, query)
-		if err != nil || len(page.Jobs) == 0 || !isIdle() {
-			return discarded, err
-		}
-		old := slices.DeleteFunc(page.Jobs, func(job Job) bool { return !jobrecord.Later(job.UpdatedAt, job.RunAt).Before(before) })
-		lost, err := t.MarkLost(ctx, old)
-		discarded += len(lost)
-		if err != nil || page.Next == "" {
-			return discarded, err
-		}
-		query.Cursor = page.Next
-	}
-}
-
 // MarkLost ends the records of ready jobs that have left their queue, and returns their ids. It skips a record that has
 // changed since it was read. Hosts call it themselves.
 func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ error) {

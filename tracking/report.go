@@ -35,21 +35,6 @@ func Log(ctx context.Context, format string, args ...any) {
 	core.ReportLog(ctx, fmt.Sprintf(format, args...))
 }
 
-// Result is consumer.SetResult, except that it logs a value that cannot be encoded instead of returning
-// an error.
-//
-// Deprecated: Use consumer.SetResult, and return its error.
-func Result(ctx context.Context, value any) {
-	raw, err := json.Marshal(value)
-	if err != nil {
-		cause := "result not stored: " + err.Error()
-		core.ReportLog(ctx, cause)
-		core.ReportResultError(ctx, cause)
-		return
-	}
-	core.ReportResult(ctx, raw)
-}
-
 // SetProgress is Progress for an unfinished job that runs elsewhere, such as behind an
 // HTTP handler.
 func (t *Tracker) SetProgress(ctx context.Context, id string, done, total int64, data json.RawMessage) error {

@@ -26,11 +26,6 @@ func (t *Tracker) aim(n *jobrecord.Entry, e *jobrecord.Edit, named string) {
 	e.CancelScope.IsAwaited = slices.ContainsFunc(peers.Subscribers(e.Process), func(name string) bool { return t.isOnItsWay(n, e, name) })
 }
 
-// isSharedWith reports whether a record is that of an earlier release for two subscribers, and shows the other one.
-func (t *Tracker) isSharedWith(r *jobrecord.Record, process string) bool {
-	return process != "" && r.PublishedAs == process && t.areSubscribers(process, r.Process)
-}
-
 func (t *Tracker) areSubscribers(a, b string) bool {
 	peers := t.locate(a).Peers
 	return peers != nil && slices.Contains(peers.Subscribers(a), b)

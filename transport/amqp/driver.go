@@ -85,11 +85,6 @@ func Open(url string, options Options) (*Driver, error) {
 	}, nil
 }
 
-// New is another name for [Open].
-//
-// Deprecated: Use [Open], which every transport has.
-func New(url string, options Options) (*Driver, error) { return Open(url, options) }
-
 // Close implements core.Driver. It closes the connections that statistics have left open. Sources and
 // publishers close theirs.
 func (d *Driver) Close(ctx context.Context) error {

@@ -42,11 +42,6 @@ func Open(url string, options Options) (*Driver, error) {
 	return newDriver(config, options)
 }
 
-// New is another name for [Open].
-//
-// Deprecated: Use [Open], which every transport has.
-func New(url string, options Options) (*Driver, error) { return Open(url, options) }
-
 // NewFromOptions returns a driver that connects with franz-go options, such as those
 // that (*kgo.Client).Opts returns: seed brokers, TLS, dialer, SASL, hooks and logger.
 // Producer, consumer and group options are ignored, because the delivery guarantees

@@ -60,11 +60,6 @@ func NewFromPool(pool *pgxpool.Pool, options Options) (*Driver, error) {
 	return newDriver(pool.Config(), pool, options)
 }
 
-// New is another name for [NewFromPool].
-//
-// Deprecated: Use [NewFromPool], or [Open] for a URL.
-func New(pool *pgxpool.Pool, options Options) (*Driver, error) { return NewFromPool(pool, options) }
-
 func newDriver(config *pgxpool.Config, application *pgxpool.Pool, options Options) (*Driver, error) {
 	options = options.withDefaults()
 	err := options.check()

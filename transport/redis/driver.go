@@ -64,11 +64,6 @@ func Open(url string, options Options) (*Driver, error) {
 	return newDriver(e, options)
 }
 
-// New is another name for [Open].
-//
-// Deprecated: Use [Open], which every transport has.
-func New(url string, options Options) (*Driver, error) { return Open(url, options) }
-
 func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	options = options.withDefaults()
 	if err := options.check(); err != nil {

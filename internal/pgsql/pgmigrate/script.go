@@ -45,10 +45,6 @@ func Script(schema string, fields ...jobmatch.Field) string {
 	return script.String()
 }
 
-// retired are the migrations of release 0.4.0 that later ones have replaced. They count as applied, so that
-// the migrate command of that release does not create their tables again.
-var retired = map[string]string{stepsConverted: "005_state_workflows", recordsConverted: "006_tracking"}
-
 // statementsOf ends with the statement that records the migration.
 func statementsOf(m pgsql.Migration) []string {
 	names := "'" + m.Name + "'"
