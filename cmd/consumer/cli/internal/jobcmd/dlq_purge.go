@@ -18,8 +18,8 @@ func dlqPurgeCommand(p *app.Program) *cobra.Command {
 		Short: "Delete dead letters permanently",
 		Long: `Delete the dead letters that match the filters.
 
-At a terminal, the command shows the count and asks first, unless ids are listed.
-A script needs --yes only to purge without a filter.`,
+At a terminal, the command shows the count and asks first, unless you list ids or add --yes.
+In a script, it purges without asking if it has a filter. Without a filter, it needs --yes.`,
 		Example: `  consumer dlq purge --process=orders --until=30d`,
 		Args:    app.NoArgs,
 	}

@@ -23,7 +23,8 @@ func dlqReplayCommand(p *app.Program) *cobra.Command {
 		Long: `Publish dead letters again with a fresh set of attempts, oldest first.
 A dead letter is removed only after the broker has confirmed its job.
 
-At a terminal, the command shows the count and asks first, unless ids are listed. A script needs no --yes.`,
+At a terminal, the command shows the count and asks first, unless you list ids or add --yes.
+In a script, it replays without asking, even without a filter.`,
 		Example: `  consumer dlq replay --process=orders --type='order.*' --since=1h --rate=100`,
 	}
 	flags.register(cmd)

@@ -31,7 +31,8 @@ func jobsChangeCommand(p *app.Program, c jobsChange) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: c.name + " [ID...]", Short: c.short,
 		Long: c.short + ".\n\nListed ids are changed at once. With a filter, the command shows the count and asks first.\n" +
-			"A * in --type is a wildcard only if you confirm at a terminal. With --yes or in a script, it is a literal *.\n" + jobTimesHelp,
+			"A pattern such as --type='order.*' works only at a terminal and without --yes. Otherwise it selects\n" +
+			"only a type with exactly that name. In a script, pass the ids that jobs ls prints for the pattern.\n" + jobTimesHelp,
 		Example: fmt.Sprintf("  consumer jobs %s close-order-7\n  consumer jobs %[1]s --process=orders --state=retrying --dry-run", c.name),
 	}
 	var filter jobFilter

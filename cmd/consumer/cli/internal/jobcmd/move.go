@@ -28,10 +28,13 @@ func moveCommand(p *app.Program) *cobra.Command {
 		Short: "Move waiting jobs to another process or broker",
 		Long: `After you have changed the transport or queue of a process, --process brings its ready,
 delayed and dead jobs from where it was before. The old transport must still be in the config.
+Deploy the change first: the command refuses while a host consumes at the old address.
+With --abandon, it moves nothing. The messages stay at the old address, and their jobs count as lost.
 
 --from and --to move ready and delayed jobs to another process, on the same or another broker.
 Jobs that a worker holds stay behind, so stop the workers of the source first.
---from and --abandon also take a process that has been removed from the config.
+
+For a process that has been removed from the config, use --from, or --process with --abandon.
 
 A job leaves the source only after the target has confirmed it. After a crash, run the
 command again: nothing is lost, and at most one batch is duplicated.`,

@@ -58,8 +58,9 @@ func notifySilenceCommand(p *app.Program) *cobra.Command {
 		Use:   "silence ID",
 		Short: "Stop the posts about an incident for a time",
 		Long: "Stop the posts about an incident for a time. Its id is in the post, and in the output of status.\n\n" +
-			"The silence ends if the incident gets worse. The incident's end is still posted, and status keeps its exit code.\n\n" +
-			"Before planned work, give the kind of problem that you expect, alone or with its subject. That silence lasts for its whole time.",
+			"The silence of an open incident ends early if the incident gets worse. The incident's end is still posted, and status keeps its exit code.\n\n" +
+			"Before planned work, give the kind of problem that you expect, such as broker_down or paused:orders.\n" +
+			"If no problem has that id yet, the silence never ends early.",
 		Example: "  consumer notify silence paused:orders --for=2h\n  consumer notify silence broker_down --for=30m\n  consumer notify silence paused:orders --for=0s",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {

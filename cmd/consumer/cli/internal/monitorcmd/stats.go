@@ -26,7 +26,8 @@ func statsCommand(p *app.Program) *cobra.Command {
 retrying ones. Running counts the handlers that run on live hosts. In flight counts all jobs that workers
 have taken: running, prefetched, waiting for a limit, or left by a lost host.
 Waiting counts the ready and in-flight jobs that a limit or circuit breaker holds back.
-Rates and times cover the last seconds, on all hosts if the scope is fleet.
+Rates and times cover the last seconds. The scope column says which hosts they cover: fleet means
+all hosts, and needs a state store on Redis or PostgreSQL. host means only the host that answers.
 Below the table are the Redis and PostgreSQL queues that have jobs but no process.`,
 		Example: `  consumer stats
   consumer stats --process=orders --watch`,

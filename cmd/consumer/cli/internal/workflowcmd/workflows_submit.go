@@ -36,8 +36,8 @@ func workflowsSubmitCommand(p *app.Program) *cobra.Command {
 		Long: `Submit the workflow of a YAML or JSON file (- is stdin) and print its id.
 
 The whole file is checked first. Submitting a stored id again changes nothing.
-YAML is limited to 4 MiB and 120,000 syntax characters, which is about 8,000
-steps; write a larger workflow as JSON.
+A YAML file holds about 8,000 steps, so write a larger workflow as JSON. The limits of YAML
+are 4 MiB, 120,000 lines, and 120,000 punctuation marks such as colons, dashes and brackets.
 With --wait, -o json prints the workflow's final status.`,
 		Example: "  consumer workflows submit video.yaml --wait\n  ./plan-import | consumer workflows submit - --id=import-42 --timeout=2h",
 	}
