@@ -49,7 +49,7 @@ func formatKeys(opts Options) []schema.Key {
 		{Name: "format", Type: name, Default: string(core.FormatJob), Doc: "Format of the messages. All but job and delayqueue read other programs' messages."},
 		{Name: "mapping", Optional: true, Doc: "Takes a job's fields from a message: header.NAME, property.NAME, key, route, timestamp, body.PATH or meta.PATH. " +
 			"Separate alternatives with |, and the first that has a value is used.", Keys: []schema.Key{
-			{Name: "type", Type: source, Doc: "Source of the job type. The default is the format's own, default_job_type or the route."},
+			{Name: "type", Type: source, Doc: "Source of the job type. Without a value there, the format's own type applies, and then `default_job_type`. The last fallback is the route, but only if this key is unset."},
 			{Name: "id", Type: source, Doc: "Source of the job id. The default is the format's own, or derived from the message."},
 			{Name: "payload", Type: source, Doc: "Source of the payload. The default is the whole body."},
 			{Name: "meta", Each: &schema.Key{Name: "meta member", Type: source, NameType: schema.Checked(format.CheckMetaName)}, Doc: "Source of each meta member."},

@@ -35,7 +35,7 @@ func trackingKey() schema.Key {
 			{Name: "complete", Type: retention, Doc: "Replaces `retention` for complete jobs."},
 			{Name: "dead", Type: retention, Doc: "Replaces `retention` for dead jobs."},
 			{Name: "discarded", Type: retention, Doc: "Replaces `retention` for discarded and cancelled jobs."},
-			{Name: "inactive", Type: retention, Default: 30 * 24 * time.Hour, Doc: "How long a due job may wait before its record and cancel marker expire."},
+			{Name: "inactive", Type: retention, Default: 30 * 24 * time.Hour, Doc: "How long the record of a waiting job is kept after the job is due. A cancellation lasts as long, so a cancelled job that is delivered later than that runs."},
 		}},
 		{Name: "max_complete", Type: schema.Int(1, math.MaxInt32), Doc: "How many complete jobs are kept of each process. The default is no limit."},
 		{Name: "on_outage", Type: schema.Enum("run", "wait"), Doc: "What jobs do while the tracking store is down and cancellations cannot be checked: `run` after 10 s, or `wait` without limit. The default is wait if the store is the process's broker, and otherwise run."},

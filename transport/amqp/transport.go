@@ -53,8 +53,8 @@ func configKeys() []schema.Key {
 	return []schema.Key{
 		{Name: "queue_type", Type: schema.Enum("quorum", "classic"), Doc: "Type of the declared queues. The default is quorum."},
 		{Name: "declare", Type: schema.Enum("auto", "missing", "passive", "none"),
-			Doc: "auto declares queues and exchanges, missing creates only those that do not exist, passive checks that they exist, none does nothing. " +
-				"The default is auto, except that a queue of other programs' messages is used as it is."},
+			Doc: "Which missing queues and exchanges are created: all with `auto` and `missing`, only delay queues with `passive`, and nothing with `none`. Only `auto` requires existing ones to match the config. " +
+				"The default is `auto`, but an existing queue of other programs' messages must match only if you set `auto` explicitly."},
 		{Name: "delay", Type: schema.Enum("tiers", "plugin", "ttl"), Default: "tiers", Doc: "Where delayed jobs wait."},
 		{Name: "delay_queue", Type: queueName(message.MaxShortString), Doc: "Existing TTL queue for delay: ttl."},
 		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. With 0, the prefetch adapts to how long jobs take."},

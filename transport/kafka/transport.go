@@ -67,7 +67,7 @@ func configKeys() []schema.Key {
 		{Name: "static_id", Type: schema.Name(), Doc: "Static member id, unique per host. A restarted worker then rejoins at once."},
 		{Name: "session_timeout", Type: schema.Duration(time.Second), Default: d.SessionTimeout, Doc: "How long a crashed member keeps its partitions."},
 		{Name: "rebalance_timeout", Type: schema.Duration(time.Second), Default: d.RebalanceTimeout,
-			Doc: "How long a rebalance waits for a member. Running jobs get half of it, and with protocol classic all of it before that."},
+			Doc: "How long a rebalance waits for a member. A running job of a partition that moves has 1.5 times as long to end with protocol `classic`, and half as long with `next`: by default 60 + 30 s, or 30 s."},
 		{Name: "compression", Type: schema.Enum("none", "gzip", "snappy", "lz4", "zstd"),
 			Doc: "Codec of produced records. By default, new jobs use snappy in batches of 1 KiB or more, and replays and oversized records use zstd."},
 		{Name: "oauth", Doc: "OAUTHBEARER login, instead of the URL's user and password.", Keys: []schema.Key{

@@ -62,7 +62,7 @@ func configKeys() []schema.Key {
 		{Name: "sweep", Type: schema.Duration(time.Millisecond), Doc: "Interval between checks for crashed workers. The default is half of lease."},
 		{Name: "block", Type: schema.Duration(time.Millisecond), Default: d.Block, Doc: "Timeout of one blocking wait for a job."},
 		{Name: "pool", Type: schema.Int(1, 100_000), Default: d.Pool, Doc: "Connections for commands. Processes on one transport share the largest pool."},
-		{Name: "wait_replicas", Type: schema.Int(0, 1000), Default: 0, Doc: "Replicas that must confirm each publish and acknowledgement. On Sentinel, hosts warn unless it is set."},
+		{Name: "wait_replicas", Type: schema.Int(0, 1000), Default: 0, Doc: "Replicas that must confirm each publish and acknowledgement. On Sentinel, hosts warn if the key is absent. An explicit 0 accepts the loss of jobs at a failover, and ends the warning."},
 	}
 }
 
