@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -45,6 +46,9 @@ type update struct {
 func (u *update) awaitsOutcome(now time.Time, limit time.Duration) bool {
 	return u.handler != nil && now.Sub(u.At) < limit && u.handler.Err() != nil
 }
+
+// needsRead is false for a publish, which changes even an empty entry. The store then notices a wrong guess that its id is new.
+func (u *update) needsRead() bool { return !u.IsPublish() || u.Status == jobrecord.PublishRefused }
 
 // buffer holds the updates that are not stored yet.
 //
@@ -304,8 +308,8 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 	t.wrote.Store(true)
 	ids, err := t.writeFirstRuns(limited, ids, byID, now)
 	if err == nil {
-		onlyPublishes := !slices.ContainsFunc(batch, func(u *update) bool { return !u.IsPublish() })
-		err = t.store.modifyGuessing(limited, ids, onlyPublishes, func(n *jobrecord.Entry) {
+		likelyNew := !slices.ContainsFunc(batch, (*update).needsRead)
+		err = t.store.modifyGuessing(limited, ids, likelyNew, func(n *jobrecord.Entry) {
 			for _, u := range byID[n.ID] {
 				t.rules.Apply(n, &u.Update, now)
 			}
@@ -319,7 +323,7 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 		err = nil
 	}
 	// The end of the caller's context says nothing about the store.
-	if ctx.Err() == nil {
+	if !wait.HasEnded(ctx) {
 		t.observe(&t.writes, err, now)
 	}
 	return err

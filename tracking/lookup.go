@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -24,7 +25,7 @@ func (t *Tracker) lookUp(ctx context.Context, ids []string) (map[string]*jobreco
 	}
 	began := time.Now()
 	markers, err := t.awaitMarkers(ctx, ids)
-	if ctx.Err() != nil {
+	if wait.HasEnded(ctx) {
 		return markers, err
 	}
 	t.observe(&t.lookups, err, began)

@@ -177,3 +177,34 @@ func TestBatchKeepsTheRecordsOfItsConfirmedJobs(t *testing.T) {
 		equal(t, "the record is that of the confirmed job", o.get("twice").Describes(jobs[2].Job), true)
 	})
 }
+
+func testRefusedPublishLeavesNoRecord(t *testing.T, f *fixture) {
+	var answer []error
+	publisher := core.NewPublisher(copublish.Port(&otherServer{answer: func() []error { return answer }}), core.WithExtensions(f.Extension("p")))
+	for _, delay := range []time.Duration{0, time.Hour} {
+		answer = nil
+		testenv.Must(t, publisher.Publish(f.ctx, foreignJob("confirmed")))
+		answer = []error{errBroker}
+		events := f.subscribe(EventFilter{JobID: "refused"})
+		wantError(t, publisher.PublishAfter(f.ctx, foreignJob("refused"), delay), errBroker)
+		f.wantGone("refused")
+		f.expect(events, EventEnqueue)
+		f.expect(events, EventRemove)
+	}
+	equal(t, "ready jobs", countOf(f, StateInactive), 1)
+	equal(t, "delayed jobs", countOf(f, StateDelayed), 0)
+}
+
+// lateContext has a deadline that has passed, but that it has not noticed yet.
+type lateContext struct{ context.Context }
+
+func (lateContext) Deadline() (time.Time, bool) { return time.Now().Add(-time.Microsecond), true }
+
+func TestTheDeadlineOfACallerIsNoOutage(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.backend.fail("Modify")
+		r.Published(r.ctx, "p", core.Outgoing{Job: r.newPublish("j")})
+		wantError(t, r.Flush(lateContext{r.ctx}), errDown)
+		equal(t, "healthy", r.Healthy(), true)
+	})
+}

@@ -49,6 +49,7 @@ func testStore(t *testing.T, open func(*testing.T) Store) {
 		"StaleMessagesAreForgotten":          testStaleMessagesAreForgotten,
 		"SelectVisitsEachJobOnce":            testSelectVisitsEachJobOnce,
 		"SelectByIDAndCause":                 testSelectByIDAndCause,
+		"RefusedPublishLeavesNoRecord":       testRefusedPublishLeavesNoRecord,
 		"ChangesRefuseOutdatedRefs":          testChangesRefuseOutdatedRefs,
 	} {
 		t.Run(name, func(t *testing.T) {

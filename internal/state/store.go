@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/state/keeper"
@@ -194,9 +195,7 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 		// A full, read-only or restricted server still accepts calls that store nothing.
 		status = s.tryWrite(limited, s.check)
 	}
-	// A socket can notice the caller's deadline before the context does.
-	deadline, limits := ctx.Deadline()
-	if ctx.Err() == nil && (!limits || time.Now().Before(deadline)) {
+	if !wait.HasEnded(ctx) {
 		s.observe(status)
 		writeerr.Report(s, writeerr.Store, status)
 		// Another store may only lack a permission that leases do not need.

@@ -46,3 +46,9 @@ func WithGrace(parent context.Context, grace, timeout time.Duration) (context.Co
 		cancel()
 	}
 }
+
+// HasEnded reports whether ctx has ended or its deadline has passed. A socket can notice the deadline before the context does.
+func HasEnded(ctx context.Context) bool {
+	deadline, isLimited := ctx.Deadline()
+	return ctx.Err() != nil || (isLimited && !time.Now().Before(deadline))
+}
