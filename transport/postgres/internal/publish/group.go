@@ -14,6 +14,8 @@ const (
 	concurrentCommits = 2
 	// maxGroupWait keeps slow or hung transactions from holding up the callers behind them.
 	maxGroupWait = 10 * time.Millisecond
+	// groupLockWait is short, because one caller's wait for a lock holds up its whole group.
+	groupLockWait = 10 * time.Millisecond
 	// maxGroupCallers and maxGroupedBody bound a group to 4 MiB.
 	maxGroupCallers = 64
 	maxGroupedBody  = 64 << 10
@@ -22,12 +24,15 @@ const (
 // groupCommit lets concurrent callers share a transaction, and so its round trip and its write to disk.
 // A caller that finds the server idle does not wait.
 type groupCommit struct {
-	run   func(context.Context, []pgsql.Statement) error
+	run   transaction
 	slots chan struct{}
 
 	mu   sync.Mutex
 	open *group // takes the next caller; nil if no group waits
 }
+
+// transaction commits statements. A lockWait of 0 sets no limit.
+type transaction func(ctx context.Context, lockWait time.Duration, statements []pgsql.Statement) error
 
 // group is one shared transaction.
 type group struct {
@@ -41,16 +46,16 @@ type caller struct {
 	statements []pgsql.Statement
 }
 
-func newGroupCommit(run func(context.Context, []pgsql.Statement) error) *groupCommit {
+func newGroupCommit(run transaction) *groupCommit {
 	return &groupCommit{run: run, slots: make(chan struct{}, concurrentCommits)}
 }
 
-// commit runs statements in one transaction, perhaps with those of other callers. If ctx ends first, they may still be committed.
-func (c *groupCommit) commit(ctx context.Context, statements []pgsql.Statement) error {
+// commit is a transaction that other callers may share. If ctx ends first, they may still be committed.
+func (c *groupCommit) commit(ctx context.Context, lockWait time.Duration, statements []pgsql.Statement) error {
 	select {
 	case c.slots <- struct{}{}:
 		defer func() { <-c.slots }()
-		return c.run(ctx, statements)
+		return c.run(ctx, lockWait, statements)
 	default:
 	}
 	g := c.join(caller{ctx: ctx, statements: statements})
@@ -62,7 +67,7 @@ func (c *groupCommit) commit(ctx context.Context, statements []pgsql.Statement) 
 	case ctx.Err() != nil: // The group may have left this caller out.
 		return ctx.Err()
 	case pgsql.IsRefusal(g.err): // Nothing is committed, and the cause may be another caller's job.
-		return c.run(ctx, statements)
+		return c.run(ctx, lockWait, statements)
 	}
 	return g.err
 }
@@ -97,5 +102,5 @@ func (c *groupCommit) send(g *group) {
 			statements = append(statements, member.statements...)
 		}
 	}
-	g.err = c.run(context.Background(), statements)
+	g.err = c.run(context.Background(), groupLockWait, statements)
 }

@@ -19,7 +19,7 @@ type refusal struct{}
 func (refusal) Error() string    { return "the server refuses a statement" }
 func (refusal) SQLState() string { return "23514" }
 
-// server takes a fixed time for a transaction. It fails those that have the statement "bad" or "lost".
+// server takes a fixed time for a transaction. It fails those that have the statement "bad", "locked" or "lost".
 type server struct {
 	*groupCommit
 	callers sync.WaitGroup
@@ -35,7 +35,7 @@ var errLost = errors.New("the reply is lost")
 func newBusyServer(t *testing.T, takes time.Duration) *server {
 	t.Helper()
 	s := &server{results: map[string]error{}}
-	s.groupCommit = newGroupCommit(func(_ context.Context, statements []pgsql.Statement) error {
+	s.groupCommit = newGroupCommit(func(_ context.Context, lockWait time.Duration, statements []pgsql.Statement) error {
 		var names []string
 		for _, statement := range statements {
 			names = append(names, statement.SQL)
@@ -43,6 +43,10 @@ func newBusyServer(t *testing.T, takes time.Duration) *server {
 		s.mu.Lock()
 		s.transactions = append(s.transactions, strings.Join(names, " "))
 		s.mu.Unlock()
+		if slices.Contains(names, "locked") {
+			time.Sleep(lockWait)
+			return refusal{}
+		}
 		time.Sleep(takes)
 		switch {
 		case slices.Contains(names, "bad"):
@@ -61,7 +65,7 @@ func newBusyServer(t *testing.T, takes time.Duration) *server {
 func (s *server) call(ctx context.Context, names ...string) {
 	for _, name := range names {
 		s.callers.Go(func() {
-			err := s.commit(ctx, []pgsql.Statement{pgsql.Exec(name)})
+			err := s.commit(ctx, time.Second, []pgsql.Statement{pgsql.Exec(name)})
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.results[name] = err
@@ -115,6 +119,20 @@ func TestARefusedStatementFailsOnlyItsCaller(t *testing.T) {
 		s.want(t, "a", "a bad", "bad")
 		s.wantResult(t, nil, "a")
 		s.wantResult(t, refusal{}, "bad")
+	})
+}
+
+func TestACallerThatWaitsForALockHoldsUpItsGroupOnlyBriefly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newBusyServer(t, time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*groupLockWait)
+		defer cancel()
+		s.call(ctx, "a")
+		s.call(t.Context(), "locked")
+		s.callers.Wait()
+		s.want(t, "a", "a locked", "locked")
+		s.wantResult(t, nil, "a")
 	})
 }
 

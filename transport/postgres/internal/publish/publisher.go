@@ -93,23 +93,24 @@ func (p *Publisher) store(ctx context.Context, msgs []core.Message) error {
 func (p *Publisher) storeWithRecords(ctx context.Context, jobs pgsql.Statement, msgs []core.Message) error {
 	statements := []pgsql.Statement{jobs}
 	committed := func() {}
+	var lockWait time.Duration
 	records, tracked := copublish.From[pgsql.JobRecords](ctx)
 	if tracked && records.AreIn(p.DB.Stores) {
 		var inserts []pgsql.Statement
 		inserts, committed = records.Insert(msgs)
 		statements = append(statements, inserts...)
+		lockWait = recordLockWait
 	}
-	var err error
+	commit := p.commit
 	if p.fitsGroup(msgs, statements) {
-		err = p.groups.commit(ctx, statements)
-	} else {
-		err = p.commit(ctx, statements)
+		commit = p.groups.commit
 	}
+	err := commit(ctx, lockWait, statements)
 	if err == nil {
 		committed()
 	}
-	if pgsql.IsRefusal(err) && len(statements) > 1 {
-		return p.commit(ctx, statements[:1])
+	if pgsql.IsRefusal(err) && lockWait > 0 {
+		return p.commit(ctx, 0, statements[:1])
 	}
 	return err
 }
@@ -124,15 +125,14 @@ func (p *Publisher) fitsGroup(msgs []core.Message, statements []pgsql.Statement)
 // recordLockWait limits the wait for a record that another transaction is inserting. It is below deadlock_timeout.
 const recordLockWait = 250 * time.Millisecond
 
-// commit limits the wait for locks unless it has only the jobs of one caller. The others can be sent again without the rest.
-func (p *Publisher) commit(ctx context.Context, statements []pgsql.Statement) error {
+func (p *Publisher) commit(ctx context.Context, lockWait time.Duration, statements []pgsql.Statement) error {
 	ctx, cancel := context.WithTimeout(ctx, broker.CommandTimeout)
 	defer cancel()
 	tx := pgsql.Begin(p.DB.Shared)
 	defer tx.Close()
 	tx.AllowSilence(broker.CommandTimeout) // A large job takes long to send, and no other job waits for a new row.
-	if len(statements) > 1 {
-		tx.Queue(pgsql.LimitLockWait(recordLockWait))
+	if lockWait > 0 {
+		tx.Queue(pgsql.LimitLockWait(lockWait))
 	}
 	return tx.Commit(ctx, statements...)
 }
