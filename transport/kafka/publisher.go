@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,6 +33,8 @@ type publisher struct {
 	openErr  error
 	client   *kgo.Client
 	sender   *producer.Sender
+	// callers counts the publishes that wait for the broker.
+	callers atomic.Int64
 }
 
 var (
@@ -124,24 +128,42 @@ func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.
 	if p.openErr != nil {
 		return slices.Repeat([]error{p.openErr}, n)
 	}
+	p.callers.Add(1)
+	defer p.callers.Add(-1)
+	type result struct {
+		index int
+		err   error
+	}
+	results := make(chan result, n)
+	// The client fails all buffered records of a partition when the context of the first one ends, also those of other callers.
+	detached := context.WithoutCancel(ctx)
+	for i := 0; i < n && ctx.Err() == nil; i++ {
+		p.sender.Send(detached, record(i), func(err error) { results <- result{index: i, err: err} })
+	}
 	errs := make([]error, n)
-	var failed atomic.Bool
-	var pending sync.WaitGroup
-	pending.Add(n)
-	for i := range n {
-		p.sender.Send(ctx, record(i), func(err error) {
+	isAnswered := make([]bool, n)
+	for range n {
+		select {
+		case r := <-results: // each record has a delivery timeout
+			errs[r.index] = r.err
+			isAnswered[r.index] = true
+		case <-ctx.Done():
+			return failUnanswered(errs, isAnswered, fmt.Errorf("topic %s: %w", p.cfg.Inbox(), ctx.Err()))
+		}
+	}
+	if cmp.Or(errs...) == nil {
+		return nil
+	}
+	return errs
+}
+
+func failUnanswered(errs []error, isAnswered []bool, err error) []error {
+	for i := range errs {
+		if !isAnswered[i] {
 			errs[i] = err
-			if err != nil {
-				failed.Store(true)
-			}
-			pending.Done()
-		})
+		}
 	}
-	pending.Wait() // each record has a delivery timeout
-	if failed.Load() {
-		return errs
-	}
-	return nil
+	return errs
 }
 
 // Close implements core.PublishPort.
@@ -150,7 +172,10 @@ func (p *publisher) Close(ctx context.Context) error {
 	if p.openErr != nil {
 		return nil
 	}
-	err := p.client.Flush(ctx)
+	var err error
+	if p.callers.Load() > 0 { // Any other buffered record belongs to a publish that has failed.
+		err = p.client.Flush(ctx)
+	}
 	p.sender.Close()
 	p.client.Close()
 	return err
