@@ -12,20 +12,20 @@ import (
 // Decision is the action chosen for one delivery. The engine passes it to the transport as a
 // Settlement.
 type Decision struct {
-	Verdict   Verdict
-	Outcome   Outcome
-	Reason    string // dead-letter reason, "expired", ReasonCancelled or ReasonPostponed
-	Error     string // error text for the dead letter and the log
-	Next      *Job   // the next envelope of a retry or a deferral
+	Verdict   Verdict // how the broker settles the delivery
+	Outcome   Outcome // how the run has ended for the job
+	Reason    string  // dead-letter reason, "expired", ReasonCancelled or ReasonPostponed
+	Error     string  // error text for the dead letter and the log
+	Next      *Job    // the next envelope of a retry or a deferral
 	Delay     time.Duration
 	Wait      *Wait // why the engine has postponed a job that is due; the job keeps its due time
-	Hold      bool  // the handler asks that similar jobs wait for Delay too; see Hold
-	Throttled bool  // like Hold, but only if a similar job says so too; see Throttled
-	Spared    bool  // the run has failed with Error, but a stage lets the job keep its attempt; see Stage.Ended
+	Hold      bool  // all jobs with the same circuit breaker key wait for Delay too; see Hold
+	Throttled bool  // like Hold, but only once a second job of that key is throttled; see Throttled
+	Spared    bool  // the run has failed with Error, but uses no attempt; see Stage.Ended
 }
 
-// ReasonReleased is the Decision.Reason of a retry whose error has just this text. It uses an attempt, but is no
-// failure: the job has stepped back, for example from a lock.
+// ReasonReleased is the Decision.Reason of a retry whose error text is exactly "released". The retry uses an attempt, but
+// does not count as a failure. For example, a handler returns that error when another job holds a lock that it needs.
 const ReasonReleased = "released"
 
 // Failed reports whether the run has failed: the job is retried, or has no attempt left.

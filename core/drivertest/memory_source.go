@@ -21,7 +21,8 @@ type source struct {
 	closing    chan struct{}
 	background sync.WaitGroup // counts the revocations and settlements in progress
 
-	lost chan struct{} // shared by its deliveries where there are no lanes or leases
+	// lost is the Delivery.Lost channel of all the source's deliveries. With lanes or leases, each lane or claim has its own.
+	lost chan struct{}
 	// removalAt is when the broker will detect the source's crash. It is zero while the source lives.
 	removalAt      time.Time
 	laneCursor     int // round-robin lane index
@@ -29,10 +30,10 @@ type source struct {
 	keyLimits      map[string]int // see core.KeyLimiter
 	stopped        bool
 	closed         bool
-	wasCut         bool // the next Receive fails
+	wasCut         bool // a test has cut the connection, so the next Receive fails
 	reportedStatus core.Status
 	reported       bool
-	receiver       sync.Mutex
+	receiver       sync.Mutex // detects concurrent calls of Receive
 	reporter       sync.Mutex // keeps status notices in order
 }
 
@@ -49,12 +50,13 @@ var (
 	_ core.LanePauser = laneSource{}
 )
 
+// withOptionalInterfaces wraps s in a type that has only the optional interfaces of the simulated broker.
 func (s *source) withOptionalInterfaces() core.Source {
 	switch {
 	case s.m.isKeyed(s.binding):
 		return keyedSource{s}
 	case s.m.shape.CrashCount == core.SupportNone:
-		return struct{ core.Source }{s}
+		return struct{ core.Source }{s} // hides Isolate
 	case s.m.shape.Lease > 0:
 		return leasedSource{s}
 	case s.m.shape.Partitions > 0:
@@ -139,6 +141,7 @@ func (s *source) claimNext() *claim {
 	return nil
 }
 
+// delivery converts a claim. It sets Found, the number of recoveries after a crash, only if the simulated broker counts them.
 func (s *source) delivery(c *claim) *core.Delivery {
 	msg := c.msg
 	d := &core.Delivery{

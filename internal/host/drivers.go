@@ -18,7 +18,7 @@ import (
 
 // driverPool holds one driver per endpoint, and the embedded brokers.
 type driverPool struct {
-	pinned      sync.Map // endpoints whose driver a feature may hold
+	pinned      sync.Map // endpoints whose driver a store uses; a reload does not close those
 	subscribers subscriberCache
 
 	mu   sync.Mutex
@@ -104,11 +104,13 @@ func (s *Service) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
 		return nil, err
 	}
 	target := transport.Endpoint{URL: address, Pool: endpoint.Pool}
-	if address == endpoint.URL { // an embedded broker has neither TLS nor a management API
+	isExternal := address == endpoint.URL
+	if isExternal { // An embedded broker has neither TLS nor a management API.
 		target.Management = endpoint.Management
 		server := config.TransportServer(endpoint)
+		// Prefer the URL in the newest config that has this server. In a child process, a store's endpoint may be from an older one.
 		origin, _ := s.originOf(server)
-		target.URL = cmp.Or(origin.URL.Value, address) // The store of a child process may be from an older config.
+		target.URL = cmp.Or(origin.URL.Value, address)
 		target.Credentials = s.Credentials(server)
 		target.TLS, err = endpoint.TLS.Config(s.loadTimeOf(endpoint))
 		if err != nil {
@@ -128,7 +130,7 @@ func (s *Service) loadTimeOf(endpoint processes.Endpoint) time.Time {
 	return time.Now()
 }
 
-// effectiveURL applies Options.Embedded.
+// effectiveURL returns the endpoint's URL, or an embedded:// URL if Options.Embedded replaces every broker.
 func (s *Service) effectiveURL(endpoint processes.Endpoint) string {
 	if s.opts.Embedded {
 		return s.opts.Transports.EmbeddedURL(endpoint.URL)
@@ -187,9 +189,9 @@ func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBro
 	if err != nil {
 		return broker, err
 	}
-	if own, _ := s.opts.Transports.Find(endpoint.URL); own.Name != kind.Name {
+	if configured, _ := s.opts.Transports.Find(endpoint.URL); configured.Name != kind.Name {
 		s.Logger().Warn("embedded.stand_in", "transport", endpoint.Name, "detail",
-			"embedded "+cmp.Or(kind.Title, kind.Name)+" stands in for "+cmp.Or(own.Title, own.Name)+", which cannot be embedded; "+own.Name+" settings are ignored")
+			"embedded "+cmp.Or(kind.Title, kind.Name)+" stands in for "+cmp.Or(configured.Title, configured.Name)+", which cannot be embedded; "+configured.Name+" settings are ignored")
 	}
 	if s.opts.Embedded {
 		stopBroker, removeNote := broker.stop, s.noteEmbedded(endpoint, broker.url)
@@ -202,8 +204,8 @@ func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBro
 	return broker, nil
 }
 
-// keep closes the drivers of all other endpoints, unless a feature holds them.
-func (p *driverPool) keep(endpoints []processes.Endpoint) {
+// closeExcept closes each driver whose endpoint is neither in endpoints nor pinned.
+func (p *driverPool) closeExcept(endpoints []processes.Endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for endpoint, driver := range p.open {

@@ -89,7 +89,7 @@ func (r *Reload) Apply() (processes.Changes, error) {
 	h.reroutes = r.reroutes
 	h.restarts = r.restarts
 	h.pools = r.pools
-	s.drivers.keep(cfg.Transports)
+	s.drivers.closeExcept(cfg.Transports)
 	h.exportProcesses(changes.Started, changes.Stopped)
 	s.warnOfUnappliedChanges()
 	for _, a := range s.attachments {

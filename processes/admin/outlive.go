@@ -8,16 +8,19 @@ import (
 	"github.com/goconsumer/consumer/internal/web/rest"
 )
 
-// outliveWorker keeps the routes of a worker's client working while their server drains. It builds them
-// again for each stand-in of the service; see host.Service.Use.
+// outliveWorker returns the handler that build makes, and keeps it working after the worker has stopped. An application's
+// HTTP server may still be draining requests then.
+//
+// A stopped worker has retired its service. host.Service.Use then supplies a temporary service, the stand-in.
+// The routes are built again for each new stand-in.
 func outliveWorker(service *host.Service, build func(*host.Service) http.Handler) http.Handler {
-	own := build(service)
+	workerRoutes := build(service)
 	var mu sync.Mutex
 	var standIn *host.Service
 	var standInRoutes http.Handler
 	routesOf := func(used *host.Service) http.Handler {
 		if used == service {
-			return own
+			return workerRoutes
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -28,9 +31,9 @@ func outliveWorker(service *host.Service, build func(*host.Service) http.Handler
 		return standInRoutes
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// A read may be an event stream, for which the worker's shutdown must not wait.
+		// The worker's shutdown waits for the calls of Use. A GET may be an endless event stream, so it bypasses Use.
 		if r.Method == http.MethodGet && !service.IsRetired() {
-			own.ServeHTTP(w, r)
+			workerRoutes.ServeHTTP(w, r)
 			return
 		}
 		err := service.Use(func(used *host.Service) error {

@@ -28,7 +28,7 @@ const (
 )
 
 // Drain implements transport.Drainer. It cannot take jobs that a worker holds, or that wait
-// in the plugin's exchange or in amqp.delay_queue. It logs a warning for those.
+// in the exchange of RabbitMQ's delayed message plugin or in amqp.delay_queue. It logs a warning for those.
 func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	return d.connected(ctx, b, "move", func(c *broker.Conn, t topology.Topology) error {
 		if err := t.CheckOwnership(c); err != nil {
@@ -42,24 +42,25 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 				queues = append(queues, o.Name)
 			}
 		}
-		var incomplete error
+		// A delayed-retry policy can hide messages from readers. Drain moves the others first, and then reports that.
+		var hiddenErr error
 		for _, queue := range queues {
-			incomplete = errors.Join(incomplete, d.checkNoneHidden(ctx, c, b, queue))
+			hiddenErr = errors.Join(hiddenErr, d.checkNoneHidden(ctx, c, b, queue))
 		}
 		m := drainer{conn: c, binding: b, name: nameOf(b, "move"), left: cmp.Or(limit, math.MaxInt), store: store}
 		// The passes repeat until one finds no job.
-		for before := 0; m.left != before; {
-			before = m.left
+		for leftBeforePass := 0; m.left != leftBeforePass; {
+			leftBeforePass = m.left
 			for _, queue := range queues {
 				if err := m.drain(ctx, queue); err != nil {
 					return err
 				}
 			}
 		}
-		if m.left == 0 {
+		if m.left == 0 { // The limit is reached, so hidden messages do not matter.
 			return nil
 		}
-		return incomplete
+		return hiddenErr
 	})
 }
 
@@ -102,7 +103,9 @@ func (m *drainer) drain(ctx context.Context, queue string) error {
 		}
 		m.left = m.left - r.Removed
 		stalled = r.Removed == 0
-		if q.Consumers == 0 { // Close may requeue the last jobs, which the next count must include
+		if q.Consumers == 0 {
+			// Close requeues the jobs that were read but not removed. If jobs remain, wait until one is back.
+			// Otherwise the next count could be 0 and end the drain early.
 			browse.AwaitRequeue(ctx, m.conn, queue, min(q.Messages-r.Removed, 1))
 		}
 	}
@@ -120,10 +123,10 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 		for i, held := range page {
 			jobs[i] = storedJob(m.binding, r.Queue, &held.Delivery.Delivery)
 		}
-		refusal := m.store(jobs)
-		_, err = r.Remove(transport.StoredOf(page, refusal))
-		if refusal != nil || err != nil {
-			return errors.Join(refusal, err)
+		storeErr := m.store(jobs)
+		_, err = r.Remove(transport.StoredOf(page, storeErr))
+		if storeErr != nil || err != nil {
+			return errors.Join(storeErr, err)
 		}
 	}
 	return nil

@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// maxPace is the longest time for which claims or outcomes are collected.
+	// maxPace is the longest time between two batches of claims or completions.
 	maxPace = 20 * time.Millisecond
-	// paceShare keeps that time to a quarter of what a job takes, for callers who wait for their results.
+	// paceShare limits the pace to a quarter of the average handler run time, because callers may wait for a job's result.
 	paceShare = 4
-	// A claim that reaches either size is cheap for each job. The broker may also have cut it short, and hold a backlog.
+	// A claim that reaches either size is not paced. Many jobs already share its round trip, and the broker may have a backlog.
 	largeClaim      = 64
 	largeClaimBytes = 256 << 10
-	// hurryTime is how long nothing is collected after a job that others may be waiting for.
+	// hurryTime is how long Hurry suspends pacing.
 	hurryTime = time.Second
 )
 
@@ -25,7 +25,7 @@ const (
 type Pacer struct {
 	draining <-chan struct{}
 
-	// hurried is set by hurry, and cleared by the next call of SetPace.
+	// hurried is set by Hurry, and cleared by the next call of SetPace.
 	hurried atomic.Bool
 
 	mu         sync.Mutex
@@ -47,10 +47,10 @@ func PlanPace(limits Limits, load Load, claimed int) time.Duration {
 	if hasOwnBatches || isLarge || pace < time.Millisecond {
 		return 0
 	}
-	if load.Waits.HasJobs() { // They may need the permits that completions free.
+	if load.Waits.HasJobs() { // Jobs that wait for admission may need the permits that completions free.
 		return 0
 	}
-	// By Little's law, so many jobs arrive in that time.
+	// By Little's law, this many jobs arrive during one pace. load.Cost is the average handler run time.
 	arrivals := int(time.Duration(load.InFlight) * pace / load.Cost)
 	if arrivals == 0 || load.InFlight+arrivals >= load.Slots {
 		return 0
@@ -58,7 +58,7 @@ func PlanPace(limits Limits, load Load, claimed int) time.Duration {
 	return pace
 }
 
-// SetPace takes the result of PlanPace.
+// SetPace sets the time between batches to a result of PlanPace. The pace stays 0 for hurryTime after a call of Hurry.
 func (p *Pacer) SetPace(pace time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +71,8 @@ func (p *Pacer) SetPace(pace time.Duration) {
 	p.setLocked(pace)
 }
 
-// Hurry ends the waits in progress, and prevents others for hurryTime.
+// Hurry ends the waits in progress, and prevents others for hurryTime. Call it when a job may be waiting for another
+// to complete, such as the next job of an ordering key.
 func (p *Pacer) Hurry() {
 	if p.hurried.Load() {
 		return
@@ -92,7 +93,7 @@ func (p *Pacer) setLocked(pace time.Duration) {
 	p.pace = pace
 }
 
-// AwaitPace returns when a batch may follow one that was taken at previous. After a quiet time, that is at once.
+// AwaitPace waits until the pace has passed since previous, which is the time of the last batch.
 func (p *Pacer) AwaitPace(previous time.Time) {
 	p.mu.Lock()
 	left := p.pace - time.Since(previous)

@@ -23,12 +23,14 @@ const (
 	maxReasonBytes = 400
 )
 
+// maxStartTime is how long a process may take to start before the host counts as degraded.
 const maxStartTime = 30 * time.Second
 
 // describe returns the heartbeat of this host. The caller holds mu.
 func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	running := a.service.Host()
 	if cfg := a.service.Config(); cfg != a.config {
+		// The config is new. Fingerprint each of its sections and processes, and note the time if any has changed.
 		parts := configParts(cfg, statuses)
 		if a.config == nil || !maps.Equal(parts, a.parts) {
 			a.partsSince = time.Now()
@@ -57,6 +59,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 		h.Longest = append(h.Longest, longest...)
 		if len(h.Processes) < maxProcesses {
 			process := a.describeProcess(s)
+			// If slow jobs block all slots of the process, add their type and the duration.
 			a.blocks.of(s.Name).describe(&process, longest)
 			h.Processes = append(h.Processes, process)
 		}
@@ -75,7 +78,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	return heartbeat{HostStatus: h, ConfigParts: a.parts, Connections: a.connections(statuses)}
 }
 
-// suspect is a job for which the host has stopped its other work.
+// suspect is a suspected poison job. The host has stopped its other work to run the job alone.
 type suspect struct {
 	HostJob
 	at time.Time
@@ -94,7 +97,8 @@ func (a *agent) listenerOf(process string) core.Listener {
 	}
 }
 
-// longestJobs does not ask for an idle process, which the manager would look up among all.
+// longestJobs returns the jobs of a process that have been running longest. It skips an idle process, because the
+// manager would search all processes for it.
 func longestJobs(m *processes.Manager, s processes.ProcessStatus) (jobs []HostJob) {
 	if s.Running == 0 && s.Stuck == 0 {
 		return nil
@@ -126,7 +130,8 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 	return p
 }
 
-// shortReason drops the stack frames of a long reason, because a cut would drop the error between them.
+// shortReason limits a reason to maxReasonBytes. It first removes the stack frames of a long one. The error message
+// may be in the middle of those, where truncation would lose it.
 func shortReason(reason string) string {
 	if len(reason) > maxReasonBytes && strings.Contains(reason, "\n") {
 		reason = errtext.Cause(reason)

@@ -13,7 +13,8 @@ import (
 const (
 	maxBatchRows  = 1000
 	maxBatchBytes = 8 << 20
-	maxBatchTime  = time.Second // no further round starts after this, to keep the transaction short
+	// A batch is published in rounds. No round starts after maxBatchTime, which keeps the transaction short.
+	maxBatchTime = time.Second
 
 	queryTimeout   = 20 * time.Second
 	publishTimeout = 30 * time.Second // below the minute after which the server frees a lock
@@ -34,15 +35,16 @@ func (d *drain) relayBatch(ctx context.Context) (more bool, err error) {
 		return more, sqldb.Wrap("read the outbox", err)
 	}
 	d.sawRows = true
-	route, unknown := d.target.Route(d.process)
-	if unknown != nil {
+	route, routeErr := d.target.Route(d.process)
+	if routeErr != nil {
+		// This host does not know the process, but another may. Leave the young rows for that host, and reject the old ones.
 		batch = filter(batch, func(r *row) bool { return r.age >= d.opts.UnknownGrace })
 		if len(batch) == 0 {
 			return false, nil
 		}
 	}
 	for _, r := range batch {
-		r.invalid = cmp.Or(unknown, r.invalid)
+		r.invalid = cmp.Or(routeErr, r.invalid)
 		if r.invalid == nil && route.PublishID {
 			r.invalid = r.setPublishID(d.process)
 		}
@@ -50,17 +52,20 @@ func (d *drain) relayBatch(ctx context.Context) (more bool, err error) {
 	if err := d.claim(ctx, tx, batch); err != nil {
 		return false, sqldb.Wrap("delete from the outbox", err)
 	}
-	finished, outage := d.publish(ctx, route, batch)
-	if err := cmp.Or(sqldb.Wrap("delete from the outbox", d.settle(ctx, tx, batch)), outage); err != nil {
+	triedAll, publishErr := d.publish(ctx, route, batch)
+	settleErr := sqldb.Wrap("delete from the outbox", d.settle(ctx, tx, batch))
+	if err := cmp.Or(settleErr, publishErr); err != nil {
 		return false, err
 	}
+	// Later batches skip the failed rows and the rows behind them with the same key, until a retry.
 	d.held.record(batch)
-	if !finished {
-		d.held.queue = nil // the rest of this batch comes first
+	if !triedAll {
+		// Forget the ids that were listed for later batches, so that they do not overtake the rest of this batch.
+		d.held.queue = nil
 	}
 	d.reportFailed(ctx, batch)
 	d.limit = min(2*d.limit, maxBatchRows)
-	return more || !finished, nil
+	return more || !triedAll, nil
 }
 
 // claim deletes the rows before they are published, without committing. A row that cannot be

@@ -41,7 +41,8 @@ type scan struct {
 	// mayHideOlderJobs is true if a job that was due before oldestReadyDue may still be waiting, for example in a
 	// worker's buffer.
 	mayHideOlderJobs bool
-	// hasUnexplainedDelayed is true if a queue that was not searched has more delayed messages than delayed records.
+	// hasUnexplainedDelayed is true if a queue that was not searched has more delayed messages than the tracking
+	// records account for.
 	// Such a message can be the retry of a job whose failure was not recorded, or a job that a limit has postponed.
 	hasUnexplainedDelayed bool
 }
@@ -56,14 +57,16 @@ func (r *Reconciler) scanProcess(ctx context.Context, process *config.Process) (
 	if err != nil {
 		return nil, err
 	}
-	all := roster{currentID: r.service.AddressID(process)}
-	all.workers, all.seesAll = fleet.ReadWorkers(ctx, r.service)
+	fleetWorkers := roster{currentID: r.service.AddressID(process)}
+	fleetWorkers.workers, fleetWorkers.seesAll = fleet.ReadWorkers(ctx, r.service)
 	// Read the previous addresses first. A job that is moved during the scan is then found at the current address.
 	for _, old := range previous {
 		s.addresses = append(s.addresses, old.Address)
 		err = old.Unreachable
 		if old.Queue != nil {
-			err = r.scanQueue(ctx, s, old.Queue, all.at(r.service, old.Queue, true))
+			const isPrevious = true
+			previousWorkers := fleetWorkers.at(r.service, old.Queue, isPrevious)
+			err = r.scanQueue(ctx, s, old.Queue, previousWorkers)
 		}
 		// An operator may shut down a previous broker once it is empty, so an error of such a broker hides no job.
 		if err != nil && !old.WasEmpty() {
@@ -71,7 +74,8 @@ func (r *Reconciler) scanProcess(ctx context.Context, process *config.Process) (
 		}
 	}
 	s.addresses = append(s.addresses, r.service.Address(process))
-	err = r.scanQueue(ctx, s, process, all.at(r.service, process, false))
+	currentWorkers := fleetWorkers.at(r.service, process, false)
+	err = r.scanQueue(ctx, s, process, currentWorkers)
 	if s.isComplete && r.isMoving(ctx, process.Name) {
 		s.markIncomplete()
 	}
@@ -109,6 +113,7 @@ func (r *Reconciler) scanQueue(ctx context.Context, s *scan, queue *config.Proce
 		s.size += valueOf(stats.Delayed)
 		return nil
 	}
+	// Without a search, the counts must prove that no job is ready and that no worker holds one.
 	s.isComplete = s.isComplete && isEmpty(stats, w) && isIdle(stats, w)
 	if valueOf(stats.Delayed) > 0 {
 		// Recount counts a delayed message as ready if no record explains its delay.
@@ -144,7 +149,9 @@ func (s *scan) has(job Job) bool {
 
 // wouldFind reports whether the scan is sure to have found a job if the job is at one of the scanned addresses.
 func (s *scan) wouldFind(job Job) bool {
-	mayBeDelayed := job.Address != nil && s.hasUnexplainedDelayed
+	// The scan has not read the unexplained delayed messages. Any job with a tracking record may be one of them.
+	isTracked := job.Address != nil
+	mayBeDelayed := isTracked && s.hasUnexplainedDelayed
 	return s.isComplete && !mayBeDelayed
 }
 
@@ -161,6 +168,8 @@ func (s *scan) covers(job Job) bool {
 
 // goneBefore returns the creation time of the oldest due message that isOwn selects, or the start of the scan if there
 // is none. It returns the zero time if the scan is incomplete.
+//
+// A job is never due before it is created. So none of those messages belongs to a job that was due before the result.
 func (s *scan) goneBefore(isOwn func(id string) bool) time.Time {
 	if !s.isComplete {
 		return time.Time{}

@@ -9,8 +9,8 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// mayLackCheckpoint reports whether the latest run of a job is going on or was lost. A record learns of a checkpoint
-// only at the end of a run.
+// mayLackCheckpoint reports whether the latest run of a job is still running or was lost. A tracking record gets a
+// checkpoint only at the end of a run, so the state store may then have a newer one.
 func mayLackCheckpoint(job tracking.Job) bool {
 	if len(job.Attempts) == 0 || job.State == tracking.StateComplete {
 		return false
@@ -24,7 +24,7 @@ func envelopeWithMeta(job tracking.Job) (*core.Job, error) {
 	return core.Decode(fmt.Appendf(nil, `{"jobType":"-","meta":%s}`, job.Meta))
 }
 
-// envelopeOf returns the parts of a job by which the state store knows its checkpoint.
+// envelopeOf rebuilds enough of a job's envelope to compute the key of its checkpoint in the state store.
 func envelopeOf(job tracking.Job) (*core.Job, error) {
 	envelope, err := envelopeWithMeta(job)
 	if err != nil {
@@ -36,7 +36,8 @@ func envelopeOf(job tracking.Job) (*core.Job, error) {
 	return envelope, nil
 }
 
-// withStoredCheckpoint shows how far an unfinished job has come.
+// withStoredCheckpoint returns job with the checkpoint from the state store, if the job is unfinished and its record may
+// lack that checkpoint. Otherwise, and after an error, it returns job unchanged.
 func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) tracking.Job {
 	if job.State.Finished() || job.Payload == nil || !mayLackCheckpoint(job) {
 		return job
@@ -52,8 +53,8 @@ func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) track
 	return job
 }
 
-// replacedEnvelope returns the job that next replaces. After a lost run it has the meta of the old publish, by which
-// the state store knows the checkpoint.
+// replacedEnvelope returns the old envelope of a job that is about to be published again as next. That is a copy of next.
+// If the state store may have a checkpoint, the copy gets the recorded meta, because the checkpoint's key depends on it.
 func (j *Jobs) replacedEnvelope(ctx context.Context, current tracking.Job, next *core.Job) (*core.Job, error) {
 	old := *next
 	if !mayLackCheckpoint(current) {

@@ -14,4 +14,8 @@
 //   - An undated job is a foreign job without a timestamp.
 //   - A worker drops a message of a cancelled publish: it acknowledges the message without starting the handler.
 //   - A record prunes old publishes from its list, which is limited to [MaxPublishes].
+//   - A stale message belongs to a cancelled or replaced publish, and is still at the broker. A store lists these messages
+//     in its stale index, so that queue sizes can leave them out.
+//   - The base layout is the first part of an encoded entry. Older hosts know only that part, and drop the rest when they write.
+//   - Subscribers are processes that each receive their own copy of one publish. Each has its own record.
 package jobrecord

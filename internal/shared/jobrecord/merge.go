@@ -22,11 +22,13 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 	if u.Status == PublishPending && !u.Created {
 		return
 	}
+	// Leave out the records of other subscribers.
 	entry = entry.SeenBy(&u.Subject)
 	e, p := entry.Find(u)
 	isNew := p == nil
-	// A pruned publish leaves the stale index when a worker drops its message. A drop can take two updates, and the first
-	// lists the publish again. The index then follows the list, so the second update must not remove the message here.
+	// A finished run means that its message has left the broker, so the message must leave the stale index.
+	// The store sees to that for a publish in the record's list. A pruned publish needs the call below.
+	// If an earlier update of the same run has put the publish back in the list, the call would remove the message twice.
 	isListedAsCancelled := p != nil && p.Cancelled
 	if u.state().Finished() && !isListedAsCancelled {
 		entry.UnindexPrunedMessage(&u.Subject)
@@ -40,6 +42,7 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 		e = entry.recordForNewPublish(u, now)
 		p = r.addPublishOf(e, u, now)
 	}
+	// If several subscribers have this publish, mark all records but one as copies.
 	if isNew || u.IsPublish() {
 		entry.chooseOriginal(e, u)
 	}
@@ -90,6 +93,7 @@ func (r *Rules) addLateAttempt(e *Edit, u *Update, now time.Time) {
 
 // recordForNewPublish chooses or adds the record for a publish that no record lists.
 func (entry *Entry) recordForNewPublish(u *Update, now time.Time) *Edit {
+	// A dead letter that is replayed to another process keeps its record. SeenBy may have left that out, so search the whole entry.
 	allSubscribers := cmp.Or(entry.whole, entry)
 	dead := allSubscribers.replayedFrom(u)
 	switch {
@@ -156,6 +160,7 @@ func (e *Edit) mergeRun(p *Publish, u *Update, isDrop bool, now time.Time) {
 	}
 	// An update whose attempt the history already has is ignored as a repeat. Two runs with the same worker name and start
 	// time also look like a repeat. So the first run of a publish and a higher final state always apply.
+	// The final states rank discarded < dead < complete.
 	isFirstRun := p.Current && e.State == StateInactive && e.StepAt.IsZero()
 	raisesFinalState := p.Current && state.rank() > e.State.rank()
 	if u.Ran {
@@ -164,6 +169,7 @@ func (e *Edit) mergeRun(p *Publish, u *Update, isDrop bool, now time.Time) {
 			return
 		}
 	}
+	// An earlier publish may block the ordering key. The record of the waiting current publish then shows that reason.
 	if !p.Current {
 		e.followBlocker(u)
 	}
@@ -251,7 +257,8 @@ func (e *Edit) makeCurrent(p *Publish, u *Update) {
 		e.State = StateDelayed
 		e.RunAt = u.RunAt
 	}
-	if BlocksKey(earlier.Reason) && e.State == StateInactive { // See followBlocker.
+	if BlocksKey(earlier.Reason) && e.State == StateInactive {
+		// The new publish probably waits behind the earlier one, which blocks the key.
 		e.Reason = earlier.Reason
 	}
 	e.emit(EventEnqueue, u.At)

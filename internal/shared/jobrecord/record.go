@@ -65,7 +65,7 @@ type Record struct {
 	// The runs of a publish are ordered by Step, and then by StepAt.
 	Step   int
 	StepAt time.Time
-	// Due is the time at which maintenance next handles the record.
+	// Due is the time at which background maintenance next handles the record, for example to end its delay.
 	Due time.Time
 
 	// Removed hides the record from users. The record stays in the store to keep its cancellations,
@@ -89,7 +89,7 @@ type Record struct {
 	// LockedUntil is set while Republish publishes a new revision. Cancels and other republishes are refused until then.
 	LockedUntil time.Time
 
-	// EarlierResult is the result of an earlier revision; see inheritResult.
+	// EarlierResult is the result of an earlier revision. A publish that is skipped as a duplicate inherits it.
 	EarlierResult json.RawMessage
 
 	// Publisher is a copy of meta.publishedBy, because the record can outlive the envelope.

@@ -40,7 +40,7 @@ func (t *tables) Add(ctx context.Context, a model.Addition) (model.Effects, erro
 
 func (c *change) addToStep(a model.Addition) {
 	c.lock(a.Run)
-	c.announce(a.Run, a.Parent, a.Parent)
+	c.prefetchSteps(a.Run, a.Parent, a.Parent)
 	for _, step := range a.Steps {
 		nameRows.Load(c.tx, nameRow{Run: a.Run, Name: step.Name})
 	}
@@ -77,7 +77,7 @@ func (c *change) submit(a model.Addition) {
 	}
 	WorkflowRows.Lock(c.tx, names...)
 	c.lock(a.Run)
-	c.announce(a.Run, 0, 0)
+	c.prefetchSteps(a.Run, 0, 0)
 	namesake, exists := workflowsByID.First(c.tx, table.Of(sub.ID))
 	w, steps := c.openAny(a.Run), 0
 	if w != nil {

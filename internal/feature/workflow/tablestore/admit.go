@@ -7,13 +7,13 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 )
 
-// Admit leases the steps of the deliveries, or refuses them. It announces all steps before it opens one, so
+// Admit leases the steps of the deliveries, or refuses them. It prefetches all steps before it opens one, so
 // that they arrive in the round trip of the lock.
 func (t *tables) Admit(ctx context.Context, process string, deliveries []model.Delivery) (model.Effects, error) {
 	return t.change(ctx, func(c *change) {
 		c.lock(runsOf(deliveries)...)
 		for _, d := range deliveries {
-			c.announce(d.Run, d.Index, d.Index)
+			c.prefetchSteps(d.Run, d.Index, d.Index)
 		}
 		// Replays come first, so that their rescan has ended by the time of the decisions, unless it is long.
 		for _, d := range deliveries {
@@ -27,7 +27,7 @@ func (t *tables) Admit(ctx context.Context, process string, deliveries []model.D
 		}
 		c.advanceAll()
 		for _, d := range deliveries { // A rescan may have changed them in their table.
-			c.announce(d.Run, d.Index, d.Index)
+			c.prefetchSteps(d.Run, d.Index, d.Index)
 		}
 		for position, d := range deliveries {
 			c.admit(process, d, position)
@@ -132,7 +132,7 @@ func (w *openWorkflow) isOwnedByAnother(s *node, process string, d model.Deliver
 func (w *openWorkflow) isCleaningUp() bool {
 	indexes := strings.FieldsFunc(w.CleaningSteps, func(r rune) bool { return r == ',' })
 	for _, index := range indexes {
-		w.announce(w.Run, model.Number(index), model.Number(index))
+		w.prefetchSteps(w.Run, model.Number(index), model.Number(index))
 	}
 	for _, index := range indexes {
 		s := w.step(model.Number(index))
@@ -151,7 +151,7 @@ func (t *tables) Renew(ctx context.Context, deliveries []model.Delivery) (cancel
 			WorkflowRows.Load(c.tx, WorkflowRow{Run: d.Run})
 			if d.Owner != "" {
 				renewed = append(renewed, d.Run)
-				c.announce(d.Run, d.Index, d.Index)
+				c.prefetchSteps(d.Run, d.Index, d.Index)
 			}
 		}
 		c.lock(renewed...)
@@ -162,7 +162,7 @@ func (t *tables) Renew(ctx context.Context, deliveries []model.Delivery) (cancel
 		}
 		for _, d := range deliveries {
 			if needsStep(d) {
-				c.announce(d.Run, d.Index, d.Index)
+				c.prefetchSteps(d.Run, d.Index, d.Index)
 			}
 		}
 		for position, d := range deliveries {

@@ -64,11 +64,11 @@ type release struct {
 
 func (c *change) now() time.Time { return c.tx.Now() }
 
-// lock also announces the workflows. Call it once, before open.
+// lock also prefetches the workflows. Call it once, before open.
 func (c *change) lock(runs ...string) { lockRuns(c.tx, runs) }
 
-// announce has a range of steps read with the next round trip.
-func (c *change) announce(run string, first, last int) {
+// prefetchSteps adds a range of steps to the reads of the next round trip.
+func (c *change) prefetchSteps(run string, first, last int) {
 	w := c.workflows[run]
 	for index := max(first, 0); index <= last; index++ {
 		if w == nil || w.nodes[index] == nil {

@@ -144,8 +144,8 @@ func (t *tables) visit(ctx context.Context, runs []string, rule func(*openWorkfl
 			w := c.openAny(run)
 			if w != nil && w.State != model.Running {
 				n := min(w.Steps, deletable)
-				c.announce(run, w.Steps-n+1, w.Steps)
-				c.announce(run, 0, 0)
+				c.prefetchSteps(run, w.Steps-n+1, w.Steps)
+				c.prefetchSteps(run, 0, 0)
 				deletable -= n
 			}
 		}

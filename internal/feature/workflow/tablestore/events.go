@@ -16,9 +16,9 @@ func (t *tables) Record(ctx context.Context, process string, events []model.Even
 		c.earlyOwner = earlyOwner
 		c.lock(runsOf(events)...)
 		for _, e := range events {
-			c.announce(e.Run, e.Index, e.Index)
+			c.prefetchSteps(e.Run, e.Index, e.Index)
 			for _, index := range e.Skipped {
-				c.announce(e.Run, index, index)
+				c.prefetchSteps(e.Run, index, index)
 			}
 		}
 		if len(events) == 1 && events[0].Kind == model.EventSucceeded { // In a chain, the next step follows.

@@ -72,7 +72,7 @@ func (w *openWorkflow) branchesOf(join *node) []*node {
 func (w *openWorkflow) stepsAt(indexes []int) []*node {
 	w.budget -= roundCost + float64(len(indexes))/2
 	for _, index := range indexes {
-		w.announce(w.Run, index, index)
+		w.prefetchSteps(w.Run, index, index)
 	}
 	steps := make([]*node, len(indexes))
 	for i, index := range indexes {
@@ -83,7 +83,7 @@ func (w *openWorkflow) stepsAt(indexes []int) []*node {
 
 // winnersOf returns the successful needs of a first step that may run.
 func (w *openWorkflow) winnersOf(join *node) (winners []int) {
-	w.announce(w.Run, join.Parent, join.Parent)
+	w.prefetchSteps(w.Run, join.Parent, join.Parent)
 	needs := w.stepsAt(w.sets.needsOf(w.Run, []int{join.Step})[0])
 	if join.SkipRequested || w.step(join.Parent).State != jobSucceeded {
 		return nil

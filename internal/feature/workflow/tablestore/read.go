@@ -57,7 +57,7 @@ func (t *tables) Headers(ctx context.Context, q model.Listing) (found []*model.H
 	return found, counts, nil
 }
 
-// describeAll announces every failed step before it reads one, so that a page needs one round trip for them.
+// describeAll prefetches every failed step before it reads one, so that a page needs one round trip for them.
 func describeAll(tx *table.Tx, rows []WorkflowRow) (headers []*model.Header) {
 	for _, w := range rows {
 		if w.FailedStep > 0 {
@@ -148,7 +148,7 @@ func readSteps(tx *table.Tx, run string, indexes []int, wanted model.StepParts) 
 			break
 		}
 		rows = append(rows, row)
-		bytes += row.announceParts(tx, wanted)
+		bytes += row.prefetchParts(tx, wanted)
 	}
 	needs := readNeeds(tx, rows, wanted)
 	added := readAdded(tx, rows, wanted)
@@ -212,8 +212,8 @@ func (s *stepRow) showsResult(wanted model.StepParts) bool {
 	return wanted.Result && s.State == jobSucceeded && s.ResultBytes > 0
 }
 
-// announceParts returns the size of the wanted parts that have rows of their own.
-func (s *stepRow) announceParts(tx *table.Tx, wanted model.StepParts) (bytes int) {
+// prefetchParts returns the size of the wanted parts that have rows of their own.
+func (s *stepRow) prefetchParts(tx *table.Tx, wanted model.StepParts) (bytes int) {
 	if s.showsResult(wanted) {
 		resultRows.Load(tx, s.resultKey())
 		bytes += s.ResultBytes

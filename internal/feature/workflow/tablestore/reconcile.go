@@ -29,7 +29,7 @@ type reconciler struct {
 	*change
 	reconcilerRow
 	queues map[string]*queueRow
-	// readUpTo maps a run to the last step whose unpublished entry is announced.
+	// readUpTo maps a run to the last step whose unpublished entry is prefetched.
 	readUpTo  map[string]int
 	isWatched map[string]bool
 }
@@ -82,7 +82,7 @@ func (r *reconciler) readFirstSteps(runs []string) {
 		w, _ := WorkflowRows.Get(r.tx, WorkflowRow{Run: run})
 		if w.State == model.Running {
 			running = append(running, w)
-			r.announce(run, max(w.ReconcileStep, 1), min(w.ReconcileStep+reconcileFirstSteps, w.Steps))
+			r.prefetchSteps(run, max(w.ReconcileStep, 1), min(w.ReconcileStep+reconcileFirstSteps, w.Steps))
 		}
 	}
 	for _, w := range running {
@@ -90,9 +90,9 @@ func (r *reconciler) readFirstSteps(runs []string) {
 	}
 }
 
-// readSteps also announces their unpublished entries.
+// readSteps also prefetches their unpublished entries.
 func (r *reconciler) readSteps(run string, first, last int) {
-	r.announce(run, first, last)
+	r.prefetchSteps(run, first, last)
 	for index := first; index <= last; index++ {
 		s, _ := stepRows.Get(r.tx, stepRow{Run: run, Step: index})
 		if s.State == jobReleased {

@@ -102,8 +102,8 @@ func (w *openWorkflow) rescanWithinBudget() {
 		return
 	}
 	first := w.RescanStep
-	w.announce(w.Run, 0, 0)
-	w.announce(w.Run, first, min(first+int(w.budget), w.Steps))
+	w.prefetchSteps(w.Run, 0, 0)
+	w.prefetchSteps(w.Run, first, min(first+int(w.budget), w.Steps))
 	hasNeeds := false
 	for w.RescanStep <= w.Steps && w.budget > 0 {
 		s := w.step(w.RescanStep)

@@ -12,7 +12,7 @@ import (
 func (t *tables) Signal(ctx context.Context, step model.Ref, sig model.Signal) (model.Effects, error) {
 	return t.change(ctx, func(c *change) {
 		c.lock(step.Run)
-		c.announce(step.Run, step.Index, step.Index)
+		c.prefetchSteps(step.Run, step.Index, step.Index)
 		resultRows.Load(c.tx, resultRow{Run: step.Run, Step: step.Index})
 		w, s := c.openStep(step)
 		switch {

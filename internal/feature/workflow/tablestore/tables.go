@@ -46,7 +46,7 @@ func (t *tables) FreeSpace(ctx context.Context) (bytes int64, full bool, err err
 	return t.Headroom(ctx, "")
 }
 
-// lockRuns also announces the workflows.
+// lockRuns also prefetches the workflows.
 func lockRuns(tx *table.Tx, runs []string) {
 	keys := make([]WorkflowRow, len(runs))
 	for i, run := range runs {

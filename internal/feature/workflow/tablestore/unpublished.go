@@ -97,7 +97,7 @@ func (t *tables) Take(ctx context.Context, process string, jobs []model.JobRef) 
 	return t.change(ctx, func(c *change) {
 		c.lock(runsOf(jobs)...)
 		for _, job := range jobs {
-			c.announce(job.Run, job.Index, job.Index)
+			c.prefetchSteps(job.Run, job.Index, job.Index)
 			unpublishedRows.Load(c.tx, unpublishedKey(job, process))
 		}
 		for _, job := range jobs {

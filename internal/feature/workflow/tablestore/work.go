@@ -6,24 +6,28 @@ import (
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
-// This file does the tasks that graph.go creates, within a call's budget. A round takes the tasks of
-// all workflows together, so its round trips do not depend on their number. The tasks that are left at the
-// end become rows, from which any later call continues.
+// This file runs the tasks that graph.go creates. A task is follow-up work for one step, such as starting it once it is ready.
+//
+// Each call of the store has a budget of work. It spends the budget in rounds. A round runs the tasks of one kind for all
+// workflows together, so its round trips do not depend on the number of workflows. The tasks that are left at the end
+// are stored as rows, from which any later call continues.
+//
+// A race is the task that starts a join which needs only the first success among several steps. Races run last; see isRace.
 
-// The shares of a budget. Starting a step takes 1.
+// The costs that are charged to a budget. Starting a step costs 1.
 const (
-	// roundCost is for the round trips of a round.
+	// roundCost is the cost of the round trips of a round.
 	roundCost      = 10
 	activationCost = 1.5
 )
 
-// addTask is for the current call, or else for a later one.
+// addTask queues a task in memory. If this call does not run it, saveTasks stores it for a later call.
 func (w *openWorkflow) addTask(task taskRow) {
 	task.Run = w.Run
 	w.tasks = append(w.tasks, task)
 }
 
-// dropTasks is for a rescan, which derives them again.
+// dropTasks deletes all tasks of the workflow. A rescan then derives them again from the steps' states.
 func (w *openWorkflow) dropTasks() {
 	if w.StoredTasks > 0 {
 		taskRows.Clear(w.tx, table.Of(w.Run))
@@ -44,8 +48,8 @@ func (w *openWorkflow) hasWork() bool {
 	return w.RescanStep > 0 || w.StoredTasks > 0 || len(w.tasks) > 0
 }
 
-// advanceAll does the work of the open workflows. If some is left, the caller gets a lease on it. Other
-// callers then only add to it, so that steps are released no faster than they are published.
+// advanceAll runs the tasks of the open workflows until the budget is spent. If a workflow has tasks left, the caller gets
+// a lease on them. Other callers then add tasks but run none, so that steps are released no faster than they are published.
 func (c *change) advanceAll() {
 	var working []*openWorkflow
 	for _, w := range c.opened {
@@ -73,7 +77,7 @@ func (c *change) advanceAll() {
 	}
 }
 
-// doRound reports false if there was no task. It first does those that release steps.
+// doRound runs the tasks of one kind, and prefers the kinds that release steps. It reports false if there was no task.
 func (c *change) doRound(working []*openWorkflow) bool {
 	for _, kind := range []taskKind{taskStart, taskActivate, taskReport} {
 		tasks := takeTasks(working, kind)
@@ -90,9 +94,11 @@ func (c *change) doRound(working []*openWorkflow) bool {
 		}
 		return true
 	}
+	// Only races are left in memory. Decide one if there are too many. Otherwise the stored tasks come before the races.
 	return c.decideRaces(working, MaxDeferredRaces) || c.loadTasks(working) || c.decideRaces(working, 0)
 }
 
+// takeTasks removes the tasks of one kind from the workflows and returns them. It leaves the races.
 func takeTasks(working []*openWorkflow, kind taskKind) (taken []taskRow) {
 	for _, w := range working {
 		others := w.tasks[:0]
@@ -108,8 +114,8 @@ func takeTasks(working []*openWorkflow, kind taskKind) (taken []taskRow) {
 	return taken
 }
 
-// giveBack is for the tasks that a round has not finished.
-func (c *change) giveBack(tasks ...taskRow) {
+// requeueTasks returns tasks to the in-memory queues of their workflows.
+func (c *change) requeueTasks(tasks ...taskRow) {
 	for _, task := range tasks {
 		c.workflows[task.Run].addTask(task)
 	}
@@ -130,18 +136,19 @@ func (c *change) loadTasks(working []*openWorkflow) bool {
 	}
 	for _, tasks := range taskRows.ScanEach(c.tx, ranges...) {
 		taskRows.Delete(c.tx, tasks...)
-		c.giveBack(tasks...)
+		c.requeueTasks(tasks...)
 	}
 	return len(ranges) > 0
 }
 
+// startAll releases or skips the ready steps that tasks name. It requeues the tasks that exceed the budget.
 func (c *change) startAll(tasks []taskRow) {
 	for _, task := range tasks {
-		c.announce(task.Run, task.Step, task.Step)
+		c.prefetchSteps(task.Run, task.Step, task.Step)
 	}
 	for i, task := range tasks {
 		if c.budget <= 0 {
-			c.giveBack(tasks[i:]...)
+			c.requeueTasks(tasks[i:]...)
 			return
 		}
 		c.budget--
@@ -150,19 +157,19 @@ func (c *change) startAll(tasks []taskRow) {
 	}
 }
 
-// activateAll goes through the steps that concluded steps have added.
+// activateAll activates the steps that each task's step has added. Added steps cannot start until their parent's job has ended.
 func (c *change) activateAll(tasks []taskRow) {
-	// Rounding up lets the last of a budget make progress too.
+	// room is the number of activations that the budget allows. It is rounded up, so a small remainder still makes progress.
 	room := int(c.budget/activationCost) + 1
-	c.giveBack(tasks[min(len(tasks), room):]...)
+	c.requeueTasks(tasks[min(len(tasks), room):]...)
 	tasks = tasks[:min(len(tasks), room)]
 	added := c.nextAdded(tasks, room)
 	for i, task := range tasks {
 		added[i] = added[i][:min(len(added[i]), room)]
 		room -= len(added[i])
-		c.announce(task.Run, task.Step, task.Step)
+		c.prefetchSteps(task.Run, task.Step, task.Step)
 		for _, index := range added[i] {
-			c.announce(task.Run, index, index)
+			c.prefetchSteps(task.Run, index, index)
 		}
 	}
 	for i, task := range tasks {
@@ -214,15 +221,15 @@ func (c *change) nextAdded(tasks []taskRow, limit int) [][]int {
 	return added
 }
 
-// reportAll tells the dependants of complete steps, and then their parents.
+// reportAll passes the outcome of each task's complete step to the steps that need it, and then to its parent.
 func (c *change) reportAll(tasks []taskRow) {
 	for _, task := range tasks {
 		if task.Parent != noStep {
-			c.announce(task.Run, task.Parent, task.Parent)
+			c.prefetchSteps(task.Run, task.Parent, task.Parent)
 		}
 	}
-	// notifyDependants works on the table. So changed steps are written before it, and the copies of waiting
-	// steps are outdated after it.
+	// notifyDependants updates the rows directly. So write the changed steps first, and afterwards drop the cached
+	// copies of the waiting steps.
 	c.putSteps()
 	limit := max(int(c.budget)-roundCost, 1)
 	result := c.sets.notifyDependants(tasks, limit)
@@ -237,8 +244,9 @@ func (c *change) reportAll(tasks []taskRow) {
 	}
 	if result.finished < len(tasks) {
 		tasks[result.finished].After = result.stoppedAt
-		c.giveBack(tasks[result.finished:]...)
-		c.budget = float64(len(result.ready)) // It has followed as many edges as one call should.
+		c.requeueTasks(tasks[result.finished:]...)
+		// notifyDependants has reached its limit. Leave just enough budget to start the steps that became ready.
+		c.budget = float64(len(result.ready))
 		return
 	}
 	c.budget -= roundCost

@@ -2,18 +2,21 @@ package group
 
 import "github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 
-// handover knows which records an earlier assignment may have run without a crash being counted. A store may
-// have checkpoints for them. The zero value knows of none.
+// handover identifies the records that the previous owner of a partition may have started, even if it did not crash.
+// The state store may have checkpoints for those jobs. The zero value identifies no record.
 type handover struct {
-	// reserved has a count for each record that the last commit allowed to run.
+	// reserved has the crash counts as if the previous owner had crashed. A count is above 0 for each record that
+	// the owner's last commit allowed to start.
 	reserved offsets.Crashes
-	// oldest is the number of further records that count as well, up to the offset end. A final commit does not
-	// list the jobs that missed its deadline, but they are the oldest unfinished ones.
+	// oldest is how many more of the oldest unfinished records count as started. It begins at the concurrency.
+	// An owner's final commit does not list the jobs that missed its deadline, but those are the oldest unfinished ones.
 	oldest int
-	end    int64
+	// end is the end offset of the partition at the handover. No record from there on has been started.
+	end int64
 }
 
-// mayHaveRun is called once for each unfinished record, in offset order.
+// mayHaveRun reports whether the previous owner may have started a record.
+// Call it once for each unfinished record, in offset order.
 func (h *handover) mayHaveRun(offset int64) bool {
 	if h.oldest > 0 && offset < h.end {
 		h.oldest--

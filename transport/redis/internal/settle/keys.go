@@ -11,6 +11,7 @@ import (
 
 // This file settles the jobs of a keyed queue. Such a queue keeps its jobs in groups, one for each key and priority.
 // Its processing list has entries: each is a job's body behind a header that names the group. See script/keys.lua.
+// An entry is ordered if the later jobs of its key must wait until it has ended.
 
 // entryOf returns a delivery's element of the processing list. The queue must be keyed.
 func entryOf(d *lease.Delivery) keyspace.Entry { return keyspace.Entry(d.Stored.(string)) }
@@ -44,18 +45,24 @@ func (it *item) requeuesAtFront(k *keyspace.Keys) bool {
 	return it.StaysFirst && entryOf(it.d).IsOrdered()
 }
 
-// encodeRequeueAtFront returns the operation and the new entry of a job that returns to the front of its group.
-// crashSuffix is the suffix for a released job whose entry changes.
+// encodeRequeueAtFront returns the settle script's operation code and the new entry for a job that returns to the front
+// of its group. The group then waits for the job's delay.
+//
+// A suffix of the code changes the job's crash count, which is stored under the hash of its body. A retry or deferral
+// clears the count. If a release changes the entry, crashSuffix says whether to move the count or to clear it.
 func (it *item) encodeRequeueAtFront(k *keyspace.Keys, crashSuffix string) (op string, next any) {
-	// Restoring the entry as it was claimed undoes an Isolate that ran but returned an error.
+	// Start from the entry as it was claimed. Isolate raises the crash count in the stored body before a suspected poison job
+	// runs, and may have done so although it returned an error. Writing the claimed entry back undoes that.
 	next = it.d.Claimed
 	if it.Next != nil {
 		next = elementWithBody(k, it.d, it.Next)
 	}
 	switch {
 	case it.BlocksKey, it.Verdict == core.VerdictRetry:
+		// Record that the group waits for this job, and list the key as blocked.
 		return opGroupBlock + suffixClearCrashes + keyqueue.JobID(it.Next), next
 	case it.Verdict == core.VerdictDefer:
+		// Record that the group waits for this job, but do not list the key as blocked.
 		return opGroupHold + suffixClearCrashes + keyqueue.JobID(it.Next), next
 	case next == it.d.Stored:
 		// The entry is unchanged, so its crash count stays under the same hash.
