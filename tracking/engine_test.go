@@ -314,3 +314,23 @@ func TestAJobThatEndsDuringASlowWriteNeedsOneWrite(t *testing.T) {
 		equal(t, "updates written", s.host.buffer.written, 3)
 	}, pause)
 }
+
+func TestTheStartOfAnEndedJobWaitsOnlyBrieflyForItsOutcome(t *testing.T) {
+	const engineLag = 200 * time.Millisecond // see startLag
+	cases := map[time.Duration]State{briefMergeDelay - writeDelay: StateComplete, mergeDelay: StateActive}
+	for commitTime, want := range cases {
+		t.Run(commitTime.String(), func(t *testing.T) {
+			slowCommit := core.Extension{Stage: &core.Stage{Commit: func(context.Context, []*core.Ticket) error {
+				time.Sleep(commitTime)
+				return nil
+			}}}
+			withSystem(t, Options{}, func(context.Context, *core.Job) error { return nil }, func(t *testing.T, s *system) {
+				s.broker.Push("q", newJob("j", "t", "{}").Append(nil))
+				s.after(startLag-engineLag, "j", want)
+				s.host.mu.Lock()
+				defer s.host.mu.Unlock()
+				equal(t, "updates written", s.host.buffer.written, 1)
+			}, slowCommit)
+		})
+	}
+}
