@@ -281,7 +281,7 @@ func testLateCommitIsNotMissed(t *testing.T, db database) {
 	f := newFixture(t, NewPostgresStore(db), Options{})
 	events := f.subscribe(EventFilter{})
 	late := f.order("late", "1")
-	records := (&hooks{Tracker: f.Tracker, process: "p"}).beginPublish([]core.Outgoing{{Job: late}})
+	records := newPublishRecords(&hooks{Tracker: f.Tracker, process: "p"}, []core.Outgoing{{Job: late}})
 	statements, _ := records.Insert([]core.Message{{ID: late.ID}})
 	tx := pgsql.Begin(db.connect(t))
 	defer tx.Close()

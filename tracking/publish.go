@@ -18,7 +18,7 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 		if copublish.IsInTransaction(ctx) {
 			return h.publishInTransaction(ctx, jobs, next)
 		}
-		records := h.beginPublish(jobs)
+		records := newPublishRecords(h, jobs)
 		h.publishing.Add(1)
 		defer h.publishing.Add(-1)
 		errs := next(records.attachTo(ctx), jobs)

@@ -43,8 +43,9 @@ var (
 	_ copublish.Records = (*publishRecords)(nil)
 )
 
-// beginPublish gives each job that has none a revision.
-func (h *hooks) beginPublish(jobs []core.Outgoing) *publishRecords {
+// newPublishRecords gives each job that has none a revision. As a method of hooks, it would bring the types of go-redis
+// into every package that names a Tracker.
+func newPublishRecords(h *hooks, jobs []core.Outgoing) *publishRecords {
 	r := &publishRecords{hooks: h, jobs: jobs, states: make([]publishState, len(jobs))}
 	if len(jobs) > 1 {
 		r.positions = make(map[string]int, len(jobs))

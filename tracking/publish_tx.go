@@ -16,7 +16,7 @@ func (h *hooks) publishInTransaction(ctx context.Context, jobs []core.Outgoing, 
 	if !isPostgres || !h.tables.pass(ctx, h.store.Check) {
 		return next(ctx, jobs)
 	}
-	return next(copublish.With(ctx, h.beginPublish(jobs)), jobs)
+	return next(copublish.With(ctx, newPublishRecords(h, jobs)), jobs)
 }
 
 const (

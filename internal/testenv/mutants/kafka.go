@@ -154,7 +154,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a published job goes to another program's topic", file: "transport/kafka/publisher.go", pkg: "./transport/kafka", test: "TestPublishedJobsStayOutOfAForeignTopicAndKeepTheirOrder",
-			old: "p.cfg.Inbox()", new: "p.cfg.Topic",
+			old: "r.Topic = p.cfg.Inbox()", new: "r.Topic = p.cfg.Topic",
 		},
 		{
 			bug: "Kafka: an envelope in another program's topic is trusted", file: dir + "group/entry.go", pkg: "./transport/kafka", test: "TestForeignMessageSurvivesARetryADeadLetterAndAReplay/relaxed",
