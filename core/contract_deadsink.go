@@ -15,21 +15,21 @@ type DeadSink interface {
 }
 
 // runSink writes dead letters to the DeadSink until ctx ends. It runs beside run, so that a slow sink
-// delays no other settlement. The end of abort cancels a call in progress.
-func (s *settler) runSink(ctx, abort context.Context) {
+// delays no other settlement. The end of ctx also cancels a call in progress.
+func (s *settler) runSink(ctx context.Context) {
 	for notify.Wait(ctx, s.deadAdded) {
 		for {
 			batch := s.take(&s.dead)
 			if len(batch) == 0 {
 				break
 			}
-			s.storeDead(abort, s.dropDisowned(batch))
+			s.storeDead(ctx, s.dropDisowned(batch))
 		}
 	}
 }
 
 // storeDead stores dead letters and queues their originals for acknowledgement.
-func (s *settler) storeDead(abort context.Context, batch []*task) {
+func (s *settler) storeDead(ctx context.Context, batch []*task) {
 	if len(batch) == 0 {
 		return
 	}
@@ -37,9 +37,6 @@ func (s *settler) storeDead(abort context.Context, batch []*task) {
 	for i, t := range batch {
 		records[i] = t.deadRecord()
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	defer context.AfterFunc(abort, cancel)()
 	errs := s.settings.DeadSink.Store(ctx, records)
 
 	var failed error

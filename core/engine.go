@@ -172,7 +172,7 @@ func (e *Engine) start(fetching context.Context, sub *subscription) {
 	e.runner.resize()
 	start(func() { e.settler.run(quit, sub.source, sub.caps) })
 	if e.settings.DeadSink != nil {
-		start(func() { e.settler.runSink(quit, e.signals.handlerCtx) })
+		start(func() { e.settler.runSink(quit) })
 	}
 	if extender, ok := sub.source.(Extender); ok {
 		start(func() { renewLeases(quit, e.settings, extender, e.ledger) })

@@ -62,7 +62,7 @@ func TestLostJobDoesNotReachTheDeadSink(t *testing.T) {
 		close(lost)
 		job := r.receive("plain", func(d *Delivery) { d.Lost = lost })
 		r.decide(job, dead(ReasonFailed, ""))
-		go r.settler.runSink(r.t.Context(), r.t.Context())
+		go r.settler.runSink(r.t.Context())
 		synctest.Wait()
 		r.wantPhase(job, phaseGone)
 		if calls != 0 {

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 func TestFailedSettlementIsRetriedWithoutRerunningTheHandler(t *testing.T) {
@@ -207,6 +209,45 @@ func TestShutdownCancelsABlockedDeadSink(t *testing.T) {
 		default:
 			t.Error("the engine still runs a minute after its stop")
 		}
+		s.want("messages left", s.m.Held(queue).Waiting(), 1)
+	})
+}
+
+// slowSink takes a second for each call, unless its context ends.
+type slowSink struct{ stored atomic.Int64 }
+
+func (s *slowSink) Store(ctx context.Context, records []*core.DeadRecord) []error {
+	if !wait.Sleep(ctx, time.Second) {
+		return slices.Repeat([]error{ctx.Err()}, len(records))
+	}
+	s.stored.Add(int64(len(records)))
+	return nil
+}
+
+func TestADeadLetterIsStoredAfterTheShutdownTimeout(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		const timeout = 10 * time.Second
+		s.pushJobs(1, "dies", "dies")
+		s.pushJobs(1, "outlasts", "outlasts")
+		sink := &slowSink{}
+		e := s.start(map[string]core.Handler{
+			"dies": func(context.Context, *core.Job) error {
+				time.Sleep(time.Second + timeout - time.Millisecond)
+				return core.Fail(errBusy)
+			},
+			"outlasts": func(ctx context.Context, _ *core.Job) error {
+				<-ctx.Done()
+				return ctx.Err()
+			},
+		}, func(c *core.EngineConfig) {
+			c.DeadSink = sink
+			c.Binding.Concurrency = 2
+			c.ShutdownTimeout = timeout
+		})
+		s.pass(time.Second)
+		e.stop()
+		s.pass(time.Minute)
+		s.want("dead letters", int(sink.stored.Load()), 1)
 		s.want("messages left", s.m.Held(queue).Waiting(), 1)
 	})
 }

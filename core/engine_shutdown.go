@@ -107,7 +107,6 @@ func (e *Engine) drain() {
 	e.waitUntil(e.ledger.isEmpty, settleWait, abortWait)
 	e.waitUntil(e.ledger.holdsNoJob, e.settings.ShutdownTimeout-time.Since(began), 0)
 	e.signals.quit.raise()
-	// This also unblocks an unresponsive DeadSink.
 	e.signals.cancelHandlers(ErrStopping)
 	e.background.Wait()
 	e.runner.stop()
