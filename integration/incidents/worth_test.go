@@ -85,7 +85,8 @@ func TestSenderForCriticalIncidentsPostsThoseAndTheirEnds(t *testing.T) {
 
 		r.set(core.Fail(errors.New("undefined method")))
 		s.publish("shop", "shop.pay", 1)
-		sim.Advance(5 * time.Minute)
+		// Hosts report a burst within a second. The extra time keeps the next check from falling into that second.
+		sim.Advance(5*time.Minute + 5*time.Second)
 		s.expectPosts("opened warning")
 		s.publish("shop", "shop.pay", 50)
 		sim.Advance(time.Minute)
