@@ -3,12 +3,14 @@ package tracking
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -193,6 +195,34 @@ func testRefusedPublishLeavesNoRecord(t *testing.T, f *fixture) {
 	}
 	equal(t, "ready jobs", countOf(f, StateInactive), 1)
 	equal(t, "delayed jobs", countOf(f, StateDelayed), 0)
+}
+
+func testUpdateAfterARefusalInTheSameWrite(t *testing.T, f *fixture) {
+	publish := func(job *core.Job, status jobrecord.PublishStatus) *update {
+		u := &update{Update: f.publishUpdate("p", core.Outgoing{Job: job})}
+		u.Status = status
+		return u
+	}
+	followers := map[string]func(refused *core.Job) *update{
+		"pending":   func(refused *core.Job) *update { return publish(f.newPublish(refused.ID), jobrecord.PublishPending) },
+		"confirmed": func(refused *core.Job) *update { return publish(f.newPublish(refused.ID), jobrecord.PublishConfirmed) },
+		"run":       func(refused *core.Job) *update { return f.runUpdate("p", refused, core.OutcomeSuccess) },
+	}
+	for name, follower := range followers {
+		for _, isWritten := range []bool{false, true} {
+			job := f.newPublish(fmt.Sprint(name, isWritten))
+			f.queue(publish(job, jobrecord.PublishPending))
+			if isWritten {
+				testenv.Must(t, f.Flush(f.ctx))
+			}
+			f.queue(publish(job, jobrecord.PublishRefused))
+			last := follower(job)
+			f.queue(last)
+			equal(t, job.ID+": the record shows the last update", f.get(job.ID).Describes(last.Job), true)
+		}
+	}
+	equal(t, "ready jobs", countOf(f, StateInactive), 4)
+	equal(t, "complete jobs", countOf(f, StateComplete), 2)
 }
 
 // lateContext has a deadline that has passed, but that it has not noticed yet.

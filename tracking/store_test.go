@@ -50,6 +50,7 @@ func testStore(t *testing.T, open func(*testing.T) Store) {
 		"SelectVisitsEachJobOnce":            testSelectVisitsEachJobOnce,
 		"SelectByIDAndCause":                 testSelectByIDAndCause,
 		"RefusedPublishLeavesNoRecord":       testRefusedPublishLeavesNoRecord,
+		"UpdateAfterARefusalInTheSameWrite":  testUpdateAfterARefusalInTheSameWrite,
 		"ChangesRefuseOutdatedRefs":          testChangesRefuseOutdatedRefs,
 	} {
 		t.Run(name, func(t *testing.T) {

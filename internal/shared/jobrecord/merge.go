@@ -77,6 +77,7 @@ func (entry *Entry) deleteRefused(u *Update, now time.Time) {
 		e.Remove(now)
 		e.Changed = true
 		e.Deleted = true
+		e.Publishes = nil // A later update in the same write then records the job again.
 	}
 }
 
@@ -249,6 +250,7 @@ func (e *Edit) makeCurrent(p *Publish, u *Update) {
 	e.Step = 0
 	e.StepAt = time.Time{}
 	e.Removed = false
+	e.Deleted = false
 	e.Envelope = u.StoredEnvelope()
 	e.HasPayload = u.HasPayload
 	e.MetaOmitted = u.MetaOmitted
