@@ -122,6 +122,10 @@ func (p *publisher) publish(ctx context.Context, msgs []core.Message, route func
 	})
 }
 
+// abandonDelay is how long a record outlives its caller's context. With that record, the client fails all buffered ones of
+// its partition, also those of other callers. So a working broker gets the time to answer, and only a stalled one loses them.
+const abandonDelay = time.Second
+
 // produce sends n records and returns their errors, or nil if all are confirmed.
 func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.Record) []error {
 	p.opening.Do(p.open)
@@ -135,10 +139,10 @@ func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.
 		err   error
 	}
 	results := make(chan result, n)
-	// The client fails all buffered records of a partition when the context of the first one ends, also those of other callers.
-	detached := context.WithoutCancel(ctx)
+	sending, giveUp := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(abandonDelay, giveUp) })
 	for i := 0; i < n && ctx.Err() == nil; i++ {
-		p.sender.Send(detached, record(i), func(err error) { results <- result{index: i, err: err} })
+		p.sender.Send(sending, record(i), func(err error) { results <- result{index: i, err: err} })
 	}
 	errs := make([]error, n)
 	isAnswered := make([]bool, n)
@@ -151,6 +155,7 @@ func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.
 			return failUnanswered(errs, isAnswered, fmt.Errorf("topic %s: %w", p.cfg.Inbox(), ctx.Err()))
 		}
 	}
+	stop()
 	if cmp.Or(errs...) == nil {
 		return nil
 	}

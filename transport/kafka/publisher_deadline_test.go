@@ -47,3 +47,38 @@ func TestTheDeadlineOfOnePublishFailsNoOther(t *testing.T) {
 	}
 	callers.Wait()
 }
+
+func TestAStalledBrokerGetsFewOfThePublishesThatHaveTimedOut(t *testing.T) {
+	t.Parallel()
+	server := fakeCluster(t)
+	port, err := driverAt(t, "kafka://"+server.ListenAddrs()[0], kafka.Options{Partitions: 1}).OpenPublisher(t.Context(), ordersBinding())
+	testenv.Must(t, err)
+	defer func() { testenv.Must(t, port.Close(t.Context())) }()
+	publish := func(timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		return errors.Join(port.Publish(ctx, []core.Message{{Body: []byte("{}")}})...)
+	}
+	testenv.Must(t, publish(time.Minute))
+
+	thawed := make(chan struct{})
+	server.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		<-thawed
+		return nil, nil, false
+	})
+	const timedOut = 40
+	for range timedOut {
+		if err := publish(10 * time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("on a stalled broker: %v", err)
+		}
+	}
+	time.Sleep(2 * time.Second) // The client gives up on them after a second.
+	close(thawed)
+	if publish(time.Minute) != nil { // It can fail with those.
+		testenv.Must(t, publish(time.Minute))
+	}
+	// The client keeps up to five requests in flight.
+	if stored := server.PartitionInfo("orders", 0).HighWatermark - 2; stored > timedOut/2 {
+		t.Errorf("the broker has got %d of the %d jobs", stored, timedOut)
+	}
+}

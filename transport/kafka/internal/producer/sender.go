@@ -47,6 +47,9 @@ func (s *Sender) Send(ctx context.Context, r *kgo.Record, done func(error)) {
 	s.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		purgeRecreated(s.client, r.Topic, err)
 		s.config.NoteError(err)
+		if errors.Is(err, context.Canceled) && ctx.Err() == nil { // The sender of an earlier record has given up on the broker.
+			err = kgo.ErrRecordTimeout
+		}
 		if isTooLarge(err) { // this callback must not block
 			go func() { done(Error(r, s.sendLarge(ctx, r))) }()
 			return
