@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -81,9 +82,9 @@ type typeRollout struct {
 
 	mu    sync.Mutex
 	hosts []*subscriberHost
-	// owed and ended have the ids of events, each after the name of a subscriber.
-	owed, ended map[string]bool
-	handovers   int
+	// owed, started and ended have the ids of events, each after the name of a subscriber.
+	owed, started, ended map[string]bool
+	handovers            int
 }
 
 func rollOutType(w *sim.World, seed int) {
@@ -95,7 +96,7 @@ func rollOutType(w *sim.World, seed int) {
 	shape := pick(r, drivertest.Republishing(), drivertest.UpperBound(), drivertest.Lanes())
 	s := &typeRollout{
 		World: w, broker: w.AddBroker("redis", shape), network: &network{latency: millis(r, 0, 20)},
-		owed: map[string]bool{}, ended: map[string]bool{},
+		owed: map[string]bool{}, started: map[string]bool{}, ended: map[string]bool{},
 	}
 	w.Config = fmt.Sprintf(`
 transports: {redis: {url: 'memory://broker'}}
@@ -139,7 +140,8 @@ func (s *typeRollout) start(isNew bool) *subscriberHost {
 		testenv.Must(s.T, program.Registry.Handle(newType, succeed))
 	}
 	listen := func(e *core.Event) {
-		if e.Kind == core.EventFinished && !h.crashed.Load() {
+		isOfARun := e.Kind == core.EventStarted || e.Kind == core.EventFinished
+		if isOfARun && !h.crashed.Load() {
 			s.note(e)
 		}
 	}
@@ -151,8 +153,15 @@ func (s *typeRollout) start(isNew bool) *subscriberHost {
 func (s *typeRollout) note(e *core.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e.Outcome == core.OutcomeSuccess || e.Outcome == core.OutcomeDead {
-		s.ended[e.Process+" "+e.Job.ID] = true
+	delivery := e.Process + " " + e.Job.ID
+	if e.Kind == core.EventStarted {
+		s.started[delivery] = true
+		return
+	}
+	// A host can crash between a success and its acknowledgement. Idempotency then discards the redelivery.
+	isDuplicate := e.Outcome == core.OutcomeDiscarded && s.started[delivery] && strings.Contains(s.Config, "idempotency")
+	if e.Outcome == core.OutcomeSuccess || e.Outcome == core.OutcomeDead || isDuplicate {
+		s.ended[delivery] = true
 	}
 	if e.Outcome == core.OutcomeDeferred && e.Job.Type == newType {
 		s.handovers++
