@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -71,7 +71,7 @@ func (d *Driver) prepareToPublish(ctx context.Context, b core.Binding, t topolog
 }
 
 // Publish implements core.PublishPort. For up to the confirm timeout, it waits for a connection
-// and retries nacked messages.
+// and retries nacked messages. It returns when ctx ends, and a message that was sent by then may still be stored.
 func (p *jobPublisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	route := p.topology.Entry()
 	return p.publish(ctx, route.Exchange, route.Key, msgs)
@@ -101,7 +101,7 @@ func (p *jobPublisher) publish(ctx context.Context, exchange, key string, msgs [
 	}
 	backoff := broker.Backoff{}
 	for {
-		p.send(exchange, key, msgs, pending, errs)
+		p.send(ctx, exchange, key, msgs, pending, errs)
 		pending = slices.DeleteFunc(pending, func(i int) bool { return !errors.Is(errs[i], confirm.ErrNacked) })
 		if len(pending) == 0 || !backoff.Wait(waiting) {
 			break
@@ -113,29 +113,46 @@ func (p *jobPublisher) publish(ctx context.Context, exchange, key string, msgs [
 	return errs
 }
 
-// send publishes the messages at the pending indexes and waits for their confirms.
-func (p *jobPublisher) send(exchange, key string, msgs []core.Message, pending []int, errs []error) {
-	var confirms sync.WaitGroup
-	confirms.Add(len(pending))
+var errAwaitsConfirm = errors.New("rabbitmq has not confirmed the message yet")
+
+// publishResult is the broker's answer to the message at an index.
+type publishResult struct {
+	index int
+	err   error
+}
+
+// send publishes the messages at the pending indexes, and waits for their confirms until ctx ends.
+func (p *jobPublisher) send(ctx context.Context, exchange, key string, msgs []core.Message, pending []int, errs []error) {
+	results := make(chan publishResult, len(pending))
 	immediate := make([]*confirm.Request, 0, len(pending))
 	for _, i := range pending {
-		done := func(err error) {
-			errs[i] = err
-			confirms.Done()
-		}
+		errs[i] = errAwaitsConfirm
+		done := func(err error) { results <- publishResult{i, err} }
 		m := msgs[i]
 		msg := newMessage(m)
 		if msg.Priority == 0 { // a replayed message keeps its own priority
 			msg.Priority = priorityOf(&p.topology, m.Priority)
 		}
 		if m.Delay > 0 {
-			p.delays.Add(&confirm.Request{Msg: msg, Done: done}, m.Delay)
+			p.delays.Add(&confirm.Request{Msg: msg, Cancel: ctx.Done(), Done: done}, m.Delay)
 			continue
 		}
-		immediate = append(immediate, &confirm.Request{Exchange: exchange, Key: key, Msg: msg, Done: done})
+		immediate = append(immediate, &confirm.Request{Exchange: exchange, Key: key, Msg: msg, Cancel: ctx.Done(), Done: done})
 	}
 	p.immediate.Send(immediate...)
-	confirms.Wait() // the confirm timeout bounds this wait
+	for range pending {
+		select {
+		case result := <-results: // the confirm timeout bounds this wait
+			errs[result.index] = result.err
+		case <-ctx.Done():
+		}
+	}
+	for _, i := range pending {
+		isAbandoned := errors.Is(errs[i], errAwaitsConfirm) || errors.Is(errs[i], core.ErrStale)
+		if isAbandoned {
+			errs[i] = fmt.Errorf("%w: %w", errAwaitsConfirm, ctx.Err())
+		}
+	}
 }
 
 // Close implements core.PublishPort.

@@ -3,6 +3,7 @@ package amqp
 import (
 	"bytes"
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -91,6 +92,28 @@ func TestStartAndShutdownDoNotWaitForTheHeartbeat(t *testing.T) {
 	if time.Since(begun) > 6*broker.CallTimeout {
 		t.Errorf("they took %s", time.Since(begun))
 	}
+}
+
+func TestAStalledPublishEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	options := longTiers
+	options.ConfirmTimeout = time.Hour
+	w := newFixture(t, testrabbit.V4, options)
+	port := w.port()
+	messages := []core.Message{{Body: []byte(job("now"))}, {Body: []byte(job("later")), Delay: time.Hour}}
+	testenv.Must(t, errors.Join(port.Publish(t.Context(), messages)...))
+
+	w.proxy.Stall(testproxy.ToClient)
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	results := make(chan []error, 1)
+	go func() { results <- port.Publish(ctx, messages) }()
+	errs := soonFrom(t, results)
+	w.proxy.Resume(testproxy.ToClient)
+	if len(errs) != 2 || !errors.Is(errs[0], context.DeadlineExceeded) || !errors.Is(errs[1], context.DeadlineExceeded) {
+		t.Errorf("errors are %v, want the caller's deadline for both messages", errs)
+	}
+	testenv.Must(t, errors.Join(port.Publish(t.Context(), messages)...))
 }
 
 func TestStallDuringAnIsolationLeavesOneJob(t *testing.T) {
