@@ -56,7 +56,6 @@ func NewFromPool(pool *pgxpool.Pool, options Options) (*Driver, error) {
 	if pool == nil {
 		return nil, core.Setupf("the pool of a postgres transport is nil")
 	}
-	options.Pool = cmp.Or(max(options.Pool, 0), pgxdb.DefaultPoolSize)
 	return newDriver(pool.Config(), pool, options)
 }
 
@@ -66,7 +65,9 @@ func newDriver(config *pgxpool.Config, application *pgxpool.Pool, options Option
 	if err != nil {
 		return nil, err
 	}
-	options.Pool = max(options.Pool, pgxdb.MinPoolSize)
+	if options.Pool > 0 {
+		options.Pool = max(options.Pool, pgxdb.MinPoolSize)
+	}
 	db, err := broker.Open(config, application, options.Schema, options.Pool)
 	if err != nil {
 		return nil, err

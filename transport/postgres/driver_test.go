@@ -118,6 +118,7 @@ func TestOwnPoolsPrepareNothingBehindAPooler(t *testing.T) {
 	onServers(t, []testsql.Kind{testsql.PgBouncer}, func(t *testing.T, f *fixture) {
 		config, schema, err := pgxdb.PoolConfig(f.url)
 		testenv.Must(t, err)
+		config.MaxConns = pgxdb.DefaultPoolSize
 		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheStatement
 		pool, err := pgxpool.NewWithConfig(t.Context(), config)
 		testenv.Must(t, err)

@@ -24,7 +24,7 @@ type Options struct {
 	// Pool limits all connections that the driver opens, for jobs, stores, leases and notifications. The
 	// default is the URL's pool_max_conns. A value from either place is raised to at least 4. Without both, the limit is
 	// a quarter of the user's or database's CONNECTION LIMIT, but from 2 to 8: a CONNECTION LIMIT of 20 gives 5.
-	// A value of 8 counts as unset. Pool is ignored in a binding.
+	// Pool is ignored in a binding.
 	Pool int
 	// TLS makes TLS mandatory, and replaces the URL's TLS settings. Only Open uses it.
 	TLS *tls.Config

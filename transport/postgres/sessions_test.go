@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -223,6 +224,17 @@ func TestAHostTakesAQuarterOfALowLimit(t *testing.T) {
 			}
 			checkLines(t, f.diagnose(d), fmt.Sprintf("a host takes up to %d", share))
 		}
+	})
+}
+
+func TestAPoolSizeThatIsSetIgnoresTheLimit(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		url, _ := f.limitedUser(20)
+		options := steady
+		options.Pool = pgxdb.DefaultPoolSize
+		d := openURL(t, url, options)
+		testenv.Must(t, broker.Run(t.Context(), dbOf(d).Work, pgsql.Exec("SELECT 1")))
+		checkLines(t, f.diagnose(d), "a host takes up to 8")
 	})
 }
 

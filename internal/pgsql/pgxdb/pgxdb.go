@@ -58,7 +58,7 @@ func New(pool *pgxpool.Pool, schema string) *DB {
 	return &DB{source: &source{pool: pool, schema: schema}}
 }
 
-// PoolConfig is ParseURL for a pool of this package.
+// PoolConfig is ParseURL for a pool of this package. MaxConns is 0 if the URL sets no size.
 func PoolConfig(url string) (config *pgxpool.Config, schema string, err error) {
 	connection, size, err := ParseURL(url)
 	if err != nil {
@@ -70,7 +70,7 @@ func PoolConfig(url string) (config *pgxpool.Config, schema string, err error) {
 	}
 	connection.RuntimeParams["application_name"] = cmp.Or(connection.RuntimeParams["application_name"], "consumer")
 	config.ConnConfig = connection
-	config.MaxConns = int32(cmp.Or(size, DefaultPoolSize))
+	config.MaxConns = int32(size)
 	return config, TakeSchema(connection), nil
 }
 
@@ -84,7 +84,7 @@ func Open(url string) (*DB, error) {
 }
 
 // OpenConfig is Open for a config, which it does not change. The DB opens at most config.MaxConns
-// connections, including that of Listen.
+// connections, including that of Listen. If that is 0, it takes a share of the server's limit; see learnShare.
 func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 	config = config.Copy()
 	config.MinConns = 0
@@ -96,7 +96,8 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // Named statements collide behind a pooler.
 	}
 	s := &source{schema: schema, budget: &budget{size: int(config.MaxConns)}}
-	if config.MaxConns == DefaultPoolSize {
+	if config.MaxConns == 0 {
+		config.MaxConns = DefaultPoolSize
 		s.budget.size = minListeningSize
 		s.needsShare.Store(true)
 	}

@@ -13,11 +13,11 @@ func TestTheURLNamesTheSchemaAndThePoolSize(t *testing.T) {
 		schema string
 		size   int32
 	}{
-		"":                                    {"", DefaultPoolSize},
+		"":                                    {"", 0},
 		"schema=Jobs&pool_max_conns=20":       {"Jobs", 20},
-		"search_path=Jobs,public":             {"jobs", DefaultPoolSize},
-		"search_path=%22$user%22,%20%22a,%22": {"a,", DefaultPoolSize},
-		"currentSchema=%22a%22%22b%22":        {`a"b`, DefaultPoolSize},
+		"search_path=Jobs,public":             {"jobs", 0},
+		"search_path=%22$user%22,%20%22a,%22": {"a,", 0},
+		"currentSchema=%22a%22%22b%22":        {`a"b`, 0},
 	} {
 		config, schema, err := PoolConfig("postgres://app@127.0.0.1/shop?" + params)
 		if err != nil || schema != want.schema || config.MaxConns != want.size || config.ConnConfig.RuntimeParams["search_path"] != "" {

@@ -38,7 +38,7 @@ type Database struct {
 	verifiedAt time.Time
 }
 
-// Open does not connect. application may be nil.
+// Open does not connect. application may be nil, and a size of 0 is the default.
 func Open(config *pgxpool.Config, application *pgxpool.Pool, schema string, size int) (*Database, error) {
 	config = config.Copy()
 	config.MaxConns = int32(min(size, math.MaxInt32))
