@@ -16,7 +16,7 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// driverPool holds one driver per endpoint, and the embedded brokers.
+// driverPool holds one driver per endpoint, and the embedded brokers. An endpoint is one entry under transports in the config.
 type driverPool struct {
 	pinned      sync.Map // endpoints whose driver a store uses; a reload does not close those
 	subscribers subscriberCache
@@ -70,6 +70,7 @@ func FindEndpoint(cfg *config.Config, name string) (processes.Endpoint, bool) {
 	return processes.Endpoint{}, false
 }
 
+// driverFor returns the driver that the application has passed in for an endpoint, or else the pool's, which it opens on first use.
 func (s *Service) driverFor(endpoint processes.Endpoint) (core.Driver, error) {
 	pool := &s.drivers
 	pool.mu.Lock()
@@ -108,9 +109,10 @@ func (s *Service) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
 	if isExternal { // An embedded broker has neither TLS nor a management API.
 		target.Management = endpoint.Management
 		server := config.TransportServer(endpoint)
-		// Prefer the URL in the newest config that has this server. In a child process, a store's endpoint may be from an older one.
-		origin, _ := s.originOf(server)
-		target.URL = cmp.Or(origin.URL.Value, address)
+		// The password in endpoint.URL may be out of date: stores keep their config at a reload, and a child process
+		// inherits that config. So take the URL from the newest config that has the same server.
+		newest, _ := s.originOf(server)
+		target.URL = cmp.Or(newest.URL.Value, address)
 		target.Credentials = s.Credentials(server)
 		target.TLS, err = endpoint.TLS.Config(s.loadTimeOf(endpoint))
 		if err != nil {
@@ -120,7 +122,8 @@ func (s *Service) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
 	return kind.Open(target)
 }
 
-// loadTimeOf returns when an endpoint's certificates were read. Their files may have been renewed since.
+// loadTimeOf returns when an endpoint's certificates were read. Their validity is checked at that time, because a
+// certificate may have expired since, and been renewed in its file.
 func (s *Service) loadTimeOf(endpoint processes.Endpoint) time.Time {
 	for _, cfg := range s.configsInUse() {
 		if slices.Contains(cfg.Transports, endpoint) {
@@ -147,7 +150,8 @@ func (s *Service) transportOf(endpoint processes.Endpoint) (transport.Transport,
 	return kind, nil
 }
 
-// dialURL returns the URL to connect to. drivers.mu must be held.
+// dialURL returns the URL to connect to. For an embedded:// URL, that is the address of the embedded broker, which a
+// host starts on first use. drivers.mu must be held.
 func (s *Service) dialURL(endpoint processes.Endpoint) (string, error) {
 	address := s.effectiveURL(endpoint)
 	switch {
@@ -159,6 +163,7 @@ func (s *Service) dialURL(endpoint processes.Endpoint) (string, error) {
 	case s.drivers.closed:
 		return "", core.ErrClosed
 	case s.opts.parentBrokers[endpoint.Name] != "":
+		// A child process uses the broker that its host has started.
 		return s.opts.parentBrokers[endpoint.Name], nil
 	case s.Role() != RoleHost:
 		// A new broker would be empty, and jobs stored there would be lost on exit.
@@ -180,6 +185,7 @@ func (s *Service) dialURL(endpoint processes.Endpoint) (string, error) {
 	return broker.url, nil
 }
 
+// startEmbedded starts an in-memory broker for an endpoint. It warns if that is of another kind than the config names.
 func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBroker, err error) {
 	kind, err := s.transportOf(endpoint)
 	if err != nil {
@@ -194,6 +200,7 @@ func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBro
 			"embedded "+cmp.Or(kind.Title, kind.Name)+" stands in for "+cmp.Or(configured.Title, configured.Name)+", which cannot be embedded; "+configured.Name+" settings are ignored")
 	}
 	if s.opts.Embedded {
+		// Other commands with this config still connect to the real broker. Leave a note in a file, so that they can warn of that.
 		stopBroker, removeNote := broker.stop, s.noteEmbedded(endpoint, broker.url)
 		broker.stop = func() {
 			removeNote()
@@ -249,7 +256,7 @@ func (s *Service) KindOf(name string) transport.Transport {
 	return kind
 }
 
-// MessagingSystem returns the messaging.system attribute of a transport.
+// MessagingSystem returns the OpenTelemetry messaging.system attribute of a transport.
 func (s *Service) MessagingSystem(name string) string {
 	system := s.KindOf(name).Name
 	if system == "amqp" {

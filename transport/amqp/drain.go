@@ -27,8 +27,11 @@ const (
 	drainRound = 20 * drainBatch // jobs per browse.Reader, which keeps its channels open
 )
 
-// Drain implements transport.Drainer. It cannot take jobs that a worker holds, or that wait
-// in the exchange of RabbitMQ's delayed message plugin or in amqp.delay_queue. It logs a warning for those.
+// Drain implements transport.Drainer, for the move command. It passes the ready and delayed jobs of b to store in
+// batches, and removes the jobs that store has saved. It stops after limit jobs; 0 means no limit.
+//
+// It cannot take jobs that a worker holds, or that wait in the exchange of RabbitMQ's delayed message plugin or in
+// amqp.delay_queue. It logs a warning for those.
 func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	return d.connected(ctx, b, "move", func(c *broker.Conn, t topology.Topology) error {
 		if err := t.CheckOwnership(c); err != nil {
@@ -38,7 +41,7 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 		queues := t.ReadyQueues()
 		// Jobs move from longer waits to shorter ones, so the queues are read in that order.
 		for _, o := range slices.Backward(t.DelayQueues()) {
-			if !o.External {
+			if !o.External { // An external queue is the user's own amqp.delay_queue.
 				queues = append(queues, o.Name)
 			}
 		}
@@ -48,7 +51,7 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 			hiddenErr = errors.Join(hiddenErr, d.checkNoneHidden(ctx, c, b, queue))
 		}
 		m := drainer{conn: c, binding: b, name: nameOf(b, "move"), left: cmp.Or(limit, math.MaxInt), store: store}
-		// The passes repeat until one finds no job.
+		// Jobs can become due or arrive during a pass, so repeat until a pass moves no job.
 		for leftBeforePass := 0; m.left != leftBeforePass; {
 			leftBeforePass = m.left
 			for _, queue := range queues {
@@ -64,10 +67,12 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	})
 }
 
+// warnOfUnreachableJobs logs a warning for each kind of job that Drain may have to leave behind.
 func warnOfUnreachableJobs(c *broker.Conn, t topology.Topology, log *slog.Logger) {
 	if t.Delay != topology.DelayTiers {
 		log.Warn("with this amqp.delay, delayed jobs cannot be read: move again when they are due", "queue", t.Queue, "delay", t.Delay)
 	}
+	// Workers consume the delay queue to forward its jobs when they are due, so a consumer there is a running worker.
 	if q, err := broker.QueueState(c, t.DelayQueue()); err == nil && q.Consumers > 0 {
 		log.Warn("running workers keep the jobs that they hold: stop them to include those jobs", "queue", t.Queue)
 	}
@@ -83,7 +88,7 @@ type drainer struct {
 	store func([]transport.StoredJob) error
 }
 
-// drain empties one queue.
+// drain empties one queue, in rounds. It fails if a round moves nothing although the queue still counts jobs.
 func (m *drainer) drain(ctx context.Context, queue string) error {
 	for stalled := false; m.left > 0; {
 		q, err := broker.QueueState(m.conn, queue)
@@ -124,7 +129,9 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 			jobs[i] = storedJob(m.binding, r.Queue, &held.Delivery.Delivery)
 		}
 		storeErr := m.store(jobs)
-		_, err = r.Remove(transport.StoredOf(page, storeErr))
+		// store may have saved only some of the jobs. Remove exactly those.
+		saved := transport.StoredOf(page, storeErr)
+		_, err = r.Remove(saved)
 		if storeErr != nil || err != nil {
 			return errors.Join(storeErr, err)
 		}
@@ -134,7 +141,9 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 
 // storedJob returns a message of one of b's queues as a worker would receive it.
 func storedJob(b core.Binding, queue string, m *amqp091.Delivery) transport.StoredJob {
-	noteArrival(b, queue, m, true)
+	// Prepare the headers of another program's message as a worker does on arrival.
+	const countsRedeliveries = true
+	noteArrival(b, queue, m, countsRedeliveries)
 	d := message.Read(m, b.Queue, b.Content)
 	return transport.StoredJob{
 		Body: d.Body, ID: d.ID, Due: message.Due(m), Returned: redelivery.MayHaveRun(m), Headers: d.Headers,

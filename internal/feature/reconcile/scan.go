@@ -21,6 +21,7 @@ const (
 )
 
 // scan is the result of reading the queues of a process once, at its current address and at all previous ones.
+// A queue is searched if the scan has read all its messages. Of any other queue, the scan has only the counts.
 type scan struct {
 	began    time.Time
 	settings *config.Config
@@ -57,6 +58,7 @@ func (r *Reconciler) scanProcess(ctx context.Context, process *config.Process) (
 	if err != nil {
 		return nil, err
 	}
+	// A job that a worker has fetched may be missing from the broker's counts, so ask the hosts too.
 	fleetWorkers := roster{currentID: r.service.AddressID(process)}
 	fleetWorkers.workers, fleetWorkers.seesAll = fleet.ReadWorkers(ctx, r.service)
 	// Read the previous addresses first. A job that is moved during the scan is then found at the current address.
@@ -76,6 +78,7 @@ func (r *Reconciler) scanProcess(ctx context.Context, process *config.Process) (
 	s.addresses = append(s.addresses, r.service.Address(process))
 	currentWorkers := fleetWorkers.at(r.service, process, false)
 	err = r.scanQueue(ctx, s, process, currentWorkers)
+	// A job that an operator is moving may be at neither address when the scan reads it.
 	if s.isComplete && r.isMoving(ctx, process.Name) {
 		s.markIncomplete()
 	}
@@ -90,6 +93,9 @@ func (s *scan) markIncomplete() {
 }
 
 // scanQueue adds one queue to a scan. It searches the queue if it can, and otherwise relies on the queue's counts.
+//
+// w sums up the queue's workers: they have fetched w.held jobs, and are running w.running of them. If w.seesAll is
+// false, those numbers may omit some hosts.
 func (r *Reconciler) scanQueue(ctx context.Context, s *scan, queue *config.Process, w workers) error {
 	counting, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()
@@ -97,12 +103,14 @@ func (r *Reconciler) scanQueue(ctx context.Context, s *scan, queue *config.Proce
 	if err != nil && !errors.Is(err, host.ErrNoCounts) {
 		return err
 	}
+	// A previous queue that no longer exists adds nothing, unless delayed jobs remain.
 	isDeleted := stats.Ready == nil && queue.Traits.NoCountIfMissing
 	if isDeleted && w.isPrevious && valueOf(stats.Delayed) == 0 {
 		return nil
 	}
 	s.size += valueOf(stats.Ready) + max(valueOf(stats.InFlight), w.held)
-	s.oldestReadyDue = earlier(s.oldestReadyDue, r.headDue(queue, stats, w, s.began))
+	queueOldestDue := r.headDue(queue, stats, w, s.began)
+	s.oldestReadyDue = earlier(s.oldestReadyDue, queueOldestDue)
 	s.hasBacklog = s.hasBacklog || hasBacklog(queue, stats, w)
 	hasBufferedJobs := w.held > w.running
 	isAgeUnknown := valueOf(stats.Ready) > 0 && stats.OldestSeconds == nil
@@ -166,10 +174,12 @@ func (s *scan) covers(job Job) bool {
 	return !isConfigured && slices.ContainsFunc(s.addresses, job.Address.SameQueue)
 }
 
-// goneBefore returns the creation time of the oldest due message that isOwn selects, or the start of the scan if there
-// is none. It returns the zero time if the scan is incomplete.
+// goneBefore returns a cutoff: a participant's jobs that were due before it are no longer in the queue.
+// isOwn reports whether a job id belongs to that participant. The result is the zero time if the scan is incomplete.
 //
-// A job is never due before it is created. So none of those messages belongs to a job that was due before the result.
+// The cutoff is the creation time of the participant's oldest due message, or the start of the scan if it has none.
+// For example, if that message was created at 10:05, a job that was due at 10:00 is gone: a job is never due before
+// it is created.
 func (s *scan) goneBefore(isOwn func(id string) bool) time.Time {
 	if !s.isComplete {
 		return time.Time{}

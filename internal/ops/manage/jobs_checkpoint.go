@@ -53,8 +53,11 @@ func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) track
 	return job
 }
 
-// replacedEnvelope returns the old envelope of a job that is about to be published again as next. That is a copy of next.
-// If the state store may have a checkpoint, the copy gets the recorded meta, because the checkpoint's key depends on it.
+// replacedEnvelope approximates the envelope that current had, when the job is about to be published again as next.
+// Features find their state for the job by it, such as a checkpoint in the state store from which next can continue.
+//
+// The result is a copy of next. If there may be such a checkpoint, the copy gets the meta from the tracking record,
+// because the checkpoint's key depends on the old meta.
 func (j *Jobs) replacedEnvelope(ctx context.Context, current tracking.Job, next *core.Job) (*core.Job, error) {
 	old := *next
 	if !mayLackCheckpoint(current) {

@@ -13,27 +13,33 @@ import (
 //
 // Apply first finds the publish that the update is about, or adds it. Only an update of the current publish can change
 // the record's state. An update of another publish adds at most an attempt and its log lines.
+//
+// Apply sets u.Created and u.FoundCancelled as results for the caller.
 func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 	u.Created = entry.Empty()
 	if u.Status == PublishRefused {
 		entry.deleteRefused(u, now)
 		return
 	}
+	// A publish that the broker has yet to confirm may only create a record. A change to an existing one could not be
+	// undone if the broker refused the job.
 	if u.Status == PublishPending && !u.Created {
 		return
 	}
 	// Leave out the records of other subscribers.
 	entry = entry.SeenBy(&u.Subject)
 	e, p := entry.Find(u)
-	isNew := p == nil
-	// A finished run means that its message has left the broker, so the message must leave the stale index.
-	// The store sees to that for a publish in the record's list. A pruned publish needs the call below.
-	// If an earlier update of the same run has put the publish back in the list, the call would remove the message twice.
+	isNew := p == nil // no record lists this publish
+	// Once a job has finished, its message has left the broker and must leave the stale index, exactly once.
+	// If the record lists the publish as cancelled, the store removes the message. If the record has pruned the publish,
+	// remove it here. A pruned publish can be listed again, by an earlier update of the same run.
 	isListedAsCancelled := p != nil && p.Cancelled
 	if u.state().Finished() && !isListedAsCancelled {
 		entry.UnindexPrunedMessage(&u.Subject)
 	}
 	if isNew {
+		// A foreign job has no publish id. If the same job was seen after this run began, take the run for an earlier
+		// delivery of it. As a new publish, it would never finish.
 		newer := entry.recordSeenAfter(u)
 		if newer != nil {
 			r.addLateAttempt(newer, u, now)
@@ -53,9 +59,10 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 	if isNew && !u.IsPublish() && !e.IsCopy {
 		e.assignUniqueKeyIfFree(p, u)
 	}
-	// The floor cancels the publishes that the record has pruned.
+	// A pruned publish has lost its Cancelled flag. It is cancelled if its revision is below e.Floor.
 	u.FoundCancelled = p.Cancelled || u.isBelowFloor(e.Floor)
-	// The base layout stores no unique key, so the worker's update supplies it.
+	// The publisher's update supplies the unique key. A worker's does so only for a publish that was read from the base
+	// layout (UnknownTag), which stores no unique key.
 	suppliesUniqueKey := u.IsPublish() || p.Tag == UnknownTag
 	if suppliesUniqueKey && !p.Cancelled {
 		e.assignUniqueKey(p, u)
@@ -100,7 +107,7 @@ func (entry *Entry) recordForNewPublish(u *Update, now time.Time) *Edit {
 	switch {
 	case dead != nil:
 		return dead
-	case u.IsEvent:
+	case u.IsEvent: // a CloudEvent
 		return entry.recordForEvent(u, now)
 	}
 	return entry.recordFor(u.Process)
@@ -127,7 +134,7 @@ func (e *Edit) recordPublishedAs(p *Publish, u *Update) {
 
 // applyWorkerUpdate merges a worker's update into its publish, and then into the record.
 func (r *Rules) applyWorkerUpdate(e *Edit, p *Publish, u *Update, now time.Time) {
-	// The base layout stores no identity, so the publish takes that of the worker's job.
+	// A publish that was read from the base layout has no identity, so it takes that of the worker's job.
 	if p.Tag == UnknownTag {
 		p.Identity = u.Identity
 	}
@@ -209,6 +216,7 @@ func (e *Edit) isSupersededBy(u *Update, now time.Time) bool {
 	case u.isBelowFloor(e.Floor):
 		return false
 	case !e.Visible() || u.RefinedRevision() >= e.Revision:
+		// RefinedRevision restores the fraction of a second to a revision that has only whole seconds.
 		return true
 	}
 	// The revision is lower, so only the time can tell a new publish from a late report of an old one.
@@ -343,7 +351,7 @@ func (e *Edit) applyTransition(u *Update, now time.Time) {
 		}
 	}
 	e.AddReport(u.Report, now)
-	if u.Attempt.Outcome == "" {
+	if u.Attempt.Outcome == "" { // The run has not ended.
 		return
 	}
 	e.storeCheckpoint(u)
@@ -355,12 +363,14 @@ func (e *Edit) applyTransition(u *Update, now time.Time) {
 	}
 	switch {
 	case u.Waiting:
+		// The worker keeps the job, but may not start it yet. The record shows the reason.
 		e.Promote(u.At)
 		e.State = StateInactive
 		e.Reason = u.Reason
 	case u.BlocksKey:
 		e.blockKey(u)
 	case u.WaitReason != "" && u.Ran:
+		// Here and in the next case, a job that is due has returned to the broker to wait, for example for a limit.
 		e.Conclude(core.OutcomeReleased, u.WaitReason, u.Attempt.Error, u.Attempt.FinishedAt)
 	case u.WaitReason != "":
 		// No handler has run, so the error of the last attempt stays.

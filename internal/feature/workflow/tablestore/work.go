@@ -12,7 +12,12 @@ import (
 // workflows together, so its round trips do not depend on the number of workflows. The tasks that are left at the end
 // are stored as rows, from which any later call continues.
 //
-// A race is the task that starts a join which needs only the first success among several steps. Races run last; see isRace.
+// Terms:
+//   - Run is the key of a workflow, and Step is the index of a step in it.
+//   - To release a step is to hand out its job for publishing.
+//   - The parent of a step is the step that has added it. The added step is activated when its parent's job has ended.
+//   - A rescan derives all tasks and counts of a workflow again from the states of its steps. restart begins one.
+//   - A race is the task that starts a join which needs only the first success among several steps. Races run last.
 
 // The costs that are charged to a budget. Starting a step costs 1.
 const (
@@ -48,8 +53,9 @@ func (w *openWorkflow) hasWork() bool {
 	return w.RescanStep > 0 || w.StoredTasks > 0 || len(w.tasks) > 0
 }
 
-// advanceAll runs the tasks of the open workflows until the budget is spent. If a workflow has tasks left, the caller gets
-// a lease on them. Other callers then add tasks but run none, so that steps are released no faster than they are published.
+// advanceAll runs the tasks of the open workflows until the budget is spent. If a workflow has tasks left, it is leased
+// and listed in effects.More. The caller then continues with a call of Advance, which sets ownsWork. Other calls add
+// tasks but run none, so that steps are released no faster than they are published.
 func (c *change) advanceAll() {
 	var working []*openWorkflow
 	for _, w := range c.opened {
@@ -71,7 +77,7 @@ func (c *change) advanceAll() {
 		w.WorkLeasedUntil = time.Time{}
 		if w.hasWork() {
 			w.WorkLeasedUntil = c.now().Add(LeaseTime)
-			w.ownsWork = false
+			w.ownsWork = false // The rest is for the next call.
 			c.effects.More = append(c.effects.More, w.Run)
 		}
 	}
@@ -94,7 +100,8 @@ func (c *change) doRound(working []*openWorkflow) bool {
 		}
 		return true
 	}
-	// Only races are left in memory. Decide one if there are too many. Otherwise the stored tasks come before the races.
+	// Only races are left in memory. They wait for the stored tasks, unless a workflow has more than MaxDeferredRaces.
+	// decideRaces(working, n) runs one race of each workflow that has more than n.
 	return c.decideRaces(working, MaxDeferredRaces) || c.loadTasks(working) || c.decideRaces(working, 0)
 }
 
@@ -158,6 +165,7 @@ func (c *change) startAll(tasks []taskRow) {
 }
 
 // activateAll activates the steps that each task's step has added. Added steps cannot start until their parent's job has ended.
+// task.After is the last step that the task has activated. A task that runs out of budget is requeued, and continues from there.
 func (c *change) activateAll(tasks []taskRow) {
 	// room is the number of activations that the budget allows. It is rounded up, so a small remainder still makes progress.
 	room := int(c.budget/activationCost) + 1
@@ -194,10 +202,11 @@ func (c *change) activateAll(tasks []taskRow) {
 }
 
 // nextAdded returns up to limit of the steps that each task has yet to activate.
+// The store keeps added steps as ranges of indexes, one in each additionRow.
 func (c *change) nextAdded(tasks []taskRow, limit int) [][]int {
 	additions := make([][]additionRow, len(tasks))
 	var ranges []table.Range
-	var unknown []int
+	var taskOfRange []int
 	for i, task := range tasks {
 		w := c.workflows[task.Run]
 		if w.isNew() { // All its steps have just been added.
@@ -205,10 +214,10 @@ func (c *change) nextAdded(tasks []taskRow, limit int) [][]int {
 			continue
 		}
 		ranges = append(ranges, table.Range{Equal: []any{task.Run, task.Step}, After: task.After, Limit: limit})
-		unknown = append(unknown, i)
+		taskOfRange = append(taskOfRange, i)
 	}
 	for n, found := range additionRows.ScanEach(c.tx, ranges...) {
-		additions[unknown[n]] = found
+		additions[taskOfRange[n]] = found
 	}
 	added := make([][]int, len(tasks))
 	for i, task := range tasks {

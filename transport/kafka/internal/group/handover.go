@@ -3,13 +3,17 @@ package group
 import "github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 
 // handover identifies the records that the previous owner of a partition may have started, even if it did not crash.
-// The state store may have checkpoints for those jobs. The zero value identifies no record.
+// The engine looks in the state store for the checkpoints of those jobs. The zero value identifies no record.
+//
+// Before an owner starts a record, it reserves the record in the metadata of a commit, either singly or as part of a
+// range of offsets. Its final commit, at a graceful handover, clears the reservations.
 type handover struct {
-	// reserved has the crash counts as if the previous owner had crashed. A count is above 0 for each record that
-	// the owner's last commit allowed to start.
+	// reserved has a count above 0 for each record that the last commit has reserved, or that has crashed before.
+	// It serves only as a set: no crash is counted from it.
 	reserved offsets.Crashes
 	// oldest is how many more of the oldest unfinished records count as started. It begins at the concurrency.
-	// An owner's final commit does not list the jobs that missed its deadline, but those are the oldest unfinished ones.
+	// This covers the jobs that were still running at a final commit. For example, with a concurrency of 2 and a
+	// committed offset of 10, records 10 and 11 may have run.
 	oldest int
 	// end is the end offset of the partition at the handover. No record from there on has been started.
 	end int64
