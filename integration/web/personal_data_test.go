@@ -88,7 +88,7 @@ func findCopies(s *webtest.Site) []string {
 	}
 	testenv.Must(s.T, err)
 	// PostgreSQL dumps bytes in hexadecimal.
-	return regexp.MustCompile(`.{0,120}(`+webtest.Marker+`|`+hex.EncodeToString([]byte(webtest.Marker))+`)`).FindAllString(string(dump), -1)
+	return regexp.MustCompile(`.{0,200}(`+webtest.Marker+`|`+hex.EncodeToString([]byte(webtest.Marker))+`)`).FindAllString(string(dump), -1)
 }
 
 // followErasureSteps runs the commands of the guide.
@@ -140,6 +140,10 @@ func TestPersonalDataIsHiddenAndErased(t *testing.T) {
 		s.Expect("GET /api/v1/workflows?where=payload.email="+webtest.Customer, "", `{"workflows":[{"id":"flow"},{"id":"ended"}]}`)
 		s.Expect("GET /api/v1/schedules?where=meta.owner="+webtest.Customer, "", `{"items":[{"name":"yearly"}]}`)
 
+		// A worker deletes the checkpoints of ended jobs a second later. Only that of the retrying job stays.
+		e2e.Eventually(t, webtest.Patience, "the ended jobs have no checkpoints", func() bool {
+			return strings.Count(strings.Join(findCopies(s), "\n"), "checkpoint:play:") <= 1
+		})
 		before := len(findCopies(s))
 		if s.IsOrdered() { // The commands for single areas find the same data.
 			for _, area := range []string{"schedules", "workflows", "jobs"} {
