@@ -3,7 +3,10 @@ package manual_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -70,6 +73,28 @@ func eachStore(t *testing.T, test func(t *testing.T, o operator)) {
 		}
 		test(t, o)
 	})
+}
+
+func TestAConfigWithoutASchemaIsToldWhereTheTablesAre(t *testing.T) {
+	t.Parallel()
+	database := emptyDatabase(t)
+	operator{t, database.URLWith("search_path=jobs")}.expect("db migrate", 0, "up to date")
+	file := filepath.Join(t.TempDir(), "consumer.yaml")
+	testenv.Must(t, os.WriteFile(file, fmt.Appendf(nil, `
+transports: {pg: {url: %q}}
+processes: {orders: {transport: pg, queue: orders}}`, database.URL), 0o600))
+	const hint = "add search_path=jobs"
+	expect := func(line, want string, isWanted bool) {
+		t.Helper()
+		_, output := execute(t.Context(), cli.Options{Transports: all.Transports()}, append(strings.Fields(line), "--config="+file)...)
+		if strings.Contains(output, want) != isWanted {
+			t.Errorf("%s: want %q to be printed: %t, got:\n%s", line, want, isWanted, output)
+		}
+	}
+	expect("doctor", hint, true)
+	expect("status", "fix: create the tables", true)
+	expect("db migrate", hint, true)
+	expect("db migrate", hint, false)
 }
 
 type order struct{ ID int }

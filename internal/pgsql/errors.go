@@ -26,6 +26,8 @@ const (
 
 const migrateAdvice = "create the tables with `consumer db migrate`, or in Go with the driver's Migrate"
 
+var errNotMigrated = errors.New("a migration is missing")
+
 var errVersionHidden = errors.New("row-level security hides the rows of " + VersionTable +
 	" from this user: run ALTER TABLE ... DISABLE ROW LEVEL SECURITY on the consumer_ tables, or give the user BYPASSRLS")
 
@@ -65,6 +67,9 @@ func NeedsOperator(err error) bool {
 
 // Remedy says how to end an error of the server, or returns "".
 func Remedy(err error) string {
+	if errors.Is(err, errNotMigrated) {
+		return migrateAdvice
+	}
 	switch Code(err) {
 	case CodeNoTable, CodeNoSchema:
 		return migrateAdvice

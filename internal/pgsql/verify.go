@@ -42,6 +42,9 @@ func Verify(ctx context.Context, db DB, part Part) error {
 	if err == nil && strings.Contains(problem, grantAdvice) {
 		err = secret.Denied(errors.New(problem))
 	}
+	if err == nil && strings.Contains(problem, migrateAdvice) {
+		err = errNotMigrated
+	}
 	if problem != "" {
 		return &core.SetupError{Sentence: "database " + db.Address() + ": " + problem, Err: err}
 	}
@@ -72,10 +75,14 @@ func VerifyVersion(ctx context.Context, db DB, part Part) error {
 	tx := Begin(db)
 	defer tx.Close()
 	problem, _ := findMissingMigration(ctx, db, tx, part)
-	if problem != "" {
-		return core.Setupf("database %s: %s", db.Address(), problem)
+	if problem == "" {
+		return nil
 	}
-	return nil
+	failure := &core.SetupError{Sentence: "database " + db.Address() + ": " + problem}
+	if strings.Contains(problem, migrateAdvice) {
+		failure.Err = errNotMigrated
+	}
+	return failure
 }
 
 func findMissingMigration(ctx context.Context, db DB, tx *Tx, part Part) (problem string, err error) {
@@ -85,17 +92,33 @@ func findMissingMigration(ctx context.Context, db DB, tx *Tx, part Part) (proble
 	}
 	for _, m := range missing {
 		if m.part == part {
-			return strings.TrimSpace("the schema "+db.Schema()) + " lacks the migration " + m.Name + ": " + migrateAdvice, nil
+			return strings.TrimSpace("the schema "+db.Schema()) + " lacks the migration " + m.Name + ": " + migrateAdvice + hintOtherSchemas(ctx, db, tx), nil
 		}
 	}
 	return "", err
 }
 
+// hintOtherSchemas is for a URL that names no schema. Its user may have forgotten the one that has the tables.
+func hintOtherSchemas(ctx context.Context, db DB, tx *Tx) string {
+	if db.Schema() != "" {
+		return ""
+	}
+	others, _ := schemasOutOfPath(ctx, db, tx) // The advice holds without the hint.
+	if len(others) == 0 {
+		return ""
+	}
+	return "; to use the tables that this database already has, add search_path=" + strings.Join(others, " or search_path=") + " to the URL instead"
+}
+
 // SchemasOutOfPath returns the schemas with our tables, as a search_path names them, unless db leads to one of them.
-func SchemasOutOfPath(ctx context.Context, db DB) (schemas []string, _ error) {
-	const query = `SELECT quote_ident(schemaname) FROM pg_tables WHERE tablename = $1 AND to_regclass($2) IS NULL ORDER BY 1`
+func SchemasOutOfPath(ctx context.Context, db DB) ([]string, error) {
 	tx := Begin(db)
 	defer tx.Close()
+	return schemasOutOfPath(ctx, db, tx)
+}
+
+func schemasOutOfPath(ctx context.Context, db DB, tx *Tx) (schemas []string, _ error) {
+	const query = `SELECT quote_ident(schemaname) FROM pg_tables WHERE tablename = $1 AND to_regclass($2) IS NULL ORDER BY 1`
 	err := tx.Read(ctx, Column(&schemas, query, VersionTable, Qualify(db.Schema(), VersionTable)))
 	return schemas, err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
@@ -132,6 +133,7 @@ func migrationTargets(service *host.Service) (targets []migrationTarget, err err
 		if db != nil {
 			fields := indexedFields(cfg, endpoint.Name)
 			apply := func(ctx context.Context, report func(string)) ([]string, error) {
+				warnOfOtherSchemas(ctx, db, report)
 				return pgmigrate.MigrateWithProgress(ctx, db, report, fields...)
 			}
 			targets = append(targets, migrationTarget{section: "transport", name: endpoint.Name, script: pgmigrate.Script(db.Schema(), fields...), apply: apply})
@@ -141,6 +143,17 @@ func migrationTargets(service *host.Service) (targets []migrationTarget, err err
 		return nil, core.Setupf("%s has no databases: add databases: {main: {url: URL}}, or a PostgreSQL transport", cfg.Path)
 	}
 	return targets, nil
+}
+
+// warnOfOtherSchemas is for a URL that names no schema. It does not refuse, because the other tables may be another application's.
+func warnOfOtherSchemas(ctx context.Context, db pgsql.DB, report func(line string)) {
+	if db.Schema() != "" {
+		return
+	}
+	others, _ := pgsql.SchemasOutOfPath(ctx, db) // The migration reports a server that fails.
+	if len(others) > 0 {
+		report("warning: this creates a second set of tables; to use the existing ones, add search_path=" + strings.Join(others, " or search_path=") + " to the URL")
+	}
 }
 
 // indexedFields returns those of tracking.index, if the transport has the tracking store.
