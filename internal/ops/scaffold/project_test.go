@@ -34,7 +34,7 @@ func TestAnyDirectoryGivesANameThatEveryBrokerTakes(t *testing.T) {
 
 func TestTheStepsQuoteTheDirectoryAndNameKeptFiles(t *testing.T) {
 	steps := NextSteps("consumer", "Bob's shop", Options{Go: true}, Result{Created: []string{"main.go"}})
-	for _, want := range []string{`  cd 'Bob'\''s shop'`, "  go mod tidy", "a process named job-redis", "a running redis"} {
+	for _, want := range []string{`  cd 'Bob'\''s shop'`, "  go mod tidy", "go mod edit -replace", "a process named job-redis", "a running redis"} {
 		if !strings.Contains(steps, want) {
 			t.Errorf("the steps lack %q:\n%s", want, steps)
 		}

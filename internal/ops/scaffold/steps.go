@@ -25,7 +25,8 @@ func NextSteps(program, dir string, opts Options, result Result) string {
 		first = append(first, installed.activation)
 	}
 	second := slices.Clone(first)
-	if opts.Go && !slices.Contains(result.Created, "go.sum") {
+	needsModule := opts.Go && !slices.Contains(result.Created, "go.sum")
+	if needsModule {
 		first = append(first, "go mod tidy")
 	}
 	if slices.Contains(result.Created, "compose.yaml") {
@@ -48,6 +49,9 @@ func NextSteps(program, dir string, opts Options, result Result) string {
 	fmt.Fprintf(&text, "Then, in a second terminal:\n\n  %s\n\n", strings.Join(second, "\n  "))
 	if broker.Store == "postgres" {
 		text.WriteString("For a database of your own, set POSTGRES_URL with ?search_path=NAME, so that the tables get their own schema.\n")
+	}
+	if needsModule {
+		fmt.Fprintf(&text, "If Go cannot download consumer, point to a clone of it: go mod edit -replace %s=CLONE\n", modulePath)
 	}
 	fmt.Fprintf(&text, "The dashboard is at http://%s.\n", cmp.Or(opts.Listen, "127.0.0.1:9090"))
 	fmt.Fprintf(&text, "To try it without any server, use `%s run --all --embedded` and publish on the dashboard's Jobs page.\n", program)
