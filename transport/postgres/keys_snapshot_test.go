@@ -13,14 +13,23 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
-// pagesSoFar returns the pages of the queues' tables that all sessions have read. One that is busy reports within a second.
-func (f *fixture) pagesSoFar(d *Driver) int64 {
+// flushStatistics makes the idle sessions of a driver report the pages that they have read.
+func (f *fixture) flushStatistics(d *Driver) {
 	for _, db := range []*pgxdb.DB{dbOf(d).Work, dbOf(d).Shared} {
 		for _, conn := range db.Pool().AcquireAllIdle(f.t.Context()) {
 			_, err := conn.Exec(f.t.Context(), `SELECT pg_stat_force_next_flush()`)
 			conn.Release()
 			testenv.Must(f.t, err)
 		}
+	}
+}
+
+// pagesSoFar returns the pages of the queues' tables that all sessions have read.
+func (f *fixture) pagesSoFar(d *Driver) int64 {
+	// One pass misses a session that is still busy with the last job. It would report up to a second's pages too late.
+	for range 5 {
+		time.Sleep(10 * time.Millisecond)
+		f.flushStatistics(d)
 	}
 	return f.number(`SELECT sum(pg_stat_get_blocks_fetched(oid))::bigint FROM pg_class
 		WHERE relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = $1::text::regclass) AND relname LIKE 'consumer_job%'`,
