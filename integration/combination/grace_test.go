@@ -176,10 +176,10 @@ func TestANewHostKeepsWaitingOnceAnotherHostShowsTheOutage(t *testing.T) {
 		}
 		sim.Advance(time.Second)
 		r.other.store.Down.Store(false)
-		sim.Advance(7 * time.Second)
+		sim.Advance(8 * time.Second)
 		r.owner.store.Down.Store(false)
 		sim.Advance(time.Minute)
-		if newcomer.starts.Load() > 0 {
+		if newcomer.starts.Load() > 0 || r.other.starts.Load() > 0 {
 			t.Errorf("the copy has started beside the job:\n%s", &r.Log)
 		}
 	})

@@ -69,7 +69,8 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 			return
 		}
 		previous := others[i]
-		if previous.silence < goneAfter {
+		// Without an awaited host in the list, the others would end their grace period and take its leases.
+		if previous.silence < goneAfter || previous.isAwaited {
 			return
 		}
 		err = recordCrash(ctx, a.service, previous.HostStatus)

@@ -22,6 +22,7 @@ func (r roster) markLost() {
 		h.silence = r.at.Sub(h.SeenAt)
 		if wasOutage && r.gapFrom.Sub(h.SeenAt) <= lostAfter {
 			h.silence = min(h.silence, r.at.Sub(r.gapTo))
+			h.isAwaited = h.SeenAt.Before(r.gapTo) && h.silence <= lostAfter
 		}
 		if h.silence > lostAfter {
 			h.Health = HealthLost

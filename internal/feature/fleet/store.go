@@ -84,6 +84,8 @@ type heartbeat struct {
 	Connections map[string]int `json:"connections,omitempty"`
 
 	silence time.Duration // see roster.markLost
+	// isAwaited is set if the host has been silent since an outage of the store, and is not lost yet.
+	isAwaited bool
 }
 
 // decodeHeartbeat rejects one that is unreadable or past its retention.
