@@ -44,6 +44,7 @@ func (g *generation) stopLocked() {
 func (g *generation) supervise() {
 	bootBackoff := backoff.Policy{First: 100 * time.Millisecond, Limit: 5 * time.Second}
 	var last *member
+	var lastErr error
 	for failures := 0; g.ctx.Err() == nil; {
 		w, err := g.boot()
 		if err == nil {
@@ -51,7 +52,10 @@ func (g *generation) supervise() {
 			<-last.outgoing
 			err = w.falseStart()
 		}
-		if err == nil || g.ctx.Err() != nil {
+		// A deploy can retire a worker that has just started. Only two in a row show a fault.
+		mayBeDeploy := errors.Is(err, errRetiredEarly) && lastErr == nil
+		lastErr = err
+		if err == nil || mayBeDeploy || g.ctx.Err() != nil {
 			failures = 0
 			continue
 		}

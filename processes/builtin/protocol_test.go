@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -264,6 +265,16 @@ func TestWorkerThatRetiresAtOnceCannotStart(t *testing.T) {
 	t.Parallel()
 	script := strings.Replace(multiplexed(""), "while", `say '"retire":"no licence"'; while`, 1)
 	attachPool(t, builtin.WorkerConfig{}, script).await("retired before its first job: no licence")
+}
+
+func TestOneWorkerThatRetiresAtOnceIsNoFailure(t *testing.T) {
+	t.Parallel()
+	once := fmt.Sprintf(`mkdir %q 2>/dev/null && say '"retire":"deploy"'; while`, filepath.Join(t.TempDir(), "retired"))
+	p := attachPool(t, builtin.WorkerConfig{}, strings.Replace(multiplexed(""), "while", once, 1))
+	waitFor(t, func() bool { return p.log.count("worker.started") == 2 })
+	if p.log.count("worker.retired") != 1 || p.log.count("worker.boot_failed") != 0 {
+		t.Error("want one retirement, and no failed boot in the log")
+	}
 }
 
 func TestIdleWorkerMayRetireLater(t *testing.T) {

@@ -20,6 +20,8 @@ import (
 // minWorkerLife is the time after its hello from which a worker may retire without having run a job.
 const minWorkerLife = time.Second
 
+var errRetiredEarly = errors.New("retired before its first job")
+
 // worker is one resident child process, or one connection to an application.
 //
 // Jobs go to stdin and replies come from stdout, until the worker writes a message to
@@ -213,7 +215,7 @@ func (w *worker) hasBooted(needHello bool) bool {
 func (w *worker) falseStart() error {
 	unused := w.jobs.Load() == 0
 	if reason := w.retirement.Load(); reason != nil && unused && w.retiredEarly.Load() {
-		return fmt.Errorf("retired before its first job: %s", *reason)
+		return fmt.Errorf("%w: %s", errRetiredEarly, *reason)
 	}
 	if !isClosed(w.exited) || w.exitExpected.Load() {
 		return nil

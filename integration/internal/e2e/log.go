@@ -48,6 +48,7 @@ func (b *Buffer) Tail() string {
 type LogEntry struct {
 	Time                        time.Time
 	Msg, Process, Fault, Reason string
+	Error                       string
 	Count                       int
 	Restarted, Started, Stopped []string
 }
