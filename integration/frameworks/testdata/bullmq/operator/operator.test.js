@@ -174,6 +174,11 @@ function testQueue({ name, priorities }) {
     const dead = `${name}-dead`;
     await addFailed(dead);
     const [job] = await addWaiting([{}]);
+    // Under a strict order, a move is refused until the host's heartbeat shows the pause.
+    await until(async () => {
+      const { hosts } = JSON.parse(await consumer("hosts", "--output=json"));
+      return hosts.flatMap((host) => host.processes).every((status) => status.process !== name || status.state === "paused");
+    });
     await consumer("move", `--from=${name}`, `--to=parked-${name}`, "--dead");
     await addBystander();
     await expectCounts({});
