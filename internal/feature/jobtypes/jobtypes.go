@@ -2,8 +2,11 @@
 // leaves a job of a new type to them.
 //
 // Each host reports its types to the state store. Hosts with the same handlers share one report, so the reports are few.
-// A host that meets a job without a handler trusts a reading for maxAge. So a host that brings new types waits that
-// long before it starts its processes: once it is ready, every other host knows them.
+// A host that meets a job without a handler trusts a reading for maxAge. So a host that brings new types waits for
+// startDelay before it starts its processes: once it is ready, every other host knows them or reads again.
+//
+// That read fails in an outage of the store. If the previous one is older than startDelay, the host may have missed
+// a report. It then defers every job without a handler, until the other hosts have had time to report again.
 package jobtypes
 
 import (
@@ -31,6 +34,8 @@ const (
 	lifetime = 3 * interval
 	// maxAge is how long a reading of the reports is used.
 	maxAge = time.Second
+	// startDelay exceeds maxAge, so that a host with a steady flow of such jobs always has a reading that is younger.
+	startDelay = maxAge * 3 / 2
 	// callTimeout bounds the time for which the store delays a start or a fetch.
 	callTimeout = 2 * time.Second
 )
@@ -47,6 +52,12 @@ type directory struct {
 	locked   chan struct{}
 	nextRead time.Time
 	known    map[string]knownReport
+	// readAt is when the latest successful read began. isFailing is set if a call has failed since.
+	readAt    time.Time
+	isFailing bool
+	// mayHaveMissedReport is decided at the first failure of an outage. Each failure then extends unsureUntil.
+	mayHaveMissedReport bool
+	unsureUntil         time.Time
 }
 
 type knownReport struct {
@@ -67,7 +78,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		own := sync.OnceValue(func() types { return typesOf(s, p) })
 		return core.Extension{HandledElsewhere: func(jobType string) bool {
 			// If this host names the type too, its resident worker has refused the job, as the others would.
-			return !own().names(jobType) && d.names(p.Name, jobType)
+			return !own().names(jobType) && d.mayBeHandled(p.Name, jobType)
 		}}
 	}
 	return a, nil
@@ -95,7 +106,7 @@ func (d *directory) announce(ctx context.Context, processes []*config.Process) {
 		return
 	}
 	if d.exchange(ctx) && d.hasOtherTypes(own) {
-		wait.Sleep(ctx, maxAge)
+		wait.Sleep(ctx, startDelay)
 	}
 }
 
@@ -117,10 +128,11 @@ func (d *directory) exchange(ctx context.Context) (ok bool) {
 	}
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	began := time.Now()
 	err := store.WriteReport(limited, topic, own.id(), lifetime, own)
 	defer d.lock()()
 	if err != nil {
-		d.keepThroughOutage()
+		d.keepThroughOutage(began)
 		return false
 	}
 	return d.read(ctx, store)
@@ -133,10 +145,12 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 	began := time.Now()
 	stored, err := state.ReadReports[report](ctx, store, topic)
 	if err != nil {
-		d.keepThroughOutage()
+		d.keepThroughOutage(began)
 		return false
 	}
 	d.nextRead = began.Add(maxAge)
+	d.readAt = began
+	d.isFailing = false
 	// A report that the store has lost stays until it would have expired.
 	for _, r := range stored {
 		id := r.Value.id()
@@ -154,8 +168,15 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 }
 
 // keepThroughOutage keeps the known reports, which their hosts cannot renew, and spares the jobs a wait for
-// further reads. It is called with the lock held.
-func (d *directory) keepThroughOutage() {
+// further reads. began is the start of the call that has failed. It is called with the lock held.
+func (d *directory) keepThroughOutage(began time.Time) {
+	if !d.isFailing {
+		d.isFailing = true
+		d.mayHaveMissedReport = began.Sub(d.readAt) > startDelay || began.Before(d.unsureUntil)
+	}
+	if d.mayHaveMissedReport {
+		d.unsureUntil = time.Now().Add(interval)
+	}
 	d.nextRead = time.Now().Add(interval)
 	for id, r := range d.known {
 		r.expires = time.Now().Add(lifetime)
@@ -163,8 +184,8 @@ func (d *directory) keepThroughOutage() {
 	}
 }
 
-// names reports whether a host of a process names a job type.
-func (d *directory) names(process, jobType string) bool {
+// mayBeHandled reports whether a host of a process names a job type, or an outage leaves that open.
+func (d *directory) mayBeHandled(process, jobType string) bool {
 	defer d.lock()()
 	if !time.Now().Before(d.nextRead) {
 		if store := d.store(); store != nil {
@@ -176,7 +197,7 @@ func (d *directory) names(process, jobType string) bool {
 			return true
 		}
 	}
-	return false
+	return time.Now().Before(d.unsureUntil)
 }
 
 // hasOtherTypes reports whether a host runs one of the processes of own with other types.

@@ -155,15 +155,49 @@ func TestAStoppedHostCountsForHalfAMinute(t *testing.T) {
 	})
 }
 
-func TestAnOutageOfTheStoreKeepsWhatIsKnown(t *testing.T) {
+// skipFor publishes jobs that no host handles, two a second.
+func (f fleet) skipFor(length time.Duration) {
+	for end := time.Now().Add(length); time.Now().Before(end); sim.Advance(400 * time.Millisecond) {
+		if f.isKept("order.viewed") {
+			f.T.Fatal("a job waits although no host handles it")
+		}
+	}
+}
+
+func TestABusyHostKeepsWhatItKnowsThroughAnOutage(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		f.start(sim.Program{}, nil, "order.paid")
 		f.startPaused(sim.Program{}, "order.refunded")
-		sim.Advance(15 * time.Second)
+		f.skipFor(15 * time.Second)
 		f.State.Intercept(func(context.Context, []state.Call, func() error) error { return errors.New("down") })
-		sim.Advance(10 * time.Minute)
-		if f.isKept("order.viewed") || !f.isKept("order.refunded") {
-			t.Error("want only the known type to wait")
+		f.skipFor(2 * time.Minute)
+		if !f.isKept("order.refunded") {
+			t.Error("a known type is skipped")
+		}
+	})
+}
+
+func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		older := f.State.Connect()
+		newer := f.State.Connect()
+		f.start(sim.Program{State: older}, nil, "order.paid")
+		f.startPaused(sim.Program{State: newer}, "order.refunded")
+		older.Down.Store(true)
+		newer.Down.Store(true)
+		sim.Advance(time.Minute) // The store drops the report.
+		if !f.isKept("order.refunded") {
+			t.Error("a job is skipped during the outage")
+		}
+		older.Down.Store(false)
+		sim.Advance(5 * time.Second)
+		if !f.isKept("order.viewed") {
+			t.Error("a job is skipped before all hosts can report again")
+		}
+		newer.Down.Store(false)
+		sim.Advance(2 * time.Minute)
+		if f.Log.Count("job.skipped", "order.viewed") != 1 || f.Log.Count("job.skipped", "order.refunded") != 0 {
+			t.Errorf("want only the job without a handler to be skipped in the end:\n%s", &f.Log)
 		}
 	})
 }
