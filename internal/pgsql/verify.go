@@ -92,22 +92,34 @@ func findMissingMigration(ctx context.Context, db DB, tx *Tx, part Part) (proble
 	}
 	for _, m := range missing {
 		if m.part == part {
-			return strings.TrimSpace("the schema "+db.Schema()) + " lacks the migration " + m.Name + ": " + migrateAdvice + hintOtherSchemas(ctx, db, tx), nil
+			problem = strings.TrimSpace("the schema "+db.Schema()) + " lacks the migration " + m.Name + ": " + migrateAdvice
+			advice := searchPathAdvice(ctx, db, tx)
+			if advice != "" {
+				problem += "; to use the tables that this database already has, " + advice + " instead"
+			}
+			return problem, nil
 		}
 	}
 	return "", err
 }
 
-// hintOtherSchemas is for a URL that names no schema. Its user may have forgotten the one that has the tables.
-func hintOtherSchemas(ctx context.Context, db DB, tx *Tx) string {
+// SearchPathAdvice says how to reach our tables in another schema, if the URL of db names none. Otherwise, and
+// after an error, it returns "".
+func SearchPathAdvice(ctx context.Context, db DB) string {
+	tx := Begin(db)
+	defer tx.Close()
+	return searchPathAdvice(ctx, db, tx)
+}
+
+func searchPathAdvice(ctx context.Context, db DB, tx *Tx) string {
 	if db.Schema() != "" {
 		return ""
 	}
-	others, _ := schemasOutOfPath(ctx, db, tx) // The advice holds without the hint.
+	others, _ := schemasOutOfPath(ctx, db, tx)
 	if len(others) == 0 {
 		return ""
 	}
-	return "; to use the tables that this database already has, add search_path=" + strings.Join(others, " or search_path=") + " to the URL instead"
+	return "add search_path=" + strings.Join(others, " or search_path=") + " to the URL"
 }
 
 // SchemasOutOfPath returns the schemas with our tables, as a search_path names them, unless db leads to one of them.

@@ -147,12 +147,9 @@ func migrationTargets(service *host.Service) (targets []migrationTarget, err err
 
 // warnOfOtherSchemas is for a URL that names no schema. It does not refuse, because the other tables may be another application's.
 func warnOfOtherSchemas(ctx context.Context, db pgsql.DB, report func(line string)) {
-	if db.Schema() != "" {
-		return
-	}
-	others, _ := pgsql.SchemasOutOfPath(ctx, db) // The migration reports a server that fails.
-	if len(others) > 0 {
-		report("warning: this creates a second set of tables; to use the existing ones, add search_path=" + strings.Join(others, " or search_path=") + " to the URL")
+	advice := pgsql.SearchPathAdvice(ctx, db)
+	if advice != "" {
+		report("warning: this creates a second set of tables; to use the existing ones, " + advice)
 	}
 }
 
