@@ -202,6 +202,17 @@ func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T
 	})
 }
 
+func TestAHostWithoutFleetDataSkipsAtOnce(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		withoutFleet := sim.Program{Edit: func(cfg *config.Config) { cfg.State.NoFleet = true }}
+		f.start(withoutFleet, nil, "order.paid")
+		f.startPaused(sim.Program{}, "order.refunded")
+		if f.isKept("order.refunded") {
+			t.Error("a job waits although its host cannot read the others' types")
+		}
+	})
+}
+
 func TestAHostWithTheSameTypesStartsAtOnce(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		began := time.Now()
