@@ -36,9 +36,10 @@ func firstExcuse[T any](items []T, of func(T) excuse) excuse {
 
 // Documented limits of the product.
 const (
-	admissionTTL  = 100 * time.Millisecond // for the stores to answer, and again for a slot
-	outageWait    = 10 * time.Second       // of on_outage: run
-	writeInterval = time.Second            // of checkpoints and reports of failures
+	admissionTTL   = 100 * time.Millisecond // for the stores to answer, and again for a slot
+	outageWait     = 10 * time.Second       // of on_outage: run
+	writeInterval  = time.Second            // of checkpoints
+	reportInterval = 2 * time.Second        // of reports of failures
 	// leaseMargin is what is left of a lease in the state store when its renewal is due.
 	leaseMargin = state.LeaseTime * 2 / 3
 )
@@ -162,16 +163,16 @@ func (m model) mayDieWithHost(h *hold) excuse {
 	return excuseIf(m.staysDown(h.until, ending.begin, trackingStore, stateStore), "its host ended before a store took the outcome")
 }
 
-// mayLoseLateWrite covers what a host writes in the background, within writeInterval of a delivery's end.
-func (m model) mayLoseLateWrite(h *hold) excuse {
-	written := h.until.Add(writeInterval + m.startLag)
+// mayLoseLateWrite covers what a host writes in the background, within an interval of a delivery's end.
+func (m model) mayLoseLateWrite(h *hold, interval time.Duration) excuse {
+	written := h.until.Add(interval + m.startLag)
 	ending := m.endOf(h.host)
 	switch {
 	case ending == nil:
 		return m.mayBeForgotten(h.until, written)
 	case ending.is(actCrash) && ending.begin.Before(written):
-		return "its host crashed within a second"
-	case m.isDown(h.until, written, stateStore) && m.isDown(ending.begin.Add(-writeInterval), ending.end, stateStore):
+		return "its host crashed before its next write"
+	case m.isDown(h.until, written, stateStore) && m.isDown(ending.begin.Add(-interval), ending.end, stateStore):
 		return "its host ended before the state store was back"
 	}
 	return m.mayBeForgotten(h.until, written)
@@ -310,7 +311,7 @@ func (m model) mayLeaveCheckpoint(p *publish) excuse {
 	}
 	return firstExcuse(p.holds, func(h *hold) excuse {
 		if slices.Contains([]core.Outcome{core.OutcomeSuccess, core.OutcomeDead, core.OutcomeDiscarded}, h.outcome) {
-			return m.mayLoseLateWrite(h)
+			return m.mayLoseLateWrite(h, writeInterval)
 		}
 		isTakenOver := slices.ContainsFunc(p.runs, func(r *run) bool { return r.Start.After(h.until) && !m.isDown(h.until, r.End, stateStore) })
 		return excuseIf(!isTakenOver, m.mayBeRedelivered(h))

@@ -27,7 +27,7 @@ func (m model) reportedDeathsAreReal() {
 		isReported := func(record *outcome.Failures) bool {
 			return record.Process == death.hold.process && record.DeadJobs() > 0
 		}
-		reason := cmp.Or(m.mayLoseLateWrite(death.hold), m.mayBeRedelivered(death.hold))
+		reason := cmp.Or(m.mayLoseLateWrite(death.hold, reportInterval), m.mayBeRedelivered(death.hold))
 		m.expectUnless(reason, p, slices.ContainsFunc(m.failures, isReported), "the death of %s is not reported", p)
 	}
 }
