@@ -22,8 +22,9 @@ type Extension struct {
 	// Witness keeps lost connections from counting as crashes. The first extension that has one counts.
 	Witness CrashWitness
 	// HandledElsewhere reports whether another host of the process handles a type that this one does not. Such a job is
-	// deferred. It is called concurrently, and must limit its own run time.
-	HandledElsewhere func(jobType string) bool
+	// deferred. While it cannot tell, it returns the error of [Postpone], which keeps a job from being skipped.
+	// It is called concurrently, and must limit its own run time.
+	HandledElsewhere func(jobType string) (bool, error)
 }
 
 // BatchCheck decides which jobs of a fetched batch run. It returns nil to run

@@ -204,7 +204,9 @@ func (r *runner) decisionFor(t *task, err, cause error, limit time.Duration) Dec
 	}
 	if errors.Is(err, ErrUnregistered) {
 		d := t.decideUnregistered()
-		d.Error = errtext.Cut(err.Error(), maxErrorBytes)
+		if d.Reason != ReasonPostponed {
+			d.Error = errtext.Cut(err.Error(), maxErrorBytes)
+		}
 		return d
 	}
 	result := ResultOf(err)

@@ -1,9 +1,6 @@
 package core
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // maxHandoverDelay caps the delay of a job that waits for another host. Each delivery is one more chance to reach it.
 const maxHandoverDelay = time.Minute
@@ -48,10 +45,17 @@ func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optiona
 
 // decideUnregistered may wait for a store; see Extension.HandledElsewhere.
 func (t *task) decideUnregistered() Decision {
-	knows := func(x Extension) bool { return x.HandledElsewhere != nil && x.HandledElsewhere(t.job.Type) }
 	policy := &t.settings.policy
-	return policy.unregistered(t.job, unregisteredFacts{
-		isHandledElsewhere: slices.ContainsFunc(t.settings.Extensions, knows),
-		blocksKey:          policy.WaitUnregistered && t.retriesInPlace(),
-	})
+	facts := unregisteredFacts{blocksKey: policy.WaitUnregistered && t.retriesInPlace()}
+	for _, x := range t.settings.Extensions {
+		if x.HandledElsewhere == nil || facts.isHandledElsewhere {
+			continue
+		}
+		isHandled, err := x.HandledElsewhere(t.job.Type)
+		if err != nil && policy.skips(t.job) {
+			return policy.After(t.job, ResultOf(err))
+		}
+		facts.isHandledElsewhere = isHandled
+	}
+	return policy.unregistered(t.job, facts)
 }

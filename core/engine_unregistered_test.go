@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -68,10 +69,30 @@ func TestATypeOfAnotherHostIsDeferredABoundedNumberOfTimesAlsoUnderSkip(t *testi
 		s.start(map[string]core.Handler{"good": succeed}, func(c *core.EngineConfig) {
 			c.SkipUnregistered = true
 			c.MaxDefers = 2
-			c.Extensions = append(c.Extensions, core.Extension{HandledElsewhere: func(jobType string) bool { return jobType == "new" }})
+			c.Extensions = append(c.Extensions, core.Extension{HandledElsewhere: func(jobType string) (bool, error) { return jobType == "new", nil }})
 		})
 		s.pass(time.Minute)
 		s.wantOutcomes("new", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
 		s.wantOutcomes("foreign", core.OutcomeDiscarded)
+	})
+}
+
+func TestAJobIsNotSkippedWhileItIsUnknownWhoHandlesIt(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		knownAt := time.Now().Add(25 * time.Second)
+		isHandled := func(string) (bool, error) {
+			if time.Now().Before(knownAt) {
+				return false, core.Postpone(10*time.Second, errors.New("the store is down"))
+			}
+			return false, nil
+		}
+		s.push(envelope("foreign", "foreign"))
+		s.start(map[string]core.Handler{"good": succeed}, func(c *core.EngineConfig) {
+			c.SkipUnregistered = true
+			c.MaxDefers = 2
+			c.Extensions = append(c.Extensions, core.Extension{HandledElsewhere: isHandled})
+		})
+		s.pass(time.Minute)
+		s.wantOutcomes("foreign", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDiscarded)
 	})
 }

@@ -6,7 +6,7 @@
 // startDelay before it starts its processes: once it is ready, every other host knows them or reads again.
 //
 // That read fails in an outage of the store. If the previous one is older than startDelay, the host may have missed
-// a report. It then defers every job without a handler, until the other hosts have had time to report again.
+// a report. It then postpones the jobs that it would skip, until the other hosts have had time to report again.
 package jobtypes
 
 import (
@@ -14,6 +14,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"reflect"
 	"slices"
 	"sync"
@@ -40,6 +41,8 @@ const (
 	callTimeout = 2 * time.Second
 )
 
+var errUnsure = errors.New("no handler here, and an outage of the state store may have hidden a host that has one")
+
 var topic = state.Topic{Kind: "jobtypes", Name: "hosts"}
 
 // directory has the reports that one OS process knows.
@@ -57,6 +60,7 @@ type directory struct {
 	isFailing bool
 	// mayHaveMissedReport is decided at the first failure of an outage. Each failure then extends unsureUntil.
 	mayHaveMissedReport bool
+	outageBegan         time.Time
 	unsureUntil         time.Time
 }
 
@@ -76,9 +80,11 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Run = d.run
 	a.Extend = func(p *config.Process) core.Extension {
 		own := sync.OnceValue(func() types { return typesOf(s, p) })
-		return core.Extension{HandledElsewhere: func(jobType string) bool {
-			// If this host names the type too, its resident worker has refused the job, as the others would.
-			return !own().names(jobType) && d.mayBeHandled(p.Name, jobType)
+		return core.Extension{HandledElsewhere: func(jobType string) (bool, error) {
+			if own().names(jobType) { // Its resident worker has refused the job, as those of the others would.
+				return false, nil
+			}
+			return d.isHandled(p.Name, jobType)
 		}}
 	}
 	return a, nil
@@ -172,6 +178,7 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 func (d *directory) keepThroughOutage(began time.Time) {
 	if !d.isFailing {
 		d.isFailing = true
+		d.outageBegan = began
 		d.mayHaveMissedReport = began.Sub(d.readAt) > startDelay || began.Before(d.unsureUntil)
 	}
 	if d.mayHaveMissedReport {
@@ -184,8 +191,8 @@ func (d *directory) keepThroughOutage(began time.Time) {
 	}
 }
 
-// mayBeHandled reports whether a host of a process names a job type, or an outage leaves that open.
-func (d *directory) mayBeHandled(process, jobType string) bool {
+// isHandled reports whether a host of a process names a job type. It postpones the job while an outage leaves that open.
+func (d *directory) isHandled(process, jobType string) (bool, error) {
 	defer d.lock()()
 	if !time.Now().Before(d.nextRead) {
 		if store := d.store(); store != nil {
@@ -194,10 +201,15 @@ func (d *directory) mayBeHandled(process, jobType string) bool {
 	}
 	for _, r := range d.known {
 		if theirs, ok := r.of(process); ok && theirs.names(jobType) {
-			return true
+			return true, nil
 		}
 	}
-	return time.Now().Before(d.unsureUntil)
+	if !time.Now().Before(d.unsureUntil) {
+		return false, nil
+	}
+	// Jobs pile up in a long outage, so they return less often.
+	delay := time.Since(d.outageBegan) / 10
+	return false, core.Postpone(min(max(delay, time.Second), time.Minute), errUnsure)
 }
 
 // hasOtherTypes reports whether a host runs one of the processes of own with other types.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -198,6 +200,69 @@ func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T
 		sim.Advance(2 * time.Minute)
 		if f.Log.Count("job.skipped", "order.viewed") != 1 || f.Log.Count("job.skipped", "order.refunded") != 0 {
 			t.Errorf("want only the job without a handler to be skipped in the end:\n%s", &f.Log)
+		}
+	})
+}
+
+// idleThroughOutage starts a host whose last reading is old when the store fails.
+func (f fleet) idleThroughOutage(refusal error, patterns ...string) (isDown *atomic.Bool) {
+	store := f.State.Connect()
+	f.start(sim.Program{State: store}, refusal, patterns...)
+	sim.Advance(5 * time.Second)
+	store.Down.Store(true)
+	return &store.Down
+}
+
+func TestAnOutageUsesNoDeferralOfAJobThatWouldBeSkipped(t *testing.T) {
+	// The handler * stands for a resident worker that refuses the job.
+	for _, pattern := range []string{"order.paid", "*"} {
+		run(t, "skip", func(t *testing.T, f fleet) {
+			var returns atomic.Int64
+			count := func(e *core.Event) {
+				if e.Kind == core.EventFinished && strings.Contains(e.ErrText, "outage of the state store") {
+					returns.Add(1)
+				}
+			}
+			f.Features = append(f.Features, sim.Extending(func(*config.Process) core.Extension { return core.Extension{Listener: count} }))
+			isDown := f.idleThroughOutage(core.Fail(core.ErrUnregistered), pattern)
+			f.isKept("order.viewed")
+			sim.Advance(3 * time.Hour) // Deferrals would have ended after one.
+			if f.broker.Held("billing").Waiting() != 1 || f.Log.Count("job.dead") > 0 {
+				t.Errorf("%s: the job has not waited:\n%s", pattern, &f.Log)
+			}
+			// A delay of 1 s would make it over 10,000.
+			if n := returns.Load(); n < 180 || n > 300 {
+				t.Errorf("%s: the job was postponed %d times for the outage, want about once a minute", pattern, n)
+			}
+			isDown.Store(false)
+			sim.Advance(75 * time.Second)
+			if f.Log.Count("job.skipped", "order.viewed") != 1 {
+				t.Errorf("%s: the job is not skipped after the outage", pattern)
+			}
+		})
+	}
+}
+
+func TestAJobIsSkippedSoonAfterAShortOutage(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		isDown := f.idleThroughOutage(nil, "order.paid")
+		if !f.isKept("order.viewed") {
+			t.Error("a job is skipped during the outage")
+		}
+		sim.Advance(35 * time.Second)
+		isDown.Store(false)
+		sim.Advance(15 * time.Second)
+		if f.Log.Count("job.skipped", "order.viewed") != 1 {
+			t.Errorf("the job still waits:\n%s", &f.Log)
+		}
+	})
+}
+
+func TestAnOutageDoesNotDelayADeadLetter(t *testing.T) {
+	run(t, "dead", func(t *testing.T, f fleet) {
+		f.idleThroughOutage(nil, "order.paid")
+		if f.isKept("order.viewed") || f.Log.Count("job.dead", "unregistered") != 1 {
+			t.Errorf("the log is:\n%s", &f.Log)
 		}
 	})
 }

@@ -61,7 +61,7 @@ func probeState(ctx context.Context, s *host.Service) storeHealth {
 	if s.StateConfig().State == nil {
 		return storeHealth{}
 	}
-	health := storeHealth{subject: "state", title: "the state store", effect: "schedules, workflows and jobs with a limit or key wait"}
+	health := storeHealth{subject: "state", title: "the state store", effect: "schedules, workflows and jobs with a limit or an idempotency key wait"}
 	health.transport = s.StateConfig().State.Transport
 	health.server = serverOf(s.StateConfig(), health.transport)
 	store, err := s.HostsState("checks")
