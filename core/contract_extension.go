@@ -22,7 +22,7 @@ type Extension struct {
 	// Witness keeps lost connections from counting as crashes. The first extension that has one counts.
 	Witness CrashWitness
 	// HandledElsewhere reports whether another host of the process handles a type that this one does not. Such a job is
-	// deferred. While it cannot tell, it returns the error of [Postpone], which keeps a job from being skipped.
+	// deferred. While it cannot tell, it returns the error of [Postpone].
 	// It is called concurrently, and must limit its own run time.
 	HandledElsewhere func(jobType string) (bool, error)
 }

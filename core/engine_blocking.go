@@ -36,7 +36,7 @@ func (t *task) blocksKey() bool {
 		return false
 	}
 	// In a keyed queue, a job takes its place only when it is due.
-	isNotDue := t.keyed && d.Reason == ReasonPostponed && !t.ordered
+	isNotDue := t.keyed && t.isEarly
 	return !isNotDue && t.retriesInPlace()
 }
 

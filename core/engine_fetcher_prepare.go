@@ -149,6 +149,7 @@ func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 	}
 	// An envelope is delayed by its publisher. Another program's message only says when it is due.
 	if t.job.isFreshlyDecoded() && t.job.Meta.known.dueAt > now.UnixMilli() {
+		t.isEarly = true
 		return postponed(t.job, time.UnixMilli(t.job.Meta.known.dueAt).Sub(now), "not due yet"), true
 	}
 	if t.handler == nil {

@@ -15,6 +15,7 @@ type task struct {
 	settings     *settings
 	currentPhase atomic.Int32
 	isNew        bool // a decoder has made the job of another program's message
+	isEarly      bool // it is such a job, and has arrived before it is due
 	keyed        bool // the broker has filed it under a key
 	ordered      bool // later jobs must not overtake it
 	staged       bool // a stage applies to it

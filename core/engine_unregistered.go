@@ -52,7 +52,7 @@ func (t *task) decideUnregistered() Decision {
 			continue
 		}
 		isHandled, err := x.HandledElsewhere(t.job.Type)
-		if err != nil && policy.skips(t.job) {
+		if err != nil {
 			return policy.After(t.job, ResultOf(err))
 		}
 		facts.isHandledElsewhere = isHandled

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -95,4 +96,48 @@ func TestAJobIsNotSkippedWhileItIsUnknownWhoHandlesIt(t *testing.T) {
 		s.pass(time.Minute)
 		s.wantOutcomes("foreign", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDiscarded)
 	})
+}
+
+func TestAJobThatIsPostponedBeforeItsTurnBlocksAStrictKey(t *testing.T) {
+	for name, extend := range map[string]func(refuse func() error) core.Extension{
+		"ghost": func(refuse func() error) core.Extension {
+			return core.Extension{HandledElsewhere: func(string) (bool, error) { return false, refuse() }}
+		},
+		"good": func(refuse func() error) core.Extension {
+			return core.Extension{Check: func(_ context.Context, jobs []*core.Job) []error {
+				errs := make([]error, len(jobs))
+				if jobs[0].ID == "first" {
+					errs[0] = refuse()
+				}
+				return errs
+			}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, drivertest.Shape{Name: "keyed", Keyed: true}, func(s *fixture) {
+				until := time.Now().Add(5 * time.Second)
+				refuse := func() error {
+					if time.Now().Before(until) {
+						return core.Postpone(10*time.Second, errors.New("the store is down"))
+					}
+					return nil
+				}
+				s.push(`{"jobId":"first","jobType":"` + name + `","meta":{"partitionKey":"k"}}`)
+				s.push(`{"jobId":"next","jobType":"good","meta":{"partitionKey":"k"}}`)
+				s.start(map[string]core.Handler{"good": succeed}, orderedByKey, func(c *core.EngineConfig) {
+					c.SkipUnregistered = true
+					c.Binding.RetryOrder = core.RetryStrict
+					c.Extensions = append(c.Extensions, extend(refuse))
+				})
+				s.pass(9 * time.Second)
+				if slices.Contains(s.outcomes("next"), core.OutcomeSuccess) {
+					s.Error("the next job has overtaken the postponed one")
+				}
+				s.pass(5 * time.Second)
+				if !slices.Contains(s.outcomes("next"), core.OutcomeSuccess) {
+					s.Error("the key is still blocked")
+				}
+			})
+		})
+	}
 }

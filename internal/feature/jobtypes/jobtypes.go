@@ -6,7 +6,7 @@
 // startDelay before it starts its processes: once it is ready, every other host knows them or reads again.
 //
 // That read fails in an outage of the store. If the previous one is older than startDelay, the host may have missed
-// a report. It then postpones the jobs that it would skip, until the other hosts have had time to report again.
+// a report. It then postpones every job without a handler, until the other hosts have had time to report again.
 package jobtypes
 
 import (

@@ -258,10 +258,15 @@ func TestAJobIsSkippedSoonAfterAShortOutage(t *testing.T) {
 	})
 }
 
-func TestAnOutageDoesNotDelayADeadLetter(t *testing.T) {
+func TestAJobBecomesADeadLetterOnlyAfterAnOutage(t *testing.T) {
 	run(t, "dead", func(t *testing.T, f fleet) {
-		f.idleThroughOutage(nil, "order.paid")
-		if f.isKept("order.viewed") || f.Log.Count("job.dead", "unregistered") != 1 {
+		isDown := f.idleThroughOutage(nil, "order.paid")
+		if !f.isKept("order.viewed") {
+			t.Error("a job has died although another host may handle it")
+		}
+		isDown.Store(false)
+		sim.Advance(15 * time.Second)
+		if f.Log.Count("job.dead", "unregistered") != 1 {
 			t.Errorf("the log is:\n%s", &f.Log)
 		}
 	})
