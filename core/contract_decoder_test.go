@@ -252,6 +252,22 @@ func TestADecodedDueTimeDelaysAndADeadlineDiscards(t *testing.T) {
 	})
 }
 
+func TestAMessageThatIsNotDueDoesNotBlockAStrictKey(t *testing.T) {
+	onBroker(t, drivertest.Shape{Name: "keyed", Keyed: true}, func(s *fixture) {
+		s.push(fmt.Sprint("t later dueAt ", time.Now().Add(time.Hour).UnixMilli()), "t next")
+		decode := func(ctx context.Context, m *core.Origin) (*core.Job, error) {
+			job, err := words(ctx, m)
+			return job, errors.Join(err, job.Meta.Set("partitionKey", "k"))
+		}
+		strict := func(c *core.EngineConfig) { c.Binding.RetryOrder = core.RetryStrict }
+		s.start(map[string]core.Handler{"t": succeed}, decoding(decode), orderedByKey, strict)
+		s.pass(time.Minute)
+		s.wantStarts("next")
+		s.pass(time.Hour)
+		s.wantStarts("next", "later")
+	})
+}
+
 func TestAMessageWaitsUntilItIsDueBeforeItNeedsAHandler(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		s.push(fmt.Sprint("t later dueAt ", time.Now().Add(time.Hour).UnixMilli()))

@@ -18,6 +18,7 @@ func TestCauseComesFromTheCodeAndNotFromTheText(t *testing.T) {
 		reply("OOM command not allowed"): Full,
 		reply("ERR Error running script (call to f_1): @user_script:4: -READONLY You can't write"): ReadOnly,
 		reply("ERR the key OOM is busy"): Refused,
+		reply(MaxClientsReply):           NoConnections,
 		reply("WRONGPASS invalid"):       Denied,
 		errors.New("OOM timeout EOF"):    Unknown,
 		context.DeadlineExceeded:         Unreachable,
