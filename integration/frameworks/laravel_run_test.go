@@ -38,6 +38,19 @@ func (p *project) startHost(options string) *e2e.Program {
 	return host
 }
 
+// awaitWorkers waits until a number of workers have booted, by having each hold a job at the same time.
+func (p *project) awaitWorkers(subject string, count int) {
+	p.t.Helper()
+	for range count {
+		p.dispatch(subject, "await", "")
+	}
+	p.await(subject, count)
+	p.note(subject+" gate", "open")
+	e2e.Eventually(p.t, Patience, "the jobs have ended", func() bool {
+		return !strings.Contains(p.run("php artisan consumer jobs ls --state=running"), "Scripted")
+	})
+}
+
 // awaitJob returns the id of the only job in a state.
 func (p *project) awaitJob(state string) string {
 	p.t.Helper()
@@ -249,6 +262,8 @@ func TestLaravelControlsItsHost(t *testing.T) {
 			shop.throughShell = true
 			host := shop.startHost("--workers=2")
 			for deploy := 1; deploy <= 2; deploy++ {
+				// A host is ready with its first worker. The other must not boot from the release that is deleted.
+				shop.awaitWorkers(fmt.Sprint("workers", deploy), 2)
 				began := time.Now()
 				old := shop.switchRelease()
 				shop.run("php artisan queue:restart")
