@@ -243,33 +243,21 @@ func TestAnOutageUsesNoDeferralOfAJobThatWouldBeSkipped(t *testing.T) {
 	}
 }
 
-func TestAJobIsSkippedSoonAfterAShortOutage(t *testing.T) {
-	run(t, "skip", func(t *testing.T, f fleet) {
-		isDown := f.idleThroughOutage(nil, "order.paid")
-		if !f.isKept("order.viewed") {
-			t.Error("a job is skipped during the outage")
-		}
-		sim.Advance(35 * time.Second)
-		isDown.Store(false)
-		sim.Advance(15 * time.Second)
-		if f.Log.Count("job.skipped", "order.viewed") != 1 {
-			t.Errorf("the job still waits:\n%s", &f.Log)
-		}
-	})
-}
-
-func TestAJobBecomesADeadLetterOnlyAfterAnOutage(t *testing.T) {
-	run(t, "dead", func(t *testing.T, f fleet) {
-		isDown := f.idleThroughOutage(nil, "order.paid")
-		if !f.isKept("order.viewed") {
-			t.Error("a job has died although another host may handle it")
-		}
-		isDown.Store(false)
-		sim.Advance(15 * time.Second)
-		if f.Log.Count("job.dead", "unregistered") != 1 {
-			t.Errorf("the log is:\n%s", &f.Log)
-		}
-	})
+func TestTheSettingAppliesSoonAfterAShortOutage(t *testing.T) {
+	for setting, message := range map[string]string{"skip": "job.skipped", "dead": "job.dead"} {
+		run(t, setting, func(t *testing.T, f fleet) {
+			isDown := f.idleThroughOutage(nil, "order.paid")
+			if !f.isKept("order.viewed") {
+				t.Errorf("%s: a job has ended although another host may handle it", setting)
+			}
+			sim.Advance(35 * time.Second)
+			isDown.Store(false)
+			sim.Advance(15 * time.Second)
+			if f.Log.Count(message, "order.viewed", "unregistered") != 1 {
+				t.Errorf("%s: the job still waits:\n%s", setting, &f.Log)
+			}
+		})
+	}
 }
 
 func TestAHostWithoutFleetDataSkipsAtOnce(t *testing.T) {
