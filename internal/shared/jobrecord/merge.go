@@ -30,9 +30,9 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 	entry = entry.SeenBy(&u.Subject)
 	e, p := entry.Find(u)
 	isNew := p == nil // no record lists this publish
-	// Once a job has finished, its message has left the broker and must leave the stale index, exactly once.
-	// If the record lists the publish as cancelled, the store removes the message. If the record has pruned the publish,
-	// remove it here. A pruned publish can be listed again, by an earlier update of the same run.
+	// A finished job's message has left the broker, so it must leave the stale index. The store sees to that for a publish
+	// that is listed as cancelled. A pruned one needs the call below. isNew cannot tell that case, because an earlier
+	// update of the same run may have listed the pruned publish again, without its Cancelled flag.
 	isListedAsCancelled := p != nil && p.Cancelled
 	if u.state().Finished() && !isListedAsCancelled {
 		entry.UnindexPrunedMessage(&u.Subject)
@@ -49,6 +49,7 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 		p = r.addPublishOf(e, u, now)
 	}
 	// If several subscribers have this publish, mark all records but one as copies.
+	// A read that names no process returns the remaining one, the original.
 	if isNew || u.IsPublish() {
 		entry.chooseOriginal(e, u)
 	}
@@ -151,6 +152,7 @@ func (r *Rules) applyWorkerUpdate(e *Edit, p *Publish, u *Update, now time.Time)
 	if !e.Removed {
 		e.mergeRun(p, u, isDrop, now)
 	}
+	// If this run is of a republished job, cancel the old publish: the republishing program may have died before that.
 	if p.Current && u.Ran {
 		r.CompleteRepublish(e, now)
 	}
@@ -166,9 +168,9 @@ func (e *Edit) mergeRun(p *Publish, u *Update, isDrop bool, now time.Time) {
 	if p.Current {
 		e.ReopenIfLost()
 	}
-	// An update whose attempt the history already has is ignored as a repeat. Two runs with the same worker name and start
-	// time also look like a repeat. So the first run of a publish and a higher final state always apply.
-	// The final states rank discarded < dead < complete.
+	// An update whose attempt the history already has is ignored as a repeat. But two different runs can share a worker
+	// name and a start time, and the second then looks like a repeat. Two updates are too important to lose that way, and
+	// always apply: the first run of a publish, and a higher final state (discarded < dead < complete).
 	isFirstRun := p.Current && e.State == StateInactive && e.StepAt.IsZero()
 	raisesFinalState := p.Current && state.rank() > e.State.rank()
 	if u.Ran {
@@ -199,11 +201,13 @@ func (e *Edit) mergeRun(p *Publish, u *Update, isDrop bool, now time.Time) {
 	}
 }
 
-// RemoveOutstanding records that the message of a revision has left the broker.
+// RemoveOutstanding records that the message of a revision has left the broker. Outstanding lists the cancelled
+// revisions that are still there. It is part of the record, and separate from the store's stale index.
 func (e *Edit) RemoveOutstanding(revision int64) {
 	e.Outstanding = slices.DeleteFunc(e.Outstanding, func(r int64) bool { return r == revision })
 	if len(e.Outstanding) == 0 && undated(e.CancelBelow) {
 		// All undated jobs with this id have the same revision. End the cancellation, so that later ones can run.
+		// CancelBelow holds it for older hosts, and Floor for pruned publishes.
 		e.CancelBelow = 0
 		e.Floor = 0
 	}

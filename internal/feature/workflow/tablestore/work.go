@@ -54,8 +54,8 @@ func (w *openWorkflow) hasWork() bool {
 }
 
 // advanceAll runs the tasks of the open workflows until the budget is spent. If a workflow has tasks left, it is leased
-// and listed in effects.More. The caller then continues with a call of Advance, which sets ownsWork. Other calls add
-// tasks but run none, so that steps are released no faster than they are published.
+// and listed in effects.More. The caller then continues with a call of Advance, which sets ownsWork. While the
+// lease is set, other calls add tasks but run none, so that steps are released no faster than they are published.
 func (c *change) advanceAll() {
 	var working []*openWorkflow
 	for _, w := range c.opened {
@@ -100,7 +100,8 @@ func (c *change) doRound(working []*openWorkflow) bool {
 		}
 		return true
 	}
-	// Only races are left in memory. They wait for the stored tasks, unless a workflow has more than MaxDeferredRaces.
+	// Only races are left in memory. A race reads steps that other tasks may yet change, so the stored tasks run first.
+	// Above MaxDeferredRaces, a race is decided early: a bound on this call's work then counts for more than that order.
 	// decideRaces(working, n) runs one race of each workflow that has more than n.
 	return c.decideRaces(working, MaxDeferredRaces) || c.loadTasks(working) || c.decideRaces(working, 0)
 }
@@ -133,7 +134,9 @@ func (c *change) loadTasks(working []*openWorkflow) bool {
 	var ranges []table.Range
 	room := int(c.budget) + 1
 	for _, w := range working {
-		room += len(w.tasks) // These are races, which have used no budget.
+		// The tasks in memory are races from earlier loads. They spend no budget while they wait, so more loads follow.
+		// Making each load larger by their number keeps the round trips few.
+		room += len(w.tasks)
 		n := min(w.StoredTasks, room)
 		if n > 0 {
 			ranges = append(ranges, table.Range{Equal: []any{w.Run}, Limit: n})
@@ -195,7 +198,7 @@ func (c *change) activateAll(tasks []taskRow) {
 			w.addTask(task)
 			continue
 		}
-		parent.Phase = phaseAwaiting
+		parent.Phase = phaseAwaiting // It now waits for its added steps to end.
 		w.completeIfDone(parent)
 	}
 	c.budget -= roundCost
