@@ -30,16 +30,16 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 	entry = entry.SeenBy(&u.Subject)
 	e, p := entry.Find(u)
 	isNew := p == nil // no record lists this publish
-	// A finished job's message has left the broker, so it must leave the stale index. The store sees to that for a publish
-	// that is listed as cancelled. A pruned one needs the call below. isNew cannot tell that case, because an earlier
-	// update of the same run may have listed the pruned publish again, without its Cancelled flag.
+	// When a cancelled job finishes, its message has left the broker and must leave the stale index. The store removes it
+	// if the record has the publish with its Cancelled flag. Pruning loses that flag, even if an update adds the publish
+	// again. The call below covers that case, and does nothing for a job that was not cancelled.
 	isListedAsCancelled := p != nil && p.Cancelled
 	if u.state().Finished() && !isListedAsCancelled {
 		entry.UnindexPrunedMessage(&u.Subject)
 	}
 	if isNew {
-		// A foreign job has no publish id. If the same job was seen after this run began, take the run for an earlier
-		// delivery of it. As a new publish, it would never finish.
+		// Find can miss the late report of an undated job's first run, because the record has its retry, with a timestamp.
+		// Add such a run only to the history. As a new publish it would stay open, since the outcome went to the retry's.
 		newer := entry.recordSeenAfter(u)
 		if newer != nil {
 			r.addLateAttempt(newer, u, now)
@@ -56,14 +56,15 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 	if isNew {
 		r.inheritCancellation(entry, e, p, now)
 	}
-	// The unique key belongs to the process that the job was published to.
+	// A worker has reported before the publisher, whose update may never come. So the publish takes its unique key now,
+	// unless another has it. A subscriber's copy takes none: the key belongs to the process that the job was published to.
 	if isNew && !u.IsPublish() && !e.IsCopy {
 		e.assignUniqueKeyIfFree(p, u)
 	}
 	// A pruned publish has lost its Cancelled flag. It is cancelled if its revision is below e.Floor.
 	u.FoundCancelled = p.Cancelled || u.isBelowFloor(e.Floor)
-	// The publisher's update supplies the unique key. A worker's does so only for a publish that was read from the base
-	// layout (UnknownTag), which stores no unique key.
+	// The publisher's update assigns the unique key even if another publish has it. So does a worker's update of a publish
+	// that was read from the base layout (UnknownTag), which stores no unique key.
 	suppliesUniqueKey := u.IsPublish() || p.Tag == UnknownTag
 	if suppliesUniqueKey && !p.Cancelled {
 		e.assignUniqueKey(p, u)
@@ -206,8 +207,9 @@ func (e *Edit) mergeRun(p *Publish, u *Update, isDrop bool, now time.Time) {
 func (e *Edit) RemoveOutstanding(revision int64) {
 	e.Outstanding = slices.DeleteFunc(e.Outstanding, func(r int64) bool { return r == revision })
 	if len(e.Outstanding) == 0 && undated(e.CancelBelow) {
-		// All undated jobs with this id have the same revision. End the cancellation, so that later ones can run.
-		// CancelBelow holds it for older hosts, and Floor for pruned publishes.
+		// Both fields cancel all lower revisions: CancelBelow for older hosts, and Floor for pruned publishes.
+		// An undated job's revision has no publish time, so a later job with this id would get the same one, and be
+		// cancelled too. Reset both, now that the cancelled messages are gone.
 		e.CancelBelow = 0
 		e.Floor = 0
 	}
@@ -235,6 +237,7 @@ func (e *Edit) makeCurrent(p *Publish, u *Update) {
 		previous.Current = false
 	}
 	p.Current = true
+	// The record has two names for its process. Process is about to take this one, so PublishedAs keeps the other.
 	if e.PublishedAs == u.Process {
 		e.PublishedAs = e.Process
 	}
