@@ -12,7 +12,7 @@ import (
 // Apply merges an update into an entry. Updates arrive late, twice and out of order.
 //
 // Apply first finds the publish that the update is about, or adds it. Only an update of the current publish can change
-// the record's state. An update of another publish adds at most an attempt and its log lines.
+// the record's state. An update of another publish can still add an attempt, log lines or a reason for waiting.
 //
 // Apply sets u.Created and u.FoundCancelled as results for the caller.
 func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
@@ -38,8 +38,8 @@ func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
 		entry.UnindexPrunedMessage(&u.Subject)
 	}
 	if isNew {
-		// Find can miss the late report of an undated job's first run, because the record has its retry, with a timestamp.
-		// Add such a run only to the history. As a new publish it would stay open, since the outcome went to the retry's.
+		// A retry gives an undated job a timestamp, so Find can miss a late report of its first run. Add such a run only
+		// to the history. As a new publish it would stay open, because the outcome goes to the publish of the retry.
 		newer := entry.recordSeenAfter(u)
 		if newer != nil {
 			r.addLateAttempt(newer, u, now)
