@@ -114,6 +114,9 @@ processes: {billing: {queue: billing}, mail: {queue: mail}}
 	publishing.Go(func() { s.publish(ctx, rand.New(rand.NewPCG(uint64(seed), 1))) })
 	for i := range s.hosts {
 		time.Sleep(millis(r, 3000, 8000))
+		if r.IntN(3) == 0 {
+			s.failStore(pick(r, actOutage, actStall), millis(r, 4000, 40_000))
+		}
 		s.replace(i, true, false)
 		time.Sleep(millis(r, 2000, 5000))
 		s.disturb(r)
@@ -183,7 +186,10 @@ func (s *typeRollout) replace(i int, isNew, crashes bool) {
 	old.host.Stop()
 }
 
-// disturb ends before the next host is deployed, because a host cannot announce its types to a store that is down.
+func (s *typeRollout) failStore(how action, length time.Duration) {
+	s.network.add(&event{step: step{action: how, server: stateStore}, period: period{end: time.Now().Add(length)}})
+}
+
 func (s *typeRollout) disturb(r *rand.Rand) {
 	i := r.IntN(len(s.hosts))
 	switch action := pick(r, actCrash, actRestart, actOutage, actStall); action {
@@ -191,8 +197,9 @@ func (s *typeRollout) disturb(r *rand.Rand) {
 		s.replace(i, s.hosts[i].isNew, action == actCrash)
 	default:
 		length := millis(r, 1000, 12_000, 50_000)
-		s.network.add(&event{step: step{action: action, server: stateStore}, period: period{end: time.Now().Add(length)}})
+		s.failStore(action, length)
 		time.Sleep(length)
+		s.replace(i, s.hosts[i].isNew, false) // The new OS process has seen nothing of the outage.
 	}
 }
 

@@ -5,8 +5,9 @@
 // A host that meets a job without a handler trusts a reading for maxAge. So a host that brings new types waits for
 // startDelay before it starts its processes: once it is ready, every other host knows them or reads again.
 //
-// That read fails in an outage of the store. If the previous one is older than startDelay, the host may have missed
-// a report. It then postpones every job without a handler, until the other hosts have had time to report again.
+// In an outage of the store, a new host cannot report. So a host whose call fails postpones every job without a handler,
+// until the others have had time to report again. A host that has just started cannot know of an outage that has just ended.
+// For the same time, it postpones the types of the reports that are overdue.
 package jobtypes
 
 import (
@@ -31,8 +32,10 @@ import (
 const (
 	// interval is the time between a host's reports.
 	interval = 10 * time.Second
-	// lifetime lets a report outlast a restart of its hosts.
+	// lifetime lets a report outlast a restart of its hosts. After it, the report is overdue.
 	lifetime = 3 * interval
+	// retention is how long the store keeps a report, and so the longest outage that a starting host allows for.
+	retention = time.Hour
 	// maxAge is how long a reading of the reports is used.
 	maxAge = time.Second
 	// startDelay exceeds maxAge, so that a host with a steady flow of such jobs always has a reading that is younger.
@@ -49,19 +52,21 @@ var topic = state.Topic{Kind: "jobtypes", Name: "hosts"}
 type directory struct {
 	service *host.Service
 	own     atomic.Pointer[report]
+	// retry tells run that an announcement has failed.
+	retry chan struct{}
 
 	// locked guards the fields below. It is held during a read, so that concurrent lookups share that. A mutex would
 	// stop the virtual clock of tests meanwhile.
 	locked   chan struct{}
 	nextRead time.Time
 	known    map[string]knownReport
-	// readAt is when the latest successful read began. isFailing is set if a call has failed since.
-	readAt    time.Time
-	isFailing bool
-	// mayHaveMissedReport is decided at the first failure of an outage. Each failure then extends unsureUntil.
-	mayHaveMissedReport bool
-	outageBegan         time.Time
-	unsureUntil         time.Time
+	// overdue has the reports of hosts that have stopped, or that an outage has kept from the store.
+	overdue   []report
+	firstRead time.Time
+	// isFailing is set if a call has failed since the latest successful read. Each failure extends unsureUntil.
+	isFailing   bool
+	outageBegan time.Time
+	unsureUntil time.Time
 }
 
 type knownReport struct {
@@ -75,7 +80,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	if s.Role() == host.RoleClient {
 		return a, nil
 	}
-	d := &directory{service: s, locked: make(chan struct{}, 1), known: map[string]knownReport{}}
+	d := &directory{service: s, retry: make(chan struct{}, 1), locked: make(chan struct{}, 1), known: map[string]knownReport{}}
 	a.Hosting = d.announce
 	a.Run = d.run
 	a.Extend = func(p *config.Process) core.Extension {
@@ -108,16 +113,25 @@ func (d *directory) store() *state.Store {
 func (d *directory) announce(ctx context.Context, processes []*config.Process) {
 	own := reportOf(d.service, processes)
 	before := d.own.Swap(&own)
-	if before != nil && reflect.DeepEqual(*before, own) {
+	isUnchanged := before != nil && reflect.DeepEqual(*before, own)
+	if isUnchanged || d.store() == nil {
 		return
 	}
-	if d.exchange(ctx) && d.hasOtherTypes(own) {
+	isReported := d.exchange(ctx)
+	if !isReported {
+		select {
+		case d.retry <- struct{}{}:
+		default:
+		}
+	}
+	// Without a report, the others need the delay to notice the outage.
+	if !isReported || d.hasOtherTypes(own) {
 		wait.Sleep(ctx, startDelay)
 	}
 }
 
 func (d *directory) run(ctx context.Context) error {
-	d.service.Poll(ctx, interval, nil, func() time.Duration {
+	d.service.Poll(ctx, interval, d.retry, func() time.Duration {
 		if !d.exchange(ctx) && d.store() != nil {
 			return maxAge
 		}
@@ -135,7 +149,7 @@ func (d *directory) exchange(ctx context.Context) (ok bool) {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
-	err := store.WriteReport(limited, topic, own.id(), lifetime, own)
+	err := store.WriteReport(limited, topic, own.id(), retention, own)
 	defer d.lock()()
 	if err != nil {
 		d.keepThroughOutage(began)
@@ -155,10 +169,17 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 		return false
 	}
 	d.nextRead = began.Add(maxAge)
-	d.readAt = began
 	d.isFailing = false
+	if d.firstRead.IsZero() {
+		d.firstRead = began
+	}
+	d.overdue = nil
 	// A report that the store has lost stays until it would have expired.
 	for _, r := range stored {
+		if r.Age > lifetime {
+			d.overdue = append(d.overdue, r.Value)
+			continue
+		}
 		id := r.Value.id()
 		expires := began.Add(lifetime - r.Age)
 		if expires.After(d.known[id].expires) {
@@ -179,11 +200,8 @@ func (d *directory) keepThroughOutage(began time.Time) {
 	if !d.isFailing {
 		d.isFailing = true
 		d.outageBegan = began
-		d.mayHaveMissedReport = began.Sub(d.readAt) > startDelay || began.Before(d.unsureUntil)
 	}
-	if d.mayHaveMissedReport {
-		d.unsureUntil = time.Now().Add(interval)
-	}
+	d.unsureUntil = time.Now().Add(interval)
 	d.nextRead = time.Now().Add(interval)
 	for id, r := range d.known {
 		r.expires = time.Now().Add(lifetime)
@@ -199,17 +217,24 @@ func (d *directory) isHandled(process, jobType string) (bool, error) {
 			d.read(context.Background(), store)
 		}
 	}
+	namesType := func(r report) bool {
+		theirs, ok := r.of(process)
+		return ok && theirs.names(jobType)
+	}
 	for _, r := range d.known {
-		if theirs, ok := r.of(process); ok && theirs.names(jobType) {
+		if namesType(r.report) {
 			return true, nil
 		}
 	}
-	if !time.Now().Before(d.unsureUntil) {
-		return false, nil
+	if time.Now().Before(d.unsureUntil) {
+		// Jobs pile up in a long outage, so they return less often.
+		delay := time.Since(d.outageBegan) / 10
+		return false, core.Postpone(min(max(delay, time.Second), time.Minute), errUnsure)
 	}
-	// Jobs pile up in a long outage, so they return less often.
-	delay := time.Since(d.outageBegan) / 10
-	return false, core.Postpone(min(max(delay, time.Second), time.Minute), errUnsure)
+	if time.Since(d.firstRead) < interval && slices.ContainsFunc(d.overdue, namesType) {
+		return false, core.Postpone(time.Second, errUnsure)
+	}
+	return false, nil
 }
 
 // hasOtherTypes reports whether a host runs one of the processes of own with other types.

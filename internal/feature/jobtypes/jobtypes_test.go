@@ -166,17 +166,58 @@ func (f fleet) skipFor(length time.Duration) {
 	}
 }
 
-func TestABusyHostKeepsWhatItKnowsThroughAnOutage(t *testing.T) {
-	run(t, "skip", func(t *testing.T, f fleet) {
-		f.start(sim.Program{}, nil, "order.paid")
-		f.startPaused(sim.Program{}, "order.refunded")
-		f.skipFor(15 * time.Second)
-		f.State.Intercept(func(context.Context, []state.Call, func() error) error { return errors.New("down") })
-		f.skipFor(2 * time.Minute)
-		if !f.isKept("order.refunded") {
-			t.Error("a known type is skipped")
+// setDown begins or ends an outage of the store for all hosts.
+func (f fleet) setDown(isDown bool) {
+	f.State.Intercept(func(_ context.Context, _ []state.Call, call func() error) error {
+		if isDown {
+			return errors.New("down")
 		}
+		return call()
 	})
+}
+
+func TestABusyHostKeepsTheJobsOfAHostThatStartsInAnOutage(t *testing.T) {
+	// After the shorter one, the new host must not wait a whole interval before it reports.
+	for _, outage := range []time.Duration{0, time.Minute} {
+		run(t, "skip", func(t *testing.T, f fleet) {
+			f.start(sim.Program{}, nil, "order.paid")
+			f.skipFor(15 * time.Second)
+			f.setDown(true)
+			f.startPaused(sim.Program{}, "order.refunded")
+			if !f.isKept("order.refunded") {
+				t.Errorf("%s: a job is skipped although its host is ready", outage)
+			}
+			sim.Advance(outage)
+			f.setDown(false)
+			sim.Advance(2 * time.Second)
+			f.start(sim.Program{}, nil, "order.paid")
+			sim.Advance(time.Minute)
+			if f.Log.Count("job.skipped", "order.refunded") > 0 || f.Log.Count("job.deferred", "order.refunded") == 0 {
+				t.Errorf("%s: the job does not wait for its host:\n%s", outage, &f.Log)
+			}
+		})
+	}
+}
+
+func TestAHostThatStartsJustAfterAnOutageWaitsForOverdueReports(t *testing.T) {
+	for _, reportsAgain := range []bool{true, false} {
+		run(t, "skip", func(t *testing.T, f fleet) {
+			newer := f.State.Connect()
+			f.startPaused(sim.Program{State: newer}, "order.refunded")
+			newer.Down.Store(true)
+			sim.Advance(50 * time.Minute)
+			f.start(sim.Program{}, nil, "order.paid")
+			if f.isKept("order.viewed") || !f.isKept("order.refunded") {
+				t.Fatal("want only the type of the overdue report to wait")
+			}
+			sim.Advance(8 * time.Second)
+			newer.Down.Store(!reportsAgain)
+			sim.Advance(4 * time.Second)
+			if isSkipped := f.Log.Count("job.skipped", "order.refunded") > 0; isSkipped == reportsAgain {
+				t.Errorf("the other host reports again: %t, and the job is skipped: %t", reportsAgain, isSkipped)
+			}
+		})
+	}
 }
 
 func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T) {
@@ -187,7 +228,7 @@ func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T
 		f.startPaused(sim.Program{State: newer}, "order.refunded")
 		older.Down.Store(true)
 		newer.Down.Store(true)
-		sim.Advance(time.Minute) // The store drops the report.
+		sim.Advance(time.Minute) // The report is overdue.
 		if !f.isKept("order.refunded") {
 			t.Error("a job is skipped during the outage")
 		}
