@@ -7,7 +7,7 @@
 //
 // In an outage of the store, a new host cannot report. So a host whose call fails postpones every job without a handler,
 // until the others have had time to report again. A host that has just started cannot know of an outage that has just ended.
-// For the same time, it postpones the types of the reports that are overdue.
+// So it trusts no reading of its first settleTime, in which the hosts that saw such an outage report.
 package jobtypes
 
 import (
@@ -32,16 +32,16 @@ import (
 const (
 	// interval is the time between a host's reports.
 	interval = 10 * time.Second
-	// lifetime lets a report outlast a restart of its hosts. After it, the report is overdue.
+	// lifetime lets a report outlast a restart of its hosts.
 	lifetime = 3 * interval
-	// retention is how long the store keeps a report, and so the longest outage that a starting host allows for.
-	retention = time.Hour
 	// maxAge is how long a reading of the reports is used.
 	maxAge = time.Second
 	// startDelay exceeds maxAge, so that a host with a steady flow of such jobs always has a reading that is younger.
 	startDelay = maxAge * 3 / 2
 	// callTimeout bounds the time for which the store delays a start or a fetch.
 	callTimeout = 2 * time.Second
+	// settleTime is the longest time between two attempts of a host that cannot report.
+	settleTime = callTimeout + maxAge
 )
 
 var errUnsure = errors.New("no handler here, and an outage of the state store may have hidden a host that has one")
@@ -60,9 +60,8 @@ type directory struct {
 	locked   chan struct{}
 	nextRead time.Time
 	known    map[string]knownReport
-	// overdue has the reports of hosts that have stopped, or that an outage has kept from the store.
-	overdue   []report
-	firstRead time.Time
+	// readAt is when the latest successful read began. settledAt is settleTime after the first.
+	readAt, settledAt time.Time
 	// isFailing is set if a call has failed since the latest successful read. Each failure extends unsureUntil.
 	isFailing   bool
 	outageBegan time.Time
@@ -149,7 +148,7 @@ func (d *directory) exchange(ctx context.Context) (ok bool) {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
-	err := store.WriteReport(limited, topic, own.id(), retention, own)
+	err := store.WriteReport(limited, topic, own.id(), lifetime, own)
 	defer d.lock()()
 	if err != nil {
 		d.keepThroughOutage(began)
@@ -170,16 +169,12 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 	}
 	d.nextRead = began.Add(maxAge)
 	d.isFailing = false
-	if d.firstRead.IsZero() {
-		d.firstRead = began
+	d.readAt = began
+	if d.settledAt.IsZero() {
+		d.settledAt = began.Add(settleTime)
 	}
-	d.overdue = nil
 	// A report that the store has lost stays until it would have expired.
 	for _, r := range stored {
-		if r.Age > lifetime {
-			d.overdue = append(d.overdue, r.Value)
-			continue
-		}
 		id := r.Value.id()
 		expires := began.Add(lifetime - r.Age)
 		if expires.After(d.known[id].expires) {
@@ -212,29 +207,34 @@ func (d *directory) keepThroughOutage(began time.Time) {
 // isHandled reports whether a host of a process names a job type. It postpones the job while an outage leaves that open.
 func (d *directory) isHandled(process, jobType string) (bool, error) {
 	defer d.lock()()
+	isHandled, err := d.lookUp(process, jobType)
+	if isHandled || err != nil || !d.readAt.Before(d.settledAt) {
+		return isHandled, err
+	}
+	// If the job were postponed, hosts that only run for a moment would never decide it.
+	time.Sleep(time.Until(d.settledAt))
+	d.nextRead = time.Now()
+	return d.lookUp(process, jobType)
+}
+
+// lookUp reads the reports first if that is due. It is called with the lock held.
+func (d *directory) lookUp(process, jobType string) (bool, error) {
 	if !time.Now().Before(d.nextRead) {
 		if store := d.store(); store != nil {
 			d.read(context.Background(), store)
 		}
 	}
-	namesType := func(r report) bool {
-		theirs, ok := r.of(process)
-		return ok && theirs.names(jobType)
-	}
 	for _, r := range d.known {
-		if namesType(r.report) {
+		if theirs, ok := r.of(process); ok && theirs.names(jobType) {
 			return true, nil
 		}
 	}
-	if time.Now().Before(d.unsureUntil) {
-		// Jobs pile up in a long outage, so they return less often.
-		delay := time.Since(d.outageBegan) / 10
-		return false, core.Postpone(min(max(delay, time.Second), time.Minute), errUnsure)
+	if !time.Now().Before(d.unsureUntil) {
+		return false, nil
 	}
-	if time.Since(d.firstRead) < interval && slices.ContainsFunc(d.overdue, namesType) {
-		return false, core.Postpone(time.Second, errUnsure)
-	}
-	return false, nil
+	// Jobs pile up in a long outage, so they return less often.
+	delay := time.Since(d.outageBegan) / 10
+	return false, core.Postpone(min(max(delay, time.Second), time.Minute), errUnsure)
 }
 
 // hasOtherTypes reports whether a host runs one of the processes of own with other types.

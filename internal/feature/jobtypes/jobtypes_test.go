@@ -35,8 +35,15 @@ func run(t *testing.T, setting string, test func(*testing.T, fleet)) {
 	})
 }
 
-// start returns a ready host of billing, whose handlers have the result refusal.
+// start returns a host that has run for long enough to trust its readings.
 func (f fleet) start(p sim.Program, refusal error, patterns ...string) *sim.Host {
+	h := f.launch(p, refusal, patterns...)
+	sim.Advance(3 * time.Second)
+	return h
+}
+
+// launch returns a ready host of billing, whose handlers have the result refusal.
+func (f fleet) launch(p sim.Program, refusal error, patterns ...string) *sim.Host {
 	p.Registry = core.NewRegistry()
 	if p.Processes == nil {
 		p.Processes = []string{"billing"}
@@ -53,15 +60,19 @@ func (f fleet) start(p sim.Program, refusal error, patterns ...string) *sim.Host
 
 // startPaused leaves all jobs to the other hosts.
 func (f fleet) startPaused(p sim.Program, patterns ...string) *sim.Host {
-	h := f.start(p, nil, patterns...)
+	h := f.launch(p, nil, patterns...)
 	testenv.Must(f.T, h.Manager().Pause(f.T.Context(), h.Manager().Status()[0].Name))
 	return h
+}
+
+func (f fleet) push(jobType string) {
+	f.broker.Push("billing", fmt.Appendf(nil, `{"jobType":%q,"payload":{}}`, jobType))
 }
 
 // isKept publishes a job, and reports whether it still waits a moment later.
 func (f fleet) isKept(jobType string) bool {
 	before := f.broker.Held("billing").Waiting()
-	f.broker.Push("billing", fmt.Appendf(nil, `{"jobType":%q,"payload":{}}`, jobType))
+	f.push(jobType)
 	sim.Advance(100 * time.Millisecond)
 	return f.broker.Held("billing").Waiting() > before
 }
@@ -189,7 +200,6 @@ func TestABusyHostKeepsTheJobsOfAHostThatStartsInAnOutage(t *testing.T) {
 			}
 			sim.Advance(outage)
 			f.setDown(false)
-			sim.Advance(2 * time.Second)
 			f.start(sim.Program{}, nil, "order.paid")
 			sim.Advance(time.Minute)
 			if f.Log.Count("job.skipped", "order.refunded") > 0 || f.Log.Count("job.deferred", "order.refunded") == 0 {
@@ -199,25 +209,22 @@ func TestABusyHostKeepsTheJobsOfAHostThatStartsInAnOutage(t *testing.T) {
 	}
 }
 
-func TestAHostThatStartsJustAfterAnOutageWaitsForOverdueReports(t *testing.T) {
-	for _, reportsAgain := range []bool{true, false} {
-		run(t, "skip", func(t *testing.T, f fleet) {
-			newer := f.State.Connect()
-			f.startPaused(sim.Program{State: newer}, "order.refunded")
-			newer.Down.Store(true)
-			sim.Advance(50 * time.Minute)
-			f.start(sim.Program{}, nil, "order.paid")
-			if f.isKept("order.viewed") || !f.isKept("order.refunded") {
-				t.Fatal("want only the type of the overdue report to wait")
-			}
-			sim.Advance(8 * time.Second)
-			newer.Down.Store(!reportsAgain)
-			sim.Advance(4 * time.Second)
-			if isSkipped := f.Log.Count("job.skipped", "order.refunded") > 0; isSkipped == reportsAgain {
-				t.Errorf("the other host reports again: %t, and the job is skipped: %t", reportsAgain, isSkipped)
-			}
-		})
-	}
+func TestAHostThatStartsJustAfterAnOutageWaitsForTheOthersToReport(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		newer := f.State.Connect()
+		newer.Down.Store(true)
+		f.startPaused(sim.Program{State: newer}, "order.refunded")
+		sim.Advance(time.Minute)
+		f.launch(sim.Program{}, nil, "order.paid")
+		f.push("order.refunded")
+		f.push("order.viewed")
+		sim.Advance(1900 * time.Millisecond)
+		newer.Down.Store(false)
+		sim.Advance(1200 * time.Millisecond)
+		if f.Log.Count("job.skipped", "order.refunded") > 0 || f.Log.Count("job.skipped", "order.viewed") != 1 {
+			t.Errorf("want only the job that no host handles to be skipped:\n%s", &f.Log)
+		}
+	})
 }
 
 func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T) {
@@ -228,7 +235,7 @@ func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T
 		f.startPaused(sim.Program{State: newer}, "order.refunded")
 		older.Down.Store(true)
 		newer.Down.Store(true)
-		sim.Advance(time.Minute) // The report is overdue.
+		sim.Advance(time.Minute) // The store drops the report.
 		if !f.isKept("order.refunded") {
 			t.Error("a job is skipped during the outage")
 		}
@@ -315,9 +322,9 @@ func TestAHostWithoutFleetDataSkipsAtOnce(t *testing.T) {
 func TestAHostWithTheSameTypesStartsAtOnce(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		began := time.Now()
-		f.start(sim.Program{}, nil, "order.paid")
-		f.start(sim.Program{}, nil, "order.paid")
-		f.start(sim.Program{Processes: []string{"mail"}}, nil, "mail.send")
+		f.launch(sim.Program{}, nil, "order.paid")
+		f.launch(sim.Program{}, nil, "order.paid")
+		f.launch(sim.Program{Processes: []string{"mail"}}, nil, "mail.send")
 		if waited := time.Since(began); waited >= time.Second {
 			t.Errorf("three hosts took %s of the virtual clock", waited)
 		}
