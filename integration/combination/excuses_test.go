@@ -267,8 +267,8 @@ func (m model) mayKeepKey(p *publish, at time.Time) excuse {
 	return cmp.Or(m.mayBeRedelivered(last.hold), excuseIf(isDelayed, "a store was away at its end"))
 }
 
-// mayLeaveKey covers a unique key that is left to expire: an operator was told to repeat a cancellation, or
-// a host ended while it could not free the key.
+// mayLeaveKey covers a unique key that is left to expire: an operator was told to repeat a cancellation,
+// a host ended while it could not free the key, or two failovers each undid one of its two attempts.
 func (m model) mayLeaveKey(owner *publish) excuse {
 	return firstExcuse(m.versionsOf(owner), func(p *publish) excuse {
 		if m.has(func(e *event) bool { return e.mayCancel(p) && e.err != nil }) {
@@ -278,7 +278,11 @@ func (m model) mayLeaveKey(owner *publish) excuse {
 			// The host tries again when it renews its leases.
 			retried := m.usableAt(stateStore, h.until).Add(state.LeaseTime - leaseMargin)
 			endsFirst := m.endOf(h.host) != nil && m.lastMoment(h.host).Before(m.usableAt(stateStore, retried))
-			return excuseIf(endsFirst && m.isDown(h.until, h.until, stateStore), "its host ended before the state store was back")
+			if endsFirst && m.isDown(h.until, h.until, stateStore) {
+				return "its host ended before the state store was back"
+			}
+			failovers := filter(m.events, func(e *event) bool { return e.is(actRollback) && e.overlaps(h.until, retried) })
+			return excuseIf(len(failovers) > 1, "the state store lost two writes")
 		})
 	})
 }
