@@ -287,6 +287,15 @@ func (m model) mayLeaveKey(owner *publish) excuse {
 	})
 }
 
+// mayLeaveEarlierKey is mayLeaveKey for the previous owner, to which a failover has given the key of p back.
+func (m model) mayLeaveEarlierKey(p *publish) excuse {
+	earlier := m.ownerOf(p.uniqueScope(), p.cause.index)
+	if earlier == nil || m.mayBeForgotten(p.cause.begin, p.cause.end) == "" {
+		return ""
+	}
+	return m.mayLeaveKey(earlier)
+}
+
 // mayForgetRelease covers a unique key that a failover has brought back before the given step.
 func (m model) mayForgetRelease(key string, before int) excuse {
 	isRestored := m.has(func(e *event) bool { return e.is(actRollback) && e.index < before && m.ownerOf(key, e.index) != nil })

@@ -23,7 +23,7 @@ func (m model) noKeyIsLeft() {
 		if p.untilFinishedKey != "" && p == m.ownerOf(key, len(m.events)) {
 			_, isLeft := left[key]
 			delete(left, key)
-			m.expectUnless(m.mayLeaveKey(p), p, !isLeft, "%s did not free its key", p)
+			m.expectUnless(cmp.Or(m.mayLeaveKey(p), m.mayLeaveEarlierKey(p)), p, !isLeft, "%s did not free its key", p)
 		}
 	}
 	for key, value := range left {
