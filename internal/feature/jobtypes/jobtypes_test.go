@@ -227,6 +227,20 @@ func TestAHostThatStartsJustAfterAnOutageWaitsForTheOthersToReport(t *testing.T)
 	})
 }
 
+func TestAStartingHostPausesOnlyForAJobThatWouldEnd(t *testing.T) {
+	for _, isDown := range []bool{false, true} {
+		run(t, "skip", func(t *testing.T, f fleet) {
+			f.startPaused(sim.Program{}, "order.refunded")
+			f.launch(sim.Program{}, nil, "order.paid")
+			f.setDown(isDown)
+			jobType := map[bool]string{false: "order.refunded", true: "order.viewed"}[isDown]
+			if !f.isKept(jobType) {
+				t.Errorf("the host still holds a job of the type %s", jobType)
+			}
+		})
+	}
+}
+
 func TestAHostThatMayHaveMissedAnAnnouncementSkipsNothingInAnOutage(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		older := f.State.Connect()
