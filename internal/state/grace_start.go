@@ -1,6 +1,7 @@
 package state
 
 import (
+	"context"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
@@ -60,4 +61,20 @@ func (g *grace) endAfterCrash(hosts Hosts, gap Gap, until time.Time) {
 	if found && latest.IsLocal {
 		g.moveEnd(until, time.Now())
 	}
+}
+
+// MayMissHosts reports whether the list of hosts shows an outage from which a host may not have returned yet.
+// That is the case if a host has recently fallen silent, or if a gap has just ended.
+func (s *Store) MayMissHosts(ctx context.Context) bool {
+	s.grace.mu.Lock()
+	hosts := s.grace.hosts
+	s.grace.mu.Unlock()
+	if hosts == nil {
+		return false
+	}
+	if !hosts.AreBack(ctx, leaseMargin) {
+		return true
+	}
+	gap, found := hosts.LatestGap(ctx)
+	return found && time.Since(gap.To) < leaseMargin
 }

@@ -6,8 +6,8 @@
 // startDelay before it starts its processes: once it is ready, every other host knows them or reads again.
 //
 // In an outage of the store, a new host cannot report. So a host whose call fails postpones every job without a handler,
-// until the others have had time to report again. A host that has just started cannot know of an outage that has just ended.
-// So it trusts no reading of its first settleTime, in which the hosts that saw such an outage report.
+// until the others have had time to report again. A host that starts just after an outage does the same, if the list of hosts
+// shows that outage. The list does not show every one, so the host also trusts no reading of its first settleTime.
 package jobtypes
 
 import (
@@ -40,7 +40,8 @@ const (
 	startDelay = maxAge * 3 / 2
 	// callTimeout bounds the time for which the store delays a start or a fetch.
 	callTimeout = 2 * time.Second
-	// settleTime is the longest time between two attempts of a host that cannot report.
+	// settleTime is the longest time between two attempts of a host that cannot report. After an outage, the host may need
+	// several attempts, because its pool still holds dead connections.
 	settleTime = callTimeout + maxAge
 )
 
@@ -60,8 +61,8 @@ type directory struct {
 	locked   chan struct{}
 	nextRead time.Time
 	known    map[string]knownReport
-	// readAt is when the latest successful read began. settledAt is settleTime after the first.
-	readAt, settledAt time.Time
+	// These are the times at which the first and the latest successful read began.
+	firstReadAt, readAt time.Time
 	// isFailing is set if a call has failed since the latest successful read. Each failure extends unsureUntil.
 	isFailing   bool
 	outageBegan time.Time
@@ -170,9 +171,10 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 	d.nextRead = began.Add(maxAge)
 	d.isFailing = false
 	d.readAt = began
-	if d.settledAt.IsZero() {
-		d.settledAt = began.Add(settleTime)
+	if d.firstReadAt.IsZero() {
+		d.firstReadAt = began
 	}
+	d.checkForOutageBeforeStart(ctx, store)
 	// A report that the store has lost stays until it would have expired.
 	for _, r := range stored {
 		id := r.Value.id()
@@ -187,6 +189,17 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 		}
 	}
 	return true
+}
+
+// checkForOutageBeforeStart gives the other hosts the first interval of this one to return from an outage.
+// It is called with the lock held.
+func (d *directory) checkForOutageBeforeStart(ctx context.Context, store *state.Store) {
+	until := d.firstReadAt.Add(interval)
+	canChangeResult := d.readAt.Before(until) && d.unsureUntil.Before(until)
+	if canChangeResult && store.MayMissHosts(ctx) {
+		d.outageBegan = d.firstReadAt
+		d.unsureUntil = until
+	}
 }
 
 // keepThroughOutage keeps the known reports, which their hosts cannot renew, and spares the jobs a wait for
@@ -208,11 +221,13 @@ func (d *directory) keepThroughOutage(began time.Time) {
 func (d *directory) isHandled(process, jobType string) (bool, error) {
 	defer d.lock()()
 	isHandled, err := d.lookUp(process, jobType)
-	if isHandled || err != nil || !d.readAt.Before(d.settledAt) {
+	settledAt := d.firstReadAt.Add(settleTime)
+	isSettling := !d.firstReadAt.IsZero() && d.readAt.Before(settledAt)
+	if isHandled || err != nil || !isSettling {
 		return isHandled, err
 	}
 	// If the job were postponed, hosts that only run for a moment would never decide it.
-	time.Sleep(time.Until(d.settledAt))
+	time.Sleep(time.Until(settledAt))
 	d.nextRead = time.Now()
 	return d.lookUp(process, jobType)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	fleetfeature "github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/jobtypes"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -28,7 +29,7 @@ type fleet struct {
 func run(t *testing.T, setting string, test func(*testing.T, fleet)) {
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		sim.SkipToPresent()
-		w.Features = []host.Feature{jobtypes.Feature}
+		w.Features = []host.Feature{fleetfeature.Feature, jobtypes.Feature}
 		w.Config = "transports: {main: {url: 'memory://a'}}\nstate: {store: memory}\n" +
 			"processes: {billing: {transport: main, queue: billing, max_defers: 50, unregistered: " + setting + "}, mail: {transport: main, queue: mail}}"
 		test(t, fleet{w, w.AddBroker("main", drivertest.Republishing())})
@@ -223,6 +224,44 @@ func TestAHostThatStartsJustAfterAnOutageWaitsForTheOthersToReport(t *testing.T)
 		sim.Advance(1200 * time.Millisecond)
 		if f.Log.Count("job.skipped", "order.refunded") > 0 || f.Log.Count("job.skipped", "order.viewed") != 1 {
 			t.Errorf("want only the job that no host handles to be skipped:\n%s", &f.Log)
+		}
+	})
+}
+
+// A host whose pool holds dead connections returns several seconds after the store.
+func TestAStartingHostWaitsTenSecondsForAHostThatIsSlowToReturn(t *testing.T) {
+	// After the short outage, only the silence of the earlier host shows it. After the long one, only the gap does.
+	for _, outage := range []time.Duration{0, time.Minute} {
+		run(t, "skip", func(t *testing.T, f fleet) {
+			slow := f.State.Connect()
+			f.startPaused(sim.Program{State: slow}, "order.paid")
+			sim.Advance(time.Minute)
+			slow.Down.Store(true)
+			f.startPaused(sim.Program{State: slow}, "order.refunded")
+			sim.Advance(outage)
+			f.launch(sim.Program{}, nil, "order.paid")
+			f.push("order.refunded")
+			f.push("order.viewed")
+			sim.Advance(7 * time.Second)
+			slow.Down.Store(false)
+			sim.Advance(5 * time.Second)
+			if f.Log.Count("job.skipped", "order.refunded") > 0 || f.Log.Count("job.skipped", "order.viewed") != 1 {
+				t.Errorf("%s: want only the job that no host handles to be skipped:\n%s", outage, &f.Log)
+			}
+		})
+	}
+}
+
+func TestAnOutageThatEndedLongAgoDelaysNoJob(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		f.startPaused(sim.Program{}, "order.paid")
+		f.setDown(true)
+		sim.Advance(time.Minute)
+		f.setDown(false)
+		sim.Advance(20 * time.Second)
+		f.start(sim.Program{}, nil, "order.paid")
+		if f.isKept("order.viewed") {
+			t.Error("a job waits although all hosts are back")
 		}
 	})
 }
