@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -14,6 +15,7 @@ type inputPipe struct {
 	write     io.WriteCloser
 	writeConn syscall.RawConn // nil for a socket
 	closeOnce sync.Once
+	isClosing atomic.Bool // set before close discards the unread bytes
 
 	writing sync.Mutex // held during a write; taken before mu
 	written int64      // guarded by writing until close
@@ -93,6 +95,7 @@ func (p *inputPipe) close() {
 		return
 	}
 	p.closeOnce.Do(func() {
+		p.isClosing.Store(true)
 		_ = p.write.Close()
 		unread, _ := io.Copy(io.Discard, p.read)
 		_ = p.read.Close()

@@ -35,7 +35,7 @@ func passProtocolPipes(cmd *exec.Cmd, jobPipe *inputPipe, replyPipe *outputPipe)
 	return err
 }
 
-// isDrained reports whether the pipe is open and empty.
+// isDrained reports whether the pipe is open, and the worker has emptied it.
 func (p *inputPipe) isDrained() (drained bool) {
 	if conn, err := p.read.SyscallConn(); err == nil {
 		_ = conn.Control(func(fd uintptr) { // fails if the pipe is closed
@@ -43,7 +43,7 @@ func (p *inputPipe) isDrained() (drained bool) {
 			drained = err == nil && n == 0
 		})
 	}
-	return drained
+	return drained && !p.isClosing.Load()
 }
 
 // writeSome writes as much as the pipe has room for.
