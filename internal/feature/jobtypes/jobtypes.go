@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
@@ -38,6 +39,8 @@ const (
 	maxAge = time.Second
 	// startDelay exceeds maxAge, so that a host with a steady flow of such jobs always has a reading that is younger.
 	startDelay = maxAge * 3 / 2
+	// repeatDelay is the time between the attempts of a host that is about to start.
+	repeatDelay = 200 * time.Millisecond
 	// callTimeout bounds the time for which the store delays a start or a fetch.
 	callTimeout = 2 * time.Second
 	// settleTime is the longest time between two attempts of a host that cannot report. After an outage, the host may need
@@ -117,17 +120,26 @@ func (d *directory) announce(ctx context.Context, processes []*config.Process) {
 	if isUnchanged || d.store() == nil {
 		return
 	}
-	isReported := d.exchange(ctx)
+	isReported := d.exchange(ctx) || d.repeatExchange(ctx)
 	if !isReported {
-		select {
-		case d.retry <- struct{}{}:
-		default:
-		}
+		notify.Wake(d.retry)
+		return
 	}
-	// Without a report, the others need the delay to notice the outage.
-	if !isReported || d.hasOtherTypes(own) {
+	if d.hasOtherTypes(own) {
 		wait.Sleep(ctx, startDelay)
 	}
+}
+
+// repeatExchange tries for startDelay. If it fails throughout, the others have had that time to notice the outage.
+func (d *directory) repeatExchange(ctx context.Context) (ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, startDelay)
+	defer cancel()
+	for !d.exchange(ctx) {
+		if !wait.Sleep(ctx, repeatDelay) {
+			return false
+		}
+	}
+	return true
 }
 
 func (d *directory) run(ctx context.Context) error {

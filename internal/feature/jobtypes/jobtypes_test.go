@@ -252,6 +252,27 @@ func TestAStartingHostWaitsTenSecondsForAHostThatIsSlowToReturn(t *testing.T) {
 	}
 }
 
+func TestAHostWhoseFirstAnnouncementHangsIsKnownWhenItIsReady(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		f.Features = []host.Feature{jobtypes.Feature}
+		f.start(sim.Program{}, nil, "order.paid")
+		var hasHung atomic.Bool
+		f.State.Intercept(func(ctx context.Context, _ []state.Call, call func() error) error {
+			if hasHung.Swap(true) {
+				return call()
+			}
+			<-ctx.Done()
+			// The older host takes a reading just before the newer one would start without a report.
+			time.AfterFunc(1400*time.Millisecond, func() { f.push("order.viewed") })
+			return ctx.Err()
+		})
+		f.startPaused(sim.Program{}, "order.refunded")
+		if !f.isKept("order.refunded") {
+			t.Errorf("a job is skipped although its host is ready:\n%s", &f.Log)
+		}
+	})
+}
+
 func TestAnOutageThatEndedLongAgoDelaysNoJob(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		f.startPaused(sim.Program{}, "order.paid")
