@@ -15,7 +15,7 @@ import (
 // ownLoops has the files of features that may pause in a loop, by reason.
 var ownLoops = map[string][]string{
 	"a caller waits for the result": {
-		"fleet/control.go", "fleet/overview.go", "unique/publish.go", "workflow/list.go", "workflow/run.go",
+		"fleet/control.go", "fleet/overview.go", "jobtypes/jobtypes.go", "unique/publish.go", "workflow/list.go", "workflow/run.go",
 	},
 	"it serves a queue or an application's database": {
 		"inserts/feature.go", "outbox/drain.go", "outbox/metrics.go", "outbox/relay.go", "sqldead/store.go",
