@@ -43,7 +43,7 @@ type Attachment struct {
 	// delay them by a few seconds. stop is called after the last process has stopped.
 	Start func(context.Context) (stop func())
 	// Hosting is called with the processes of a Host before it starts them, and before a reload does. It may
-	// delay them by a few seconds.
+	// delay them by up to 15 seconds.
 	Hosting func(context.Context, []*config.Process)
 	// Run does background work while a Host runs, but not in child processes. It is
 	// restarted with a backoff after an error or a panic, except after a *core.SetupError,

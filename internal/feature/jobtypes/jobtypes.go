@@ -6,8 +6,11 @@
 // startDelay before it starts its processes: once it is ready, every other host knows them or reads again.
 //
 // In an outage of the store, a new host cannot report. So a host whose call fails postpones every job without a handler,
-// until the others have had time to report again. A host that starts just after an outage does the same, if the list of hosts
-// shows that outage. The list does not show every one, so the host also trusts no reading of its first settleTime.
+// until the others have had time to report again. If such jobs would be dropped, the new host first waits until every
+// other host has had a call fail.
+//
+// A host that starts just after an outage postpones those jobs too, if the list of hosts shows that outage. The list does
+// not show every one, so the host also trusts no reading of its first settleTime.
 package jobtypes
 
 import (
@@ -43,6 +46,9 @@ const (
 	repeatDelay = 200 * time.Millisecond
 	// callTimeout bounds the time for which the store delays a start or a fetch.
 	callTimeout = 2 * time.Second
+	// noticeTime is the longest time until a host notices an outage. Only its next report is sure to show it: the host may
+	// have no reason to read, and the store may refuse only writes.
+	noticeTime = interval + callTimeout
 	// settleTime is the longest time between two attempts of a host that cannot report. After an outage, the host may need
 	// several attempts, because its pool still holds dead connections.
 	settleTime = callTimeout + maxAge
@@ -120,7 +126,7 @@ func (d *directory) announce(ctx context.Context, processes []*config.Process) {
 	if isUnchanged || d.store() == nil {
 		return
 	}
-	isReported := d.exchange(ctx) || d.repeatExchange(ctx)
+	isReported := d.exchange(ctx) || d.repeatExchange(ctx, processes)
 	if !isReported {
 		notify.Wake(d.retry)
 		return
@@ -130,9 +136,16 @@ func (d *directory) announce(ctx context.Context, processes []*config.Process) {
 	}
 }
 
-// repeatExchange tries for startDelay. If it fails throughout, the others have had that time to notice the outage.
-func (d *directory) repeatExchange(ctx context.Context) (ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, startDelay)
+// repeatExchange delays the start of processes while the report fails, so that the other hosts can notice the outage.
+// Only jobs that they would drop are worth a delay that is long enough in every case.
+func (d *directory) repeatExchange(ctx context.Context, processes []*config.Process) (ok bool) {
+	limit := startDelay
+	dropsJobs := slices.ContainsFunc(processes, func(p *config.Process) bool { return p.SkipUnregistered })
+	if dropsJobs {
+		limit = noticeTime
+		d.service.Logger().Warn("host.waiting", "reason", "the state store has not accepted this host's job types", "limit_ms", limit.Milliseconds())
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for !d.exchange(ctx) {
 		if !wait.Sleep(ctx, repeatDelay) {

@@ -210,6 +210,54 @@ func TestABusyHostKeepsTheJobsOfAHostThatStartsInAnOutage(t *testing.T) {
 	}
 }
 
+// The older host is idle, so only its regular report can show it the outage.
+func TestAnIdleHostKeepsTheJobsOfAHostThatStartsInAnOutage(t *testing.T) {
+	refusals := map[string]func([]state.Call) bool{
+		"all calls": func([]state.Call) bool { return true },
+		"writes":    func(calls []state.Call) bool { return strings.Contains(fmt.Sprint(calls), "handlers") },
+	}
+	for name, isRefused := range refusals {
+		for phase := time.Duration(0); phase < 10*time.Second; phase += time.Second {
+			for _, endsAtStart := range []bool{false, true} {
+				run(t, "skip", func(t *testing.T, f fleet) {
+					f.start(sim.Program{}, nil, "order.paid")
+					sim.Advance(time.Minute + phase)
+					f.State.Intercept(func(_ context.Context, calls []state.Call, call func() error) error {
+						if isRefused(calls) {
+							return errors.New("refused")
+						}
+						return call()
+					})
+					f.startPaused(sim.Program{}, "order.refunded")
+					sim.Advance(10 * time.Millisecond)
+					if endsAtStart {
+						f.setDown(false)
+					}
+					if !f.isKept("order.refunded") {
+						t.Errorf("%s fail, phase %s, until the start %t: a job is skipped although its host is ready", name, phase, endsAtStart)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestAnOutageDelaysAStartLongOnlyIfJobsWouldBeDropped(t *testing.T) {
+	for setting, want := range map[string]time.Duration{"skip": 12 * time.Second, "dead": 1500 * time.Millisecond, "wait": 1500 * time.Millisecond} {
+		run(t, setting, func(t *testing.T, f fleet) {
+			f.setDown(true)
+			began := time.Now()
+			f.launch(sim.Program{}, nil, "order.paid")
+			if waited := time.Since(began); waited < want || waited > want+time.Second {
+				t.Errorf("%s: the start took %s of the virtual clock, want %s", setting, waited, want)
+			}
+			if isLogged := f.Log.Count("host.waiting") == 1; isLogged != (setting == "skip") {
+				t.Errorf("%s: want only a long wait in the log:\n%s", setting, &f.Log)
+			}
+		})
+	}
+}
+
 func TestAHostThatStartsJustAfterAnOutageWaitsForTheOthersToReport(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		newer := f.State.Connect()
