@@ -71,13 +71,13 @@ func (h *Host) refuseReload(cfg *config.Config, picked []*config.Process) error 
 func (r *Reload) Config() *config.Config { return r.config }
 
 // Apply switches to the new config and restarts only the processes that changed. It fails only
-// if the host is not running.
-func (r *Reload) Apply() (processes.Changes, error) {
+// if the host is not running. A feature may delay it until ctx ends.
+func (r *Reload) Apply(ctx context.Context) (processes.Changes, error) {
 	h, s, cfg := r.host, r.host.service, r.config
 	before := s.config.Swap(cfg) // the processes that start now read it
 	s.credentials.update(cfg)
 	commitRollouts(r.rollouts)
-	h.announceHosting(context.Background(), r.picked)
+	h.announceHosting(ctx, r.picked)
 	changes, err := h.manager.Reload(r.setup)
 	if err != nil {
 		s.config.Store(before)

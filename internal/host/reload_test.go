@@ -45,7 +45,7 @@ func TestReloadRestartsChildrenThatCouldPublishToAnOldQueue(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if changes, err := next.Apply(); err != nil || !slices.Equal(changes.Restarted, step.want) {
+			if changes, err := next.Apply(t.Context()); err != nil || !slices.Equal(changes.Restarted, step.want) {
 				t.Errorf("queue %s: restarted %q, want %q (error %v)", step.queue, changes.Restarted, step.want, err)
 			}
 		}

@@ -258,6 +258,26 @@ func TestAnOutageDelaysAStartLongOnlyIfJobsWouldBeDropped(t *testing.T) {
 	}
 }
 
+func TestAShutdownEndsTheWaitOfAReload(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		h := f.start(sim.Program{}, nil, "order.paid")
+		f.setDown(true)
+		cfg := h.Service.Config()
+		next, err := h.PrepareReload(cfg, cfg.Processes) // It adds the process mail.
+		testenv.Must(t, err)
+		defer next.Close()
+		ctx, shutDown := context.WithCancel(t.Context())
+		defer shutDown()
+		time.AfterFunc(5*time.Second, shutDown)
+		began := time.Now()
+		_, err = next.Apply(ctx)
+		testenv.Must(t, err)
+		if waited := time.Since(began); waited != 5*time.Second {
+			t.Errorf("the reload took %s of the virtual clock, want it to wait until the shutdown after 5s", waited)
+		}
+	})
+}
+
 func TestAHostThatStartsJustAfterAnOutageWaitsForTheOthersToReport(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		newer := f.State.Connect()

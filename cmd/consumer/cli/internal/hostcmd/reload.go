@@ -63,7 +63,7 @@ func (h *hostRunner) reload(ctx context.Context) error {
 	if err := workdir.Enter(release, func() error { return h.admin.configure(next.Config().Admin) }); err != nil {
 		return err
 	}
-	changes, err := next.Apply()
+	changes, err := next.Apply(ctx)
 	if err != nil {
 		return err
 	}
