@@ -46,7 +46,10 @@ func (m model) recordMatchesRuns(publishes []*publish) {
 	lost := excuseIf(record.Reason == tracking.ReasonLost, cmp.Or(m.mayLoseOutcome(shown), m.mayBeDeleted(shown)))
 	m.expectUnless(lost, latest, m.mayEndAs(shown, record.State), "%s is recorded as %s (%s: %s)", shown, record.State, record.Reason, record.Error)
 	if shown.reached(tracking.StateComplete) {
-		m.expectUnless(cmp.Or(lost, m.mayEndTwice(shown)), latest, record.State == tracking.StateComplete, "%s succeeded, but is recorded as %s", shown, record.State)
+		// A record without its outcome looks unfinished, so an operator can cancel it before it is marked as lost.
+		isCancelled := record.Reason == core.ReasonCancelled && m.mayBeCancelled(shown)
+		cancelled := excuseIf(isCancelled, m.mayLoseOutcome(shown))
+		m.expectUnless(cmp.Or(lost, cancelled, m.mayEndTwice(shown)), latest, record.State == tracking.StateComplete, "%s succeeded, but is recorded as %s", shown, record.State)
 	}
 	m.attemptsMatchRuns(record, publishes)
 }
