@@ -123,6 +123,8 @@ func TestStoreUserWithoutHashCommandsKeepsWorking(t *testing.T) {
 	l.Extend("idempotency: {ttl: 1h}")
 	host := l.ready()
 	l.AwaitSuccess(hostsLimit, l.push(5, `{"ms":1500}`)...) // several polls
+	l.Push("play", "unknown.job", l.pushed, 1, func(int) string { return "{}" })
+	e2e.Eventually(t, hostsLimit, "a job without a handler becomes a dead letter", func() bool { return len(host.Entries("job.dead")) == 1 })
 	l.call(host, "GET /hosts", "", http.StatusBadGateway)
 	_, findings, _ := l.Run(l.Binary, "doctor") // fails for the broker's persistence
 	l.expectText(findings, "WARNING    fleet:", "state.fleet: false")

@@ -461,6 +461,36 @@ func TestAHostWithoutFleetDataSkipsAtOnce(t *testing.T) {
 	})
 }
 
+// deny refuses the calls whose text has a part, as a Redis ACL would.
+func (f fleet) deny(part string) {
+	f.State.Intercept(func(_ context.Context, calls []state.Call, call func() error) error {
+		if strings.Contains(fmt.Sprint(calls), part) {
+			return errors.New("NOPERM this user has no permissions to run the command")
+		}
+		return call()
+	})
+}
+
+func TestAMissingPermissionIsAnOutageOnlyForAHostThatHadIt(t *testing.T) {
+	for calls, part := range map[string]string{"all calls": "", "writes": "handlers"} {
+		for _, setting := range []string{"skip", "dead"} {
+			for _, hadIt := range []bool{false, true} {
+				run(t, setting, func(t *testing.T, f fleet) {
+					if !hadIt {
+						f.deny(part)
+					}
+					f.start(sim.Program{}, nil, "order.paid")
+					f.deny(part)
+					sim.Advance(time.Minute)
+					if got := f.isKept("order.viewed"); got != hadIt {
+						t.Errorf("%s, %s denied, after the start %t: the job waits: %t", setting, calls, hadIt, got)
+					}
+				})
+			}
+		}
+	}
+}
+
 func TestAHostWithTheSameTypesStartsAtOnce(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		began := time.Now()
