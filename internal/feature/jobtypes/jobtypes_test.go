@@ -491,6 +491,27 @@ func TestAMissingPermissionIsAnOutageOnlyForAHostThatHadIt(t *testing.T) {
 	}
 }
 
+func TestAHostThatHasNeverReportedPostponesJobsOnlyInAnOutage(t *testing.T) {
+	run(t, "skip", func(t *testing.T, f fleet) {
+		f.setDown(true)
+		f.start(sim.Program{}, nil, "order.paid")
+		// The second outage must not count from the first, or its job would wait for a minute.
+		for outage := 1; outage <= 2; outage++ {
+			f.setDown(true)
+			sim.Advance(2 * time.Second)
+			if !f.isKept("order.viewed") {
+				t.Errorf("outage %d: a job is skipped although another host may handle it", outage)
+			}
+			f.deny("")
+			sim.Advance(20 * time.Second)
+			if f.broker.Held("billing").Waiting() > 0 {
+				t.Errorf("outage %d: the job still waits", outage)
+			}
+			sim.Advance(10 * time.Minute)
+		}
+	})
+}
+
 func TestAHostWithTheSameTypesStartsAtOnce(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
 		began := time.Now()
