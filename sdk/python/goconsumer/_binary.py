@@ -7,7 +7,7 @@ import sys
 from importlib import metadata
 from pathlib import Path
 
-VERSION = "1.0.0-rc.1"
+VERSION = "1.0.0-rc.2"
 
 _RELEASE = r"\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.?\d+)?"
 _STAGES = ["alpha", "beta", "rc", ""]
