@@ -71,7 +71,7 @@ func TestRunReportsHowTheJobEnded(t *testing.T) {
 		{returning(io.EOF), consumertest.Dead, "exhausted", 5},
 		{returning(consumer.Fail(io.EOF)), consumertest.Dead, "failed", 1},
 		{returning(consumer.Discard(io.EOF)), consumertest.Discarded, "", 1},
-		{returning(consumer.Defer(io.EOF)), consumertest.Dead, "exhausted", 2 + 5}, //nolint:staticcheck // the deprecated function is under test
+		{returning(consumer.DeferAfter(time.Second, io.EOF)), consumertest.Dead, "exhausted", 2 + 5},
 		{func(w *consumer.Worker) { sendReceipt.Handle(w, succeedsThirdTime) }, consumertest.Dead, "unregistered", 0},
 	} {
 		r := consumertest.Run(t, c.register, closeOrder, order{}, consumer.WithQueue("orders", consumer.QueueConfig{MaxDefers: 2}))
@@ -124,7 +124,7 @@ func (f *fatalRecorder) Fatalf(format string, args ...any) {
 
 func TestRunFailsTheTestIfTheJobCannotEnd(t *testing.T) {
 	for want, register := range map[string]func(*consumer.Worker){
-		"has not ended":   returning(consumer.Postpone(time.Hour, nil)), //nolint:staticcheck // the deprecated function is under test
+		"has not ended":   returning(core.Postpone(time.Hour, nil)),
 		"has no handlers": func(*consumer.Worker) {},
 		"handler is nil":  handling(nil),
 	} {

@@ -1,7 +1,6 @@
 package tracking
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -45,14 +44,13 @@ func TestCancelledRunThatFailsIsDiscarded(t *testing.T) {
 	})
 }
 
-func TestOnCancelLearnsOnlyOfWaitingJobs(t *testing.T) {
+func TestHostLearnsWhichCancelledJobsWereWaiting(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
-		var announced [][]string
-		r.OnCancel(func(_ context.Context, ids []string) { announced = append(announced, ids) })
+		host := r.watchKeys()
 		r.enqueue("p", r.newPublish("waiting"))
 		r.ran("p", r.newPublish("running"), "")
 		testenv.Must(t, errors.Join(r.Cancel(r.ctx, "waiting"), r.Cancel(r.ctx, "running")))
-		equal(t, "announced", announced, [][]string{{"waiting"}})
+		equal(t, "waiting", host.waiting, []string{"waiting"})
 	})
 }
 
@@ -66,7 +64,7 @@ func TestCancelFreesTheKeysOfCancelledPublishesOnce(t *testing.T) {
 	})
 }
 
-func TestCancelWorksWithoutAFunctionThatFreesKeys(t *testing.T) {
+func TestCancelWorksWithoutAHost(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
 		testenv.Must(t, r.Cancel(r.ctx, "j"))

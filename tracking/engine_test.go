@@ -103,7 +103,7 @@ func (s *system) republish(ctx context.Context, _ Job, job *core.Job) error {
 }
 
 func answer(ctx context.Context, _ *core.Job) error {
-	Result(ctx, 42)
+	core.ReportResult(ctx, []byte("42"))
 	return nil
 }
 
@@ -253,7 +253,7 @@ func TestJobsFromOtherProducersAreRecordedAtDelivery(t *testing.T) {
 
 func TestOmittedPayloadsAndLargeResultsStayOutOfTheStore(t *testing.T) {
 	withSystem(t, Options{OmitPayloads: true, MaxValueSize: 100}, func(ctx context.Context, _ *core.Job) error {
-		Result(ctx, strings.Repeat("x", 100))
+		core.ReportResult(ctx, []byte(strconv.Quote(strings.Repeat("x", 100))))
 		return nil
 	}, func(t *testing.T, s *system) {
 		s.publish("j", 0, nil)

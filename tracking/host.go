@@ -25,7 +25,7 @@ func (t *Tracker) locate(process string) jobrecord.Place {
 }
 
 func (t *Tracker) wantsNotices(process string) bool {
-	return t.callbacks.wantsNotices(process) || (t.host != nil && t.host.WantsNotices(process))
+	return t.host != nil && t.host.WantsNotices(process)
 }
 
 func (t *Tracker) owesNotice(e *jobrecord.Edit) bool { return e.Withdrawn && t.wantsNotices(e.Process) }
@@ -69,7 +69,6 @@ func (t *Tracker) passOn(ctx context.Context, jobs []*jobrecord.Cancellation) {
 	if t.host != nil {
 		t.host.Release(ctx, jobs)
 	}
-	t.callbacks.release(ctx, jobs)
 }
 
 // cancellationOf takes the envelope from the record that release has loaded, if the job needs it.

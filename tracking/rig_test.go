@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -214,24 +215,39 @@ func (r *rig) downgrade(id string) {
 	})
 }
 
-// freedKeys collects the unique keys that the tracker frees, as process/key.
-type freedKeys struct {
-	mu   sync.Mutex
-	keys []string
-	err  error // fails every call
+// releasingHost collects what the tracker releases.
+type releasingHost struct {
+	placesHost
+
+	mu      sync.Mutex
+	keys    []string // as process/key
+	waiting []string // the ids of the jobs that were waiting
+	err     error    // fails the release of every key
 }
 
-func (f *fixture) watchKeys() *freedKeys {
-	freed := &freedKeys{}
-	f.FreeUniqueKeysWith(func(_ context.Context, process, key, _ string) error {
-		freed.mu.Lock()
-		defer freed.mu.Unlock()
-		if freed.err == nil {
-			freed.keys = append(freed.keys, process+"/"+key)
+func (h *releasingHost) Release(_ context.Context, jobs []*jobrecord.Cancellation) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, job := range jobs {
+		if job.WasWaiting {
+			h.waiting = append(h.waiting, job.ID)
 		}
-		return freed.err
-	})
-	return freed
+		for _, key := range job.Keys {
+			job.KeyErr = cmp.Or(job.KeyErr, h.err)
+			if h.err == nil {
+				h.keys = append(h.keys, key.Process+"/"+key.Key)
+			}
+		}
+	}
+}
+
+func (f *fixture) watchKeys() *releasingHost {
+	host := &releasingHost{placesHost: placesHost{f.host}}
+	if f.host == nil {
+		host.locator = places{}
+	}
+	f.Tracker = f.WithHost(host)
+	return host
 }
 
 // publishThrough passes jobs through the extension of p to a broker that confirms them.

@@ -37,13 +37,12 @@ type shared struct {
 
 	store entryStore
 	// backend is the store without the indexer, for the records that travel with their jobs.
-	backend   storage.Backend
-	tables    tableCheck
-	options   Options
-	rules     jobrecord.Rules
-	worker    string
-	indexer   *indexer // nil if no field is indexed
-	callbacks callbacks
+	backend storage.Backend
+	tables  tableCheck
+	options Options
+	rules   jobrecord.Rules
+	worker  string
+	indexer *indexer // nil if no field is indexed
 
 	running context.Context // ends at Close
 	stop    context.CancelFunc

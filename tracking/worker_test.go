@@ -3,7 +3,6 @@ package tracking
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -196,9 +195,9 @@ func TestChattyHandlerDoesNotFillTheBuffer(t *testing.T) {
 	})
 }
 
-func TestResultThatCannotBeEncodedIsExplained(t *testing.T) {
+func TestResultThatWasNotPassedOnIsExplained(t *testing.T) {
 	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
-		Result(ctx, errors.Is)
+		core.ReportResultError(ctx, "too large")
 		return nil
 	}, func(t *testing.T, s *system) {
 		s.publish("j", 0, nil)

@@ -116,7 +116,7 @@ func TestInvalidURLErrorsOmitThePassword(t *testing.T) {
 			t.Errorf("%s: %v, want an error without the password", text, err)
 		}
 		if _, err := kafka.Open(text, kafka.Options{}); !core.IsSetup(err) || strings.Contains(err.Error(), "canary") {
-			t.Errorf("New(%s): %v, want a *core.SetupError without the password", text, err)
+			t.Errorf("Open(%s): %v, want a *core.SetupError without the password", text, err)
 		}
 	}
 }
