@@ -22,12 +22,10 @@ import (
 
 const debounceWaitLimit = 2 * time.Minute
 
-// newDebounceLab keeps the state on a Redis whose user has only the string commands.
+// newDebounceLab keeps the state on a Redis of its own.
 func newDebounceLab(t *testing.T, b e2e.Broker) e2e.CLI {
 	l, store := e2e.NewPlay(t, e2e.LongSessions(b), "1"), testredis.Start(t)
-	testenv.Must(t, store.Client().Do(t.Context(), "ACL", "SETUSER", "state", "on", ">secret", "~consumer:state:*", "+evalsha", "+eval", "+time", "+get", "+set", "+del").Err())
-	url := strings.Replace(store.URL(), "://", "://state:secret@", 1)
-	l.Edit("transports:\n", "admin: {listen: '127.0.0.1:0'}\nstate: {transport: store, fleet: false}\ntransports:\n  store: {url: '"+url+"'}\n")
+	l.Edit("transports:\n", "admin: {listen: '127.0.0.1:0'}\nstate: {transport: store, fleet: false}\ntransports:\n  store: {url: '"+store.URL()+"'}\n")
 	return e2e.CLI{Lab: l, Binary: e2e.Worker}
 }
 

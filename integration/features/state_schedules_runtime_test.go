@@ -191,29 +191,6 @@ func TestScheduleRoutes(t *testing.T) {
 	}
 }
 
-func TestConfigSchedulesNeedOnlyStringCommands(t *testing.T) {
-	t.Parallel()
-	l, store := newStateLab(t, e2e.NewPrivateRedis(t))
-	rules := []any{"ACL", "SETUSER", "old", "on", ">secret", "~consumer:state:v1:*", "+get", "+set", "+del", "+time", "+@scripting"}
-	if err := store.Client().Do(t.Context(), rules...).Err(); err != nil {
-		t.Fatal(err)
-	}
-	l.Edit(store.URL(), "redis://old:secret@"+store.Addr)
-	l.Append(everySecond)
-	cli, hosts := e2e.CLI{Lab: l, Binary: e2e.Worker}, startHosts(l, 1)
-	awaitRuns(l, 1)
-	for _, command := range []string{"pause tick", "ls", "resume tick"} {
-		cli.Command(strings.Fields("schedules " + command)...)
-	}
-	if code, _, stderr := l.Run(e2e.Worker, "schedules", "create", "c", "--every=1s", "--process=play", "--type=t"); code != 78 || !strings.Contains(stderr, "ACL") {
-		t.Errorf("create: exit %d: %s", code, stderr)
-	}
-	awaitTicks(l, "tick", time.Now().Add(time.Second), 1)
-	if n := logged(hosts, "schedules.unavailable") + logged(hosts, "state.unavailable") + logged(hosts, "schedule.error"); n > 0 {
-		t.Errorf("the host logged %d errors: %s", n, hosts[0].Stderr.Tail())
-	}
-}
-
 func TestGoWorkerPublishesOnlyTheSchedulesOfItsQueues(t *testing.T) {
 	t.Parallel()
 	driver, err := redis.Open(testredis.Start(t).URL(), redis.Options{})

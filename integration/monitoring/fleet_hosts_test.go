@@ -112,23 +112,3 @@ func TestHostWithoutAStoreCoversItself(t *testing.T) {
 		t.Errorf("pause --all-hosts: exit code %d: %s", code, stderr)
 	}
 }
-
-func TestStoreUserWithoutHashCommandsKeepsWorking(t *testing.T) {
-	t.Parallel()
-	l := newRedisHostsLab(t)
-	if err := l.store.Client().ACLSetUser(t.Context(), "old", "on", ">pw", "~consumer:state:v1:*", "+get", "+set", "+del", "+time", "+@scripting").Err(); err != nil {
-		t.Fatal(err)
-	}
-	l.Edit(l.store.URL(), "redis://old:pw@"+l.store.Addr)
-	l.Extend("idempotency: {ttl: 1h}")
-	host := l.ready()
-	l.AwaitSuccess(hostsLimit, l.push(5, `{"ms":1500}`)...) // several polls
-	l.Push("play", "unknown.job", l.pushed, 1, func(int) string { return "{}" })
-	e2e.Eventually(t, hostsLimit, "a job without a handler becomes a dead letter", func() bool { return len(host.Entries("job.dead")) == 1 })
-	l.call(host, "GET /hosts", "", http.StatusBadGateway)
-	_, findings, _ := l.Run(l.Binary, "doctor") // fails for the broker's persistence
-	l.expectText(findings, "WARNING    fleet:", "state.fleet: false")
-	if logged := host.Entries("fleet.unavailable", "fleet.available", "state.unavailable"); len(logged) != 1 {
-		t.Errorf("the host logged %v", logged)
-	}
-}

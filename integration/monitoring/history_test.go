@@ -203,10 +203,11 @@ func TestCountsWaitForMissingPermissions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	grant("on", ">secret", "~consumer:state:*", "+get", "+set", "+del", "+time", "+@scripting")
+	grant("on", ">secret", "~consumer:state:*", "+@all")
 	addStore(l, "redis://state:secret@"+store.Addr)
-	l.Extend("idempotency: {ttl: 1h}")
 	host := l.Work()
+	e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusOK, limit)
+	grant("-@hash")
 	l.AwaitSuccess(limit, l.Push("play", "play.job", 0, 200, payload(`{"ms":200}`))...) // lasts for several flushes
 	if n := len(host.Outages("fleet.unavailable")); n != 1 {
 		t.Errorf("the missing permission was logged %d times", n)

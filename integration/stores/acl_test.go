@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/goconsumer/consumer/cmd/consumer/cli"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -41,50 +44,131 @@ func TestMinimalConsumerACLCoversTheStateStore(t *testing.T) {
 	e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusOK, limit)
 }
 
-func TestProcessWithoutStatePermissionsIsNotReady(t *testing.T) {
+// optionalRules are those of the stores' ACLs that a host can do without.
+var optionalRules = map[string][]string{"state": {"+client|tracking", "+exists"}, "tracking": {"+multi", "+exec", "+info"}}
+
+// requiredRules returns the rules for commands and keys that a store's user must have.
+func requiredRules(t *testing.T, store string) []string {
+	return slices.DeleteFunc(strings.Fields(documentedACL(t, "reference/redis.md", store)), func(rule string) bool {
+		return !strings.ContainsAny(rule[:1], "+~") || slices.Contains(optionalRules[store], rule)
+	})
+}
+
+var advice = regexp.MustCompile(`ACL SETUSER <user> ([^"\n]*)`)
+
+// refusal expects a host to end with the code for a wrong set-up, and returns the rules that it asks for.
+func (l *lab) refusal(host *e2e.Program) (rules []string) {
+	l.T.Helper()
+	code := host.Wait(limit)
+	matches := advice.FindAllStringSubmatch(host.Stderr.String(), -1)
+	if code != cli.ExitConfig || len(matches) == 0 {
+		l.T.Fatalf("exit code %d, want 78 and an ACL: %s", code, host.Stderr.Tail())
+	}
+	return strings.Fields(matches[len(matches)-1][1])
+}
+
+func TestAHostIsRefusedForEachCommandThatAStoreUserLacks(t *testing.T) {
 	t.Parallel()
-	for name, rules := range map[string]string{"keys": "~other:* +@all", "SET": "~* +@all -set"} {
-		t.Run(name, func(t *testing.T) {
+	for store := range optionalRules {
+		t.Run(store, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t, idempotency)
-			l.store("state", addUser(t, l.Server, "state", "on >secret "+rules))
-			l.checkStateOutage("state.unavailable", func() { do(t, l.Server, "ACL SETUSER state allkeys +@all") })
+			l, required := newLab(t), requiredRules(t, store)
+			l.store(store, addUser(t, l.Server, store, "on >secret "+strings.Join(required, " ")))
+			ids := l.push(3)
+			for _, rule := range required {
+				command, isCommand := strings.CutPrefix(rule, "+")
+				if !isCommand {
+					continue
+				}
+				do(t, l.Server, "ACL SETUSER "+store+" -"+command)
+				do(t, l.Server, "SCRIPT FLUSH") // forces EVAL
+				asked := l.refusal(l.Work())
+				asksForAll := strings.HasPrefix(command, "eval")
+				if !slices.Contains(asked, rule) || (len(asked) > 1) != asksForAll {
+					t.Errorf("without %s, the host asks for %s", rule, asked)
+				}
+				do(t, l.Server, "ACL SETUSER "+store+" "+rule)
+			}
+			e2e.SameIDs(t, "runs of the refused hosts", l.RunIDs(), nil)
+			l.Work()
+			l.AwaitSuccess(limit, ids...)
 		})
 	}
 }
 
-func TestStoreACLsCoverEveryFeature(t *testing.T) {
+func TestTheACLsInARefusalSuffice(t *testing.T) {
 	t.Parallel()
-	for name, acl := range map[string]struct{ state, tracking string }{
-		"manual": {documentedACL(t, "reference/redis.md", "state"), documentedACL(t, "reference/redis.md", "tracking")},
-		"release 8ab7b53": {
-			"on >secret ~consumer:state:v1:* +get +set +del +time +@scripting",
-			"on >secret ~{tracking}:* +@read +@write +@scripting +@transaction +@connection",
-		},
-	} {
+	l, store := newLabOn(t, e2e.NewRedis(testredis.Start(t, e2e.DurableRedis...)), idempotency, rateLimit), testredis.Start(t)
+	for name := range optionalRules {
+		l.store(name, addUser(t, store, name, "on >secret"))
+		do(t, store, "ACL SETUSER "+name+" "+strings.Join(l.refusal(l.Work()), " "))
+	}
+	l.useEveryFeature()
+}
+
+func TestAStoreThatIsDownAtTheStartIsCheckedWhenItReturns(t *testing.T) {
+	t.Parallel()
+	l, store := newLab(t), testredis.Start(t, "--user", "state", "on", ">secret", "~*", "+@all", "-hlen")
+	l.store("state", "redis://state:secret@"+store.Addr)
+	store.Kill()
+	host := l.Work()
+	l.AwaitSuccess(limit, l.push(1)...)
+	store.Restart()
+	if asked := l.refusal(host); !slices.Equal(asked, []string{"+hlen"}) {
+		t.Errorf("the host asks for %s", asked)
+	}
+}
+
+func TestAPermissionThatIsRevokedLaterIsAnOutage(t *testing.T) {
+	t.Parallel()
+	for name, rules := range map[string]string{"keys": "resetkeys", "SET": "-set"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l, store := newLabOn(t, e2e.NewRedis(testredis.Start(t, e2e.DurableRedis...)), idempotency, rateLimit), testredis.Start(t)
-			l.store("state", addUser(t, store, "state", acl.state))
-			l.store("tracking", addUser(t, store, "tracking", acl.tracking))
-			l.useEveryFeature()
-			denials, err := store.Client().ACLLog(t.Context(), 100).Result()
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, denial := range denials {
-				if name != "manual" && denial.Username == "state" && (denial.Object[0] == 'h' || denial.Object[0] == 'z') {
-					continue // fleet data is optional
-				}
-				optional := []string{"info", "config|get"}
-				if name != "manual" {
-					optional = append(optional, "client|tracking")
-				}
-				if !slices.Contains(optional, denial.Object) {
-					t.Errorf("user %s was denied %s", denial.Username, denial.Object)
-				}
-			}
+			l := newLab(t, idempotency)
+			l.store("state", addUser(t, l.Server, "state", "on >secret ~* +@all"))
+			host := l.Work()
+			l.AwaitSuccess(limit, l.push(1)...)
+			do(t, l.Server, "ACL SETUSER state "+rules)
+			e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusServiceUnavailable, limit)
+			e2e.AwaitLog(t, limit, host, "ACL SETUSER")
+			ids := l.push(5)
+			do(t, l.Server, "ACL SETUSER state allkeys +@all")
+			l.AwaitSuccess(limit, ids...)
+			e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusOK, limit)
 		})
+	}
+}
+
+func TestAProducerThatMayNotListItsUniqueKeyIsToldTheACL(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.store("state", addUser(t, l.Server, "state", "on >secret ~* +@all -zadd"))
+	publish := []string{"publish", "--process=play", "--type=play.job", "--meta=uniqueKey=k", "--meta=uniqueUntil=finished"}
+	code, _, stderr := l.Run(l.Binary, publish...)
+	if code == 0 || !strings.Contains(stderr, "+zadd") || l.Contents("play").Waiting() > 0 {
+		t.Fatalf("exit code %d: %s", code, stderr)
+	}
+	do(t, l.Server, "ACL SETUSER state +zadd")
+	id := l.Command(publish...)
+	l.Work()
+	l.AwaitSuccess(limit, id)
+}
+
+func TestStoreACLsCoverEveryFeature(t *testing.T) {
+	t.Parallel()
+	l, store := newLabOn(t, e2e.NewRedis(testredis.Start(t, e2e.DurableRedis...)), idempotency, rateLimit), testredis.Start(t)
+	for name := range optionalRules {
+		l.store(name, addUser(t, store, name, documentedACL(t, "reference/redis.md", name)))
+	}
+	l.useEveryFeature()
+	denials, err := store.Client().ACLLog(t.Context(), 100).Result()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, denial := range denials {
+		if denial.Object != "info" && denial.Object != "config|get" {
+			t.Errorf("user %s was denied %s", denial.Username, denial.Object)
+		}
 	}
 }
 

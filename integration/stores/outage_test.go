@@ -111,7 +111,7 @@ func TestDoctorReportsStoreProblems(t *testing.T) {
 		"state full":            {"state", fill, 0, "warning", "maxmemory"},
 		"state down":            {"state", "", 69, "error", "refused"},
 		"tracking evicts":       {"tracking", evict + "allkeys-lru", 0, "warning", "allkeys-lru"},
-		"tracking without XADD": {"tracking", "ACL SETUSER default -xadd", 1, "error", "XADD"},
+		"tracking without XADD": {"tracking", "ACL SETUSER default -xadd", 1, "error", "+xadd"},
 		"tracking down":         {"tracking", "", 69, "error", "refused"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -37,6 +37,9 @@ type Attachment struct {
 	// functions of an answer can share state between its batches.
 	Changes func(ChangeKind) Answer
 
+	// Verify checks the feature's store when a Host starts, and is repeated until the store answers. A *core.SetupError or
+	// a missing permission stops the host.
+	Verify func(context.Context) error
 	// Refuse may keep a Host from starting a process, or from reloading it. s has the config that is about to apply.
 	Refuse func(ctx context.Context, s *Service, p *config.Process) error
 	// Start is called before a Host starts its processes, but not in child processes. It may

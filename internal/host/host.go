@@ -121,6 +121,10 @@ func (h *Host) Version() string {
 // down gracefully. processes.ExitCode classifies its error.
 func (h *Host) Run(ctx context.Context) error {
 	s := h.service
+	unverified, err := verifyStores(ctx, s.attachments, verifyInterval)
+	if err != nil {
+		return err
+	}
 	if err := h.refusal(ctx, s, h.picked); err != nil {
 		return err
 	}
@@ -147,10 +151,17 @@ func (h *Host) Run(ctx context.Context) error {
 			}
 		})
 	}
-	err := h.manager.Run(ctx)
+	var refusal error
+	background.Go(func() {
+		refusal = verifyLater(ctx, unverified)
+		if refusal != nil {
+			stop()
+		}
+	})
+	err = h.manager.Run(ctx)
 	stop()
 	background.Wait()
-	return errors.Join(append(errs, err)...)
+	return errors.Join(append(errs, refusal, err)...)
 }
 
 // refusal asks the features about all processes at once, so that a store that hangs delays the start only once.

@@ -3,12 +3,14 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
 	"github.com/goconsumer/consumer/internal/state/writer"
@@ -44,7 +46,7 @@ func attachState(s *Service) (Attachment, error) {
 		}
 	}
 	return Attachment{
-		Name: "state", Run: s.maintainState, Diagnose: s.diagnoseState, Metrics: s.WithHostLabel(s.state.metrics),
+		Name: "state", Verify: s.verifyState, Run: s.maintainState, Diagnose: s.diagnoseState, Metrics: s.WithHostLabel(s.state.metrics),
 		Close: s.state.close,
 	}, nil
 }
@@ -179,6 +181,27 @@ func (s *Service) WithState(build func(*state.Store) core.Extension) core.Extens
 	return build(store)
 }
 
+// verifyState checks the tables and grants of a store on PostgreSQL, or the ACL of one on Redis.
+func (s *Service) verifyState(ctx context.Context) error {
+	cfg := s.StateConfig()
+	if cfg.State == nil {
+		return nil
+	}
+	store, err := s.State()
+	if err != nil {
+		return err
+	}
+	if db := s.StoreDB(cfg, cfg.State.Transport); db != nil {
+		err = pgsql.Verify(ctx, db, pgsql.State)
+	} else {
+		err = store.CheckACL(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("state store: %w", err)
+	}
+	return nil
+}
+
 func (s *Service) diagnoseState(ctx context.Context, c *Checkup) {
 	cfg := s.StateConfig()
 	if cfg.State == nil {
@@ -193,7 +216,10 @@ func (s *Service) diagnoseState(ctx context.Context, c *Checkup) {
 			if err != nil {
 				return err
 			}
-			return store.Check(ctx)
+			if err := store.Check(ctx); err != nil {
+				return err
+			}
+			return store.CheckACL(ctx)
 		},
 	})
 }

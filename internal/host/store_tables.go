@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -15,8 +14,6 @@ import (
 )
 
 const (
-	verifyTimeout  = 10 * time.Second
-	verifyInterval = time.Second
 	expireInterval = 30 * time.Second
 
 	// expireFailedEvent is the log event for expired rows that could not be deleted.
@@ -59,35 +56,8 @@ func (s *Service) StoreDB(cfg *config.Config, transport string) pgsql.DB {
 	return database.StoreDB()
 }
 
-// VerifyTables returns a *core.SetupError if a store's tables are missing or closed to this user. It
-// waits for a database that is down. A store without tables passes.
-func (s *Service) VerifyTables(ctx context.Context, cfg *config.Config, transport string, part pgsql.Part) error {
-	db := s.StoreDB(cfg, transport)
-	if db == nil {
-		return nil
-	}
-	for {
-		limited, cancel := context.WithTimeout(ctx, verifyTimeout)
-		err := pgsql.Verify(limited, db, part)
-		cancel()
-		if core.IsSetup(err) {
-			return core.Setupf("%s store: %s", part, err)
-		}
-		if err == nil || !wait.Sleep(ctx, verifyInterval) { // the store's own calls log an outage
-			return nil
-		}
-	}
-}
-
-// maintainState verifies the state store's tables, and deletes their expired rows until ctx ends.
+// maintainState deletes the expired rows of the state store's tables until ctx ends.
 func (s *Service) maintainState(ctx context.Context) error {
-	cfg := s.StateConfig()
-	if cfg.State != nil {
-		err := s.VerifyTables(ctx, cfg, cfg.State.Transport, pgsql.State)
-		if err != nil {
-			return err
-		}
-	}
 	owner := state.NewOwner()
 	var outage warn.Outage
 	s.Poll(ctx, 0, nil, func() time.Duration {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
@@ -77,7 +78,7 @@ func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreChec
 	if err == nil {
 		err = store.Check(ctx)
 	}
-	refused := state.IsRedisReply(err)
+	refused := state.IsRedisReply(err) || (secret.IsDenied(err) && !hasTables)
 	switch {
 	case errors.Is(err, ErrEmbedded):
 		c.Add(store.Name, transport.SeverityInfo, "the "+store.Name+" store is in the host's memory",

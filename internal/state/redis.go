@@ -3,13 +3,13 @@ package state
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -127,18 +127,22 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 			r.sharded.Store(true)
 			return r.Run(ctx, script, calls)
 		case err != nil && !redis.HasErrorPrefix(err, "NOSCRIPT"):
-			return nil, RefreshSlots(ctx, r.client, err)
+			return nil, r.failure(ctx, err)
 		}
 	}
 	replies := make([]string, 0, len(calls))
 	for _, cmd := range cmds {
 		part, err := cmd.Result()
 		if err != nil {
-			return nil, RefreshSlots(ctx, r.client, err)
+			return nil, r.failure(ctx, err)
 		}
 		replies = append(replies, part...)
 	}
 	return replies, nil
+}
+
+func (r *Redis) failure(ctx context.Context, err error) error {
+	return RefreshSlots(ctx, r.client, redisRole(r.prefix).Explain(err))
 }
 
 // command returns an EVAL or EVALSHA. Its arguments are pointers, which are not copied to the heap.
@@ -170,21 +174,15 @@ func appendPointers(args []any, values []string) []any {
 // Close implements Backend.
 func (r *Redis) Close() error { return r.release() }
 
-// denied matches the replies of Redis versions to a command that the ACL lacks.
-var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)
-
-// IsDenied reports whether a call has failed because the store's user lacks a permission.
-func IsDenied(err error) bool {
-	return err != nil && (denied.MatchString(err.Error()) || pgsql.Code(err) == pgsql.CodeNoPermission)
-}
-
 // IsRedisReply reports whether an error is a reply of a Redis server.
 func IsRedisReply(err error) bool {
 	_, isReply := errors.AsType[redis.Error](err)
 	return isReply
 }
 
-func isErrorReply(err error) bool { return IsRedisReply(err) || pgsql.Code(err) != "" }
+func isErrorReply(err error) bool {
+	return IsRedisReply(err) || secret.IsDenied(err) || pgsql.Code(err) != ""
+}
 
 // RefreshSlots returns err. After an error it has a Cluster client reload its slot map, since
 // go-redis would keep sending to a failed primary for up to a minute.

@@ -38,7 +38,7 @@ type assembly struct {
 //	now()                     the store's time in microseconds
 //	set(key, value, ...)      SET, with NX or GET as the first option if used
 //	write(command, key, ...)  a write to a hash or sorted set that needs memory
-//	redis.call(command, ...)  any other command of the ACL in docs/reference/redis.md
+//	redis.call(command, ...)  any other command of redisRole
 //	declared(name)            name if the call has declared that key, and otherwise false
 //	lacksKeys()               whether declared has returned false
 //	shared()                  the values of Call.Shared

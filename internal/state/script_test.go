@@ -29,7 +29,7 @@ func TestSimulatedCommandsMatchRedis(t *testing.T) {
 	redis := state.New(state.NewRedis(testredis.Start(t).Client(), "test", false), slog.New(slog.DiscardHandler))
 	commands := map[string][]string{
 		"string": {"GET", "SET m", "SET m NX", "SET m GET", "SET m NX PX 60000", "DEL", "PEXPIRE 60000", "PEXPIRE 0"},
-		"hash":   {"HSET m n", "HSET m n m n", "HSETNX m n", "HINCRBY m n", "HGET m", "HMGET m m", "HGETALL", "HLEN", "HDEL m m", "DEL"},
+		"hash":   {"HSET m n", "HSET m n m n", "HINCRBY m n", "HGET m", "HMGET m m", "HGETALL", "HLEN", "HDEL m m", "DEL"},
 		"sorted": {
 			"ZADD n m", "ZADD n m n m", "ZADD 1767225600123456 m", "ZSCORE m", "ZCARD", "ZCOUNT (n n", "ZREM m", "ZRANGE n n", "ZRANGE n n REV WITHSCORES",
 			"ZRANGE -inf (n BYSCORE WITHSCORES", "ZRANGE +inf n BYSCORE REV LIMIT 1 2", "ZRANGE n +inf BYSCORE LIMIT 0 -1",
@@ -52,15 +52,6 @@ func TestSimulatedCommandsMatchRedis(t *testing.T) {
 			t.Fatalf("command %d, %v: memory replied %q (%v), Redis %q (%v)", i, args, got, gotErr, want, wantErr)
 		}
 	}
-}
-
-func TestCheckCollections(t *testing.T) {
-	t.Parallel()
-	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		if err := store.CheckCollections(t.Context()); err != nil {
-			t.Error(err)
-		}
-	})
 }
 
 func TestOverdraftWritesCollectionsToAFullServer(t *testing.T) {

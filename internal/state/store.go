@@ -37,9 +37,8 @@ const checkKey = "{check}"
 const maxDeclarations = 8
 
 var (
-	checkScript            = LoadScript(sources, "check")
-	checkCollectionsScript = LoadScript(sources, "check_collections")
-	clockScript            = LoadScript(sources, "clock")
+	checkScript = LoadScript(sources, "check")
+	clockScript = LoadScript(sources, "clock")
 )
 
 // Backend keeps the data.
@@ -76,7 +75,6 @@ type Store struct {
 	isRoot  bool   // it is not from Separate or Quiet
 	log     *slog.Logger
 	leases  leases
-	check   *Script // tells whether a server that refused a call has recovered
 
 	health     storehealth.Status
 	outage     warn.Outage
@@ -106,13 +104,13 @@ func New(backend Backend, log *slog.Logger) *Store { return NewWithWriter(backen
 // NewWithWriter also takes over a writer, for features that need that before the store is open.
 func NewWithWriter(backend Backend, w *writer.Writer, log *slog.Logger) *Store {
 	k := keeper.New(ForRenewal(context.Background()))
-	s := newStore(&common{backend: backend, keeper: k, grace: newGrace(k), writer: w}, "state", log, checkScript)
+	s := newStore(&common{backend: backend, keeper: k, grace: newGrace(k), writer: w}, "state", log)
 	s.isRoot = true
 	return s
 }
 
-func newStore(c *common, name string, log *slog.Logger, check *Script) *Store {
-	s := &Store{common: c, tables: c.backend.Tables(), name: name, log: log, check: check}
+func newStore(c *common, name string, log *slog.Logger) *Store {
+	s := &Store{common: c, tables: c.backend.Tables(), name: name, log: log}
 	s.initLeases()
 	if s.HasTables() {
 		s.claimStore = claimTables{s}
@@ -125,13 +123,11 @@ func newStore(c *common, name string, log *slog.Logger, check *Script) *Store {
 
 // Separate returns a store on the same backend that has its own health, so that its errors
 // never delay a job. It logs outages as NAME.unavailable and needs no closing.
-func (s *Store) Separate(name string) *Store {
-	return newStore(s.common, name, s.log, checkCollectionsScript)
-}
+func (s *Store) Separate(name string) *Store { return newStore(s.common, name, s.log) }
 
 // Quiet is Separate for calls whose errors are not worth a log line.
 func (s *Store) Quiet() *Store {
-	return newStore(s.common, "state", slog.New(slog.DiscardHandler), checkScript)
+	return newStore(s.common, "state", slog.New(slog.DiscardHandler))
 }
 
 // NewMemoryBackend returns an empty backend for one OS process.
@@ -193,12 +189,12 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 	status := err
 	if err == nil && s.refusing.Load() {
 		// A full, read-only or restricted server still accepts calls that store nothing.
-		status = s.tryWrite(limited, s.check)
+		status = s.checkRecovery(limited)
 	}
 	if !wait.HasEnded(ctx) {
 		s.observe(status)
 		writeerr.Report(s, writeerr.Store, status)
-		// Another store may only lack a permission that leases do not need.
+		// The error reply to another store may concern only that store's data.
 		if s.isRoot || !isErrorReply(status) {
 			s.grace.observe(&s.grace.calls, began, status)
 		}
@@ -209,17 +205,20 @@ func (s *Store) call(ctx context.Context, request func(context.Context) error) e
 	return nil
 }
 
-// tryWrite needs a server that accepts writes, but leaves no data. A backend with tables has no use for the script.
-func (s *Store) tryWrite(ctx context.Context, script *Script) error {
+func (s *Store) checkRecovery(ctx context.Context) error {
+	if err := s.CheckACL(ctx); err != nil {
+		return err
+	}
+	return s.tryWrite(ctx)
+}
+
+// tryWrite needs a server that accepts writes, but leaves no data.
+func (s *Store) tryWrite(ctx context.Context) error {
 	if s.HasTables() {
 		return s.tables.Transact(ctx, func(tx *table.Tx) { keyRows.Delete(tx, keyRow{Key: checkKey}) })
 	}
-	_, err := s.scripts.Run(ctx, script, []Call{{Key: checkKey}})
+	_, err := s.scripts.Run(ctx, checkScript, []Call{{Key: checkKey}})
 	return err
-}
-
-func (s *Store) checkWith(ctx context.Context, script *Script) error {
-	return s.call(ctx, func(ctx context.Context) error { return s.tryWrite(ctx, script) })
 }
 
 type storeError struct{ cause error }
@@ -267,7 +266,7 @@ func (s *Store) Up(ctx context.Context) bool {
 	if down && s.probing.CompareAndSwap(false, true) {
 		go func() {
 			defer s.probing.Store(false)
-			_ = s.checkWith(context.WithoutCancel(ctx), s.check) // updates Outage
+			_ = s.Check(context.WithoutCancel(ctx)) // updates Outage
 		}()
 	}
 	return !down
@@ -283,8 +282,8 @@ func (s *Store) Responsive() error {
 	return nil
 }
 
-// Check tries a write, and leaves no data behind. On Redis it uses every command that string scripts use.
-func (s *Store) Check(ctx context.Context) error { return s.checkWith(ctx, checkScript) }
+// Check tries a write, and leaves no data behind.
+func (s *Store) Check(ctx context.Context) error { return s.call(ctx, s.tryWrite) }
 
 // Probe is Check for idle engines. While the store is up, they share one call in each probeInterval.
 func (s *Store) Probe(ctx context.Context) error {
@@ -293,11 +292,6 @@ func (s *Store) Probe(ctx context.Context) error {
 		return s.Check(ctx)
 	}
 	return nil
-}
-
-// CheckCollections is Check for the commands on hashes and sorted sets.
-func (s *Store) CheckCollections(ctx context.Context) error {
-	return s.checkWith(ctx, checkCollectionsScript)
 }
 
 // Now returns the time on the store's clock.

@@ -52,7 +52,7 @@ while read -r script; do
 		;;
 	transport/redis/*) cat "$(dirname "$script")/lib.lua" "$script" | check "$script" KEYS ARGV cjson || failed=1 ;;
 	tracking/*) is_included "$script" || expand "$script" | check "$script" KEYS ARGV || failed=1 ;;
-	*/frame.lua) check "$script" KEYS ARGV <"$script" || failed=1 ;;
+	*/frame.lua | */redisacl/*) check "$script" KEYS ARGV <"$script" || failed=1 ;;
 	*) is_included "$script" || expand "$script" | check "$script" key now set write declared lacksKeys shared || failed=1 ;;
 	esac
 done < <(find internal tracking transport -name '*.lua' | sort)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -60,7 +61,7 @@ func kitUser(t *testing.T, raw *goredis.Client) string {
 		}
 		grant(t, raw, "kit", rules...)
 	}
-	grant(t, raw, "kit", "+hlen", "+xadd", "+xread") // for keyed queues
+	grant(t, raw, "kit", "+xadd", "+xread") // for keyed queues
 	grant(t, raw, "kit", "+client|setname", "+client|id", "+client|unblock", "+scan", "+script|load", "+lmove")
 	return "kit:secret@"
 }
@@ -110,18 +111,18 @@ func checkEachDenialIsNamed(t *testing.T, server *testredis.Server) {
 	if err := open("whole", rules...); err != nil {
 		t.Fatal(err)
 	}
-	missing := map[string]string{} // expected error text by ACL rule
+	onlyForState := []string{"+hgetall", "+hlen"}
+	missing := map[string]string{} // expected error text by ACL rule, with $ for its end
 	for _, rule := range rules {
-		switch name, isCommand := strings.CutPrefix(rule, "+"); {
-		case isCommand:
-			missing[rule] = "may not run " + strings.ReplaceAll(name, "|", " ") + ";"
-			if name == "evalsha" || name == "eval" { // the server's own error
-				missing[rule] = "'" + name + "'"
-			}
+		switch {
+		case rule == "+evalsha" || rule == "+eval": // No script runs, so the error has all rules.
+			missing[rule] = " " + rule + " "
+		case strings.HasPrefix(rule, "+") && !slices.Contains(onlyForState, rule):
+			missing[rule] = "acl setuser <user> " + rule + "$"
 		case rule == "~job:dead:{orders}*":
-			missing[rule] = "may not use the keys job:dead:{orders};"
+			missing[rule] = "acl setuser <user> ~job:dead:{orders}$"
 		case rule == "~dq:*:{orders}*":
-			missing[rule] = "key dq:consumers:{orders}"
+			missing[rule] = " ~dq:consumers:{orders} "
 		}
 	}
 	number := 0
@@ -129,10 +130,33 @@ func checkEachDenialIsNamed(t *testing.T, server *testredis.Server) {
 		number++
 		rest := slices.DeleteFunc(slices.Clone(rules), func(r string) bool { return r == rule })
 		err := open(fmt.Sprintf("user%d", number), rest...)
-		if _, setup := errors.AsType[*core.SetupError](err); !setup || !strings.Contains(strings.ToLower(err.Error()), name) {
+		if _, setup := errors.AsType[*core.SetupError](err); !setup || !strings.Contains(strings.ToLower(err.Error())+"$", name) {
 			t.Errorf("without %s: %v", rule, err)
 		}
 	}
+}
+
+func TestTheACLInAWorkersRefusalSuffices(t *testing.T) {
+	t.Parallel()
+	server := testredis.Start(t)
+	raw := server.Client()
+	grant(t, raw, "new", "on", ">secret")
+	d, err := Open(as("new", server), quick)
+	testenv.Must(t, err)
+	defer d.Close(context.Background())
+	b := binding(func(b *core.Binding) {
+		b.Queue = "orders [eu]*"
+		b.Priority = core.PriorityLevels
+	})
+	_, err = d.OpenSource(t.Context(), b, &recorder{})
+	_, rules, hasRules := strings.Cut(fmt.Sprint(err), "ACL SETUSER <user> ")
+	if !core.IsSetup(err) || !hasRules {
+		t.Fatalf("got %v", err)
+	}
+	grant(t, raw, "new", strings.Fields(rules)...)
+	source, err := d.OpenSource(t.Context(), b, &recorder{})
+	testenv.Must(t, err)
+	testenv.Must(t, source.Close(context.Background()))
 }
 
 func TestDocumentedPublisherACL(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
@@ -184,7 +185,7 @@ func TestNoAddressIsKnownWithoutAccessToAStateStore(t *testing.T) {
 	onOldBroker(t, func(t *testing.T, w *sim.World, _ *drivertest.Memory) {
 		denied := w.State.Connect()
 		denied.Intercept(func(context.Context, []state.Call, func() error) error {
-			return errors.New("NOPERM no access to this key")
+			return secret.Denied(errors.New("NOPERM no access to this key"))
 		})
 		for name, program := range map[string]sim.Program{"denied": {State: denied}, "no store": {Edit: func(cfg *config.Config) { cfg.State = nil }}} {
 			s := w.OpenForTest(program)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
@@ -45,7 +44,7 @@ func AllRemoved(ctx context.Context, s *host.Service) (all []Previous, _ error) 
 		return nil, nil
 	}
 	names, err := state.ReadReports[string](ctx, store, namesTopic)
-	if state.IsDenied(err) || core.IsSetup(err) {
+	if isOutOfReach(err) {
 		return nil, nil
 	}
 	names = slices.DeleteFunc(names, func(name state.Report[string]) bool { return s.Config().Process(name.Value) != nil })

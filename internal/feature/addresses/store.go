@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
@@ -72,14 +73,17 @@ func openStore(s *host.Service) *state.Store {
 	return store.Quiet()
 }
 
-// read finds no entry for an account that is limited to other data.
+// isOutOfReach reports whether a call has failed because this program has no use of the store. The roles of a
+// publisher and of a queue's operator need none, although their config may name it.
+func isOutOfReach(err error) bool { return secret.IsDenied(err) || core.IsSetup(err) }
+
 func read(ctx context.Context, s *host.Service, process string) ([]state.Report[entry], error) {
 	store := openStore(s)
 	if store == nil {
 		return nil, nil
 	}
 	entries, err := state.ReadReports[entry](ctx, store, topicOf(process))
-	if state.IsDenied(err) || core.IsSetup(err) {
+	if isOutOfReach(err) {
 		return nil, nil
 	}
 	return entries, err

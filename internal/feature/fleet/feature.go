@@ -36,17 +36,9 @@ func Feature(s *host.Service) (host.Attachment, error) {
 }
 
 func diagnose(ctx context.Context, s *host.Service, c *host.Checkup) {
-	store, shared, err := s.FleetStore()
+	_, shared, err := s.FleetStore()
 	if err != nil || !shared {
 		return
-	}
-	err = store.CheckCollections(ctx)
-	switch {
-	case err == nil:
-		c.Add("fleet", transport.SeverityOK, "the state store permits the commands for fleet data", "", "")
-	case store.Responsive() == nil && store.Check(ctx) == nil: // otherwise the check of the state store fails too
-		c.Add("fleet", transport.SeverityWarning, err.Error(), "hosts and history are not reported, and overrides for all hosts have no effect",
-			"grant the ACL listed in docs/reference/redis.md, or set state.fleet: false")
 	}
 	if IsPaused(ctx, s, c.Process.Name) {
 		c.Add("fleet", transport.SeverityWarning, "the process is paused on all hosts", "its jobs wait", "lift the pause with resume --all-hosts")

@@ -7,7 +7,7 @@
 //
 // In an outage of the store, a new host cannot report. So a host whose call fails postpones every job without a handler,
 // until the others have had time to report again. If such jobs would be dropped, the new host first waits until every
-// other host has had a call fail. A host that has lacked the permission for reports since its start postpones nothing.
+// other host has had a call fail.
 //
 // A host that starts just after an outage postpones those jobs too, if the list of hosts shows that outage. The list does
 // not show every one, so the host also trusts no reading of its first settleTime.
@@ -177,7 +177,7 @@ func (d *directory) exchange(ctx context.Context) (ok bool) {
 	err := store.WriteReport(limited, topic, own.id(), lifetime, own)
 	defer d.lock()()
 	if err != nil {
-		d.noteFailure(began, err)
+		d.keepThroughOutage(began)
 		return false
 	}
 	return d.read(ctx, store)
@@ -190,7 +190,7 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 	began := time.Now()
 	stored, err := state.ReadReports[report](ctx, store, topic)
 	if err != nil {
-		d.noteFailure(began, err)
+		d.keepThroughOutage(began)
 		return false
 	}
 	d.nextRead = began.Add(maxAge)
@@ -225,17 +225,6 @@ func (d *directory) checkForOutageBeforeStart(ctx context.Context, store *state.
 		d.outageBegan = d.firstReadAt
 		d.unsureUntil = until
 	}
-}
-
-// noteFailure treats a failed call as an outage, unless the store's user has never had the permission for reports.
-// Such a user is valid, so its host would postpone jobs forever. It is called with the lock held.
-func (d *directory) noteFailure(began time.Time, err error) {
-	if state.IsDenied(err) && d.firstReadAt.IsZero() {
-		d.isFailing = false
-		d.nextRead = time.Now().Add(interval)
-		return
-	}
-	d.keepThroughOutage(began)
 }
 
 // keepThroughOutage keeps the known reports, which their hosts cannot renew, and spares the jobs a wait for

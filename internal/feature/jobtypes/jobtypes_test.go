@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
 	fleetfeature "github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/jobtypes"
@@ -465,13 +466,13 @@ func TestAHostWithoutFleetDataSkipsAtOnce(t *testing.T) {
 func (f fleet) deny(part string) {
 	f.State.Intercept(func(_ context.Context, calls []state.Call, call func() error) error {
 		if strings.Contains(fmt.Sprint(calls), part) {
-			return errors.New("NOPERM this user has no permissions to run the command")
+			return secret.Denied(errors.New("NOPERM this user has no permissions to run the command"))
 		}
 		return call()
 	})
 }
 
-func TestAMissingPermissionIsAnOutageOnlyForAHostThatHadIt(t *testing.T) {
+func TestAMissingPermissionIsAnOutage(t *testing.T) {
 	for calls, part := range map[string]string{"all calls": "", "writes": "handlers"} {
 		for _, setting := range []string{"skip", "dead"} {
 			for _, hadIt := range []bool{false, true} {
@@ -482,34 +483,13 @@ func TestAMissingPermissionIsAnOutageOnlyForAHostThatHadIt(t *testing.T) {
 					f.start(sim.Program{}, nil, "order.paid")
 					f.deny(part)
 					sim.Advance(time.Minute)
-					if got := f.isKept("order.viewed"); got != hadIt {
-						t.Errorf("%s, %s denied, after the start %t: the job waits: %t", setting, calls, hadIt, got)
+					if !f.isKept("order.viewed") {
+						t.Errorf("%s, %s denied, after the start %t: the job is gone, although another host may handle it", setting, calls, hadIt)
 					}
 				})
 			}
 		}
 	}
-}
-
-func TestAHostThatHasNeverReportedPostponesJobsOnlyInAnOutage(t *testing.T) {
-	run(t, "skip", func(t *testing.T, f fleet) {
-		f.setDown(true)
-		f.start(sim.Program{}, nil, "order.paid")
-		// The second outage must not count from the first, or its job would wait for a minute.
-		for outage := 1; outage <= 2; outage++ {
-			f.setDown(true)
-			sim.Advance(2 * time.Second)
-			if !f.isKept("order.viewed") {
-				t.Errorf("outage %d: a job is skipped although another host may handle it", outage)
-			}
-			f.deny("")
-			sim.Advance(20 * time.Second)
-			if f.broker.Held("billing").Waiting() > 0 {
-				t.Errorf("outage %d: the job still waits", outage)
-			}
-			sim.Advance(10 * time.Minute)
-		}
-	})
 }
 
 func TestAHostWithTheSameTypesStartsAtOnce(t *testing.T) {

@@ -20,8 +20,7 @@ func (r *Reconciler) isMoving(ctx context.Context, process string) bool {
 		return false
 	}
 	moves, err := state.ReadReports[bool](ctx, store.Quiet(), movingTopic(process))
-	hasFailed := err != nil && !state.IsDenied(err)
-	return hasFailed || len(moves) > 0
+	return err != nil || len(moves) > 0
 }
 
 func (r *Reconciler) answerChange(kind host.ChangeKind) host.Answer {

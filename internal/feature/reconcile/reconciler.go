@@ -178,8 +178,7 @@ func (r *Reconciler) surveyUnderLease(ctx context.Context, t target, participant
 	return cooldown
 }
 
-// holdLease acquires or renews a lease, and reports whether this host may survey. Without a state store, or without
-// permission to use it, every host may.
+// holdLease acquires or renews a lease, and reports whether this host may survey. Without a state store, every host may.
 func (r *Reconciler) holdLease(ctx context.Context, lease state.Claim, duration time.Duration) bool {
 	if r.service.StateConfig().State == nil {
 		return true
@@ -189,8 +188,5 @@ func (r *Reconciler) holdLease(ctx context.Context, lease state.Claim, duration 
 		return false
 	}
 	statuses, err := store.Quiet().Acquire(ctx, duration, lease)
-	if err != nil {
-		return state.IsDenied(err)
-	}
-	return statuses[0].Acquired
+	return err == nil && statuses[0].Acquired
 }

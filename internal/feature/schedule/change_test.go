@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"strings"
@@ -11,9 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -93,17 +90,6 @@ func TestListReturnsTheConfigDuringAnOutage(t *testing.T) {
 		page, err := List(t.Context(), service, schedule.Query{})
 		if !errors.Is(err, core.ErrUnavailable) || len(page.Schedules) != 1 {
 			t.Errorf("got %+v, %v", page, err)
-		}
-	})
-}
-
-func TestMissingPermissionIsExplained(t *testing.T) {
-	onSite(t, func(t *testing.T, s *site) {
-		s.State = sim.NewScriptStore() // only Redis has an ACL
-		s.State.Intercept(func(context.Context, []state.Call, func() error) error { return errors.New("NOPERM") })
-		_, err := Save(t.Context(), s.open(), everyMinute)
-		if err == nil || !strings.Contains(err.Error(), "ACL listed in docs/reference/redis.md") {
-			t.Errorf("got %v", err)
 		}
 	})
 }

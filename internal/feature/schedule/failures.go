@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
@@ -83,9 +82,5 @@ func (w *failureWriter) write(ctx context.Context, notes []failure) error {
 	for _, note := range notes {
 		latest[note.name] = note
 	}
-	err = c.failures.noteFailures(ctx, w.list, slices.Collect(maps.Values(latest)))
-	if state.IsDenied(err) { // An account may run schedules without this list.
-		return nil
-	}
-	return err
+	return c.failures.noteFailures(ctx, w.list, slices.Collect(maps.Values(latest)))
 }

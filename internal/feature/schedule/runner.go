@@ -162,7 +162,7 @@ func (r *runner) reportDropped(ctx context.Context, stored time.Time) error {
 		return nil
 	}
 	dropped := gap{timeline: r.timeline, source: schedule.SourceConfig, from: from, to: r.position, cause: r.causeSince(ctx, first)}
-	// A user who may not write the list must still be able to publish.
+	// The ticks matter more than this note, and the log has the gap too.
 	_ = noteGaps(ctx, r.drops, []gap{dropped})
 	return nil
 }

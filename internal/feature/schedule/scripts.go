@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -80,11 +79,7 @@ func (s scripts) call(ctx context.Context, script *state.Script, shards []string
 	for _, shard := range shards {
 		call.Keys = append(call.Keys, ":due:"+shard)
 	}
-	replies, err := s.Run(ctx, script, call)
-	if state.IsDenied(err) {
-		return nil, core.Setupf("run-time schedules need the state store ACL listed in docs/reference/redis.md: %s", err)
-	}
-	return replies, err
+	return s.Run(ctx, script, call)
 }
 
 func (s scripts) load(ctx context.Context, names ...string) ([]record, time.Time, error) {

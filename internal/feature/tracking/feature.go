@@ -6,13 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -47,12 +45,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	tracker = tracking.New(store, options).WithHost(program)
 	a.Value = tracker
 	a.Changes = changes{tracker: tracker}.answer
-	a.Run = func(ctx context.Context) error {
-		if cfg.Store != nil {
-			return verifyGivenStore(ctx, tracker)
-		}
-		return s.VerifyTables(ctx, startup, cfg.Transport, pgsql.Tracking)
-	}
+	a.Verify = tracker.Check
 	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.participant())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
 	a.Extend = func(p *config.Process) core.Extension {
@@ -95,17 +88,6 @@ func IsOn(s *host.Service, transport string) bool {
 	}
 	defer func() { _ = closeStore() }() // It has not been used.
 	return isTracked && tracker.Uses(store)
-}
-
-// verifyGivenStore is VerifyTables for a store from Go code. It tries once, because the store may be of any kind.
-func verifyGivenStore(ctx context.Context, tracker *tracking.Tracker) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	err := tracker.Check(ctx)
-	if core.IsSetup(err) {
-		return err
-	}
-	return nil // the tracker's own calls log an outage
 }
 
 // outagePolicy makes jobs wait if they cannot run without the store's server anyway. Giving up

@@ -136,6 +136,6 @@ func (w *watcher) extendKey(ctx context.Context, process string, job *core.Job, 
 	if err := shared.Finish(ctx, claim); err != nil {
 		return err
 	}
-	_ = w.apply(ctx, dueChanges(process, origin, claim, delay)...) // an account may lack the permissions
+	_ = w.apply(ctx, dueChanges(process, origin, claim, delay)...) // A change that the store misses is repeated.
 	return nil
 }

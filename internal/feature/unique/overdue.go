@@ -19,7 +19,7 @@ func (w *watcher) participant() reconcile.Participant {
 	return reconcile.Participant{Processes: w.processes, Overdue: w.overdue, Act: w.free}
 }
 
-// openQuiet is for calls that an account without unique jobs may be denied. Its result is nil without a state store.
+// openQuiet is for surveys, whose errors must not delay a job. Its result is nil without a state store.
 func (w *watcher) openQuiet() (*state.Store, store) {
 	shared, err := w.service.State()
 	if err != nil {

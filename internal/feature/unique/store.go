@@ -16,8 +16,6 @@ type store interface {
 	processes(ctx context.Context) ([]string, error)
 	// overdue returns up to limit keys whose jobs were due longer ago than age.
 	overdue(ctx context.Context, process string, age time.Duration, limit int) ([]state.Claim, error)
-	// Up reports whether the latest call succeeded. It does not wait.
-	Up(ctx context.Context) bool
 }
 
 func storeOn(shared *state.Store) store {

@@ -2,7 +2,6 @@ package unique
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -25,29 +24,12 @@ type watcher struct {
 	pending *writer.Queue[change]
 	// expiredAt belongs to the loop of the reconciler.
 	expiredAt time.Time
-
-	mu    sync.Mutex
-	store store // nil until the first use
 }
 
 func newWatcher(s *host.Service) *watcher {
 	w := &watcher{service: s}
 	w.pending = writer.NewQueue(s.Writer(), writer.Policy{MaxRetry: retryInterval}, writer.Bounds{Pending: maxPending, Batch: maxPending / 10}, w.write)
 	return w
-}
-
-// open returns a store with its own health, since an account may use keys without being able to list them.
-func (w *watcher) open() (store, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.store == nil {
-		shared, err := w.service.State()
-		if err != nil {
-			return nil, err
-		}
-		w.store = storeOn(shared.Separate("unique"))
-	}
-	return w.store, nil
 }
 
 // apply writes changes after those that are pending. Changes that the store misses become pending.
@@ -64,28 +46,23 @@ func (w *watcher) apply(ctx context.Context, changes ...change) error {
 }
 
 // list is apply for new keys, which must not become pending. It tries the store even after an earlier failure.
-// An account that may not list keys can still take them, so that is no error.
 func (w *watcher) list(ctx context.Context, changes ...change) error {
-	st, err := w.open()
+	shared, err := w.service.State()
 	if err != nil {
 		return err
 	}
-	err = applyByProcess(ctx, st, changes)
-	if state.IsDenied(err) {
-		return nil
-	}
-	return err
+	return applyByProcess(ctx, storeOn(shared), changes)
 }
 
 func (w *watcher) write(ctx context.Context, changes []change) error {
-	st, err := w.open()
+	shared, err := w.service.State()
 	if err != nil {
 		return err
 	}
-	if !st.Up(ctx) {
+	if !shared.Up(ctx) {
 		return host.Errorf(core.ErrUnavailable, "the state store cannot list unique keys")
 	}
-	return applyByProcess(ctx, st, changes)
+	return applyByProcess(ctx, storeOn(shared), changes)
 }
 
 func applyByProcess(ctx context.Context, st store, changes []change) error {

@@ -49,7 +49,7 @@ func (w *Workflows) pollOnce(ctx context.Context, st model.Store) time.Duration 
 		if age, wasEmpty := w.service.WasEmpty(tablestore.UsageTable()); wasEmpty {
 			return idlePollInterval - age
 		}
-		// An account that lacks the permissions must not log errors until it uses workflows.
+		// A host without workflows logs no outage of theirs.
 		polled = st.Quietly()
 	}
 	a, err := polled.Poll(ctx)

@@ -126,7 +126,7 @@ func (w *Workflows) recount(ctx context.Context, process string, stats *core.Que
 	if err != nil || w.tracker != nil || stats.Ready == nil {
 		return
 	}
-	st = st.Quietly() // the account may lack the permissions for workflows
+	st = st.Quietly() // The operator of a queue may have no access to the store.
 	due, delayed, err := st.CountWithdrawn(ctx, process, model.WithdrawnKept)
 	if err != nil {
 		return

@@ -73,7 +73,10 @@ func probeState(ctx context.Context, s *host.Service) storeHealth {
 		return health.judge(err)
 	}
 	// Scripts go beyond the limit of a server that also holds queues, so Check does not notice it.
-	_, health.full, _ = store.Headroom(ctx, "{check}") // an ACL for strings only refuses this probe
+	_, health.full, err = store.Headroom(ctx, "{check}")
+	if err != nil {
+		return health.judge(err)
+	}
 	return health
 }
 

@@ -1,6 +1,4 @@
--- Uses every command on strings, and leaves no data behind.
-now()
-redis.call('GET', key)
+-- Makes a write that needs memory, and leaves no data behind.
 set(key, '', 'PX', 1)
 redis.call('DEL', key)
 return ''

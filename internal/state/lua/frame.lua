@@ -28,8 +28,7 @@ local function set(key, value, option, ...)
   local old = redis.call('GET', key)
   if overdraft and reply.err:find('OOM ') then
     if old and option == 'NX' then return false end
-    -- The SET replaces this expiry. A user who may only use strings has to delete the key instead.
-    if isError(redis.pcall('PEXPIRE', key, 86400000)) then redis.call('DEL', key) end
+    redis.call('PEXPIRE', key, 86400000) -- The SET replaces this expiry.
   end
   if not option then return redis.call('SET', key, value) end
   reply = redis.call('SET', key, value, option, ...) -- raises any other error

@@ -33,7 +33,7 @@ var commands = map[string]func(k *keyspace, args []string) any{
 	"GET": (*keyspace).get, "SET": (*keyspace).set, "DEL": (*keyspace).del, "PEXPIRE": (*keyspace).expire,
 
 	"HGET": (*keyspace).field, "HMGET": (*keyspace).someFields, "HGETALL": (*keyspace).allFields, "HLEN": (*keyspace).size,
-	"HSET": (*keyspace).setFields, "HSETNX": (*keyspace).addField, "HINCRBY": (*keyspace).increment, "HDEL": (*keyspace).remove,
+	"HSET": (*keyspace).setFields, "HINCRBY": (*keyspace).increment, "HDEL": (*keyspace).remove,
 
 	"ZSCORE": (*keyspace).field, "ZCARD": (*keyspace).size, "ZRANGE": (*keyspace).sortedRange,
 	"ZCOUNT": func(k *keyspace, args []string) any { return len(k.between(args[0], args[1], args[2])) },
@@ -148,13 +148,6 @@ func (k *keyspace) setFields(args []string) any {
 		fields[pair[0]] = pair[1]
 	}
 	return len(fields) - before
-}
-
-func (k *keyspace) addField(args []string) any {
-	if k.field(args) != nil {
-		return 0
-	}
-	return k.setFields(args)
 }
 
 func (k *keyspace) increment(args []string) any {

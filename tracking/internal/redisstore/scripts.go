@@ -16,7 +16,6 @@ var (
 	fieldScript  = loadScript("field")
 	claimDue     = loadScript("claim_due")
 	trimStale    = loadScript("trim_stale")
-	checkScript  = loadScript("check")
 )
 
 func loadScript(name string) *redis.Script {

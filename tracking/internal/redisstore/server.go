@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/base/redisacl"
 )
 
 // keyProbe is never created. Commands on it test the server.
@@ -59,8 +61,23 @@ func (s *store) readTogether(ctx context.Context, reads func(redis.Pipeliner)) e
 	return err
 }
 
+// role lists the commands that the store cannot do without. docs/reference/redis.md has them as an ACL.
+func (s *store) role() redisacl.Role {
+	return redisacl.On(redisacl.Below(s.prefix),
+		"DEL", "EXISTS", "HDEL field", "HGET field", "HINCRBY field 1", "HMGET field", "HSET field 1",
+		"LRANGE 0 0", "LTRIM 0 0", "RPUSH line", "SADD member", "SMEMBERS", "SREM member",
+		"XADD * field 1", "XRANGE - +", "XREVRANGE + -",
+		"ZADD 0 member", "ZCARD", "ZCOUNT 0 0", "ZRANGEBYSCORE 0 0", "ZREM member", "ZREVRANGEBYSCORE 0 0",
+	)
+}
+
 func (s *store) Check(ctx context.Context) error {
-	if err := checkScript.Run(ctx, s.client, []string{s.prefix + keyProbe}).Err(); err != nil {
+	probe := s.prefix + keyProbe
+	if err := s.role().Check(ctx, s.client, probe); err != nil {
+		return err
+	}
+	// A replica refuses this write, which changes nothing.
+	if err := s.client.HDel(ctx, probe, "").Err(); err != nil {
 		return err
 	}
 	_, err := s.Load(ctx, []string{""})

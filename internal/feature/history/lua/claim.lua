@@ -3,6 +3,5 @@
 local intervalMicros, ttlMillis = ...
 local last = redis.call('GET', key .. ':sampled')
 if last and math.abs(now() - tonumber(last)) < tonumber(intervalMicros) then return '' end
-redis.call('HLEN', key) -- a user who may not write buckets must not claim
 set(key .. ':sampled', string.format('%.0f', now()), 'PX', ttlMillis)
 return 'claimed'

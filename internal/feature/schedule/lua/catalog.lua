@@ -1,5 +1,5 @@
--- The key is a string that exists while there are run-time schedules. Readers check it first, so a
--- user who may only use strings is denied nothing. These keys start with it:
+-- The key is a string that exists while there are run-time schedules. Readers check it first, which
+-- keeps an idle poll cheap. These keys start with it:
 --
 --   :summaries, :contents  hashes of JSON by name
 --   :progress              hash by name: revision, position, last run, lease owner and error

@@ -1,5 +1,5 @@
--- The key is a string that exists while failures are stored. Scripts check it first, so a user who
--- may only use strings is denied nothing. :causes is a hash by schedule name, and :times sorts the
+-- The key is a string that exists while failures are stored. Scripts check it first, which keeps
+-- an idle poll cheap. :causes is a hash by schedule name, and :times sorts the
 -- names by the time of the failure, in milliseconds.
 -- @keys :causes :times
 local causes, times = key .. ':causes', key .. ':times'

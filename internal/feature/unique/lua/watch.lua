@@ -1,6 +1,6 @@
 -- Changes the watched keys of a process. :due:PROCESS is a sorted set of them, by the time at which
 -- their jobs are due. The key itself is a string with the names of the processes that have any, each
--- after a line break, so that a user who may only use strings can poll it.
+-- after a line break, so that one read finds them all.
 --
 -- After the process, each change has three arguments: its kind, the member and a delay.
 local process = ...

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/redisacl"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
-	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
 // maxClockOffset is the largest difference from the server's clock that passes.
@@ -170,7 +170,7 @@ func (c *diagnosis) permissions(ctx context.Context, denied error) {
 	const check = "permissions"
 	switch {
 	case denied != nil:
-		c.add(check, transport.SeverityError, denied.Error(), "workers do not start", "allow the commands and keys listed in docs/reference/redis.md")
+		c.add(check, transport.SeverityError, denied.Error(), "workers do not start", "grant the missing permissions; docs/reference/redis.md has the whole ACL")
 	case !Permits(ctx, c.q, "CLIENT", "ID") || !Permits(ctx, c.q, "CLIENT", "UNBLOCK", "0") || !c.q.CanUnblock(ctx):
 		c.add(check, transport.SeverityInfo, "CLIENT UNBLOCK is not available",
 			fmt.Sprintf("an idle worker takes up to %s to stop or to see a job in a priority list", broker.ShortBlock), "grant +client|id +client|unblock if the provider allows it")
@@ -227,7 +227,8 @@ func (c *diagnosis) expiry(ctx context.Context) {
 
 // mayRead reports whether the ACL admits a list. It asks without a denial, which the server would count.
 func (c *diagnosis) mayRead(ctx context.Context, list string) bool {
-	return script.CheckACL.Run(ctx, c.q.Client(), []string{c.q.Keys.Leases}, 2, "LLEN", list).Val() == "y"
+	reader := redisacl.On(redisacl.Named(list), "LLEN")
+	return reader.Check(ctx, c.q.Client(), c.q.Keys.Leases) == nil
 }
 
 // listOfTheQueuesName finds another program's list in front of a process that lacks a format.

@@ -29,7 +29,6 @@ var (
 	Schedule  = goredis.NewScript(Source("schedule"))
 	StoreDead = goredis.NewScript(Source("store_dead"))
 	ReadPage  = goredis.NewScript(Source("read_page"))
-	CheckACL  = goredis.NewScript(Source("check_acl"))
 
 	MergeList     = goredis.NewScript(Source("merge_list"))
 	PromoteShared = goredis.NewScript(Source("promote_shared"))
