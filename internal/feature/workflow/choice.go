@@ -24,8 +24,7 @@ const (
 	choiceMargin = time.Hour
 	// choiceSeparator is in no name of a step.
 	choiceSeparator = "\n"
-	// addedMark stands among the names if the run has added steps. No step can have this name, so release
-	// 0.6.0 fails the duplicate too.
+	// addedMark stands among the names if the run has added steps. No step can have this name.
 	addedMark = "\tadded steps"
 )
 

@@ -413,34 +413,34 @@ func TestSignalSurvivesLostAndRepeatedReplies(t *testing.T) {
 	})
 }
 
-func TestOnlyWorkflowsWithSignalsOrBranchesHaveTheSecondFormatVersion(t *testing.T) {
+func TestAWorkflowOfFormatVersion1GetsTheCurrentOneWithAStepOrASkip(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
 	w, broker := open(t, state.NewRedis(server, "test", false))
-	submit := func(id string, lines ...string) *flow {
-		f := &flow{T: t, w: w, broker: broker, id: id, jobs: map[string]*core.Job{}, published: map[string]int{}}
-		broker.Purge("p", 0)
-		f.submit(lines...)
-		return f
+	hashOf := func(f *flow) string {
+		return "test:v1:{workflows}:run:" + server.HGet(t.Context(), "test:v1:{workflows}:ids", f.id).Val()
 	}
 	want := func(f *flow, version string) {
 		t.Helper()
-		run := server.HGet(t.Context(), "test:v1:{workflows}:ids", f.id).Val()
-		equal(t, "version of "+f.id, server.HGet(t.Context(), "test:v1:{workflows}:run:"+run, "version").Val(), version)
+		equal(t, "version of "+f.id, server.HGet(t.Context(), hashOf(f), "version").Val(), version)
 	}
-	want(submit("signal", "a signal=0"), "2")
-	want(submit("fallback", "a", "b <a fallback"), "2")
-	want(submit("join", "a", "b <a any"), "2")
+	submitAsVersion1 := func(id string, lines ...string) *flow {
+		f := &flow{T: t, w: w, broker: broker, id: id, jobs: map[string]*core.Job{}, published: map[string]int{}}
+		broker.Purge("p", 0)
+		f.submit(lines...)
+		want(f, "3")
+		testenv.Must(t, server.HSet(t.Context(), hashOf(f), "version", 1).Err())
+		return f
+	}
 
-	f := submit("added", "a", "b <a always", "c <a failed")
-	want(f, "1")
+	f := submitAsVersion1("added", "a", "b <a always", "c <a failed")
 	testenv.Must(t, f.start("a").Add(t.Context(), f.parse("d signal=0")))
-	want(f, "2")
+	want(f, "3")
 
-	f = submit("skip", "a", "b <a")
+	f = submitAsVersion1("skip", "a", "b <a")
 	run := f.start("a")
 	testenv.Must(t, run.Skip(t.Context(), []string{"b"}))
 	want(f, "1")
 	f.end(run, model.EventSucceeded)
-	want(f, "2")
+	want(f, "3")
 }

@@ -26,7 +26,7 @@ func isUnattended(h *model.Header) bool {
 func (w *Workflows) explainStalls(ctx context.Context, headers ...*model.Header) {
 	noHost := slices.ContainsFunc(headers, isUnattended)
 	if noHost {
-		workers, _ := fleet.ReadWorkers(ctx, w.service) // hosts of release 32e2c20 do not reconcile
+		workers, _ := fleet.ReadWorkers(ctx, w.service) // A host that has just started may not have reconciled yet.
 		noHost = len(workers) == 0
 	}
 	for _, h := range headers {

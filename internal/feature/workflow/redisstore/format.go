@@ -49,26 +49,8 @@ func formatDetail(e model.Event) (detail string) {
 	return model.Micros(max(e.Queued.Delay, 0)) + " " + strconv.Itoa(max(e.Queued.Attempt, 0)) + " " + model.Flag(e.Queued.Abandoned, "keep")
 }
 
-// The format versions of a run; see lua/codes.lua.
-const (
-	plainVersion    = 1
-	branchesVersion = 2
-	firstVersion    = 3
-)
-
-// formatVersion returns the lowest version that has all the steps of an addition.
-func formatVersion(a model.Addition) int {
-	version := plainVersion
-	for _, s := range a.Steps {
-		if s.When == model.WhenFirst {
-			return firstVersion
-		}
-		if s.IsSignal() || s.HasFallback || s.When == model.WhenFallback || s.When == model.WhenAny {
-			version = branchesVersion
-		}
-	}
-	return version
-}
+// formatVersion is that of lua/codes.lua.
+const formatVersion = 3
 
 // letterOf is the stored form of a condition.
 func letterOf(w model.When) string {
@@ -183,7 +165,7 @@ func parseHeader(f []string) (*model.Header, error) {
 	counts, causePlan, causeAttempt, causeRecord := f[13:25], ParsePlan(f[25]), f[26], f[27]
 
 	var stored model.Info
-	if model.Number(version) < plainVersion || model.Number(version) > firstVersion || json.Unmarshal([]byte(encoded), &stored) != nil {
+	if model.Number(version) < 1 || model.Number(version) > formatVersion || json.Unmarshal([]byte(encoded), &stored) != nil {
 		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads versions 1 to 3", model.Quote(id), version)
 	}
 	h := &model.Header{Run: run, Timeout: timeOf(timeout).Sub(time.Unix(0, 0)), Now: timeOf(now), ReconciledAt: timeOf(reconciled)}

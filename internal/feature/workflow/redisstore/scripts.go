@@ -131,10 +131,10 @@ func (s *store) rememberKeys(requested, recent []string) {
 }
 
 func (s *store) Add(ctx context.Context, a model.Addition) (model.Effects, error) {
-	const commonArgs, submissionArgs, argsPerStep = 4, 6, 6
+	const commonArgs, submissionArgs, argsPerStep = 3, 6, 6
 	keys := []string{runKey(a.Run)}
 	args := make([]string, 0, commonArgs+submissionArgs+argsPerStep*len(a.Steps))
-	args = append(args, a.Run, strconv.Itoa(a.Parent), strconv.Itoa(a.MaxSteps), strconv.Itoa(formatVersion(a)))
+	args = append(args, a.Run, strconv.Itoa(a.Parent), strconv.Itoa(a.MaxSteps))
 	if submission := a.Submission; submission == nil {
 		// A running step adds these steps, so the arguments of a submission are empty.
 		args = append(args, make([]string, submissionArgs)...)

@@ -15,7 +15,7 @@ import (
 // MaxDeferredRaces bounds the work of a call. Any further race is decided without waiting for other work.
 const MaxDeferredRaces = 1000
 
-// isRace reports whether a task is for a first step with a winner. Release 0.6.0 takes it for any taskStart.
+// isRace reports whether a task is for a first step with a winner.
 func (t taskRow) isRace() bool { return t.Kind == taskStart && t.Outcome == needSucceeded }
 
 // decideRaces decides one race of each workflow that has more than spare. Their tasks in memory must all be races.

@@ -5,8 +5,8 @@
 -- After the named arguments, each step has six: name, plan, job, the needs that are stored, the
 -- needs in this call, and whether a fallback needs it.
 -- @include rescan
-local run, parentIndex, maxSteps, version, id, info, timeout, retention, submitted, isLast = ...
-local steps, WIDTH = {select(11, ...)}, 6
+local run, parentIndex, maxSteps, id, info, timeout, retention, submitted, isLast = ...
+local steps, WIDTH = {select(10, ...)}, 6
 local submitting, count = parentIndex == '0', #steps / WIDTH
 
 -- newRecord returns the record of a step without any history. traits has its condition and its process.
@@ -22,7 +22,7 @@ if submitting then
   if lacksKeys() then return {} end
   if submitted == '0' and redis.call('HLEN', key .. ':run:' .. run) == 0 then
     redis.call('SET', key, '1') -- a full server refuses this
-    write('HSET', key .. ':run:' .. run, 'version', decimal(Version.PLAIN), 'state', 'submitting', 'work', decimal(NONE),
+    write('HSET', key .. ':run:' .. run, 'version', decimal(VERSION), 'state', 'submitting', 'work', decimal(NONE),
       Field.RECORD .. '0', newRecord(State.SUCCEEDED, false, When.SUCCEEDED),
       'id', id, 'info', info, 'timeout', timeout, 'retention', retention)
   end
@@ -46,7 +46,7 @@ if not submitting then -- this call may be resent, or another delivery of the pa
 end
 
 local inherited = fallbackOf(w, parent) ~= '' and 'inherited'
-w.version = math.max(w.version, tonumber(version))
+w.version = VERSION
 
 local withNeeds, withoutNeeds = newRecord(State.WAITING, true, ''), newRecord(State.WAITING, false, '')
 local function shifted(position) return decimal(base + position) end

@@ -38,9 +38,8 @@ local Field = {
 }
 local NAME_PREFIX = 'n:' -- with the name of a step, it names the field that has its index
 
--- A workflow gets a later format version with the first step or skip that needs it. Releases that would
--- misread those refuse the workflow.
-local Version = {PLAIN = 1, BRANCHES = 2, FIRST = 3}
+-- A run of an earlier format version only lacks some fields. It gets this version with its next added step or skip.
+local VERSION = 3
 
 -- Stop.QUEUED spares running steps and cleanup steps.
 local Stop = {NONE = 0, QUEUED = 1, ALL = 2}

@@ -12,7 +12,7 @@ local ENDINGS = {dead = State.DEAD, crashed = State.DEAD, failed = State.FAILED,
 
 local function succeed(w, s, skipped, result)
   if skipped ~= '' then
-    w.version = math.max(w.version, Version.BRANCHES)
+    w.version = VERSION
     for index in skipped:gmatch('%d+') do
       setField(w, load(w, tonumber(index)), Field.SKIP, '1')
       budget = budget - 1

@@ -107,7 +107,7 @@ end
 local function complete(w, s, hasAddedFailure)
   s.phase = completePhase(w, s, hasAddedFailure)
   touch(w, s)
-  if w.version >= Version.FIRST then wakeListeners(w, s) end
+  wakeListeners(w, s)
   if s.index == 0 then
     endWorkflow(w, s.phase == Phase.COMPLETE)
   elseif s.waiters ~= NONE then

@@ -50,10 +50,5 @@ if wait <= 0 or wait > 2 * CLAIM_TIME then -- the second means that the clock ha
   for i = 1, #runs, 2 do
     if math.abs(now() - runs[i + 1]) > MIN_AGE then reply('audit', runs[i]) end
   end
-  if not cursor then -- hosts of release 32e2c20 end a workflow without unlisting it
-    for _, run in ipairs(redis.call('ZRANGE', key .. ':list:stalled', 0, 199)) do
-      if not redis.call('ZSCORE', key .. ':list:running', run) then redis.call('ZREM', key .. ':list:stalled', run) end
-    end
-  end
 end
 return replies

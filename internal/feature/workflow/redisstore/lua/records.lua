@@ -82,7 +82,7 @@ local function openAny(run)
     w[ALIASES[NUMBERS[i]] or NUMBERS[i]] = n
     stored[#TEXTS + i] = n
   end
-  if w.version < Version.PLAIN or w.version > Version.FIRST then
+  if w.version < 1 or w.version > VERSION then
     error('workflow data has format version ' .. w.version .. ', but this release reads versions 1 to 3')
   end
   opened[#opened + 1] = w
@@ -191,12 +191,9 @@ local function setField(w, s, field, value)
 end
 
 -- fallbackOf returns 'own' if a fallback needs a step, 'inherited' if one needs a step that has added it, or ''.
-local function fallbackOf(w, s)
-  if w.version == Version.PLAIN then return '' end
-  return fieldOf(w, s, Field.FALLBACK)
-end
+local function fallbackOf(w, s) return fieldOf(w, s, Field.FALLBACK) end
 
-local function isSkipRequested(w, s) return w.version ~= Version.PLAIN and fieldOf(w, s, Field.SKIP) ~= '' end
+local function isSkipRequested(w, s) return fieldOf(w, s, Field.SKIP) ~= '' end
 
 -- planOf returns the name of a step and the index of its parent.
 local function planOf(w, s)
