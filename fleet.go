@@ -34,7 +34,7 @@ type (
 	//	UptimeSeconds    float64
 	//	MemoryBytes      int64    // Resident memory, including the children of isolation: os.
 	//	Config           string   // Fingerprint of the config, without secrets and per-host settings.
-	//	ConfigSeconds    *float64 // For how long it has had that config. Absent for a host of release 0.4.0 or earlier.
+	//	ConfigSeconds    float64  // For how long it has had that config.
 	//	ReloadError      string   // Why its latest reload was refused.
 	//	Slots            int      // Sum over the processes.
 	//	Busy             int      // Sum over the processes.
@@ -59,7 +59,7 @@ type (
 	//	Replicas         int
 	//	Slots            int  // Jobs that all replicas together can run at once. Worker pools, ordering and a fixed prefetch can make it less than replicas times concurrency.
 	//	Busy             int  // Slots that run a job.
-	//	Held             *int // Jobs that it has received and not settled. Absent for a host of release 32e2c20.
+	//	Held             int  // Jobs that it has received and not settled.
 	//	Stuck            int  // Handlers that ignored their cancellation.
 	//	Restarts         int64
 	//	FailsToStart     bool    // Whether it has been starting for 30 s or more.

@@ -90,7 +90,7 @@ func (w *keyWatch) see(options *optionWatch, tasks []*task) {
 }
 
 // isAmbiguous reports whether a key is a JSON number that another producer may write differently. Such keys
-// cannot be made equal, because waiting jobs and older hosts keep their spelling.
+// cannot be made equal, because waiting jobs keep their spelling.
 func (w *keyWatch) isAmbiguous(job *Job, key string) bool {
 	if !strings.ContainsAny(key, ".eE") {
 		return false

@@ -19,12 +19,12 @@ type Spec struct {
 	Concurrency int // concurrent handlers per replica; default 16
 	Priority    core.PriorityMode
 	Ordering    core.Ordering
-	RetryOrder  core.RetryOrder `json:",omitempty"`
-	FairBy      string          `json:",omitempty"` // see core.Binding
-	OrderBy     string          `json:",omitempty"` // see core.Binding
-	HoldFailed  bool            `json:",omitempty"` // see core.EngineConfig
+	RetryOrder  core.RetryOrder
+	FairBy      string // see core.Binding
+	OrderBy     string // see core.Binding
+	HoldFailed  bool   // see core.EngineConfig
 
-	StopOnOutage bool `json:",omitempty"` // see core.Binding
+	StopOnOutage bool // see core.Binding
 
 	Retry           core.RetryPolicy
 	RetryTypes      []core.RetryRule
@@ -45,9 +45,8 @@ type Spec struct {
 	// Decoder reads other programs' messages; nil = the queue holds envelopes. Reload does not compare
 	// decoders, so a new one needs a new Revision.
 	Decoder          core.Decoder `json:"-"`
-	SkipUnregistered bool         `json:",omitempty"` // discard jobs that have no handler
-
-	WaitUnregistered bool `json:"-"` // see core.EngineConfig; left out of the fingerprint that hosts of different releases compare
+	SkipUnregistered bool         // discard jobs that have no handler
+	WaitUnregistered bool         // see core.EngineConfig
 
 	DeadLetter DeadLetter
 	Restart    Restart

@@ -170,7 +170,6 @@ func TestCancellationLastsUntilARetryThatWasScheduledAfterIt(t *testing.T) {
 	})
 }
 
-// Hosts that know only the base layout read these fields.
 func TestCancellationIsAlsoStoredInTheBaseLayout(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		stored := func(id string) (outstanding []int64, cancelBelow int64) {

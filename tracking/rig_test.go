@@ -208,7 +208,7 @@ func (r *rig) rewrite(id string, encode func(*jobrecord.Entry) []byte) {
 	r.backend.Backend.(*memstore.Store).Overwrite(id, encode(n))
 }
 
-// downgrade stores a record as a host does that knows only the base layout.
+// downgrade stores a record in the base layout alone.
 func (r *rig) downgrade(id string) {
 	r.rewrite(id, func(n *jobrecord.Entry) []byte {
 		return codec.Encode(nil, &n.Records[0].Record, jobrecord.RecordLayout)

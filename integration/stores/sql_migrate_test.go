@@ -62,8 +62,8 @@ func testMigrateWithoutCreate(t *testing.T, server *testsql.Server) {
 	wantError(t, user.Migrate(t.Context()), "denied")
 }
 
-// testLockOfEarlierReleases takes a lock as release 8ab7b53 does, whose hosts may share the table.
-func testLockOfEarlierReleases(t *testing.T, server *testsql.Server) {
+// testLockNames takes a lock as the previous release does, whose hosts share the table during a deploy.
+func testLockNames(t *testing.T, server *testsql.Server) {
 	db := server.Migrated(t)
 	old, err := db.Pool.BeginTx(t.Context(), nil)
 	testenv.Must(t, err)

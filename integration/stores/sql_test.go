@@ -45,7 +45,7 @@ func TestDatabase(t *testing.T) {
 			"doctor proves each permission":         testDoctorPermissions,
 			"doctor reports risky settings":         testDoctorRisks,
 			"migrate needs no CREATE when current":  testMigrateWithoutCreate,
-			"locks exclude earlier releases":        testLockOfEarlierReleases,
+			"locks keep their names":                testLockNames,
 			"unknown process is left for others":    testUnknownProcess,
 			"rows pass failing rows":                testFailingRows,
 			"ordered queue waits for a failing row": testOrderedQueueWaits,

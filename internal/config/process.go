@@ -17,10 +17,10 @@ type Process struct {
 	Enabled bool // false: --all leaves it out
 	// Family is the Name of the process's transport.Transport.
 	Family string
-	Traits transport.Traits `json:"-"` // left out of the fingerprint that hosts of different releases compare
+	Traits transport.Traits `json:"-"` // It follows from Family.
 
-	DecoderName     string `json:",omitempty"` // the format of a process with a Decoder
-	DecoderRevision string `json:",omitempty"` // changes with the Decoder's settings
+	DecoderName     string // the format of a process with a Decoder
+	DecoderRevision string // changes with the Decoder's settings
 
 	IdempotencyTTL      time.Duration // 0 = off
 	UniqueWindow        time.Duration
@@ -32,10 +32,10 @@ type Process struct {
 	// DeadDatabase stores the dead letters if their driver is DeadSQL.
 	DeadDatabase Database
 
-	CancelNotices bool   `json:",omitempty"`
-	Library       string `json:",omitempty"`
+	CancelNotices bool
+	Library       string
 
-	BacklogWarning time.Duration `json:"-"` // 0 = never; left out of the fingerprint, as Traits is
+	BacklogWarning time.Duration `json:"-"` // 0 = never. It may differ between hosts, so their fingerprints lack it.
 
 	// RetryIsAssumed is set if Retry is only this program's default. The queue's workers may allow more
 	// attempts, so a publisher writes no limit into its jobs.
@@ -108,7 +108,7 @@ func (p *Process) loadSpec(s section) {
 	p.FairBy = get[string](s, "fair_by")
 	p.OrderBy = get[string](s, "order_by")
 	retryOrder := core.RetryOrder(get[string](s, "retry_order"))
-	if retryOrder != core.RetryRelaxed { // The default stays out of the fingerprint.
+	if retryOrder != core.RetryRelaxed { // The default is the zero value, as in Go.
 		p.SetRetryOrder(retryOrder)
 	}
 	p.HandlerTimeout = cmp.Or(get[time.Duration](s, "handler_timeout"), -1) // 0s means none

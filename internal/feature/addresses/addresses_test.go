@@ -222,7 +222,7 @@ func TestEachAddressThatTheConfigLacksIsNamed(t *testing.T) {
 	})
 }
 
-func TestAHostOfAnEarlierReleaseServesTheAddressWithItsNames(t *testing.T) {
+func TestADrainingWorkerServesTheAddressWithItsNames(t *testing.T) {
 	e := entry{ID: "id", Address: address.Parse("a/redis/q")}
 	if !e.isServedBy(fleet.Worker{Transport: "a", Queue: "q"}) || e.isServedBy(fleet.Worker{Transport: "b", Queue: "q"}) {
 		t.Error("want only the worker on the same transport")

@@ -18,7 +18,6 @@ import (
 var sharedSections = []string{"transports", "processes", "handlers", "schedules", "tracking", "databases", "outbox"}
 
 // serverSections have logins, which change without a reload. They are compared entry by entry, and without those.
-// Release 0.7.0 includes the user in a part for the whole section, which must therefore keep no such name here.
 var serverSections = []string{"transports", "databases"}
 
 var login = regexp.MustCompile(`://[^/]*@`)
@@ -33,7 +32,7 @@ func serverPart(value config.Value) string {
 // perHostKeys are the keys of a process that may differ between hosts.
 var perHostKeys = []string{"enabled", "kafka.static_id", "backlog_warning"}
 
-// maxProcessParts is how many processes have a fingerprint of their own. All releases must agree on it.
+// maxProcessParts is how many processes have a fingerprint of their own.
 const maxProcessParts = 256
 
 // configParts returns a fingerprint of each section and process, so that a warning can name those
@@ -44,9 +43,7 @@ func configParts(cfg *config.Config, hosted []processes.ProcessStatus) map[strin
 	}
 	lines := map[string][]string{}
 	for _, section := range sharedSections {
-		if !slices.Contains(serverSections, section) {
-			lines[section] = nil
-		}
+		lines[section] = nil
 	}
 	positions := map[string]int{}
 	for i, p := range cfg.Processes {

@@ -41,7 +41,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	h := HostStatus{
 		ID: a.id, Name: a.name, PID: os.Getpid(), Version: errtext.Cut(running.Version(), maxTextBytes), Health: HealthOK,
 		UptimeSeconds: secondsSince(a.started), MemoryBytes: ownMemory(), Config: combinedFingerprint(a.parts),
-		ConfigSeconds: new(secondsSince(a.partsSince)), Processes: []HostProcess{}, Longest: []HostJob{},
+		ConfigSeconds: secondsSince(a.partsSince), Processes: []HostProcess{}, Longest: []HostJob{},
 		ReloadError: shortReason(running.ReloadError()), RestartNeeded: a.service.RestartNeeded(),
 		CredentialsError: shortReason(a.service.CredentialsError()),
 	}
@@ -119,7 +119,7 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 	p := HostProcess{
 		Process: s.Name, Transport: s.Transport, Queue: s.Queue,
 		State: string(s.State), Ready: s.Ready, Reason: shortReason(s.Reason),
-		Replicas: s.Replicas, Slots: s.Slots, Busy: s.Running, Held: &s.Held, Stuck: s.Stuck, Restarts: s.Restarts,
+		Replicas: s.Replicas, Slots: s.Slots, Busy: s.Running, Held: s.Held, Stuck: s.Stuck, Restarts: s.Restarts,
 		FleetPaused: s.Override.Paused, FleetConcurrency: s.Override.Concurrency, Pending: s.OverridePending,
 		FailsToStart: a.failsToStart(s.Name),
 	}

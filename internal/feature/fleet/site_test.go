@@ -244,8 +244,6 @@ func TestWorkersAreCountedOnce(t *testing.T) {
 		s.equal("workers", workers, []Worker{worker, worker})
 		s.equal("sees all", seesAll, true)
 
-		outdated := appendWorker(nil, HostProcess{Busy: 3})
-		s.equal("worker without a count of held jobs", outdated, []Worker{{Held: 3, Running: 3, Outdated: true}})
 		s.equal("stopped workers", appendWorker(nil, HostProcess{State: "stopped"}), []Worker(nil))
 	})
 }

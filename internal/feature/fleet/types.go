@@ -54,7 +54,7 @@ type HostStatus struct {
 	UptimeSeconds float64   `json:"uptime_seconds"`
 	MemoryBytes   int64     `json:"memory_bytes" doc:"Resident memory, including the children of isolation: os."`
 	Config        string    `json:"config" doc:"Fingerprint of the config, without secrets and per-host settings."`
-	ConfigSeconds *float64  `json:"config_seconds,omitempty" doc:"For how long it has had that config. Absent for a host of release 0.4.0 or earlier."`
+	ConfigSeconds float64   `json:"config_seconds" doc:"For how long it has had that config."`
 	ReloadError   string    `json:"reload_error,omitempty" doc:"Why its latest reload was refused."`
 	Slots         int       `json:"slots" doc:"Sum over the processes."`
 	Busy          int       `json:"busy" doc:"Sum over the processes."`
@@ -81,7 +81,7 @@ type HostProcess struct {
 	Replicas  int    `json:"replicas"`
 	Slots     int    `json:"slots" doc:"Jobs that all replicas together can run at once. Worker pools, ordering and a fixed prefetch can make it less than replicas times concurrency."`
 	Busy      int    `json:"busy" doc:"Slots that run a job."`
-	Held      *int   `json:"held,omitempty" doc:"Jobs that it has received and not settled. Absent for a host of release 32e2c20."`
+	Held      int    `json:"held" doc:"Jobs that it has received and not settled."`
 	Stuck     int    `json:"stuck" doc:"Handlers that ignored their cancellation."`
 	Restarts  int64  `json:"restarts"`
 

@@ -10,14 +10,13 @@ import (
 // Worker is a process that a live host runs.
 type Worker struct {
 	Process, Transport, Queue string
-	// AddressID is empty for a host of release 0.6.0 or earlier.
+	// AddressID is empty while the process drains after a reload.
 	AddressID string
 
 	Fetching   bool
 	Connecting bool // it may have begun to fetch since its heartbeat
 	Held       int  // jobs that it has received and not settled
 	Running    int
-	Outdated   bool // its host is of release 32e2c20, which counts only running jobs as held
 }
 
 // ReadWorkers returns the workers of this host as they are, and those of other hosts as of their
@@ -30,7 +29,7 @@ func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAl
 	if running := s.Host(); running != nil {
 		for _, status := range running.Manager().Status() {
 			workers = appendWorker(workers, HostProcess{
-				Process: status.Name, Transport: status.Transport, Queue: status.Queue, State: string(status.State), Held: &status.Held,
+				Process: status.Name, Transport: status.Transport, Queue: status.Queue, State: string(status.State), Held: status.Held,
 				Busy: status.Running, AddressID: addressID(s, status),
 			})
 		}
@@ -72,12 +71,7 @@ func appendWorker(workers []Worker, p HostProcess) []Worker {
 	w.AddressID = p.AddressID
 	w.Running = p.Busy
 	w.Connecting = p.State == string(processes.StateStarting) || p.State == string(processes.StateRetrying)
-	if p.Held == nil {
-		w.Held = p.Busy
-		w.Outdated = true
-	} else {
-		w.Held = *p.Held
-	}
+	w.Held = p.Held
 	return append(workers, w)
 }
 

@@ -150,8 +150,7 @@ func (s *sampler) claim(ctx context.Context, store store, queues []*queue) (clai
 		q.skipsTurn = false
 	}
 	s.mu.Unlock()
-	// The claim of a bare name shows that the process has a host. It decides nothing, because hosts
-	// up to 0.6.0 take it too, and they share no sample.
+	// The claim of a bare name shows that the process has a host. It decides nothing.
 	granted, err := store.claimSamples(ctx, slices.Concat(ids, processes))
 	if err != nil {
 		return nil, err

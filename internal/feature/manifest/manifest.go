@@ -45,7 +45,7 @@ type manifest struct {
 }
 
 type queue struct {
-	// Process has the JSON form that the fleet's fingerprint uses, which is the same in all releases.
+	// The names of the fields of Process are part of the stored format.
 	Process        config.Process  `json:"process"`
 	BacklogWarning time.Duration   `json:"backlog_warning"`
 	Layout         json.RawMessage `json:"layout"`

@@ -50,7 +50,7 @@ type Failures struct {
 type Deaths struct {
 	Latest time.Time `json:"latest"`
 	Jobs   int64     `json:"jobs"`
-	// Cause is empty beyond maxCauses, and in the report of an older host.
+	// Cause is empty beyond maxCauses.
 	Cause string `json:"cause,omitempty"`
 }
 

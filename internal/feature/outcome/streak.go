@@ -20,12 +20,11 @@ const (
 // Streak describes the jobs of a type that an OS process has delayed. They are not due and seldom fail, so neither
 // a backlog nor a failure rate shows them.
 type Streak struct {
-	// IsDeferred is false for jobs that have failed since the last success of their type.
-	IsDeferred bool `json:"deferred,omitempty"`
-	// IsOverdue means that each job has been deferred for longer than backlog_warning. Release 0.6.0 counts younger ones too.
-	IsOverdue bool      `json:"overdue,omitempty"`
-	Since     time.Time `json:"since"`
-	Latest    Failure   `json:"latest"`
+	// IsDeferred means that each job has been deferred for longer than backlog_warning. Otherwise the jobs have failed
+	// since the last success of their type.
+	IsDeferred bool      `json:"deferred,omitempty"`
+	Since      time.Time `json:"since"`
+	Latest     Failure   `json:"latest"`
 	// Jobs has checksums of their ids.
 	Jobs []uint32 `json:"jobs"`
 }
@@ -86,7 +85,7 @@ func (f *Failures) extendStreak(latest Failure, isDeferred bool) {
 	i := slices.IndexFunc(f.Streaks, func(s Streak) bool { return s.IsDeferred == isDeferred })
 	if i < 0 {
 		i = len(f.Streaks)
-		f.Streaks = append(f.Streaks, Streak{IsDeferred: isDeferred, IsOverdue: isDeferred, Since: latest.At})
+		f.Streaks = append(f.Streaks, Streak{IsDeferred: isDeferred, Since: latest.At})
 	}
 	streak := &f.Streaks[i]
 	streak.Latest = latest

@@ -17,7 +17,7 @@ const (
 	reasonExpired = "expired"
 )
 
-// Host identifies the writer of a report as the list of hosts does. It is zero for a host of release 0.6.0.
+// Host identifies the writer of a report as the list of hosts does.
 type Host struct {
 	Name string `json:"name"`
 	PID  int    `json:"pid"`

@@ -29,7 +29,6 @@ type workers struct {
 	seesAll       bool // the other fields cover all hosts, and not only this one
 	fetching      bool
 	held, running int64
-	outdated      bool // one of them is of a release that does not tell features when its retries are due
 }
 
 func (r roster) at(s *host.Service, queue *config.Process, isPrevious bool) workers {
@@ -49,7 +48,6 @@ func (r roster) at(s *host.Service, queue *config.Process, isPrevious bool) work
 		w.fetching = w.fetching || (other.Fetching && isHere)
 		w.held += int64(other.Held)
 		w.running += int64(other.Running)
-		w.outdated = w.outdated || other.Outdated
 	}
 	return w
 }
@@ -59,7 +57,7 @@ func (r *Reconciler) headDue(queue *config.Process, stats core.QueueStats, w wor
 	switch {
 	case isEmpty(stats, w):
 		return now
-	case !w.fetching || w.outdated:
+	case !w.fetching:
 		return time.Time{}
 	case stats.OldestSeconds != nil:
 		return now.Add(-time.Duration(*stats.OldestSeconds * float64(time.Second)))
@@ -89,7 +87,7 @@ func isEmpty(stats core.QueueStats, w workers) bool {
 		return false
 	}
 	hasNoDelayed := stats.Delayed != nil && *stats.Delayed == 0
-	return hasNoDelayed || (w.fetching && !w.outdated)
+	return hasNoDelayed || w.fetching
 }
 
 // isIdle reports whether no worker holds a job of an empty queue. That takes either the reports of

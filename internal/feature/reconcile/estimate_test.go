@@ -26,7 +26,6 @@ func TestEvidenceNeedsEveryPlaceOfAJobToBeSeen(t *testing.T) {
 		"a job that only its host reports":       {rabbit, workers{seesAll: true, held: 1}, true, false},
 		"delayed jobs and a worker":              {withDelayed, all, true, true},
 		"delayed jobs that no worker would move": {withDelayed, workers{seesAll: true}, false, false},
-		"delayed jobs and an old worker":         {withDelayed, workers{seesAll: true, fetching: true, outdated: true}, false, false},
 		"no fleet, but the broker counts all":    {redis, own, true, true},
 		"no fleet, and delayed jobs":             {withDelayed, own, true, false},
 		"no fleet on RabbitMQ":                   {rabbit, own, true, false},

@@ -41,7 +41,6 @@ func TestHostWhoseClockJumpsAheadStopsNoSchedule(t *testing.T) {
 	})
 }
 
-// A host of an earlier release trusts its own clock.
 func TestPositionInTheFutureIsReplaced(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.start(2, withSchedule(everyMinute))

@@ -122,8 +122,8 @@ func TestDowntimeAfterARollingDeployIsCaughtUp(t *testing.T) {
 	})
 }
 
-// Hosts of release 8ab7b53 read and write the position, and store no heartbeat.
-func TestPositionIsSharedWithThePreviousRelease(t *testing.T) {
+// Release 0.2.0 has stored positions without a heartbeat.
+func TestAPositionWithoutAHeartbeatIsContinued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, s := &fleet{store: state.NewMemory()}, schedule.Schedule{Cron: "@hourly", Missed: schedule.MissedAll}
 		key, midnight := state.Key("schedule", "", "@hourly||0"), time.Now()

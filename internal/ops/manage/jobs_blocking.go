@@ -55,7 +55,7 @@ func (j *Jobs) resumeInPlace(ctx context.Context, current tracking.Job, next *co
 	if current.BlocksKey() {
 		return cmp.Or(j.In(current.Process).resume(ctx, current.ID, delay), errResumed)
 	}
-	// The record of an older host does not say that the job blocks its key, but a keyed queue knows.
+	// A record that release 0.5.0 has stored does not say that the job blocks its key, but a keyed queue knows.
 	process, err := j.service.Process(current.Process)
 	if err != nil || process.RetryOrder != core.RetryStrict {
 		return nil // The publish reports an unknown process.

@@ -178,11 +178,7 @@ func differingConfigs(_ context.Context, f *facts) (problems []Problem, _ error)
 func hasLasted(overview fleet.Overview, difference fleet.Warning) bool {
 	var inMinority, inMajority bool
 	for _, h := range overview.Hosts {
-		age := h.UptimeSeconds
-		if h.ConfigSeconds != nil {
-			age = *h.ConfigSeconds
-		}
-		if h.Health == fleet.HealthLost || seconds(age) < deployTime {
+		if h.Health == fleet.HealthLost || seconds(h.ConfigSeconds) < deployTime {
 			continue
 		}
 		if slices.Contains(difference.HostIDs, h.ID) {

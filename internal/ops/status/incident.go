@@ -58,11 +58,10 @@ func joinEffects(all []Problem) {
 func Group(problems []Problem) (groups [][]Problem) {
 	positions := map[string]int{}
 	for _, p := range problems {
-		name := cmp.Or(p.Incident, p.ID) // An older host names no incident.
-		i, known := positions[name]
+		i, known := positions[p.Incident]
 		if !known {
 			i = len(groups)
-			positions[name] = i
+			positions[p.Incident] = i
 			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], p)

@@ -85,7 +85,7 @@ func (f *facts) longestNormalBlock(ctx context.Context, p fleet.HostProcess) (ti
 	}
 	// The type has never completed, so only its time limit shows that it hangs. That matters if other jobs wait.
 	timeout := f.config.Process(p.Process).HandlerTimeout
-	othersWait := orZero(f.queueOf(p.Process).Ready) > 0 || orZero(p.Held) > p.Busy
+	othersWait := orZero(f.queueOf(p.Process).Ready) > 0 || p.Held > p.Busy
 	if timeout < 0 || !othersWait {
 		return never, nil
 	}

@@ -23,7 +23,7 @@ func (f *facts) describeStreaks(ctx context.Context, record *outcome.Failures, r
 	if process == nil || process.BacklogWarning == 0 || f.explainsDeferrals(record) {
 		return "", outcome.Failure{}
 	}
-	example, found = f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool { return s.IsOverdue })
+	example, found = f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool { return s.IsDeferred })
 	if !found {
 		return "", outcome.Failure{}
 	}

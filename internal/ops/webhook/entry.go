@@ -22,7 +22,7 @@ const (
 // entry is an open incident, or one whose end is not announced yet. Its Problem is what the latest post has said, or
 // what the next will say. It keeps the id, kind and subject with which it has opened.
 //
-// Release 0.5.0 stores only the members up to Announced, and reads an entry as a single problem.
+// Release 0.5.0 has stored only the members up to Announced.
 type entry struct {
 	status.Problem
 	OpenedAt  time.Time `json:"opened_at"`

@@ -72,7 +72,3 @@ func (m *migrator) convert(ctx context.Context, tx *pgsql.Tx, c conversion) erro
 		}
 	})
 }
-
-// retired are the migrations of release 0.4.0 that later ones have replaced. They count as applied, so that
-// the migrate command of that release does not create their tables again.
-var retired = map[string]string{stepsConverted: "005_state_workflows", recordsConverted: "006_tracking"}

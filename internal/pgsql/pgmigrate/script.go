@@ -45,6 +45,10 @@ func Script(schema string, fields ...jobmatch.Field) string {
 	return script.String()
 }
 
+// retired are the migrations of release 0.4.0 that later ones have replaced. They count as applied. That release
+// would otherwise create its tables again, and run jobs without their cancellations and keys.
+var retired = map[string]string{stepsConverted: "005_state_workflows", recordsConverted: "006_tracking"}
+
 // statementsOf ends with the statement that records the migration.
 func statementsOf(m pgsql.Migration) []string {
 	names := "'" + m.Name + "'"

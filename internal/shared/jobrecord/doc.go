@@ -18,7 +18,7 @@
 //   - To republish is to replace a job's message with a new revision, as an operator's retry does, and then cancel the old one.
 //   - A stale message belongs to a cancelled or replaced publish, and is still at the broker. A store lists these messages
 //     in its stale index, so that queue sizes can leave them out.
-//   - The base layout is the first part of an encoded entry. Older hosts know only that part, and drop the rest when they write.
+//   - The base layout is the first part of an encoded entry. Release 0.2.0 has stored only that part.
 //   - Subscribers are processes that each receive their own copy of one publish. Each has its own record.
 //     The original is the record of the process that the job was published to, and the others are copies.
 package jobrecord

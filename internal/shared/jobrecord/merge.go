@@ -207,7 +207,7 @@ func (e *Edit) mergeRun(p *Publish, u *Update, isDrop bool, now time.Time) {
 func (e *Edit) RemoveOutstanding(revision int64) {
 	e.Outstanding = slices.DeleteFunc(e.Outstanding, func(r int64) bool { return r == revision })
 	if len(e.Outstanding) == 0 && undated(e.CancelBelow) {
-		// Both fields cancel all lower revisions: CancelBelow for older hosts, and Floor for pruned publishes.
+		// Both fields cancel all lower revisions: CancelBelow in the base layout, and Floor for pruned publishes.
 		// An undated job's revision has no publish time, so a later job with this id would get the same one, and be
 		// cancelled too. Reset both, now that the cancelled messages are gone.
 		e.CancelBelow = 0

@@ -82,7 +82,7 @@ type Record struct {
 	Floor       int64     // lower revisions are cancelled
 	MarkerUntil time.Time // the cancellation by Floor ends at this time
 
-	// CancelBelow is the highest cancelled revision plus one. Hosts that know only the base layout drop all lower revisions.
+	// CancelBelow is the highest cancelled revision plus one. In the base layout, it cancels all lower revisions.
 	CancelBelow int64
 	Outstanding []int64 // cancelled revisions that are still at the broker
 

@@ -96,11 +96,8 @@ func (a *API) process(name string) (Process, error) {
 }
 
 // processOperation has no time limit because a stop may take the whole shutdown_timeout.
-// It ignores unknown query parameters for compatibility with existing clients.
 func processOperation(route, id, summary string) huma.Operation {
-	op := untimed(operation(route, id, summary))
-	op.RejectUnknownQueryParameters = false
-	return op
+	return untimed(operation(route, id, summary))
 }
 
 func (a *API) addProcesses() {

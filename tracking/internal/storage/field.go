@@ -8,7 +8,7 @@ import (
 // FieldIndexes lists records by the value of a field, such as payload.orderId.
 //
 // A writer that has the field in Change.Fields updates its index with each change. Other writers
-// share the store: older releases, and programs with another config. The store notices their writes,
+// share the store: programs with another config. The store notices their writes,
 // and reports them as missed until a tracker has indexed them. Their deletions leave orphans.
 type FieldIndexes interface {
 	// Coverage returns what the index of a field lacks, and keeps the index from expiring.

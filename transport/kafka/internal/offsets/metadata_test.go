@@ -49,7 +49,7 @@ func TestRetriesRoundTripAndFormatC1StaysCompatible(t *testing.T) {
 	}
 	m.Retries = nil
 	if text, _ := m.Encode(base); !strings.HasPrefix(text, "c1:") {
-		t.Errorf("encoded as %.10s… without retries, which older releases cannot read", text)
+		t.Errorf("encoded as %.10s… without retries, want the shorter format c1", text)
 	}
 	// Format c1 with dispatch limit 20, one crash for [2, 4) and for 5, and [7, 9) finished.
 	const old = "c1:AQIDAAAAAAAAAAAAAAAAAAkAAAAAAAAAFAECAgEBBQIABwI"

@@ -13,7 +13,7 @@ import (
 //
 // An open snapshot keeps every version of a row, and PostgreSQL visits all versions of an id whenever it checks that
 // the id is unique. So a fair key moves on to a new generation now and then, when none of its jobs waits. An ordering
-// key must never have two rows, so its generation is a further part of the hash, as it is for publishers of release 0.5.0.
+// key must never have two rows, so its generation is a further part of the hash.
 type ID = [16]byte
 
 // generationAt is the offset of the generation in an ID.

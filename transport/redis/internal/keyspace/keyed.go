@@ -9,8 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// KeyedSuffix ends the id of a consumer whose processing list holds entries instead of bodies. Earlier
-// releases take it for a consumer of another ready list, and leave it alone.
+// KeyedSuffix ends the id of a consumer whose processing list holds entries instead of bodies.
 const KeyedSuffix = "~keys"
 
 // Groups holds the names of the keys of a keyed queue. script/keys.lua describes them.

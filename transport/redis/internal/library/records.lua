@@ -67,7 +67,7 @@ local function expire(id, delay)
 	redis.call('PEXPIRE', key('log', id), whole(delay + unfinished_ms))
 end
 
--- A job can leave its queue unrecorded, for example through an older host. The record of an
+-- A job can leave its queue unrecorded, for example through a host without the library. The record of an
 -- unfinished job is therefore dropped once the queue is seen empty.
 local function state_of(id)
 	local state = redis.call('HGET', key('job', id), 'state')

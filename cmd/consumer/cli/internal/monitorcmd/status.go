@@ -120,7 +120,7 @@ func checkStatus(ctx context.Context, p *app.Program, service *host.Service, nam
 		return status.OfProcesses(summary, names)
 	}
 	summary = <-own
-	// A host can refuse the request, for example for a wrong token or because it is of an older release.
+	// A host can refuse the request, for example for a wrong token.
 	if !host.IsUnreachable(err) {
 		summary.Unchecked = append(summary.Unchecked, status.Unchecked{Kinds: []string{"process_failing"}, Reason: host.Masked(err)})
 		return summary
