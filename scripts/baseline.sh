@@ -3,7 +3,7 @@
 # Prints a directory with the source of each release. The default is every release that this tree must stay compatible with.
 . "$(dirname "$0")/common.sh"
 
-[ $# -gt 0 ] || set -- aac609e 8ab7b53 32e2c20 426c474 c0732c3 37db119 69fe5c6
+[ $# -gt 0 ] || set -- aac609e 8ab7b53 32e2c20 426c474 c0732c3 37db119 69fe5c6 d5e742b
 for release; do
 	directory=$cache/release-$release
 	if [ ! -d "$directory" ]; then

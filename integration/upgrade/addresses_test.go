@@ -31,7 +31,7 @@ func TestJobsAtAnAddressThatAnOldReleaseRecordedAreMoved(t *testing.T) {
 		wantPrinted(current, "moved 1 job", "move", "--process=play")
 		current.Work()
 		current.AwaitState("complete", left)
-	}, addressesRelease)
+	}, addressesRelease, lastRelease)
 }
 
 func TestEachSubscriberKeepsItsOldRecordOfAnEvent(t *testing.T) {

@@ -18,48 +18,6 @@ func withConfig(c e2e.CLI, key string) e2e.CLI {
 	return e2e.CLI{Lab: l, Binary: c.Binary}
 }
 
-func TestKeysAreTurnedOnAndOffBesideAnOldHost(t *testing.T) {
-	t.Parallel()
-	binary := build(t, postgresRelease, workerPackage)
-	for name, newLab := range map[string]func(*testing.T) *e2e.Lab{
-		"Redis":      func(t *testing.T) *e2e.Lab { return e2e.NewRedisPlay(t, "1") },
-		"PostgreSQL": func(t *testing.T) *e2e.Lab { return postgresLab(t, binary) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := newLab(t)
-			l.Edit("lease: 2s", "lease: 10s")
-			old, plain := e2e.CLI{Lab: l, Binary: binary}, e2e.CLI{Lab: l, Binary: e2e.Worker}
-			keyed := withConfig(plain, "fair_by: meta.tenantId")
-			var ids []string
-			publish := func(publishers ...e2e.CLI) {
-				for _, c := range publishers {
-					ids = append(ids, strings.Fields(c.Publish("--count=100", "--meta=tenantId=a", `--payload={"ms":20,"do":["RETRY","SUCCESS"]}`))...)
-				}
-			}
-			publish(old)
-			oldHost := old.Work()
-			migrate(keyed)
-			keyedHost := keyed.Work()
-			publish(old, keyed, old)
-			l.AwaitSuccess(limit, ids...)
-
-			keyedHost.Stop(limit)
-			publish(keyed, old)
-			if !isOnPostgres(old) {
-				plain.Work() // It returns the filed jobs to the list.
-			}
-			l.AwaitSuccess(limit, ids...)
-			oldHost.Stop(limit)
-			l.AwaitEmpty("play", limit)
-			runs := len(l.ReadLedger())
-			if runs != 2*len(ids) {
-				t.Errorf("%d runs, want two for each of %d jobs", runs, len(ids))
-			}
-		})
-	}
-}
-
 func TestTheMigrationForKeysLetsWritersPassAndIndexesALargeTable(t *testing.T) {
 	old, current, db := deployOnPostgres(t)
 	old.Edit("state: {transport: pg}\ntracking: {transport: pg}\n", "")
@@ -178,21 +136,5 @@ func TestOldTenantsKeepTheirJobsAndTurns(t *testing.T) {
 				t.Errorf("job %s has waited for %d others", id, position)
 			}
 		}
-	})
-}
-
-// On PostgreSQL, the two releases give a fair key different ids.
-func TestAnOldHostRunsTheFairJobsOfBothReleases(t *testing.T) {
-	t.Parallel()
-	fromKeysRelease(t, []string{"fair_by: meta.tenantId"}, func(t *testing.T, old, current e2e.CLI) {
-		old.Work()
-		migrate(current)
-		var ids []string
-		for _, publisher := range []e2e.CLI{current, old, current} {
-			ids = append(ids, strings.Fields(publisher.Publish("--count=20", "--meta=tenantId=a", `--payload={"ms":20}`))...)
-		}
-		old.AwaitSuccess(limit, ids...)
-		old.AwaitEmpty("play", limit)
-		e2e.SameIDs(t, "runs", old.RunIDs(), ids)
 	})
 }

@@ -1,4 +1,4 @@
-// Package upgrade tests the current build on data that the baseline releases stored, and beside their hosts.
+// Package upgrade tests the current build on data that the baseline releases stored, and upgrades a fleet from the last one.
 package upgrade
 
 import (
@@ -28,7 +28,13 @@ const (
 	keysRelease      = "c0732c3" // the first with keyed queues, checkpoints, signals, notifications and NestJS
 	heldRelease      = "37db119" // the first with held jobs, incidents and Redis workflow format 3
 	addressesRelease = "69fe5c6" // the first with addresses, subscribers' records, silences and shared samples
+	lastRelease      = "d5e742b" // the first with manifests
 )
+
+var releases = []string{firstRelease, storesRelease, workflowsRelease, postgresRelease, keysRelease, heldRelease, addressesRelease, lastRelease}
+
+// since returns a release and all later ones.
+func since(release string) []string { return releases[slices.Index(releases, release):] }
 
 const (
 	workerPackage = "./integration/worker"
@@ -130,9 +136,9 @@ func onPostgres(t *testing.T, release string, keys []string, test storesTest) {
 	})
 }
 
-// onRedisStores runs a test for the Redis stores of a feature's first release, and of those since postgresRelease.
+// onRedisStores runs a test for the Redis stores of a feature's first release, and of the later ones.
 func onRedisStores(t *testing.T, first string, keys []string, test storesTest) {
-	for _, release := range []string{first, postgresRelease, keysRelease, heldRelease, addressesRelease} {
+	for _, release := range since(first) {
 		onRedis(t, release, keys, test)
 	}
 }
@@ -140,15 +146,14 @@ func onRedisStores(t *testing.T, first string, keys []string, test storesTest) {
 // fromEachStore is onRedisStores that adds both versions of the PostgreSQL stores.
 func fromEachStore(t *testing.T, first string, keys []string, test storesTest) {
 	onRedisStores(t, first, keys, test)
-	onPostgres(t, postgresRelease, keys, test)
-	onPostgres(t, keysRelease, keys, test)
-	onPostgres(t, heldRelease, keys, test)
-	onPostgres(t, addressesRelease, keys, test)
+	for _, release := range since(postgresRelease) {
+		onPostgres(t, release, keys, test)
+	}
 }
 
 // fromKeysRelease runs a test for both kinds of stores of keysRelease and of the later releases.
 func fromKeysRelease(t *testing.T, keys []string, test storesTest) {
-	onBothStores(t, keys, test, keysRelease, heldRelease, addressesRelease)
+	onBothStores(t, keys, test, since(keysRelease)...)
 }
 
 // onBothStores runs a test for both kinds of stores of each release.
@@ -161,7 +166,7 @@ func onBothStores(t *testing.T, keys []string, test storesTest, releases ...stri
 
 // fromHeldRelease is fromKeysRelease without keysRelease.
 func fromHeldRelease(t *testing.T, keys []string, test storesTest) {
-	onBothStores(t, keys, test, heldRelease, addressesRelease)
+	onBothStores(t, keys, test, since(heldRelease)...)
 }
 
 // migrate does what an upgrade on PostgreSQL begins with.

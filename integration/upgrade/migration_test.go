@@ -55,7 +55,7 @@ func holdOpen(t *testing.T, db testsql.DB, statement string) (end func() error) 
 // It takes the list of migrations from the code, so it covers each new one.
 func TestAFailureInAnyMigrationLeavesAReleaseThatWorks(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{postgresRelease, keysRelease, heldRelease, addressesRelease} {
+	for _, release := range since(postgresRelease) {
 		binary := build(t, release, workerPackage)
 		applied := postgresLab(t, binary).Broker.(*e2e.Postgres).DB.Column("SELECT name FROM " + pgsql.VersionTable)
 		for _, migration := range pgsql.Migrations() {

@@ -88,5 +88,5 @@ func TestAnOldSilenceHolds(t *testing.T) {
 		old.Command("notify", "silence", "no_worker:play", "--for=2h")
 		migrate(current)
 		awaitStatus(current, "silenced until")
-	}, addressesRelease)
+	}, addressesRelease, lastRelease)
 }

@@ -53,15 +53,6 @@ func TestMigrateRefusesLiveHostsAndLocksThemOut(t *testing.T) {
 	}
 }
 
-func TestHostsWithoutStoresGoOnThroughTheMigration(t *testing.T) {
-	old, current, _ := deployOnPostgres(t)
-	old.Edit("state: {transport: pg}\ntracking: {transport: pg}\n", "")
-	old.Work()
-	old.AwaitSuccess(limit, current.Publish())
-	migrate(current)
-	old.AwaitSuccess(limit, current.Publish())
-}
-
 // wideWorkflow has a step whose list of needs was too long for its row, and one that waits for a failure.
 func wideWorkflow() (steps []string) {
 	var needs []string

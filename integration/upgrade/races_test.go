@@ -35,30 +35,16 @@ func TestOldRacesContinueUnderTheCurrentRules(t *testing.T) {
 		}
 		old.Command("workflows", "signal", "veto", "manager", "--reject=no")
 		old.Command("workflows", "signal", "race", "ann")
+		old.Command("workflows", "signal", "parcels", "one")
 		migrate(current)
 		current.Command("workflows", "signal", "veto", "deputy")
-		current.Command("workflows", "signal", "parcels", "one")
-		// The old release goes on from a race that the current one has decided.
-		old.Command("workflows", "signal", "parcels", "two")
+		current.Command("workflows", "signal", "parcels", "two")
 		current.Work()
 		awaitWorkflows(current, "succeeded", 3)
 		wantCounts(current, "veto", model.Counts{Total: 5, Succeeded: 3, Failed: 1, Skipped: 1})
 		wantCounts(current, "parcels", model.Counts{Total: 4, Succeeded: 4})
 		wantCounts(current, "race", model.Counts{Total: 3, Succeeded: 2, Skipped: 1})
-	}, heldRelease)
-}
-
-func TestOldHostCompletesAPendingVeto(t *testing.T) {
-	t.Parallel()
-	onBothStores(t, nil, func(_ *testing.T, old, current e2e.CLI) {
-		migrate(current)
-		submitFile(current, vetoFile)
-		current.Command("workflows", "signal", "veto", "manager", "--reject=no")
-		current.Command("workflows", "signal", "veto", "deputy")
-		old.Work()
-		awaitWorkflows(current, "succeeded", 1)
-		wantCounts(current, "veto", model.Counts{Total: 5, Succeeded: 3, Failed: 1, Skipped: 1})
-	}, heldRelease)
+	}, heldRelease, lastRelease)
 }
 
 func TestDuplicateOfAnOldStepSucceeds(t *testing.T) {
@@ -74,5 +60,5 @@ func TestDuplicateOfAnOldStepSucceeds(t *testing.T) {
 		awaitWorkflows(current, "succeeded", 2)
 		awaitPrinted(current, "duplicate of job", "jobs", "ls", "--output=json")
 		wantPrinted(current, "rows", "workflows", "show", "again", "--step=charge")
-	}, heldRelease)
+	}, heldRelease, lastRelease)
 }

@@ -10,9 +10,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 )
 
-const refusedFormat = "format version 2"
-
-// The join of "branches" would run too early on the old host, which takes an unknown condition for always.
 const (
 	approvalFile = `id: approval
 steps:
@@ -28,42 +25,6 @@ steps:
   invoice: {type: play.job, needs: [card], when: fallback}
   ship: {type: play.job, needs: [card, invoice], when: any}`
 )
-
-func TestOldHostRefusesSignalsAndBranchesAndLeavesThemWhole(t *testing.T) {
-	t.Parallel()
-	old, current := deployRelease(t, postgresRelease)
-	submit(old, "plain", "a: {type: report}", "b: {type: report, needs: [a]}")
-	submitFile(current, approvalFile)
-	host := old.Work()
-	awaitWorkflows(old, "succeeded", 1)
-
-	submitFile(current, timeoutFile)
-	submitFile(current, branchesFile)
-	e2e.Eventually(t, limit, "the old host has refused a step and a timer", func() bool {
-		return strings.Count(host.Stderr.String(), refusedFormat) >= 3
-	})
-	for _, command := range []string{"show", "cancel", "retry", "rm"} {
-		code, _, stderr := old.Run(old.Binary, "workflows", command, "approval")
-		if code == 0 || !strings.Contains(stderr, refusedFormat) {
-			t.Errorf("the old workflows %s exits with %d: %s", command, code, stderr)
-		}
-	}
-	host.Stop(limit)
-	if len(current.ReadLedger()) > 0 {
-		t.Fatalf("the old host has run %+v", current.ReadLedger())
-	}
-	awaitWorkflows(current, "awaiting", 2)
-
-	current.Work()
-	current.Command("workflows", "signal", "approval", "approve")
-	awaitWorkflows(current, "succeeded", 3)
-	awaitWorkflows(current, "failed", 1)
-	var branches model.Status
-	current.Decode(&branches, "workflows", "show", "branches")
-	if branches.Counts != (model.Counts{Total: 3, Succeeded: 2, Failed: 1}) || len(current.ReadLedger()) != 3 {
-		t.Errorf("got %+v after the runs %+v", branches, current.ReadLedger())
-	}
-}
 
 func submitFile(c e2e.CLI, text string) {
 	c.T.Helper()
@@ -145,28 +106,4 @@ func TestOldJoinDoesNotRunAfterAnOldRejection(t *testing.T) {
 		current.Command("workflows", "signal", "order", "stock")
 		wantCounts(current, "order", model.Counts{Total: 5, Succeeded: 2, Failed: 1, Queued: 1, Skipped: 1})
 	})
-}
-
-func TestOldReleaseRefusesAFirstStepOrWaitsForAllItsNeeds(t *testing.T) {
-	t.Parallel()
-	test := func(t *testing.T, old, current e2e.CLI) {
-		migrate(current)
-		submitFile(current, raceFile)
-		if isOnPostgres(current) {
-			old.Command("workflows", "signal", "race", "ann")
-			wantCounts(current, "race", model.Counts{Total: 3, Succeeded: 1, Awaiting: 1, Waiting: 1})
-			current.Command("workflows", "signal", "race", "bob", "--reject=no")
-			wantCounts(current, "race", model.Counts{Total: 3, Succeeded: 1, Failed: 1, Queued: 1})
-			return
-		}
-		code, _, stderr := old.Run(old.Binary, "workflows", "signal", "race", "ann")
-		if code == 0 || !strings.Contains(stderr, "format version 3") {
-			t.Errorf("the old command exits with %d: %s", code, stderr)
-		}
-		current.Command("workflows", "signal", "race", "ann")
-		wantCounts(current, "race", model.Counts{Total: 3, Succeeded: 1, Skipped: 1, Queued: 1})
-	}
-	// Later releases have first steps.
-	onRedis(t, keysRelease, nil, test)
-	onPostgres(t, keysRelease, nil, test)
 }

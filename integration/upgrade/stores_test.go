@@ -1,17 +1,22 @@
 package upgrade
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 const (
 	idempotency = "idempotency: {ttl: 1h}"
 	failing     = `--payload={"do":["FAIL"],"text":"größer <&>"}`
+	everySecond = "schedules: {tick: {every: 1s, process: play, type: play.job, missed: all}}\n"
+	tickLayout  = "sched_tick_20060102T150405Z"
 )
 
 func TestOldRecordsOpenWhole(t *testing.T) {
@@ -54,44 +59,63 @@ func openOldRecords(t *testing.T, old, current e2e.CLI) {
 	})
 }
 
-// bothWays runs a test with the old release as a and the current build as b, and the reverse.
-func bothWays(t *testing.T, test func(t *testing.T, a, b e2e.CLI)) {
-	t.Run("old to new", func(t *testing.T) {
-		t.Parallel()
-		onRedisStores(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
-			test(t, old, current)
-		})
-	})
-	t.Run("new to old", func(t *testing.T) {
-		t.Parallel()
-		onRedisStores(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
-			test(t, current, old)
-		})
-	})
-}
-
 func TestIdempotencyAndUniqueKeysHoldAcrossReleases(t *testing.T) {
 	t.Parallel()
-	bothWays(t, holdKeys)
-	onPostgres(t, keysRelease, []string{idempotency}, holdKeys)
+	fromEachStore(t, storesRelease, []string{idempotency}, holdKeys)
 }
 
-func holdKeys(t *testing.T, a, b e2e.CLI) {
+func holdKeys(t *testing.T, old, current e2e.CLI) {
 	long := strings.Repeat("größer:{x}", 40)
-	ids := []string{a.Publish("--meta=idempotencyKey=k", "--meta=uniqueKey=k"), a.Publish("--meta=idempotencyKey="+long, "--meta=uniqueKey="+long)}
-	host := a.Work()
-	a.AwaitEmpty("play", limit)
+	ids := []string{old.Publish("--meta=idempotencyKey=k", "--meta=uniqueKey=k"), old.Publish("--meta=idempotencyKey="+long, "--meta=uniqueKey="+long)}
+	host := old.Work()
+	old.AwaitEmpty("play", limit)
 	host.Stop(limit)
-	migrate(b)
+	migrate(current)
 	for i, key := range []string{"k", long} {
-		if got := b.Publish("--meta=uniqueKey=" + key); got != ids[i] {
+		if got := current.Publish("--meta=uniqueKey=" + key); got != ids[i] {
 			t.Errorf("a duplicate of %s was published as %s", ids[i], got)
 		}
-		b.Publish("--meta=idempotencyKey=" + key)
+		current.Publish("--meta=idempotencyKey=" + key)
 	}
-	b.Work()
-	b.AwaitEmpty("play", limit)
-	e2e.SameIDs(t, "runs", b.RunIDs(), ids)
+	current.Work()
+	current.AwaitEmpty("play", limit)
+	e2e.SameIDs(t, "runs", current.RunIDs(), ids)
+}
+
+func TestOldCancellationsHold(t *testing.T) {
+	t.Parallel()
+	fromEachStore(t, storesRelease, nil, func(t *testing.T, old, current e2e.CLI) {
+		var cancelled, want []string
+		published := map[string][]string{}
+		for _, operator := range []string{"old", "current"} {
+			published[operator] = strings.Fields(old.Publish("--count=3"))
+			publishAs(old, "reused-"+operator, "FAIL")
+		}
+		cancelWith := func(c e2e.CLI, operator string) {
+			ids, reused := published[operator], "reused-"+operator
+			c.Command("jobs", "cancel", ids[0], reused)
+			c.Command("jobs", "rm", ids[1])
+			publishAs(c, reused, "SUCCESS")
+			cancelled = append(cancelled, ids[0])
+			want = append(want, ids[2], reused)
+		}
+		cancelWith(old, "old")
+		migrate(current)
+		cancelWith(current, "current")
+		current.Work()
+		current.AwaitEmpty("play", limit)
+		e2e.SameIDs(t, "runs", current.RunIDs(), want)
+		current.AwaitState("complete", want...)
+		e2e.SameIDs(t, "discarded", current.Tracked("discarded"), cancelled)
+	})
+}
+
+// publishAs publishes a job with a given id and result.
+func publishAs(c e2e.CLI, id, result string) {
+	c.T.Helper()
+	file := filepath.Join(c.T.TempDir(), "job.json")
+	testenv.Must(c.T, os.WriteFile(file, []byte(e2e.Envelope(id, "play.job", `{"do":["`+result+`"]}`)), 0o600))
+	c.Command("publish", "--process=play", "--file="+file)
 }
 
 func TestCancellingAnOldJobFreesItsUniqueKey(t *testing.T) {
@@ -120,10 +144,9 @@ func TestScheduleContinuesFromItsOldPosition(t *testing.T) {
 }
 
 func continueSchedule(t *testing.T, old, current e2e.CLI) {
-	old.Append("schedules: {tick: {every: 1s, process: play, type: play.job, missed: all}}\n")
-	const layout = "sched_tick_20060102T150405Z"
+	old.Append(everySecond)
 	awaitTick := func() {
-		later := time.Now().Add(2 * time.Second).UTC().Format(layout)
+		later := time.Now().Add(2 * time.Second).UTC().Format(tickLayout)
 		e2e.Eventually(t, limit, "further ticks", func() bool { return slices.Max(append(old.RunIDs(), "")) >= later })
 	}
 	host := old.Work()
@@ -133,18 +156,25 @@ func continueSchedule(t *testing.T, old, current e2e.CLI) {
 	migrate(current)
 	current.Work()
 	awaitTick()
-	old.Work()
-	awaitTick()
+	wantEachTickOnce(current)
+}
 
-	ran := old.RunIDs()
-	tick, err := time.Parse(layout, slices.Min(ran))
+// wantEachTickOnce expects one run for each second from the first tick to the latest that has run.
+func wantEachTickOnce(c e2e.CLI) {
+	t := c.T
+	t.Helper()
+	ticks := func() []string {
+		return slices.DeleteFunc(c.RunIDs(), func(id string) bool { return !strings.HasPrefix(id, "sched_") })
+	}
+	ran := ticks()
+	tick, err := time.Parse(tickLayout, slices.Min(ran))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var want []string
-	for ; tick.Format(layout) <= slices.Max(ran); tick = tick.Add(time.Second) {
-		want = append(want, tick.Format(layout))
+	for ; tick.Format(tickLayout) <= slices.Max(ran); tick = tick.Add(time.Second) {
+		want = append(want, tick.Format(tickLayout))
 	}
-	current.AwaitSuccess(limit, want...)
-	e2e.SameIDs(t, "ticks", slices.DeleteFunc(old.RunIDs(), func(id string) bool { return id > slices.Max(want) }), want)
+	c.AwaitSuccess(limit, want...)
+	e2e.SameIDs(t, "ticks", slices.DeleteFunc(ticks(), func(id string) bool { return id > slices.Max(want) }), want)
 }

@@ -19,12 +19,12 @@ const (
 
 func TestJobsOfTheBaselineReleasesAreFinished(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{firstRelease, storesRelease, postgresRelease, keysRelease, heldRelease, addressesRelease} {
+	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			old := build(t, release, workerPackage)
 			e2e.On(t, func(t *testing.T, b e2e.Broker) { finishOldJobs(e2e.NewPlay(t, b, "1"), old) }, "Redis", "RabbitMQ", "Kafka")
-			if release != firstRelease && release != storesRelease {
+			if slices.Contains(since(postgresRelease), release) {
 				t.Run("PostgreSQL", func(t *testing.T) {
 					t.Parallel()
 					finishOldJobs(postgresLab(t, old), old)

@@ -23,7 +23,7 @@ import (
 const (
 	needsMember     = "workflowNeeds"
 	needsNextMember = "workflowNeedsNext"
-	// savesSkipsMember tells a library that it may send skips with a checkpoint, which release 0.6.0 would ignore.
+	// savesSkipsMember tells a worker that it may send skips with a checkpoint. The reference documents it.
 	savesSkipsMember = "workflowSavesSkips"
 
 	maxInlineNeeds = 10_000
