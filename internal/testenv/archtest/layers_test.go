@@ -94,7 +94,7 @@ func TestImportsPointDownTheLayers(t *testing.T) {
 
 func TestOnlyTheDefaultListAndTheShimImportTransports(t *testing.T) {
 	t.Parallel()
-	allowed := regexp.MustCompile(`_test\.go$|^cmd/consumer/(main\.go|cli/internal/app/transports\.go|config/|internal/builtin/)|^(transport|integration|examples|internal/testenv|internal/config/reference)/`)
+	allowed := regexp.MustCompile(`_test\.go$|^cmd/consumer/(main\.go|cli/internal/app/transports\.go)|^(transport|integration|examples|internal/testenv|internal/config/reference)/`)
 	eachGoFile(t, func(file string) {
 		for _, imported := range importsOf(t, file) {
 			_, isDriver := driverOf(strings.TrimPrefix(imported, module+"/") + "/")

@@ -3,16 +3,20 @@ package app
 import (
 	"sync"
 
-	"github.com/goconsumer/consumer/cmd/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/format"
 	formats "github.com/goconsumer/consumer/format/all"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/amqp"
+	embeddedkafka "github.com/goconsumer/consumer/transport/kafka/embedded"
 	"github.com/goconsumer/consumer/transport/redis"
+	embeddedredis "github.com/goconsumer/consumer/transport/redis/embedded"
 )
 
-// Transports returns the built-in transports followed by the program's own.
+// Transports returns the built-in transports followed by the program's own. It leaves out
+// PostgreSQL, so that only a program that asks for it links its driver.
 func (p *Program) Transports() transport.Set {
-	return append(builtin.Transports(), p.Opts.Transports...)
+	builtin := transport.Set{embeddedredis.Transport(), amqp.Transport(), embeddedkafka.Transport()}
+	return append(builtin, p.Opts.Transports...)
 }
 
 // Formats returns the built-in formats followed by the program's own.

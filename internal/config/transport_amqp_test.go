@@ -1,19 +1,18 @@
 package config_test
 
 import (
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
+	"github.com/goconsumer/consumer/transport/amqp"
 )
 
 // onRabbit is a file with one process on RabbitMQ, its own keys from line 7 on.
 func onRabbit(more ...string) string {
-	return strings.Replace(small(more...), "redis://127.0.0.1:6379/0", "amqp://127.0.0.1", 1)
+	return onURL("amqp://127.0.0.1", more...)
 }
 
 func TestEveryAMQPKeyReachesItsField(t *testing.T) {
@@ -29,30 +28,25 @@ func TestEveryAMQPKeyReachesItsField(t *testing.T) {
       dead_exchange: de
       dead_routing_key: dk
       dead_queue: dq`), environment{"LIMIT": "7"})
-	want := config.AMQP{
+	want := amqp.Options{
 		QueueType: "classic", Declare: "passive", Delay: "tiers", DelayTiers: []time.Duration{time.Second, 90 * time.Second},
 		Prefetch: 200, Exchange: "e", RoutingKey: "r.k",
-		Arguments: config.Arguments{
+		Arguments: map[string]any{
 			"x-max-length": int64(10), "x-single-active-consumer": true, "x-overflow": "reject-publish", "plugin": "10", "limit": "7",
 		},
 		DeadExchange: "de", DeadRoutingKey: "dk", DeadQueue: "dq",
 	}
 	p := c.Process("p")
-	if p.Family != "amqp" || !reflect.DeepEqual(p.AMQP, want) {
-		t.Errorf("%s: got\n%+v\nwant\n%+v", p.Family, p.AMQP, want)
-	}
-	encoded, err := json.Marshal(p.AMQP)
-	var decoded config.AMQP
-	if err != nil || json.Unmarshal(encoded, &decoded) != nil || !reflect.DeepEqual(decoded, want) {
-		t.Errorf("through JSON it became %+v, %v", decoded, err)
+	if p.Family != "amqp" || !reflect.DeepEqual(p.Options, want) {
+		t.Errorf("%s: got\n%+v\nwant\n%+v", p.Family, p.Options, want)
 	}
 }
 
 func TestAProcessOnRabbitHasDefaultsAndShowsNoOtherTransportsKeys(t *testing.T) {
 	t.Parallel()
 	c := mustLoad(t, onRabbit("redis: {prefix: x}"), nil)
-	want := config.AMQP{QueueType: "quorum", Declare: "auto", Delay: "tiers"}
-	if got := c.Process("p").AMQP; !reflect.DeepEqual(got, want) {
+	want := amqp.Options{QueueType: "quorum", Declare: "auto", Delay: "tiers"}
+	if got := c.Process("p").Options.(amqp.Options); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
 	shown := map[string]string{}
@@ -62,15 +56,15 @@ func TestAProcessOnRabbitHasDefaultsAndShowsNoOtherTransportsKeys(t *testing.T) 
 	if shown["processes.p.amqp.queue_type"] != "quorum" || shown["processes.p.redis.key_style"] != "" {
 		t.Errorf("shown is %v", shown)
 	}
-	if _, warnings := c.Select(nil); !slices.Equal(texts(warnings), []string{"7: processes.p.redis has no effect: r is not such a transport"}) {
-		t.Errorf("warnings %q", texts(warnings))
+	if _, warnings := c.Select(nil); !slices.Equal(linesOf(warnings), []string{"7: processes.p.redis has no effect: r is not such a transport"}) {
+		t.Errorf("warnings %q", linesOf(warnings))
 	}
 }
 
 func TestArgumentsOfDefaultsAreInheritedAsAWhole(t *testing.T) {
 	t.Parallel()
 	c := mustLoad(t, "defaults: {amqp: {queue_type: classic, arguments: {x-max-length: 5}}}\n"+onRabbit(), nil)
-	if got := c.Process("p").AMQP; got.QueueType != "classic" || got.Arguments["x-max-length"] != int64(5) {
+	if got := c.Process("p").Options.(amqp.Options); got.QueueType != "classic" || got.Arguments["x-max-length"] != int64(5) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -104,14 +98,14 @@ func TestInvalidRabbitMQSettingsAreConfigErrors(t *testing.T) {
 		"management of Redis":        {"transports:\n  r:\n    url: \"redis://h\"\n    management: \"http://h:1\"\nprocesses:\n  p: {transport: r, queue: q}\n", `4: transports.r.management has no effect on redis://: leave it out`},
 		"no management URL":          {"transports:\n  r:\n    url: \"amqp://h\"\n    management: \"h:1\"\nprocesses:\n  p: {transport: r, queue: q}\n", `4: transports.r.management must be an http:// or https:// URL with a host`},
 		"TLS on a plain URL":         {"transports:\n  r: {url: \"amqp://h\", tls: {insecure: true}}\nprocesses:\n  p: {transport: r, queue: q}\n", `2: transports.r.tls has no effect on amqp://: write amqps://`},
-		"an invalid URL":             {urlOf("amqp://h:port/"), `2: transports.r.url cannot be read: write amqp:// or amqps://user:password@host:port,host:port/vhost?heartbeat=10 and percent-encode special characters of the password and the vhost`},
-		"an unknown parameter":       {urlOf("amqp://h/?beat=1"), `2: transports.r.url has an unknown parameter: it takes heartbeat, connection_timeout, channel_max, frame_max, auth_mechanism, verify, cacertfile, certfile, keyfile and server_name_indication`},
-		"no heartbeat":               {urlOf("amqp://h/?heartbeat=soon"), `2: transports.r.url has a heartbeat that is not a number of seconds from 0 to 3600`},
-		"EXTERNAL without TLS":       {urlOf("amqp://h/?auth_mechanism=external"), `2: transports.r.url has auth_mechanism=external, which needs amqps:// and a client certificate`},
+		"an invalid URL":             {onURL("amqp://h:port/"), `2: transports.r.url cannot be read: write amqp:// or amqps://user:password@host:port,host:port/vhost?heartbeat=10 and percent-encode special characters of the password and the vhost`},
+		"an unknown parameter":       {onURL("amqp://h/?beat=1"), `2: transports.r.url has an unknown parameter: it takes heartbeat, connection_timeout, channel_max, frame_max, auth_mechanism, verify, cacertfile, certfile, keyfile and server_name_indication`},
+		"no heartbeat":               {onURL("amqp://h/?heartbeat=soon"), `2: transports.r.url has a heartbeat that is not a number of seconds from 0 to 3600`},
+		"EXTERNAL without TLS":       {onURL("amqp://h/?auth_mechanism=external"), `2: transports.r.url has auth_mechanism=external, which needs amqps:// and a client certificate`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := load(t, test.file, nil)
+			_, err := loadFile(t, test.file, nil)
 			if got := errorLines(t, err); !slices.Equal(got, []string{test.want}) {
 				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), test.want)
 			}
@@ -120,7 +114,7 @@ func TestInvalidRabbitMQSettingsAreConfigErrors(t *testing.T) {
 	for _, good := range []string{
 		onRabbit("priority: levels", "accept: [priority]"), onRabbit("priority: levels", "amqp: {queue_type: classic}"), onRabbit("ordering: queue"),
 		onRabbit("accept: [delay]", "amqp: {delay: ttl, delay_queue: wait}"),
-		urlOf("amqps://u:p%40@h1:5671,h2,[::1]:7/a%2Fb?heartbeat=30&connection_timeout=2000&auth_mechanism=EXTERNAL"),
+		onURL("amqps://u:p%40@h1:5671,h2,[::1]:7/a%2Fb?heartbeat=30&connection_timeout=2000&auth_mechanism=EXTERNAL"),
 	} {
 		if errs, warnings := mustLoad(t, good, nil).Select(nil); len(errs) > 0 || len(warnings) > 0 {
 			t.Errorf("%s: errors %v, warnings %v", good, errs, warnings)

@@ -1,8 +1,7 @@
 package config_test
 
 import (
-	"encoding/json"
-	"errors"
+	"net/http"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -10,12 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/all"
+	"github.com/goconsumer/consumer/transport/redis"
 )
 
-const whole = `
+const fullFile = `
 transports:
   redis: {url: "redis://:${PW}@127.0.0.1:6379/0"}
   dev: {url: "embedded://redis"}
@@ -64,39 +66,31 @@ admin: {listen: "127.0.0.1:0", token: "${TOKEN:-}"}
 
 func TestEveryValueReachesItsField(t *testing.T) {
 	t.Parallel()
-	c := mustLoad(t, whole, environment{"PW": "hush-hush"})
+	c := mustLoad(t, fullFile, environment{"PW": "hush-hush"})
 	if want := []processes.Endpoint{{Name: "redis", URL: "redis://:hush-hush@127.0.0.1:6379/0", Pool: 9}, {Name: "dev", URL: "embedded://redis", Pool: 10}}; !reflect.DeepEqual(c.Transports, want) {
 		t.Errorf("transports %+v", c.Transports)
 	}
 	retry := core.RetryPolicy{Type: core.RetryLinear, MaxAttempts: 7, BaseDelay: time.Second, Multiplier: 2, MaxDelay: 5 * time.Minute}
 	fixed := retry
 	fixed.Type, fixed.MaxAttempts = core.RetryFixed, 2
-	want := config.Process{
-		Family: "redis",
-		Spec: processes.Spec{
-			Name: "job-redis", Transport: "redis", Queue: "orders", Types: []string{"order.*", "mail.*"},
-			Replicas: 2, Concurrency: 32, Priority: core.PriorityNone, Ordering: core.OrderingNone, Format: core.FormatJob,
-			Retry: retry, RetryTypes: []core.RetryRule{{Pattern: "order.*", Policy: fixed}},
-			HandlerTimeout: -1, Grace: 2500 * time.Millisecond, ShutdownTimeout: 90 * time.Second,
-			MaxCrashes: 3, MaxDefers: 1000, MaxStuck: 16, MaxSize: 1 << 20,
-			DefaultJobType: "raw", RetryUnregistered: true, LogSuccess: true, Accept: []string{"delay", "order"},
-			DeadLetter: processes.DeadLetter{Driver: processes.DeadAuto, Prefix: "job:dead:",
-				DeadLetterPolicy: core.DeadLetterPolicy{MaxLen: 10, OnFull: core.OnFullDropOldest}},
-			Restart:   processes.Restart{Initial: time.Second, Max: time.Minute, Limit: 3},
-			Isolation: processes.IsolationOS, MemoryLimit: 512 << 20,
-			Recycle: processes.Recycle{Jobs: 1000, Memory: 256 << 20, After: 24 * time.Hour},
-		},
-		Redis: config.Redis{Prefix: "jobs", KeyStyle: "hashtag", Lease: 5 * time.Second, DelayPoll: 200 * time.Millisecond,
+	want := processes.Spec{
+		Name: "job-redis", Transport: "redis", Queue: "orders", Types: []string{"order.*", "mail.*"},
+		Replicas: 2, Concurrency: 32, Priority: core.PriorityNone, Ordering: core.OrderingNone, Format: core.FormatJob,
+		Retry: retry, RetryTypes: []core.RetryRule{{Pattern: "order.*", Policy: fixed}},
+		HandlerTimeout: -1, Grace: 2500 * time.Millisecond, ShutdownTimeout: 90 * time.Second,
+		MaxCrashes: 3, MaxDefers: 1000, MaxStuck: 16, MaxSize: 1 << 20,
+		DefaultJobType: "raw", RetryUnregistered: true, LogSuccess: true, Accept: []string{"delay", "order"},
+		DeadLetter: processes.DeadLetter{Driver: processes.DeadAuto, Prefix: "job:dead:",
+			DeadLetterPolicy: core.DeadLetterPolicy{MaxLen: 10, OnFull: core.OnFullDropOldest}},
+		Restart:   processes.Restart{Initial: time.Second, Max: time.Minute, Limit: 3},
+		Isolation: processes.IsolationOS, MemoryLimit: 512 << 20,
+		Recycle: processes.Recycle{Jobs: 1000, Memory: 256 << 20, After: 24 * time.Hour},
+		Options: redis.Options{Prefix: "jobs", KeyStyle: "hashtag", Lease: 5 * time.Second, DelayPoll: 200 * time.Millisecond,
 			Sweep: time.Second, Block: 2 * time.Second, Pool: 9, DeadPrefix: "job:dead:"},
 	}
-	if got := c.Process("job-redis"); !reflect.DeepEqual(*got, want) {
-		t.Errorf("got\n%+v\nwant\n%+v", *got, want)
-	}
-	encoded, err := json.Marshal(want) // as a child OS process gets it
-	var decoded config.Process
-	err = errors.Join(err, json.Unmarshal(encoded, &decoded))
-	if err != nil || !reflect.DeepEqual(decoded, want) {
-		t.Errorf("through JSON it became %+v, %v", decoded, err)
+	got := c.Process("job-redis")
+	if got.Family != "redis" || got.Enabled || !reflect.DeepEqual(got.Spec, want) {
+		t.Errorf("%s, enabled %v: got\n%+v\nwant\n%+v", got.Family, got.Enabled, got.Spec, want)
 	}
 	other := c.Process("other")
 	if !other.Enabled || other.Grace == 0 || other.Retry.Jitter != 0.2 || other.HandlerTimeout != 2*time.Minute ||
@@ -104,14 +98,14 @@ func TestEveryValueReachesItsField(t *testing.T) {
 		t.Errorf("other is %+v", other)
 	}
 	handlers := []config.Handler{
-		{Pattern: "order.paid", HTTP: &config.HTTPHandler{URL: "http://127.0.0.1:8080/jobs", Timeout: 10 * time.Second}},
+		{Pattern: "order.paid", HTTP: &config.HTTPHandler{URL: "http://127.0.0.1:8080/jobs", Timeout: 10 * time.Second, Result: "auto", Header: http.Header{}}},
 		{Pattern: "order.export", Exec: &config.ExecHandler{Command: []string{"./export.sh", "${HOME}"}}},
 		{Pattern: "demo.*", Log: true},
 	}
 	if !reflect.DeepEqual(c.Handlers, handlers) {
 		t.Errorf("handlers %+v", c.Handlers)
 	}
-	if c.Admin == nil || *c.Admin != (config.Admin{Listen: "127.0.0.1:0"}) {
+	if c.Admin == nil || c.Admin.Listen != "127.0.0.1:0" || c.Admin.Token != "" {
 		t.Errorf("admin %+v", c.Admin)
 	}
 	if c.Process("none") != nil {
@@ -121,7 +115,8 @@ func TestEveryValueReachesItsField(t *testing.T) {
 
 func TestUnsetKeysTakeBuiltInDefaults(t *testing.T) {
 	t.Parallel()
-	got := mustLoad(t, small(), nil).Process("p").Spec
+	got := mustLoad(t, oneProcess(), nil).Process("p").Spec
+	got.Options = nil // DefaultSpec knows no driver
 	want := processes.DefaultSpec()
 	want.Name, want.Transport, want.Queue = "p", "r", "q"
 	if !reflect.DeepEqual(got, want) {
@@ -156,11 +151,11 @@ func TestTheNearestLayerWins(t *testing.T) {
 		env  environment
 		want values
 	}{
-		"a process over the environment": {defaults + small(process), env, values{2, 2 * time.Second, 2.5, 22 * time.Second, 2 * time.Second, "redis_list", "two:", "consumer.yaml:11"}},
-		"the environment over defaults":  {defaults + small(), env, values{3, 3 * time.Second, 3, 33 * time.Second, 3 * time.Second, "log_only", "three:", "JOB_MAX_ATTEMPTS"}},
-		"an empty variable is unset":     {defaults + small(), empty, values{4, 4 * time.Second, 4, 44 * time.Second, 4 * time.Second, "auto", "four:", "defaults (consumer.yaml:2)"}},
-		"defaults over built-in values":  {defaults + small(), nil, values{4, 4 * time.Second, 4, 44 * time.Second, 4 * time.Second, "auto", "four:", "defaults (consumer.yaml:2)"}},
-		"built-in values":                {small(), nil, values{5, time.Second, 2, 5 * time.Minute, 2 * time.Minute, "auto", "job:dead:", "built-in"}},
+		"a process over the environment": {defaults + oneProcess(process), env, values{2, 2 * time.Second, 2.5, 22 * time.Second, 2 * time.Second, "redis_list", "two:", "consumer.yaml:11"}},
+		"the environment over defaults":  {defaults + oneProcess(), env, values{3, 3 * time.Second, 3, 33 * time.Second, 3 * time.Second, "log_only", "three:", "JOB_MAX_ATTEMPTS"}},
+		"an empty variable is unset":     {defaults + oneProcess(), empty, values{4, 4 * time.Second, 4, 44 * time.Second, 4 * time.Second, "auto", "four:", "defaults (consumer.yaml:2)"}},
+		"defaults over built-in values":  {defaults + oneProcess(), nil, values{4, 4 * time.Second, 4, 44 * time.Second, 4 * time.Second, "auto", "four:", "defaults (consumer.yaml:2)"}},
+		"built-in values":                {oneProcess(), nil, values{5, time.Second, 2, 5 * time.Minute, 2 * time.Minute, "auto", "job:dead:", "built-in"}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -188,7 +183,7 @@ func TestInvalidVariableIsNamed(t *testing.T) {
 		"JOB_MAX_ATTEMPTS": "0", "JOB_BASE_DELAY_MS": "1s", "JOB_BACKOFF_MULTIPLIER": "x", "JOB_MAX_DELAY_MS": "-1",
 		"JOB_HANDLER_TIMEOUT_SECONDS": "soon", "JOB_DLQ": "auto", "JOB_DLQ_REDIS_PREFIX": "a{b",
 	} {
-		_, err := load(t, small(), environment{name: value})
+		_, err := loadFile(t, oneProcess(), environment{name: value})
 		lines := errorLines(t, err)
 		if len(lines) != 1 || lines[0][:len("environment: "+name)] != "environment: "+name {
 			t.Errorf("%s=%s: %q", name, value, lines)
@@ -221,7 +216,7 @@ func TestValuesExpand(t *testing.T) {
 		"${SECRET}":                     "from a file",
 		"${UNSET:-file:" + secret + "}": "from a file",
 	} {
-		c := mustLoad(t, small("default_job_type: \""+text+"\""), env)
+		c := mustLoad(t, oneProcess("default_job_type: \""+text+"\""), env)
 		if got := c.Process("p").DefaultJobType; got != want {
 			t.Errorf("%s is %q, want %q", text, got, want)
 		}
@@ -249,9 +244,9 @@ processes:
 func TestAFileMayComeFromAnyEditor(t *testing.T) {
 	t.Parallel()
 	for name, file := range map[string]string{
-		"byte order mark": "\ufeff" + small("enabled: TRUE"),
-		"Windows lines":   strings.ReplaceAll(small("enabled: True"), "\n", "\r\n"),
-		"directive":       "%YAML 1.2\n---\n" + small("enabled: true"),
+		"byte order mark": "\ufeff" + oneProcess("enabled: TRUE"),
+		"Windows lines":   strings.ReplaceAll(oneProcess("enabled: True"), "\n", "\r\n"),
+		"directive":       "%YAML 1.2\n---\n" + oneProcess("enabled: true"),
 	} {
 		if p := mustLoad(t, file, nil).Process("p"); p.Queue != "q" || !p.Enabled {
 			t.Errorf("%s: %+v", name, p)
@@ -278,14 +273,14 @@ func TestTheRedisThatKeepsDeadLettersIsFound(t *testing.T) {
 	const two = one + "  r2: {url: \"redis://h2\"}\n"
 	const process = "processes:\n  p: {transport: %, queue: q, dead_letter: {driver: redis_list#}}\n"
 	cases := map[string]struct{ file, want, wantErr string }{
-		"its own":               {two + with(process, "r2", ""), "r2", ""},
-		"the only one":          {one + with(process, "k", ""), "r", ""},
-		"the one that is named": {two + with(process, "k", ", transport: r2"), "r2", ""},
-		"one of two":            {two + with(process, "k", ""), "", "6: processes.p keeps dead letters in a redis_list; set dead_letter.transport to the Redis transport that has it"},
-		"one that is not Redis": {one + with(process, "r", ", transport: k"), "", "5: processes.p.dead_letter.transport must name a Redis transport"},
+		"its own":               {two + fillProcess(process, "r2", ""), "r2", ""},
+		"the only one":          {one + fillProcess(process, "k", ""), "r", ""},
+		"the one that is named": {two + fillProcess(process, "k", ", transport: r2"), "r2", ""},
+		"one of two":            {two + fillProcess(process, "k", ""), "", "6: processes.p keeps dead letters in a redis_list; set dead_letter.transport to the Redis transport that has it"},
+		"one that is not Redis": {one + fillProcess(process, "r", ", transport: k"), "", "5: processes.p.dead_letter.transport must name a Redis transport"},
 	}
 	for name, c := range cases {
-		loaded, err := load(t, c.file, nil)
+		loaded, err := loadFile(t, c.file, nil)
 		switch {
 		case c.wantErr != "":
 			if got := errorLines(t, err); len(got) != 1 || got[0] != c.wantErr {
@@ -297,22 +292,19 @@ func TestTheRedisThatKeepsDeadLettersIsFound(t *testing.T) {
 	}
 }
 
-// with puts a transport and more dead_letter keys into a process.
-func with(process, transport, more string) string {
+// fillProcess puts a transport and more dead_letter keys into a process.
+func fillProcess(process, transport, more string) string {
 	return strings.NewReplacer("%", transport, "#", more).Replace(process)
 }
 
 func TestAProgramsOwnDriversHaveTheirSchemes(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "consumer.yaml")
 	file := "transports: {n: {url: \"nats://h:4222\"}}\nprocesses: {p: {transport: n, queue: q}}\n"
-	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := config.Load(path, config.Options{}); err == nil {
+	if _, err := loadFile(t, file, nil); err == nil {
 		t.Error("nats:// was taken without a driver")
 	}
-	c, err := config.Load(path, config.Options{Schemes: []string{"nats"}})
+	nats := transport.Transport{Name: "nats", Schemes: []string{"nats"}}
+	c, err := loadWith(t, file, config.Options{Transports: append(all.Transports(), nats)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -324,7 +316,7 @@ func TestAProgramsOwnDriversHaveTheirSchemes(t *testing.T) {
 func TestValuesIncludeRedisDriverDefaults(t *testing.T) {
 	t.Parallel()
 	shown := map[string]string{}
-	for _, v := range mustLoad(t, small("redis: {lease: 4s}"), nil).Values() {
+	for _, v := range mustLoad(t, oneProcess("redis: {lease: 4s}"), nil).Values() {
 		shown[v.Key] = v.Text + ", " + v.Source
 	}
 	if shown["processes.p.redis.sweep"] != "2s, built-in" || shown["processes.p.redis.block"] != "5s, built-in" {

@@ -1,20 +1,19 @@
 package config_test
 
 import (
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka"
 )
 
 // onKafka is a file with one process on Kafka, its own keys from line 7 on.
 func onKafka(more ...string) string {
-	return strings.Replace(small(more...), "redis://127.0.0.1:6379/0", "kafka://127.0.0.1", 1)
+	return onURL("kafka://127.0.0.1", more...)
 }
 
 func TestEveryKafkaKeyReachesItsField(t *testing.T) {
@@ -32,32 +31,27 @@ func TestEveryKafkaKeyReachesItsField(t *testing.T) {
       static_id: host-1.a
       session_timeout: 10s
       rebalance_timeout: 2m`), nil)
-	want := config.Kafka{
+	want := kafka.Options{
 		Group: "workers", Start: "latest", Declare: "passive", Partitions: 6, Replication: 3, RetryOrder: "relaxed", Window: 500,
 		Protocol: "next", Mode: "group", StaticID: "host-1.a", SessionTimeout: 10 * time.Second, RebalanceTimeout: 2 * time.Minute,
 		DelayTiers: []time.Duration{time.Second, 90 * time.Second},
 	}
 	p := c.Process("p")
-	if p.Family != "kafka" || p.Ordering != core.OrderingPartition || !reflect.DeepEqual(p.Kafka, want) {
-		t.Errorf("%s, %s: got\n%+v\nwant\n%+v", p.Family, p.Ordering, p.Kafka, want)
-	}
-	encoded, err := json.Marshal(p.Kafka)
-	var decoded config.Kafka
-	if err != nil || json.Unmarshal(encoded, &decoded) != nil || !reflect.DeepEqual(decoded, want) {
-		t.Errorf("through JSON it became %+v, %v", decoded, err)
+	if p.Family != "kafka" || p.Ordering != core.OrderingPartition || !reflect.DeepEqual(p.Options, want) {
+		t.Errorf("%s, %s: got\n%+v\nwant\n%+v", p.Family, p.Ordering, p.Options, want)
 	}
 }
 
 func TestAProcessOnKafkaHasTheDefaultsThatItShows(t *testing.T) {
 	t.Parallel()
 	c := mustLoad(t, onKafka("redis: {prefix: x}"), nil)
-	want := config.Kafka{
+	want := kafka.Options{
 		Group: "p", Start: "earliest", Declare: "auto", RetryOrder: "relaxed", Window: 2000, Protocol: "classic", Mode: "group",
 		SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
 	}
 	p := c.Process("p")
-	if p.Ordering != core.OrderingKey || !reflect.DeepEqual(p.Kafka, want) {
-		t.Errorf("%s, %+v", p.Ordering, p.Kafka)
+	if p.Ordering != core.OrderingKey || !reflect.DeepEqual(p.Options, want) {
+		t.Errorf("%s, %+v", p.Ordering, p.Options)
 	}
 	shown := map[string]string{}
 	for _, v := range c.Values() {
@@ -71,15 +65,16 @@ func TestAProcessOnKafkaHasTheDefaultsThatItShows(t *testing.T) {
 			t.Errorf("%s is shown as %q, want %q", key, shown[key], want)
 		}
 	}
-	if _, warnings := c.Select(nil); !slices.Equal(texts(warnings), []string{"7: processes.p.redis has no effect: r is not such a transport"}) {
-		t.Errorf("warnings %q", texts(warnings))
+	if _, warnings := c.Select(nil); !slices.Equal(linesOf(warnings), []string{"7: processes.p.redis has no effect: r is not such a transport"}) {
+		t.Errorf("warnings %q", linesOf(warnings))
 	}
 	if got := mustLoad(t, onKafka("kafka: {mode: share}"), nil).Process("p").Ordering; got != core.OrderingNone {
 		t.Errorf("a share group has ordering %s, want none", got)
 	}
 	written := mustLoad(t, "defaults: {ordering: none, kafka: {group: all}}\n"+onKafka(), nil).Process("p")
-	if written.Ordering != core.OrderingNone || written.Kafka.Group != "all" {
-		t.Errorf("the defaults became %s, %s", written.Ordering, written.Kafka.Group)
+	group := written.Options.(kafka.Options).Group
+	if written.Ordering != core.OrderingNone || group != "all" {
+		t.Errorf("the defaults became %s, %s", written.Ordering, group)
 	}
 }
 
@@ -114,24 +109,24 @@ func TestInvalidKafkaSettingsAreConfigErrors(t *testing.T) {
 		"no short tier":           {onKafka("delay_tiers: [1h]"), `7: processes.p.delay_tiers has no tier of at most 10m: jobs with less to wait than the smallest are held in memory; add one`},
 		"management":              {strings.Replace(onKafka(), `kafka://127.0.0.1"`, `kafka://127.0.0.1", management: "http://h:1"`, 1), `2: transports.r.management has no effect on kafka://: leave it out`},
 		"TLS on a plain URL":      {strings.Replace(onKafka(), `kafka://127.0.0.1"`, `kafka://127.0.0.1", tls: {insecure: true}`, 1), `2: transports.r.tls has no effect on kafka://: write kafka+tls://`},
-		"TLS for nothing":         {strings.Replace(urlOf("embedded://kafka"), `kafka"`, `kafka", tls: {insecure: true}`, 1), `2: transports.r.tls has no effect on embedded://kafka: leave it out`},
-		"no host":                 {urlOf("kafka://"), `2: transports.r.url cannot be read: write kafka:// or kafka+tls://user:password@host:port,host:port?sasl=scram-sha-512 and percent-encode special characters of the password`},
-		"a path":                  {urlOf("kafka://h/orders"), `2: transports.r.url must not have a path: the topic is the process's queue`},
-		"an unknown mechanism":    {urlOf("kafka://u:p@h?sasl=gssapi"), `2: transports.r.url has an unknown sasl mechanism: write plain, scram-sha-256 or scram-sha-512`},
-		"a mechanism, no user":    {urlOf("kafka://h?sasl=plain"), `2: transports.r.url sets sasl without a user: write user:password@ before the hosts`},
-		"an unknown parameter":    {urlOf("kafka://h?acks=1"), `2: transports.r.url has an unknown parameter: it takes sasl (plain, scram-sha-256, scram-sha-512); certificates belong in the tls section`},
+		"TLS for nothing":         {strings.Replace(onURL("embedded://kafka"), `kafka"`, `kafka", tls: {insecure: true}`, 1), `2: transports.r.tls has no effect on embedded://kafka: leave it out`},
+		"no host":                 {onURL("kafka://"), `2: transports.r.url cannot be read: write kafka:// or kafka+tls://user:password@host:port,host:port?sasl=scram-sha-512 and percent-encode special characters of the password`},
+		"a path":                  {onURL("kafka://h/orders"), `2: transports.r.url must not have a path: the topic is the process's queue`},
+		"an unknown mechanism":    {onURL("kafka://u:p@h?sasl=gssapi"), `2: transports.r.url has an unknown sasl mechanism: write plain, scram-sha-256 or scram-sha-512`},
+		"a mechanism, no user":    {onURL("kafka://h?sasl=plain"), `2: transports.r.url sets sasl without a user: write user:password@ before the hosts`},
+		"an unknown parameter":    {onURL("kafka://h?acks=1"), `2: transports.r.url has an unknown parameter: it takes sasl (plain, scram-sha-256, scram-sha-512); certificates belong in the tls section`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := load(t, test.file, nil)
+			_, err := loadFile(t, test.file, nil)
 			if got := errorLines(t, err); !slices.Equal(got, []string{test.want}) {
-				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join([]string{test.want}, "\n"))
+				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), test.want)
 			}
 		})
 	}
 	for _, good := range []string{
 		onKafka("ordering: none"), onKafka("ordering: key"), onKafka("kafka: {mode: share}"), onKafka("ordering: none", "kafka: {mode: share}"), onKafka("accept: [delay, priority, order, retention]"),
-		urlOf("kafka+tls://u:p%40@h1:9093,h2,[::1]:7?sasl=SCRAM-SHA-256"), urlOf("embedded://kafka"),
+		onURL("kafka+tls://u:p%40@h1:9093,h2,[::1]:7?sasl=SCRAM-SHA-256"), onURL("embedded://kafka"),
 	} {
 		if errs, warnings := mustLoad(t, good, nil).Select(nil); len(errs) > 0 || len(warnings) > 0 {
 			t.Errorf("%s: errors %v, warnings %v", good, errs, warnings)

@@ -21,13 +21,13 @@ func TestErrorsAndValuesContainNoSecret(t *testing.T) {
 		"a password as the scheme": "transports:\n  r: {url: \"hush-hush@!://h\"}\n" + process,
 		"no scheme":                "transports:\n  r: {url: \":hush-hush@h:6379\"}\n" + process,
 		"a wrong database":         "transports:\n  r: {url: \"redis://:hush-hush@h:6379/x\"}\n" + process,
-		"a Cluster's password":     urlOf("redis+cluster://u:hush-hush@h1:6379,h2:x"),
-		"one password for each":    urlOf("redis+cluster://u:hush-hush@h1:6379,u:hush-hush@h2:6379"),
-		"a sentinel's password":    urlOf("redis+sentinel://:hush-hush@h1,h2/?sentinel_password=hush-hush"),
-		"a password unencoded":     urlOf("redis+sentinel://:hush-hush#x@h1,h2/?master=m"),
-		"a password of Kafka":      urlOf("kafka://u:hush-hush@h1:9092,h2:x"),
-		"a mechanism of Kafka":     urlOf("kafka://u:hush-hush@h1:9092?sasl=hush-hush"),
-		"a password with a slash":  urlOf("kafka://u:hush/hush-hush@h1:9092"),
+		"a Cluster's password":     onURL("redis+cluster://u:hush-hush@h1:6379,h2:x"),
+		"one password for each":    onURL("redis+cluster://u:hush-hush@h1:6379,u:hush-hush@h2:6379"),
+		"a sentinel's password":    onURL("redis+sentinel://:hush-hush@h1,h2/?sentinel_password=hush-hush"),
+		"a password unencoded":     onURL("redis+sentinel://:hush-hush#x@h1,h2/?master=m"),
+		"a password of Kafka":      onURL("kafka://u:hush-hush@h1:9092,h2:x"),
+		"a mechanism of Kafka":     onURL("kafka://u:hush-hush@h1:9092?sasl=hush-hush"),
+		"a password with a slash":  onURL("kafka://u:hush/hush-hush@h1:9092"),
 		"an expanded password":     "transports:\n  r: {url: \"redis://:${PW}@\"}\n" + process,
 		"broken YAML":              "transports:\n  r: {url: \"redis://:hush-hush@h\"\n" + process,
 		"broken YAML elsewhere":    "transports:\n  r: {url: \"redis://:hush-hush@h\"}\nprocesses: [\nadmin: {token: hush-hush\n",
@@ -37,7 +37,7 @@ func TestErrorsAndValuesContainNoSecret(t *testing.T) {
 		"a number that is none":    "transports:\n  r: {url: \"redis://h\"}\nprocesses:\n  p: {transport: r, queue: q, concurrency: \"${PW}\"}\n",
 	}
 	for name, file := range faulty {
-		_, err := load(t, file, environment{"PW": canary})
+		_, err := loadFile(t, file, environment{"PW": canary})
 		if err == nil {
 			t.Errorf("%s: no error", name)
 		} else if strings.Contains(err.Error(), canary) {
@@ -81,7 +81,7 @@ admin: {token: hush-hush}
 
 func TestEveryValueIsShownWithItsSource(t *testing.T) {
 	t.Parallel()
-	c := mustLoad(t, whole, environment{"PW": "x", "JOB_MAX_ATTEMPTS": "3"})
+	c := mustLoad(t, fullFile, environment{"PW": "x", "JOB_MAX_ATTEMPTS": "3"})
 	got := map[string]string{}
 	for _, v := range c.Values() {
 		if _, twice := got[v.Key]; twice {

@@ -53,11 +53,11 @@ func TestInvalidTLSFilesStopOnlyTheirProcesses(t *testing.T) {
 			c := mustLoad(t, secure("rediss://127.0.0.1", test.tls), nil)
 			errs, _ := c.Select([]string{"p"})
 			want := strings.ReplaceAll(test.want, "DIR", filepath.Dir(c.Path))
-			if got := texts(errs); len(got) != 1 || !strings.HasPrefix(got[0], want) {
+			if got := linesOf(errs); len(got) != 1 || !strings.HasPrefix(got[0], want) {
 				t.Errorf("errors %q, want %q", got, want)
 			}
 			if errs, warnings := c.Select([]string{"other"}); len(errs) > 0 || len(warnings) != 1 {
-				t.Errorf("of the other process: errors %q, warnings %q", texts(errs), texts(warnings))
+				t.Errorf("of the other process: errors %q, warnings %q", linesOf(errs), linesOf(warnings))
 			}
 		})
 	}
