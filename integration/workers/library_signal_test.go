@@ -65,18 +65,11 @@ func (c workflowClient) testCheckpoint() {
 	c.expectSteps("-early", map[string]string{"close": "skipped", "part-2": "succeeded"})
 }
 
-// A worker without the host's variables behaves as it does on a host that would ignore the skip.
-func (c workflowClient) testSkipOnAnOlderHost() {
+// The worker gets none of the host's variables here, as behind sudo or docker exec.
+func (c workflowClient) testSkipBehindAWrapper() {
 	job := strings.ReplaceAll(`{"jobId":"1","jobType":"LANG.skip","payload":["b"],"meta":{"workflowStep":"a"},"attempt":1}`, "LANG", c.language.Name)
 	reply := execute(c.t, filepath.Join(c.lab.Dir, c.language.Name), job+"\n", c.language.Program, "workflow"+c.language.Extension)
-	contains(c.t, reply, `"status":"RETRY"`, "this host cannot skip steps")
-}
-
-// This job comes as from a host that has checkpoints, and would ignore a skip beside one.
-func (c workflowClient) testSavedSkipOnAnOlderHost() {
-	job := strings.ReplaceAll(`{"jobId":"1","jobType":"LANG.resume","payload":["b"],"meta":{"workflowStep":"a"},"attempt":1}`, "LANG", c.language.Name)
-	reply := execute(c.t, filepath.Join(c.lab.Dir, c.language.Name), job+"\n", "env", "CONSUMER_CHECKPOINTS=1", c.language.Program, "workflow"+c.language.Extension)
-	contains(c.t, reply, `"status":"FAIL"`, "skip steps after the last save")
+	contains(c.t, reply, `"status":"SUCCESS"`, `"skip":["b"]`)
 }
 
 func (c workflowClient) testWarning() {

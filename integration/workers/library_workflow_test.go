@@ -60,9 +60,8 @@ func TestWorkflowsInTheLibraries(t *testing.T) {
 			"ARejectionStartsTheFallback":               workflowClient.testRejection,
 			"AHandlerSkipsSteps":                        workflowClient.testSkip,
 			"ACheckpointKeepsStepsAndSkips":             workflowClient.testCheckpoint,
-			"AnOlderHostSavesNoSkip":                    workflowClient.testSavedSkipOnAnOlderHost,
 			"TheSubmitterGetsAWarning":                  workflowClient.testWarning,
-			"AnOlderHostGetsNoSkip":                     workflowClient.testSkipOnAnOlderHost,
+			"AWorkerBehindAWrapperSkipsSteps":           workflowClient.testSkipBehindAWrapper,
 		} {
 			t.Run(language.Name+"/"+name, func(t *testing.T) {
 				test(workflowClient{&app{language, lab, host, "http://" + host.AdminAddr()}, t})

@@ -49,11 +49,6 @@ class Call {
     return new Checkpoint(value, this.#requests, this.address(this.jobs.indexOf(job)));
   }
 
-  /** Hosts learned skips and checkpoints in the same release. */
-  get hostIgnoresSkips() {
-    return this.#requests?.channel.hostKeepsCheckpoints === false;
-  }
-
   get signal() {
     this.#controller ??= new AbortController();
     return this.#controller.signal;

@@ -76,11 +76,6 @@ class Checkpoint {
     this.#address = JSON.stringify(address).slice(1, -1);
   }
 
-  /** @returns {boolean} */
-  get hasHost() {
-    return this.#requests !== undefined;
-  }
-
   /** @returns {Promise<any>} undefined if there is none */
   async load() {
     if (!this.#requests?.channel.answersRequests) return parse(this.#text) ?? undefined;

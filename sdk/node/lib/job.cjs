@@ -2,7 +2,7 @@
 const { Checkpoint, yieldedJobs } = require("./checkpoint.cjs");
 const { context } = require("./context.cjs");
 const { entriesOf, parse, stringify } = require("./json.cjs");
-const { Fail, Retry, Yielded } = require("./outcome.cjs");
+const { Fail, Yielded } = require("./outcome.cjs");
 const { stepsDocument } = require("./workflow.cjs");
 
 /** @import { Client, StepStatus } from "./client.cjs" */
@@ -12,7 +12,7 @@ const { stepsDocument } = require("./workflow.cjs");
  * @typedef {{state: StepStatus["state"], result?: any, error?: string, reason?: string, sender?: string}} NeededStep
  */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
-/** @typedef {{readonly hasHost?: boolean, load(): Promise<any>, save(value: unknown, wait: boolean, steps: Map<string, object>, skip?: string[]): Promise<void>}} SavedCheckpoint */
+/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean, steps: Map<string, object>, skip?: string[]): Promise<void>}} SavedCheckpoint */
 
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
@@ -28,7 +28,7 @@ class Job {
   /**
    * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin, checkpoint?: unknown}} envelope
    * @param {(message: object) => void} [send]
-   * @param {{readonly signal: AbortSignal, readonly hostIgnoresSkips?: boolean, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
+   * @param {{readonly signal: AbortSignal, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
    */
   constructor({ payload, jobId = "", jobType = "", meta = {}, attempt = 1, maxAttempts = 0, origin, checkpoint }, send = () => {}, call = new AbortController()) {
     this.payload = payload;
@@ -95,8 +95,6 @@ class Job {
    * @returns {Promise<void>}
    */
   async saveCheckpoint(value, { wait = false } = {}) {
-    const losesSkips = this.#savedCheckpoint().hasHost && !this.meta.workflowSavesSkips;
-    if (this.skippedSteps.length > 0 && losesSkips) throw new Fail("this host cannot save skips: upgrade it, or skip steps after the last save");
     try {
       await this.#savedCheckpoint().save(value, wait, this.addedSteps, this.skippedSteps);
     } catch (error) {
@@ -157,7 +155,6 @@ class Job {
   skipSteps(...names) {
     if (!this.stepName) throw new Fail("only a step of a workflow can skip steps");
     if (names.some((name) => typeof name !== "string")) throw new TypeError("skipSteps takes each name as a string of its own");
-    if (this.#call.hostIgnoresSkips) throw new Retry("this host cannot skip steps: upgrade it, and pass on its environment");
     this.skippedSteps = [...new Set([...this.skippedSteps, ...names])];
   }
 

@@ -54,9 +54,6 @@ final class Job
      */
     public function saveCheckpoint(mixed $value, bool $wait = false): void
     {
-        if ($this->skippedSteps && $this->channel !== null && empty($this->meta['workflowSavesSkips'])) {
-            throw new Fail('this host cannot save skips: upgrade it, or skip steps after the last save');
-        }
         $this->saved()->save($value, $wait, $this->addedSteps, $this->skippedSteps);
         if ($this->channel !== null) {
             $this->addedSteps = [];
@@ -157,10 +154,6 @@ final class Job
     {
         if ($this->stepName() === '') {
             throw new Fail('only a step of a workflow can skip steps');
-        }
-        // Hosts learned both in the same release. An older one would run the steps.
-        if ($this->channel?->hostKeepsCheckpoints === false) {
-            throw new Retry('this host cannot skip steps: upgrade it, and pass on its environment');
         }
         $texts = array_map(strval(...), array_values($names)); // array keys turn "7" into 7
         $this->skippedSteps = array_values(array_unique([...$this->skippedSteps, ...$texts]));

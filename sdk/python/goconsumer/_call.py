@@ -37,12 +37,6 @@ class Call:
         self._lock = threading.Lock()
         self._targets: list[Target] = []
 
-    @property
-    def host_ignores_skips(self) -> bool:
-        """Hosts learned skips and checkpoints in the same release."""
-        requests = self._requests
-        return requests is not None and not requests.channel.host_keeps_checkpoints
-
     def report(
         self, job_id: str, index: int | None, message: dict[str, object]
     ) -> None:

@@ -73,7 +73,6 @@ class Checkpoint:
     ) -> None:
         self._text = encode(value)
         self._requests = requests
-        self.has_host = requests is not None
         self._address = encode(address)[1:-1]
 
     def load(self) -> Any:  # noqa: ANN401 (JSON)

@@ -9,7 +9,7 @@ from ._call import Call
 from ._checkpoint import Checkpoint
 from ._json import encode
 from .client import Client
-from .outcome import Fail, Retry
+from .outcome import Fail
 from .workflow import Part, _document
 
 
@@ -71,12 +71,6 @@ class Job:
         wait, it returns only once the state store has the value. Commit first: a
         rollback does not undo a save, so one in Django's transaction is an error.
         """
-        loses_skips = self._saved.has_host and not self.meta.get("workflowSavesSkips")
-        if self.skipped_steps and loses_skips:
-            raise Fail(
-                "this host cannot save skips: "
-                "upgrade it, or skip steps after the last save"
-            )
         self._saved.save(value, wait, self.added_steps, self.skipped_steps)
 
     def needed_steps(self, client: Client | None = None) -> dict[str, dict[str, Any]]:
@@ -123,10 +117,6 @@ class Job:
             raise Fail("only a step of a workflow can skip steps")
         if not all(isinstance(name, str) for name in names):
             raise TypeError("skip_steps takes each name as a string of its own")
-        if self._call and self._call.host_ignores_skips:
-            raise Retry(
-                "this host cannot skip steps: upgrade it, and pass on its environment"
-            )
         self.skipped_steps[:] = dict.fromkeys([*self.skipped_steps, *names])
 
     @cached_property

@@ -20,7 +20,6 @@ export type Origin = {
     body?: string | null;
 };
 export type SavedCheckpoint = {
-    readonly hasHost?: boolean;
     load(): Promise<any>;
     save(value: unknown, wait: boolean, steps: Map<string, object>, skip?: string[]): Promise<void>;
 };
@@ -31,7 +30,7 @@ export type SavedCheckpoint = {
  * @typedef {{state: StepStatus["state"], result?: any, error?: string, reason?: string, sender?: string}} NeededStep
  */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
-/** @typedef {{readonly hasHost?: boolean, load(): Promise<any>, save(value: unknown, wait: boolean, steps: Map<string, object>, skip?: string[]): Promise<void>}} SavedCheckpoint */
+/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean, steps: Map<string, object>, skip?: string[]): Promise<void>}} SavedCheckpoint */
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
  * @template [Payload=any]
@@ -58,7 +57,7 @@ declare class Job<Payload = any> {
     /**
      * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin, checkpoint?: unknown}} envelope
      * @param {(message: object) => void} [send]
-     * @param {{readonly signal: AbortSignal, readonly hostIgnoresSkips?: boolean, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
+     * @param {{readonly signal: AbortSignal, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
      */
     constructor({ payload, jobId, jobType, meta, attempt, maxAttempts, origin, checkpoint }: {
         payload: Payload;
@@ -71,7 +70,6 @@ declare class Job<Payload = any> {
         checkpoint?: unknown;
     }, send?: (message: object) => void, call?: {
         readonly signal: AbortSignal;
-        readonly hostIgnoresSkips?: boolean;
         checkpointOf?(job: Job, value: unknown): SavedCheckpoint;
     });
     /**
