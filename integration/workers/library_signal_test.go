@@ -72,6 +72,12 @@ func (c workflowClient) testSkipBehindAWrapper() {
 	contains(c.t, reply, `"status":"SUCCESS"`, `"skip":["b"]`)
 }
 
+func (c workflowClient) testSaveBehindAWrapper() {
+	job := strings.ReplaceAll(`{"jobId":"1","jobType":"LANG.resume","payload":[],"meta":{"workflowStep":"a"},"attempt":1}`, "LANG", c.language.Name)
+	reply := execute(c.t, filepath.Join(c.lab.Dir, c.language.Name), job+"\n", c.language.Program, "workflow"+c.language.Extension)
+	contains(c.t, reply, `"status":"RETRY"`, "cannot save a checkpoint without CONSUMER_CHECKPOINTS")
+}
+
 func (c workflowClient) testWarning() {
 	c.expect("submit", `{"id":"LANG-warned","steps":{"chain":[
 		{"name":"approve","signal":{}},{"name":"log","type":"hold","when":"always"},{"name":"ship","type":"hold"}]}}`,

@@ -62,6 +62,7 @@ func TestWorkflowsInTheLibraries(t *testing.T) {
 			"ACheckpointKeepsStepsAndSkips":             workflowClient.testCheckpoint,
 			"TheSubmitterGetsAWarning":                  workflowClient.testWarning,
 			"AWorkerBehindAWrapperSkipsSteps":           workflowClient.testSkipBehindAWrapper,
+			"AWorkerBehindAWrapperRefusesASave":         workflowClient.testSaveBehindAWrapper,
 		} {
 			t.Run(language.Name+"/"+name, func(t *testing.T) {
 				test(workflowClient{&app{language, lab, host, "http://" + host.AdminAddr()}, t})

@@ -96,7 +96,8 @@ class Checkpoint {
       this.#text = text;
       return;
     }
-    if (!requests.channel.hostKeepsCheckpoints) throw new CheckpointError("this host keeps no checkpoints: upgrade it, and pass on its environment");
+    // Behind a wrapper that clears the environment, the host would ignore the save.
+    if (!requests.channel.hostKeepsCheckpoints) throw new CheckpointError("cannot save a checkpoint without CONSUMER_CHECKPOINTS: pass the host's environment on to the worker");
     const sent = [...steps.keys()];
     let members = `${this.#address},"checkpoint":${text}`;
     if (sent.length > 0) members += `,"steps":${stringify(steps, { lenient: true })}`;

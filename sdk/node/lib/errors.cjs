@@ -75,7 +75,7 @@ class WaitTimeout extends Error {
   name = "WaitTimeout";
 }
 
-/** A checkpoint was refused, for example for its size, or by a host that keeps none. */
+/** A checkpoint was refused, for example for its size. */
 class CheckpointError extends Error {
   name = "CheckpointError";
 }

@@ -43,8 +43,11 @@ final class Checkpoint
             $this->value = Json::decode($json);
             return;
         }
+        // Behind a wrapper that clears the environment, the host would ignore the save.
         if (!$channel->hostKeepsCheckpoints) {
-            throw new CheckpointError('this host keeps no checkpoints: upgrade it, and pass on its environment');
+            throw new CheckpointError(
+                "cannot save a checkpoint without CONSUMER_CHECKPOINTS: pass the host's environment on to the worker",
+            );
         }
         self::requireNoTransaction();
         if ($channel->refusesCheckpoints) {

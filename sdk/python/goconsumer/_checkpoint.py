@@ -95,10 +95,11 @@ class Checkpoint:
         if not requests:
             self._text = text
             return
+        # Behind a wrapper that clears the environment, the host would ignore the save.
         if not requests.channel.host_keeps_checkpoints:
             raise CheckpointError(
-                "this host keeps no checkpoints: "
-                "upgrade it, and pass on its environment"
+                "cannot save a checkpoint without CONSUMER_CHECKPOINTS: "
+                "pass the host's environment on to the worker"
             )
         members = b'%b,"checkpoint":%b' % (self._address, text)
         sent = dict(steps)

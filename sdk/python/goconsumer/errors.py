@@ -76,4 +76,4 @@ class WaitTimeout(TimeoutError):
 
 
 class CheckpointError(Exception):
-    """A checkpoint was refused, such as for its size or by a host that keeps none."""
+    """A checkpoint was refused, for example for its size."""

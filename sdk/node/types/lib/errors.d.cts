@@ -61,7 +61,7 @@ declare class WorkflowFailed extends Error {
 declare class WaitTimeout extends Error {
     name: string;
 }
-/** A checkpoint was refused, for example for its size, or by a host that keeps none. */
+/** A checkpoint was refused, for example for its size. */
 declare class CheckpointError extends Error {
     name: string;
 }
