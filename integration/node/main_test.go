@@ -50,17 +50,10 @@ func newProject(t *testing.T) project {
 	testenv.Must(t, os.Symlink(modules, filepath.Join(root, "node_modules"))) // Node also looks in parent directories
 	p := project{t: t, dir: filepath.Join(root, "project"), bin: filepath.Join(modules, ".bin")}
 	testenv.Must(t, os.CopyFS(p.dir, os.DirFS("testdata/project")))
-	p.install("../../sdk/node")
-	return p
-}
-
-// install packs the library in a directory and installs it.
-func (p project) install(library string) {
-	p.t.Helper()
-	library, err := filepath.Abs(library)
-	testenv.Must(p.t, err)
-	testenv.Must(p.t, os.RemoveAll(filepath.Join(p.dir, "node_modules")))
+	library, err := filepath.Abs("../../sdk/node")
+	testenv.Must(t, err)
 	p.run("npm", "install", "--offline", "--no-audit", "--no-save", "--install-links", "--prefix=.", library)
+	return p
 }
 
 // run returns the output of a program, which must succeed.
@@ -96,14 +89,9 @@ type host struct {
 
 func (p project) start(worker string, env ...string) host {
 	p.t.Helper()
-	return p.startBinary(e2e.Stock, worker, env...)
-}
-
-func (p project) startBinary(binary e2e.Binary, worker string, env ...string) host {
-	p.t.Helper()
 	lab := e2e.NewRedisLab(p.t, fmt.Sprintf(config, worker))
 	lab.Dir = p.dir
-	h := host{project: p, lab: lab, Program: lab.Start(binary, env, "run", "--all")}
+	h := host{project: p, lab: lab, Program: lab.Start(e2e.Stock, env, "run", "--all")}
 	e2e.AwaitReadiness(p.t, h.AdminAddr(), http.StatusOK, patience)
 	return h
 }

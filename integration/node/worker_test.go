@@ -171,13 +171,9 @@ func testHeldSignal(t *testing.T, signal syscall.Signal, name string) {
 
 func TestBrokenConnectionMakesNoDeadLetterWithoutAHook(t *testing.T) {
 	t.Parallel()
-	for name, library := range map[string]func(*testing.T) string{"CurrentLibrary": nil, "ReleasedLibrary": releasedLibrary} {
+	for name, prefix := range map[string]string{"Protocol3": "", "Protocol2": wrapper} {
 		t.Run(name, func(t *testing.T) {
-			p := newProject(t)
-			if library != nil {
-				p.install(library(t))
-			}
-			h := p.start("command: [node, fragile.mjs], concurrency: 10")
+			h := newProject(t).start("command: [" + prefix + "node, fragile.mjs], concurrency: 10")
 			h.publish("first", "break")
 			h.await(1, "job.done", "first")
 			h.lab.Push("play", "query", 0, 20, func(int) string { return `{}` })

@@ -44,6 +44,7 @@ func TestDebugRunsAJobInEachLibrary(t *testing.T) {
 			expectDebug(t, lab, []string{mode, "--type=report"}, 1, `progress: 1/4 {"step":"render"}`, "log: two\nlines", ": DEFER after 1h0m0s\n")
 			expectDebug(t, lab, []string{mode, "--type=wrapped"}, 1, "the inner error", ": RETRY\n")
 			expectDebug(t, lab, []string{mode, "--type=noisy"}, 1, "after the noise", ": RETRY\n")
+			expectDebug(t, lab, []string{mode, "--type=new.type"}, 1, "no handler for job type new.type", ": FAIL\n")
 		}
 	})
 }

@@ -38,7 +38,7 @@ func BenchmarkPHP(b *testing.B) {
 // BenchmarkLibraryOverhead compares the PHP example with a bare read-reply loop. It reports
 // the median ratio of short paired runs, which tolerates a busy machine. Run it with -benchtime=1x.
 func BenchmarkLibraryOverhead(b *testing.B) {
-	redis, dirs := testredis.Start(b), [2]string{"../../examples/workers", "testdata/8ab7b53"}
+	redis, dirs := testredis.Start(b), [2]string{"../../examples/workers", "testdata/protocol1"}
 	for b.Loop() {
 		var ratios []float64
 		for pair := range 11 {

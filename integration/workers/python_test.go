@@ -219,7 +219,7 @@ func TestPythonWorkerExitsToRetireUnderProtocol2(t *testing.T) {
 	input := e2e.Envelope("a", "unknown", `{}`) + "\n" + e2e.Envelope("b", "retire", `{}`) + "\n" + e2e.Envelope("unread", "pid", `{}`) + "\n"
 	for _, mode := range []string{"--plain", "--event-loop"} {
 		output := execute(t, dir, input, python, "application.py", mode)
-		contains(t, output, `{"consumerProtocol":2}`, `"jobId":"a","status":"FAIL"`, `"jobId":"b","status":"SUCCESS"`)
+		contains(t, output, `{"consumerProtocol":2}`, `"jobId":"a","status":"UNREGISTERED"`, `"jobId":"b","status":"SUCCESS"`)
 		if strings.Contains(output, "unread") {
 			t.Errorf("%s: the worker went on: %s", mode, output)
 		}

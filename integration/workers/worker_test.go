@@ -24,8 +24,8 @@ const oneAttempt = "log_success: true, retry: {max_attempts: 1}"
 
 func TestExampleWorkers(t *testing.T) { testGreeters(t, "../../examples/workers") }
 
-// These are that release's examples, unchanged. They use stdin and stdout without a library.
-func TestWorkersOfRelease8ab7b53KeepWorking(t *testing.T) { testGreeters(t, "testdata/8ab7b53") }
+// These workers use stdin and stdout without a library.
+func TestWorkersOfProtocol1(t *testing.T) { testGreeters(t, "testdata/protocol1") }
 
 func testGreeters(t *testing.T, dir string) {
 	eachLanguage(t, func(t *testing.T, language scaffold.Language) {

@@ -101,7 +101,7 @@ func (g *generation) boot() (*worker, error) {
 	if p.cfg.Bulk && !w.isMultiplexed() {
 		w.stop()
 		<-w.exited
-		return nil, errors.New("bulk needs worker protocol 3: upgrade the worker's library")
+		return nil, errors.New("bulk needs worker protocol 3: use a library, and pass the host's environment on to the worker")
 	}
 	p.cfg.Logger.Debug("worker.started", "pid", w.pid.Load())
 	if w.capacity() < p.cfg.Concurrency {

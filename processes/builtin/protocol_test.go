@@ -229,13 +229,14 @@ func TestEveryLineOnStderrHasItsJobAndTheLevelOfItsRecord(t *testing.T) {
 
 func TestWorkerWithoutAHandlerReportsAnUnregisteredType(t *testing.T) {
 	t.Parallel()
-	released := func(text string) string {
-		return hello + `; while read -r job; do echo '{"consumerProtocol":2,"jobId":"job_1","status":"FAIL","error":"` + text + `"}'; done`
+	plain := func(status, text string) string {
+		return hello + `; while read -r job; do echo '{"consumerProtocol":2,"jobId":"job_1","status":"` + status + `","error":"` + text + `"}'; done`
 	}
 	for script, want := range map[string]bool{
-		multiplexed(`*job*) reply $run UNREGISTERED;;`):          true,
-		released("the worker has no handler for job type t"):     true,
-		released("the worker has no handler for job type other"): false,
+		multiplexed(`*job*) reply $run UNREGISTERED;;`):               true,
+		plain("UNREGISTERED", "no such class"):                        true,
+		plain("FAIL", "the worker has no handler for job type t"):     true,
+		plain("FAIL", "the worker has no handler for job type other"): false,
 	} {
 		err := startPool(t, builtin.WorkerConfig{}, script).run(t.Context(), "{}")
 		if errors.Is(err, core.ErrUnregistered) != want {

@@ -137,7 +137,7 @@ func (w *worker) onPlainMessageLocked(l *line) bool {
 	reported := c != nil && (named || l.jobID == "") && l.report(c.ctx)
 	switch {
 	case named && l.isObject && l.hasStatus:
-		// The libraries of protocol 2 have no status for it.
+		// In protocol 2, the libraries of 1.0.0-rc.1 send this instead of UNREGISTERED.
 		if w.hello.Load() != nil && l.status == core.StatusFail && l.errorText == "the worker has no handler for job type "+c.jobs[0].Type {
 			l.unregistered = true
 		}

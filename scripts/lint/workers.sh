@@ -40,7 +40,7 @@ phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects "$producers"
 ruff check --quiet --no-cache --select E,F,I,B,UP,ANN --target-version py310 "$producers"
 mypy --strict --ignore-missing-imports --no-error-summary --cache-dir "$tools/mypy" "$producers"
 
-ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 integration/workers/testdata/8ab7b53
+ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 integration/workers/testdata/protocol1
 python=$(scripts/brokers.sh python-packages)/python-with-packages
 for dir in sdk/python examples/workers internal/ops/scaffold/files/python integration/workers/testdata/python \
 	integration/frameworks/testdata/{django,django-stock,celery,celery-suite} integration/bench/celery; do

@@ -12,6 +12,7 @@ class Channel {
   #input;
 
   constructor() {
+    // `consumer debug` offers only protocol 2, and a wrapper may clear the offer.
     this.protocol = Number(takeVariable("CONSUMER_PROTOCOL")) >= 3 ? 3 : 2;
     this.concurrency = Number(takeVariable("CONSUMER_CONCURRENCY")) || 1;
     this.hostKeepsCheckpoints = takeVariable("CONSUMER_CHECKPOINTS") === "1";

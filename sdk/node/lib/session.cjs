@@ -51,7 +51,7 @@ class Session {
   async run(retirement) {
     const listeners = Object.entries({ unhandledRejection: this.#onRejection, uncaughtException: this.#onException, exit: this.#channel.flush });
     for (const [event, listener] of listeners) process.on(event, listener);
-    // A host of protocol 2 sends the signal to end a job.
+    // In protocol 2, the host sends the signal to end a job.
     const releaseTermination = this.#channel.protocol === 3 ? holdTermination((signal) => this.retire(signal)) : undefined;
     try {
       const listening = this.#channel.listen((line) => this.#onLine(line));
@@ -89,7 +89,7 @@ class Session {
     context.run({ call, job: call.isBulk ? undefined : call.jobs[0] }, () => call.cancel(reason));
   }
 
-  /** Retires in protocol 2, whose host gives an unread job to the next worker once this one has exited. */
+  /** Retires in protocol 2, where the host gives an unread job to the next worker once this one has exited. */
   #leave() {
     this.#channel.stopListening();
     setTimeout(() => process.exit(), exitAfterMs).unref();
@@ -160,8 +160,7 @@ class Session {
   #encode({ run, jobs, isBulk }, replies) {
     if (isBulk) return `{"run":${run},"results":[${replies.map((reply, index) => `{${encodeReply(reply, jobs[index])}}`).join()}]}`;
     if (run !== undefined) return `{"run":${run},${encodeReply(replies[0], jobs[0])}}`;
-    const status = replies[0].status === "UNREGISTERED" ? "FAIL" : replies[0].status;
-    return `{"jobId":${JSON.stringify(jobs[0].id)},${encodeReply({ ...replies[0], status }, jobs[0])}}`;
+    return `{"jobId":${JSON.stringify(jobs[0].id)},${encodeReply(replies[0], jobs[0])}}`;
   }
 
   /**

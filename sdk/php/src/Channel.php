@@ -7,7 +7,7 @@ namespace GoConsumer;
 /** @internal The connection between a worker and its host. Creating it announces the worker as ready. */
 final class Channel
 {
-    /** 3 if the host offers it, and otherwise 2. */
+    /** 3 if the host offers it. It is 2 under `consumer debug`, and behind a wrapper that clears the environment. */
     public readonly int $protocol;
     /** Whether the host sends cancellations to descriptor 3, where it would otherwise terminate the worker. */
     public readonly bool $cancels;

@@ -34,7 +34,7 @@ final class Session
             if ($channel->protocol === 2 || !isset($call['job'])) {
                 $this->serveOther($line, $call, $channel);
                 if ($this->retireReason !== null && $channel->protocol === 2) {
-                    return; // such a host replaces only a worker that has exited
+                    return; // in protocol 2, the host replaces only a worker that has exited
                 }
                 continue;
             }
@@ -80,9 +80,6 @@ final class Session
      */
     private function reply(Job $job, array $reply, array $address, Channel $channel): void
     {
-        if ($reply['status'] === Unregistered::STATUS && $channel->protocol === 2) {
-            $reply['status'] = Fail::STATUS;
-        }
         $this->retireReason ??= $job->retireReason;
         if ($this->retireReason !== null) {
             $address['retire'] = $this->retireReason;

@@ -31,7 +31,7 @@ class Call:
         self, sink: Sink, run: int | None = None, requests: Requests | None = None
     ) -> None:
         self.sink = sink
-        self.run = run  # None before protocol 3
+        self.run = run  # None in protocol 2
         self.cancel_reason = ""
         self._requests = requests  # None in a unit test
         self._lock = threading.Lock()

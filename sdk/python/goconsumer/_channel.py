@@ -43,7 +43,7 @@ class Channel:
                 written += os.write(self._replies, memoryview(line)[written:])
 
     def retire(self, reason: str) -> None:
-        """Ask for a replacement. An older host replaces the worker when it exits."""
+        """Ask for a replacement. In protocol 2, the worker must exit for that."""
         if not self.retired and self.protocol == 3:
             self.send({"retire": reason})
         self.retired = True
@@ -57,6 +57,7 @@ class Channel:
         os.set_inheritable(jobs, False)
         os.set_inheritable(self._replies, False)
         self.lines: Iterable[bytes] = open(jobs, "rb")
+        # `consumer debug` offers only protocol 2, and a wrapper may clear the offer.
         self.protocol = 3 if _take_number("CONSUMER_PROTOCOL") >= 3 else 2
         offered = _take_number("CONSUMER_CONCURRENCY")
         self.concurrency = max(offered, 1) if self.protocol == 3 else 1

@@ -30,7 +30,7 @@ _JOB_ID = re.compile(rb'"jobId":("(?:[^"\\]|\\.)*")')
 
 
 class Session:
-    """From protocol 3 on, a thread reads the input, because cancellations come there.
+    """In protocol 3, a thread reads the input, because cancellations come there.
 
     With a concurrency of 1, plain handlers run on the thread that started the worker,
     so they may use objects that are bound to it. Otherwise they run in a pool.
@@ -213,8 +213,6 @@ def _members(execution: Execution, replies: list[Reply]) -> bytes:
         return execution.split.members() + b',"split":true'
     if execution.may_split:
         return bulk_members(execution.jobs, replies)
-    if execution.call.run is None and replies[0].status == "UNREGISTERED":
-        replies[0].status = "FAIL"  # protocol 2 has no such status
     return replies[0].members()
 
 

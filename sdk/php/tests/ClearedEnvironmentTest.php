@@ -6,8 +6,8 @@ namespace GoConsumer\Tests;
 
 use PHPUnit\Framework\TestCase;
 
-/** Plays a host that does not offer protocol 3. */
-final class OlderHostTest extends TestCase
+/** Runs a worker without the host's variables, as a wrapper such as sudo does. */
+final class ClearedEnvironmentTest extends TestCase
 {
     public function testWorkerSpeaksProtocol2AndExitsWhenRetired(): void
     {
@@ -29,7 +29,7 @@ final class OlderHostTest extends TestCase
         self::assertSame([
             '{"consumerProtocol":2}',
             '{"consumerProtocol":2,"jobId":"0","status":"SUCCESS","result":1}',
-            '{"consumerProtocol":2,"jobId":"1","status":"FAIL",'
+            '{"consumerProtocol":2,"jobId":"1","status":"UNREGISTERED",'
                 . '"error":"the worker has no handler for job type unknown"}',
             '{"consumerProtocol":2,"jobId":"2","retire":"done","status":"SUCCESS"}',
         ], $lines);
