@@ -83,11 +83,8 @@ func (a *app) testIDs(t *testing.T) {
 		_, _ = fmt.Fprintf(w, `{"target":"%s %s"}`, r.URL.EscapedPath(), r.FormValue("id"))
 	}))
 	defer echo.Close()
-	for id, want := range map[string]string{
-		"a//b": "- a//b", "a/../b": "- a/../b", "a/": "- a/", "a/logs": "- a/logs",
-		"a/b": "a%2Fb ", "logs": "logs ", "...": "... ", "-": "- ", // as older hosts need them
-	} {
-		contains(t, a.call(t, echo.URL, token, "get", `{"id":"`+id+`"}`), `"/api/v1/jobs/`+want+`"`)
+	for _, id := range []string{"a", "-", "a/b", "a//b", "a/../b", "a/logs", "a+b &c=%2F#"} {
+		contains(t, a.call(t, echo.URL, token, "get", `{"id":"`+id+`"}`), `"/api/v1/jobs/- `+id+`"`)
 	}
 }
 
@@ -106,11 +103,11 @@ func (a *app) testFailingProxy(t *testing.T) {
 		case 5:
 			_, _ = w.Write([]byte(`{"state":"active"}`))
 		default:
-			_, _ = w.Write([]byte(`{"state":"complete","result":"` + r.URL.Path + " " + r.FormValue("process") + `"}`))
+			_, _ = w.Write([]byte(`{"state":"complete","result":"` + r.URL.Path + " " + r.FormValue("id") + " " + r.FormValue("process") + `"}`))
 		}
 	}))
 	defer proxy.Close()
 	contains(t, a.call(t, proxy.URL, token, "publish", `{"type":"t"}`), `["ApiError",302,`)
 	contains(t, a.call(t, proxy.URL, token, "publish", `{"type":"t"}`), `["ApiError",502,`)
-	contains(t, a.call(t, proxy.URL+"/queues", token, "wait", `{"id":"a","process":"mail"}`), `"/queues/api/v1/jobs/a/wait mail"`)
+	contains(t, a.call(t, proxy.URL+"/queues", token, "wait", `{"id":"a","process":"mail"}`), `"/queues/api/v1/jobs/-/wait a mail"`)
 }

@@ -15,8 +15,6 @@ const maxWarnings = 20;
 /** @type {Set<string>} The warnings about workflows that this process has emitted. */
 const warned = new Set();
 const transient = [0, 429, 502, 503, 504];
-// Ids that a path cannot carry. Clients and proxies drop empty and dot segments, and a proxy that decodes %2F can turn the end of an id into a route.
-const needsQuery = /(^|\/)\.{0,2}(\/|$)|\/(cancel|logs|priority|progress|reschedule|result|retry|state|wait)$/;
 const finishedStates = ["complete", "dead", "discarded"];
 
 /**
@@ -396,14 +394,14 @@ function fields({ delayMs, maxAttempts, ...rest }) {
 }
 
 /**
+ * Passes the id in the query, because clients and proxies rewrite some in a path.
  * @param {JobRef} job
  * @param {string} action
  * @param {Record<string, string>} [query]
  */
 function path({ id, process }, action, query = {}) {
   if (!id) throw new TypeError("job must be an object with an id");
-  const inQuery = needsQuery.test(id); // older hosts know only the path
-  return `/jobs/${inQuery ? "-" : encodeURIComponent(id)}${action}?${queryString({ ...query, process: process || undefined, id: inQuery ? id : undefined })}`;
+  return `/jobs/-${action}?${queryString({ ...query, process: process || undefined, id })}`;
 }
 
 /**

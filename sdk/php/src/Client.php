@@ -14,12 +14,6 @@ class Client implements ClientInterface, SignalSender
     private const POLL_MS = 15_000;
     private const MAX_WARNINGS = 20;
     private const TRANSIENT = [0, 429, 502, 503, 504];
-    /**
-     * Ids that a path cannot carry. Clients and proxies drop empty and dot segments, and a proxy that decodes %2F
-     * can turn the end of an id into a route.
-     */
-    private const NEEDS_QUERY =
-        '~(^|/)\.{0,2}(/|$)|/(cancel|logs|priority|progress|reschedule|result|retry|state|wait)$~D';
 
     /** @var array<string, true> the warnings about workflows that have been logged */
     private static array $warned = [];
@@ -260,13 +254,16 @@ class Client implements ClientInterface, SignalSender
         return '/schedules/' . rawurlencode($name);
     }
 
-    /** @param array<string, int> $query */
+    /**
+     * Passes the id in the query, because clients and proxies rewrite some in a path.
+     *
+     * @param array<string, int> $query
+     */
     private static function path(JobRef $job, string $action, array $query = []): string
     {
         $query['process'] = $job->process;
-        $query['id'] = preg_match(self::NEEDS_QUERY, $job->id) ? $job->id : null; // older hosts know only the path
-        $segment = isset($query['id']) ? '-' : rawurlencode($job->id);
-        return "/jobs/$segment$action?" . http_build_query($query, '', '&');
+        $query['id'] = $job->id;
+        return "/jobs/-$action?" . http_build_query($query, '', '&');
     }
 
     /** @return array<string, mixed> */

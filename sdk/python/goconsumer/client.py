@@ -2,7 +2,6 @@
 
 import json
 import logging
-import re
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
@@ -40,12 +39,6 @@ _WORKFLOW_CHANGE_TIMEOUT_S = 300  # for up to 200,000 steps
 _POLL_MS = 15_000
 _MAX_WARNINGS = 20
 _TRANSIENT = (0, 429, 502, 503, 504)
-# Ids that a path cannot carry. Clients and proxies drop empty and dot segments, and a
-# proxy that decodes %2F can turn the end of an id into a route.
-_NEEDS_QUERY = re.compile(
-    r"(^|/)\.{0,2}(/|\Z)"
-    r"|/(cancel|logs|priority|progress|reschedule|result|retry|state|wait)\Z"
-)
 
 _logger = logging.getLogger("goconsumer")
 # The warnings about workflows that this process has logged.
@@ -326,8 +319,8 @@ def _workflow(id: str, action: str, **query: object) -> str:
 
 
 def _path(job: JobRef, action: str, **query: object) -> str:
+    """Pass the id in the query, because clients and proxies rewrite some in a path."""
+    query["id"] = job.id
     if job.process:
         query["process"] = job.process
-    if _NEEDS_QUERY.search(job.id):  # older hosts know only the path
-        return f"/jobs/-{action}?{urlencode(query | {'id': job.id})}"
-    return f"/jobs/{quote(job.id, safe='')}{action}?{urlencode(query)}"
+    return f"/jobs/-{action}?{urlencode(query)}"
