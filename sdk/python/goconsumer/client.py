@@ -23,17 +23,6 @@ from .publisher import JobRef, NewJob
 from .schedule import Schedule
 from .workflow import Part, SignalReceipt, _document, _present
 
-__all__ = [
-    "ApiError",
-    "BatchError",
-    "Client",
-    "JobFailed",
-    "JobRef",
-    "NewJob",
-    "WaitTimeout",
-    "WorkflowFailed",
-]
-
 _REQUEST_TIMEOUT_S = 30
 _WORKFLOW_CHANGE_TIMEOUT_S = 300  # for up to 200,000 steps
 _POLL_MS = 15_000

@@ -12,9 +12,7 @@ from ._registry import Registry, Route
 from ._session import Session
 from ._trial import JobResult, Trial
 from .job import Job
-from .outcome import Defer, Discard, Fail, Outcome, Retry
-
-__all__ = ["Defer", "Discard", "Fail", "Handler", "Job", "Outcome", "Retry", "Worker"]
+from .outcome import Outcome
 
 Handler = Callable[[Job], object]
 Next = Callable[..., Any]
