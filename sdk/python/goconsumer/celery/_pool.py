@@ -36,7 +36,7 @@ class _Child:
     # The parent's copy keeps the job in its slot until the process is gone.
     connection: socket.socket
     slot: Slot
-    # It is None for a worker of an earlier release.
+    # It is None for a worker that was forked before the last reload.
     index: int | None
     # Such a child only reports how its predecessor's task was stopped.
     is_reporter: bool

@@ -57,7 +57,7 @@ class ConsumerBackend(BaseTaskBackend):
         self._settings = _checked(f"TASKS[{alias!r}]['OPTIONS']", self.options)
         priorities = self._settings["PRIORITIES"]
         if priorities is None:
-            # On Redis, a host up to 0.6.0 needs levels to read the task's list.
+            # RedisQueue must match the process, which has no levels by default.
             priorities = self._settings["PUBLISH"] != "redis"
         self.supports_priority = bool(priorities)
         self.client = Client(self._settings["URL"], self._settings["TOKEN"])
