@@ -147,6 +147,7 @@ func TestBadRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 		{create, huge, 413, "limit"},
 		{"GET /api/v1/jobs?limit=1001", "", 422, "limit"},
 		{"GET /api/v1/jobs?stat=dead", "", 422, "stat"},
+		{"POST /api/v1/processes/play/stop?host=other", "", 422, "host"},
 		{"GET /api/v1/jobs?cursor=x", "", 400, "cursor"},
 		{"GET /api/v1/jobs/missing", "", 404, "missing"},
 		{"GET /api/v1/jobs/later/cancel", "", 404, "later/cancel"},
