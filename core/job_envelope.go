@@ -1,7 +1,6 @@
 package core
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -45,8 +44,7 @@ func (f *fields) scan(body []byte) error {
 	if !utf8.Valid(body) {
 		return &MalformedError{"not UTF-8 at byte " + strconv.Itoa(invalidUTF8(body))}
 	}
-	// .NET and PowerShell start UTF-8 text with a byte order mark.
-	start := rawjson.SkipSpace(body, len(body)-len(bytes.TrimPrefix(body, []byte("\ufeff"))))
+	start := rawjson.SkipSpace(body, len(body)-len(rawjson.TrimBOM(body)))
 	if start == len(body) {
 		return notJSON(start)
 	}

@@ -96,7 +96,7 @@ func Load(path string, opts Options) (*Config, error) {
 	return Parse(path, body, opts)
 }
 
-// Parse is Load for the content of a file.
+// Parse is Load for the text of a file, in UTF-8 without a byte order mark.
 func Parse(path string, body []byte, opts Options) (*Config, error) {
 	if opts.LookupEnv == nil {
 		opts.LookupEnv = os.LookupEnv

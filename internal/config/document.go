@@ -5,7 +5,6 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/yamldoc"
 )
 
@@ -14,7 +13,7 @@ var fileStart = position{line: 1, column: 1}
 // parse reads the file's only YAML document. It returns nil for an empty file and
 // for one that cannot be parsed.
 func (r *reader) parse(body []byte) (root ast.Node) {
-	text, err := yamldoc.Normalize(bytes.Clone(secret.ToUTF8(body)))
+	text, err := yamldoc.Normalize(bytes.Clone(body))
 	if err == nil {
 		r.yaml, err = yamldoc.Parse(text, yamlLimits)
 	}
@@ -27,7 +26,7 @@ func (r *reader) parse(body []byte) (root ast.Node) {
 
 // explainInvisible extends the errors whose line has a character that is hard to see.
 func explainInvisible(errs Errors, body []byte) {
-	lines := bytes.Split(secret.ToUTF8(body), []byte("\n"))
+	lines := bytes.Split(body, []byte("\n"))
 	for i, err := range errs {
 		if err.Line < 1 || err.Line > len(lines) {
 			continue

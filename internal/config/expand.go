@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-
-	"github.com/goconsumer/consumer/internal/base/secret"
 )
 
 // variablePattern splits the inside of ${...} into name, colon, operator and argument.
@@ -23,7 +21,7 @@ func (in inputs) expand(text string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("can't be read: %w", err)
 	}
-	return strings.TrimRight(string(secret.ToUTF8(body)), "\r\n"), nil
+	return strings.TrimRight(string(body), "\r\n"), nil
 }
 
 func (in inputs) expandVariables(text string) (string, error) {

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
 	"github.com/goconsumer/consumer/transport/redis"
@@ -32,7 +34,6 @@ func parseText(text string) (*config.Config, error) {
 }
 
 func TestCommonSpellingsAreAccepted(t *testing.T) {
-	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(oneProcess("default_job_type: 订单"))
 	for name, test := range map[string]struct {
 		file, key string
 		want      any
@@ -46,7 +47,6 @@ func TestCommonSpellingsAreAccepted(t *testing.T) {
 		"grouped digits":  {oneProcess("max_defers: 10_000"), "max_defers", 10000},
 		"capital word":    {oneProcess("retry: {type: Fixed}"), "retry.type", "fixed"},
 		"unset default":   {oneProcess("default_job_type: a${EMPTY-x}${UNSET-y}"), "default_job_type", "ay"},
-		"UTF-16":          {utf16, "default_job_type", "订单"},
 		"Helm separators": {"---\n# Source: chart\n" + oneProcess() + "---\n", "queue", "q"},
 		"pasted URL":      {strings.Replace(oneProcess(), "redis://127.0.0.1", ` REDIS://127.0.0.1\n`, 1), "queue", "q"},
 		"JSON":            {`{"$schema":"s.json","transports":{"r":{"url":"redis:\/\/h"}},"processes":{"p":{"transport":"r","queue":"q"}}}`, "queue", "q"},
@@ -57,6 +57,38 @@ func TestCommonSpellingsAreAccepted(t *testing.T) {
 		} else if got, _ := c.Process("p").Setting(test.key); got != test.want {
 			t.Errorf("%s: %s = %v, want %v", name, test.key, got, test.want)
 		}
+	}
+}
+
+func TestAConfigAndTheFilesThatItNamesMayHaveAByteOrderMark(t *testing.T) {
+	for name, saved := range map[string]encoding.Encoding{
+		"UTF-8":     unicode.UTF8BOM,
+		"UTF-16 LE": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		"UTF-16 BE": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+	} {
+		t.Run(name, func(t *testing.T) {
+			save := func(text string) string {
+				path := filepath.Join(t.TempDir(), "file")
+				body, err := saved.NewEncoder().Bytes([]byte(text))
+				testenv.Must(t, err)
+				testenv.Must(t, os.WriteFile(path, body, 0o600))
+				return path
+			}
+			opts := config.Options{Transports: all.Transports()}
+			loaded, err := config.Load(save(oneProcess("default_job_type: file:"+save("订单\r\n"))), opts)
+			testenv.Must(t, err)
+			restored, err := config.Restore(loaded.Snapshot(), opts)
+			testenv.Must(t, err)
+			for _, c := range []*config.Config{loaded, restored} {
+				if got := c.Process("p").DefaultJobType; got != "订单" {
+					t.Errorf("the type is %q", got)
+				}
+			}
+			_, err = config.Load(save(strings.Repeat("#", 1<<20)), opts)
+			if !strings.Contains(fmt.Sprint(err), "limit of 1 MiB") {
+				t.Errorf("a file that is too large before decoding gives %v", err)
+			}
+		})
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -35,7 +34,7 @@ func loadTLS(s section) (t processes.TLS, errs Errors) {
 			}
 			errs = append(errs, s.newError(key, "can't be read: %s (%s); name a PEM file", path, reason(err)))
 		}
-		return string(secret.ToUTF8(text))
+		return string(text)
 	}
 	t = processes.TLS{
 		CA: readPEM("ca"), Cert: readPEM("cert"), Key: readPEM("key"),

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 const maxBulkResponse = 16 << 20
@@ -62,7 +63,7 @@ func findResults(body []byte) (replies []json.RawMessage, found bool) {
 	if !bytes.Contains(body, []byte(`"results"`)) {
 		return nil, false
 	}
-	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
+	body = bytes.TrimSpace(rawjson.TrimBOM(body))
 	for _, start := range []int{0, bytes.LastIndex(body, []byte("\n{")) + 1} {
 		var members map[string]json.RawMessage
 		if json.Unmarshal(body[start:], &members) == nil {

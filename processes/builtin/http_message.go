@@ -41,7 +41,7 @@ func (b *bodyStart) Write(p []byte) (int, error) {
 // messageOf returns the cause that the body of an HTTP error names, or "". It goes by the content,
 // because servers send plain text and JSON as text/html too.
 func messageOf(body []byte) string {
-	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
+	body = bytes.TrimSpace(rawjson.TrimBOM(body))
 	switch {
 	case len(body) == 0:
 		return ""

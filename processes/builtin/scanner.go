@@ -3,6 +3,8 @@ package builtin
 import (
 	"bytes"
 	"strings"
+
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 const (
@@ -88,7 +90,7 @@ func (s *scanner) step(c byte) {
 		s.depth = 1
 		return
 	}
-	inByteOrderMark := s.state == beforeLine && strings.IndexByte("\ufeff", c) >= 0
+	inByteOrderMark := s.state == beforeLine && strings.IndexByte(rawjson.BOM, c) >= 0
 	if !inByteOrderMark {
 		s.state = inText
 	}

@@ -127,7 +127,7 @@ func Container(value []byte) []byte {
 // Trimmed returns a JSON text without its byte order mark and surrounding white space. ok is false
 // unless it is one valid value.
 func Trimmed(text []byte) (value []byte, ok bool) {
-	value = bytes.Trim(bytes.TrimPrefix(text, []byte("\ufeff")), " \t\r\n")
+	value = bytes.Trim(TrimBOM(text), " \t\r\n")
 	return value, Valid(value)
 }
 

@@ -1,14 +1,17 @@
 package secret
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/textfile"
 	"github.com/goconsumer/consumer/internal/base/workdir"
 )
 
@@ -45,7 +48,8 @@ func run(ctx context.Context, command []string) (string, error) {
 	if len(printed) > maxOutput {
 		return "", errors.New("the output is larger than 64 KiB")
 	}
-	return string(ToUTF8(printed)), nil
+	text, err := io.ReadAll(textfile.NewReader(bytes.NewReader(printed)))
+	return string(text), err
 }
 
 // output keeps one byte more than maxOutput and discards the rest.

@@ -8,34 +8,25 @@ import (
 	"os"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/goconsumer/consumer/internal/base/textfile"
 )
 
 // maxFileSize is that of a Kubernetes ConfigMap or Secret.
 const maxFileSize = 1 << 20
 
-// ReadFile reads a file or pipe of at most 1 MiB.
+// ReadFile returns the text of a file or pipe of at most 1 MiB, decoded by [textfile.NewReader].
 func ReadFile(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }()
-	body, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
-	if len(body) > maxFileSize {
+	limited := &io.LimitedReader{R: file, N: maxFileSize + 1}
+	body, err := io.ReadAll(textfile.NewReader(limited))
+	if limited.N == 0 {
 		return nil, errors.New("larger than the limit of 1 MiB")
 	}
 	return body, err
-}
-
-// ToUTF8 removes a byte order mark, and converts the UTF-16 that Windows PowerShell writes.
-func ToUTF8(body []byte) []byte {
-	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), body)
-	if err != nil {
-		return body
-	}
-	return decoded
 }
 
 // Text is a value as a config has loaded it.
@@ -61,7 +52,7 @@ func readText(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text := strings.TrimSpace(string(ToUTF8(body)))
+	text := strings.TrimSpace(string(body))
 	if text == "" {
 		return "", fmt.Errorf("%s is empty", path)
 	}

@@ -16,16 +16,12 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/textfile"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/web/rest"
 )
-
-const byteOrderMark = "\ufeff"
 
 // Entry is a job and its position in the file.
 type Entry struct {
@@ -39,7 +35,7 @@ type Entry struct {
 // continues. It ends after a read error or an entry of more than limit bytes.
 func Read(r io.Reader, limit int, process *config.Process) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		s := &splitter{in: bufio.NewReaderSize(UTF8(r), 64<<10), limit: limit, line: 1}
+		s := &splitter{in: bufio.NewReaderSize(textfile.NewReader(r), 64<<10), limit: limit, line: 1}
 		for {
 			text, line, err := s.next()
 			if err == io.EOF {
@@ -60,11 +56,6 @@ func Read(r io.Reader, limit int, process *config.Process) iter.Seq2[Entry, erro
 			}
 		}
 	}
-}
-
-// UTF8 removes a byte order mark and converts UTF-16, which Windows PowerShell writes.
-func UTF8(r io.Reader) io.Reader {
-	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
 // decode reads an envelope, a REST body, or the job of a dead-letter record as a replay would send it.

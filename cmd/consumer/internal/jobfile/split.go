@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // recordSeparator precedes each value in the output of jq --seq.
@@ -41,9 +43,9 @@ func (s *splitter) next() (text []byte, line int, err error) {
 			s.arrayLine = s.line
 		case c == ']' && inArray:
 			s.arrayLine = 0
-		case c == byteOrderMark[0] && s.follows(byteOrderMark[1:]):
-			// Concatenated files have byte order marks in the middle.
-			_, _ = s.in.Discard(len(byteOrderMark) - 1) // follows has buffered them
+		case c == rawjson.BOM[0] && s.follows(rawjson.BOM[1:]):
+			// Concatenated files have byte order marks in the middle, which textfile.NewReader leaves.
+			_, _ = s.in.Discard(len(rawjson.BOM) - 1) // follows has buffered them
 		default:
 			line = s.line
 			text, err = s.value(c)

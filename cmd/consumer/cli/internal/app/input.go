@@ -8,7 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/goconsumer/consumer/cmd/consumer/internal/jobfile"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/textfile"
 	"github.com/goconsumer/consumer/internal/config"
 )
 
@@ -25,7 +26,7 @@ func ReadPayload(ctx context.Context, value string, stdin io.Reader, limit int) 
 func ReadValue(ctx context.Context, flag, value string, stdin io.Reader, limit int, origin string) (string, error) {
 	name, isFile := strings.CutPrefix(value, "@")
 	if !isFile && value != "-" {
-		return strings.TrimPrefix(value, "\ufeff"), nil
+		return strings.TrimPrefix(value, rawjson.BOM), nil // The shell's $(cat FILE) keeps it.
 	}
 	source := stdin
 	if name != "-" {
@@ -36,7 +37,7 @@ func ReadValue(ctx context.Context, flag, value string, stdin io.Reader, limit i
 		defer func() { _ = file.Close() }()
 		source = file
 	}
-	text, err := Interruptible(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(jobfile.UTF8(source), int64(limit)+1)) })
+	text, err := Interruptible(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(textfile.NewReader(source), int64(limit)+1)) })
 	if len(text) > limit {
 		return "", UsageErrorf("--%s=%s is longer than the limit of %d bytes%s", flag, value, limit, origin)
 	}

@@ -12,8 +12,8 @@ import (
 	"runtime/debug"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/cmd/consumer/internal/jobfile"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/textfile"
 	"github.com/goconsumer/consumer/internal/base/yamldoc"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 )
@@ -55,7 +55,7 @@ func readWorkflowFile(name string, stdin io.Reader) ([]byte, error) {
 // readWholeWorkflow allocates once if the size is known, because growing a buffer doubles its memory.
 func readWholeWorkflow(source io.Reader) ([]byte, error) {
 	size := fileSize(source)
-	limited := io.LimitReader(jobfile.UTF8(source), maxWorkflowFileBytes+1)
+	limited := io.LimitReader(textfile.NewReader(source), maxWorkflowFileBytes+1)
 	if size == 0 {
 		return io.ReadAll(limited)
 	}
