@@ -1,6 +1,7 @@
 package errtext
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"regexp"
@@ -74,6 +75,10 @@ func (n *normalizer) text(text string) {
 				n.quoted(text[i:i+size], text[i+size:])
 				break
 			}
+			if strings.HasSuffix(text, Ellipsis) { // The closing mark was cut off.
+				n.quoted(text[i:]+string(r), "")
+				return
+			}
 			unclosed += string(r)
 			n.out = append(n.out, text[i])
 		default:
@@ -120,12 +125,18 @@ func (n *normalizer) quoted(text, rest string) {
 	before := strings.TrimRight(string(n.out[max(len(n.out)-2, 0):]), " ")
 	isKey := strings.HasPrefix(rest, ":") && (strings.HasSuffix(before, "{") || strings.HasSuffix(before, ","))
 	isName := isKey || introducesName(n.previous[0]) || strings.HasPrefix(rest, " object") || strings.HasPrefix(rest, " is not defined")
-	if !introducesMessage(n.previous[0]) && (!isName || !isIdentifier(content)) && !startsWithStatus(content) {
+	followsMember := bytes.HasSuffix(bytes.TrimRight(n.out, ": ["), []byte(`"`))
+	isMessage := introducesMessage(n.previous[0]) || (followsMember && isMessageMember(n.previous[0]))
+	if !isMessage && (!isName || !isIdentifier(content)) && !startsWithStatus(content) {
 		n.value()
 		return
 	}
+	if first, _ := utf8.DecodeRuneInString(content); standsAlone(first) {
+		// Chinese text does not count as words, so "message" would also introduce the quoted values in it.
+		n.previous = [2]string{}
+	}
 	n.out = append(n.out, text[0])
-	n.text(content)
+	n.text(strings.ReplaceAll(content, `\"`, `"`))
 	n.out = append(n.out, text[0])
 }
 

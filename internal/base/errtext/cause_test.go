@@ -27,6 +27,9 @@ var causes = map[string]string{
 	"can't find users [3, 5, 8] or 'O'Neil' at a@example.com":                                        "can't find users [<*>] or <*> at <*>",
 	"no such customer: cus_NffrFeUfNVHibq; postal code 1010":                                         "no such customer: <*>; postal code <*>",
 	`HTTP 429: {"error":"limit of 100 reached","request_id":"req_8Hq2","user":"x"}`:                  `HTTP 429: {"error":"limit of <*> reached","request_id":<*>,"user":<*>}`,
+	`HTTP 422: {"detail": "no plan \"basic\"", "name": "Ann Sm…`:                                     `HTTP 422: {"detail": "no plan <*>", "name": <*>`,
+	`HTTP 500: {"message":"order 7 is…`:                                                              `HTTP 500: {"message":"order <*> is…"`,
+	`no book with the title "Dune"`:                                                                  "no book with the title <*>",
 	"order 503 failed: exit status 2":                                                                "order <*> failed: exit status 2",
 	"550 5.1.1 <a@example.com>: no such user":                                                        "550 <*> <<*>>: no such user",
 	"订单 12345 不存在，请重试":                                                                               "订单 <*> 不存在，请重试",
@@ -92,6 +95,7 @@ func FuzzCauseIsOneBoundedLine(f *testing.F) {
 	}
 	for _, part := range []string{` "`, " 'a", "error '", "=(", "[", ".", "\xff", "a:", "…", "\\"} {
 		f.Add(strings.Repeat(part, 5000))
+		f.Add(strings.Repeat(part, 250) + Ellipsis)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		got := Cause(text)

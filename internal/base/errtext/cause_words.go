@@ -102,6 +102,12 @@ func introducesMessage(word string) bool {
 	return word == "error" || word == "message" || word == "reason" || word == "status"
 }
 
+// isMessageMember reports whether a member of a JSON error holds its message, as in RFC 9457, OAuth and FastAPI.
+// Outside JSON, these words may introduce any value.
+func isMessageMember(name string) bool {
+	return name == "detail" || name == "title" || name == "msg" || name == "error_description" || name == "errors"
+}
+
 func isIdentifier(text string) bool {
 	return text != "" && len(text) <= 100 && !strings.ContainsFunc(text, func(r rune) bool {
 		return !unicode.IsLetter(r) && !strings.ContainsRune(`_.\$`, r)
