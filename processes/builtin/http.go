@@ -148,15 +148,15 @@ func (cfg *HTTPConfig) post(ctx context.Context, body []byte, header http.Header
 	}
 	fatal := phpFatalError.Find(end)
 	if fatal != nil {
-		return &answer{Response: response, message: messageOf(fatal), hasCrashed: true}, nil
+		return &answer{Response: response, quote: quoteStart(fatal), hasCrashed: true}, nil
 	}
-	return &answer{Response: response, message: messageOf(start)}, nil
+	return &answer{Response: response, quote: quoteStart(start)}, nil
 }
 
 // answer is a response whose body has been read.
 type answer struct {
 	*http.Response
-	message string // the cause that the body of an error names, or ""
+	quote string // the start of an error's body, or ""
 	// hasCrashed is set if the body of a success has a fatal error.
 	hasCrashed bool
 }
@@ -186,16 +186,16 @@ func responseResult(response *answer, reply *line, mode ResultMode) error {
 	description := fmt.Sprintf("HTTP %d", code)
 	status := statusOfCode(code)
 	if reply.decides() && (reply.isObject || status == core.StatusSuccess) {
-		return reply.outcome(withCause(description, response.message))
+		return reply.outcome(withCause(description, response.quote))
 	}
 	if mode == ResultBody || response.hasCrashed {
 		status = core.StatusRetry
 		description += " without a status in the body"
 	}
-	description = withCause(description, reply.errorText)
-	if response.message != oneLineStart(reply.errorText) {
-		description = withCause(description, response.message)
+	if !strings.Contains(response.quote, reply.errorText) {
+		description = withCause(description, reply.errorText)
 	}
+	description = withCause(description, response.quote)
 	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {
 		delay, ok := retryAfter(response.Header.Get("Retry-After"), time.Now())
 		if ok && delay > 0 {

@@ -52,7 +52,7 @@ func TestHTTPResults(t *testing.T) {
 		"410":                           {410, "", "", outcome{core.StatusDiscard, policyDelay, "HTTP 410"}},
 		"413":                           {413, "", "", outcome{core.StatusFail, policyDelay, "HTTP 413"}},
 		"415":                           {415, "", "", outcome{core.StatusFail, policyDelay, "HTTP 415"}},
-		"422 with a message":            {422, "", `{"error":"no such order"}`, outcome{core.StatusFail, policyDelay, "HTTP 422: no such order"}},
+		"422 with a message":            {422, "", `{"error":"no such order"}`, outcome{core.StatusFail, policyDelay, `HTTP 422: {"error":"no such order"}`}},
 		"429 alone":                     {429, "", "", outcome{core.StatusRetry, policyDelay, "HTTP 429"}},
 		"429 with seconds":              {429, "7", "", outcome{core.StatusDefer, 7 * time.Second, "HTTP 429"}},
 		"429 with an invalid header":    {429, "soon", "", outcome{core.StatusRetry, policyDelay, "HTTP 429"}},
@@ -74,8 +74,8 @@ func TestHTTPResults(t *testing.T) {
 		"a negative delay is ignored":   {200, "", `{"status":"RETRY","retryAfterMs":-5}`, outcome{core.StatusRetry, policyDelay, "replied RETRY (HTTP 200)"}},
 		"discard reply":                 {200, "", `{"status":"DISCARD"}`, outcome{core.StatusDiscard, policyDelay, "replied DISCARD (HTTP 200)"}},
 		"fields of the wrong type":      {200, "", `{"status":1,"error":[2]}`, outcome{core.StatusSuccess, policyDelay, ""}},
-		"a list":                        {500, "", `[{"status":"SUCCESS"}]`, outcome{core.StatusRetry, policyDelay, "HTTP 500"}},
-		"HTML":                          {502, "", `<h1>Bad gateway</h1>`, outcome{core.StatusRetry, policyDelay, "HTTP 502: Bad gateway"}},
+		"a list":                        {500, "", `[{"status":"SUCCESS"}]`, outcome{core.StatusRetry, policyDelay, `HTTP 500: [{"status":"SUCCESS"}]`}},
+		"HTML":                          {502, "", `<h1>Bad gateway</h1>`, outcome{core.StatusRetry, policyDelay, "HTTP 502: <h1>Bad gateway</h1>"}},
 		"a very long error":             {200, "", long, outcome{core.StatusFail, policyDelay, strings.Repeat("x", 2046) + "…" + strings.Repeat("x", 2047)}},
 		"a past Unix time":              {429, "1720764000", "", outcome{core.StatusDefer, policyDelay, "HTTP 429"}},
 		"Retry-After is capped":         {429, "7000000000", "", outcome{core.StatusDefer, 24 * time.Hour, "HTTP 429"}},
@@ -97,25 +97,20 @@ func TestHTTPResults(t *testing.T) {
 	}
 }
 
-func TestHTTPErrorHasTheMessageOfItsBody(t *testing.T) {
+func TestHTTPErrorQuotesTheStartOfItsBody(t *testing.T) {
 	t.Parallel()
+	padding := strings.Repeat("x", 400)
 	for name, c := range map[string]struct{ body, want string }{
-		"a message":            {`{"message":"The sku is unknown."}`, "The sku is unknown."},
-		"problem+json":         {`{"title":"Invalid","status":422,"detail":"no such order"}`, "no such order"},
-		"only a title":         {`{"type":"about:blank","title":"Out of credit"}`, "Out of credit"},
-		"a nested error":       {`{"error":{"code":7,"message":"card declined"}}`, "card declined"},
-		"a list of details":    {`{"detail":[{"loc":["body"],"msg":"field required","input":"private"}]}`, "field required"},
-		"a general error":      {`{"message":["sku is empty"],"error":"Unprocessable"}`, "Unprocessable: sku is empty"},
-		"a long trace":         {`{"message":"boom","trace":["` + strings.Repeat("x", 1<<20) + `"]}`, "boom"},
-		"other JSON":           {`{"email":"ann@example.com"}`, ""},
-		"plain text":           {"[db] order\r\n\tis locked\n", "[db] order is locked"},
-		"a long text":          {strings.Repeat("é", 1<<16), strings.Repeat("é", 200) + "…"},
-		"control characters":   {`{"message":"a\u001b[2J\u202eb\u0000"}`, "a [2J b"},
-		"invalid UTF-8":        {"caf\xe9 closed", "caf\ufffd closed"},
-		"binary data":          {"\x89PNG\r\n\x1a\n\x00", ""},
-		"a page":               {"<!DOCTYPE html><title>\n R&amp;D is down</title><body>Cookie: private", "R&D is down"},
-		"a page without title": {"<style>p{}</style><b>Fatal error</b> in job<script>var token", "Fatal error in job"},
-		"a page with long CSS": {"<html><style>" + strings.Repeat("p{}", 1<<16), ""},
+		"JSON":                     {"\ufeff{\n  \"detail\": \"no such order\"\n}", `{ "detail": "no such order" }`},
+		"a page":                   {"<!DOCTYPE html>\n<title>Down</title>", "<!DOCTYPE html> <title>Down</title>"},
+		"plain text":               {"[db] order\r\n\tis locked\n", "[db] order is locked"},
+		"only white space":         {" \r\n", ""},
+		"a long word":              {strings.Repeat("é", 1<<16), strings.Repeat("é", 300) + "…"},
+		"many words":               {strings.Repeat("ab, ", 31), strings.Repeat("ab, ", 29) + "ab…"},
+		"an error after the start": {padding + "\n" + `{"error":"boom"}`, "boom: " + padding[:300] + "…"},
+		"escaped letters":          {`{"message":"\u8ba2\u5355 \ud83d\ude00 \ud83d \u12"}`, "{\"message\":\"订单 😀 \ufffd \\u12\"}"},
+		"control characters":       {"a\x1b[2J\u202eb\x00" + `c\u001bd`, "a [2J b c d"},
+		"invalid UTF-8":            {"caf\xe9 closed", "caf\ufffd closed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,7 +69,7 @@ func TestHTTPResultModes(t *testing.T) {
 		{builtin.ResultBody, 410, "", outcome{core.StatusRetry, policyDelay, ""}},
 		{builtin.ResultBody, 200, `{"status":"SUCCESS"}`, outcome{core.StatusSuccess, policyDelay, ""}},
 		{builtin.ResultAuto, 429, `{"status":"fail"}`, outcome{core.StatusFail, policyDelay, ""}},
-		{builtin.ResultCode, 429, `{"status":"fail"}`, outcome{core.StatusDefer, 7 * time.Second, "HTTP 429"}},
+		{builtin.ResultCode, 429, `{"status":"fail"}`, outcome{core.StatusDefer, 7 * time.Second, `HTTP 429: {"status":"fail"}`}},
 	} {
 		t.Run(fmt.Sprint(c.mode, c.code), func(t *testing.T) {
 			handler := serve(t, builtin.HTTPConfig{Result: c.mode}, func(w http.ResponseWriter, _ *http.Request) {

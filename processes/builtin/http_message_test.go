@@ -1,0 +1,55 @@
+package builtin_test
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/processes/builtin"
+)
+
+// errorBodies have the forms of common frameworks. MESSAGE tells failures apart, while NUMBER and NAME differ from job to job.
+var errorBodies = map[string]string{
+	"problem+json": `{"type":"about:blank","title":"Invalid","status":422,"detail":"MESSAGE NUMBER"}`,
+	"only a title": `{"type":"about:blank","title":"MESSAGE"}`,
+	"OAuth":        `{"error":"invalid_request","error_description":"MESSAGE"}`,
+	"a list":       `{"errors":["MESSAGE NUMBER"]}`,
+	"quoted value": `{"message":"MESSAGE \"NAME\""}`,
+	"NestJS":       `{"message":["MESSAGE"],"error":"Unprocessable Entity","statusCode":422}`,
+	"Spring": `{"timestamp":"2027-01-05T19:18:55.NUMBER+00:00","status":500,"error":"Internal Server Error","message":"MESSAGE NUMBER",` +
+		`"path":"/jobs"}`,
+	"FastAPI": `{"detail":[{"type":"value_error","loc":["body","payload"],"msg":"MESSAGE","input":{"order":NUMBER,"name":"NAME",` +
+		`"note":"Please leave the parcel with NAME, who lives next door, or else take it back to the depot"}}]}`,
+	"Laravel": `{"message":"MESSAGE NUMBER","exception":"App\\Exceptions\\OrderException","file":"/var/www/app/Http/Controllers/JobController.php",` +
+		`"line":31,"trace":[{"file":"/var/www/vendor/laravel/framework/src/Illuminate/Routing/Controller.php","line":54}]}`,
+	"nginx": "<html>\r\n<head><title>MESSAGE</title></head>\r\n<body>\r\n<center><h1>MESSAGE</h1></center>\r\n<hr><center>nginx</center>\r\n</body>\r\n</html>",
+	"Flask": "<!doctype html>\n<html lang=en>\n<head>\n<title>MESSAGE NUMBER // Werkzeug Debugger</title>\n" +
+		`<link rel="stylesheet" href="?__debugger__=yes&amp;cmd=resource&amp;f=style.css">` + "\n" +
+		`<link rel="shortcut icon" href="?__debugger__=yes&amp;cmd=resource&amp;f=console.png">`,
+}
+
+func TestQuotedBodiesHaveOneCauseForEachMessage(t *testing.T) {
+	t.Parallel()
+	messages := []string{"no such order", "out of credit", `\u8ba2\u5355`, `\u5e93\u5b58`}
+	names := []string{"Ann", "Bartholomew", "Chen", "Dolores Ortega", "Eve"}
+	for framework, template := range errorBodies {
+		t.Run(framework, func(t *testing.T) {
+			t.Parallel()
+			causes := map[string]bool{}
+			for _, message := range messages {
+				for i, name := range names {
+					body := strings.NewReplacer("MESSAGE", message, "NUMBER", fmt.Sprint(7<<(5*i)), "NAME", name).Replace(template)
+					err := answering(t, builtin.ResultAuto, http.StatusUnprocessableEntity, body)(t.Context(), decode(t, envelope))
+					causes[errtext.Cause(err.Error())] = true
+				}
+			}
+			if len(causes) != len(messages) {
+				t.Errorf("%d messages have %d causes:\n%s", len(messages), len(causes), strings.Join(slices.Sorted(maps.Keys(causes)), "\n"))
+			}
+		})
+	}
+}
