@@ -10,7 +10,8 @@ import (
 const MaxIndent = 32
 
 // WriteIndented writes valid, compact JSON as json.Indent would with two spaces, except that deeper
-// values stay on one line. It does not hold the output in memory.
+// values stay on one line. It does not hold the output in memory. json.Indent has no such limit, and
+// buffers 162 MB for a payload of 18 kB that nests 9,000 arrays.
 func WriteIndented(w io.Writer, compact []byte) error {
 	out := bufio.NewWriter(w) // Flush returns the first error
 	depth := 0

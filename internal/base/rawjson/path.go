@@ -30,7 +30,8 @@ func Elements(array []byte) iter.Seq[[]byte] {
 }
 
 // At returns the value at a path of member names and array indexes, or nil. Of several members with
-// the same name, the last counts.
+// the same name, the last counts, as it does for a handler. gjson takes the first, so a job's key or type
+// could differ from the value that its handler reads.
 func At(value []byte, path ...string) []byte {
 	for _, step := range path {
 		switch {

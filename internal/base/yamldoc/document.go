@@ -8,7 +8,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// Document follows the aliases, tags and merge keys of a parsed file.
+// Document follows the aliases, tags and merge keys of a parsed file. The library's decoder expands aliases
+// without a limit, ignores unknown tags, and lets a merge key override the entries before it.
 type Document struct {
 	Root ast.Node // nil if the file is empty
 

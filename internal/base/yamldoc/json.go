@@ -14,6 +14,8 @@ import (
 // JSON converts a node. Keys keep their order and numbers keep their digits. A scalar is a number
 // only if it is written as a JSON number, so that a postcode or a phone number stays text. expand,
 // if not nil, replaces each string value.
+//
+// The library's YAMLToJSON turns 01234 into 668 and 1.10 into 1.1, and writes an overridden key twice.
 func (d *Document) JSON(node ast.Node, expand func(string) (string, error)) ([]byte, *Error) {
 	c := converter{Document: d, expand: expand}
 	err := c.value(node, nil, 0)

@@ -1,5 +1,8 @@
 // Package yamldoc reads a YAML file that holds one document, within limits. Configs and workflows
 // both use it, so the same text has the same meaning in both.
+//
+// The parser is goccy/go-yaml. go.yaml.in/yaml would need fewer limits, but it refuses "%YAML 1.2" and
+// JSON with escaped surrogate pairs, and its v3 reports the wrong line for many syntax errors.
 package yamldoc
 
 import (

@@ -31,8 +31,10 @@ var workflowTexts = map[string]string{
 	"[True, no, ~, 2027-01-04, 12:30, '<&>', \"\\u00e9\", $HOME]":        `[true,"no",null,"2027-01-04","12:30","<&>","é","$HOME"]`,
 	"%YAML 1.2\n---\n# note\na:\nb: |\n  7\nc: >-\n  x\n  y\n...\n":      `{"a":null,"b":"7\n","c":"x y"}`,
 	"a: &a {x: 1, y: 2}\nb: {<<: [*a, {x: 0, z: 4}], y: 3}":              `{"a":{"x":1,"y":2},"b":{"y":3,"x":1,"z":4}}`,
-	"[&a 1, *a, &a 2, *a]":       `[1,1,2,2]`,
-	`{"b": 1.0, "a": 1, "a": 2}`: `{"b": 1.0, "a": 1, "a": 2}`, // for the workflow's parser to refuse
+	"b: {y: 3, <<: {x: 1, y: 2}}":                                        `{"b":{"y":3,"x":1}}`,
+	`a: "\ud83d\ude00 \/"`:                                               `{"a":"😀 /"}`,
+	"[&a 1, *a, &a 2, *a]":                                               `[1,1,2,2]`,
+	`{"b": 1.0, "a": 1, "a": 2}`:                                         `{"b": 1.0, "a": 1, "a": 2}`, // for the workflow's parser to refuse
 }
 
 func TestWorkflowFileKeepsOrderAndValues(t *testing.T) {
