@@ -62,7 +62,7 @@ func HTTP(cfg HTTPConfig) core.Handler {
 		if err != nil {
 			return err
 		}
-		result := responseResult(response, reply, cfg.Result)
+		result := responseResult(response, reply, cfg.Result, job.Payload)
 		if !reply.decides() {
 			return result
 		}
@@ -148,15 +148,15 @@ func (cfg *HTTPConfig) post(ctx context.Context, body []byte, header http.Header
 	}
 	fatal := phpFatalError.Find(end)
 	if fatal != nil {
-		return &answer{Response: response, quote: quoteStart(fatal), hasCrashed: true}, nil
+		return &answer{Response: response, start: fatal, hasCrashed: true}, nil
 	}
-	return &answer{Response: response, quote: quoteStart(start)}, nil
+	return &answer{Response: response, start: start}, nil
 }
 
 // answer is a response whose body has been read.
 type answer struct {
 	*http.Response
-	quote string // the start of an error's body, or ""
+	start []byte // the start of an error's body, or nil
 	// hasCrashed is set if the body of a success has a fatal error.
 	hasCrashed bool
 }
@@ -181,21 +181,22 @@ func requestFailure(ctx context.Context, err error) error {
 	return core.Retry(fmt.Errorf("no response: %w", err))
 }
 
-func responseResult(response *answer, reply *line, mode ResultMode) error {
+func responseResult(response *answer, reply *line, mode ResultMode, payloads ...[]byte) error {
+	quote := quoteStart(response.start, payloads)
 	code := response.StatusCode
 	description := fmt.Sprintf("HTTP %d", code)
 	status := statusOfCode(code)
 	if reply.decides() && (reply.isObject || status == core.StatusSuccess) {
-		return reply.outcome(withCause(description, response.quote))
+		return reply.outcome(withCause(description, quote))
 	}
 	if mode == ResultBody || response.hasCrashed {
 		status = core.StatusRetry
 		description += " without a status in the body"
 	}
-	if !strings.Contains(response.quote, reply.errorText) {
-		description = withCause(description, reply.errorText)
+	if cause := quoteStart([]byte(reply.errorText), payloads); !strings.Contains(quote, cause) {
+		description = withCause(description, cause)
 	}
-	description = withCause(description, response.quote)
+	description = withCause(description, quote)
 	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {
 		delay, ok := retryAfter(response.Header.Get("Retry-After"), time.Now())
 		if ok && delay > 0 {

@@ -44,7 +44,11 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 			return fmt.Errorf(`HTTP %d with "results" that are not a valid JSON array`, response.StatusCode)
 		}
 		reply, _ := readReply(ctx, bytes.NewReader(body)) // the reader cannot fail
-		result := responseResult(response, reply, cfg.Result)
+		payloads := make([][]byte, len(described))
+		for i, job := range described {
+			payloads[i] = job.Payload
+		}
+		result := responseResult(response, reply, cfg.Result, payloads...)
 		if reply.decides() {
 			result = call.endWith(reply, result)
 		}

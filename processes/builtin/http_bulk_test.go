@@ -93,3 +93,15 @@ func FuzzBulkResults(f *testing.F) {
 		}
 	})
 }
+
+func TestHTTPBulkMasksThePayloadsOfItsJobsInAnError(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "no account 12345678901234567890", http.StatusBadGateway)
+	}))
+	defer server.Close()
+	err := HTTPBulk(HTTPConfig{URL: server.URL})(t.Context(), twoJobs(5))
+	if !strings.HasSuffix(fmt.Sprint(err), "HTTP 502: no account <*>") {
+		t.Errorf("got %v", err)
+	}
+}

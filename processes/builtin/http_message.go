@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"html"
 	"regexp"
 	"strings"
 
@@ -17,10 +18,10 @@ const (
 )
 
 var (
-	quoteWord = regexp.MustCompile(`[\pL\pN]+`)
-	// unicodeEscapes matches the form in which PHP and Python write letters outside ASCII. Such a message
+	quoteWord = regexp.MustCompile(`[\pL\pN]+|` + regexp.QuoteMeta(errtext.Placeholder))
+	// jsonEscapes matches the forms in which PHP and Python write slashes and letters outside ASCII. Such a message
 	// is unreadable, and its cause would be a single placeholder.
-	unicodeEscapes = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+`)
+	jsonEscapes = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4}|\\/)+`)
 )
 
 // bodyStart is an io.Writer that keeps the first maxBodyStart bytes.
@@ -32,16 +33,12 @@ func (b *bodyStart) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// quoteStart returns the start of a body as one line of valid UTF-8, with single spaces in place of control characters.
-func quoteStart(body []byte) string {
+// quoteStart returns the start of a body as one line of valid UTF-8, without the values of the jobs' payloads.
+func quoteStart(body []byte, payloads [][]byte) string {
 	if len(body) == 0 { // Every success comes here.
 		return ""
 	}
-	text := unicodeEscapes.ReplaceAllStringFunc(string(rawjson.TrimBOM(body)), func(escapes string) string {
-		return rawjson.Unquote([]byte(`"` + escapes + `"`))
-	})
-	isBlank := func(r rune) bool { return r == ' ' || rawjson.ControlsTerminal(r) }
-	text = strings.Join(strings.FieldsFunc(text, isBlank), " ")
+	text := withoutValues(plainLine(string(rawjson.TrimBOM(body))), payloads)
 	words := quoteWord.FindAllStringIndex(text, maxQuoteWords+1)
 	if len(words) > maxQuoteWords {
 		last := words[maxQuoteWords-1]
@@ -52,4 +49,11 @@ func quoteStart(body []byte) string {
 		return string(runes[:maxQuoteRunes]) + errtext.Ellipsis
 	}
 	return string(runes)
+}
+
+// plainLine decodes escaped characters, and puts single spaces in place of control characters.
+func plainLine(text string) string {
+	text = jsonEscapes.ReplaceAllStringFunc(text, func(escapes string) string { return rawjson.Unquote([]byte(`"` + escapes + `"`)) })
+	isBlank := func(r rune) bool { return r == ' ' || rawjson.ControlsTerminal(r) }
+	return strings.Join(strings.FieldsFunc(html.UnescapeString(text), isBlank), " ")
 }

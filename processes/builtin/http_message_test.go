@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
@@ -42,8 +43,9 @@ func TestQuotedBodiesHaveOneCauseForEachMessage(t *testing.T) {
 			causes := map[string]bool{}
 			for _, message := range messages {
 				for i, name := range names {
-					body := strings.NewReplacer("MESSAGE", message, "NUMBER", fmt.Sprint(7<<(5*i)), "NAME", name).Replace(template)
-					err := answering(t, builtin.ResultAuto, http.StatusUnprocessableEntity, body)(t.Context(), decode(t, envelope))
+					fill := strings.NewReplacer("MESSAGE", message, "NUMBER", fmt.Sprint(7<<(5*i)), "NAME", name).Replace
+					body, payload := fill(template), fill(`{"order":NUMBER,"name":"NAME"}`)
+					err := answering(t, builtin.ResultAuto, http.StatusUnprocessableEntity, body)(t.Context(), jobWith(t, payload))
 					causes[errtext.Cause(err.Error())] = true
 				}
 			}
@@ -51,5 +53,37 @@ func TestQuotedBodiesHaveOneCauseForEachMessage(t *testing.T) {
 				t.Errorf("%d messages have %d causes:\n%s", len(messages), len(causes), strings.Join(slices.Sorted(maps.Keys(causes)), "\n"))
 			}
 		})
+	}
+}
+
+func jobWith(t *testing.T, payload string) *core.Job {
+	return decode(t, `{"jobId":"j","jobType":"t","payload":`+payload+`}`)
+}
+
+func TestAQuotedBodyHasNoValueOfThePayload(t *testing.T) {
+	t.Parallel()
+	var long string
+	for i := range 2000 {
+		long += fmt.Sprint(i, "x")
+	}
+	for name, c := range map[string]struct{ payload, body, want string }{
+		"a repeated request": {
+			`{"to":["ann@example.com"],"phone":15550123,"n":422,"vip":true}`, `{"msg":"no","input":{"to":["ann@example.com"],"phone":15550123,"n":422,"vip":true}}`,
+			`{"msg":"no","input":{"to":["<*>"],"phone":<*>,"n":422,"vip":true}}`,
+		},
+		"the member error":  {`["Ann"]`, `{"error":"Ann is unknown"}`, `{"error":"<*> is unknown"}`},
+		"a part of a word":  {`["Ann","no"]`, "no Annex or JoAnn for Ann", "no Annex or JoAnn for <*>"},
+		"PHP's escapes":     {`["Zoë/7"]`, `{"message":"bad Zo\u00eb\/7"}`, `{"message":"bad <*>"}`},
+		"quotes and lines":  {`["a \"b\"\nc"]`, `{"input":"a \"b\"\nc"}`, `{"input":"<*>"}`},
+		"lines in text":     {`["Main St\n12"]`, "bad address Main St\n12.", "bad address <*>."},
+		"HTML entities":     {`["O'Brien"]`, "<title>O&#x27;Brien is blocked</title>", "<title><*> is blocked</title>"},
+		"no spaces":         {`["张三"]`, "用户张三不存在", "用户<*>不存在"},
+		"a shortened value": {`["Please leave the parcel next door"]`, "bad note 'Please leave the pa...'", "bad note '<*>...'"},
+		"a long value":      {`["` + long + `"]`, "bad file " + long, "bad file <*>"},
+	} {
+		err := answering(t, builtin.ResultAuto, http.StatusUnprocessableEntity, c.body)(t.Context(), jobWith(t, c.payload))
+		if want := "HTTP 422: " + c.want; !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%s: got %q, want %q", name, err, want)
+		}
 	}
 }

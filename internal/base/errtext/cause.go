@@ -169,8 +169,12 @@ func closingQuote(text string) int {
 }
 
 // bracketedValue returns the length of the value that starts text, or 0. It knows IPv6 addresses
-// with a port, and the "=(value)" of PostgreSQL's constraint errors.
+// with a port, the "=(value)" of PostgreSQL's constraint errors, and a value that is masked already.
 func bracketedValue(text string) int {
+	// A number in JSON takes its colon with it, so its mask does too.
+	if rest, isMasked := strings.CutPrefix(strings.TrimPrefix(text, ":"), Placeholder); isMasked {
+		return len(text) - len(rest)
+	}
 	if rest, ok := strings.CutPrefix(text, "["); ok {
 		rest, ok = strings.CutPrefix(strings.TrimLeft(rest, "0123456789abcdef:."), "]:")
 		if ok && rest != "" && isDigit(rest[0]) {
