@@ -35,9 +35,9 @@ func TestOldRacesContinueUnderTheCurrentRules(t *testing.T) {
 		}
 		old.Command("workflows", "signal", "veto", "manager", "--reject=no")
 		old.Command("workflows", "signal", "race", "ann")
-		old.Command("workflows", "signal", "parcels", "one")
 		migrate(current)
 		current.Command("workflows", "signal", "veto", "deputy")
+		current.Command("workflows", "signal", "parcels", "one")
 		current.Command("workflows", "signal", "parcels", "two")
 		current.Work()
 		awaitWorkflows(current, "succeeded", 3)

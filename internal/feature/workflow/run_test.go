@@ -52,6 +52,7 @@ func TestDescribeInlinesTheOutcomesOfTheNeeds(t *testing.T) {
 		run := r.startStep()
 		described, err := run.Describe(r.ctx, run.job)
 		testenv.Must(t, err)
+		equal(t, "the documented offer", string(described.Meta.Get("workflowSavesSkips")), "true")
 		equal(t, "needs", string(described.Meta.Get(needsMember)), `{"a":{"state":"succeeded","result":1},"b":{"state":"succeeded","result":1}}`)
 	})
 }
