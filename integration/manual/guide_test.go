@@ -11,11 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/goccy/go-yaml"
-
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
 	formats "github.com/goconsumer/consumer/format/all"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/integration/internal/sample"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport/all"
@@ -53,36 +52,6 @@ func TestTheGuideCanBeReadInAnEvening(t *testing.T) {
 	}
 }
 
-// mergeSample merges the sections of a YAML sample into a config, as the guide tells its reader to.
-func mergeSample(t *testing.T, file, sample string) string {
-	t.Helper()
-	var base, addition map[string]any
-	if err := yaml.Unmarshal([]byte(file), &base); err != nil {
-		t.Fatal(err)
-	}
-	if err := yaml.Unmarshal([]byte(sample), &addition); err != nil {
-		t.Fatalf("%v in\n%s", err, sample)
-	}
-	mergeSections(base, addition)
-	merged, err := yaml.Marshal(base)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(merged)
-}
-
-func mergeSections(base, addition map[string]any) {
-	for key, value := range addition {
-		existing, exists := base[key].(map[string]any)
-		section, isSection := value.(map[string]any)
-		if exists && isSection {
-			mergeSections(existing, section)
-		} else {
-			base[key] = value
-		}
-	}
-}
-
 func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
 	t.Parallel()
 	// These pages have a workflow, or add to a config that an application makes. Other tests follow them.
@@ -94,23 +63,23 @@ func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
 		}
 		return variables[name], variables[name] != ""
 	}}
-	project := mergeSample(t, read(t, "consumer.yaml"), samples(t, "docs/guide/command-line.md", "yaml")[0])
+	project := sample.Merge(t, read(t, "consumer.yaml"), samples(t, "docs/guide/command-line.md", "yaml")[0])
 	for _, page := range guidePages(t) {
 		if slices.Contains(others, path.Base(page)) {
 			continue
 		}
-		for _, sample := range samples(t, page, "yaml") {
+		for _, code := range samples(t, page, "yaml") {
 			// These add to a framework's config, with which integration/frameworks runs them.
 			isOfFramework := path.Base(page) == "django.md" || path.Base(page) == "nestjs.md"
-			if isOfFramework && strings.Contains(sample, "order_by:") {
+			if isOfFramework && strings.Contains(code, "order_by:") {
 				continue
 			}
-			file := sample
-			if isWholeFile := strings.Contains(sample, "\nstate:"); !isWholeFile {
-				file = mergeSample(t, project, sample)
+			file := code
+			if isWholeFile := strings.Contains(code, "\nstate:"); !isWholeFile {
+				file = sample.Merge(t, project, code)
 			}
 			if _, err := config.Parse("consumer.yaml", []byte(file), options); err != nil {
-				t.Errorf("%s: %v in\n%s", page, err, sample)
+				t.Errorf("%s: %v in\n%s", page, err, code)
 			}
 		}
 	}
@@ -161,21 +130,14 @@ var charge func(context.Context, Order) error
 func checkout(ctx context.Context, client *consumer.Client) { CloseOrder.Publish(ctx, client, Order{ID: 7}) }
 `
 
-// withImports makes a file of declarations.
-func withImports(declarations string) string {
+// guideImports are the packages that a sample of the guide may use without importing them.
+func guideImports() []string {
 	const module = "github.com/goconsumer/consumer"
-	source := "package sample\n"
-	for _, imported := range []string{
+	return []string{
 		"context", "database/sql", "errors", "fmt", "net/http", "os", "testing", "time", "github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgxpool",
 		module, module + "/consumertest", module + "/database", module + "/database/postgres", module + "/integration", module + "/processes/admin",
 		module + "/core", module + "/tracking", module + "/transport/all", module + "/transport/amqp", module + "/transport/redis",
-	} {
-		name := path.Base(strings.TrimSuffix(imported, "/v5"))
-		if regexp.MustCompile(`\b` + name + `\.[A-Z]`).MatchString(declarations) {
-			source += fmt.Sprintf("import %q\n", imported)
-		}
 	}
-	return source + declarations
 }
 
 func TestEveryGoSampleOfTheGuideCompiles(t *testing.T) {
@@ -183,16 +145,16 @@ func TestEveryGoSampleOfTheGuideCompiles(t *testing.T) {
 	t.Parallel()
 	project := newProject(e2e.NewBareLab(t, nil))
 	for _, page := range guidePages(t) {
-		for i, sample := range samples(t, page, "go") {
-			if strings.Contains(sample, "consumertest.Run(t, handlers") || path.Base(page) == "getting-started.md" {
+		for i, code := range samples(t, page, "go") {
+			if strings.Contains(code, "consumertest.Run(t, handlers") || path.Base(page) == "getting-started.md" {
 				continue // These need the other files of their program, with which other tests run them.
 			}
-			if !strings.HasPrefix(sample, "package ") {
-				sample = withImports(surroundings + sample)
+			if !strings.HasPrefix(code, "package ") {
+				code = sample.GoFile(surroundings+code, guideImports())
 			}
 			dir := filepath.Join(project, fmt.Sprint(strings.TrimSuffix(path.Base(page), ".md"), i))
 			os.Mkdir(dir, 0o700)
-			if err := os.WriteFile(filepath.Join(dir, "sample.go"), []byte(sample), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, "sample.go"), []byte(code), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/integration/internal/sample"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -22,9 +23,8 @@ const patience = 30 * time.Second
 // samples returns the code blocks of a page in one language, without the indent that they have in a list.
 func samples(t *testing.T, page, language string) []string {
 	var blocks []string
-	for _, match := range regexp.MustCompile("(?s)( *)```"+language+"(\n.*?)```").FindAllStringSubmatch(read(t, page), -1) {
-		indent, lines := match[1], match[2]
-		blocks = append(blocks, strings.ReplaceAll(lines, "\n"+indent, "\n")[1:])
+	for _, block := range sample.Blocks(read(t, page), language) {
+		blocks = append(blocks, block.Text)
 	}
 	return blocks
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/integration/internal/sample"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
@@ -37,7 +38,7 @@ func (p *project) addSample(page string, block int) {
 	if err != nil {
 		p.T.Fatal(err)
 	}
-	p.WriteFile("consumer.yaml", mergeSample(p.T, string(file), samples(p.T, "docs/guide/"+page, "yaml")[block]))
+	p.WriteFile("consumer.yaml", sample.Merge(p.T, string(file), samples(p.T, "docs/guide/"+page, "yaml")[block]))
 }
 
 // ordersProject returns a project on Redis with the process orders, whose handler is a shell script.
@@ -49,7 +50,7 @@ func ordersProject(t *testing.T, script string) *project {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.WriteFile("consumer.yaml", mergeSample(t, string(file), `handlers: {order.close: {exec: {command: [sh, handler.sh]}}}`))
+	p.WriteFile("consumer.yaml", sample.Merge(t, string(file), `handlers: {order.close: {exec: {command: [sh, handler.sh]}}}`))
 	p.WriteFile("handler.sh", script)
 	return p
 }
