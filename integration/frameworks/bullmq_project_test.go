@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -64,10 +63,8 @@ func (p nestProject) installLibrary() {
 func (p nestProject) followPage() {
 	p.t.Helper()
 	p.installLibrary()
-	steps := strings.NewReplacer(
-		`from "@nestjs/bullmq"`, `from "goconsumer/nestjs"`,
-		`from "bullmq"`, `from "goconsumer/nestjs"`,
-	)
+	ours := `from "` + p.fromPage("Import from `(.*?)`") + `"`
+	steps := strings.NewReplacer(`from "@nestjs/bullmq"`, ours, `from "bullmq"`, ours)
 	sources, err := filepath.Glob(filepath.Join(p.dir, "src/*.ts"))
 	testenv.Must(p.t, err)
 	for _, path := range sources {
@@ -85,13 +82,7 @@ func (p nestProject) write(name, text string) {
 // fromPage returns the group of a pattern's first match in docs/guide/nestjs.md.
 func (p nestProject) fromPage(pattern string) string {
 	p.t.Helper()
-	page, err := os.ReadFile("../../docs/guide/nestjs.md")
-	testenv.Must(p.t, err)
-	match := regexp.MustCompile("(?s)" + pattern).FindSubmatch(page)
-	if match == nil {
-		p.t.Fatalf("docs/guide/nestjs.md has no %s", pattern)
-	}
-	return string(match[1])
+	return fromPage(p.t, "guide/nestjs.md", pattern)
 }
 
 // build uses the module setting of a new project of the version. That of NestJS 10 ignores a package's exports.

@@ -13,9 +13,9 @@ import (
 func TestTheFirstExampleOfLaravelRunsOnTheNewestVersion(t *testing.T) {
 	shop := newProject(t, startNewestLaravelServers(t), "Shop")
 	testserver.TellVersion(t, "Laravel", shop.run(php(`echo app()->version();`)))
-	shop.install("consumer-redis")
+	shop.install(fromPage(t, "guide/laravel.md", "Set `QUEUE_CONNECTION=(.*?)`"))
 	shop.post("/reports/first/5")
-	shop.startHost("--queue=high,default --workers=4")
+	shop.startHost(fromPage(t, "guide/laravel.md", "\nphp artisan consumer:run (.*?)\n"))
 	shop.expect("first", slices.Repeat([]string{shop.report("Shop")}, 5)...)
 }
 

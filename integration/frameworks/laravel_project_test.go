@@ -194,8 +194,9 @@ func (p *project) install(connection string) {
 	root, err := e2e.Root()
 	testenv.Must(p.t, err)
 	p.run(`composer archive --no-interaction --format=tar --dir="$PWD/packages" --working-dir=` + filepath.Join(root, "sdk/php"))
-	p.run("composer config repositories.consumer artifact packages")
-	p.run("composer require --no-interaction --no-audit goconsumer/consumer:@RC")
+	for command := range strings.Lines(firstExample(p.t, "guide/laravel.md", "sh")) {
+		p.run(strings.Replace(command, "composer require", "composer require --no-interaction --no-audit", 1))
+	}
 	// Laravel's Composer script does this.
 	p.run("php artisan package:discover")
 	p.write(".env", p.read(".env")+"QUEUE_CONNECTION="+connection+"\n")

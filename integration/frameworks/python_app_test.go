@@ -147,17 +147,3 @@ func (a *pythonApp) switchRelease() {
 	testenv.Must(a.t, os.Rename(a.lab.Dir+".new", a.lab.Dir))
 	a.add("shop/tasks.py", `RELEASE = "`+secondRelease+`"`)
 }
-
-// firstExample returns the first block of a language on a page of the manual.
-func firstExample(t *testing.T, page, language string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	block := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(text)
-	if block == nil {
-		t.Fatalf("%s has no example in %s", page, language)
-	}
-	return string(block[1])
-}

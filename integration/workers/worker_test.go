@@ -22,7 +22,7 @@ import (
 
 const oneAttempt = "log_success: true, retry: {max_attempts: 1}"
 
-func TestExampleWorkers(t *testing.T) { testGreeters(t, "../../examples/workers") }
+func TestExampleWorkers(t *testing.T) { testGreeters(t, e2e.Docs("examples/workers")) }
 
 // These workers use stdin and stdout without a library.
 func TestWorkersOfProtocol1(t *testing.T) { testGreeters(t, "testdata/protocol1") }
