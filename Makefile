@@ -74,10 +74,8 @@ mutants: ## mutation tests; narrow them with MUTANTS=REGEXP
 	@scripts/test.sh mutants
 
 .PHONY: compat
-compat: ## check the Go API, the libraries and stored data against the baseline releases
-	@scripts/apidiff.sh
-	@scripts/library-compat.sh
-	@scripts/test.sh upgrade
+compat: ## check that the last release's user docs and the data of earlier releases work with this tree
+	@scripts/test.sh compat upgrade
 
 .PHONY: check-generated
 check-generated: ## check that go.mod files and generated files are up to date

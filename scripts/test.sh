@@ -40,7 +40,7 @@ fault_points() { go_test -tags faults -run ^TestFault ./core; }
 
 # full_only matches the packages whose tests are all of the full tier. The part integration would
 # compile and link them, and testcontainers, only to skip every test.
-full_only='/integration(/(node|outage|producers|upgrade))?$'
+full_only='/integration(/(compat|node|outage|producers|upgrade))?$'
 
 # check_full_only fails if one of those packages has a test that the part integration should run.
 check_full_only() {
@@ -156,6 +156,13 @@ part_packages() {
 	full_test -p "$packages_at_once" "${packages[@]}"
 	fault_points
 	check_full_only
+}
+
+part_compat() {
+	local environment
+	environment=$(scripts/brokers.sh env frameworks)
+	eval "$environment"
+	CONSUMER_REQUIRE_BROKERS+=,baseline,sdk-tools full_test ./integration/compat
 }
 
 part_upgrade() { CONSUMER_REQUIRE_BROKERS+=,baseline full_test ./integration/upgrade; }

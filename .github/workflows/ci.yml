@@ -22,6 +22,7 @@ jobs:
           - compat test-containers-smoke test-slice
     env:
       CONSUMER_REQUIRE_BROKERS: redis,amqp,kafka,postgres
+      CONSUMER_TEST_FRAMEWORKS_TOO: 1 # make compat leaves out the samples that make test-frameworks runs
       CONSUMER_TEST_CHROMIUM: google-chrome # AppArmor denies the runner's Chromium its sandbox
     steps:
       - uses: actions/checkout@v7
