@@ -12,8 +12,10 @@ for release; do
 			exit 1
 		}
 		mkdir -p "$directory.$$"
-		git archive "$release" | tar -x -C "$directory.$$"
-		mv "$directory.$$" "$directory"
+		git archive --prefix="release-$release/" "$release" | tar -x -C "$directory.$$"
+		# The move fails if another run has extracted the release meanwhile.
+		mv "$directory.$$/release-$release" "$cache" 2>/dev/null || [ -d "$directory" ]
+		rm -rf "$directory.$$"
 	fi
 	echo "$directory"
 done
