@@ -31,6 +31,8 @@ var runs = []run{
 
 func TestSamplesInOtherLanguagesStillRun(t *testing.T) {
 	t.Parallel()
+	testenv.Transport(t, "redis")
+	testenv.Transport(t, "postgres")
 	docs := releaseDocsWithTheseLibraries(t)
 	tests := map[string][]string{}
 	due := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return r.isCoveredByTestFrameworks(t) })
