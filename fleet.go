@@ -57,10 +57,10 @@ type (
 	//	Ready            bool
 	//	Reason           string // Why the process is not ready.
 	//	Replicas         int
-	//	Slots            int  // Jobs that all replicas together can run at once. Worker pools, ordering and a fixed prefetch can make it less than replicas times concurrency.
-	//	Busy             int  // Slots that run a job.
-	//	Held             int  // Jobs that it has received and not settled.
-	//	Stuck            int  // Handlers that ignored their cancellation.
+	//	Slots            int // Jobs that all replicas together can run at once. Worker pools, ordering and a fixed prefetch can make it less than replicas times concurrency.
+	//	Busy             int // Slots that run a job.
+	//	Held             int // Jobs that it has received and not settled.
+	//	Stuck            int // Handlers that ignored their cancellation.
 	//	Restarts         int64
 	//	FailsToStart     bool    // Whether it has been starting for 30 s or more.
 	//	BlockedSeconds   float64 // For how long all slots have been busy while no job has finished, other than by a timeout. Absent while one of the longest jobs makes progress.
