@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"net/url"
 	"strings"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
@@ -18,10 +19,11 @@ const (
 // frameworks repeat the request in theirs.
 func withoutValues(text string, payloads [][]byte) string {
 	isMasked := make([]bool, len(text))
+	lower := lowerASCII(text)
 	for _, payload := range payloads {
 		for value := range rawjson.Scalars(payload) {
 			for _, spelling := range spellingsOf(value) {
-				markValue(isMasked, text, spelling)
+				markValue(isMasked, lower, lowerASCII(spelling))
 			}
 		}
 	}
@@ -37,7 +39,7 @@ func withoutValues(text string, payloads [][]byte) string {
 	return masked.String()
 }
 
-// spellingsOf returns a JSON value as a plainLine would have it, outside and inside a JSON string.
+// spellingsOf returns a JSON value as a plainLine would have it, by itself, in a JSON string and in a URL.
 func spellingsOf(value []byte) []string {
 	isNumber := value[0] == '-' || rawjson.IsDigit(value[0])
 	if isNumber && len(value) >= minMaskedNumber {
@@ -53,7 +55,18 @@ func spellingsOf(value []byte) []string {
 		return nil
 	}
 	quoted := rawjson.AppendString(nil, text)
-	return []string{line, plainLine(string(quoted[1 : len(quoted)-1]))}
+	return []string{line, plainLine(string(quoted[1 : len(quoted)-1])), url.QueryEscape(text), url.PathEscape(text)}
+}
+
+// lowerASCII keeps the position of every byte, unlike strings.ToLower.
+func lowerASCII(text string) string {
+	lower := []byte(text)
+	for i, c := range lower {
+		if 'A' <= c && c <= 'Z' {
+			lower[i] = c + 'a' - 'A'
+		}
+	}
+	return string(lower)
 }
 
 // markValue marks each place where a text has a value or the start of a long one, except inside another word.
@@ -81,6 +94,6 @@ func markValue(isMasked []bool, text, value string) {
 
 // joinsWord reports whether there are ASCII letters or digits on both sides of a position. Other scripts may have no spaces.
 func joinsWord(text string, at int) bool {
-	isWord := func(c byte) bool { return rawjson.IsDigit(c) || ('a' <= c|0x20 && c|0x20 <= 'z') }
+	isWord := func(c byte) bool { return rawjson.IsDigit(c) || ('a' <= c && c <= 'z') }
 	return at > 0 && at < len(text) && isWord(text[at-1]) && isWord(text[at])
 }

@@ -77,6 +77,8 @@ func TestAQuotedBodyHasNoValueOfThePayload(t *testing.T) {
 		"quotes and lines":  {`["a \"b\"\nc"]`, `{"input":"a \"b\"\nc"}`, `{"input":"<*>"}`},
 		"lines in text":     {`["Main St\n12"]`, "bad address Main St\n12.", "bad address <*>."},
 		"HTML entities":     {`["O'Brien"]`, "<title>O&#x27;Brien is blocked</title>", "<title><*> is blocked</title>"},
+		"a URL":             {`["al@example.com","Al Smith"]`, "bad /Al%20Smith?to=al%40example.com&n=Al+Smith", "bad /<*>?to=<*>&n=<*>"},
+		"another case":      {`["Al Smith"]`, "no such AL SMITH", "no such <*>"},
 		"no spaces":         {`["张三"]`, "用户张三不存在", "用户<*>不存在"},
 		"a shortened value": {`["Please leave the parcel next door"]`, "bad note 'Please leave the pa...'", "bad note '<*>...'"},
 		"a long value":      {`["` + long + `"]`, "bad file " + long, "bad file <*>"},

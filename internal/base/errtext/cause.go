@@ -25,6 +25,9 @@ const (
 // mysqlTuple is how Python's MySQL drivers print an error. Its code and message are no values.
 var mysqlTuple = regexp.MustCompile(`\((\d{4}), ["'](.*)["']\)$`)
 
+// closingTag matches the name in an HTML tag such as </h1>, which looks like a path.
+var closingTag = regexp.MustCompile(`^/[a-z]+[1-6]?$`)
+
 // Cause returns what the errors of one kind have in common, as one line of at most 300 characters.
 // Stack frames and SQL statements are dropped. Numbers, ids, addresses, paths, times and quoted values become
 // [Placeholder]. Status codes, SQL states and the names of fields and tables stay.
@@ -95,7 +98,10 @@ func (n *normalizer) token(text string, firstSize int) int {
 		return size
 	}
 	word := firstWord(text)
+	isClosingTag := bytes.HasSuffix(n.out, []byte("<")) && strings.HasPrefix(text[len(word):], ">") && closingTag.MatchString(word)
 	switch {
+	case isClosingTag:
+		n.out = append(n.out, word...)
 	case word == "":
 		n.out = append(n.out, text[:firstSize]...)
 		return firstSize

@@ -10,6 +10,7 @@ import (
 
 var causes = map[string]string{
 	"": "",
+	"HTTP 502: <title>Bad Gateway</title> <p>no file </tmp/a></p>": "HTTP 502: <title>Bad Gateway</title> <p>no file <<*>></p>",
 	// Go
 	"dial tcp 10.0.3.7:5432: connect: connection refused":                                            "dial tcp <*>: connect: connection refused",
 	"dial tcp [::1]:5432: connect: connection refused":                                               "dial tcp <*>: connect: connection refused",
