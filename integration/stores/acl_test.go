@@ -54,7 +54,7 @@ func requiredRules(t *testing.T, store string) []string {
 	})
 }
 
-var advice = regexp.MustCompile(`ACL SETUSER <user> ([^"\n]*)`)
+var advice = regexp.MustCompile("ACL SETUSER <user name> ([^`]*)`")
 
 // refusal expects a host to end with the code for a wrong set-up, and returns the rules that it asks for.
 func (l *lab) refusal(host *e2e.Program) (rules []string) {
@@ -104,6 +104,32 @@ func TestTheACLsInARefusalSuffice(t *testing.T) {
 		do(t, store, "ACL SETUSER "+name+" "+strings.Join(l.refusal(l.Work()), " "))
 	}
 	l.useEveryFeature()
+}
+
+func TestTheACLsInTheRefusalsOfAWorkerAndAPublisherSuffice(t *testing.T) {
+	t.Parallel()
+	for _, setting := range []string{"priority: none", "priority: levels", "ordering: key"} {
+		t.Run(setting, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, setting)
+			config := l.ReadConfig()
+			useNew := func(user string) {
+				l.Configure(strings.Replace(config, l.Server.URL(), addUser(t, l.Server, user, "on >secret"), 1))
+			}
+			useNew("publisher")
+			refused := l.Start(l.Binary, nil, "publish", "--process=play", "--type=play.job")
+			do(t, l.Server, "ACL SETUSER publisher "+strings.Join(l.refusal(refused), " "))
+			retried := `--payload={"do":["RETRY","SUCCESS"]}`
+			ids := []string{l.Publish("--meta=partitionKey=a", retried), l.Publish("--delay=1s")}
+			// A worker without levels moves this job to its own list.
+			do(t, l.Server, "LPUSH dq:ready:{play}:high "+e2e.Envelope("urgent", "play.job", "{}"))
+
+			useNew("worker")
+			do(t, l.Server, "ACL SETUSER worker "+strings.Join(l.refusal(l.Work()), " "))
+			l.Work()
+			l.AwaitSuccess(limit, append(ids, "urgent")...)
+		})
+	}
 }
 
 func TestAStoreThatIsDownAtTheStartIsCheckedWhenItReturns(t *testing.T) {

@@ -112,15 +112,15 @@ func checkEachDenialIsNamed(t *testing.T, server *testredis.Server) {
 		t.Fatal(err)
 	}
 	onlyForState := []string{"+hgetall", "+hlen"}
-	missing := map[string]string{} // expected error text by ACL rule, with $ for its end
+	missing := map[string]string{} // expected error text by ACL rule
 	for _, rule := range rules {
 		switch {
 		case rule == "+evalsha" || rule == "+eval": // No script runs, so the error has all rules.
 			missing[rule] = " " + rule + " "
 		case strings.HasPrefix(rule, "+") && !slices.Contains(onlyForState, rule):
-			missing[rule] = "acl setuser <user> " + rule + "$"
+			missing[rule] = "<user name> " + rule + "`"
 		case rule == "~job:dead:{orders}*":
-			missing[rule] = "acl setuser <user> ~job:dead:{orders}$"
+			missing[rule] = "<user name> ~job:dead:{orders}`"
 		case rule == "~dq:*:{orders}*":
 			missing[rule] = " ~dq:consumers:{orders} "
 		}
@@ -130,7 +130,7 @@ func checkEachDenialIsNamed(t *testing.T, server *testredis.Server) {
 		number++
 		rest := slices.DeleteFunc(slices.Clone(rules), func(r string) bool { return r == rule })
 		err := open(fmt.Sprintf("user%d", number), rest...)
-		if _, setup := errors.AsType[*core.SetupError](err); !setup || !strings.Contains(strings.ToLower(err.Error())+"$", name) {
+		if _, setup := errors.AsType[*core.SetupError](err); !setup || !strings.Contains(strings.ToLower(err.Error()), name) {
 			t.Errorf("without %s: %v", rule, err)
 		}
 	}
@@ -149,11 +149,11 @@ func TestTheACLInAWorkersRefusalSuffices(t *testing.T) {
 		b.Priority = core.PriorityLevels
 	})
 	_, err = d.OpenSource(t.Context(), b, &recorder{})
-	_, rules, hasRules := strings.Cut(fmt.Sprint(err), "ACL SETUSER <user> ")
+	_, rules, hasRules := strings.Cut(fmt.Sprint(err), "ACL SETUSER <user name> ")
 	if !core.IsSetup(err) || !hasRules {
 		t.Fatalf("got %v", err)
 	}
-	grant(t, raw, "new", strings.Fields(rules)...)
+	grant(t, raw, "new", strings.Fields(strings.TrimSuffix(rules, "`"))...)
 	source, err := d.OpenSource(t.Context(), b, &recorder{})
 	testenv.Must(t, err)
 	testenv.Must(t, source.Close(context.Background()))

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -87,10 +86,9 @@ func countJobs(ctx context.Context, q *broker.Queue, beforeProcessing func(lists
 	for _, list := range processing {
 		inFlight = append(inFlight, pipe.LLen(ctx, list))
 	}
-	// An ACL that names single keys may deny this one, so it goes last and its error is ignored.
 	filed := pipe.Exists(ctx, k.Groups.Turns)
 	_, err = pipe.Exec(ctx)
-	if err != nil && (!errors.Is(err, filed.Err()) || !broker.IsReply(err)) {
+	if err != nil {
 		return counts{}, q.WrapSetup(op, err)
 	}
 	c := counts{

@@ -131,12 +131,13 @@ func (r Role) denial(answers string) error {
 	if len(rules) == 0 {
 		return nil
 	}
-	return secret.Denied(fmt.Errorf("the Redis user lacks permissions; %s", advice(rules)))
+	return secret.Denied(fmt.Errorf("the Redis user lacks permissions; grant them with %s", command(rules)))
 }
 
-// Explain adds all rules of the role to a denial, because the server's reply names at most one. It returns other errors unchanged.
+// Explain adds all rules of the role to a denial, because the server's reply names at most one. It returns other
+// errors unchanged, and those that have rules already.
 func (r Role) Explain(err error) error {
-	if !secret.IsDenied(err) {
+	if !secret.IsDenied(err) || strings.Contains(err.Error(), commandStart) {
 		return err
 	}
 	rules := []string{"+eval", "+evalsha"}
@@ -146,11 +147,14 @@ func (r Role) Explain(err error) error {
 			rules = append(rules, key.rule)
 		}
 	}
-	return fmt.Errorf("%w; %s", err, advice(rules))
+	return fmt.Errorf("%w; this role needs all of %s", err, command(rules))
 }
 
-func advice(rules []string) string {
-	return "grant them with: ACL SETUSER <user> " + strings.Join(sorted(rules), " ")
+// commandStart has a space in its placeholder. If it is pasted unchanged, Redis refuses it instead of creating a user.
+const commandStart = "`ACL SETUSER <user name> "
+
+func command(rules []string) string {
+	return commandStart + strings.Join(sorted(rules), " ") + "`"
 }
 
 func sorted(words []string) []string {

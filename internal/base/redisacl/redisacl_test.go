@@ -46,8 +46,8 @@ func TestCheckAsksForExactlyTheMissingRules(t *testing.T) {
 		t.Run(rules, func(t *testing.T) {
 			t.Parallel()
 			err := role.Check(t.Context(), connectWith(t, rules), "lock")
-			_, got, _ := strings.Cut(fmt.Sprint(err), "ACL SETUSER <user> ")
-			if got != want || secret.IsDenied(err) != (want != "") {
+			_, got, _ := strings.Cut(fmt.Sprint(err), "ACL SETUSER <user name> ")
+			if strings.TrimSuffix(got, "`") != want || secret.IsDenied(err) != (want != "") {
 				t.Errorf("got %v, want the rules %q", err, want)
 			}
 		})

@@ -31,7 +31,10 @@ func New(client redis.UniversalClient, prefix string) *Store {
 	if isSingle {
 		s.lookups = &store{client: single.WithTimeout(storage.LookupTimeout), prefix: s.prefix}
 	}
-	refreshing := storage.Intercept(s, func(ctx context.Context, call func() error) error { return state.RefreshSlots(ctx, client, call()) })
+	role := s.role()
+	refreshing := storage.Intercept(s, func(ctx context.Context, call func() error) error {
+		return state.RefreshSlots(ctx, client, role.Explain(call()))
+	})
 	return &Store{Backend: refreshing, direct: s}
 }
 

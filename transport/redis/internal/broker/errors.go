@@ -125,7 +125,7 @@ func (p *Pool) setupFix(err error) string {
 	case has("WRONGPASS"):
 		return "correct user and password in the URL or password_command"
 	case has("NOPERM"), has("The user executing the script can't"), has("ACL failure in script"):
-		return "give the redis user of this URL access to the keys and commands of the queue"
+		return "give the redis user of this URL the ACL of its role, which docs/reference/redis.md lists"
 	case has("DB index is out of range"):
 		return "end the URL in the number of a database that the server has"
 	case has(clusterDisabled):

@@ -2,12 +2,15 @@ package broker
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 )
 
@@ -66,6 +69,13 @@ func (q *Queue) IsOnCluster() bool { return poolOf(q).Endpoint.Mode == Cluster }
 //go:noinline
 func (q *Queue) Address() string { return poolOf(q).Endpoint.String() }
 
+// Denial returns a *core.SetupError for an error that has the rules to grant. It does not wrap the server's reply,
+// to which AsSetup would add further advice.
+func (q *Queue) Denial(op string, denial error) error {
+	sentence := fmt.Sprintf("%s on redis at %s: %s", op, q.Address(), denial)
+	return &core.SetupError{Sentence: sentence, Err: secret.Denied(errors.New(sentence))}
+}
+
 // Colocated reports whether one script can access both queues: they share a database
 // and, on a Cluster, a hash slot.
 //
@@ -91,14 +101,14 @@ func (q *Queue) Info(ctx context.Context, sections ...string) (map[string]string
 	return info, nil
 }
 
-// CountUnread returns the lengths of the unread priority lists that hold jobs. It skips
-// lists that the user may not access.
+// CountUnread returns the lengths of the unread priority lists that hold jobs.
 func (q *Queue) CountUnread(ctx context.Context) (map[string]int64, error) {
 	pipe, lengths := q.Client().Pipeline(), map[string]*goredis.IntCmd{}
 	for _, list := range q.Keys.Unread() {
 		lengths[list] = pipe.LLen(ctx, list)
 	}
-	if _, err := pipe.Exec(ctx); isDown(err) {
+	// A key of another type has no jobs.
+	if _, err := pipe.Exec(ctx); isDown(err) || secret.IsDenied(err) {
 		return nil, q.WrapSetup("count the jobs of "+q.Binding.Queue, err)
 	}
 	counts := map[string]int64{}

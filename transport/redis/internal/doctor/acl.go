@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,9 +30,7 @@ func CheckACL(ctx context.Context, q *broker.Queue) error {
 	case len(unknown) > 0:
 		return core.Setupf("redis at %s does not have the required command %s: %s", q.Address(), strings.Join(unknown, ", "), broker.MissingCommandFix)
 	case secret.IsDenied(err):
-		// The error has its advice, so it does not wrap the server's reply, to which the driver would add another.
-		sentence := fmt.Sprintf("open queue %s on redis at %s: %s", q.Binding.Queue, q.Address(), err)
-		return &core.SetupError{Sentence: sentence, Err: secret.Denied(errors.New(sentence))}
+		return q.Denial("open queue "+q.Binding.Queue, err)
 	case err != nil:
 		return q.Wrap(fmt.Sprintf("open queue %s (key %s)", q.Binding.Queue, q.Keys.Leases), err)
 	}
@@ -56,22 +53,21 @@ func workerRole(k *keyspace.Keys) (role redisacl.Role) {
 	if k.SharedDelay != "" {
 		on(k.SharedDelay, "ZCARD", "ZCOUNT 0 0", "ZRANGE 0 0", "ZREMRANGEBYRANK 0 0")
 	}
-	for _, list := range k.Lists {
+	for _, list := range slices.Concat(k.Lists, k.Unread()) {
 		on(list, "EXISTS", "LINDEX 0", "LLEN", "LPUSH job", "LRANGE 0 0", "LTRIM 0 0", "RPUSH job")
 	}
 	for _, list := range k.DeadLists() {
 		on(list, "LLEN", "LPUSH job", "RPOP")
 	}
+	// Without keys, a worker still returns the jobs that an earlier config has filed.
+	groups := redisacl.Below(k.Groups.Prefix)
+	role = append(role, redisacl.On(groups, "EXISTS", "HMGET key")...)
 	if k.Keyed {
-		g := k.Groups
-		on(g.Jobs, "HDEL job", "HLEN", "HMGET job", "HSET job 1")
-		on(g.Ranges, "HDEL key", "HMGET key", "HSET key 1")
-		on(g.Held, "EXISTS", "HDEL key", "HMGET key", "HSET key 1")
-		on(g.Turns, "EXISTS", "ZADD 0 key", "ZCOUNT 0 0", "ZRANGE 0 0", "ZRANGEBYSCORE 0 0", "ZREM key", "ZSCORE key")
-		on(g.Large, "ZADD 0 key", "ZRANGE 0 0", "ZREM key")
-		on(g.Blocked, "ZADD 0 key", "ZCARD", "ZRANGE 0 0", "ZREM key")
-		on(g.Signal, "PEXPIRE 0", "XADD * turn 1")
-		role = append(role, redisacl.Call{Words: []string{"XREAD", "STREAMS", g.Signal, "0"}, Keys: []redisacl.Key{redisacl.Named(g.Signal)}})
+		role = append(role, redisacl.On(groups,
+			"HDEL key", "HLEN", "HSET key 1", "PEXPIRE 0", "XADD * turn 1",
+			"ZADD 0 key", "ZCARD", "ZCOUNT 0 0", "ZRANGE 0 0", "ZRANGEBYSCORE 0 0", "ZREM key", "ZSCORE key",
+		)...)
+		role = append(role, redisacl.Call{Words: []string{"XREAD", "STREAMS", groups.Sample, "0"}, Keys: []redisacl.Key{groups}})
 	}
 	claim := redisacl.Call{
 		Words: []string{"BLMOVE", k.Ready, own.Sample, "RIGHT", "LEFT", "0"},

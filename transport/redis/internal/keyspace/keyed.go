@@ -15,6 +15,8 @@ const KeyedSuffix = "~keys"
 // Groups holds the names of the keys of a keyed queue. script/keys.lua describes them.
 type Groups struct {
 	Jobs, Ranges, Turns, Large, Held, Blocked, Signal, Fence string
+	// Prefix starts all of them.
+	Prefix string
 }
 
 // groupsInfix follows the name of the normal ready list in those names, so ACLs for that list cover them.
@@ -25,6 +27,7 @@ func newGroups(ready string) Groups {
 	return Groups{
 		Jobs: p + "jobs", Ranges: p + "ranges", Turns: p + "turns", Large: p + "large",
 		Held: p + "held", Blocked: p + "blocked", Signal: p + "signal", Fence: p + "fence",
+		Prefix: p,
 	}
 }
 

@@ -127,10 +127,8 @@ func (m *Manager) Reclaim(ctx context.Context) error {
 func (m *Manager) reclaim(ctx context.Context, onlyMissing bool) (firstExpiry int64, err error) {
 	pipe := m.q.Client().Pipeline()
 	leases, members := pipe.ZRangeWithScores(ctx, m.q.Keys.Leases, 0, -1), pipe.SMembers(ctx, m.q.Keys.Members)
-	// An ACL that names single keys may deny this one, so its error is ignored.
 	filed := pipe.Exists(ctx, m.q.Keys.Groups.Turns)
-	_, _ = pipe.Exec(ctx)
-	err = cmp.Or(leases.Err(), members.Err())
+	_, err = pipe.Exec(ctx)
 	if err != nil {
 		return 0, m.q.Wrap("list the consumers of "+m.q.Binding.Queue, err)
 	}

@@ -133,7 +133,7 @@ func (p *Publisher) inChunks(ctx context.Context, msgs []core.Message, indexes [
 			err = fault.At(fault.RedisPublished)
 		}
 		if err != nil {
-			err = p.Queue.WrapSetup("publish to "+p.Queue.Keys.Ready, err)
+			err = failure(p.Queue, err)
 			for _, at := range indexes {
 				errs[at] = err
 			}
