@@ -30,7 +30,7 @@ var (
 // LoadCheckpoint returns what the calling handler's job has last saved, in this run or an earlier one. It
 // is the zero value if there is no checkpoint. A number in an interface becomes a [json.Number].
 //
-// If the checkpoint does not fit T, returning the error makes the job a dead letter.
+// If the checkpoint does not fit T, returning the error makes the job wait for a deploy, like one without a handler.
 func LoadCheckpoint[T any](ctx context.Context) (checkpoint T, err error) {
 	raw, err := stepctx.LoadCheckpoint(ctx)
 	if raw == nil {
@@ -41,7 +41,7 @@ func LoadCheckpoint[T any](ctx context.Context) (checkpoint T, err error) {
 	var decoded T
 	err = decoder.Decode(&decoded)
 	if err != nil {
-		return checkpoint, Fail(fmt.Errorf("decode the checkpoint: %w", withoutValue(err)))
+		return checkpoint, core.Misfit(fmt.Errorf("decode the checkpoint: %w", withoutValue(err)))
 	}
 	return decoded, nil
 }

@@ -51,7 +51,7 @@ func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
 }
 
 // Handle registers the handler with a worker. Call it before [Worker.Run], which logs a warning if the worker does
-// not consume the definition's queue. A payload that does not fit P becomes a dead letter.
+// not consume the definition's queue. A payload that does not fit P waits for a deploy.
 //
 // The handler returns nil on success. Any other error, or a panic, retries the job, unless
 // the error comes from [Fail], [Discard] or [DeferAfter].

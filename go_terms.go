@@ -20,7 +20,7 @@ var goTerms = []struct{ pattern, field string }{
 	{`(accept:|to accept)`, "QueueConfig.Accept"},
 	{`concurrency_limit`, "QueueConfig.ConcurrencyLimit"},
 	{`dead_letter\.`, "QueueConfig.DeadLetter"},
-	{`needs tracking`, "consumer.Recommended"},
+	{`needs tracking`, "consumer.WithState"},
 	{`redis\.[a-z]`, "redis.Options"},
 	{`postgres\.[a-z]`, "postgres.Options"},
 	{`amqp\.[a-z]`, "amqp.Options"},

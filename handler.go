@@ -30,7 +30,7 @@ type Handler = core.Handler
 type Middleware = core.Middleware
 
 // Handle registers the handler of a pattern such as "order.*". For one job type, use [Definition.Handle].
-// The payload is decoded into P; a payload that does not fit becomes a dead letter. A []byte or
+// The payload is decoded into P; a payload that does not fit waits for a deploy. A []byte or
 // json.RawMessage receives the JSON text.
 //
 // The handler returns nil on success. Any other error, or a panic, retries the job, unless

@@ -14,10 +14,8 @@ import (
 )
 
 // WithTracking records jobs in store. Pass it to both clients and workers. It replaces the
-// tracking section of a config file. With neither, the job methods of [Client] return
-// [tracking.ErrDisabled].
-//
-// [Recommended] turns tracking on too. Use WithTracking for another store or other options.
+// tracking section of a config file, and the default of [NewWorker] and [NewClient], which is on the driver's
+// Redis or PostgreSQL or on that of [WithState]. Without any, the job methods of [Client] return [tracking.ErrDisabled].
 //
 //go:noinline
 func WithTracking(store tracking.Store, options tracking.Options) Option {

@@ -33,10 +33,10 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 	names := slices.AppendSeq(slices.Clone(s.consume), maps.Keys(s.queues))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if err := s.queueConfig(name).validate(); err != nil {
+		if err := s.queues[name].validate(); err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)
 		}
-		cfg.Processes = append(cfg.Processes, s.queueProcess(name, driver))
+		cfg.Processes = append(cfg.Processes, newProcess(s.queues[name], name, driver, s.logger))
 		if redis := s.queues[name].DeadLetter.Redis; redis != nil {
 			drivers[deadLetterTransport(name)] = redis
 			cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: deadLetterTransport(name)})
@@ -46,7 +46,7 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 		Role:    role,
 		Drivers: drivers,
 		Undeclared: func(name string) *config.Process {
-			process := s.queueProcess(name, driver)
+			process := newProcess(s.queues[name], name, driver, s.logger)
 			if db := s.databases.Given[sqlDeadLettersOption]; db != nil && role == host.RoleClient {
 				process.DeadLetter.Driver = config.DeadSQL
 				process.DeadDatabase = config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
@@ -74,8 +74,6 @@ func (s *settings) loadFile(path string, transports []transport.Transport, parti
 		return nil, core.Setupf("load %s: no transports given; pass all.Transports(), or a list with redis.Transport() or another one", path)
 	case len(s.queues) > 0:
 		return nil, core.Setupf("WithQueue cannot be combined with a config file: put the settings into %s", path)
-	case s.recommended:
-		return nil, core.Setupf("consumer.Recommended cannot be combined with a config file: put retry, state and tracking into %s, as consumer init does", path)
 	}
 	s.notifier = webhook.Feature(nil)
 	s.newHost = (*host.Service).NewHost
@@ -94,7 +92,7 @@ func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service
 	if err := s.configureState(cfg, &options); err != nil {
 		return nil, err
 	}
-	if err := s.configureRecommendedTracking(cfg, options); err != nil {
+	if err := s.configureTracking(cfg, options); err != nil {
 		return nil, err
 	}
 	options.Logger = s.logger

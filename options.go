@@ -45,7 +45,8 @@ type settings struct {
 	// newHost is replaced by a config file, which may have handlers.
 	newHost func(*host.Service, []*config.Process, host.RunOptions) (*host.Host, error)
 
-	recommended bool
+	needsStores bool // set by Recommended
+	noStores    bool
 	state       *config.State // nil = the default
 	stateDriver core.Driver
 	noFleet     bool

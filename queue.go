@@ -84,7 +84,7 @@ type Recycle struct {
 type QueueConfig struct {
 	// Concurrency is the number of jobs that each replica runs at once. The default is 16.
 	Concurrency int
-	// Retry defaults to 5 attempts with exponential backoff from 1 s, or to 25 with [Recommended]. See [RetryPolicy].
+	// Retry defaults to 25 attempts over more than two days. See [RetryPolicy].
 	Retry RetryPolicy
 	// HandlerTimeout cancels a handler's context. The default is 2 min; negative means none.
 	HandlerTimeout time.Duration
@@ -127,9 +127,9 @@ type QueueConfig struct {
 	Types []string
 	// RetryTypes holds retry policies by job type or pattern. Zero fields come from Retry.
 	RetryTypes map[string]RetryPolicy
-	// RetryUnregistered defers a job for which no worker has a handler up to MaxDefers times before it
-	// becomes a dead letter. By default that happens at once, or with [Recommended] when its retries would end.
-	RetryUnregistered bool
+	// By default, a job that has no handler or does not fit it waits for a deploy until its retries would end.
+	// RetryUnregistered defers it up to MaxDefers times instead, and FailUnregistered makes it a dead letter at once.
+	RetryUnregistered, FailUnregistered bool
 	// StopOnOutage makes a worker that cannot reach the broker cancel its running jobs before another worker can
 	// get them. By default it cancels only ordered jobs.
 	StopOnOutage bool
@@ -212,6 +212,7 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.DefaultJobType = q.DefaultJobType
 	spec.RetryUnregistered = q.RetryUnregistered
 	spec.SkipUnregistered = q.SkipUnregistered
+	spec.FailUnregistered = q.FailUnregistered
 	spec.Decoder, _ = q.decoder() // validate has checked it
 	spec.Accept = q.Accept
 	spec.Options = q.DriverOptions

@@ -11,19 +11,12 @@ import (
 
 // RetryPolicy says how often and when a job is retried.
 //
-// In a [QueueConfig], zero fields take their defaults, as missing keys do in a config file.
-// The exception is Jitter: if BaseDelay is set, zero means none. For immediate retries, set
-// BaseDelay to [NoDelay]. Zero has that effect only in a policy that spells out the default
-// Type, Multiplier and MaxDelay.
+// In a [QueueConfig], a field that is not set keeps its default, as a missing key does in a config file: 25 attempts over more
+// than two days, with delays that double from 1 s up to 6 h, and a jitter of 0.2. For zero, use [NoDelay] and [NoJitter].
 //
 // Its fields are:
 //
 //	Type        RetryType     // "" = exponential
-//	MaxAttempts int           // number of attempts, including the first; 0 = 5
-//	BaseDelay   time.Duration // delay before the second attempt; 0 = at once, but see consumer.RetryPolicy
-//	Multiplier  float64       // exponential growth factor, at least 1; 0 = 2
-//	MaxDelay    time.Duration // cap before jitter; 0 = 5 min
-//	Jitter      float64       // adds up to this share of the delay; 0 = none
 type RetryPolicy = core.RetryPolicy
 
 // The values of RetryPolicy.Type.
@@ -33,26 +26,19 @@ const (
 	RetryLinear      = core.RetryLinear
 )
 
-// NoDelay is the RetryPolicy.BaseDelay of a [QueueConfig] that retries at once.
-const NoDelay time.Duration = -1
+const (
+	// NoDelay is the RetryPolicy.BaseDelay of a [QueueConfig] that retries at once.
+	NoDelay time.Duration = -1
+	// NoJitter is the RetryPolicy.Jitter of a [QueueConfig] whose delays are exact.
+	NoJitter float64 = -1
+)
 
-// retryPolicy keeps the zero policy, so that a client that was told nothing about retries
-// writes no attempt limit into its jobs and the worker's policy applies.
+// retryPolicy keeps the zero policy, which tells a client that only the workers know theirs.
 func (q QueueConfig) retryPolicy() RetryPolicy {
 	if q.Retry == (RetryPolicy{}) {
 		return q.Retry
 	}
-	return q.retryPolicyFrom(core.DefaultRetryPolicy())
-}
-
-// retryPolicyFrom returns the queue's policy, with the values of base in its zero fields.
-func (q QueueConfig) retryPolicyFrom(base RetryPolicy) RetryPolicy {
-	p, d := q.Retry, core.DefaultRetryPolicy()
-	// In a copy of core.DefaultRetryPolicy, a zero BaseDelay was set on purpose.
-	if p.Type == d.Type && p.Multiplier == d.Multiplier && p.MaxDelay == d.MaxDelay {
-		p.BaseDelay = cmp.Or(p.BaseDelay, NoDelay)
-	}
-	return inheritRetry(p, base)
+	return inheritRetry(q.Retry, core.DefaultRetryPolicy())
 }
 
 func (q QueueConfig) retryRules() (rules []core.RetryRule) {
@@ -67,14 +53,15 @@ func (q QueueConfig) retryRules() (rules []core.RetryRule) {
 func inheritRetry(p, parent RetryPolicy) RetryPolicy {
 	p.Type = cmp.Or(p.Type, parent.Type)
 	p.MaxAttempts = cmp.Or(p.MaxAttempts, parent.MaxAttempts)
+	p.BaseDelay = cmp.Or(p.BaseDelay, parent.BaseDelay)
 	p.Multiplier = cmp.Or(p.Multiplier, parent.Multiplier)
 	p.MaxDelay = cmp.Or(p.MaxDelay, parent.MaxDelay)
-	switch p.BaseDelay {
-	case 0:
-		p.BaseDelay = parent.BaseDelay
-		p.Jitter = cmp.Or(p.Jitter, parent.Jitter)
-	case NoDelay:
+	p.Jitter = cmp.Or(p.Jitter, parent.Jitter)
+	if p.BaseDelay == NoDelay {
 		p.BaseDelay = 0
+	}
+	if p.Jitter == NoJitter {
+		p.Jitter = 0
 	}
 	return p
 }

@@ -65,7 +65,8 @@ const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state s
 // PostgreSQL of the given driver. The prefix is for Redis keys, and "" means "consumer:state". The
 // driver stays yours.
 //
-// [NewClient] and [NewWorker] use their own driver by default, if it is one of these.
+// [NewClient] and [NewWorker] use their own driver by default, if it is one of these. With a driver for
+// another broker, they keep the job records on this server too.
 //
 //go:noinline
 func WithState(driver core.Driver, prefix string) Option {
@@ -142,7 +143,7 @@ func IdempotencyKey(key string) PublishOption {
 
 // configureState selects the state store and, for a worker, checks the features that use it.
 func (s *settings) configureState(cfg *config.Config, options *host.Options) error {
-	if host.HostsStores(options.Drivers[driverTransport]) {
+	if !s.noStores && host.HostsStores(options.Drivers[driverTransport]) {
 		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
 	}
 	cfg.State = cmp.Or(s.state, cfg.State)

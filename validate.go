@@ -20,8 +20,8 @@ func (q QueueConfig) validate() error {
 		return fmt.Errorf("%s is %s: it must be job or delayqueue; other formats are set in Decoder", "Format", q.Format)
 	case decoder != nil && q.Format == FormatDelayQueue:
 		return errors.New("a Decoder or Mapping cannot be combined with FormatDelayQueue")
-	case q.RetryUnregistered && q.SkipUnregistered:
-		return errors.New("RetryUnregistered cannot be combined with SkipUnregistered")
+	case q.RetryUnregistered && q.SkipUnregistered, q.FailUnregistered && (q.RetryUnregistered || q.SkipUnregistered):
+		return errors.New("only one of RetryUnregistered, FailUnregistered and SkipUnregistered can be set")
 	case q.Concurrency < 0 || q.MaxSize < 0 || q.ShutdownTimeout < 0:
 		return errors.New("the fields Concurrency, MaxSize and ShutdownTimeout must not be negative")
 	case q.DefaultJobType != "" && q.Format == FormatDelayQueue:

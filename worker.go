@@ -33,8 +33,8 @@ func newWorker(s *settings, client *Client) *Worker {
 	return w
 }
 
-// NewWorker returns a worker for a queue; [Consume] adds more. Pass [Recommended]: without it, a job gets only
-// five attempts and no record. An invalid option is reported by [Worker.Run].
+// NewWorker returns a worker for a queue; [Consume] adds more. On Redis and PostgreSQL it keeps the shared state and the
+// job records on the driver's server; with another broker, pass [WithState]. An invalid option is reported by [Worker.Run].
 // The driver stays yours: close it after Run has returned.
 func NewWorker(driver core.Driver, queue string, options ...Option) *Worker {
 	s := newSettings(append([]Option{Consume(queue)}, options...))

@@ -120,7 +120,7 @@ func registerBulk(r *Registry, pattern string, options BulkOptions, h bulkHandle
 	err := r.Handle(pattern, func(ctx context.Context, job *Job) error {
 		decoded, err := h.decode(ctx, job)
 		if err != nil {
-			return Fail(err)
+			return Misfit(err)
 		}
 		return joinCall(&bulkEntry{ctx: ctx, job: decoded, pattern: pattern, call: call})
 	}, mw...)

@@ -23,8 +23,9 @@ type Extension struct {
 	Witness CrashWitness
 	// HandledElsewhere reports whether another host of the process handles a type that this one does not. Such a job is
 	// deferred. While it cannot tell, it returns the error of [Postpone].
+	// isFinal means that the job ends if the answer is no, which is then worth a wait.
 	// It is called concurrently, and must limit its own run time.
-	HandledElsewhere func(jobType string) (bool, error)
+	HandledElsewhere func(jobType string, isFinal bool) (bool, error)
 }
 
 // BatchCheck decides which jobs of a fetched batch run. It returns nil to run

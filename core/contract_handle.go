@@ -13,7 +13,7 @@ import (
 )
 
 // Handle registers a typed handler, whose payload is unmarshalled into P. A payload that cannot be
-// unmarshalled fails the job without a retry. PHP encodes an empty object as [], so an empty array
+// unmarshalled is a [Misfit]. PHP encodes an empty object as [], so an empty array
 // is accepted for a struct or map at any depth. If P is []byte, it receives the raw JSON, as in
 // NewJob.
 func Handle[P any](r *Registry, pattern string, h func(ctx context.Context, payload P) error, mw ...Middleware) error {
@@ -23,7 +23,7 @@ func Handle[P any](r *Registry, pattern string, h func(ctx context.Context, payl
 	return r.Handle(pattern, func(ctx context.Context, job *Job) error {
 		var payload P
 		if err := unmarshalPayload(job.Payload, &payload); err != nil {
-			return Fail(err)
+			return Misfit(err)
 		}
 		return h(ctx, payload)
 	}, mw...)

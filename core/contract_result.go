@@ -31,7 +31,7 @@ type Result struct {
 	HasDelay bool  // false: the policy's delay
 	Err      error // the cause; may be nil
 
-	postponed, hold, throttled bool
+	postponed, hold, throttled, misfit bool
 }
 
 // Error returns the cause's text, or the status in lower case without one.
@@ -54,6 +54,10 @@ func RetryAfter(d time.Duration, cause error) error {
 
 // Fail dead-letters the job with reason "failed", without further attempts.
 func Fail(cause error) error { return &Result{Status: StatusFail, Err: cause} }
+
+// Misfit says that this code cannot read the job, although another release may. The job waits for a deploy as one
+// without a handler does, and then ends as with [Fail].
+func Misfit(cause error) error { return &Result{Status: StatusFail, Err: cause, misfit: true} }
 
 // Discard drops the job without a dead letter.
 func Discard(cause error) error { return &Result{Status: StatusDiscard, Err: cause} }

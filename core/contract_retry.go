@@ -30,16 +30,17 @@ func (t RetryType) valid() bool {
 // start from that to change individual fields.
 type RetryPolicy struct {
 	Type        RetryType     // "" = exponential
-	MaxAttempts int           // number of attempts, including the first; 0 = 5
+	MaxAttempts int           // number of attempts, including the first; 0 = 25
 	BaseDelay   time.Duration // delay before the second attempt; 0 = at once, but see consumer.RetryPolicy
 	Multiplier  float64       // exponential growth factor, at least 1; 0 = 2
-	MaxDelay    time.Duration // cap before jitter; 0 = 5 min
-	Jitter      float64       // adds up to this share of the delay; 0 = none
+	MaxDelay    time.Duration // cap before jitter; 0 = 6 h
+	Jitter      float64       // adds up to this share of the delay; 0 = none, but see consumer.RetryPolicy
 }
 
-// DefaultRetryPolicy is exponential, 5 attempts, 1 s · 2ⁿ⁻¹ up to 5 min, jitter 0.2.
+// DefaultRetryPolicy is exponential, 25 attempts, 1 s · 2ⁿ⁻¹ up to 6 h, jitter 0.2. Its first retries follow
+// within seconds, and the last after 63 hours or more.
 func DefaultRetryPolicy() RetryPolicy {
-	return RetryPolicy{Type: RetryExponential, MaxAttempts: 5, BaseDelay: time.Second, Multiplier: 2, MaxDelay: 5 * time.Minute, Jitter: 0.2}
+	return RetryPolicy{Type: RetryExponential, MaxAttempts: 25, BaseDelay: time.Second, Multiplier: 2, MaxDelay: 6 * time.Hour, Jitter: 0.2}
 }
 
 // WithDefaults returns DefaultRetryPolicy for the zero policy. Otherwise it applies defaults to

@@ -26,21 +26,23 @@ type EngineConfig struct {
 	RetryTypes []RetryRule
 	Timeout    time.Duration // handler_timeout; 0 = no limit
 
-	Grace             time.Duration // time from a handler's cancellation until it counts as stuck; default 200ms
-	ShutdownTimeout   time.Duration // time that a graceful shutdown gives running handlers; default 25s
-	MaxCrashes        int           // default 5
-	MaxDefers         int           // default 1000
-	MaxStuck          int           // default 16
-	MaxSize           int           // maximum body size in bytes; default 16 MiB
-	Prefetch          int           // maximum deliveries beyond one per slot; default max(2 × concurrency, 1024), -1 = none
-	Format            Format        // wire format; default FormatJob
-	Decoder           Decoder       // reads other programs' messages; nil = the queue holds envelopes
-	DefaultJobType    string        // job type for messages that name none; "" = treat them as malformed
-	RetryUnregistered bool          // defer jobs that have no handler instead of dead-lettering them
-	SkipUnregistered  bool          // discard jobs that have no handler
-	// WaitUnregistered defers a job without a handler as often as a failing one is retried, unless it would block its key.
-	// The two settings above take precedence.
-	WaitUnregistered bool
+	Grace           time.Duration // time from a handler's cancellation until it counts as stuck; default 200ms
+	ShutdownTimeout time.Duration // time that a graceful shutdown gives running handlers; default 25s
+	MaxCrashes      int           // default 5
+	MaxDefers       int           // default 1000
+	MaxStuck        int           // default 16
+	MaxSize         int           // maximum body size in bytes; default 16 MiB
+	Prefetch        int           // maximum deliveries beyond one per slot; default max(2 × concurrency, 1024), -1 = none
+	Format          Format        // wire format; default FormatJob
+	Decoder         Decoder       // reads other programs' messages; nil = the queue holds envelopes
+	DefaultJobType  string        // job type for messages that name none; "" = treat them as malformed
+
+	// By default, a job that has no handler or does not fit it is deferred as often as a failing one is retried,
+	// unless it would block its key. At most one of these changes that.
+	RetryUnregistered bool // defer it up to MaxDefers times, also if it blocks its key
+	FailUnregistered  bool // dead-letter it at once
+	SkipUnregistered  bool // discard it if it has no handler
+
 	// HoldFailed keeps a job that would become a dead letter first in its key, until an operator retries or cancels it.
 	// It needs RetryStrict, and an extension with Stage.Resumed.
 	HoldFailed bool
@@ -82,7 +84,7 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 	}
 	policy := Policy{
 		Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes, MaxDefers: cfg.MaxDefers,
-		RetryUnregistered: cfg.RetryUnregistered, SkipUnregistered: cfg.SkipUnregistered, WaitUnregistered: cfg.WaitUnregistered,
+		RetryUnregistered: cfg.RetryUnregistered, SkipUnregistered: cfg.SkipUnregistered, FailUnregistered: cfg.FailUnregistered,
 	}
 	for _, rule := range cfg.RetryTypes {
 		retry := rule.Policy.WithDefaults()
@@ -118,8 +120,8 @@ func (cfg *EngineConfig) validate() error {
 		return errors.New("a default job type cannot be used with format delayqueue")
 	case cfg.Format == FormatDelayQueue && cfg.Decoder != nil:
 		return errors.New("a decoder cannot be used with format delayqueue")
-	case cfg.RetryUnregistered && cfg.SkipUnregistered:
-		return errors.New("unregistered jobs cannot be both retried and skipped")
+	case cfg.RetryUnregistered && cfg.SkipUnregistered, cfg.FailUnregistered && (cfg.RetryUnregistered || cfg.SkipUnregistered):
+		return errors.New("unregistered jobs can be only one of retried, failed and skipped")
 	case cfg.HoldFailed && !slices.ContainsFunc(cfg.Extensions, resumesJobs):
 		return Setupf("process %s: retry_order: hold needs tracking, through which a held job is retried or cancelled; turn that on, or use strict", cfg.Binding.Process)
 	}

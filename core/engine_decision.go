@@ -42,7 +42,7 @@ type Policy struct {
 	MaxDefers         int
 	RetryUnregistered bool
 	SkipUnregistered  bool
-	WaitUnregistered  bool
+	FailUnregistered  bool
 
 	retryTypes glob.Table // Each value is a RetryPolicy; see RetryFor.
 }

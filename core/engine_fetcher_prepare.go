@@ -84,14 +84,11 @@ func (f *fetcher) requeueUndecoded(tasks []*task) {
 	f.engine.requeue(tasks)
 }
 
-// jobOf parses a delivery, applies defaults and copies in the counts that the driver keeps.
+// jobOf parses a delivery, and copies in the counts that the driver keeps.
 func (s *settings) jobOf(ctx context.Context, d *Delivery) (job *Job, isNew bool, err error) {
 	job, isNew, err = s.parser.parse(ctx, d)
 	if err != nil {
 		return job, isNew, err
-	}
-	if job.MaxAttempts == 0 {
-		job.MaxAttempts = s.policy.MaxAttempts(job.Type)
 	}
 	if d.Attempt > 0 {
 		job.Attempt = d.Attempt

@@ -210,6 +210,9 @@ func (r *runner) decisionFor(t *task, err, cause error, limit time.Duration) Dec
 		return d
 	}
 	result := ResultOf(err)
+	if result.misfit {
+		return t.decideMisfit(err)
+	}
 	if result.Status != StatusRetry {
 		return policy.After(job, result)
 	}

@@ -5,57 +5,76 @@ import "time"
 // maxHandoverDelay caps the delay of a job that waits for another host. Each delivery is one more chance to reach it.
 const maxHandoverDelay = time.Minute
 
+// metaUnhandled counts the deferrals in which a job has waited for a deploy. Those that its handler has asked
+// for, and those for another host, must not shorten that wait.
+const metaUnhandled = "unhandled"
+
 // Unregistered decides a job whose type has no handler on any host.
-func (p *Policy) Unregistered(job *Job) Decision { return p.unregistered(job, unregisteredFacts{}) }
+func (p *Policy) Unregistered(job *Job) Decision { return p.unregistered(job, false) }
 
-// unregisteredFacts are what the engine knows about a job without a handler.
-type unregisteredFacts struct {
-	isHandledElsewhere bool
-	blocksKey          bool
+func (p *Policy) unregistered(job *Job, blocksKey bool) Decision {
+	if p.skips(job) {
+		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: ReasonUnregistered, Error: unregisteredText(job)}
+	}
+	return p.awaitDeploy(job, blocksKey, dead(ReasonUnregistered, unregisteredText(job)))
 }
 
-func (p *Policy) unregistered(job *Job, facts unregisteredFacts) Decision {
-	text := "unregistered jobType: " + job.Type
-	deferrals := job.Meta.Deferred()
-	next := Result{Status: StatusDefer}
-	mayWait := false
-	switch {
-	case facts.isHandledElsewhere:
-		mayWait = true
-		next.HasDelay = true
-		next.Delay = min(time.Second<<min(deferrals, 6), maxHandoverDelay)
-	case p.skips(job):
-		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: ReasonUnregistered, Error: text}
-	case p.RetryUnregistered:
-		mayWait = true
-	case p.WaitUnregistered:
-		retries := p.MaxAttempts(job.Type) - 1
-		mayWait = deferrals < retries && !facts.blocksKey
-	}
-	if !mayWait || deferrals >= p.MaxDefers {
-		return dead(ReasonUnregistered, text)
-	}
-	d := p.deferred(job, next, text)
-	d.Reason = ReasonUnregistered
-	return d
-}
+func unregisteredText(job *Job) string { return "unregistered jobType: " + job.Type }
 
 // skips reports whether a job is discarded if no host has a handler for it.
 func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optional }
 
+// awaitDeploy defers a job that this code cannot run. It returns end once the job may wait no longer.
+func (p *Policy) awaitDeploy(job *Job, blocksKey bool, end Decision) Decision {
+	retry := p.retryFor(job.Type)
+	waits := readCounter(job.Meta.Get(metaUnhandled))
+	if blocksKey { // The broker keeps the body of such a job, and counts only its deferrals.
+		waits = job.Meta.Deferred()
+	}
+	mayWait := !p.FailUnregistered && !blocksKey && waits < retry.MaxAttempts-1
+	if !(mayWait || p.RetryUnregistered) || job.Meta.Deferred() >= p.MaxDefers {
+		return end
+	}
+	d := p.deferUnhandled(job, delayOf(Result{}, retry, waits+1, job), end.Error)
+	d.Next.Meta.setCount(metaUnhandled, waits+1)
+	return d
+}
+
+// handOver defers a job for the host that has its handler.
+func (p *Policy) handOver(job *Job) Decision {
+	deferrals := job.Meta.Deferred()
+	if deferrals >= p.MaxDefers {
+		return dead(ReasonUnregistered, unregisteredText(job))
+	}
+	return p.deferUnhandled(job, min(time.Second<<min(deferrals, 6), maxHandoverDelay), unregisteredText(job))
+}
+
+func (p *Policy) deferUnhandled(job *Job, delay time.Duration, text string) Decision {
+	d := p.deferred(job, Result{Status: StatusDefer, HasDelay: true, Delay: delay}, text)
+	d.Reason = ReasonUnregistered
+	return d
+}
+
 // decideUnregistered may wait for a store; see Extension.HandledElsewhere.
 func (t *task) decideUnregistered() Decision {
 	policy := &t.settings.policy
-	facts := unregisteredFacts{blocksKey: policy.WaitUnregistered && t.retriesInPlace()}
+	alone := policy.unregistered(t.job, t.retriesInPlace())
 	for _, x := range t.settings.Extensions {
-		if x.HandledElsewhere == nil || facts.isHandledElsewhere {
+		if x.HandledElsewhere == nil {
 			continue
 		}
-		isHandled, err := x.HandledElsewhere(t.job.Type)
+		isHandled, err := x.HandledElsewhere(t.job.Type, alone.Verdict != VerdictDefer)
 		if err != nil {
 			return policy.After(t.job, ResultOf(err))
 		}
-		facts.isHandledElsewhere = isHandled
+		if isHandled {
+			return policy.handOver(t.job)
+		}
 	}
-	return policy.unregistered(t.job, facts)
+	return alone
+}
+
+// decideMisfit decides a job whose handler has returned a [Misfit]. Such a job is wanted, so it is never skipped.
+func (t *task) decideMisfit(err error) Decision {
+	return t.settings.policy.awaitDeploy(t.job, t.retriesInPlace(), dead(ReasonFailed, err.Error()))
 }

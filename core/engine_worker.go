@@ -148,6 +148,9 @@ func (w *worker) attach(t *task, r *run) {
 		t.ctx.ctx = t.loss.ctx
 	}
 	t.handlerJob = *t.job
+	if t.job.MaxAttempts == 0 { // Only the copy gets the limit, so a retry follows the policy of its own time.
+		t.handlerJob.MaxAttempts = t.settings.policy.MaxAttempts(t.job.Type)
+	}
 	if t.job.mayHaveCheckpoint() {
 		t.beginCheckpoints()
 	}

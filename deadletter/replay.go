@@ -288,7 +288,7 @@ func Revive(job *core.Job, now time.Time) (*core.Job, error) {
 	if fresh.Checkpoint().Value == nil {
 		fresh.DecodeAgain()
 	}
-	fresh.Meta.Delete("crashes", "deferred", "lastError")
+	fresh.Meta.Delete("crashes", "deferred", "unhandled", "lastError")
 	if deadline, set := fresh.Meta.Deadline(); set && !now.Before(deadline) {
 		fresh.Meta.Delete("deadline")
 	}

@@ -97,7 +97,7 @@ func (p *process) engineConfig(r *replica, driver core.Driver, publisher *core.P
 		Decoder:           p.spec.Decoder,
 		RetryUnregistered: p.spec.RetryUnregistered,
 		SkipUnregistered:  p.spec.SkipUnregistered,
-		WaitUnregistered:  p.spec.WaitUnregistered,
+		FailUnregistered:  p.spec.FailUnregistered,
 		HoldFailed:        p.spec.HoldFailed,
 
 		DeadSink:  sink,

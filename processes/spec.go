@@ -46,7 +46,7 @@ type Spec struct {
 	// decoders, so a new one needs a new Revision.
 	Decoder          core.Decoder `json:"-"`
 	SkipUnregistered bool         // discard jobs that have no handler
-	WaitUnregistered bool         // see core.EngineConfig
+	FailUnregistered bool         // dead-letter them at once
 
 	DeadLetter DeadLetter
 	Restart    Restart

@@ -9,7 +9,7 @@ import (
 
 var (
 	// ErrDisabled is returned by job operations when tracking is not configured.
-	ErrDisabled = errors.New("job tracking is off: add a tracking section to the configuration, or in Go pass consumer.Recommended")
+	ErrDisabled = errors.New("job tracking is off: add a tracking section to the configuration, or in Go pass consumer.WithState and not consumer.WithoutStores")
 	// ErrNotFound means that the job was never recorded, was removed or has expired.
 	ErrNotFound = errors.New("job not found")
 	// ErrWrongState means that the job's current state does not allow the operation.

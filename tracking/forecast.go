@@ -86,7 +86,7 @@ func (t *Tracker) forecastIndex(ctx context.Context, process string, state State
 	bytes, age, err := t.measure(ctx, keysOf(middle))
 	perSecond := float64(newer) / max(age, shortestRateSpan).Seconds()
 	eventual := perSecond * t.rules.Retention(jobrecord.State(state)).Seconds()
-	if state == StateComplete && t.options.MaxComplete > 0 {
+	if state == StateComplete {
 		eventual = min(eventual, float64(t.options.MaxComplete)+perSecond*surplusInterval.Seconds())
 	}
 	return recordsSize{present: bytes * float64(count), eventual: bytes * eventual}, err

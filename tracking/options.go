@@ -17,7 +17,7 @@ type Options struct {
 	// and cancel marker expire; the default is 30 days.
 	StateRetention map[State]time.Duration
 	// MaxComplete limits the complete jobs that are kept of each process. Its workers delete those that were
-	// recorded first, but none within 10 s of its end. Up to a tenth more stay if they ended late. The default is no limit.
+	// recorded first, but none within 10 s of its end. Up to a tenth more stay if they ended late. The default is [DefaultMaxComplete].
 	MaxComplete int
 	// OmitPayloads keeps payloads out of the store. Such jobs cannot be republished.
 	OmitPayloads bool
@@ -33,6 +33,9 @@ type Options struct {
 	// Logger receives store outages. Default slog.Default().
 	Logger *slog.Logger
 }
+
+// DefaultMaxComplete is the default of Options.MaxComplete.
+const DefaultMaxComplete = 100_000
 
 // OutagePolicy is the value of Options.OnOutage.
 type OutagePolicy string
@@ -52,6 +55,7 @@ const (
 
 func (o Options) withDefaults() Options {
 	o.Retention = cmp.Or(max(o.Retention, 0), 24*time.Hour)
+	o.MaxComplete = cmp.Or(max(o.MaxComplete, 0), DefaultMaxComplete)
 	o.MaxValueSize = cmp.Or(max(o.MaxValueSize, 0), 64<<10)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	return o

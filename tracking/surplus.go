@@ -47,9 +47,6 @@ func (p *surplusPass) isDue(now, activeAt time.Time) bool {
 // expireSurplus applies Options.MaxComplete to the processes that this tracker's workers run. activeAt is the time of its
 // latest write. After an error, the next round continues.
 func (t *Tracker) expireSurplus(now, activeAt time.Time) {
-	if t.options.MaxComplete <= 0 {
-		return
-	}
 	t.mu.Lock()
 	processes := slices.Collect(maps.Keys(t.hosted))
 	t.mu.Unlock()

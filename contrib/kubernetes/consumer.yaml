@@ -6,7 +6,6 @@ state: {transport: store}
 tracking: {transport: store}
 
 defaults:
-  retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h}
 
 processes:
   orders: {transport: broker, queue: orders}

@@ -37,10 +37,6 @@ type Process struct {
 
 	BacklogWarning time.Duration `json:"-"` // 0 = never. It may differ between hosts, so their fingerprints lack it.
 
-	// RetryIsAssumed is set if Retry is only this program's default. The queue's workers may allow more
-	// attempts, so a publisher writes no limit into its jobs.
-	RetryIsAssumed bool `json:"-"`
-
 	section section
 }
 
@@ -121,7 +117,7 @@ func (p *Process) loadSpec(s section) {
 	p.DefaultJobType = get[string](s, "default_job_type")
 	p.RetryUnregistered = get[string](s, "unregistered") == "retry"
 	p.SkipUnregistered = get[string](s, "unregistered") == "skip"
-	p.WaitUnregistered = get[string](s, "unregistered") == "wait"
+	p.FailUnregistered = get[string](s, "unregistered") == "dead"
 	p.LogSuccess = get[bool](s, "log_success")
 	p.BacklogWarning = get[time.Duration](s, "backlog_warning")
 	p.CancelNotices = get[bool](s, "cancel_notices")

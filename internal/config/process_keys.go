@@ -53,8 +53,8 @@ func queueKeys() []schema.Key {
 func policyKeys() []schema.Key {
 	d := processes.DefaultSpec()
 	return []schema.Key{
-		{Name: "unregistered", Type: schema.Enum("dead", "wait", "retry", "skip"), Default: "dead",
-			Doc: "What happens to a job for which no host has a handler. `dead` makes it a dead letter at once. `wait` first defers it as often as it would be retried: by default after 1, 2, 4 and 8 s. `retry` first defers it up to `max_defers` times. `skip` discards it."},
+		{Name: "unregistered", Type: schema.Enum("wait", "retry", "dead", "skip"), Default: "wait",
+			Doc: "What happens to a job that has no handler, or whose payload does not fit it. `wait` defers it as long as it would be retried, and `retry` up to `max_defers` times. `dead` makes it a dead letter at once. `skip` discards a job without a handler."},
 		{Name: "log_success", Type: schema.Bool(), Default: d.LogSuccess, Doc: "Log successful jobs at info level instead of debug."},
 		{Name: "backlog_warning", Type: schema.Duration(0), Default: DefaultBacklogWarning, Doc: "How long a job may wait to start before `consumer status` and the dashboard report it. 0s means never."},
 		{Name: "cancel_notices", Type: schema.Bool(), Default: false, Doc: "Publish a job of type consumer.cancelled for each waiting job that is cancelled. Needs tracking."},

@@ -12,8 +12,8 @@ import (
 )
 
 // Publish stores new jobs in a process's queue and waits for the broker to confirm them. It
-// returns nil if all are confirmed, and otherwise one error (or nil) per job. A job with no
-// attempt limit gets the process's. If one job exceeds max_size or fails CheckJob, none is sent.
+// returns nil if all are confirmed, and otherwise one error (or nil) per job.
+// If one job exceeds max_size or fails CheckJob, none is sent.
 func (s *Service) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
 	return s.CreateBatch(ctx, process, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
 		return s.Forward(ctx, process, jobs)
@@ -69,28 +69,17 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 		s.notePublish(name, err)
 		return nil, nil, err
 	}
-	publisher, err := s.PublisherThrough(process, watchedPort{copublish.Port(port), s, name}, s.Extensions(process),
+	publisher := s.PublisherThrough(process, watchedPort{copublish.Port(port), s, name}, s.Extensions(process),
 		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit))
-	if err != nil {
-		closeQuietly(port)
-		return nil, nil, err
-	}
 	return port, publisher, nil
 }
 
-// PublisherThrough returns a publisher on a port that stays the caller's. It has the format, checks and
-// defaults of a process, and the given extensions.
-func (s *Service) PublisherThrough(process *config.Process, port core.PublishPort, extensions []core.Extension, options ...core.PublisherOption) (*core.Publisher, error) {
-	policy, err := RetryPolicy(process)
-	if err != nil {
-		return nil, err
-	}
+// PublisherThrough returns a publisher on a port that stays the caller's. It has the format and checks
+// of a process, and the given extensions.
+func (s *Service) PublisherThrough(process *config.Process, port core.PublishPort, extensions []core.Extension, options ...core.PublisherOption) *core.Publisher {
 	extensions = slices.Insert(extensions, 0, core.Extension{Publish: s.checkJobs(process)})
-	if process.Retry != (core.RetryPolicy{}) && !process.RetryIsAssumed { // otherwise only the worker knows its policy
-		extensions = slices.Insert(extensions, 0, core.Extension{Publish: defaultAttempts(policy)})
-	}
 	options = append(options, core.WithFormat(process.Format), core.WithExtensions(extensions...))
-	return core.NewPublisher(LimitSize(port, process), options...), nil
+	return core.NewPublisher(LimitSize(port, process), options...)
 }
 
 // InserterOf returns the driver of a process whose queue is a table, or nil. It opens no other driver.
@@ -120,19 +109,6 @@ func RetryPolicy(process *config.Process) (*core.Policy, error) {
 		}
 	}
 	return policy, nil
-}
-
-func defaultAttempts(policy *core.Policy) core.PublishInterceptor {
-	return func(next core.PublishFunc) core.PublishFunc {
-		return func(ctx context.Context, jobs []core.Outgoing) []error {
-			for _, out := range jobs {
-				if out.Job.MaxAttempts == 0 {
-					out.Job.MaxAttempts = policy.MaxAttempts(out.Job.Type)
-				}
-			}
-			return next(ctx, jobs)
-		}
-	}
 }
 
 // LimitSize makes port refuse jobs above the max_size of process.

@@ -84,9 +84,9 @@ func (s *Service) directPublisher(ctx context.Context, name string) (*core.Publi
 		return nil, err
 	}
 	listeners := core.WithListeners(process.Name, process.Transport, process.Queue, s.emit)
-	publisher, err := s.PublisherThrough(process, DirectPort(entry.port), s.Extensions(process), listeners)
+	publisher := s.PublisherThrough(process, DirectPort(entry.port), s.Extensions(process), listeners)
 	entry.direct.Store(publisher)
-	return publisher, err
+	return publisher, nil
 }
 
 // DirectPort returns a port whose jobs pass by the topic or exchange, and so reach no other subscriber.

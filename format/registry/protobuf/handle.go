@@ -16,18 +16,19 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Handle is [consumer.Handle] for a pointer to a generated type, which [Unmarshal] fills. A message that
-// does not fit becomes a dead letter. For a null body, such as a tombstone, the handler gets nil.
+// does not fit waits for a deploy. For a null body, such as a tombstone, the handler gets nil.
 func Handle[M proto.Message](w *consumer.Worker, pattern string, handler func(context.Context, M) error, middleware ...consumer.Middleware) {
 	var run func(context.Context, json.RawMessage) error // stays nil for a nil handler, which the worker reports
 	if handler != nil {
 		run = func(ctx context.Context, _ json.RawMessage) error {
 			message, err := Unmarshal[M](consumer.JobFrom(ctx))
 			if err != nil {
-				return consumer.Fail(err)
+				return core.Misfit(err)
 			}
 			return handler(ctx, message)
 		}

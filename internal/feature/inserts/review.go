@@ -94,10 +94,7 @@ func (r *review) isPublishable(out core.Outgoing) bool {
 }
 
 func (r *review) publish(ctx context.Context) (duplicates []int, failed error) {
-	publisher, err := r.service.PublisherThrough(r.process, r, r.service.Extensions(r.process))
-	if err != nil {
-		return nil, err
-	}
+	publisher := r.service.PublisherThrough(r.process, r, r.service.Extensions(r.process))
 	for i, err := range publisher.PublishBatch(ctx, r.publishes) {
 		id := r.publishes[i].Job.ID
 		switch {

@@ -10,7 +10,7 @@
 // other host has had a call fail.
 //
 // A host that starts just after an outage postpones those jobs too, if the list of hosts shows that outage. The list does
-// not show every one, so the host also trusts no reading of its first settleTime.
+// not show every one, so the host also ends no job on a reading of its first settleTime.
 package jobtypes
 
 import (
@@ -94,11 +94,11 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Run = d.run
 	a.Extend = func(p *config.Process) core.Extension {
 		own := sync.OnceValue(func() types { return typesOf(s, p) })
-		return core.Extension{HandledElsewhere: func(jobType string) (bool, error) {
+		return core.Extension{HandledElsewhere: func(jobType string, isFinal bool) (bool, error) {
 			if own().names(jobType) { // Its resident worker has refused the job, as those of the others would.
 				return false, nil
 			}
-			return d.isHandled(p.Name, jobType)
+			return d.isHandled(p.Name, jobType, isFinal)
 		}}
 	}
 	return a, nil
@@ -243,12 +243,12 @@ func (d *directory) keepThroughOutage(began time.Time) {
 }
 
 // isHandled reports whether a host of a process names a job type. It postpones the job while an outage leaves that open.
-func (d *directory) isHandled(process, jobType string) (bool, error) {
+func (d *directory) isHandled(process, jobType string, isFinal bool) (bool, error) {
 	defer d.lock()()
 	isHandled, err := d.lookUp(process, jobType)
 	settledAt := d.firstReadAt.Add(settleTime)
 	isSettling := !d.firstReadAt.IsZero() && d.readAt.Before(settledAt)
-	if isHandled || err != nil || !isSettling {
+	if isHandled || err != nil || !isSettling || !isFinal {
 		return isHandled, err
 	}
 	// If the job were postponed, hosts that only run for a moment would never decide it.

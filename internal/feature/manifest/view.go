@@ -123,7 +123,6 @@ func (v *View) addSchedules(entries []schedule.Schedule) {
 func (v *View) addQueue(s *host.Service, q queue) error {
 	p := &q.Process
 	p.BacklogWarning = q.BacklogWarning
-	p.RetryIsAssumed = true
 	v.Config.Processes = append(v.Config.Processes, p)
 	if p.DeadLetter.Driver == config.DeadSQL || p.DeadLetter.Transport != "" {
 		v.addGap(p.Name, DeadLetters, "keeps its dead letters on a server whose URL only its program has")

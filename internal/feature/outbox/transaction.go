@@ -59,7 +59,7 @@ func publisherIn(s *host.Service, tx database.Tx, name string) (*core.Publisher,
 	if tracked {
 		extensions = append(extensions, tracker.Extension(process.Name))
 	}
-	return s.PublisherThrough(process, port, extensions)
+	return s.PublisherThrough(process, port, extensions), nil
 }
 
 // isElsewhere reports whether the config has an outbox in another database than the queue of a process.

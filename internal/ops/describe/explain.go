@@ -94,9 +94,6 @@ func decoding(cfg *config.Config, process *config.Process) (settings []string) {
 	return settings
 }
 
-// RetrySpan returns the sum of the waits of a job that fails every time.
-func RetrySpan(policy core.RetryPolicy) Span { return retrySchedule("*", policy).Total }
-
 func retrySchedule(types string, policy core.RetryPolicy) RetrySchedule {
 	policy = policy.WithDefaults()
 	schedule := RetrySchedule{Types: types, MaxAttempts: policy.MaxAttempts, Steps: []RetryStep{}}
@@ -131,14 +128,14 @@ func outcomes(p *config.Process) []Outcome {
 	if p.HandlerTimeout > 0 {
 		timeout = "cancelled after " + units.FormatDuration(p.HandlerTimeout) + ", then as RETRY"
 	}
-	if p.WaitUnregistered {
-		unknown = fmt.Sprintf("deferred %d times unless it blocks its key, then %s", min(p.Retry.MaxAttempts-1, p.MaxDefers), unknown)
-	}
-	if p.RetryUnregistered {
-		unknown = fmt.Sprintf("deferred %d times, then %s", p.MaxDefers, unknown)
-	}
-	if p.SkipUnregistered {
+	waits := min(p.Retry.WithDefaults().MaxAttempts-1, p.MaxDefers)
+	switch {
+	case p.SkipUnregistered:
 		unknown = "skipped: removed without a dead letter"
+	case p.RetryUnregistered:
+		unknown = fmt.Sprintf("deferred %d times, then %s", p.MaxDefers, unknown)
+	case !p.FailUnregistered && waits > 0:
+		unknown = fmt.Sprintf("deferred %d times unless it blocks its key, then %s", waits, unknown)
 	}
 	unreadable := "not an envelope"
 	switch {

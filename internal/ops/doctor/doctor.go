@@ -51,7 +51,6 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 			c.changeOrder()
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
-			c.retries()
 			s.DiagnoseFeatures(bounded, &c.Checkup)
 			c.handlers(described[i].Handlers)
 			c.shutdownTimeout()

@@ -172,7 +172,7 @@ func predict(process *config.Process, handlers *core.RegistryView, job *core.Job
 		return PeekSkip, "no handler"
 	case job.Origin() != nil && job.Meta.Get("dueAt") != nil && time.Until(due) > 0:
 		return PeekDelay, "until " + due.UTC().Format(time.RFC3339)
-	case handler == nil && (process.RetryUnregistered || process.WaitUnregistered):
+	case handler == nil && !process.FailUnregistered:
 		return PeekDelay, "no handler"
 	case handler == nil:
 		return PeekDead, core.ReasonUnregistered + ": no handler"

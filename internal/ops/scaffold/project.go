@@ -27,8 +27,6 @@ type project struct {
 	// Namespace names the queue, the Kafka group and the prefixes of the stores. It differs between
 	// projects and from the application's own name, so that they can all share a server.
 	Namespace string
-	// Retry is the retry policy in YAML.
-	Retry string
 }
 
 func newProject(dir string, opts Options) project {
@@ -37,7 +35,6 @@ func newProject(dir string, opts Options) project {
 		HasAll:    opts.Broker == nil,
 		Language:  opts.Language,
 		Namespace: namespace(dir),
-		Retry:     config.RecommendedRetryYAML(config.RecommendedRetry()),
 	}
 }
 

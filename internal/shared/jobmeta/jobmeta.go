@@ -8,7 +8,7 @@ const PublishedBy = "publishedBy"
 // A feature that writes a new member adds it here.
 func IsReserved(name string) bool {
 	switch name {
-	case "crashes", "crashRecoveries", "deferred", "dueAt", "lastError", "replayed",
+	case "crashes", "crashRecoveries", "deferred", "dueAt", "lastError", "replayed", "unhandled",
 		"trackingRev", PublishedBy,
 		"debounceSeq", "uniqueOwner",
 		"schedule", "scheduledAt",

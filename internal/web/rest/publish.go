@@ -100,7 +100,7 @@ func (a *API) prepare(grant access.Grant, n newJob) (publication, error) {
 	out := core.Outgoing{Job: job, Delay: time.Duration(n.DelayMS) * time.Millisecond}
 	p := publication{Outgoing: out, process: process.Name, chosenID: n.ID != ""}
 	if a.knowsPolicy(process) {
-		p.attemptLimit, err = limitAttempts(process, job)
+		p.attemptLimit, err = attemptLimit(process, job)
 	}
 	return p, cmp.Or(err, a.service.CheckJob(process, out))
 }
@@ -111,15 +111,14 @@ func (a *API) knowsPolicy(process *config.Process) bool {
 		slices.ContainsFunc(a.Status(), func(s processes.ProcessStatus) bool { return s.Name == process.Name })
 }
 
-// limitAttempts gives a job the limit that its worker will apply, so that its record is right.
-func limitAttempts(process *config.Process, job *core.Job) (int, error) {
+// attemptLimit returns the limit that a job's worker will apply.
+func attemptLimit(process *config.Process, job *core.Job) (int, error) {
 	policy, err := host.RetryPolicy(process)
 	if err != nil {
 		return 0, err
 	}
 	limit := policy.MaxAttempts(job.Type)
-	job.MaxAttempts = min(cmp.Or(job.MaxAttempts, limit), limit)
-	return job.MaxAttempts, nil
+	return min(cmp.Or(job.MaxAttempts, limit), limit), nil
 }
 
 // DecodeJob reads a body of POST /jobs for a given process, as a job file may hold it.
@@ -144,7 +143,7 @@ func DecodeJob(body []byte, process *config.Process) (core.Outgoing, error) {
 	if err != nil {
 		return core.Outgoing{}, err
 	}
-	_, err = limitAttempts(process, job)
+	_, err = attemptLimit(process, job)
 	return core.Outgoing{Job: job, Delay: time.Duration(n.DelayMS) * time.Millisecond}, cmp.Or(err, host.CheckPriority(process, job))
 }
 

@@ -22,6 +22,8 @@ _PROCESS = {
     "format": "celery",
     # A further attempt only tells Celery of a lost worker, unless Celery requeues.
     "retry": {"type": "fixed", "base_delay": "0s"},
+    # As in Celery, an unknown task fails at once, and its caller is told so.
+    "unregistered": "dead",
     # Celery does not limit how often a task is requeued or waits for its rate_limit.
     "max_defers": 1_000_000_000,
     "cancel_notices": True,
