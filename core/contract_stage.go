@@ -49,6 +49,9 @@ type Stage struct {
 	// not it was admitted. It frees the tickets' remaining resources. It sees a ticket a second
 	// time if the broker refuses the retry as too large, which makes it a dead letter.
 	Complete func(context.Context, []*Ticket)
+	// Confirm follows Complete, and returns nil once the outcomes that Complete has written are stored. After an
+	// error its jobs are held as for Commit. It does not see the jobs that are requeued or lost.
+	Confirm func(context.Context, []*Ticket) error
 	// Recheck cancels admitted jobs that must not start after all. The engine calls it before a
 	// bulk call whose jobs have waited, before a suspected poison job that has waited to run alone,
 	// and after a slow Admit of another stage. That may be during Complete for the same tickets.
@@ -137,7 +140,7 @@ func (k *Ticket) Reject(err error) { k.rejected = err }
 func (k *Ticket) Wait(w Wait) { k.wait = &w }
 
 // Cancel discards the job unless its handler succeeds. It may be called from any goroutine
-// until Complete returns. To interrupt a running handler, also call the function [Cancel].
+// until Confirm has succeeded. To interrupt a running handler, also call the function [Cancel].
 func (k *Ticket) Cancel() { taskOf(k).cancelled.Store(true) }
 
 // Completion describes how a delivery ended.
@@ -153,7 +156,7 @@ type Completion struct {
 	Checkpointed *Job
 }
 
-// Completion is valid in Stage.Commit and Stage.Complete.
+// Completion is valid in Stage.Commit, Stage.Complete and Stage.Confirm.
 func (k *Ticket) Completion() Completion {
 	t := taskOf(k)
 	end := Completion{

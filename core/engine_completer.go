@@ -31,7 +31,7 @@ type completer struct {
 	uncommitted atomic.Int64  // len(held)
 	// backlog counts the pending tasks and those of the batch in progress.
 	backlog atomic.Int64
-	held    []*task // tasks whose Commit has failed; owned by run
+	held    []*task // tasks whose Commit or Confirm has failed; owned by run
 
 	mu      sync.Mutex
 	pending []*task
@@ -123,6 +123,7 @@ func (c *completer) completeAll(tasks []*task) {
 		size := len(batch)
 		batch = c.commit(batch)
 		c.complete(batch)
+		batch = c.confirm(batch)
 		batch = c.commit(batch) // a stage can learn of a cancellation while it writes the outcome
 		c.backlog.Add(-int64(size))
 		c.engine.settle(batch)
@@ -148,37 +149,54 @@ func (c *completer) complete(batch []*task) {
 // which that fails, and returns the others.
 func (c *completer) commit(batch []*task) []*task {
 	applyCancellations(batch)
+	isUnstored := func(t *task) bool { return !t.committed }
+	batch = c.holdFailed(batch, isUnstored, func(stage *Stage) storeFunc { return stage.Commit })
+	for _, t := range batch {
+		if t.staged {
+			t.committed = true
+		}
+	}
+	return batch
+}
+
+// confirm is commit for Stage.Confirm.
+func (c *completer) confirm(batch []*task) []*task {
+	hasOutcome := func(t *task) bool { return t.decision.Verdict != VerdictRelease && !t.isLost() }
+	return c.holdFailed(batch, hasOutcome, func(stage *Stage) storeFunc { return stage.Confirm })
+}
+
+type storeFunc = func(context.Context, []*Ticket) error
+
+// holdFailed calls one function of each stage with the selected tasks. It holds those for which a call fails,
+// and returns the rest of the batch.
+func (c *completer) holdFailed(batch []*task, selects func(*task) bool, storeOf func(*Stage) storeFunc) []*task {
 	failed := map[*task]error{}
 	for i, stage := range c.stages.list {
-		if stage.Commit != nil {
-			c.commitStage(i, batch, failed)
+		if store := storeOf(stage); store != nil {
+			c.callStage(i, store, batch, selects, failed)
 		}
 	}
 	return slices.DeleteFunc(batch, func(t *task) bool {
-		if !t.staged {
+		err := failed[t]
+		if err == nil || t.isLost() {
 			return false
 		}
-		err := failed[t]
-		needsCommit := err != nil && !t.isLost()
-		if needsCommit && c.handlerCtx.Err() == nil {
-			c.held = append(c.held, t)
-			c.engine.exemptFromGate(t)
-			c.report(operationCommit, err)
-			return true
-		}
-		if needsCommit { // the shutdown cannot wait for another try
+		if c.handlerCtx.Err() != nil { // the shutdown cannot wait for another try
 			t.decision = released()
+			return false
 		}
-		t.committed = true
-		return false
+		c.held = append(c.held, t)
+		c.engine.exemptFromGate(t)
+		c.report(operationCommit, err)
+		return true
 	})
 }
 
-// commitStage calls one stage, and adds its tasks to failed after an error.
-func (c *completer) commitStage(index int, batch []*task, failed map[*task]error) {
+// callStage adds the stage's tasks to failed after an error.
+func (c *completer) callStage(index int, store storeFunc, batch []*task, selects func(*task) bool, failed map[*task]error) {
 	var tasks []*task
 	for _, t := range batch {
-		if t.hasStage(index) && !t.committed {
+		if t.hasStage(index) && selects(t) {
 			tasks = append(tasks, t)
 		}
 	}
@@ -187,7 +205,7 @@ func (c *completer) commitStage(index int, batch []*task, failed map[*task]error
 	}
 	ctx, cancel := wait.WithGrace(c.handlerCtx, completionGrace, completionTimeout)
 	defer cancel()
-	err := c.stages.call(index, tasks, func(stage *Stage, tickets []*Ticket) error { return stage.Commit(ctx, tickets) })
+	err := c.stages.call(index, tasks, func(_ *Stage, tickets []*Ticket) error { return store(ctx, tickets) })
 	if err != nil {
 		for _, t := range tasks {
 			failed[t] = err

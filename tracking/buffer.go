@@ -23,7 +23,7 @@ const (
 	writeBatchBytes = 1 << 20
 
 	// Above bufferHigh, completion and publishing wait for a healthy store to catch up.
-	// Above bufferMax, updates are dropped.
+	// Above bufferMax, updates that no job waits for are dropped.
 	bufferHigh = 2 << 20
 	bufferMax  = 16 << 20
 	// updateOverhead is the memory of an update and its decoded job, in bytes.
@@ -35,6 +35,9 @@ type update struct {
 	jobrecord.Update
 	// handler is the context of the job's run. It is nil if no handler has started.
 	handler context.Context
+	// isAwaited means that its job stays unacknowledged until it is stored. It is never dropped, and the engine's
+	// limit on such jobs bounds the memory.
+	isAwaited bool
 
 	size   int // bytes counted against the buffer
 	queued bool
@@ -115,7 +118,7 @@ func (b *buffer) queueAll(list *[]*update) {
 
 // reserveLocked lets u grow by size bytes, or counts a drop and reports false.
 func (t *Tracker) reserveLocked(u *update, size int) bool {
-	if t.buffer.bytes+size > bufferMax {
+	if t.buffer.bytes+size > bufferMax && !u.isAwaited {
 		t.dropped.Add(1)
 		return false
 	}

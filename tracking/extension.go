@@ -15,14 +15,13 @@ import (
 // Extension returns the hooks that track the jobs of a process. Give it to the process's
 // engines and publishers. Workers, clients and the command line do this themselves.
 func (t *Tracker) Extension(process string) core.Extension {
-	return t.ExtensionWith(process, t.options.OnOutage)
-}
-
-// ExtensionWith is Extension with the process's own policy in place of Options.OnOutage.
-func (t *Tracker) ExtensionWith(process string, onOutage OutagePolicy) core.Extension {
-	h := &hooks{Tracker: t, process: process, required: onOutage == OutageWait}
+	h := &hooks{Tracker: t, process: process, required: t.options.OnOutage != OutageRun}
+	stage := &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled, Resumed: h.resumed}
+	if h.required {
+		stage.Confirm = h.confirmOutcomes
+	}
 	return core.Extension{
-		Stage:      &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled, Resumed: h.resumed},
+		Stage:      stage,
 		Middleware: t.trackHandler,
 		Publish:    h.publish,
 		Listener:   t.listen,

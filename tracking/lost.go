@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
-// A job is acknowledged even while the store is down, so its outcome can end with its host. A job can also leave
+// Under OutageRun, a job is acknowledged even while the store is down, so its outcome can end with its host. A job can also leave
 // its queue without a worker. Its record would then wait for ever, and so would Wait.
 
 const lostText = "the job has left its queue, but no outcome was recorded: it may have run"
@@ -24,7 +24,7 @@ func (t *Tracker) FlushOutcomes(ctx context.Context) error {
 		return next.Finished()
 	})
 	t.mu.Unlock()
-	if !hasOutcome {
+	if !hasOutcome || t.options.OnOutage != OutageRun { // Otherwise their jobs have been requeued.
 		return nil
 	}
 	t.options.Logger.Warn("tracking.awaited", "detail", "the shutdown waits for the tracking store, to record finished jobs")

@@ -17,7 +17,7 @@ func TestIdleTrackerCallsItsStoreLess(t *testing.T) {
 			checks.Add(1)
 			return 1 << 30, false, nil
 		})
-		engines := []*core.Stage{r.Extension("a").Stage, r.ExtensionWith("b", OutageWait).Stage, r.ExtensionWith("c", OutageWait).Stage}
+		engines := []*core.Stage{r.Extension("a").Stage, r.Extension("b").Stage, r.Extension("c").Stage}
 		time.Sleep(idleAfter + maintenanceInterval/2)
 		dueReads := r.backend.count("Due")
 		checks.Store(0)

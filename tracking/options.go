@@ -27,8 +27,7 @@ type Options struct {
 	// Index names up to 8 fields, such as "payload.orderId", on which Query.Where needs no scan.
 	// Give all publishers and workers the same. New logs and ignores a list that CheckIndex refuses.
 	Index []string
-	// OnOutage says what workers do while they cannot check for cancellation. The default is
-	// OutageWait if the store is on the process's own broker, and otherwise OutageRun.
+	// OnOutage says what workers do while the store is down. The default is OutageWait.
 	OnOutage OutagePolicy
 	// Logger receives store outages. Default slog.Default().
 	Logger *slog.Logger
@@ -42,8 +41,8 @@ type OutagePolicy string
 
 // The policies for a store that returns errors, or has not answered for 10 s.
 const (
-	OutageRun  OutagePolicy = "run"  // jobs wait for 10 s, and then run even if they are cancelled
-	OutageWait OutagePolicy = "wait" // jobs wait without limit, and the process is not ready
+	OutageRun  OutagePolicy = "run"  // jobs wait for 10 s, and then run even if they are cancelled; outcomes can be lost
+	OutageWait OutagePolicy = "wait" // no job starts or is acknowledged, and the process is not ready
 )
 
 const (

@@ -301,11 +301,3 @@ func countOf(f *fixture, state State) int64 {
 	testenv.Must(f.t, err)
 	return counts[state]
 }
-
-func TestStoredOnPostgresComparesServers(t *testing.T) {
-	t.Parallel()
-	at := func(url string) database { return database{DB: testsql.OpenTables(t, url)} } // it never connects
-	tracker := &Tracker{shared: &shared{store: entryStore{NewPostgresStore(at("postgres://app@localhost:1/shop")).backend()}}}
-	equal(t, "another database", tracker.StoredOnPostgres(at("postgres://other@127.0.0.1:1/jobs")), true)
-	equal(t, "another port", tracker.StoredOnPostgres(at("postgres://app@localhost:2/shop")), false)
-}

@@ -31,7 +31,7 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 			case hasFailed || records.states[i].isStored || out.Job.Type == core.TypeUndecoded:
 				// The worker of an undecoded job gives it an id, and records it.
 				continue
-			case h.space.full.Load() && !h.required: // Its worker records it.
+			case h.space.full.Load(): // Its worker records it.
 				h.dropped.Add(1)
 			default:
 				updates = append(updates, h.queuePublish(ctx, h.process, out, jobrecord.PublishConfirmed))

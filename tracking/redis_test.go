@@ -155,12 +155,3 @@ func TestRedisRecordsAPublishWithOneRequest(t *testing.T) {
 	f.enqueue("p", f.newPublish("first"))
 	equal(t, "requests for a known id", watcher.writes.Swap(0), 2)
 }
-
-func TestStoredOnComparesServersAndTakesAnyValue(t *testing.T) {
-	t.Parallel()
-	tracker := &Tracker{shared: &shared{store: entryStore{NewRedisStore(connect(t, "redis://localhost:1"), "").backend()}}}
-	equal(t, "another database", tracker.StoredOn(connect(t, "redis://127.0.0.1:1/2")), true)
-	equal(t, "another port", tracker.StoredOn(connect(t, "redis://localhost:2")), false)
-	equal(t, "nil", tracker.StoredOn(nil), false)
-	equal(t, "no client", tracker.StoredOn("127.0.0.1:1"), false)
-}

@@ -42,6 +42,11 @@ type run struct {
 	promiseWritten int
 
 	resultError string // why the latest result is not stored
+
+	// outcome is nil if there is nothing to write. It is stored once buffer.written has reached outcomeWritten.
+	outcome           *update
+	outcomeWritten    int
+	wasFoundCancelled bool
 }
 
 var _ core.Reporter = (*run)(nil)
@@ -54,7 +59,7 @@ func (r *run) updateLocked() *update {
 	}
 	if r.pending == nil || r.pending.taken {
 		r.version++
-		r.pending = &update{handler: r.ctx, Update: jobrecord.Update{
+		r.pending = &update{handler: r.ctx, isAwaited: r.hooks.required, Update: jobrecord.Update{
 			Subject: r.Subject, At: r.started, Ran: r.ctx != nil,
 			Attempt: jobrecord.Attempt{Number: r.Job.Attempt, Worker: r.tracker.worker, StartedAt: r.started, Version: r.version},
 		}}
@@ -65,9 +70,8 @@ func (r *run) updateLocked() *update {
 	return r.pending
 }
 
-// finish queues the outcome of the run, after cancelling it if asked to. It returns nil if there
-// is nothing to write or the buffer is full.
-func (r *run) finish(cancel bool) *update {
+// finish queues the outcome of the run, after cancelling it if asked to.
+func (r *run) finish(cancel bool) {
 	t, end := r.tracker, r.ticket.Completion()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,11 +92,11 @@ func (r *run) finish(cancel bool) *update {
 	case skippedAsDone(r.Job, end):
 		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: jobrecord.ReasonDuplicate}
 	}
-	r.finished = false // complete calls finish again if the first write finds the job cancelled
+	r.finished = false // finish is called again if the first write finds the job cancelled
 	if r.ctx == nil {
 		isReleasedUnreported := end.Outcome == core.OutcomeReleased && r.version == 0
 		if end.Lost || isReleasedUnreported {
-			return nil // it is still waiting
+			return // it is still waiting
 		}
 		r.started = t.uniqueNow()
 		r.pending = nil
@@ -102,7 +106,7 @@ func (r *run) finish(cancel bool) *update {
 		r.traceGuess(u)
 	}
 	if u == nil {
-		return nil
+		return
 	}
 	a := &u.Attempt
 	a.Outcome = end.Outcome
@@ -119,7 +123,8 @@ func (r *run) finish(cancel bool) *update {
 	}
 	r.addCheckpointLocked(u, end)
 	t.buffer.queue(u)
-	return u
+	r.outcome = u
+	r.outcomeWritten = t.buffer.written + len(t.buffer.updates)
 }
 
 // addCheckpointLocked has the record's envelope follow the job's checkpoint, so that a retry by an operator

@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
-	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -68,6 +67,9 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if h.skipsLookups() || (!h.required && len(tickets) == 0) {
 		return nil
 	}
+	if h.required && h.writes.Prolonged() { // A job that starts now could not finish.
+		return errUnrecorded
+	}
 	if len(tickets) == 0 && !h.isCheckDue() {
 		return nil
 	}
@@ -117,45 +119,6 @@ func (h *hooks) cancelled(ctx context.Context, tickets []*core.Ticket) []bool {
 		cancelled[i], _ = markers[ticket.Job().ID].Cancels(new(h.deliveryOf(ticket)))
 	}
 	return cancelled
-}
-
-// complete records outcomes. A job whose record turns out to be cancelled is discarded instead
-// of being retried or dead-lettered, which takes a second write.
-func (h *hooks) complete(ctx context.Context, tickets []*core.Ticket) {
-	runs, updates := h.runsOf(tickets), make([]*update, len(tickets))
-	defer func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		for _, ticket := range tickets {
-			delete(h.runs, ticket.Job())
-		}
-	}()
-	for i, r := range runs {
-		if i%16 == 0 {
-			h.awaitRoom(ctx)
-		}
-		updates[i] = r.finish(false)
-	}
-	if !h.commit(ctx) {
-		return
-	}
-	for i, u := range updates {
-		if u != nil && u.FoundCancelled && u.Reason != core.ReasonCancelled && u.Attempt.Outcome != core.OutcomeSuccess {
-			runs[i].finish(true)
-		}
-	}
-	if slices.ContainsFunc(updates, func(u *update) bool { return u != nil && u.FoundCancelled }) {
-		h.commit(ctx)
-	}
-}
-
-// commit writes the queued updates and reports whether it succeeded. If not, they stay buffered.
-func (h *hooks) commit(ctx context.Context) bool {
-	if h.skipsLookups() || (!h.required && h.writes.Prolonged()) {
-		return false
-	}
-	err := storehealth.Retry(ctx, func() error { return h.flushQueued(ctx) }, h.writes.Prolonged)
-	return err == nil
 }
 
 // replacedError is the cancellation of a delivery that a marker replaces.

@@ -2,7 +2,6 @@ package tracking
 
 import (
 	"context"
-	"slices"
 
 	"github.com/redis/go-redis/v9"
 
@@ -49,20 +48,8 @@ func Intercept(store Store, around func(ctx context.Context, call func() error) 
 	return entryStore{storage.Intercept(store.backend(), around)}
 }
 
-// StoredOn reports whether the tracker's store is on the server that client connects to, as far
-// as their addresses tell. Sentinel clients show no address, so any two count as one server.
-//
-// client is a redis.UniversalClient, and any other value gives false. If the signature named that
-// type, each package that uses a Tracker would take seconds longer to compile.
-func (t *Tracker) StoredOn(client any) bool {
-	theirs := redisstore.AddressesOf(client)
-	return slices.ContainsFunc(t.store.Addresses(), func(address string) bool { return slices.Contains(theirs, address) })
-}
-
-// StoredOnPostgres is StoredOn for the server of a PostgreSQL driver.
-func (t *Tracker) StoredOnPostgres(driver PostgresDriver) bool {
-	return slices.Contains(t.store.Addresses(), pgstore.AddressOf(driver.StoreDB()))
-}
+// StoreName returns the kind of the store and its prefix. Unlike its address, that is the same for all programs that share it.
+func (t *Tracker) StoreName() string { return t.store.Name() }
 
 // Uses reports whether store has the tracker's records: the same server, database, and schema or prefix.
 // A host asks this about a store from Go code.

@@ -38,7 +38,7 @@ func trackingKey() schema.Key {
 			{Name: "inactive", Type: retention, Default: 30 * 24 * time.Hour, Doc: "How long the record of a waiting job is kept after the job is due. A cancellation lasts as long, so a cancelled job that is delivered later than that runs."},
 		}},
 		{Name: "max_complete", Type: schema.Int(1, math.MaxInt32), Default: tracking.DefaultMaxComplete, Doc: "How many complete jobs are kept of each process."},
-		{Name: "on_outage", Type: schema.Enum("run", "wait"), Doc: "What jobs do while the tracking store is down and cancellations cannot be checked: `run` after 10 s, or `wait` without limit. The default is wait if the store is the process's broker, and otherwise run."},
+		{Name: "on_outage", Type: schema.Enum("wait", "run"), Default: "wait", Doc: "What jobs do while the tracking store is down. With `run` they go on after 10 s, so cancelled jobs run and outcomes can be lost."},
 		{Name: "payloads", Type: schema.Bool(), Default: true, Doc: "Store job payloads."},
 		{Name: "index", List: schema.NonEmpty(), Doc: "Up to 8 fields, such as `payload.orderId` or `meta.tenantId`, by which `--where` finds jobs without a scan."},
 		{Name: "max_value_size", Type: schema.Size(1 << 10), Default: 64 << 10, Doc: "Largest payload, meta, result or progress data that is stored, up to 1MiB."},

@@ -2,12 +2,14 @@ package state
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/state/writer"
@@ -162,6 +164,15 @@ func (s *Store) FinishSoon(claims ...Claim) { s.leases.delayed.Offer(claims...) 
 
 // FinishLater queues outcomes, which are written in the background, or before the next Hold.
 func (s *Store) FinishLater(claims ...Claim) { s.leases.delayed.Add(claims...) }
+
+// Confirm is a core.Stage.Confirm for the outcomes of Commit, Record and Release. During an outage it leaves them to
+// the background writer, so that it does not delay the jobs of other stages.
+func (s *Store) Confirm(ctx context.Context, _ []*core.Ticket) error {
+	if s.health.Down() && s.leases.delayed.Len() > 0 {
+		return storeError{errors.New("the keys of finished jobs cannot be written")}
+	}
+	return s.Flush(ctx)
+}
 
 // Flush writes the delayed outcomes, or waits for the call that does.
 func (s *Store) Flush(ctx context.Context) error {

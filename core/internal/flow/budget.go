@@ -69,7 +69,7 @@ type Load struct {
 	Lanes       int           // lanes that have deliveries or are paused
 	Queued      int           // jobs and batches that wait for a slot
 	Requeuing   bool          // ordered jobs are on their way back to the broker
-	Uncommitted int           // jobs whose Stage.Commit has failed
+	Uncommitted int           // jobs whose Stage.Commit or Stage.Confirm has failed
 	Parked      int           // suspects that wait while the gate is open
 	Staged      bool          // decisions go through the stages
 	Completing  int           // decisions that wait for the stages

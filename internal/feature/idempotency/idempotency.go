@@ -29,7 +29,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		return s.WithState(func(store *state.Store) core.Extension {
 			k := &keys{store: store, standIns: standIns, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering, orderBy: p.OrderBy}
 			k.warnings = warn.New(s.Logger().With("process", p.Name))
-			stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, WorkKey: k.keyOf}
+			stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, Confirm: store.Confirm, WorkKey: k.keyOf}
 			return core.Extension{Stage: stage, Listener: k.listen}
 		})
 	}}, nil

@@ -27,7 +27,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Diagnose = func(ctx context.Context, c *host.Checkup) {
 		s.DiagnoseStore(ctx, c, host.StoreCheck{
 			Name: "tracking", Config: startup, Transport: cfg.Transport, Check: tracker.Check,
-			Outage: "jobs are not recorded, and wait as tracking.on_outage says", Loss: "records are missing and cancelled jobs run",
+			Outage: "jobs wait, unless tracking.on_outage is run", Loss: "records are missing and cancelled jobs run",
 		})
 		diagnoseIndexes(ctx, s, c)
 		diagnoseRetention(ctx, tracker, c)
@@ -49,7 +49,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.participant())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
 	a.Extend = func(p *config.Process) core.Extension {
-		return program.viewFor(tracker, p).ExtensionWith(p.Name, outagePolicy(s, tracker, p))
+		return program.viewFor(tracker, p).Extension(p.Name)
 	}
 	a.Metrics = s.WithHostLabel(func() []host.Metric { return metrics(tracker) })
 	a.Close = func(ctx context.Context) error { return errors.Join(tracker.Close(ctx), closeStore()) }
@@ -88,35 +88,6 @@ func IsOn(s *host.Service, transport string) bool {
 	}
 	defer func() { _ = closeStore() }() // It has not been used.
 	return isTracked && tracker.Uses(store)
-}
-
-// outagePolicy makes jobs wait if they cannot run without the store's server anyway. Giving up
-// on the check would only let cancelled jobs start at the moment that the server returns.
-func outagePolicy(s *host.Service, tracker *tracking.Tracker, p *config.Process) tracking.OutagePolicy {
-	cfg := s.StartupConfig().Tracking
-	holdsStore := func(transport string) bool {
-		driver, _ := s.CurrentDriver(transport) // the code that uses the driver reports the error
-		return host.HostsStores(driver) && (transport == cfg.Transport || isStoredOn(tracker, driver))
-	}
-	stateConfig := s.StateConfig().State
-	waitsForState := stateConfig != nil && p.NeedsState() && holdsStore(stateConfig.Transport)
-	if waitsForState || (cfg.OnOutage == "" && holdsStore(p.Transport)) {
-		return tracking.OutageWait
-	}
-	return cfg.OnOutage
-}
-
-// isStoredOn reports whether a driver connects to the server of the tracker's store.
-func isStoredOn(tracker *tracking.Tracker, driver core.Driver) bool {
-	switch server := driver.(type) {
-	case host.SQLDriver:
-		return tracker.StoredOnPostgres(server)
-	case state.RedisDriver:
-		client := server.NewClient()
-		defer func() { _ = client.Close() }() // it never connects
-		return tracker.StoredOn(client)
-	}
-	return false
 }
 
 func metrics(tracker *tracking.Tracker) []host.Metric {

@@ -36,6 +36,12 @@ func Feature(s *host.Service) (host.Attachment, error) {
 					_ = w.apply(ctx, changes...) // the changes stay pending if this fails
 				}
 			}}
+			stage.Confirm = func(ctx context.Context, tickets []*core.Ticket) error {
+				if store, err := s.State(); err == nil {
+					return store.Confirm(ctx, tickets)
+				}
+				return nil
+			}
 		}
 		return core.Extension{Stage: stage, Publish: func(next core.PublishFunc) core.PublishFunc {
 			return func(ctx context.Context, jobs []core.Outgoing) []error {

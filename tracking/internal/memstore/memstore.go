@@ -204,8 +204,8 @@ func (s *Store) Headroom(context.Context) (int64, bool, error) { return int64(s.
 // ServerMemory is nil, because there is no server.
 func (*Store) ServerMemory() storage.ServerMemory { return nil }
 
-// Addresses returns none.
-func (*Store) Addresses() []string { return nil }
+// Name implements storage.Backend.
+func (*Store) Name() string { return "memory" }
 
 // Location returns none.
 func (*Store) Location() string { return "" }

@@ -10,7 +10,6 @@ package pgstore
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -65,18 +64,11 @@ func (*Store) FieldIndexes() storage.FieldIndexes { return nil }
 // Database implements storage.Backend.
 func (s *Store) Database() storage.Database { return s }
 
-// Addresses implements storage.Backend.
-func (s *Store) Addresses() []string { return []string{AddressOf(s.db)} }
+// Name leaves out the schema, which one program may name and another take from its role.
+func (*Store) Name() string { return "PostgreSQL" }
 
 // Location implements storage.Backend.
 func (s *Store) Location() string { return s.db.Address() + "/" + s.db.Schema() }
-
-// AddressOf returns the server of a pool. Its databases have their outages together.
-func AddressOf(db pgsql.DB) string {
-	address := db.Address()
-	server := address[:max(strings.LastIndexByte(address, '/'), 0)]
-	return "postgres://" + strings.Replace(server, "localhost:", "127.0.0.1:", 1)
-}
 
 // eachRow returns a statement that scans each row into dest, and then calls visit.
 func eachRow(statement pgsql.Statement, dest []any, visit func()) pgsql.Statement {

@@ -15,10 +15,10 @@ import (
 // keyProbe is never created. Commands on it test the server.
 const keyProbe = "probe"
 
-func (s *store) Addresses() []string { return AddressesOf(s.client) }
+func (s *store) Name() string { return "Redis, under " + s.prefix }
 
 func (s *store) Location() string {
-	addresses := s.Addresses()
+	addresses := addressesOf(s.client)
 	if addresses == nil {
 		return ""
 	}
@@ -29,8 +29,8 @@ func (s *store) Location() string {
 	return fmt.Sprint(addresses, database, s.prefix)
 }
 
-// AddressesOf returns the servers that a client connects to.
-func AddressesOf(client any) []string {
+// addressesOf returns the servers that a client connects to.
+func addressesOf(client any) []string {
 	switch c := client.(type) {
 	case *redis.Client:
 		return []string{strings.Replace(c.Options().Addr, "localhost:", "127.0.0.1:", 1)}

@@ -67,8 +67,8 @@ type Backend interface {
 	ServerMemory() ServerMemory
 	// Check tests the connection and the permissions. It changes no data.
 	Check(ctx context.Context) error
-	// Addresses returns the servers of the store, as far as they are known.
-	Addresses() []string
+	// Name tells the store apart from others on its server.
+	Name() string
 	// Location is equal for two backends that have the same records. It is empty if that cannot be told.
 	Location() string
 }
