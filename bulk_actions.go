@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// RetryJobs is [Client.Retry] for the selected jobs that are delayed, retrying or finished.
+// RetryJobs is [Client.Retry] for the selected jobs. A selection without ids or a state takes only dead and retrying jobs.
 //
 // Like the other bulk actions, it works in batches and counts the jobs that refuse it in the report.
 // If ctx ends, it finishes the current batch and returns the context's error. To act on no more jobs

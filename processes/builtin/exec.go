@@ -18,7 +18,7 @@ import (
 // the envelope on stdin and JOB_ID, JOB_TYPE and JOB_ATTEMPT in the environment.
 //
 // A JSON reply on the last line of stdout sets the result. Without one the exit code does:
-// 0 SUCCESS, 65 FAIL, 76 DEFER, 100 DISCARD, and RETRY for 75, any other code or a signal.
+// 0 SUCCESS, 65 and 100 FAIL, 76 DEFER, and RETRY for 75, any other code or a signal.
 // The error is then the start and end of stderr. Lines such as {"log":"…"} and
 // {"progress":{"done":1,"total":4}} go to the job's core.Reporter.
 //
@@ -64,7 +64,7 @@ func execHandler(command []string, run func(*exec.Cmd) (terminated bool, err err
 }
 
 var exitStatuses = map[int]core.ResultStatus{
-	0: core.StatusSuccess, 65: core.StatusFail, 75: core.StatusRetry, 76: core.StatusDefer, 100: core.StatusDiscard,
+	0: core.StatusSuccess, 65: core.StatusFail, 75: core.StatusRetry, 76: core.StatusDefer, 100: core.StatusFail,
 }
 
 // overridesExit reports whether a reply takes precedence over the exit code. It never does

@@ -48,7 +48,7 @@ type HTTPConfig struct {
 }
 
 // HTTP returns a handler that posts the envelope as JSON. A JSON reply at the end of the
-// body sets the result. Without one the status code does: 2xx SUCCESS; 410 DISCARD; 400, 405,
+// body sets the result. Without one the status code does: 2xx SUCCESS; 400, 405, 410,
 // 413, 415, 422 and 501 FAIL; 429 and 503 with Retry-After DEFER. Any other code, or no
 // response, is RETRY. So is a page with a fatal error of PHP.
 func HTTP(cfg HTTPConfig) core.Handler {
@@ -218,9 +218,7 @@ func withCause(description, cause string) string {
 
 func statusOfCode(code int) core.ResultStatus {
 	switch code {
-	case http.StatusGone:
-		return core.StatusDiscard
-	case http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge,
+	case http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusGone, http.StatusRequestEntityTooLarge,
 		http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity, http.StatusNotImplemented:
 		return core.StatusFail
 	}

@@ -39,6 +39,15 @@ func (a Action) states() []tracking.State {
 	})
 }
 
+// statesOf narrows states to a selection. A retry by filter takes other jobs than failed ones only by their state,
+// because it would repeat their work or run them early.
+func (a Action) statesOf(s tracking.Selection) []tracking.State {
+	if a == ActionRetry && s.State == "" && s.IDs == nil {
+		return []tracking.State{tracking.StateFailed, tracking.StateDead}
+	}
+	return a.states()
+}
+
 // batchGrace is how long the current batch may continue after an interruption. Finishing it
 // avoids duplicates.
 const batchGrace = 10 * time.Second
@@ -132,7 +141,7 @@ func (b *bulk) count(ctx context.Context, s tracking.Selection, q tracking.Query
 		return b.countEach(ctx, s)
 	}
 	counts, err := b.Counts(ctx, q.Process, q.Type)
-	for _, state := range b.action.states() {
+	for _, state := range b.action.statesOf(s) {
 		if n := int(counts[state]); n > 0 && (q.State == "" || q.State == state) {
 			b.report.States[state] = n
 			b.report.Done = b.report.Done + n
@@ -173,7 +182,7 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 	if b.search != nil {
 		err = b.search.selectRecords(ctx, s, limited)
 	} else {
-		err = b.Select(ctx, s, b.action.states(), limited, b.skip)
+		err = b.Select(ctx, s, b.action.statesOf(s), limited, b.skip)
 	}
 	if errors.Is(err, errLimit) {
 		return nil

@@ -47,7 +47,7 @@ type (
 func (a *API) addBulk() {
 	running := make(slots, maxBulkActions)
 	for action, summary := range map[manage.Action]string{
-		manage.ActionRetry:  "Run the selected finished jobs again, and delayed or retrying ones now",
+		manage.ActionRetry:  "Run the selected jobs again or now. A filter without a state selects dead and retrying jobs.",
 		manage.ActionCancel: "Cancel the selected unfinished jobs",
 		manage.ActionRemove: "Cancel the selected jobs and erase their records, dead letters and messages",
 	} {

@@ -42,6 +42,7 @@ func jobsChangeCommand(p *app.Program, c jobsChange) *cobra.Command {
 	all := cmd.Flags().Bool("all", false, "select jobs without a filter")
 	var dropCheckpoint bool
 	if c.action == manage.ActionRetry {
+		cmd.Long += "\nA filter without --state selects only dead and retrying jobs."
 		app.AddDropCheckpointFlag(cmd, &dropCheckpoint)
 		c.one = func(jobs *manage.Jobs, ctx context.Context, id string) error {
 			return jobs.DroppingCheckpoint(dropCheckpoint).Retry(ctx, id)
