@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/base/jsonloss"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
@@ -23,7 +24,7 @@ var (
 	// example because the worker is stopping. Return it: the job is requeued without using an attempt.
 	// A handler that goes on has yielded all the same, and its later saves and its result do not count.
 	ErrYield = core.ErrYield
-	// ErrInvalidCheckpoint means that the value has no JSON, or is too large. The previous checkpoint stays.
+	// ErrInvalidCheckpoint means that JSON cannot carry the value, or that it is too large. The previous checkpoint stays.
 	ErrInvalidCheckpoint = core.ErrInvalidCheckpoint
 )
 
@@ -122,6 +123,9 @@ func encodeCheckpoint(value any) (json.RawMessage, error) {
 		value = &binary
 	}
 	raw, err := rawjson.Marshal(value)
+	if err == nil {
+		err = jsonloss.Check(value)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidCheckpoint, err)
 	}

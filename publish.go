@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/stack"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
@@ -26,6 +24,7 @@ type Request struct {
 
 // Publish stores a job, waits for the broker to confirm it and returns its id. The payload
 // must encode to a JSON object or array; json.RawMessage and []byte are stored as they are.
+// A payload is [ErrInvalid] if a value in it cannot arrive, such as that of an unexported field.
 //
 // Publish never resends by itself. If the broker's reply is lost, it returns an error
 // although the job may be stored. The id is returned in that case too: pass it to [ID] when
@@ -123,9 +122,6 @@ func prepare(service *host.Service, queue string, requests []Request) ([]core.Ou
 
 func buildJob(r Request, service *host.Service, process *config.Process) (core.Outgoing, error) {
 	job, err := core.NewJob(r.Type, r.Payload)
-	if err == nil && string(job.Payload) == "{}" {
-		handlers.WarnOfHiddenFields(service.Mistakes(), reflect.TypeOf(r.Payload))
-	}
 	if err != nil || len(r.Options) == 0 {
 		return core.Outgoing{Job: job}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/goconsumer/consumer/internal/base/jsonloss"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
@@ -34,6 +35,9 @@ type Job struct {
 // result must be an object or array; nil becomes {}.
 func NewJob(jobType string, payload any) (*Job, error) {
 	raw, err := rawjson.Marshal(payload)
+	if err == nil {
+		err = jsonloss.Check(payload)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("marshal payload of %q: %w", jobType, err)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/goconsumer/consumer/internal/base/warn"
 )
 
-// WarnOfHiddenFields warns of a payload type that loses all its data in JSON. payload may be nil.
-func WarnOfHiddenFields(log *warn.Log, payload reflect.Type) {
+// warnOfHiddenFields warns of a payload type that loses all its data in JSON. payload may be nil.
+func warnOfHiddenFields(log *warn.Log, payload reflect.Type) {
 	if payload != nil && payload.Kind() == reflect.Pointer {
 		payload = payload.Elem()
 	}

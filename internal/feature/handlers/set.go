@@ -138,7 +138,7 @@ func (s *Set) Err() error { return s.err }
 // addQueue tells the user how to consume a missing queue. Call it after Seal.
 func (s *Set) Warn(service *host.Service, processes []*config.Process, addQueue func(name string) string) {
 	for _, payload := range s.payloads {
-		WarnOfHiddenFields(service.Mistakes(), payload)
+		warnOfHiddenFields(service.Mistakes(), payload)
 	}
 	for _, d := range s.definitions {
 		if s.AllowUnreachable || slices.ContainsFunc(processes, d.runsOn) {
