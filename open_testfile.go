@@ -56,7 +56,7 @@ func (s *settings) openFileOn(driver core.Driver, path string, transports []tran
 	cfg.Databases = nil
 	cfg.Outbox = config.Outbox{}
 	if slices.Contains(s.consume, testdriver.Queue) {
-		cfg.Processes = append(cfg.Processes, s.queueProcess(testdriver.Queue, driver))
+		cfg.Processes = append(cfg.Processes, newProcess(QueueConfig{}, testdriver.Queue, driver, s.logger))
 		cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: driverTransport})
 		drivers[driverTransport] = driver
 	}

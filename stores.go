@@ -26,7 +26,7 @@ func WithoutStores() Option {
 
 // configureTracking keeps the records on the driver's server, or else on that of WithState. It follows configureState.
 func (s *settings) configureTracking(cfg *config.Config, options host.Options) error {
-	driver, hasDriver := options.Drivers[driverTransport]
+	driver, hasDriver := options.Drivers[driverTransport], cfg.Path == ""
 	if _, underTest := driver.(testdriver.TxRecorder); underTest { // Package consumertest has no server.
 		return nil
 	}

@@ -32,7 +32,8 @@ type Job struct {
 
 // NewJob returns a job with a new ID, attempt 1 and the current time. A json.RawMessage or
 // []byte payload is used as raw JSON; any other is marshalled without HTML escaping. The
-// result must be an object or array; nil becomes {}.
+// result must be an object or array; nil becomes {}. A value that JSON would lose, such as that of an
+// unexported field, is an error.
 func NewJob(jobType string, payload any) (*Job, error) {
 	raw, err := rawjson.Marshal(payload)
 	if err == nil {

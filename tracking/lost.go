@@ -62,3 +62,25 @@ func (t *Tracker) MarkLost(ctx context.Context, jobs []Job) (lost []string, _ er
 	}
 	return distinct(lost), nil
 }
+
+// ForgetReady deletes the oldest n records of a process's ready jobs. Publishers call it themselves, once those
+// records far outnumber the jobs in the queue.
+func (t *Tracker) ForgetReady(ctx context.Context, process string, n int64) error {
+	for after := int64(0); n > 0; {
+		oldest, err := t.store.scan(ctx, Query{Process: process, State: StateInactive, Ascending: true, Limit: int(min(n, dueBatch))}, after)
+		if err != nil || len(oldest) == 0 {
+			return storeError(err)
+		}
+		now := time.Now()
+		err = t.modifyListed(ctx, oldest, StateInactive, func(e *jobrecord.Edit) {
+			e.Due = now
+			t.rules.Expire(e, now, 0)
+		})
+		if err != nil {
+			return storeError(err)
+		}
+		after = oldest[len(oldest)-1].Seq
+		n -= int64(len(oldest))
+	}
+	return nil
+}

@@ -38,7 +38,7 @@ type Attachment struct {
 	Changes func(ChangeKind) Answer
 
 	// Verify checks the feature's store when a Host starts, and is repeated until the store answers. A *core.SetupError or
-	// a missing permission stops the host.
+	// a missing permission stops the host. A client calls it before its first publish.
 	Verify func(context.Context) error
 	// Refuse may keep a Host from starting a process, or from reloading it. s has the config that is about to apply.
 	Refuse func(ctx context.Context, s *Service, p *config.Process) error

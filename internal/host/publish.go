@@ -69,6 +69,10 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 		s.notePublish(name, err)
 		return nil, nil, err
 	}
+	if err := s.VerifyProducer(ctx); err != nil {
+		closeQuietly(port)
+		return nil, nil, err
+	}
 	publisher := s.PublisherThrough(process, watchedPort{copublish.Port(port), s, name}, s.Extensions(process),
 		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit))
 	return port, publisher, nil

@@ -84,6 +84,7 @@ type Service struct {
 	writeErrors writeerr.Journal
 	mistakes    *warn.Log
 	lifetime    *lifetime
+	isVerified  atomic.Bool // see VerifyProducer
 	closed      atomic.Bool
 }
 

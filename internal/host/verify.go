@@ -48,3 +48,21 @@ func verifyLater(ctx context.Context, unverified []Attachment) (refusal error) {
 	}
 	return refusal
 }
+
+// VerifyProducer refuses a client that may not use its stores, whose jobs would lack their records and keys. A store
+// that gives no answer does not keep it from publishing.
+func (s *Service) VerifyProducer(ctx context.Context) error {
+	if s.Role() != RoleClient || s.isVerified.Load() {
+		return nil
+	}
+	_, refusal := verifyStores(ctx, s.attachments, verifyInterval)
+	if refusal == nil {
+		s.isVerified.Store(ctx.Err() == nil)
+		return nil
+	}
+	remedy := "pass consumer.WithoutStores()"
+	if path := s.Config().Path; path != "" {
+		remedy = "leave state and tracking out of " + path
+	}
+	return core.Setupf("%s\nor, to publish jobs that have no records and cannot be cancelled, %s", refusal, remedy)
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -208,12 +207,8 @@ func examine(ctx context.Context, q *broker.Queue, scope searchScope) (found tra
 	if scope.ownKeys[k.Ready] || !doctor.Permits(ctx, q, "ZCOUNT", k.Leases, "0", "0") {
 		return found, nil
 	}
-	serverNow, err := q.Client().Time(ctx).Result()
-	if err != nil {
-		return found, err
-	}
-	workers, err := q.Client().ZCount(ctx, k.Leases, strconv.FormatInt(serverNow.UnixMilli(), 10), "+inf").Result()
-	if workers > 0 || isForeignKey(err) {
+	isServed, err := hasWorkers(ctx, q)
+	if isServed || isForeignKey(err) {
 		return found, nil
 	}
 	if err != nil {

@@ -40,6 +40,7 @@ func Features(sql databases.Options) []host.Feature {
 		manifest.Feature,
 		reconcile.Feature,
 		tracking.Feature,
+		tracking.WorkersFeature,
 		unique.Feature,
 		debounce.Feature,
 		idempotency.Feature,

@@ -20,7 +20,7 @@ import (
 // database, and otherwise to the outbox. It contacts no broker. Apart from tracking in that database, features see
 // the jobs after the commit.
 func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, jobs []core.Outgoing) []error {
-	publisher, err := publisherIn(s, tx, name)
+	publisher, err := publisherIn(ctx, s, tx, name)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(jobs))
 	}
@@ -32,7 +32,7 @@ func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, 
 	return publisher.PublishBatch(copublish.InTransaction(ctx), jobs)
 }
 
-func publisherIn(s *host.Service, tx database.Tx, name string) (*core.Publisher, error) {
+func publisherIn(ctx context.Context, s *host.Service, tx database.Tx, name string) (*core.Publisher, error) {
 	if tx.Exec == nil {
 		return nil, host.Errorf(host.ErrInvalid, "the transaction is empty: create it with postgres.Tx, postgres.PgxTx or mysql.Tx")
 	}
@@ -57,6 +57,9 @@ func publisherIn(s *host.Service, tx database.Tx, name string) (*core.Publisher,
 	var extensions []core.Extension
 	tracker, tracked := host.Lookup[*tracking.Tracker](s)
 	if tracked {
+		if err := s.VerifyProducer(ctx); err != nil {
+			return nil, err
+		}
 		extensions = append(extensions, tracker.Extension(process.Name))
 	}
 	return s.PublisherThrough(process, port, extensions), nil

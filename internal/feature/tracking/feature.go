@@ -48,11 +48,18 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Verify = tracker.Check
 	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.participant())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
+	unfinished := &trimmer{service: s, tracker: tracker, limit: cmp.Or(max(options.MaxComplete, 0), tracking.DefaultMaxComplete)}
 	a.Extend = func(p *config.Process) core.Extension {
-		return program.viewFor(tracker, p).Extension(p.Name)
+		x := program.viewFor(tracker, p).Extension(p.Name)
+		record := x.Publish
+		x.Publish = func(next core.PublishFunc) core.PublishFunc { return unfinished.intercept(p.Name, record(next)) }
+		return x
 	}
 	a.Metrics = s.WithHostLabel(func() []host.Metric { return metrics(tracker) })
-	a.Close = func(ctx context.Context) error { return errors.Join(tracker.Close(ctx), closeStore()) }
+	a.Close = func(ctx context.Context) error {
+		unfinished.wait()
+		return errors.Join(tracker.Close(ctx), closeStore())
+	}
 	return a, nil
 }
 

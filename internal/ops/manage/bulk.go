@@ -238,6 +238,9 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 	if len(refs) == 0 {
 		return nil
 	}
+	if err := b.checkWorkers(ctx, refs...); err != nil {
+		return err
+	}
 	ctx, cancel := finishing(ctx)
 	defer cancel()
 	var errs []error

@@ -186,6 +186,9 @@ func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
 	if err := j.recordUnseen(ctx, j.process, id); err != nil {
 		return err
 	}
+	if err := j.checkWorkersOf(ctx, id); err != nil {
+		return err
+	}
 	err := j.removeOnce(ctx, id, e)
 	if event, ok := errors.AsType[subscribersError](err); ok && j.process == "" {
 		// The last removal names no process, so that it also covers the subscribers that have no record yet.

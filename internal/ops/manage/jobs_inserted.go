@@ -35,6 +35,9 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 	if err := j.recordUnseen(ctx, j.process, id); err != nil {
 		return err
 	}
+	if err := j.checkWorkersOf(ctx, id); err != nil {
+		return err
+	}
 	err := j.Tracker.Cancel(ctx, id)
 	if err != nil {
 		return err

@@ -23,6 +23,9 @@ func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adj
 			return err
 		}
 		if !current.State.Finished() {
+			if err := j.checkWorkers(ctx, tracking.Ref{Process: current.Process, State: current.State}); err != nil {
+				return err
+			}
 			replaced.add(tracking.Ref{ID: id, Process: current.Process})
 		}
 		var errs []error

@@ -52,6 +52,11 @@ func (p Progress) Doubtful(hasHadWorkers bool) int64 {
 	return 0
 }
 
+// WorkerFinder is implemented by drivers whose broker knows whether any program reads a queue.
+type WorkerFinder interface {
+	HasWorkers(ctx context.Context, b core.Binding) (bool, error)
+}
+
 // SubscriberAdviser is implemented by drivers whose broker can copy messages.
 type SubscriberAdviser interface {
 	// SubscriberKeys returns the keys, in YAML's flow style, with which a process gets its own copy of each message

@@ -39,5 +39,5 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 
 // hasWorker reports whether a member of the group reads the due topic, as no other program's consumer does.
 func hasWorker(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) bool {
-	return countReaders(ctx, cfg, adm, func(topic string) bool { return topic == cfg.Due() }) > 0
+	return CountReaders(ctx, cfg, adm, func(topic string) bool { return topic == cfg.Due() }) > 0
 }

@@ -1,0 +1,30 @@
+package manage
+
+import (
+	"context"
+
+	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// checkWorkers refuses to cancel or replace jobs whose workers would run them all the same.
+func (j *Jobs) checkWorkers(ctx context.Context, refs ...tracking.Ref) error {
+	for _, ref := range refs {
+		if ref.State.Finished() {
+			continue
+		}
+		if err := trackingfeature.CheckWorkers(ctx, j.service, ref.Process); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkWorkersOf is checkWorkers for an id.
+func (j *Jobs) checkWorkersOf(ctx context.Context, id string) error {
+	job, _ := j.Tracker.Get(ctx, id) // The change itself reports a job that cannot be read.
+	if job.Process == "" {
+		return nil
+	}
+	return j.checkWorkers(ctx, tracking.Ref{Process: job.Process, State: job.State})
+}
