@@ -14,10 +14,6 @@ transports:
 
 # Values for every process that does not set them.
 defaults:
-  # The delay doubles, so a failing job is retried for over two days before it becomes a dead letter.
-  retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h}
-  # A job whose type has no handler waits as long for a deploy.
-  unregistered: wait
   log_success: true
 
 # Named consumers. A disabled one runs only if --process names it.
@@ -44,7 +40,7 @@ handlers:
 
 # state holds hosts, history, workflows, schedules and limits. tracking keeps a record of each job.
 state: {transport: redis, prefix: "consumer-demo:state"}
-tracking: {transport: redis, prefix: "consumer-demo:tracking", retention: 24h, max_complete: 100000}
+tracking: {transport: redis, prefix: "consumer-demo:tracking"}
 
 # Dashboard, REST API, health checks and Prometheus metrics.
 admin:

@@ -20,7 +20,7 @@
 // returns a driver. Publish through [Worker.Client], or in another service through [NewClient]:
 //
 //	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
-//	worker := consumer.NewWorker(driver, "orders", consumer.Recommended())
+//	worker := consumer.NewWorker(driver, "orders")
 //	handlers(worker)
 //	err = worker.Run(ctx)
 //
@@ -54,7 +54,7 @@
 // keys run side by side. Give the client and the worker a queue with an ordering:
 //
 //	ordered := consumer.WithQueue("orders", consumer.QueueConfig{Ordering: consumer.OrderingKey})
-//	client := consumer.NewClient(driver, consumer.Recommended(), ordered)
+//	client := consumer.NewClient(driver, ordered)
 //	id, err := CloseOrder.Publish(ctx, client, Order{ID: 7}, consumer.Key("customer-42"))
 //
 // Later jobs overtake one that waits for its retry, unless RetryOrder is [RetryStrict] or [RetryHold].

@@ -42,6 +42,7 @@ var sameSettings = map[string]QueueConfig{
 	"default_job_type: a":    {DefaultJobType: "a"},
 	"format: delayqueue":     {Format: FormatDelayQueue},
 	"unregistered: retry":    {RetryUnregistered: true},
+	"unregistered: dead":     {FailUnregistered: true},
 	"unregistered: skip":     {SkipUnregistered: true},
 	"log_success: true":      {LogSuccess: true},
 	"accept: [order]":        {Accept: []string{"order"}},
@@ -54,7 +55,7 @@ var sameSettings = map[string]QueueConfig{
 	"restart: {limit: 2}":    {Restart: Restart{Limit: 2}},
 
 	"retry: {max_attempts: 10, max_delay: 1h}":                         {Retry: RetryPolicy{MaxAttempts: 10, MaxDelay: time.Hour}},
-	"retry: {base_delay: 0s, jitter: 0}":                               {Retry: RetryPolicy{BaseDelay: NoDelay}},
+	"retry: {base_delay: 0s, jitter: 0}":                               {Retry: RetryPolicy{BaseDelay: NoDelay, Jitter: NoJitter}},
 	"rate_limit: {limit: 5, per: 1h, burst: 2, by: type}":              {RateLimit: RateLimit{5, time.Hour, 2, "type"}},
 	"concurrency_limit: {limit: 2, by: type}":                          {ConcurrencyLimit: ConcurrencyLimit{2, "type"}},
 	"debounce: {wait: 1s, max_wait: 1h}":                               {DebounceWait: time.Second, DebounceMaxWait: time.Hour},

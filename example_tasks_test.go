@@ -17,7 +17,7 @@ import (
 func newExampleWorker() (worker *consumer.Worker, start func() (stop func())) {
 	driver, err := embedded.New(redis.Options{})
 	check(err)
-	worker = consumer.NewWorker(driver, "orders", consumer.Recommended())
+	worker = consumer.NewWorker(driver, "orders")
 	return worker, func() func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		stopped := make(chan error)
@@ -65,7 +65,7 @@ func ExampleUnique() {
 	driver, err := embedded.New(redis.Options{})
 	check(err)
 	defer func() { check(driver.Close(ctx)) }()
-	client := consumer.NewClient(driver, consumer.Recommended())
+	client := consumer.NewClient(driver)
 	defer client.Close()
 
 	once := consumer.Unique("close:7", 10*time.Minute)

@@ -30,7 +30,7 @@ func Example() {
 	}
 	defer func() { _ = driver.Close(context.Background()) }()
 
-	worker := consumer.NewWorker(driver, "orders", consumer.Recommended(), consumer.Consume("mails"))
+	worker := consumer.NewWorker(driver, "orders", consumer.Consume("mails"))
 	CloseOrder.Handle(worker, func(ctx context.Context, order Order) error {
 		fmt.Println("closing order", order.ID)
 		_, err := SendReceipt.Publish(ctx, consumer.ClientFrom(ctx), order)
@@ -60,7 +60,7 @@ func ExampleClient_PublishBatch() {
 		log.Fatal(err)
 	}
 	defer func() { _ = driver.Close(ctx) }()
-	client := consumer.NewClient(driver, consumer.Recommended())
+	client := consumer.NewClient(driver)
 	defer client.Close()
 
 	ids, err := client.PublishBatch(ctx, "orders", []consumer.Request{

@@ -19,7 +19,7 @@ func ExampleClient_Wait() {
 	defer func() { _ = driver.Close(ctx) }()
 
 	add := consumer.Define[[2]int]("math", "add")
-	worker := consumer.NewWorker(driver, "math", consumer.Recommended())
+	worker := consumer.NewWorker(driver, "math")
 	add.Handle(worker, func(ctx context.Context, terms [2]int) error {
 		return consumer.SetResult(ctx, terms[0]+terms[1])
 	})

@@ -112,7 +112,7 @@ func TestTheTestKitAppliesMiddlewareInOrder(t *testing.T) {
 func TestEveryKindOfFinalFailureIsReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ledger := consumer.QueueConfig{Ordering: consumer.OrderingKey, RetryOrder: consumer.RetryHold}
-		w := newMemoryWorker(consumer.WithQueue("orders", consumer.QueueConfig{MaxSize: 2048}), consumer.Consume("ledger"), consumer.WithQueue("ledger", ledger))
+		w := newMemoryWorker(consumer.WithQueue("orders", consumer.QueueConfig{MaxSize: 2048, Retry: consumer.RetryPolicy{MaxAttempts: 5}}), consumer.Consume("ledger"), consumer.WithQueue("ledger", ledger))
 		for jobType, result := range map[string]error{"retry": io.EOF, "fail": consumer.Fail(io.EOF), "discard": consumer.Discard(io.EOF), "succeed": nil} {
 			consumer.Handle(w.Worker, jobType, func(context.Context, any) error { return result })
 			w.broker.Push("orders", []byte(`{"jobType":"`+jobType+`"}`))

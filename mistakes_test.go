@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/consumertest"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 )
@@ -55,29 +56,19 @@ type (
 
 func (encodedOrder) MarshalJSON() ([]byte, error) { return []byte("{}"), nil }
 
-func TestAPayloadThatWouldArriveEmptyIsWarnedOfOnce(t *testing.T) {
-	for _, c := range []struct {
-		payload  any
-		warnings int
-	}{
-		{hiddenOrder{7}, 1},
-		{&hiddenOrder{7}, 1},
-		{embeddedOrder{}, 0},
-		{encodedOrder{7}, 0},
-		{struct{}{}, 0},
-		{map[string]int{}, 0},
-		{nil, 0},
-	} {
-		log, err := runBriefly(t, func(w *consumer.Worker) {
-			for range 2 {
-				if _, err := w.Client().Publish(context.Background(), "elsewhere", "a", c.payload); err != nil {
-					t.Error(err)
-				}
-			}
-		})
-		if err != nil || strings.Count(log, "payload.empty") != c.warnings {
-			t.Errorf("%T: %v\n%s", c.payload, err, log)
+func TestAPayloadThatCannotArriveIsRefused(t *testing.T) {
+	client, recorder := consumertest.NewClient(t)
+	_, err := client.Publish(t.Context(), "q", "a", hiddenOrder{7})
+	if !errors.Is(err, consumer.ErrInvalid) || !strings.Contains(err.Error(), "the field id of consumer_test.hiddenOrder") {
+		t.Errorf("Publish = %v", err)
+	}
+	for _, payload := range []any{hiddenOrder{}, embeddedOrder{innerOrder{ID: 7}}, encodedOrder{7}} {
+		if _, err := client.Publish(t.Context(), "q", "a", payload); err != nil {
+			t.Errorf("%T: %v", payload, err)
 		}
+	}
+	if n := len(recorder.Jobs()); n != 3 {
+		t.Errorf("%d jobs are published, want 3", n)
 	}
 }
 

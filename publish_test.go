@@ -39,14 +39,14 @@ func TestPublishOptionsReachTheJob(t *testing.T) {
 func TestOptionsThatCannotBeHonouredAreErrors(t *testing.T) {
 	client, recorder := consumertest.NewClient(t, consumer.WithQueue("orders", consumer.QueueConfig{Ordering: core.OrderingNone}))
 	for want, options := range map[string][]consumer.PublishOption{
-		"QueueConfig.Priorities": {consumer.Priority(consumer.Low)},
-		"keeps no order":         {consumer.Key("k")},
-		"between 1 and 5, not 6": {consumer.Attempts(6)},
-		"not 0":                  {consumer.Attempts(0)},
-		"at least 1ms":           {consumer.Timeout(30)},
-		"would never run":        {consumer.Deadline(time.Now().Add(time.Minute)), consumer.Delay(time.Hour)},
-		"is empty":               {consumer.ID("")},
-		"timeoutMs must be":      {consumer.Meta("timeoutMs", "soon")},
+		"QueueConfig.Priorities":   {consumer.Priority(consumer.Low)},
+		"keeps no order":           {consumer.Key("k")},
+		"between 1 and 25, not 26": {consumer.Attempts(26)},
+		"not 0":                    {consumer.Attempts(0)},
+		"at least 1ms":             {consumer.Timeout(30)},
+		"would never run":          {consumer.Deadline(time.Now().Add(time.Minute)), consumer.Delay(time.Hour)},
+		"is empty":                 {consumer.ID("")},
+		"timeoutMs must be":        {consumer.Meta("timeoutMs", "soon")},
 	} {
 		if _, err := CloseOrder.Publish(t.Context(), client, Order{}, options...); !errors.Is(err, consumer.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want ErrInvalid with %q", err, want)
@@ -54,18 +54,6 @@ func TestOptionsThatCannotBeHonouredAreErrors(t *testing.T) {
 	}
 	if jobs := recorder.Jobs(); len(jobs) > 0 {
 		t.Errorf("%d jobs were published", len(jobs))
-	}
-}
-
-func TestAClientWithoutARetryPolicyLeavesTheLimitToTheWorker(t *testing.T) {
-	client, recorder := consumertest.NewClient(t, consumer.WithQueue("declared", consumer.QueueConfig{Retry: consumer.RetryPolicy{MaxAttempts: 9}}))
-	for _, queue := range []string{"declared", "other"} {
-		if _, err := client.Publish(t.Context(), queue, "x", nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if jobs := recorder.Jobs(); jobs[0].MaxAttempts != 9 || jobs[1].MaxAttempts != 0 {
-		t.Errorf("limits are %d and %d, want 9 and none", jobs[0].MaxAttempts, jobs[1].MaxAttempts)
 	}
 }
 

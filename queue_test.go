@@ -16,8 +16,6 @@ import (
 )
 
 func TestAPartialRetryPolicyKeepsTheDefaultDelay(t *testing.T) {
-	zeroed := core.DefaultRetryPolicy()
-	zeroed.BaseDelay = 0
 	failing := func(w *consumer.Worker) { SendReceipt.Handle(w, func(context.Context, Order) error { return io.EOF }) }
 	for _, c := range []struct {
 		retry, forType consumer.RetryPolicy
@@ -25,10 +23,9 @@ func TestAPartialRetryPolicyKeepsTheDefaultDelay(t *testing.T) {
 		firstDelay     time.Duration
 	}{
 		{retry: consumer.RetryPolicy{MaxAttempts: 10, MaxDelay: time.Hour}, attempts: 10, firstDelay: time.Second},
-		{retry: consumer.RetryPolicy{BaseDelay: consumer.NoDelay}, attempts: 5},
-		{retry: zeroed, attempts: 5},
+		{retry: consumer.RetryPolicy{BaseDelay: consumer.NoDelay}, attempts: 25},
 		{forType: consumer.RetryPolicy{MaxAttempts: 7}, attempts: 7, firstDelay: time.Second},
-		{consumer.RetryPolicy{BaseDelay: time.Minute}, consumer.RetryPolicy{MaxAttempts: 7}, 7, time.Minute},
+		{consumer.RetryPolicy{BaseDelay: time.Minute, Jitter: consumer.NoJitter}, consumer.RetryPolicy{MaxAttempts: 7}, 7, time.Minute},
 		{consumer.RetryPolicy{MaxAttempts: 2}, consumer.RetryPolicy{BaseDelay: consumer.NoDelay}, 2, 0},
 	} {
 		queue := consumer.QueueConfig{Retry: c.retry, RetryTypes: map[string]consumer.RetryPolicy{"mail.*": c.forType}}

@@ -32,7 +32,7 @@ func TestWorkersUseTheCallersLoggerAndRegistry(t *testing.T) {
 		for _, job := range []consumer.Definition[Order]{CloseOrder, SendReceipt} {
 			worker := consumer.NewWorker(driver, job.Queue(), options...)
 			job.Handle(worker, func(context.Context, Order) error { return io.EOF })
-			if _, err := job.Publish(ctx, worker.Client(), Order{7}); err != nil || worker.Ready() == nil {
+			if _, err := job.Publish(ctx, worker.Client(), Order{7}, consumer.Attempts(4)); err != nil || worker.Ready() == nil {
 				t.Errorf("before Run: Publish gave %v, Ready gave %v", err, worker.Ready())
 			}
 			running.Go(func() {
@@ -45,8 +45,8 @@ func TestWorkersUseTheCallersLoggerAndRegistry(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if runs := finishedRuns(t, metrics); runs != 3+5 {
-			t.Errorf("%v runs, want the definition's 3 and the default 5", runs)
+		if runs := finishedRuns(t, metrics); runs != 2*4 {
+			t.Errorf("%v runs, want 4 of each job", runs)
 		}
 		stop()
 		running.Wait()

@@ -40,9 +40,9 @@ func TestRunInterruptedYieldsAtEveryCheckpoint(t *testing.T) {
 	}
 }
 
-func TestCheckpointOfAnotherTypeMakesADeadLetterThatDoesNotQuoteIt(t *testing.T) {
+func TestCheckpointOfAnotherTypeWaitsForADeployAndIsNotQuoted(t *testing.T) {
 	result := consumertest.Resume(t, counting(new([]int)), closeOrder, order{}, 4711.5)
-	if result.Outcome != consumertest.Dead || len(result.Attempts) != 1 || strings.Contains(result.Err.Error(), "4711") {
+	if result.Outcome != consumertest.Dead || result.Attempts[0].Outcome != consumertest.Deferred || strings.Contains(result.Err.Error(), "4711") {
 		t.Errorf("got %s", result)
 	}
 }

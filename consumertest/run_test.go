@@ -49,7 +49,7 @@ func TestRunRetriesWithoutWaitingAndRecordsFollowUps(t *testing.T) {
 	result := consumertest.Run(t, handling(succeedsThirdTime), job, order{7},
 		consumer.WithTracking(tracking.NewMemoryStore(), tracking.Options{}),
 		consumer.WithQueue("orders", consumer.QueueConfig{
-			Retry:      consumer.RetryPolicy{BaseDelay: time.Hour, MaxDelay: 24 * time.Hour},
+			Retry:      consumer.RetryPolicy{BaseDelay: time.Hour, MaxDelay: 24 * time.Hour, Jitter: consumer.NoJitter},
 			RateLimit:  consumer.RateLimit{Limit: 1, Per: time.Hour},
 			Priorities: true, Replicas: 2, IdempotencyTTL: time.Hour,
 		}))
@@ -68,10 +68,10 @@ func TestRunReportsHowTheJobEnded(t *testing.T) {
 		reason   string
 		runs     int
 	}{
-		{returning(io.EOF), consumertest.Dead, "exhausted", 5},
+		{returning(io.EOF), consumertest.Dead, "exhausted", 25},
 		{returning(consumer.Fail(io.EOF)), consumertest.Dead, "failed", 1},
 		{returning(consumer.Discard(io.EOF)), consumertest.Discarded, "", 1},
-		{returning(consumer.DeferAfter(time.Second, io.EOF)), consumertest.Dead, "exhausted", 2 + 5},
+		{returning(consumer.DeferAfter(time.Second, io.EOF)), consumertest.Dead, "exhausted", 2 + 25},
 		{func(w *consumer.Worker) { sendReceipt.Handle(w, succeedsThirdTime) }, consumertest.Dead, "unregistered", 0},
 	} {
 		r := consumertest.Run(t, c.register, closeOrder, order{}, consumer.WithQueue("orders", consumer.QueueConfig{MaxDefers: 2}))
@@ -104,8 +104,8 @@ func TestRunTimesOutOnAVirtualClock(t *testing.T) {
 			consumer.Extend(ctx, time.Hour)
 			<-ctx.Done()
 			return context.Cause(ctx)
-		}), closeOrder, order{})
-		if took := time.Since(start).Round(time.Minute); !errors.Is(result.Err, consumer.ErrTimedOut) || took != 5*time.Hour {
+		}), closeOrder.With(consumer.Attempts(2)), order{})
+		if took := time.Since(start).Round(time.Minute); !errors.Is(result.Err, consumer.ErrTimedOut) || took != 2*time.Hour {
 			t.Errorf("after %s: %s", took, result)
 		}
 	})

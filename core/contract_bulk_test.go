@@ -164,7 +164,7 @@ func TestBulkResultsArePerJob(t *testing.T) {
 		s.wantOutcomes("r-1", core.OutcomeRequeued, core.OutcomeRequeued, core.OutcomeDead)
 		s.wantOutcomes("r-2", core.OutcomeDead)
 		s.wantOutcomes("r-3", core.OutcomeDiscarded)
-		s.wantOutcomes("odd", core.OutcomeDead)
+		s.wantOutcomes("odd", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
 		r.wantSizes(s, 4, 1, 1)
 	})
 }

@@ -321,6 +321,7 @@ func TestSkippedMessagesReachNoStage(t *testing.T) {
 				var completed atomic.Int64
 				s.start(map[string]core.Handler{"t": succeed}, decoding(words), func(c *core.EngineConfig) {
 					c.SkipUnregistered = skip
+					c.FailUnregistered = !skip
 					c.Extensions = []core.Extension{{Stage: &core.Stage{Complete: func(_ context.Context, tickets []*core.Ticket) {
 						completed.Add(int64(len(tickets)))
 					}}}}

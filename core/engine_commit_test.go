@@ -113,3 +113,41 @@ func TestCommitSeesACancellationFromComplete(t *testing.T) {
 		l.want(s, "commit dead", "complete dead", "commit discarded")
 	})
 }
+
+// confirmingFrom returns a stage whose outcomes are stored after a time.
+func confirmingFrom(wait time.Duration) func(*core.EngineConfig) {
+	opensAt := time.Now().Add(wait)
+	return withStage(&core.Stage{Confirm: func(context.Context, []*core.Ticket) error {
+		if time.Now().Before(opensAt) {
+			return errors.New("the store is down")
+		}
+		return nil
+	}})
+}
+
+func TestAJobIsSettledOnlyOnceItsOutcomeIsConfirmed(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.push(envelope("kept", "t"))
+		e := s.start(map[string]core.Handler{"t": succeed}, confirmingFrom(time.Minute))
+		s.pass(59 * time.Second)
+		s.wantOutcomes("kept")
+		if status := e.Status(); status.Ready || !strings.Contains(status.Reason, "the store is down") {
+			s.Errorf("got %+v", status)
+		}
+		s.pass(2 * time.Second)
+		s.wantOutcomes("kept", core.OutcomeSuccess)
+		s.want("starts", len(s.events(core.EventStarted)), 1)
+	})
+}
+
+func TestShutdownRequeuesAJobThatIsNotConfirmed(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.push(envelope("kept", "t"))
+		e := s.start(map[string]core.Handler{"t": succeed}, confirmingFrom(time.Hour))
+		s.pass(time.Second)
+		if err := e.drain(); err != nil {
+			s.Error(err)
+		}
+		s.wantOutcomes("kept", core.OutcomeReleased)
+	})
+}

@@ -20,7 +20,7 @@ func TestInvalidJobsAreDecidedOnce(t *testing.T) {
 		s.start(map[string]core.Handler{"good": func(_ context.Context, j *core.Job) error {
 			versions <- j.V
 			return nil
-		}})
+		}}, failUnregistered)
 		s.pass(3 * time.Second)
 
 		for _, id := range []string{"v99", "plain", "headers"} {

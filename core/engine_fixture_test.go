@@ -155,6 +155,8 @@ func (e *engine) crash() {
 	<-e.ended
 }
 
+func failUnregistered(c *core.EngineConfig) { c.FailUnregistered = true }
+
 func (s *fixture) listen(ev *core.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,12 +27,15 @@ func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optiona
 // awaitDeploy defers a job that this code cannot run. It returns end once the job may wait no longer.
 func (p *Policy) awaitDeploy(job *Job, blocksKey bool, end Decision) Decision {
 	retry := p.retryFor(job.Type)
-	waits := readCounter(job.Meta.Get(metaUnhandled))
+	waits := 0
 	if blocksKey { // The broker keeps the body of such a job, and counts only its deferrals.
 		waits = job.Meta.Deferred()
+	} else if counted := job.Meta.Get(metaUnhandled); counted != nil {
+		waits = readCounter(counted)
 	}
 	mayWait := !p.FailUnregistered && !blocksKey && waits < retry.MaxAttempts-1
-	if !(mayWait || p.RetryUnregistered) || job.Meta.Deferred() >= p.MaxDefers {
+	mayWait = mayWait || p.RetryUnregistered
+	if !mayWait || job.Meta.Deferred() >= p.MaxDefers {
 		return end
 	}
 	d := p.deferUnhandled(job, delayOf(Result{}, retry, waits+1, job), end.Error)

@@ -41,7 +41,7 @@ func threeAttempts(c *core.EngineConfig) {
 func TestAJobWaitsForAHandlerAsLongAsAFailingOneIsRetried(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		s.push(envelope("ghost", "ghost"))
-		s.start(map[string]core.Handler{"good": succeed}, threeAttempts, func(c *core.EngineConfig) { c.WaitUnregistered = true })
+		s.start(map[string]core.Handler{"good": succeed}, threeAttempts)
 		s.pass(2 * time.Second)
 		s.wantOutcomes("ghost", core.OutcomeDeferred, core.OutcomeDeferred)
 		s.pass(2 * time.Second)
@@ -54,7 +54,6 @@ func TestAJobWithoutAHandlerDoesNotBlockAStrictKey(t *testing.T) {
 		s.push(`{"jobId":"ghost","jobType":"ghost","meta":{"partitionKey":"k"}}`)
 		s.push(`{"jobId":"next","jobType":"good","meta":{"partitionKey":"k"}}`)
 		s.start(map[string]core.Handler{"good": succeed}, orderedByKey, threeAttempts, func(c *core.EngineConfig) {
-			c.WaitUnregistered = true
 			c.Binding.RetryOrder = core.RetryStrict
 		})
 		s.pass(time.Second / 2)
@@ -70,7 +69,7 @@ func TestATypeOfAnotherHostIsDeferredABoundedNumberOfTimesAlsoUnderSkip(t *testi
 		s.start(map[string]core.Handler{"good": succeed}, func(c *core.EngineConfig) {
 			c.SkipUnregistered = true
 			c.MaxDefers = 2
-			c.Extensions = append(c.Extensions, core.Extension{HandledElsewhere: func(jobType string) (bool, error) { return jobType == "new", nil }})
+			c.Extensions = append(c.Extensions, core.Extension{HandledElsewhere: func(jobType string, _ bool) (bool, error) { return jobType == "new", nil }})
 		})
 		s.pass(time.Minute)
 		s.wantOutcomes("new", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
@@ -81,7 +80,7 @@ func TestATypeOfAnotherHostIsDeferredABoundedNumberOfTimesAlsoUnderSkip(t *testi
 func TestAJobIsNotSkippedWhileItIsUnknownWhoHandlesIt(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		knownAt := time.Now().Add(25 * time.Second)
-		isHandled := func(string) (bool, error) {
+		isHandled := func(string, bool) (bool, error) {
 			if time.Now().Before(knownAt) {
 				return false, core.Postpone(10*time.Second, errors.New("the store is down"))
 			}
@@ -101,7 +100,7 @@ func TestAJobIsNotSkippedWhileItIsUnknownWhoHandlesIt(t *testing.T) {
 func TestAJobThatIsPostponedBeforeItsTurnBlocksAStrictKey(t *testing.T) {
 	for name, extend := range map[string]func(refuse func() error) core.Extension{
 		"ghost": func(refuse func() error) core.Extension {
-			return core.Extension{HandledElsewhere: func(string) (bool, error) { return false, refuse() }}
+			return core.Extension{HandledElsewhere: func(string, bool) (bool, error) { return false, refuse() }}
 		},
 		"good": func(refuse func() error) core.Extension {
 			return core.Extension{Check: func(_ context.Context, jobs []*core.Job) []error {
@@ -140,4 +139,53 @@ func TestAJobThatIsPostponedBeforeItsTurnBlocksAStrictKey(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestEarlierDeferralsDoNotShortenTheWaitForAHandler(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.push(`{"jobId":"ghost","jobType":"ghost","meta":{"deferred":500}}`)
+		s.start(map[string]core.Handler{"good": succeed}, threeAttempts)
+		s.pass(4 * time.Second)
+		s.wantOutcomes("ghost", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
+	})
+}
+
+func TestAJobThatDoesNotFitWaitsLikeOneWithoutAHandlerButIsNeverSkipped(t *testing.T) {
+	misfit := func(context.Context, *core.Job) error { return core.Misfit(errors.New("not a number")) }
+	waits := []core.Outcome{core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead}
+	for name, test := range map[string]struct {
+		adjust func(*core.EngineConfig)
+		want   []core.Outcome
+	}{
+		"wait": {func(*core.EngineConfig) {}, waits},
+		"skip": {func(c *core.EngineConfig) { c.SkipUnregistered = true }, waits},
+		"dead": {func(c *core.EngineConfig) { c.FailUnregistered = true }, []core.Outcome{core.OutcomeDead}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, drivertest.Republishing(), func(s *fixture) {
+				s.push(envelope("job", "t"))
+				s.start(map[string]core.Handler{"t": misfit}, threeAttempts, test.adjust)
+				s.pass(time.Minute)
+				s.wantOutcomes("job", test.want...)
+				if r := s.dead("job"); r.Reason != core.ReasonFailed || r.Job.Attempt != 1 {
+					s.Errorf("dead letter says %q, attempt %d", r.Reason, r.Job.Attempt)
+				}
+			})
+		})
+	}
+}
+
+func TestOnlyAJobThatWouldEndIsWorthAWaitForOtherHosts(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		asked := make(chan bool, 3)
+		s.push(envelope("ghost", "ghost"))
+		s.start(map[string]core.Handler{"good": succeed}, threeAttempts, extend(core.Extension{HandledElsewhere: func(_ string, isFinal bool) (bool, error) {
+			asked <- isFinal
+			return false, nil
+		}}))
+		s.pass(time.Minute)
+		if got := []bool{<-asked, <-asked, <-asked}; !slices.Equal(got, []bool{false, false, true}) {
+			s.Errorf("isFinal was %v", got)
+		}
+	})
 }

@@ -27,9 +27,9 @@ func ExampleDecode() {
 // The delays of the default policy, without jitter.
 func ExampleRetryPolicy_Delay() {
 	policy := core.DefaultRetryPolicy()
-	for attempt := 1; attempt < policy.MaxAttempts; attempt++ {
+	for _, attempt := range []int{1, 2, 3, 10, 24} {
 		fmt.Print(policy.Delay(attempt, nil, 0), " ")
 	}
 	fmt.Println()
-	// Output: 1s 2s 4s 8s
+	// Output: 1s 2s 4s 8m32s 6h0m0s
 }

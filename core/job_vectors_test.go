@@ -129,6 +129,7 @@ func TestDelaysAgreeWithPHP(t *testing.T) {
 	t.Parallel()
 	policy := DefaultRetryPolicy()
 	policy.Jitter = 0
+	policy.MaxDelay = 5 * time.Minute // as in the vectors
 	for attempt, want := range readVectors(t).Delays {
 		n, err := strconv.Atoi(attempt)
 		if err != nil {

@@ -247,7 +247,7 @@ func TestJobsFromOtherProducersAreRecordedAtDelivery(t *testing.T) {
 		s.broker.Push("q", []byte(`{"jobId":"known","jobType":"t"}`))
 		s.broker.Push("q", []byte(`{"jobId":"unknown","jobType":"other"}`))
 		s.after(time.Second, "known", StateComplete)
-		equal(t, "reason", s.after(0, "unknown", StateDead).Reason, core.ReasonUnregistered)
+		equal(t, "reason", s.after(0, "unknown", StateDelayed).Reason, core.ReasonUnregistered)
 	})
 }
 
@@ -272,7 +272,7 @@ func TestOmittedPayloadsAndLargeResultsStayOutOfTheStore(t *testing.T) {
 func TestSilentStoreHoldsUpJobsOnlyForAWhile(t *testing.T) {
 	const jobs = 800 // more than the buffer holds
 	payload := `["` + strings.Repeat("x", 60_000) + `"]`
-	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+	withSystem(t, Options{OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {
 		s.latency.Store(int64(time.Hour))
 		for i := range jobs {
 			s.broker.Push("q", newJob(strconv.Itoa(i), "t", payload).Append(nil))

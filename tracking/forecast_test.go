@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -46,7 +47,7 @@ func TestRetentionThatWillNotFitIsForecast(t *testing.T) {
 		t.Error("the estimate is off by more than a quarter")
 	}
 	// Without maxmemory, the machine is the limit.
-	withoutLoops(t, store, Options{Retention: 10_000 * day}).wantWarning(0, "will need about")
+	withoutLoops(t, store, Options{Retention: 10_000 * day, MaxComplete: math.MaxInt32}).wantWarning(0, "will need about")
 
 	testenv.Must(t, client.ConfigSet(f.ctx, "maxmemory", "16mb").Err())
 	f.wantWarning(0, "will need about")

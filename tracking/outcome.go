@@ -57,8 +57,10 @@ func (h *hooks) areRecorded(tickets []*core.Ticket) bool {
 	for _, ticket := range tickets {
 		r := ticket.Value.(*run)
 		u := r.outcome
+		if u == nil {
+			continue
+		}
 		switch {
-		case u == nil:
 		case h.buffer.written < r.outcomeWritten:
 			areRecorded = false
 		case u.FoundCancelled && u.Reason != core.ReasonCancelled && u.Attempt.Outcome != core.OutcomeSuccess && !r.wasFoundCancelled:

@@ -113,7 +113,7 @@ func TestOneCancellationDropsOneOfTwoIdenticalForeignJobs(t *testing.T) {
 }
 
 func TestJobsRunAfterAWhileWithoutTheStore(t *testing.T) {
-	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+	withSystem(t, Options{OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {
 		s.down.Store(true)
 		s.publish("j", 0, nil)
 		time.Sleep(outageWait - time.Second)
@@ -127,7 +127,7 @@ func TestJobsRunAfterAWhileWithoutTheStore(t *testing.T) {
 }
 
 func TestAcknowledgementWaitsForItsRecordThroughAShortOutage(t *testing.T) {
-	withSystem(t, Options{}, func(context.Context, *core.Job) error {
+	withSystem(t, Options{OnOutage: OutageRun}, func(context.Context, *core.Job) error {
 		time.Sleep(time.Second)
 		return nil
 	}, func(t *testing.T, s *system) {
@@ -155,7 +155,7 @@ func TestBulkBatchDropsAJobThatIsCancelledWhileItFills(t *testing.T) {
 }
 
 func TestBulkBatchStartsAfterAWhileWithoutTheStore(t *testing.T) {
-	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+	withSystem(t, Options{OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {
 		testenv.Must(t, s.publisher.Publish(s.ctx, newJob("j", "bulk", "{}")))
 		synctest.Wait()
 		s.down.Store(true)
@@ -247,7 +247,7 @@ func TestForeignJobIsToldApartByItsQueue(t *testing.T) {
 }
 
 func TestAcknowledgementsStopWaitingForAStoreThatHangs(t *testing.T) {
-	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+	withSystem(t, Options{OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {
 		s.latency.Store(int64(time.Hour))
 		s.publish("first", 0, nil)
 		time.Sleep(2 * outageWait)
@@ -259,7 +259,7 @@ func TestAcknowledgementsStopWaitingForAStoreThatHangs(t *testing.T) {
 }
 
 func TestJobRunsUnrecordedWhileTheBufferIsFull(t *testing.T) {
-	withSystem(t, Options{MaxValueSize: bufferMax}, answer, func(t *testing.T, s *system) {
+	withSystem(t, Options{MaxValueSize: bufferMax, OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {
 		s.down.Store(true)
 		s.host.publishLarge()
 		for dropped := s.host.Dropped(); s.host.Dropped() == dropped; {
@@ -271,5 +271,26 @@ func TestJobRunsUnrecordedWhileTheBufferIsFull(t *testing.T) {
 		s.down.Store(false)
 		testenv.Must(t, s.host.Flush(s.ctx))
 		s.wantGone("j")
+	})
+}
+
+func TestAJobIsAcknowledgedOnlyWithItsOutcomeAlsoIfTheBufferIsFull(t *testing.T) {
+	withSystem(t, Options{MaxValueSize: bufferMax}, func(ctx context.Context, job *core.Job) error {
+		time.Sleep(time.Minute)
+		return answer(ctx, job)
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(time.Second, "j", StateActive)
+		s.down.Store(true)
+		s.host.publishLarge()
+		for dropped := s.host.Dropped(); s.host.Dropped() == dropped; {
+			s.host.Published(s.ctx, "p", core.Outgoing{Job: foreignJob("f")})
+		}
+		time.Sleep(5 * time.Minute)
+		equal(t, "at the broker", s.broker.Held("q").Waiting(), 1)
+		s.down.Store(false)
+		equal(t, "has its result", s.after(2*time.Second, "j", StateComplete).Result != nil, true)
+		equal(t, "at the broker afterwards", s.broker.Held("q").Waiting(), 0)
+		equal(t, "handler calls", s.calls.Load(), 1)
 	})
 }

@@ -70,7 +70,7 @@ func TestAHandlerThatAlwaysFailsEndsAsADeadLetter(t *testing.T) {
 	reg, job := charge(t, func(context.Context, order) error { return errors.New("bank is closed") })
 	trace := coretest.Run(t, reg, job, coretest.Config{})
 	if trace.Outcome != core.OutcomeDead || trace.Dead == nil || trace.Dead.Reason != core.ReasonExhausted ||
-		trace.Dead.Error != "bank is closed" || len(trace.Attempts) != 5 || trace.Took != 15*time.Second {
+		trace.Dead.Error != "bank is closed" || len(trace.Attempts) != 25 || trace.Took != 63*time.Hour+6*time.Minute+7*time.Second {
 		t.Errorf("ended as %s after %v with %+v:\n%s", trace.Outcome, trace.Took, trace.Dead, trace)
 	}
 }

@@ -50,10 +50,11 @@ func (k *kit) startOn(d core.Driver, hs handlers, adjust ...func(*core.EngineCon
 	}
 	cfg := core.EngineConfig{
 		Transport: "kit", Driver: d, Binding: k.b, Handlers: view,
-		Retry:           core.RetryPolicy{Type: core.RetryFixed, MaxAttempts: 3, BaseDelay: 20 * time.Millisecond},
-		ShutdownTimeout: k.limits.Patience / 2,
-		Listeners:       []core.Listener{k.ledger.listen},
-		Logger:          k.b.Logger,
+		Retry:            core.RetryPolicy{Type: core.RetryFixed, MaxAttempts: 3, BaseDelay: 20 * time.Millisecond},
+		FailUnregistered: true,
+		ShutdownTimeout:  k.limits.Patience / 2,
+		Listeners:        []core.Listener{k.ledger.listen},
+		Logger:           k.b.Logger,
 	}
 	for _, f := range adjust {
 		f(&cfg)

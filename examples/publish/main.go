@@ -20,7 +20,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	client := consumer.NewClient(driver, consumer.Recommended())
+	client := consumer.NewClient(driver)
 	id, err := closeOrder.Publish(context.Background(), client, order{ID: 7}, consumer.Delay(time.Second))
 	client.Close()
 	if err != nil {

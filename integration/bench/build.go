@@ -25,7 +25,7 @@ func buildFamily() family {
 		limit: riverName,
 		contenders: []contender{
 			{name: riverName, about: "riverqueue/river, with riverui in the shop"},
-			{name: ours, about: "consumer.Recommended on PostgreSQL, with package admin in the shop"},
+			{name: ours, about: "the defaults on PostgreSQL, with package admin in the shop"},
 		},
 		rows: []row{{trial{Row: buildWorker, Kind: "build"}, names}, {trial{Row: buildShop, Kind: "build"}, names}},
 		summary: []headline{

@@ -37,11 +37,9 @@ func (f featureSet) open(addr string, w worker) (core.Driver, []consumer.Option,
 	}
 	f.queue.Concurrency = w.concurrency
 	options := []consumer.Option{
-		consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))), consumer.WithQueue(queue, f.queue),
+		consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))), consumer.WithQueue(queue, f.queue), consumer.WithoutStores(),
 	}
-	if f.stateless {
-		broker = struct{ core.Driver }{broker} // a Redis driver would also be the state store
-	} else {
+	if !f.stateless {
 		options = append(options, consumer.WithState(store, ""))
 	}
 	if f.notifying {

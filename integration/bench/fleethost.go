@@ -54,7 +54,7 @@ func stockFleet(open openDriver) contender {
 			if err != nil {
 				return nil, err
 			}
-			client := consumer.NewClient(driver, consumer.Recommended())
+			client := consumer.NewClient(driver)
 			return func(batch []orderPaid) error { return publishOrdersTo(ctx, client, queueFor(batch[0]), batch) }, nil
 		},
 	}

@@ -40,7 +40,8 @@ func postgresWorker(name, about string, settings consumer.QueueConfig, finishes 
 			return nil, err
 		}
 		settings.Concurrency = w.concurrency
-		host := consumer.NewWorker(driver, queue, consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))), consumer.WithQueue(queue, settings))
+		host := consumer.NewWorker(driver, queue, consumer.WithoutStores(), consumer.WithState(driver, ""),
+			consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))), consumer.WithQueue(queue, settings))
 		consumer.Handle(host, jobType, func(ctx context.Context, p orderPaid) error {
 			err := w.handle(ctx, p)
 			if err != nil || !finishes {

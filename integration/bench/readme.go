@@ -72,8 +72,8 @@ func readmeFamily(base family, peer contender, open openDriver, held countHeld, 
 		limit:       peer.name,
 		contenders: []contender{
 			peer,
-			readmeSample{open: open}.contender(plainWorker, "the README's sample without consumer.Recommended", held),
-			readmeSample{open: open, recommended: true}.contender(trackedWorker, "the README's sample; timed until every record is complete", held),
+			readmeSample{open: open}.contender(plainWorker, "the README's sample with consumer.WithoutStores", held),
+			readmeSample{open: open, tracked: true}.contender(trackedWorker, "the README's sample; timed until every record is complete", held),
 		},
 		rows: []row{{drain, names}, {publish, names}},
 		summary: []headline{
@@ -150,8 +150,8 @@ func (b brokerWithStore) stop() error { return errors.Join(b.broker.stop(), b.st
 
 // readmeSample builds workers and clients as the README does.
 type readmeSample struct {
-	open        openDriver
-	recommended bool
+	open    openDriver
+	tracked bool
 }
 
 // connect returns a driver, the options for it, and a function that closes what it has opened.
@@ -162,10 +162,9 @@ func (s readmeSample) connect(addr string) (core.Driver, []consumer.Option, func
 	}
 	closeDriver := func() error { return driver.Close(context.Background()) }
 	options := []consumer.Option{consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil)))}
-	if !s.recommended {
-		return driver, options, closeDriver, nil
+	if !s.tracked {
+		return driver, append(options, consumer.WithoutStores()), closeDriver, nil
 	}
-	options = append(options, consumer.Recommended())
 	if os.Getenv(storeVariable) == "" {
 		return driver, options, closeDriver, nil
 	}

@@ -94,12 +94,12 @@ func (d *deployment) configure(s settings) {
 	d.Configure(edits.Replace(d.Broker.Translate(processes+"transports:\n  redis: {url: \"REDIS\"}")) + fmt.Sprintf(`
   records: {url: %q}
   keys: {url: %q}
-tracking: {transport: records, on_outage: %s}
+tracking: {transport: records%s}
 state: {transport: keys}
 databases: {main: {url: %q}}
 outbox: {database: main}
 handlers: {pooled: {worker: {%s, count: %d}}}
-`, d.urlOf(trackingStore), d.urlOf(stateStore), d.onOutage, d.db.URL, workers, poolSize))
+`, d.urlOf(trackingStore), d.urlOf(stateStore), d.outageKey(), d.db.URL, workers, poolSize))
 }
 
 func (d *deployment) start() *e2e.Program {

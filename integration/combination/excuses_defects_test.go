@@ -2,26 +2,10 @@ package combination
 
 import (
 	"slices"
-	"time"
 )
 
 // These excuses cover known defects of the product. At-least-once delivery does not force them, so each goes
 // when its defect is fixed.
-
-// mayLoseOutcome covers a job whose end was acknowledged during an outage of the tracking store that has outlasted its
-// host. Its record must still end, but says "lost". Only the broker could keep the outcome, in a new kind of message.
-func (m model) mayLoseOutcome(p *publish) excuse {
-	return firstExcuse(p.holds, func(h *hold) excuse {
-		ending := m.endOf(h.host)
-		if ending == nil || !m.staysDown(h.until, ending.end, trackingStore) {
-			return ""
-		}
-		// Before a crash, an acknowledgement waits for the store this long.
-		const commitWait = 5 * time.Second
-		hasGivenUp := ending.is(actRestart) || m.downtime(trackingStore, h.until, h.until) > commitWait
-		return excuseIf(hasGivenUp, "an outage outlasted the host that knew its outcome")
-	})
-}
 
 // mayLosePlace covers a suspect on a broker that cannot rewrite a message, and so appends a copy to count a crash.
 func (m model) mayLosePlace(r *run) excuse {

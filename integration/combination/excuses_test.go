@@ -219,6 +219,21 @@ func (m model) mayRunUnchecked(r *run) excuse {
 	return excuseIf(m.onOutage == tracking.OutageRun && isLongOutage, "on_outage: run")
 }
 
+// mayLoseOutcome covers a job whose end was acknowledged during an outage of the tracking store that has outlasted its
+// host, which on_outage: run asks for. Its record must still end, but says "lost".
+func (m model) mayLoseOutcome(p *publish) excuse {
+	return firstExcuse(p.holds, func(h *hold) excuse {
+		ending := m.endOf(h.host)
+		if m.onOutage != tracking.OutageRun || ending == nil || !m.staysDown(h.until, ending.end, trackingStore) {
+			return ""
+		}
+		// Before a crash, an acknowledgement waits for the store this long.
+		const commitWait = 5 * time.Second
+		hasGivenUp := ending.is(actRestart) || m.downtime(trackingStore, h.until, h.until) > commitWait
+		return excuseIf(hasGivenUp, "on_outage: run, and an outage outlasted the host that knew its outcome")
+	})
+}
+
 // mayLookNew covers another program's message that is delivered again. It has no identity, so it cannot be
 // told from a new job with the same content.
 func (m model) mayLookNew(p *publish, by time.Time) excuse {

@@ -85,6 +85,14 @@ func (v variant) watchesStatus() bool { return v == stalls || v == partial }
 
 func (s settings) tracked() bool { return s.onOutage != "" }
 
+// outageKey leaves the default unwritten.
+func (s settings) outageKey() string {
+	if s.onOutage == tracking.OutageRun {
+		return ", on_outage: run"
+	}
+	return ""
+}
+
 // hasFixedWindow and attachesWorkers follow from other settings, so that they change no scenario's steps.
 func (s settings) hasFixedWindow() bool {
 	return s.rate > 0 && !s.byTenant && s.burst == 2 && s.hosts == 2

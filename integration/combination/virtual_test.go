@@ -116,7 +116,7 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
 		w.Config += "notify: {url: 'https://chat.test'}\n"
 	}
 	if s.tracked() {
-		w.Config += fmt.Sprintf("tracking: {store: memory, on_outage: %s}\n", s.onOutage)
+		w.Config += fmt.Sprintf("tracking: {store: memory%s}\n", s.outageKey())
 	}
 	env.sharedConfig = w.Config
 	env.configure(s.atStart())

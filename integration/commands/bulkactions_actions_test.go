@@ -163,7 +163,7 @@ func TestCommandsCountAndAsk(t *testing.T) {
 	l.Expect("jobs cancel --process=paly --yes", 2, "paly")
 	l.Expect("jobs cancel --state=dead --yes", 2, "does not apply")
 	l.Expect("jobs cancel --all", 2, "cancel 5 jobs (5 delayed): add --yes")
-	l.Expect("jobs retry --all --dry-run", 0, "5 jobs (5 delayed) would be queued")
+	l.Expect("jobs retry --state=delayed --dry-run", 0, "5 jobs (5 delayed) would be queued")
 	l.Expect("jobs rm --search=J0 --yes", 0, "1 job removed", `"msg":"audit.change"`, `"search":"…"`)
 
 	declined := l.StartTerminal(24, 120, nil, "empty", "--process=play")

@@ -29,7 +29,7 @@ func TestPublishedJobsAreStoredByteForByte(t *testing.T) {
 	}
 	body := l.Client.LIndex(t.Context(), "dq:ready:{play}", 0).Val()
 	want := regexp.MustCompile(`^\{"v":1,"jobId":"` + id + `","jobType":"play\.job","payload":` + regexp.QuoteMeta(payload) +
-		`,"meta":\{"tenantId":"42","timeoutMs":1500\},"attempt":1,"maxAttempts":3,"createdAt":\d{10},"createdAtUs":\d{16}\}$`)
+		`,"meta":\{"tenantId":"42","timeoutMs":1500\},"attempt":1,"createdAt":\d{10},"createdAtUs":\d{16}\}$`)
 	if !want.MatchString(body) {
 		t.Errorf("the stored envelope is %s, want %s", body, want)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/ops/describe"
@@ -18,7 +19,7 @@ func TestTopologyApplyCreatesWhatExplainLists(t *testing.T) {
 		}
 		l := newToolLab(t, b)
 		explained := runToolJSON[describe.Explanation](l, 0, "explain", "--process="+b.Transport())
-		if len(explained.Topology) == 0 || explained.Retries[0].Total.Min != 1+2+4+8 {
+		if len(explained.Topology) == 0 || explained.Retries[0].Total.Min != (63*time.Hour+6*time.Minute+7*time.Second).Seconds() {
 			t.Fatalf("explain: %+v", explained)
 		}
 		if b.Transport() != "redis" { // Redis creates keys on first use

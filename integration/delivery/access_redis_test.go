@@ -28,18 +28,18 @@ func TestRefusedLoginsAndRightsAre78InEveryVerbAndSayWhatToChange(t *testing.T) 
 	for name, test := range map[string]struct{ login, want string }{
 		"a wrong password":  {"narrow:wrong@", "correct user and password in the URL"},
 		"no password":       {"", "put user and password into the URL"},
-		"a missing command": {"narrow:secret@", "may not run BLMOVE"},
+		"a missing command": {"narrow:secret@", "ACL SETUSER"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := e2e.NewRedisLabOn(t, l.Server, "")
 			l.Configure(strings.NewReplacer("REPLICAS", "1", "REDIS", strings.Replace(l.Server.URL(), "redis://", "redis://"+test.login, 1)).Replace(e2e.PlayConfig))
-			for i, args := range [][]string{
+			for _, args := range [][]string{
 				{"run", "--process=play"}, {"publish", "--process=play", "--type=x"}, {"stats"}, {"dlq", "ls", "--process=play"},
 			} {
 				want := test.want
-				if i > 0 && strings.HasPrefix(want, "may not") { // the server itself says which
-					want = "give the redis user of this URL access"
+				if isOperator := args[0] == "stats" || args[0] == "dlq"; isOperator && want == "ACL SETUSER" {
+					want = "give the redis user of this URL the ACL of its role"
 				}
 				if code, _, stderr := l.Run(e2e.Worker, args...); code != 78 || !strings.Contains(stderr, want) || strings.Contains(stderr, "wrong@") {
 					t.Errorf("%s: exit code %d: %s", args, code, stderr)

@@ -254,7 +254,7 @@ func TestDelayQueueMessagesStayInTheirForm(t *testing.T) {
 		t.Fatalf("publish ended with %d: %s", code, complaint)
 	}
 	ready := l.Client.LRange(t.Context(), "dq:ready:orders", 0, -1).Val()
-	if len(ready) != 2 || !strings.HasPrefix(ready[0], `{"id":"job_`) || !strings.Contains(ready[0], `"topic":"play.job","payload":{},"attempt":0,"max_retry":3,"born_at":`) ||
+	if len(ready) != 2 || !strings.HasPrefix(ready[0], `{"id":"job_`) || !strings.Contains(ready[0], `"topic":"play.job","payload":{},"attempt":0,"born_at":`) ||
 		!strings.HasPrefix(ready[1], `{"id":"b","topic":"play.job","payload":{"do":["RETRY","FAIL"]},"attempt":0,"max_retry":3,"born_at":1720764000`) {
 		t.Errorf("replayed and published are\n%s", strings.Join(ready, "\n"))
 	}

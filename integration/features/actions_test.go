@@ -241,11 +241,12 @@ func TestYieldedJobThatIsPurgedHoldsUpNothing(t *testing.T) {
 	})
 }
 
-func TestStoppingHostWaitsForTrackingToRecordAFinishedJob(t *testing.T) {
+func TestUnderOnOutageRunAStoppingHostWaitsToRecordAFinishedJob(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := newLab(t, newRedis(t))
 	l.Configure(regexp.MustCompile(`shutdown_timeout: \w+`).ReplaceAllString(l.ReadConfig(), "shutdown_timeout: 1m"))
+	l.Edit("tracking: {transport: store}", "tracking: {transport: store, on_outage: run}", "idempotency: {ttl: 1h}", "")
 	l.Publish("import", endlessImport)
 	worker := l.work()
 	l.AwaitRows("import", 1)

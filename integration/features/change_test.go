@@ -99,7 +99,7 @@ func TestPublishReportsResultsThatExpireBehindASlowJob(t *testing.T) {
 	jobs := `{"jobId":"slow","jobType":"play.job","payload":{"do":["SUCCESS"]}}` + "\n" + strings.Repeat(`{"jobType":"play.job","payload":{"quick":true}}`+"\n", 60)
 	publish := l.Start(e2e.Worker, nil, "publish", "--process=play", "--wait", "--delay=1h", "--file="+l.writeFile(jobs))
 	l.AwaitCount("play", tracking.StateDelayed, 61)
-	l.command("jobs", "retry", "--where=payload.quick=true", "--yes")
+	l.command("jobs", "retry", "--state=delayed", "--where=payload.quick=true", "--yes")
 	l.awaitRuns(60)
 	e2e.Eventually(t, limit, "the surplus has expired", func() bool {
 		counts, err := l.API.Counts(t.Context(), "play", "")

@@ -57,31 +57,27 @@ func TestCancelledJobsThatFallDueWhileRedisIsPausedNeverRun(t *testing.T) {
 	wantRuns(t, l.ReadLedger(), "kept")
 }
 
-func TestJobsRunTenSecondsIntoATrackingOutage(t *testing.T) {
-	for name, policy := range map[string]tracking.OutagePolicy{"default": "", "run": tracking.OutageRun} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, consumer.QueueConfig{}, func(t *testing.T, s *simulation) {
-				s.start(consumer.WithTracking(s.store, tracking.Options{OnOutage: policy}))
-				s.trackingDown.Store(true)
-				s.Publish("first", `{}`)
-				s.wantAfter(9 * time.Second)
-				s.wantAfter(2*time.Second, "first")
-				s.Publish("second", `{}`)
-				s.wantAfter(time.Second, "first", "second")
-				testenv.Must(t, s.worker.Ready())
-				s.wantEmptyQueue()
+func TestUnderOnOutageRunJobsRunTenSecondsIntoATrackingOutage(t *testing.T) {
+	simulate(t, consumer.QueueConfig{}, func(t *testing.T, s *simulation) {
+		s.start(consumer.WithTracking(s.store, tracking.Options{OnOutage: tracking.OutageRun}))
+		s.trackingDown.Store(true)
+		s.Publish("first", `{}`)
+		s.wantAfter(9 * time.Second)
+		s.wantAfter(2*time.Second, "first")
+		s.Publish("second", `{}`)
+		s.wantAfter(time.Second, "first", "second")
+		testenv.Must(t, s.worker.Ready())
+		s.wantEmptyQueue()
 
-				s.trackingDown.Store(false)
-				time.Sleep(5 * time.Second)
-				if job := s.Job("first"); job.State != tracking.StateComplete {
-					t.Errorf("after the outage the job is %s", job.State)
-				}
-				s.Publish("cancelled", `{}`, consumer.Delay(time.Second))
-				s.Cancel("cancelled")
-				s.wantAfter(5*time.Second, "first", "second")
-			})
-		})
-	}
+		s.trackingDown.Store(false)
+		time.Sleep(5 * time.Second)
+		if job := s.Job("first"); job.State != tracking.StateComplete {
+			t.Errorf("after the outage the job is %s", job.State)
+		}
+		s.Publish("cancelled", `{}`, consumer.Delay(time.Second))
+		s.Cancel("cancelled")
+		s.wantAfter(5*time.Second, "first", "second")
+	})
 }
 
 func TestOnOutageWaitHoldsJobsUntilTheStoreReturns(t *testing.T) {

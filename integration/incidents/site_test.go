@@ -42,7 +42,6 @@ tracking: {store: memory}
 notify: {url: "` + hookURL + `"}
 defaults:
   concurrency: 2
-  retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h}
 `
 )
 

@@ -61,7 +61,7 @@ var incidents = []incident{
 		lingers: 15 * time.Minute,
 	},
 	{
-		process: process{name: "unhandled"},
+		process: process{name: "unhandled", keys: "unregistered: dead"},
 		begin: func(s *site) func() {
 			s.publish("unhandled", "mail.v2", 299)
 			sim.Advance(time.Second)

@@ -195,7 +195,7 @@ func TestAURLFindsAQueueUnderItsOwnRedisKeys(t *testing.T) {
 	stop := startWorker(t, worker)
 	id := mustPublish(t, worker.Client(), closeOrder)
 	o.await("dlq ls", id)
-	o.expect("jobs ls", cli.ExitConfig, "consumer.Recommended")
+	o.await("jobs ls", id)
 	isFixed.Store(true)
 	stop()
 

@@ -237,12 +237,12 @@ func TestAHostDeclaresTheQueueOfASubscriberThatRunsElsewhere(t *testing.T) {
 func TestTheDeadLettersOfARemovedProcessAreReported(t *testing.T) {
 	t.Parallel()
 	s := newSwitching(t)
-	s.Configure(s.header + "processes:\n  billing: {transport: redis, queue: billing}\n  mail: {transport: redis, queue: mail}\n")
+	s.Configure(s.header + "processes:\n  billing: {transport: redis, queue: billing}\n  mail: {transport: redis, queue: mail, unregistered: dead}\n")
 	stop := startWorker(t, s.newWorker())
 	s.command("publish --type=unknown --process=mail")
 	e2e.Eventually(t, patience, "the job is dead", func() bool { return strings.Contains(s.expect("dlq ls --process=mail", 0), "unknown") })
 	stop()
-	s.Edit("  mail: {transport: redis, queue: mail}\n", "")
+	s.Edit("  mail: {transport: redis, queue: mail, unregistered: dead}\n", "")
 	// A new store without hosts looks like one that has just lost them, so status first gives them time to return.
 	e2e.Eventually(t, 2*patience, "status finds a problem", func() bool {
 		code, _, _ := s.Run(e2e.Stock, "status")

@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-func TestJobsFinishWhileTheStoreIsDown(t *testing.T) {
+func TestUnderOnOutageRunJobsFinishWhileTheStoreIsDown(t *testing.T) {
 	t.Parallel()
 	for name, outage := range map[string]struct{ begin, end func(*testredis.Server) }{
 		"killed": {(*testredis.Server).Kill, (*testredis.Server).Restart},
@@ -20,6 +20,7 @@ func TestJobsFinishWhileTheStoreIsDown(t *testing.T) {
 			t.Parallel()
 			l, n := track(e2e.NewRedisAdmin(t)), e2e.Sized(500, 20_000)
 			payload := func(int) string { return `{"ms":1}` }
+			l.Edit("tracking: {", "tracking: {on_outage: run, ")
 			worker := l.StartPlay()
 			l.AwaitAttempts(l.Push("play", "play.job", 0, n, payload)[0], tracking.StateComplete, 1)
 			outage.begin(l.Store)

@@ -79,12 +79,14 @@ func TestConcurrentPublishesShareTransactionsAndFailApart(t *testing.T) {
 
 func TestAFaultOfTheRecordsDoesNotFailAPublish(t *testing.T) {
 	each(t, func(t *testing.T, l lab) {
-		l.DB.Exec("ALTER TABLE consumer_tracking_records RENAME TO away")
 		client := l.client()
+		first, err := client.Publish(t.Context(), "play", "play.job", []byte(`{}`))
+		testenv.Must(t, err)
+		l.DB.Exec("ALTER TABLE consumer_tracking_records RENAME TO away")
 		id, err := client.Publish(t.Context(), "play", "play.job", []byte(`{}`))
 		testenv.Must(t, err)
 		inTx := publishIn(t, client, l.DB, sql.LevelDefault, true)
-		e2e.SameIDs(t, "jobs", l.Lab.Contents("play").Ready, []string{id, inTx})
+		e2e.SameIDs(t, "jobs", l.Lab.Contents("play").Ready, []string{first, id, inTx})
 	})
 }
 

@@ -99,7 +99,7 @@ func TestAHostIsRefusedForEachCommandThatAStoreUserLacks(t *testing.T) {
 func TestTheACLsInARefusalSuffice(t *testing.T) {
 	t.Parallel()
 	l, store := newLabOn(t, e2e.NewRedis(testredis.Start(t, e2e.DurableRedis...)), idempotency, rateLimit), testredis.Start(t)
-	for name := range optionalRules {
+	for _, name := range []string{"state", "tracking"} { // The process needs the first.
 		l.store(name, addUser(t, store, name, "on >secret"))
 		do(t, store, "ACL SETUSER "+name+" "+strings.Join(l.refusal(l.Work()), " "))
 	}

@@ -46,11 +46,12 @@ func TestMetricsShowAnOutageOfAStateStoreThatNoJobNeeds(t *testing.T) {
 func TestTrackingOutagePolicies(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	for _, policy := range []string{"run", "wait"} {
+	for _, policy := range []string{"run", "default"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			l, store := newLab(t), testredis.Start(t, e2e.DurableRedis...)
 			l.store("tracking", store.URL(), "on_outage: "+policy)
+			l.Configure(strings.Replace(l.ReadConfig(), "on_outage: default, ", "", 1))
 			cancelled, deliver := l.holdCancelled()
 			store.Kill()
 			deliver()

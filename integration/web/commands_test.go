@@ -55,7 +55,7 @@ func TestSQLDeadLettersAreServed(t *testing.T) {
 	testsql.Each(t, func(t *testing.T, server *testsql.Server) {
 		lab := webtest.RedisLab(t, fmt.Sprintf(`
 databases: {main: {url: %q}}
-defaults: {dead_letter: {driver: sql, database: main}}
+defaults: {unregistered: dead, dead_letter: {driver: sql, database: main}}
 handlers: {known: {log: {}}}
 admin: {listen: "127.0.0.1:0"}
 `, server.Migrated(t).URL))

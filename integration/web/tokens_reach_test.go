@@ -13,7 +13,7 @@ import (
 // reachConfig has a process without types, which could run the handlers of payroll.
 const reachConfig = `
 transports: {redis: {url: %q}}
-defaults: {shutdown_timeout: 10ms, retry: {base_delay: 1h, max_delay: 1h}}
+defaults: {unregistered: dead, shutdown_timeout: 10ms, retry: {base_delay: 1h, max_delay: 1h}}
 processes:
   play: {transport: redis, queue: play}
   mail: {transport: redis, queue: mail, types: ["mail.*", payroll.slip]}

@@ -152,7 +152,7 @@ func TestDebugHandlesEveryKindOfHandler(t *testing.T) {
 	})
 	t.Run("Command", func(t *testing.T) {
 		lab := debugLab(t, `{exec: {command: [sh, -c, 'echo "shown $CONSUMER_FOREGROUND"; exit 100']}}`)
-		expectDebug(t, lab, []string{"--type=t"}, 1, "shown 1\n", ": DISCARD\n")
+		expectDebug(t, lab, []string{"--type=t"}, 1, "shown 1\n", ": FAIL\n")
 		expectDebug(t, lab, []string{"--type=t", "--", "sh", "-c", "exit 0"}, 0, ": SUCCESS\n")
 	})
 	t.Run("WorkerWithoutALibrary", func(t *testing.T) {

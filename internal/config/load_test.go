@@ -70,7 +70,7 @@ func TestEveryValueReachesItsField(t *testing.T) {
 	if want := []processes.Endpoint{{Name: "redis", URL: "redis://:hush-hush@127.0.0.1:6379/0", Pool: 9}, {Name: "dev", URL: "embedded://redis", Pool: 10}}; !reflect.DeepEqual(c.Transports, want) {
 		t.Errorf("transports %+v", c.Transports)
 	}
-	retry := core.RetryPolicy{Type: core.RetryLinear, MaxAttempts: 7, BaseDelay: time.Second, Multiplier: 2, MaxDelay: 5 * time.Minute}
+	retry := core.RetryPolicy{Type: core.RetryLinear, MaxAttempts: 7, BaseDelay: time.Second, Multiplier: 2, MaxDelay: 6 * time.Hour}
 	fixed := retry
 	fixed.Type, fixed.MaxAttempts = core.RetryFixed, 2
 	want := processes.Spec{
@@ -155,7 +155,7 @@ func TestTheNearestLayerWins(t *testing.T) {
 		"the environment over defaults":  {defaults + oneProcess(), env, values{3, 3 * time.Second, 3, 33 * time.Second, 3 * time.Second, "log_only", "three:", "JOB_MAX_ATTEMPTS"}},
 		"an empty variable is unset":     {defaults + oneProcess(), empty, values{4, 4 * time.Second, 4, 44 * time.Second, 4 * time.Second, "auto", "four:", "defaults (consumer.yaml:2)"}},
 		"defaults over built-in values":  {defaults + oneProcess(), nil, values{4, 4 * time.Second, 4, 44 * time.Second, 4 * time.Second, "auto", "four:", "defaults (consumer.yaml:2)"}},
-		"built-in values":                {oneProcess(), nil, values{5, time.Second, 2, 5 * time.Minute, 2 * time.Minute, "auto", "job:dead:", "built-in"}},
+		"built-in values":                {oneProcess(), nil, values{25, time.Second, 2, 6 * time.Hour, 2 * time.Minute, "auto", "job:dead:", "built-in"}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -95,7 +95,7 @@ func TestEveryValueIsShownWithItsSource(t *testing.T) {
 		"processes.job-redis.types":                            "[order.*, mail.*] | consumer.yaml:17",
 		"processes.job-redis.shutdown_timeout":                 "1m30s | consumer.yaml:22",
 		"processes.job-redis.retry.max_attempts":               "3 | JOB_MAX_ATTEMPTS",
-		"processes.job-redis.retry.max_delay":                  "5m | built-in",
+		"processes.job-redis.retry.max_delay":                  "6h | built-in",
 		"processes.job-redis.retry.jitter":                     "0 | consumer.yaml:29",
 		"processes.job-redis.redis.prefix":                     "jobs | defaults (consumer.yaml:11)",
 		"processes.job-redis.retry_types.order.*.max_attempts": "2 | consumer.yaml:31",

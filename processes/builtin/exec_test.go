@@ -30,7 +30,7 @@ func TestExecResults(t *testing.T) {
 		"65":                         {"echo >&2 no such order; exit 65", outcome{core.StatusFail, policyDelay, "no such order"}},
 		"75":                         {"exit 75", outcome{core.StatusRetry, policyDelay, "exit status 75"}},
 		"76":                         {"exit 76", outcome{core.StatusDefer, policyDelay, "exit status 76"}},
-		"100":                        {"exit 100", outcome{core.StatusDiscard, policyDelay, "exit status 100"}},
+		"100":                        {"exit 100", outcome{core.StatusFail, policyDelay, "exit status 100"}},
 		"255":                        {"exit 255", outcome{core.StatusRetry, policyDelay, "exit status 255"}},
 		"a signal":                   {"kill -SEGV $$", outcome{core.StatusRetry, policyDelay, "signal: segmentation fault"}},
 		"a signal after a reply":     {`echo '{"status":"SUCCESS"}'; kill -KILL $$`, outcome{core.StatusRetry, policyDelay, "signal: killed"}},
@@ -41,7 +41,7 @@ func TestExecResults(t *testing.T) {
 		"a reply overrides stderr":   {`echo >&2 noise; echo '{"status":"RETRY","error":"why"}'`, outcome{core.StatusRetry, policyDelay, "why"}},
 		"long stdout":                {`head -c 300000 /dev/zero | tr '\0' x; echo; echo '{"status":"FAIL","error":"end"}'`, outcome{core.StatusFail, policyDelay, "end"}},
 		"unread stdin":               {"exec 0<&-; exit 65", outcome{core.StatusFail, policyDelay, "exit status 65"}},
-		"surviving grandchild":       {"sleep 30 & exit 100", outcome{core.StatusDiscard, policyDelay, "exit status 100"}},
+		"surviving grandchild":       {"sleep 30 & exit 100", outcome{core.StatusFail, policyDelay, "exit status 100"}},
 		"bytes that are not UTF-8":   {`printf 'caf\351' >&2; exit 65`, outcome{core.StatusFail, policyDelay, "caf?"}},
 	}
 	for name, c := range cases {

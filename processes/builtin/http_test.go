@@ -49,7 +49,7 @@ func TestHTTPResults(t *testing.T) {
 		"405":                           {405, "", "", outcome{core.StatusFail, policyDelay, "HTTP 405"}},
 		"408":                           {408, "", "", outcome{core.StatusRetry, policyDelay, "HTTP 408"}},
 		"409":                           {409, "", "", outcome{core.StatusRetry, policyDelay, "HTTP 409"}},
-		"410":                           {410, "", "", outcome{core.StatusDiscard, policyDelay, "HTTP 410"}},
+		"410":                           {410, "", "", outcome{core.StatusFail, policyDelay, "HTTP 410"}},
 		"413":                           {413, "", "", outcome{core.StatusFail, policyDelay, "HTTP 413"}},
 		"415":                           {415, "", "", outcome{core.StatusFail, policyDelay, "HTTP 415"}},
 		"422 with a message":            {422, "", `{"error":"no such order"}`, outcome{core.StatusFail, policyDelay, `HTTP 422: {"error":"no such order"}`}},

@@ -209,7 +209,7 @@ func TestOpenSourceReturnsSetupErrors(t *testing.T) {
 		w.url = "redis://" + strings.Replace(address, "HOST", w.server.Addr, 1)
 		return w.driver(quick)
 	}
-	setup("a denied command", "may not run LPUSH", at("reader:canary@HOST"))
+	setup("a denied command", "ACL SETUSER <user name> +lpush", at("reader:canary@HOST"))
 	setup("a wrong password", "correct user and password", at("reader:wrong-canary@HOST"))
 	setup("a database that is not there", "number of a database", at("HOST/99"))
 	setup("an unknown key style", "key_style", w.driver(quick), func(b *core.Binding) { b.Options = Options{KeyStyle: "php"} })

@@ -42,7 +42,7 @@ func TestPeekSaysWhatAWorkerWouldDo(t *testing.T) {
 		`{"type":"order.paid","until":1720764000}`, `{"type":"order.paid","filler":"` + strings.Repeat("x", 100) + `"}`,
 	}
 	push(t, server, "events", bodies...)
-	for keys, unregistered := range map[string]string{"": "dead", ", unregistered: skip": "skip", ", unregistered: retry": "delay"} {
+	for keys, unregistered := range map[string]string{"": "delay", ", unregistered: dead": "dead", ", unregistered: skip": "skip", ", unregistered: retry": "delay"} {
 		var messages []struct{ Action string }
 		out := execute(t, eventsConfig(server, mapped+", max_size: 100"+keys), "peek", "--process=events", "--limit=10", "-o", "json")
 		if err := json.Unmarshal([]byte(out.stdout), &messages); err != nil {

@@ -216,7 +216,7 @@ func TestHandlerGetsTheMessageOrNil(t *testing.T) {
 	coretest.Run(t, handlers, protobufJob(t, producerSchema, menuData), coretest.Config{})
 	coretest.Run(t, handlers, parse(t, format.Raw(), nil), coretest.Config{})
 	trace := coretest.Run(t, handlers, parse(t, format.Raw(), []byte("\xff")), coretest.Config{})
-	if fmt.Sprint(got) != "[false food true ]" || len(trace.Attempts) != 1 || trace.Dead == nil {
+	if fmt.Sprint(got) != "[false food true ]" || len(trace.Attempts) != core.DefaultRetryPolicy().MaxAttempts || trace.Dead == nil {
 		t.Errorf("the handler got %q, and the bad message %v", got, trace)
 	}
 }

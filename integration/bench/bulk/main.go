@@ -110,7 +110,7 @@ func measure(ctx context.Context, driver core.Driver, postgres *testsql.Server, 
 		return 0, err
 	}
 	defer db.Close()
-	worker := consumer.NewWorker(driver, recordVisit.Queue(), consumer.WithLogger(slog.New(slog.DiscardHandler)))
+	worker := consumer.NewWorker(driver, recordVisit.Queue(), consumer.WithoutStores(), consumer.WithLogger(slog.New(slog.DiscardHandler)))
 	requests := make([]consumer.Request, jobs)
 	for i := range requests {
 		requests[i] = recordVisit.Request(visit{i, "/products/0123456789"})

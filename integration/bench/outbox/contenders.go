@@ -54,7 +54,7 @@ func (b *bench) openOutbox(ctx context.Context, pool *pgxpool.Pool, handled func
 		return contender{}, err
 	}
 	db := postgres.New(stdlib.OpenDBFromPool(pool))
-	worker := consumer.NewWorker(driver, "orders", consumer.WithOutbox(db), consumer.WithLogger(errorLogger()))
+	worker := consumer.NewWorker(driver, "orders", consumer.WithOutbox(db), consumer.WithoutStores(), consumer.WithLogger(errorLogger()))
 	consumer.Handle(worker, sample.Kind(), func(context.Context, order) error {
 		handled()
 		return nil

@@ -66,7 +66,7 @@ func relayOnly(ctx context.Context, databaseURL, redisURL string) error {
 	if err != nil {
 		return err
 	}
-	worker := consumer.NewWorker(driver, "idle", consumer.WithOutbox(db), consumer.WithLogger(errorLogger()))
+	worker := consumer.NewWorker(driver, "idle", consumer.WithOutbox(db), consumer.WithoutStores(), consumer.WithLogger(errorLogger()))
 	consumer.Handle(worker, sample.Kind(), func(context.Context, order) error { return nil })
 	return worker.Run(ctx)
 }

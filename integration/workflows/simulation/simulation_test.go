@@ -90,6 +90,7 @@ processes:
     transport: p
     queue: p
     shutdown_timeout: 5s
+    unregistered: dead
     retry: {type: fixed, max_attempts: 2, base_delay: 10s, jitter: 0}
     `
 

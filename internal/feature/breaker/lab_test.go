@@ -59,7 +59,7 @@ func simulate(t *testing.T, shape drivertest.Shape, keys string, test func(*test
 		sim.SkipToPresent()
 		l := &lab{World: w, t: t, broker: w.AddBroker("broker", shape), registry: core.NewRegistry()}
 		w.Features = []host.Feature{Feature, ratelimit.Feature, waiting.Feature}
-		w.Config = fmt.Sprintf("transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\n"+
+		w.Config = fmt.Sprintf("transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\ndefaults: {retry: {max_attempts: 5}}\n"+
 			"processes:\n  p: {transport: broker, queue: q, concurrency: %d, %s}\n", slots, keys)
 		testenv.Must(t, l.registry.Handle("*", l.run))
 		l.client = w.OpenForTest(sim.Program{Role: host.RoleClient})

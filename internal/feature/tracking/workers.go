@@ -48,7 +48,7 @@ func WorkersFeature(s *host.Service) (host.Attachment, error) {
 		reportWorkers(ctx, s, tracker)
 		return nil
 	})
-	a.Changes = func(host.ChangeKind) host.Answer { return host.Answer{Unaffected: "its reports name no job"} }
+	a.Changes = host.Unaffected("its reports name no job")
 	if isTracked {
 		a.Value = &workerCheck{service: s, tracker: tracker}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -96,7 +97,7 @@ func TestActionsKeepTheCheckpointOfACrashedJob(t *testing.T) {
 		"empty and retry in bulk": func(ctx context.Context, s *site) error {
 			_, err := Empty(ctx, s.client, "p", tracking.ActionOptions{})
 			testenv.Must(s.T, err)
-			_, err = s.jobs.Apply(ctx, ActionRetry, tracking.Selection{All: true}, tracking.ActionOptions{})
+			_, err = s.jobs.Apply(ctx, ActionRetry, tracking.Selection{State: tracking.StateDiscarded}, tracking.ActionOptions{})
 			return err
 		},
 		"cancel, and retry after the drop": func(ctx context.Context, s *site) error {
@@ -130,8 +131,8 @@ func TestRescheduleIsRefusedWhileTheCheckpointCannotBeRead(t *testing.T) {
 	})
 }
 
-// finishInAnOutage returns a host that has acknowledged the job j, and cannot record that until isDown is cleared.
-func (s *site) finishInAnOutage(isDown *atomic.Bool) *sim.Host {
+// finishInAnOutage returns a host that has finished the job j, and cannot record that until isDown is cleared.
+func (s *site) finishInAnOutage(isDown *atomic.Bool, policy tracking.OutagePolicy) *sim.Host {
 	registry := core.NewRegistry()
 	testenv.Must(s.T, registry.Handle("t", func(context.Context, *core.Job) error {
 		s.runs.Add(1)
@@ -139,16 +140,28 @@ func (s *site) finishInAnOutage(isDown *atomic.Bool) *sim.Host {
 		return nil
 	}))
 	s.publish("j", "t", 0)
-	worker := s.Start(sim.Program{Registry: registry, Records: s.recordsUnless(isDown)})
+	edit := func(cfg *config.Config) { cfg.Tracking.OnOutage = policy }
+	worker := s.Start(sim.Program{Registry: registry, Records: s.recordsUnless(isDown), Edit: edit})
 	sim.Advance(10 * time.Second)
 	return worker
 }
 
 func TestJobEndsIfItsHostRestartsWhileTrackingIsDown(t *testing.T) {
-	for outage, want := range map[time.Duration]string{20 * time.Second: "complete ", time.Minute: "discarded lost"} {
+	for _, test := range []struct {
+		policy tracking.OutagePolicy
+		outage time.Duration
+		want   string
+		runs   int64
+	}{
+		{tracking.OutageWait, 20 * time.Second, "complete ", 1},
+		{tracking.OutageWait, time.Minute, "complete ", 2},
+		{tracking.OutageRun, 20 * time.Second, "complete ", 1},
+		{tracking.OutageRun, time.Minute, "discarded lost", 1},
+	} {
+		outage := test.outage
 		onSite(t, func(t *testing.T, s *site) {
 			var isDown atomic.Bool
-			worker := s.finishInAnOutage(&isDown)
+			worker := s.finishInAnOutage(&isDown, test.policy)
 			time.AfterFunc(outage, func() { isDown.Store(false) })
 			began := time.Now()
 			worker.Stop()
@@ -159,23 +172,25 @@ func TestJobEndsIfItsHostRestartsWhileTrackingIsDown(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			job, err := s.jobs.Wait(ctx, "j")
-			if string(job.State)+" "+job.Reason != want || s.runs.Load() != 1 {
-				t.Errorf("after %s: %d runs, %+v, %v", outage, s.runs.Load(), job, err)
+			if string(job.State)+" "+job.Reason != test.want || int64(s.runs.Load()) != test.runs {
+				t.Errorf("%+v: %d runs, %+v, %v", test, s.runs.Load(), job, err)
 			}
 		})
 	}
 }
 
 func TestSecondSignalEndsTheWaitForTracking(t *testing.T) {
-	onSite(t, func(t *testing.T, s *site) {
-		worker := s.finishInAnOutage(new(atomic.Bool))
-		time.AfterFunc(time.Second, worker.Manager().Abort)
-		began := time.Now()
-		worker.Stop()
-		if time.Since(began) > 3*time.Second {
-			t.Errorf("the shutdown took %s", time.Since(began))
-		}
-	})
+	for _, policy := range []tracking.OutagePolicy{tracking.OutageWait, tracking.OutageRun} {
+		onSite(t, func(t *testing.T, s *site) {
+			worker := s.finishInAnOutage(new(atomic.Bool), policy)
+			time.AfterFunc(time.Second, worker.Manager().Abort)
+			began := time.Now()
+			worker.Stop()
+			if time.Since(began) > 3*time.Second {
+				t.Errorf("under %s, the shutdown took %s", policy, time.Since(began))
+			}
+		})
+	}
 }
 
 func TestLostRecordFollowsAJobThatTurnsUp(t *testing.T) {

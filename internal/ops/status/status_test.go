@@ -184,7 +184,7 @@ func TestBrokerThatIsDownOrFullIsOneProblem(t *testing.T) {
 func TestStuckHandlerAndDifferentConfigsAreWarnings(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
 		s.start()
-		s.Config = twoProcesses + "  late: {transport: main, queue: late, handler_timeout: 1s}\n" + withState
+		s.Config = twoProcesses + "  late: {transport: main, queue: late, handler_timeout: 1s, retry: {max_attempts: 5}}\n" + withState
 		registry := core.NewRegistry()
 		testenv.Must(s.t, registry.Handle("*", func(context.Context, *core.Job) error {
 			<-t.Context().Done()

@@ -15,7 +15,7 @@ import (
 var featureCalls = []string{
 	"audit.From", "audit.Recorded",
 	"checkpoint.Stored", "outbox.HasLater", "fleet.ReadWorkers", "fleet.Worker",
-	"inserts.ReviewJobs", "inserts.ReviewAll",
+	"inserts.ReviewJobs", "inserts.ReviewAll", "tracking.CheckWorkers",
 }
 
 // brokerActs change messages or dead letters, so they belong between the steps of the path.

@@ -23,8 +23,8 @@ func combinationMutants() []mutant {
 			old: "then return not cleansUp(s) end", new: "then return false end",
 		},
 		{
-			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/stage.go", pkg: pkg, test: test, says: violation,
-			old: "	if !h.commit(ctx) {\n", new: "	if len(updates) > 0 {\n",
+			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/outcome.go", pkg: pkg, test: test, says: violation,
+			old: "	areRecorded := true\n", new: "	areRecorded := true\n	tickets = nil\n",
 		},
 	}
 }

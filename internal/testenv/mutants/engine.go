@@ -189,7 +189,7 @@ func runnerMutants() []mutant {
 		},
 		{
 			bug: "max_defers ignored", file: "core/engine_unregistered.go", pkg: pkg, test: "TestUnregisteredRetryIsABoundedBackoff/republishing",
-			old: "	if !mayWait || deferrals >= p.MaxDefers {", new: "	if !mayWait {",
+			old: "	if !mayWait || job.Meta.Deferred() >= p.MaxDefers {", new: "	if !mayWait {",
 		},
 		{
 			bug: "deadline ignored", file: "core/engine_decision.go", pkg: "./core/drivertest", test: "TestTheBrokerInMemoryKeepsTheContractInEveryShape/republishing/outcome:_a_passed_deadline_discards_the_job_unrun",

@@ -162,9 +162,9 @@ func ruleFaults() []mutant {
 			new: "t.decision.Verdict == VerdictDone",
 		},
 		{
-			says: "record", bug: "only the last outcome of a batch is recorded", file: "tracking/stage.go",
-			old: "\t\tupdates[i] = r.finish(false)\n",
-			new: "\t\tif i == len(runs)-1 {\n\t\t\tupdates[i] = r.finish(false)\n\t\t}\n",
+			says: "record", bug: "only the last outcome of a batch is recorded", file: "tracking/outcome.go",
+			old: "\t\tr.finish(false)\n",
+			new: "\t\tif i == len(runs)-1 {\n\t\t\tr.finish(false)\n\t\t}\n",
 		},
 		{
 			says: "status", bug: "only known symptoms are problems", file: "internal/ops/status/progress.go", test: "TestVirtualClock/stalls",

@@ -6,7 +6,7 @@ func workflowMutants() []mutant {
 	return []mutant{
 		{
 			bug: "workflow: a job is acknowledged although its commit failed", file: "core/engine_completer.go", pkg: "./core", test: "TestFailedCommitHoldsOnlyItsOwnJobs",
-			old: "needsCommit := err != nil && !t.isLost()", new: "needsCommit := false",
+			old: "if err == nil || t.isLost() {", new: "if err != nil || err == nil {",
 		},
 		{
 			bug: "workflow: a cancellation during completion is not committed", file: "core/engine_completer.go", pkg: "./core", test: "TestCommitSeesACancellationFromComplete",

@@ -55,7 +55,7 @@ function processName(processor) {
 /**
  * The host has one limit for all queues, and cannot see a removeOnComplete that is passed to add.
  * @param {QueueWorker[]} processors
- * @param {boolean} hasDefault is false for runWorker, whose users rely on a day of records
+ * @param {boolean} hasDefault is false for runWorker, whose users rely on the host's larger default
  */
 function maxComplete(processors, hasDefault) {
   if (fileHasMaxComplete()) return undefined;

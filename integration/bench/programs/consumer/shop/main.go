@@ -29,7 +29,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	daily := jobs.BuildReport.Schedule(consumer.Schedule{Name: "report", Every: 24 * time.Hour}, jobs.Report{Days: 1})
-	worker := consumer.NewWorker(driver, jobs.Queue, consumer.Recommended(), consumer.WithSchedule(daily))
+	worker := consumer.NewWorker(driver, jobs.Queue, consumer.WithSchedule(daily))
 	jobs.Register(worker)
 	dashboard, err := admin.NewHandler(worker.Client(), admin.HandlerOptions{Prefix: "/jobs", Token: os.Getenv("ADMIN_TOKEN")})
 	if err != nil {

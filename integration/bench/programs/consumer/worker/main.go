@@ -19,7 +19,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	worker := consumer.NewWorker(driver, "orders", consumer.Recommended())
+	worker := consumer.NewWorker(driver, "orders")
 	closeOrder.Handle(worker, func(_ context.Context, o order) error {
 		log.Println("closing order", o.ID)
 		return nil

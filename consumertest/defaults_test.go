@@ -11,7 +11,7 @@ import (
 
 var flaky = consumer.Define[struct{}]("q", "flaky")
 
-func TestRecommendedGivesItsAttemptsWithoutAServer(t *testing.T) {
+func TestAJobHasTheDefaultAttempts(t *testing.T) {
 	runs := 0
 	register := func(w *consumer.Worker) {
 		flaky.Handle(w, func(context.Context, struct{}) error {
@@ -19,14 +19,14 @@ func TestRecommendedGivesItsAttemptsWithoutAServer(t *testing.T) {
 			return io.EOF
 		})
 	}
-	result := consumertest.Run(t, register, flaky, struct{}{}, consumer.Recommended())
+	result := consumertest.Run(t, register, flaky, struct{}{})
 	if result.Outcome != consumertest.Dead || runs != 25 {
 		t.Errorf("%d runs, and then %s", runs, result)
 	}
 }
 
-func TestARecommendedClientLeavesTheAttemptLimitToTheWorker(t *testing.T) {
-	client, recorder := consumertest.NewClient(t, consumer.Recommended())
+func TestAClientLeavesTheAttemptLimitToTheWorker(t *testing.T) {
+	client, recorder := consumertest.NewClient(t, consumer.Recommended(), consumer.WithQueue("q", consumer.QueueConfig{Retry: consumer.RetryPolicy{MaxAttempts: 30}}))
 	for _, options := range [][]consumer.PublishOption{nil, {consumer.Attempts(20)}} {
 		if _, err := flaky.Publish(t.Context(), client, struct{}{}, options...); err != nil {
 			t.Fatal(err)
