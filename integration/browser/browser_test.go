@@ -12,6 +12,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
@@ -59,13 +60,21 @@ const watchProblems = `
 	new ReportingObserver((all) => problems.push(...all.map((r) => JSON.stringify(r.body))), {types: ["csp-violation"], buffered: true}).observe();
 	window.match = (selector, text) => [...document.querySelectorAll(selector)].find((e) => e.textContent.includes(text));`
 
+// open shows a route. It signs in first if the site has no configured token.
 func (b browser) open(s *webtest.Site, route string) page {
-	p := page{b, s.T}
-	p.do(chromedp.EmulateViewport(1280, 800), chromedp.Navigate(s.Base+"/#/"+route))
+	if s.Token == e2e.MadeToken() {
+		page{b, s.T}.do(chromedp.Navigate(s.Base+"/#token="+s.Token), chromedp.Navigate("about:blank"))
+	}
+	return b.openURL(s.T, s.Base+"/#/"+route)
+}
+
+func (b browser) openURL(t *testing.T, url string) page {
+	p := page{b, t}
+	p.do(chromedp.EmulateViewport(1280, 800), chromedp.Navigate(url))
 	p.eval(watchProblems + `""`)
-	s.T.Cleanup(func() {
+	t.Cleanup(func() {
 		if problems := p.eval(`problems.join("\n")`); problems != "" {
-			s.T.Error(problems)
+			t.Error(problems)
 		}
 		p.do(chromedp.Navigate("about:blank"))
 	})

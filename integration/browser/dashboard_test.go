@@ -23,6 +23,8 @@ func TestDashboard(t *testing.T) {
 	t.Run("ListsShowTheCauseOfALongError", b.testLongError)
 	t.Run("PollsWhenStreamsCannotFlush", b.testPollsWhenStreamsCannotFlush)
 	t.Run("LoginThroughMiddleware", b.testLoginThroughMiddleware)
+	t.Run("SignInLink", b.testSignInLink)
+	t.Run("SignInLinkInAnOpenTab", b.testSignInLinkInAnOpenTab)
 	t.Run("NamedTokens", b.testNamedTokens)
 	t.Run("Support", b.testSupport)
 	t.Run("AuditTrail", b.testAuditTrail)

@@ -28,7 +28,7 @@ func (b browser) testFleet(t *testing.T) {
 		return server
 	}
 	server := serve()
-	p := b.open(&webtest.Site{Client: webtest.Client{T: t, Base: "http://" + address}}, "hosts")
+	p := b.open(&webtest.Site{Client: webtest.Local(t, address)}, "hosts")
 	p.see(".empty", "No hosts")
 	ids := lab.Push("play", "play.job", 0, 1, func(int) string { return "{}" })
 	p.see(".alert", "play has 1 job and no live worker")
@@ -58,7 +58,7 @@ func (b browser) testFleet(t *testing.T) {
 		ran := len(lab.ReadLedger())
 		p.until(fmt.Sprintf("Math.abs(%s - %d) <= 0.02 * %[2]d", tile("Completed"), ran))
 	}
-	webtest.Client{T: t, Base: "http://" + address}.Await("/api/v1/history", fmt.Sprintf(`{"total":{"completed":%d}}`, len(lab.ReadLedger())))
+	webtest.Local(t, address).Await("/api/v1/history", fmt.Sprintf(`{"total":{"completed":%d}}`, len(lab.ReadLedger())))
 	seeTotal()
 
 	p.visit("hosts")

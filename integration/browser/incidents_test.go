@@ -24,7 +24,7 @@ func (b browser) testIncidents(t *testing.T) {
 	lab.Start(e2e.Worker, nil, "serve", "--listen="+address)
 	host := cli.Work()
 	e2e.AwaitReadiness(t, address, http.StatusOK, webtest.Patience)
-	api := webtest.Client{T: t, Base: "http://" + address}
+	api := webtest.Local(t, address)
 	p := b.open(&webtest.Site{Client: api}, "")
 	const green = ".problems [data-tone=green]"
 	p.seeTile("Running", 0)

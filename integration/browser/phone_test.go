@@ -27,7 +27,7 @@ func (b browser) testASilencedProblemHidesNoActiveOne(t *testing.T) {
 	lab := e2e.NewRedisAdmin(t)
 	lab.Append(fmt.Sprintf("state: {transport: redis}\ntracking: {transport: redis}\nnotify: {url: %q}\n", chat.URL))
 	host := e2e.CLI{Lab: lab, Binary: e2e.Worker}.Work()
-	api := webtest.Client{T: t, Base: "http://" + host.AdminAddr()}
+	api := webtest.Local(t, host.AdminAddr())
 	api.Call("POST /api/v1/jobs", `{"type":"play.job","payload":{"do":["FAIL"]}}`, http.StatusCreated)
 	p := b.open(&webtest.Site{Client: api}, "")
 	p.see(".problems .alert", "died in process play")

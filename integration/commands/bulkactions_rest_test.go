@@ -30,7 +30,7 @@ func (a api) call(route, body string, status int, want string, headers ...string
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Set(headers[i], headers[i+1])
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := e2e.SignedIn.Do(request)
 	if err != nil {
 		a.t.Fatal(err)
 	}

@@ -169,7 +169,7 @@ func (s *failureSite) send(route, body string, headers ...string) *http.Response
 	for pair := range slices.Chunk(headers, 2) {
 		request.Header.Set(pair[0], pair[1])
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := e2e.SignedIn.Do(request)
 	testenv.Must(s.t, err)
 	return response
 }

@@ -30,7 +30,7 @@ func TestAFullDiskUnderTheLogLosesNoJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := exec.Command(path, "--config", l.ConfigFile, "--log-level=debug", "run", "--process=play")
-	p.Env = []string{"LEDGER=" + l.LedgerFile, "PATH=" + os.Getenv("PATH")}
+	p.Env = []string{"LEDGER=" + l.LedgerFile, "PATH=" + os.Getenv("PATH"), e2e.StateEnv()}
 	p.Stdout, p.Stderr = full, full
 	if err := p.Start(); err != nil {
 		t.Fatal(err)

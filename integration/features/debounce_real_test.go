@@ -109,7 +109,7 @@ func TestCommandLineAndREST(t *testing.T) {
 	host := work(l)
 	post := func(meta string) (int, string) {
 		body := `{"jobs":[{"type":"play.job","id":"a","meta":{"debounceKey":"rest","debounceMs":3000}},{"type":"play.job","id":"b","meta":{` + meta + `}}]}`
-		response, err := http.Post("http://"+host.AdminAddr()+"/api/v1/jobs/batch", "application/json", strings.NewReader(body))
+		response, err := e2e.SignedIn.Post("http://"+host.AdminAddr()+"/api/v1/jobs/batch", "application/json", strings.NewReader(body))
 		testenv.Must(t, err)
 		defer response.Body.Close()
 		text, err := io.ReadAll(response.Body)

@@ -138,7 +138,7 @@ func TestScheduleRoutes(t *testing.T) {
 		}
 		method, path, _ := strings.Cut(route, " ")
 		request, response := httptest.NewRequest(method, "http://localhost/api/v1/schedules"+path, strings.NewReader(body)), httptest.NewRecorder()
-		request.RemoteAddr = "127.0.0.1:1"
+		request.Header.Set("Authorization", "Bearer "+e2e.MadeToken())
 		for pair := range slices.Chunk(append(headers, "Content-Type", "application/json"), 2) {
 			request.Header.Set(pair[0], pair[1])
 		}

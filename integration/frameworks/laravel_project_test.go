@@ -102,7 +102,7 @@ func newProject(t *testing.T, servers laravelServers, name string, settings ...s
 	testenv.Must(p.t, os.Symlink(binary, filepath.Join(p.root, "bin/consumer")))
 	testenv.Must(p.t, os.Symlink("../../storage", filepath.Join(p.releaseDir(), "storage")))
 	testenv.Must(p.t, os.Symlink("releases/1", p.dir()))
-	p.env = []string{"PATH=" + filepath.Join(p.root, "bin") + ":" + servers.path, "HOME=" + p.root}
+	p.env = []string{"PATH=" + filepath.Join(p.root, "bin") + ":" + servers.path, "HOME=" + p.root, e2e.StateEnv()}
 	p.db.Exec(p.read("schema.sql"))
 	p.write(".env", strings.Join(append([]string{
 		"APP_NAME=" + name, "APP_RELEASE=release-1", "DATABASE_URL=" + p.db.URL,

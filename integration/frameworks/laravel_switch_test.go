@@ -89,7 +89,7 @@ func TestLaravelTakesNoJobOverHTTPWithoutAToken(t *testing.T) {
 	shop := newProject(t, startLaravelServers(t), "Shop")
 	shop.install("consumer-redis")
 	const token = "0123456789abcdef"
-	publish := func() int {
+	publish := func(token string) int {
 		address := regexp.MustCompile(`"dashboard":"([^"]+)`).FindStringSubmatch(shop.startHost("").Stderr.String())[1]
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, address+"api/v1/jobs", strings.NewReader(`{"process":"default","type":"any"}`))
 		testenv.Must(shop.t, err)
@@ -100,11 +100,11 @@ func TestLaravelTakesNoJobOverHTTPWithoutAToken(t *testing.T) {
 		testenv.Must(shop.t, response.Body.Close())
 		return response.StatusCode
 	}
-	if status := publish(); status != http.StatusForbidden {
-		t.Errorf("a host without a token answers %d", status)
+	if status := publish(e2e.MadeToken()); status != http.StatusForbidden {
+		t.Errorf("a host without a configured token answers %d", status)
 	}
 	shop.write("consumer.yaml", "admin: {token: "+token+"}")
-	if status := publish(); status/100 != 2 {
+	if status := publish(token); status/100 != 2 {
 		t.Errorf("a host with that token answers %d", status)
 	}
 }

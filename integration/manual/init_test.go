@@ -118,7 +118,7 @@ func TestANewProjectRunsEmbeddedWithAGreenDashboard(t *testing.T) {
 	eachTransport(t, func(t *testing.T, transport string) {
 		p := initProject(t, "--transport="+transport)
 		p.follow("consumer run --all --embedded")
-		response, err := http.Post("http://"+p.address+"/api/v1/jobs", "application/json", strings.NewReader(`{"type":"demo.hello"}`))
+		response, err := e2e.SignedIn.Post("http://"+p.address+"/api/v1/jobs", "application/json", strings.NewReader(`{"type":"demo.hello"}`))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -191,6 +191,6 @@ func TestAProjectIsDeployedAsThePageSays(t *testing.T) {
 	p.awaitOutput(checks[0], "job-postgres")
 	p.follow(checks[1])
 	if code, _ := e2e.Get(p.address, "/api/v1/jobs"); code != http.StatusUnauthorized {
-		t.Errorf("without the token, the API answers %d", code)
+		t.Errorf("with the token that a host would make, the API answers %d", code)
 	}
 }

@@ -58,7 +58,7 @@ func (l *hostsLab) call(server *e2e.Program, route, body string, wantStatus int)
 		l.T.Fatal(err)
 	}
 	request.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(request)
+	response, err := e2e.SignedIn.Do(request)
 	if err != nil {
 		l.T.Fatal(err)
 	}

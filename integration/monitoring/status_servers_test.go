@@ -77,7 +77,7 @@ func TestFullDiskThatRefusesPublishesIsCritical(t *testing.T) {
 	expectStatus(cli.Lab, "", 0, "No problems.")
 
 	b.FillDiskExceptLog(t)
-	api := webtest.Client{T: t, Base: "http://" + address}
+	api := webtest.Local(t, address)
 	e2e.Eventually(t, patience, "a publish is refused", func() bool {
 		response := api.Send("POST /api/v1/jobs", `{"type":"play.job","delay_ms":3600000,"payload":{"pad":"`+strings.Repeat("x", 1500)+`"}}`)
 		return strings.Contains(api.Read(response), "No space left on device")

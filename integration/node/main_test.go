@@ -99,7 +99,7 @@ func (p project) start(worker string, env ...string) host {
 // post calls the REST API.
 func (h host) post(path, body string) {
 	h.t.Helper()
-	response, err := http.Post("http://"+h.AdminAddr()+"/api/v1"+path, "application/json", strings.NewReader(body))
+	response, err := e2e.SignedIn.Post("http://"+h.AdminAddr()+"/api/v1"+path, "application/json", strings.NewReader(body))
 	testenv.Must(h.t, err)
 	defer response.Body.Close()
 	if response.StatusCode >= http.StatusMultipleChoices {

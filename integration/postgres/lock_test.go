@@ -40,7 +40,7 @@ func fillPool(t *testing.T, host *e2e.Program) (stop func()) {
 			for wait.Sleep(ctx, 100*time.Millisecond) {
 				request, _ := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(`{"type":"play.job"}`))
 				request.Header.Set("Content-Type", "application/json")
-				if response, err := http.DefaultClient.Do(request); err == nil {
+				if response, err := e2e.SignedIn.Do(request); err == nil {
 					response.Body.Close()
 				}
 			}

@@ -178,7 +178,7 @@ func TestAReloadRemovesOneToken(t *testing.T) {
 	t.Parallel()
 	lab := webtest.RedisLab(t, "admin: {listen: '127.0.0.1:0', token: main-secret, tokens: {a: {token: a-secret, scopes: [read]}, b: {token: b-secret, scopes: [read]}}}\n")
 	program := lab.Start(e2e.Stock, nil, "serve")
-	c := webtest.Client{T: t, Base: "http://" + program.AdminAddr()}
+	c := webtest.Local(t, program.AdminAddr())
 	removed, kept := c.As("a").Send("GET /api/v1/stats/stream", ""), c.As("b").Events("/api/v1/stats/stream")
 	lab.Edit("a: {token: a-secret, scopes: [read]}, ", "")
 	program.Signal(syscall.SIGHUP)

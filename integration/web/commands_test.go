@@ -60,7 +60,7 @@ handlers: {known: {log: {}}}
 admin: {listen: "127.0.0.1:0"}
 `, server.Migrated(t).URL))
 		program := lab.Start(e2e.Stock, nil, "run", "--all")
-		c := webtest.Client{T: t, Base: "http://" + program.AdminAddr()}
+		c := webtest.Local(t, program.AdminAddr())
 		for _, id := range []string{"a", "b", "c"} {
 			c.Call("POST /api/v1/jobs", `{"type":"unknown","id":"`+id+`"}`, 201)
 		}
@@ -77,7 +77,7 @@ func TestDemoUIKeepsJobsRunning(t *testing.T) {
 	testenv.NotShort(t)
 	var out e2e.Buffer
 	program := e2e.NewBareLab(t, nil).StartInto(&out, e2e.Stock, "demo", "--ui", "--listen=127.0.0.1:0")
-	c := webtest.Client{T: t}
+	c := webtest.Client{T: t, Token: e2e.MadeToken()}
 	e2e.Eventually(t, webtest.Patience, "the address is printed", func() bool {
 		c.Base = regexp.MustCompile(`http://[\d.:]+`).FindString(out.String())
 		return c.Base != ""

@@ -197,7 +197,7 @@ func TestAccessRulesCoverEveryRoute(t *testing.T) {
 	for _, route := range routes {
 		locked.Call(route, "", 401, "Authorization", "")
 		locked.Call(route, "", 401, "Authorization", "Bearer wrong")
-		open.Call(route, "", 403, "Host", "other.example")
+		open.Call(route, "", 401, "Authorization", "")
 		if !strings.HasPrefix(route, "GET") {
 			locked.Call(route, "", 403)
 			open.Call(route, "", 403, "Sec-Fetch-Site", "cross-site")
@@ -205,19 +205,18 @@ func TestAccessRulesCoverEveryRoute(t *testing.T) {
 		}
 	}
 	locked.Expect("GET /api/v1/info", "", `{"read_only":true}`)
-	open.Call("GET /", "", 403, "Host", "other.example")
 	page := locked.Send("GET ", "", "Authorization", "") // redirects to the trailing slash
 	if !strings.Contains(locked.Read(page), "app.js") || !strings.Contains(page.Header.Get("Content-Security-Policy"), "default-src 'none'") {
 		t.Errorf("the login page has status %d and headers %v", page.StatusCode, page.Header)
 	}
 }
 
-func TestMountedHandlerRefusesRemoteClientsWithoutAuthentication(t *testing.T) {
+func TestMountedHandlerNeedsATokenUnlessItsServerAuthenticates(t *testing.T) {
 	t.Parallel()
 	lab := webtest.RedisLab(t, "")
-	for opts, want := range map[admin.HandlerOptions]int{{}: 403, {Token: "secret"}: 401, {ExternalAuth: true}: 200} {
+	for opts, want := range map[admin.HandlerOptions]int{{}: 401, {ReadOnly: true}: 401, {Token: "secret"}: 401, {ExternalAuth: true}: 200} {
 		recorder := httptest.NewRecorder()
-		request := httptest.NewRequest("GET", "http://localhost"+webtest.Prefix+"/api/v1/info", nil) // its RemoteAddr is not loopback
+		request := httptest.NewRequest("GET", "http://localhost"+webtest.Prefix+"/api/v1/info", nil)
 		webtest.StartSite(t, lab, opts).Server.Config.Handler.ServeHTTP(recorder, request)
 		if recorder.Code != want {
 			t.Errorf("%+v: got %d, want %d", opts, recorder.Code, want)

@@ -213,7 +213,7 @@ func TestDemoWorkflowSucceedsAfterARetry(t *testing.T) {
 	testenv.Full(t)
 	var out e2e.Buffer
 	program := e2e.NewBareLab(t, nil).StartInto(&out, e2e.Stock, "demo", "--ui", "--listen=127.0.0.1:0")
-	c := webtest.Client{T: t}
+	c := webtest.Client{T: t, Token: e2e.MadeToken()}
 	e2e.Eventually(t, webtest.Patience, "the address is printed", func() bool {
 		c.Base = regexp.MustCompile(`http://[\d.:]+`).FindString(out.String())
 		return c.Base != ""

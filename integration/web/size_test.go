@@ -124,7 +124,7 @@ func TestConcurrentListingsOfLargeJobsStayBelow150MiB(t *testing.T) {
 	for i := range 24 {
 		dryRuns.Go(func() {
 			url := base + webtest.DeadPath + []string{"/purge", "/replay"}[i%2]
-			response, err := http.Post(url, "application/json", strings.NewReader(`{"all":true,"dry_run":true}`))
+			response, err := e2e.SignedIn.Post(url, "application/json", strings.NewReader(`{"all":true,"dry_run":true}`))
 			if err != nil {
 				t.Error(err)
 				return
@@ -145,7 +145,7 @@ func TestConcurrentListingsOfLargeJobsStayBelow150MiB(t *testing.T) {
 
 // download returns the size of a successful reply.
 func download(url string) (int64, error) {
-	response, err := http.Get(url)
+	response, err := e2e.SignedIn.Get(url)
 	if err != nil {
 		return 0, err
 	}

@@ -18,7 +18,7 @@ admin:
     support: {token: support-secret, scopes: [support], show: [payload.orderId], processes: [play]}
     shop: {token: shop-secret, scopes: [publish], types: [mail]}
 `)
-	c := webtest.Client{T: t, Base: "http://" + lab.Start(e2e.Stock, nil, "serve").AdminAddr()}
+	c := webtest.Local(t, lab.Start(e2e.Stock, nil, "serve").AdminAddr())
 	c.As("shop").Call("POST /api/v1/jobs", `{"type":"refund"}`, 403)
 	c.As("shop").Call("POST /api/v1/jobs", webtest.Encode(webtest.JobOf(webtest.Customer, "play", nil, nil)), 201)
 	c.As("support").Expect("GET /api/v1/jobs", "", `{"items":[{"payload":{"orderId":4711,"email":null}}]}`)

@@ -24,13 +24,13 @@ type Admin struct {
 	ReadOnly bool
 }
 
-// HasToken reports whether the server requires a token.
+// HasToken reports whether a token is configured. Otherwise the server makes one.
 func (a *Admin) HasToken() bool { return a.Token != "" || len(a.Tokens) > 0 }
 
 func adminKey() schema.Key {
 	return schema.Key{Name: "admin", Doc: "HTTP server for health checks, metrics, the REST API and the dashboard.", Keys: []schema.Key{
 		{Name: "listen", Type: schema.Checked(checkHostPort), Default: DefaultAdminListen, Doc: "Address as host:port."},
-		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token with full access. An address other than loopback requires `token` or `tokens`."},
+		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token with full access. Without `token` and `tokens`, the program makes one for its OS user on this machine."},
 		{Name: "tokens", Doc: "Named tokens with limited rights. Each has `token` and `scopes`, and optionally `processes`, `types`, `show` and `user_header`.", Each: &schema.Key{Name: "name", Keys: []schema.Key{
 			{Name: "token", Type: schema.String(), Secret: true, Doc: "The bearer token."},
 			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate), string(access.Signal), string(access.Support)), Doc: "What it may do. operate includes read and signal. support is read without the contents of jobs, and stands alone."},
@@ -51,14 +51,11 @@ func (l *loader) loadAdmin() {
 	admin := &Admin{Listen: get[string](s, "listen"), Token: get[string](s, "token"), ReadOnly: get[bool](s, "read_only")}
 	warnOfShortToken(s)
 	admin.Tokens = loadTokens(s.at("tokens"), admin.Token)
-	host, port, _ := net.SplitHostPort(admin.Listen)
-	// Nobody has asked for this server, and through it any local program could make the application run a job.
+	_, port, _ := net.SplitHostPort(admin.Listen)
+	// Nobody has asked for this server, and a job that is published through it can run any code of the application.
 	isUnasked := l.opts.Application != nil && port == "0"
 	if isUnasked && !admin.HasToken() && !s.has("read_only") {
 		admin.ReadOnly = true
-	}
-	if admin.Token == "" && !s.isInvalid("token") && !s.isInvalid("tokens") && len(admin.Tokens) == 0 && host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		s.errorf("listen", "is not a loopback address, so admin.token must be set; set it or listen on 127.0.0.1")
 	}
 	l.config.Admin = admin
 }

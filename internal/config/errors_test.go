@@ -87,7 +87,6 @@ func TestEachErrorHasItsLineAndMessage(t *testing.T) {
 		"unset variable":           {oneProcess("default_job_type: ${NOWHERE}"), `7: processes.p.default_job_type needs the environment variable NOWHERE, which is not set; set it or write ${NOWHERE:-default}`},
 		"open variable":            {oneProcess("default_job_type: \"${NOWHERE\""), `7: processes.p.default_job_type has a ${ without its }; write $${ for a plain one`},
 		"file that is not there":   {oneProcess("default_job_type: file:/nowhere/x"), `7: processes.p.default_job_type can't be read: open /nowhere/x: no such file or directory`},
-		"admin open to the world":  {oneProcess() + "admin: {listen: \"0.0.0.0:9090\"}\n", `8: admin.listen is not a loopback address, so admin.token must be set; set it or listen on 127.0.0.1`},
 		"admin without port":       {oneProcess() + "admin: {listen: localhost}\n", `8: admin.listen must be host:port, for example 127.0.0.1:9090`},
 		"no processes":             {"transports:\n  r: {url: \"redis://h\"}\n", `1: there are no processes; name at least one under processes:`},
 		"an empty file":            {"", `1: there are no processes; name at least one under processes:`},

@@ -32,7 +32,6 @@ func TestErrorsAndValuesContainNoSecret(t *testing.T) {
 		"broken YAML":              "transports:\n  r: {url: \"redis://:hush-hush@h\"\n" + process,
 		"broken YAML elsewhere":    "transports:\n  r: {url: \"redis://:hush-hush@h\"}\nprocesses: [\nadmin: {token: hush-hush\n",
 		"a bad handler URL":        "transports:\n  r: {url: \"redis://h\"}\n" + process + "handlers:\n  a: {http: {url: \"ftp://u:hush-hush@h\"}}\n",
-		"an open admin address":    "transports:\n  r: {url: \"redis://:hush-hush@h\"}\n" + process + "admin: {listen: \"0.0.0.0:1\"}\n",
 		"a token that is a list":   "transports:\n  r: {url: \"redis://h\"}\n" + process + "admin: {token: [hush-hush]}\n",
 		"a number that is none":    "transports:\n  r: {url: \"redis://h\"}\nprocesses:\n  p: {transport: r, queue: q, concurrency: \"${PW}\"}\n",
 	}

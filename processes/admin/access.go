@@ -20,14 +20,17 @@ const tokenHeader = "X-Consumer-Token"
 type gate struct {
 	keys     atomic.Pointer[keyring]
 	readOnly atomic.Bool
-	external bool // the surrounding server authenticates requests
+	// made supplies the token when none is configured; see makeToken. It is nil if the surrounding
+	// server authenticates requests.
+	made func() (token, advice string)
 
 	mu sync.Mutex // serializes setTokens
 }
 
-func newGate(token string, named *Tokens, readOnly bool) *gate {
-	g := &gate{}
-	g.keys.Store(newKeyring(token, named.list(), nil))
+func newGate(token string, named *Tokens, readOnly bool, made func() (token, advice string)) *gate {
+	g := &gate{made: made}
+	g.keys.Store(&keyring{})
+	g.setTokens(token, named.list())
 	g.readOnly.Store(readOnly)
 	return g
 }
@@ -36,8 +39,13 @@ func newGate(token string, named *Tokens, readOnly bool) *gate {
 func (g *gate) setTokens(token string, named []access.Token) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	advice := sendConfigured
+	if token == "" && len(named) == 0 && g.made != nil {
+		token, advice = g.made()
+	}
 	previous := g.keys.Load().keys
 	next := newKeyring(token, named, previous)
+	next.advice = advice
 	g.keys.Store(next)
 	for _, k := range previous {
 		if !slices.Contains(next.keys, k) {
@@ -46,45 +54,12 @@ func (g *gate) setTokens(token string, named []access.Token) {
 	}
 }
 
-func (g *gate) authenticates() bool { return !g.keys.Load().open || g.external }
-
-// requireLoopback serves only this machine when nothing authenticates requests. The Host
-// header is checked too, because any web page can make its own name resolve to 127.0.0.1.
-func (g *gate) requireLoopback(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		open := !g.authenticates()
-		switch {
-		case open && isForwarded(r):
-			rest.WriteProblem(w, http.StatusForbidden, "without a token this host does not answer through a proxy: "+
-				"set admin.token, or in your own server HandlerOptions.Token or ExternalAuth")
-		case open && !Loopback(r.RemoteAddr):
-			rest.WriteProblem(w, http.StatusForbidden, "without a token this host answers to loopback clients only")
-		case open && !Loopback(r.Host) && !Loopback(r.Host+":80"):
-			rest.WriteProblem(w, http.StatusForbidden, "without a token this host answers to loopback names only, such as 127.0.0.1")
-		default:
-			next.ServeHTTP(w, r)
-		}
-	})
-}
-
-// isForwarded reports whether a request shows that its client is not the one that has connected.
-func isForwarded(r *http.Request) bool {
-	for name := range r.Header {
-		if strings.HasPrefix(name, "X-Forwarded-") || slices.Contains(proxyHeaders, name) {
-			return true
-		}
-	}
-	return false
-}
-
-var proxyHeaders = []string{"Forwarded", "Via", "X-Real-Ip", "X-Client-Ip", "True-Client-Ip", "Cf-Connecting-Ip"}
-
 // requireToken gives a request the rights of its token, for as long as the token is in force.
 func (g *gate) requireToken(api *rest.API, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		k := g.identify(api, r)
 		if k == nil {
-			askForToken(w, r)
+			g.askForToken(w, r)
 			return
 		}
 		ctx, cancel := context.WithCancel(rest.WithGrant(r.Context(), k.grant))
@@ -116,14 +91,14 @@ func onlyReads(r *http.Request) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead
 }
 
-func askForToken(w http.ResponseWriter, r *http.Request) {
+func (g *gate) askForToken(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusUnauthorized
 	// The dashboard gets a 403, because after a 401 a browser forgets the password for a proxy.
 	if r.Header.Get(rest.OriginHeader) != "" {
 		status = http.StatusForbidden
 	}
 	w.Header().Set("WWW-Authenticate", `Bearer realm="consumer"`)
-	rest.WriteProblem(w, status, "send the admin token as Authorization: Bearer … or in "+tokenHeader)
+	rest.WriteProblem(w, status, g.keys.Load().advice)
 }
 
 func tokenOf(r *http.Request) string {
@@ -147,7 +122,7 @@ func (g *gate) protectChanges(next http.Handler) http.Handler {
 			rest.WriteProblem(w, http.StatusForbidden, "this server is read-only (admin.read_only)")
 			return
 		}
-		if g.authenticates() && fromOwnPage(r) {
+		if fromOwnPage(r) {
 			next.ServeHTTP(w, r)
 			return
 		}

@@ -8,8 +8,11 @@
 //	/kue/…        routes for Kue clients
 //
 // [Listen] serves all of them on an address of their own. [NewHandler] returns the last
-// three for mounting in another server. If there are tokens, /api/v1 and /kue require one.
-// Changes and refused tokens are recorded in an audit trail.
+// three for mounting in another server. Changes and refused tokens are recorded in an audit trail.
+//
+// /api/v1 and /kue require a token. If none is configured, the server makes one, keeps it in
+// ~/.local/state/consumer/token for the commands and libraries of the same OS user, and prints a
+// sign-in link if stderr is a terminal.
 package admin
 
 import (
@@ -23,6 +26,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/web/rest"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -33,7 +37,7 @@ const closeTimeout = 5 * time.Second
 // Config configures the admin server.
 type Config struct {
 	Listen  string       // host:port
-	Token   string       // bearer token with full access; unless Listen is loopback, it or Tokens is required
+	Token   string       // bearer token with full access; without it and Tokens, the server makes one
 	Metrics http.Handler // serves /metrics; nil = 404
 	Logger  *slog.Logger // default slog.Default()
 
@@ -67,15 +71,10 @@ type Server struct {
 }
 
 // Listen validates cfg and binds its address. It returns a *core.SetupError if the address cannot
-// be bound, or if it is not loopback and there is no token. If hosted is nil, the server reports on
-// the worker that cfg.Client belongs to, if any.
+// be bound. If hosted is nil, the server reports on the worker that cfg.Client belongs to, if any.
 func Listen(cfg Config, hosted Host) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
-	}
-	if cfg.Token == "" && len(cfg.Tokens.list()) == 0 && !Loopback(cfg.Listen) {
-		return nil, &core.SetupError{Sentence: "admin address " + cfg.Listen + " can be reached from other machines and has no token; " +
-			"set admin.token or listen on 127.0.0.1"}
 	}
 	var service *host.Service
 	if cfg.Client != nil {
@@ -92,7 +91,11 @@ func Listen(cfg Config, hosted Host) (*Server, error) {
 	if err != nil {
 		return nil, &core.SetupError{Sentence: fmt.Sprintf("admin address %s can't be used (%v); set admin.listen to another one", cfg.Listen, bindReason(err)), Err: err}
 	}
-	gate := newGate(cfg.Token, cfg.Tokens, cfg.ReadOnly)
+	var signIn func(token string) string
+	if service != nil {
+		signIn = signInAt(observe.AdminAddress(listener.Addr().String()))
+	}
+	gate := newGate(cfg.Token, cfg.Tokens, cfg.ReadOnly, func() (string, string) { return makeToken(cfg.Logger, signIn) })
 	api := rest.New(rest.Options{Service: service, Host: hosted, ReadOnly: gate.readOnly.Load, Logger: cfg.Logger})
 	mux := newMux(gate, api, service != nil)
 	addHealth(mux, gate, api, cfg.Metrics)
@@ -118,26 +121,17 @@ func bindReason(err error) error {
 	return err
 }
 
-// Loopback reports whether an address is reachable from this machine only.
-func Loopback(listen string) bool {
-	host, _, err := net.SplitHostPort(listen)
-	return err == nil && (host == "localhost" || net.ParseIP(host).IsLoopback())
-}
-
 // Addr returns the bound address.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// SetToken replaces the token, which must be valid as in Config.Token. Event streams and other
-// requests that were opened with the old token end.
+// SetToken replaces Config.Token. Event streams and other requests that were opened with the old
+// token end.
 func (s *Server) SetToken(text string) { s.gate.setTokens(text, s.gate.keys.Load().named) }
 
 // SetTokens replaces Config.Token and Config.Tokens in one step. The requests of a token that is gone
 // or has changed end. After an error nothing has changed. It accepts any process name, because the
 // processes may be about to change too.
 func (s *Server) SetTokens(token string, named *Tokens) error {
-	if token == "" && len(named.list()) == 0 && !Loopback(s.Addr()) {
-		return &core.SetupError{Sentence: "admin address " + s.Addr() + " can be reached from other machines, so it needs a token"}
-	}
 	if err := named.check(token, nil); err != nil {
 		return err
 	}

@@ -17,11 +17,13 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/base/usertoken"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.OwnState{Runner: m}) }
 
 // fixedHost reports a preset status.
 type fixedHost struct {
@@ -155,7 +157,7 @@ func TestTheTokenGuardsEverythingButHealthAndMetrics(t *testing.T) {
 	}
 }
 
-func TestListenRejectsUnsafeOrUsedAddresses(t *testing.T) {
+func TestListenRejectsAnAddressThatItCannotBind(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -163,10 +165,6 @@ func TestListenRejectsUnsafeOrUsedAddresses(t *testing.T) {
 	}
 	defer taken.Close()
 	for address, want := range map[string]string{
-		"0.0.0.0:0":             "has no token",
-		":0":                    "has no token",
-		"[::]:0":                "has no token",
-		"example.test:0":        "has no token",
 		taken.Addr().String():   "address already in use",
 		"127.0.0.1:not-a-port!": "can't be used",
 	} {
@@ -274,7 +272,7 @@ func (h *recordingHost) Restart(name string) error                   { return h.
 func (h *recordingHost) Pause(_ context.Context, name string) error  { return h.note("pause", name) }
 func (h *recordingHost) Resume(_ context.Context, name string) error { return h.note("resume", name) }
 
-// send makes a request with headers and returns the code and the answer's detail.
+// send makes a request with the made token or the headers' own, and returns the code and the answer's detail.
 func send(t *testing.T, method, address string, headers map[string]string) (int, string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, address, http.NoBody)
@@ -282,6 +280,7 @@ func send(t *testing.T, method, address string, headers map[string]string) (int,
 		t.Fatal(err)
 	}
 	request.Close = true
+	request.Header.Set("Authorization", "Bearer "+usertoken.For(request.Host))
 	for name, value := range headers {
 		request.Header.Set(name, value)
 	}
@@ -354,14 +353,13 @@ func TestCrossOriginRequestsCannotControlAHost(t *testing.T) {
 	}{
 		"another site":                       {plain, map[string]string{"Sec-Fetch-Site": "cross-site"}, 403},
 		"another origin":                     {plain, map[string]string{"Origin": "http://evil.test"}, 403},
-		"a name that was made to point here": {plain, map[string]string{"Host": "evil.test:9090", "Origin": "http://evil.test:9090"}, 403},
+		"a name that was made to point here": {plain, map[string]string{"Host": "evil.test:9090", "Origin": "http://evil.test:9090", "Authorization": ""}, 401},
 		"its own page":                       {plain, map[string]string{"Sec-Fetch-Site": "same-origin"}, 200},
 		"localhost by name":                  {plain, map[string]string{"Host": "localhost"}, 200},
 		"another origin with the token":      {guarded, map[string]string{"Origin": "http://evil.test", "Authorization": "Bearer s3cret"}, 403},
-		"a proxied page, no token set":       {plain, map[string]string{"Origin": "http://jobs.test", "X-Consumer-Origin": "http://jobs.test"}, 403},
-		"a proxied page, no token sent":      {guarded, map[string]string{"Origin": "http://jobs.test", "X-Consumer-Origin": "http://jobs.test"}, 403},
+		"a proxied page, no token sent":      {guarded, map[string]string{"Origin": "http://jobs.test", "X-Consumer-Origin": "http://jobs.test", "Authorization": ""}, 403},
 		"a proxied page with the token":      {guarded, map[string]string{"Origin": "http://jobs.test", "X-Consumer-Origin": "http://jobs.test", "X-Consumer-Token": "s3cret"}, 200},
-		"no token":                           {guarded, nil, 401},
+		"no token":                           {guarded, map[string]string{"Authorization": ""}, 401},
 		"any name with the token":            {guarded, map[string]string{"Host": "jobs.test", "Authorization": "Bearer s3cret"}, 200},
 	} {
 		if code, detail := send(t, "POST", c.address, c.headers); code != c.code {

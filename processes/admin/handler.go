@@ -21,7 +21,7 @@ import (
 type Client interface{ host.Provider }
 
 // HandlerOptions configure NewHandler. With neither a token nor ExternalAuth, the handler
-// serves loopback clients only.
+// makes a token, as the package's documentation describes.
 type HandlerOptions struct {
 	// Prefix is the path at which the handler is mounted, such as "/jobs".
 	Prefix string
@@ -63,8 +63,11 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 	if err := opts.Tokens.check(opts.Token, service); err != nil {
 		return nil, err
 	}
-	gate := newGate(opts.Token, opts.Tokens, opts.ReadOnly)
-	gate.external = opts.ExternalAuth
+	made := func() (string, string) { return makeToken(service.Logger(), signInBelow(prefix)) }
+	if opts.ExternalAuth {
+		made = nil
+	}
+	gate := newGate(opts.Token, opts.Tokens, opts.ReadOnly, made)
 	routes := outliveWorker(service, func(service *host.Service) http.Handler {
 		api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: gate.readOnly.Load, Logger: service.Logger()})
 		return http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true)))
@@ -81,13 +84,11 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 // newMux puts the API and the dashboard behind the access rules. The dashboard's files
 // need no token: they hold no data, and they include the login form.
 func newMux(gate *gate, api *rest.API, withDashboard bool) *http.ServeMux {
-	site := http.NewServeMux()
-	site.Handle("/", gate.requireToken(api, gate.protectChanges(api)))
-	if withDashboard {
-		dashboard.Register(site)
-	}
 	mux := http.NewServeMux()
-	mux.Handle("/", gate.requireLoopback(site))
+	mux.Handle("/", gate.requireToken(api, gate.protectChanges(api)))
+	if withDashboard {
+		dashboard.Register(mux)
+	}
 	return mux
 }
 

@@ -21,9 +21,10 @@ type key struct {
 
 // keyring holds the tokens of one configuration. It does not change.
 type keyring struct {
-	named []access.Token
-	keys  []*key
-	open  bool // no token is required, and the only key stands for every request
+	named  []access.Token
+	keys   []*key
+	open   bool   // with ExternalAuth and no token, the only key stands for every request
+	advice string // for a request without a valid token
 }
 
 // newKeyring keeps the keys of previous that are unchanged, so that their requests go on.

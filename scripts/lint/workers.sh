@@ -78,7 +78,7 @@ check_js --declaration --emitDeclarationOnly --outDir "$project/types" "$project
 check_js --noEmit "$project/nest/library/lib/nestjs/cli.cjs"
 cp sdk/node/lib/nestjs/worker-host.d.cts "$project/types/lib/nestjs"
 # These files are not exported.
-rm "$project"/types/lib/{batch,binary,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,signal,socket-channel,termination,trial}.d.cts
+rm "$project"/types/lib/{batch,binary,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,signal,socket-channel,termination,trial,user-token}.d.cts
 rm "$project"/types/lib/nestjs/{bullmq-queue,host-config,host-process,inspect,log,orphans,placement,supervisor,timers,unsupported,versions}.d.cts
 rm "$project"/types/lib/redis-layout.d.cts
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node

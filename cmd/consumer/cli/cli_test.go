@@ -15,9 +15,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.OwnState{Runner: m}) }
 
 // result is the exit code and output of a command line.
 type result struct {

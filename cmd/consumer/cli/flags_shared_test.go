@@ -50,7 +50,7 @@ func TestAFlagHasOneDefinitionInAllCommands(t *testing.T) {
 		"from":     {2, "reassign takes a process that the config no longer has"},
 		"timeout":  {2, "of a scan, or of a workflow"},
 		"watch":    {2, "refresh the numbers, or reload the code"},
-		"listen":   {2, "the demo listens only on loopback"},
+		"listen":   {2, "the demo has no config, and takes a free port"},
 
 		"all-hosts":    {2, "pause, or resume"},
 		"wait":         {2, "for jobs, or for a workflow"},

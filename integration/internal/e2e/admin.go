@@ -39,9 +39,9 @@ func (p *Program) AdminAddr() string {
 	return addr
 }
 
-// Get returns the status and body of an admin page. The status is 0 if the request fails.
+// Get returns the status and body of an admin page, for which it sends MadeToken. The status is 0 if the request fails.
 func Get(addr, path string) (int, string) {
-	client := http.Client{Timeout: 30 * time.Second}
+	client := http.Client{Transport: SignedIn.Transport, Timeout: 30 * time.Second}
 	resp, err := client.Get("http://" + addr + path)
 	if err != nil {
 		return 0, err.Error()

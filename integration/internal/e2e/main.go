@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
@@ -25,7 +26,7 @@ func Sized(everyday, acceptance int) int {
 // Main runs a package's tests and stops the servers that they share. Call it from TestMain.
 func Main(m *testing.M) {
 	testserver.WaitInParallel(5 * runtime.GOMAXPROCS(0)) // testserver.Admit decides how many of them run
-	code := kafkas.Around(rabbits.Around(m)).Run()
+	code := kafkas.Around(rabbits.Around(testenv.OwnState{Runner: m})).Run()
 	postgresServers.Close()
 	os.Exit(code)
 }

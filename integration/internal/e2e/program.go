@@ -44,7 +44,7 @@ func (l *Lab) launch(stdout io.Writer, binary Binary, env []string, args ...stri
 	p := &Program{t: l.T, Ended: make(chan struct{})}
 	p.Cmd = exec.Command(path, append([]string{"--config", l.ConfigFile}, args...)...)
 	p.Cmd.Dir = l.Dir
-	p.Cmd.Env = append([]string{"LEDGER=" + l.LedgerFile, "STARTED=" + l.started, "PATH=" + os.Getenv("PATH")}, env...)
+	p.Cmd.Env = append([]string{"LEDGER=" + l.LedgerFile, "STARTED=" + l.started, "PATH=" + os.Getenv("PATH"), StateEnv()}, env...)
 	if mutant := os.Getenv("CONSUMER_MUTANT"); mutant != "" {
 		p.Cmd.Env = append(p.Cmd.Env, "CONSUMER_MUTANT="+mutant)
 	}
@@ -56,14 +56,14 @@ func (l *Lab) launch(stdout io.Writer, binary Binary, env []string, args ...stri
 	return l.supervise(p, args)
 }
 
-// StartShell runs a command line in the lab's directory, with exactly the given environment. Signals
+// StartShell runs a command line in the lab's directory, with only StateEnv and the given environment. Signals
 // reach its whole process group, as they do from a terminal.
 func (l *Lab) StartShell(env []string, line string) *Program {
 	l.T.Helper()
 	p := &Program{t: l.T, Ended: make(chan struct{}), isGroup: true}
 	p.Cmd = exec.Command("sh", "-c", line)
 	p.Cmd.Dir = l.Dir
-	p.Cmd.Env = env
+	p.Cmd.Env = append([]string{StateEnv()}, env...)
 	p.Cmd.Stdout = &p.Stdout
 	p.Cmd.Stderr = &p.Stderr
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -40,7 +40,7 @@ func (l *Lab) StartTerminal(rows, cols uint16, stdout *os.File, args ...string) 
 	x := &Terminal{Program: &Program{t: l.T, Ended: make(chan struct{})}, tty: tty, Device: own, InitialState: before}
 	x.Resize(rows, cols)
 	x.Cmd = exec.Command(path, append([]string{"--config", l.ConfigFile}, args...)...)
-	x.Cmd.Env = []string{"TERM=xterm"}
+	x.Cmd.Env = []string{"TERM=xterm", StateEnv()}
 	x.Cmd.Stdin = own
 	x.Cmd.Stdout = own
 	x.Cmd.Stderr = own

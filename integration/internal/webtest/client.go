@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -52,6 +53,11 @@ func Includes(got, want any) bool {
 type Client struct {
 	T           *testing.T
 	Base, Token string
+}
+
+// Local returns a client with the made token for the admin server at host:port.
+func Local(t *testing.T, address string) Client {
+	return Client{T: t, Base: "http://" + address, Token: e2e.MadeToken()}
 }
 
 // Send returns the response with its body unread. Headers are name, value pairs.

@@ -48,13 +48,18 @@ func NginxRecipe(t *testing.T) string {
 // StartNginx puts a location block in front of a new host with the token "key". It returns the
 // host's site and nginx's address. The password file has the login user:pass.
 func StartNginx(t *testing.T, location string) (*Site, string) {
+	upstream := RedisLab(t, WithTracking+`admin: {token: key, listen: "127.0.0.1:0"}`).Start(e2e.Stock, nil, "serve").AdminAddr()
+	return &Site{Client: Client{T: t, Base: "http://" + upstream, Token: "key"}}, NginxBefore(t, upstream, location)
+}
+
+// NginxBefore puts a location block in front of the server at upstream, and returns nginx's address.
+func NginxBefore(t *testing.T, upstream, location string) string {
 	nginx, _ := exec.LookPath("nginx")
 	nginx, err := exec.LookPath(cmp.Or(nginx, "/usr/sbin/nginx"))
 	if err != nil {
 		testserver.Missing(t, "nginx", "nginx is not installed: run scripts/brokers.sh nginx")
 	}
-	lab := RedisLab(t, WithTracking+`admin: {token: key, listen: "127.0.0.1:0"}`)
-	upstream, address, dir := lab.Start(e2e.Stock, nil, "serve").AdminAddr(), e2e.FreeAddress(t), t.TempDir()
+	address, dir := e2e.FreeAddress(t), t.TempDir()
 	location = strings.NewReplacer("127.0.0.1:9090", upstream, "/etc/nginx", dir).Replace(location)
 	testenv.Must(t, os.WriteFile(dir+"/nginx.conf", fmt.Appendf(nil, nginxConfig, address, location), 0o600))
 	testenv.Must(t, os.WriteFile(dir+"/htpasswd", []byte("user:{PLAIN}pass\n"), 0o600))
@@ -69,7 +74,7 @@ func StartNginx(t *testing.T, location string) (*Site, string) {
 		}
 		return conn.Close()
 	}))
-	return &Site{Client: Client{T: t, Base: "http://" + upstream, Token: "key"}}, address
+	return address
 }
 
 // WithProxyToken is an admin section in which only the token staff may name a user.

@@ -82,6 +82,9 @@ func StartSite(t *testing.T, lab *e2e.Lab, opts admin.HandlerOptions) *Site {
 	testenv.Must(t, err)
 	s.Server = httptest.NewServer(handler)
 	s.Client = Client{T: t, Base: s.Server.URL + Prefix, Token: opts.Token}
+	if opts.Token == "" && !opts.ExternalAuth {
+		s.Token = e2e.MadeToken()
+	}
 	stopped := make(chan error)
 	go func() { stopped <- worker.Run(t.Context()) }()
 	t.Cleanup(func() {

@@ -53,7 +53,7 @@ func NextSteps(program, dir string, opts Options, result Result) string {
 	if needsModule {
 		fmt.Fprintf(&text, "If Go cannot download consumer, point to a clone of it: go mod edit -replace %s=CLONE\n", modulePath)
 	}
-	fmt.Fprintf(&text, "The dashboard is at http://%s.\n", cmp.Or(opts.Listen, "127.0.0.1:9090"))
+	fmt.Fprintf(&text, "The dashboard is at http://%s. The worker prints a link that signs you in.\n", cmp.Or(opts.Listen, "127.0.0.1:9090"))
 	fmt.Fprintf(&text, "To try it without any server, use `%s run --all --embedded` and publish on the dashboard's Jobs page.\n", program)
 	return text.String()
 }

@@ -32,7 +32,7 @@ const MainName = "admin.token"
 
 // Grant holds the rights of a caller. The zero value has none.
 type Grant struct {
-	// Name is the name of the token. It is empty if the server requires none.
+	// Name is the name of the token. It is empty if the surrounding server authenticates requests.
 	Name      string
 	Scopes    []Scope
 	Processes []string // nil = all

@@ -4,6 +4,7 @@ const { setTimeout: sleep } = require("node:timers/promises");
 const { ApiError, BatchError, JobFailed, ResultNotStored, WaitTimeout, WorkflowFailed } = require("./errors.cjs");
 const { parse, stringify } = require("./json.cjs");
 const { approval, rejection } = require("./signal.cjs");
+const { userToken } = require("./user-token.cjs");
 const { stepsDocument } = require("./workflow.cjs");
 
 /** @import { Part } from "./workflow.cjs" */
@@ -77,17 +78,17 @@ function withoutStatus(schedule) {
 /** Publishes and controls jobs, workflows and schedules. */
 class Client {
   #url;
-  #headers = new Headers({ "Content-Type": "application/json" });
+  #token;
 
   /**
    * @param {string} url of the admin server, such as http://127.0.0.1:9090
-   * @param {string} [token]
+   * @param {string} [token] without one, a server on this machine gets the one that it has made
    */
   constructor(url, token = "") {
     if (!/^https?:\/\/[^/@]+(\/|$)/.test(url)) throw new TypeError("url must be http:// or https://, without credentials");
     if (/\p{Cc}/u.test(token.trim())) throw new TypeError("token must not contain control characters");
     this.#url = url.replace(/\/+$/, "");
-    if (token) this.#headers.set("Authorization", `Bearer ${token.trim()}`);
+    this.#token = token.trim();
   }
 
   /**
@@ -366,7 +367,10 @@ class Client {
    * @param {object} [content]
    */
   async #request(method, route, content) {
-    const request = { method, headers: this.#headers, body: content && stringify(content) };
+    const headers = new Headers({ "Content-Type": "application/json" });
+    const token = this.#token || userToken(this.#url);
+    if (token) headers.set("Authorization", `Bearer ${token}`);
+    const request = { method, headers, body: content && stringify(content) };
     const signal = AbortSignal.timeout(method === "POST" && route.startsWith("/workflows") ? workflowChangeTimeoutMs : requestTimeoutMs);
     const { status, text } = await fetch(`${this.#url}/api/v1${route}`, { ...request, signal, redirect: "manual" })
       .then(async (response) => ({ status: response.status, text: await response.text() }))

@@ -19,10 +19,12 @@ class Client implements ClientInterface, SignalSender
     private static array $warned = [];
 
     private readonly string $url;
-    /** @var list<string> */
-    private array $headers = ['Content-Type: application/json'];
+    private readonly string $token;
 
-    /** @param string $url of the admin server, such as http://127.0.0.1:9090 */
+    /**
+     * @param string $url of the admin server, such as http://127.0.0.1:9090
+     * @param string $token without one, a server on this machine gets the one that it has made
+     */
     public function __construct(string $url, #[\SensitiveParameter] string $token = '')
     {
         if (!preg_match('~^https?://[^/@]+(/|$)~', $url)) {
@@ -32,9 +34,7 @@ class Client implements ClientInterface, SignalSender
             throw new \InvalidArgumentException('token must not contain control characters');
         }
         $this->url = rtrim($url, '/');
-        if ($token !== '') {
-            $this->headers[] = "Authorization: Bearer $token";
-        }
+        $this->token = $token;
     }
 
     public function publish(NewJob $job): JobRef
@@ -282,9 +282,14 @@ class Client implements ClientInterface, SignalSender
     private function exchange(string $method, string $path, string $body): array
     {
         $slow = $method === 'POST' && str_starts_with($path, '/workflows');
+        $headers = ['Content-Type: application/json'];
+        $token = $this->token !== '' ? $this->token : UserToken::for($this->url);
+        if ($token !== '') {
+            $headers[] = "Authorization: Bearer $token";
+        }
         $context = stream_context_create(['http' => [
             'method' => $method,
-            'header' => $this->headers,
+            'header' => $headers,
             'content' => $body,
             'timeout' => $slow ? self::WORKFLOW_CHANGE_TIMEOUT_S : self::REQUEST_TIMEOUT_S,
             'follow_location' => 0,

@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._json import encode
+from ._user_token import user_token
 from .errors import (
     ApiError,
     BatchError,
@@ -38,15 +39,16 @@ class Client:
     """Controls jobs, workflows and schedules. Calls block; threads may share it."""
 
     def __init__(self, url: str, token: str = "") -> None:
-        """Use the admin server at url, such as http://127.0.0.1:9090."""
+        """Use the admin server at url, such as http://127.0.0.1:9090.
+
+        Without a token, a server on this machine gets the one that it has made.
+        """
         self._url = urlsplit(url)
         if self._url.scheme not in ("http", "https") or "@" in self._url.netloc:
             raise ValueError("url must be http:// or https://, without credentials")
-        self._headers = {"Content-Type": "application/json"}
-        if token := token.strip():
-            if not token.isprintable():
-                raise ValueError("token must not contain control characters")
-            self._headers["Authorization"] = f"Bearer {token}"
+        self._token = token.strip()
+        if not self._token.isprintable():
+            raise ValueError("token must not contain control characters")
 
     def publish(self, job: NewJob) -> JobRef:
         """Return once the broker has confirmed the job. Failures are not retried."""
@@ -265,10 +267,13 @@ class Client:
         connect = HTTPSConnection if self._url.scheme == "https" else HTTPConnection
         slow = method == "POST" and path.startswith("/workflows")
         timeout = _WORKFLOW_CHANGE_TIMEOUT_S if slow else _REQUEST_TIMEOUT_S
+        headers = {"Content-Type": "application/json"}
+        if token := self._token or user_token(self._url.hostname or ""):
+            headers["Authorization"] = f"Bearer {token}"
         try:
             with closing(connect(self._url.netloc, timeout=timeout)) as http:
                 try:
-                    http.request(method, target, data, self._headers)
+                    http.request(method, target, data, headers)
                 except (BrokenPipeError, ConnectionResetError):
                     pass  # the server may have refused the body; its response says why
                 response = http.getresponse()

@@ -6,6 +6,7 @@ import unittest
 from collections.abc import Callable
 from datetime import timedelta
 from itertools import product
+from pathlib import Path
 from typing import Any
 from urllib.request import Request, urlopen
 
@@ -196,7 +197,12 @@ class BackendTest(unittest.TestCase):
         result = finished(tasks.flaky.enqueue(9))
         self.assertEqual(result.attempts, 3)
         retry = f"{os.environ['CONSUMER_URL']}/api/v1/jobs/{result.id}/retry"
-        urlopen(Request(retry, b"{}", {"Content-Type": "application/json"})).close()
+        token = Path(os.environ["XDG_STATE_HOME"], "consumer", "token").read_text()
+        headers = {
+            "Content-Type": "application/json",
+            "X-Consumer-Token": token.strip(),
+        }
+        urlopen(Request(retry, b"{}", headers)).close()
         eventually(lambda: len(finished(result).errors) == 6)
         self.assertEqual(result.attempts, 3)
 

@@ -98,7 +98,7 @@ declare class Client {
     #private;
     /**
      * @param {string} url of the admin server, such as http://127.0.0.1:9090
-     * @param {string} [token]
+     * @param {string} [token] without one, a server on this machine gets the one that it has made
      */
     constructor(url: string, token?: string);
     /**

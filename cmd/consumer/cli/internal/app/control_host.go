@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/goconsumer/consumer/internal/base/usertoken"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 )
@@ -39,8 +40,8 @@ func (p *Program) SendToHost(ctx context.Context, cfg *config.Config, method, ro
 	if content != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	if cfg.Admin.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+cfg.Admin.Token)
+	if token := cmp.Or(cfg.Admin.Token, usertoken.For(address)); token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
 	}
 	// Unlike the default transport, this one ignores HTTP_PROXY.
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}

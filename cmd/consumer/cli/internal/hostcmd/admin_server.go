@@ -31,7 +31,7 @@ func (a *adminServer) configure(to *config.Admin) error {
 	switch {
 	case reflect.DeepEqual(before, to):
 		return nil
-	case before != nil && to != nil && before.Listen == to.Listen && (to.HasToken() || admin.Loopback(to.Listen)):
+	case before != nil && to != nil && before.Listen == to.Listen:
 		if err := a.server.SetTokens(to.Token, namedTokens(to)); err != nil {
 			return err
 		}
@@ -88,6 +88,9 @@ func listenAdmin(service *host.Service, cfg config.Admin) (*admin.Server, error)
 		return nil, err
 	}
 	service.Logger().Info("admin.listening", "addr", server.Addr(), "dashboard", "http://"+observe.AdminAddress(server.Addr())+"/")
+	if !cfg.HasToken() {
+		return server, nil
+	}
 	return server, server.SetTokens(cfg.Token, namedTokens(&cfg))
 }
 

@@ -36,7 +36,7 @@ func demoCommand(p *app.Program) *cobra.Command {
 		Args: app.NoArgs,
 	}
 	ui := cmd.Flags().Bool("ui", false, "keep sample jobs running and serve the dashboard")
-	listen := cmd.Flags().String("listen", "", "with --ui: a loopback address (default: "+config.DefaultAdminListen+", or a free port)")
+	listen := cmd.Flags().String("listen", "", "with --ui: address as host:port (default: "+config.DefaultAdminListen+", or a free port)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !cmd.Flags().Changed("log-level") {
 			p.Logger = slog.New(slog.DiscardHandler) // logs would bury the summary

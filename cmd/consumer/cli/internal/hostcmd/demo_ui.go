@@ -10,8 +10,10 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/shop"
+	"github.com/goconsumer/consumer/internal/base/usertoken"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
@@ -20,9 +22,6 @@ const demoHosts = 3
 
 // demoUI serves the dashboard over sample traffic until ctx ends.
 func demoUI(ctx context.Context, p *app.Program, out io.Writer, listen string) error {
-	if listen != "" && !admin.Loopback(listen) {
-		return app.UsageErrorf("--listen=%s: the demo has no token, so it needs a loopback address such as 127.0.0.1:8080", listen)
-	}
 	defer shareEmbeddedBrokers(p)()
 	var tasks []func(context.Context) error
 	var service *host.Service
@@ -49,11 +48,24 @@ func demoUI(ctx context.Context, p *app.Program, out io.Writer, listen string) e
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Dashboard: http://%s/\n%d hosts are running sample jobs and workflows on an embedded Redis and an embedded Kafka. "+
-		"The history before now is made up. Press Ctrl-C to stop.\n", server.Addr(), demoHosts)
+	// At a terminal, the server has printed its sign-in link.
+	if !app.IsTerminal(p.Process.Stderr) {
+		fmt.Fprintf(out, "Dashboard: http://%s/\n%s\n", observe.AdminAddress(server.Addr()), signInAdvice())
+	}
+	fmt.Fprintf(out, "%d hosts are running sample jobs and workflows on an embedded Redis and an embedded Kafka. "+
+		"The history before now is made up. Press Ctrl-C to stop.\n", demoHosts)
 	return runUntilOneEnds(ctx, append(tasks, server.Serve,
 		func(ctx context.Context) error { return shop.Publish(ctx, service) },
 		func(ctx context.Context) error { return restock.Submit(ctx, service) }))
+}
+
+// signInAdvice stands in for the server's log, which the demo discards.
+func signInAdvice() string {
+	_, path, err := usertoken.Ensure()
+	if err != nil {
+		return fmt.Sprintf("To sign in, run the demo in a terminal. Its token could not be stored: %v", err)
+	}
+	return "Sign in with the token in " + path
 }
 
 // shareEmbeddedBrokers makes all services that the program opens use the same embedded brokers.

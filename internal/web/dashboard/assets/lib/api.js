@@ -35,6 +35,15 @@ export async function signIn(token) {
   signedOut.set(false);
 }
 
+/** Takes the token from a sign-in link, and removes it from the address bar. */
+export function followSignInLink() {
+  const token = /^#token=(.+)/.exec(location.hash)?.[1];
+  if (!token) return;
+  sessionStorage.setItem(tokenKey, token);
+  history.replaceState(null, "", "#/");
+  signedOut.set(false);
+}
+
 export function signOut() {
   sessionStorage.removeItem(tokenKey);
   signedOut.set(true);

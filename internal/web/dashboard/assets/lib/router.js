@@ -1,4 +1,5 @@
 // Routes live in the URL fragment, so the dashboard works under any path prefix.
+import { followSignInLink } from "./api.js";
 import { restoreRoute } from "./proxy.js";
 import { Store } from "./store.js";
 
@@ -9,9 +10,13 @@ function current() {
   return { page, query: /** @type {Query} */ (Object.fromEntries(new URLSearchParams(search))) };
 }
 
+followSignInLink();
 restoreRoute();
 export const route = new Store(current());
-addEventListener("hashchange", () => route.set(current()));
+addEventListener("hashchange", () => {
+  followSignInLink(); // a link that is opened in the dashboard's own tab loads no page
+  route.set(current());
+});
 
 /**
  * Appends the non-empty values of a query to a path.
