@@ -92,7 +92,7 @@ var otherKeys = map[string]any{
 	"notify.dashboard":                  WithNotifyFormat,
 	"notify.severity":                   WithNotifyFormat,
 	"notify.body":                       WithNotifyFormat,
-	"notify.details":                    WithoutNotifyDetails,
+	"notify.details":                    WithNotifyDetails,
 	"processes.isolation":               "only the command line can start itself as a child",
 	"processes.memory_limit":            "needs isolation",
 	"processes.recycle.memory":          "needs isolation",

@@ -83,13 +83,21 @@ func WithNotify(url string) Option {
 	})
 }
 
-// WithoutNotifyDetails keeps job ids, keys and errors out of the posts of [WithNotify].
+// WithNotifyDetails lets the posts of [WithNotify] quote errors, keys and job ids, which may name your customers.
 //
 //go:noinline
-func WithoutNotifyDetails() Option {
+func WithNotifyDetails() Option { return notifyDetails(true) }
+
+// WithoutNotifyDetails keeps errors, keys and job ids out of the posts of [WithNotify]. That is the default,
+// so it only overrides an earlier option or a config file.
+//
+//go:noinline
+func WithoutNotifyDetails() Option { return notifyDetails(false) }
+
+func notifyDetails(wanted bool) Option {
 	return newOption(func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {
-			cfg.NotifyOmitsDetails = true
+			cfg.NotifyDetails = wanted
 			return nil
 		})
 	})

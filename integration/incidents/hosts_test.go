@@ -72,7 +72,9 @@ func TestRefusedPublishesCountThoughEveryProbePasses(t *testing.T) {
 		sim.Advance(3 * time.Second)
 		publishes.set(nil) // The next jobs fit into a page.
 		sim.Advance(40 * time.Second)
-		s.expectPosts("opened critical", "broker_full", "host web-3", "SQLSTATE 53100", "disk space")
+		s.expectPosts("opened critical", "broker_full", "disk space")
+		s.expectListed("host web-3")
+		s.expectListed("SQLSTATE 53100")
 		sim.Advance(3 * time.Minute)
 		s.expectPosts("opened critical, ended critical")
 	})
@@ -113,7 +115,7 @@ func TestHostThatCannotStoreItsReportPostsAndShowsIt(t *testing.T) {
 		publishes.set(sqlError("53100"))
 		sim.Advance(3 * time.Minute)
 		s.expectOnly()
-		s.expectPosts("opened critical", "SQLSTATE 53100", "sent by: web-3")
+		s.expectPosts("opened critical", "refuses new jobs", "sent by: web-3")
 		if own := status.Check(s.ctx, n.Service, nil); own.Status != status.Critical {
 			t.Errorf("the host itself shows %+v", own)
 		}
@@ -158,7 +160,7 @@ func TestHostThatIsCutOffSpeaksOnlyForItself(t *testing.T) {
 		}
 		n.store.Down.Store(true)
 		sim.Advance(time.Minute)
-		if posts := fmt.Sprintf("%#v", s.chat.all()); !strings.Contains(posts, text+": EOF") {
+		if posts := fmt.Sprintf("%#v", s.chat.all()); !strings.Contains(posts, text+"\n") {
 			s.t.Errorf("without the store, the chat has %s", posts)
 		}
 	})

@@ -115,7 +115,7 @@ func (s *site) awaitProblem(i incident) {
 	s.await(time.Until(deadline), i.id+" is listed with "+strings.Join(i.says, ", "), func() bool {
 		return slices.ContainsFunc(s.problems(), func(p status.Problem) bool {
 			lacks := func(text string) bool { return !strings.Contains(p.Message, text) }
-			return strings.HasPrefix(p.ID, i.id) && !slices.ContainsFunc(i.says, lacks)
+			return strings.HasPrefix(p.ID, i.id) && !slices.ContainsFunc(i.says, lacks) && !lacks(i.quotes)
 		})
 	})
 	s.await(time.Until(deadline)+i.patience, i.id+" is announced", func() bool { return s.chat.count("opened", i.id) > 0 })
@@ -148,6 +148,12 @@ func (s *site) expectMessages(played []incident) {
 		ended := s.chat.count("ended", i.id)
 		worse := s.chat.count("worse", i.id)
 		expected += opened + worse + ended
+		for _, m := range s.chat.all() {
+			quotesError := i.quotes != "" && strings.Contains(m.Text, i.quotes)
+			if quotesError || strings.Contains(m.Text, "a problem of the kind") {
+				s.t.Errorf("a post quotes an error, or says nothing: %s", m.Text)
+			}
+		}
 		senders := 1
 		if i.shared {
 			senders = len(s.connections)

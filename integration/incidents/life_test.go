@@ -57,6 +57,15 @@ func (s *site) expectPosts(want string, texts ...string) {
 	}
 }
 
+// expectListed looks for a text in the messages of the status, which has the errors that posts lack.
+func (s *site) expectListed(text string) {
+	s.t.Helper()
+	problems := s.problems()
+	if !slices.ContainsFunc(problems, func(p status.Problem) bool { return strings.Contains(p.Message, text) }) {
+		s.t.Errorf("want %q in %+v", text, problems)
+	}
+}
+
 func (s *site) stopHosts() {
 	for _, h := range s.hosts {
 		h.Stop()
@@ -76,7 +85,8 @@ func TestRoutineDeadJobDoesNotHideABadDeploy(t *testing.T) {
 		die("undefined method", 500)
 		die("card declined", 1)
 		sim.Advance(time.Minute)
-		s.expectPosts("opened warning, worse critical", "500 of them with: undefined method")
+		s.expectPosts("opened warning, worse critical", "502 jobs of")
+		s.expectListed("500 of them with: undefined method")
 	})
 }
 

@@ -32,6 +32,8 @@ type incident struct {
 	// id starts the id of the problem, whose message has every text in says.
 	id   string
 	says []string
+	// quotes is a further text of the message, which comes from an error and so is in no post.
+	quotes string
 	// threshold is the time from the start until the problem exists.
 	threshold time.Duration
 	// patience is the further time until it is worth a post.
@@ -57,7 +59,7 @@ var incidents = []incident{
 	{
 		process: process{name: "rejected"}, interval: 2 * time.Second,
 		fault: failWith(core.Fail(errors.New("HTTP 422: amount is missing"))),
-		id:    "jobs_dead:rejected:rejected", says: []string{`type "rejected"`, "HTTP 422: amount is missing"},
+		id:    "jobs_dead:rejected:rejected", says: []string{`type "rejected"`}, quotes: "HTTP 422: amount is missing",
 		lingers: 15 * time.Minute,
 	},
 	{
@@ -77,7 +79,7 @@ var incidents = []incident{
 			testenv.Must(s.t, err)
 			return s.every(time.Minute, func() { submit(s, workflows, fmt.Sprint("import ", time.Now().Unix()), "steps") })
 		},
-		id: "workflows_failed:import", says: []string{`1 workflow named "import <*>"`, `type "steps"`, "no such table"},
+		id: "workflows_failed:import", says: []string{`1 workflow named "import <*>"`, `type "steps"`}, quotes: "no such table",
 		lingers: 15 * time.Minute,
 	},
 	{
@@ -97,7 +99,7 @@ var incidents = []incident{
 			}
 			return nil
 		},
-		id: "jobs_failing:half:half", says: []string{`type "half"`, "of the last", "HTTP 503"},
+		id: "jobs_failing:half:half", says: []string{`type "half"`, "of the last"}, quotes: "HTTP 503",
 		threshold: 10 * time.Second, lingers: 6 * time.Minute,
 	},
 	{
@@ -114,7 +116,7 @@ var incidents = []incident{
 			testenv.Must(s.t, errors.Join(s.operator.Publish(s.ctx, "lonely", []core.Outgoing{bad})...))
 			return func() {}
 		},
-		id: "jobs_failing:lonely:lonely", says: []string{`a job of type "lonely"`, "5 times", "cannot charge"},
+		id: "jobs_failing:lonely:lonely", says: []string{`a job of type "lonely"`, "5 times"}, quotes: "cannot charge",
 		threshold: 15 * time.Second, lingers: 25 * time.Minute, // The next attempt is as far away as the first.
 		patience: 105 * time.Second, // Its eighth attempt is the first that shows a failure of well over a minute.
 	},
@@ -167,7 +169,7 @@ var incidents = []incident{
 	{
 		process: process{name: "crowded"},
 		begin:   func(s *site) func() { return switchOn(&s.brokers["crowded"].full) },
-		id:      "broker_full:crowded", says: []string{"no disk space"},
+		id:      "broker_full:crowded", quotes: "no disk space",
 	},
 	{
 		process: process{name: "stuck", keys: "handler_timeout: 1s, retry: {max_attempts: 25, base_delay: 1h}, concurrency: 8"},
@@ -212,7 +214,7 @@ var incidents = []incident{
 	{
 		process: process{name: "guarded", keys: "circuit_breaker: {by: type}"}, interval: 2 * time.Second,
 		fault: failWith(fmt.Errorf("HTTP 503 for %q", secret)),
-		id:    "breaker_open:guarded", says: []string{`"guarded"`, "HTTP 503"},
+		id:    "breaker_open:guarded", says: []string{`"guarded"`}, quotes: "HTTP 503",
 		threshold: 10 * time.Second, lingers: 8 * time.Minute,
 	},
 	{
@@ -241,7 +243,7 @@ var incidents = []incident{
 	},
 	{
 		process: process{name: "nightly", schedule: "{every: 30s, process: nightly, type: nightly, missed: all}"}, fault: failWith(errTable),
-		id: "schedule_failing:nightly", says: []string{"no such table"},
+		id: "schedule_failing:nightly", quotes: "no such table",
 		threshold: 30 * time.Second, lingers: 30 * time.Second,
 	},
 	{
@@ -260,7 +262,7 @@ var incidents = []incident{
 			running.NoteReload(errors.New(`unknown key "concurency"`))
 			return func() { running.NoteReload(nil) }
 		},
-		id: "config_differs:reload", says: []string{"1 host has refused a reload", `unknown key "concurency"`},
+		id: "config_differs:reload", says: []string{"1 host has refused a reload"}, quotes: `unknown key "concurency"`,
 	},
 	{
 		process: process{name: "untracked"}, interval: 5 * time.Second,

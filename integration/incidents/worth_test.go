@@ -90,7 +90,7 @@ func TestSenderForCriticalIncidentsPostsThoseAndTheirEnds(t *testing.T) {
 		s.expectPosts("opened warning")
 		s.publish("shop", "shop.pay", 50)
 		sim.Advance(time.Minute)
-		s.expectPosts("opened warning, opened critical", "undefined method")
+		s.expectPosts("opened warning, opened critical", `of type "shop.pay" died`)
 		sim.Advance(20 * time.Minute)
 		s.expectPosts("opened warning, opened critical, ended warning, ended critical")
 	})

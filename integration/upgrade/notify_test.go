@@ -71,6 +71,7 @@ func TestOldPendingNotificationIsSentAndAnAnnouncedOneIsNot(t *testing.T) {
 		pending := before[1]
 
 		migrate(current)
+		current.Edit("notify: {", "notify: {details: true, ") // as the old release has posted
 		current.Work()
 		// The oldest problem is sent first, so a repeat of the announced one would take this place.
 		next := hook.await(t, len(before)+1)[len(before)]

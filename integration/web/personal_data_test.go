@@ -207,6 +207,31 @@ func TestPersonalDataIsErasedAfterItsRecordsHaveExpired(t *testing.T) {
 	})
 }
 
+func TestAPostDoesNotQuoteTheErrorOfAnEndpoint(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "the card of Ada Fenwick has expired", http.StatusUnprocessableEntity)
+	}))
+	t.Cleanup(endpoint.Close)
+	posts := make(chan string, 100)
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		posts <- string(body)
+	}))
+	t.Cleanup(hook.Close)
+	lab := webtest.RedisLab(t, fmt.Sprintf("state: {transport: redis}\nhandlers: {charge: {http: {url: %q}}}\nnotify: {url: %q}", endpoint.URL, hook.URL))
+	lab.Start(e2e.Stock, nil, "run", "--all")
+	lab.Run(e2e.Stock, "publish", "--process=play", "--type=charge")
+	e2e.Eventually(t, webtest.Patience, "the incident is posted", func() bool { return len(posts) > 0 })
+	if post := <-posts; !strings.Contains(post, "died in process play") || strings.Contains(post, "Fenwick") {
+		t.Errorf("the post is %s", post)
+	}
+	if _, listed, _ := lab.Run(e2e.Stock, "status"); !strings.Contains(listed, "Fenwick") {
+		t.Errorf("the status lacks the error: %s", listed)
+	}
+}
+
 func TestPersonalDataStaysOutOfTheWebhook(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()

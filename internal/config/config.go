@@ -29,15 +29,15 @@ type Config struct {
 	Admin      *Admin // nil: no admin server
 	NotifyURL  string // It is a secret. Empty means off.
 
-	// NotifyOmitsDetails is set by notify.details: false.
-	NotifyOmitsDetails bool
-	NotifyFormat       NotifyFormat
-	Tracking           *Tracking // nil: off
-	State              *State    // nil: no state store
-	Workflows          Workflows
-	Schedules          []schedule.Schedule
-	Databases          []Database
-	Outbox             Outbox
+	// NotifyDetails lets posts quote errors, keys and job ids.
+	NotifyDetails bool
+	NotifyFormat  NotifyFormat
+	Tracking      *Tracking // nil: off
+	State         *State    // nil: no state store
+	Workflows     Workflows
+	Schedules     []schedule.Schedule
+	Databases     []Database
+	Outbox        Outbox
 
 	// positions has the index of each process as it was loaded. A caller may have changed Processes since.
 	positions map[string]int

@@ -39,7 +39,7 @@ func notifyKey() schema.Key {
 	return schema.Key{Name: "notify", Doc: "Post a message when an incident of `consumer status` opens, gets worse or ends.", Keys: []schema.Key{
 		{Name: "url", Type: schema.Checked(CheckNotifyURL), Secret: true, Doc: "Webhook that takes JSON, such as that of Slack or Mattermost. An empty URL turns notifications off."},
 		{Name: "severity", Type: schema.Enum("warning", "critical"), Default: "warning", Doc: "The lowest severity that is posted. Once an incident has been posted, its end is posted too, even if its severity has fallen."},
-		{Name: "details", Type: schema.Bool(), Default: true, Doc: "With false, a post names the kind of problem, its processes and its job type, but no job id, key or error."},
+		{Name: "details", Type: schema.Bool(), Default: false, Doc: "Let posts quote errors, keys and job ids, which may name your customers."},
 		{Name: "name", Type: schema.String(), Doc: "The deployment's name in each post, such as shop-production. The default is the queue of the first process."},
 		{Name: "dashboard", Type: schema.Checked(CheckNotifyURL), Doc: "The URL at which people open the dashboard. Each post then links to the page for its problem."},
 		{Name: "body", Type: schema.Checked(CheckNotifyBody), Secret: true, Doc: "JSON to post in place of the usual body. Its strings are [templates](monitoring.md#the-body-of-a-post)."},
@@ -48,7 +48,7 @@ func notifyKey() schema.Key {
 
 func (l *loader) loadNotify() {
 	l.config.NotifyURL = get[string](l.root, "notify.url")
-	l.config.NotifyOmitsDetails = !get[bool](l.root, "notify.details")
+	l.config.NotifyDetails = get[bool](l.root, "notify.details")
 	l.config.NotifyFormat = NotifyFormat{
 		Name:      get[string](l.root, "notify.name"),
 		Dashboard: get[string](l.root, "notify.dashboard"),

@@ -90,7 +90,10 @@ func splitSubscribers(ctx context.Context, s *host.Service, process *config.Proc
 func describePrevious(ctx context.Context, process string, old addresses.Previous) Problem {
 	giveUp := ", or give them up with " + command("move", "--process="+process, "--abandon")
 	if old.Unreachable != nil {
-		return Problem{Message: host.Masked(old.Unreachable), Remedy: "put that transport back into the config and move the jobs" + giveUp}
+		return Problem{
+			Message: host.Masked(old.Unreachable), Remedy: "put that transport back into the config and move the jobs" + giveUp,
+			brief: "jobs of process " + process + " may wait at a previous address that cannot be reached",
+		}
 	}
 	if old.Queue == nil {
 		return Problem{}
@@ -101,6 +104,7 @@ func describePrevious(ctx context.Context, process string, old addresses.Previou
 		return Problem{
 			Message: fmt.Sprintf("jobs of process %s may wait in %s, which cannot be read: %s", process, old.Address.Describe(), describe(err)),
 			Remedy:  "restore that broker and move the jobs" + giveUp,
+			brief:   "jobs of process " + process + " may wait at a previous address that cannot be read",
 		}
 	case err != nil, counts.Waiting+counts.Dead == 0:
 		return Problem{}

@@ -53,7 +53,7 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			waiting := q.waitingFor(breaker.Reason)
 			switch {
 			case waiting.Jobs > 0:
-				problem.Message += fmt.Sprintf("; %s, the oldest for %s", count(waiting.Jobs, "job waits", "jobs wait"), span(seconds(waiting.OldestSeconds)))
+				problem.add(fmt.Sprintf("; %s, the oldest for %s", count(waiting.Jobs, "job waits", "jobs wait"), span(seconds(waiting.OldestSeconds))))
 			case q.isEmpty():
 				// The queue is empty, so no work has stopped.
 				problem.Severity = Warning
@@ -79,19 +79,20 @@ func (f *facts) breakerProblem(open []breaker.Status) Problem {
 		name += " for " + strconv.Quote(s.Key)
 	}
 	problem.Message = fmt.Sprintf("%s has been open for %s", name, span(max(time.Since(s.Since), 0)))
+	problem.brief = fmt.Sprintf("a circuit breaker of process %s has been open for %s", s.Process, span(max(time.Since(s.Since), 0)))
 	if s.Cause == breaker.ByFailures {
 		problem.Remedy = "remove the cause, in the handler or in the service that it calls; the jobs continue by themselves"
 		problem.Incident = incidentOf(s.Key, f.breakerCause(s, s.Detail))
 	}
 	if s.Cause == breaker.ByOperator {
-		problem.Message += ", by an operator"
+		problem.add(", by an operator")
 		problem.Remedy = "close it when these jobs may run"
 	}
 	if s.Detail != "" {
 		problem.Message += ": " + f.describeDetail(s)
 	}
 	if len(open) > 1 {
-		problem.Message += fmt.Sprintf(" (%s open too)", count(int64(len(open)-1), "other is", "others are"))
+		problem.add(fmt.Sprintf(" (%s open too)", count(int64(len(open)-1), "other is", "others are")))
 	}
 	return problem
 }

@@ -46,6 +46,7 @@ func brokersDown(ctx context.Context, f *facts) (problems []Problem, unknown err
 				Severity: Warning, Subject: b.name, Processes: namesOf(failed),
 				Message: fmt.Sprintf("transport %s answers, but counting the jobs of %s fails: %s", b.name, processNames(failed), describe(failed[0].Err)),
 				Remedy:  remedyOf(failed[0].Err), Page: page("processes"), Command: command("doctor", "--process="+failed[0].Process),
+				brief:  fmt.Sprintf("transport %s answers, but counting the jobs of %s fails", b.name, processNames(failed)),
 				hidden: !slices.ContainsFunc(failed, func(q queue) bool { return !f.isDeadLetterStoreDown(q) }),
 			})
 		}
@@ -76,7 +77,7 @@ func (f *facts) brokerOutage(b broker, err error) Problem {
 		problem.Severity = Warning
 		problem.Message = f.cannotReach(title) + ", while " + count(others, "other host can", "other hosts can")
 	}
-	problem.Message += ": " + describe(err)
+	problem.say(problem.Message, describe(err))
 	return problem
 }
 

@@ -34,10 +34,11 @@ func brokersFull(_ context.Context, f *facts) (problems []Problem, unknown error
 		if cause == writeerr.ReadOnly {
 			condition = "read-only"
 		}
+		brief := fmt.Sprintf("the broker of transport %s is %s and refuses new jobs", name, condition)
 		problems = append(problems, Problem{
 			Severity: Critical, Subject: name, Processes: processes, Since: since,
-			Message: fmt.Sprintf("the broker of transport %s is %s and refuses new jobs: %s", name, condition, describe(refusal)),
-			Remedy:  remedyOf(refusal), Page: page("dead-letters"), Command: command("doctor", "--process="+processes[0]),
+			Message: brief + ": " + describe(refusal), brief: brief,
+			Remedy: remedyOf(refusal), Page: page("dead-letters"), Command: command("doctor", "--process="+processes[0]),
 			outage: f.outageOf(name, cause),
 		})
 	}

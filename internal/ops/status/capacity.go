@@ -27,7 +27,7 @@ func (f *facts) explainBottleneck(ctx context.Context, problem *Problem, q queue
 	if i < 0 {
 		return false
 	}
-	problem.Message += "; " + candidates[i].fact
+	problem.add("; " + candidates[i].fact)
 	problem.Remedy = candidates[i].remedy
 	if candidates[i].command != "" {
 		problem.Command = candidates[i].command

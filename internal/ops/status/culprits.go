@@ -42,7 +42,7 @@ func (f *facts) culprits(record *outcome.Failures, all failureRate) (hosts []out
 
 func (p *Problem) blame(hosts []outcome.Host) {
 	if len(hosts) > 0 {
-		p.Message += "; they fail on " + hostNames(hosts) + ", and succeed on others"
+		p.add("; they fail on " + hostNames(hosts) + ", and succeed on others")
 		p.Remedy = "compare the environment and the code of those hosts; " + p.Remedy
 	}
 }

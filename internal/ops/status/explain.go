@@ -79,7 +79,7 @@ func joinOutages(all []Problem) {
 			}
 		}
 		if len(others) > 0 {
-			first.Message += "; that server also holds " + strings.Join(others, " and ")
+			first.add("; that server also holds " + strings.Join(others, " and "))
 		}
 	}
 }

@@ -69,8 +69,9 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 		}
 	}
 	problem.Incident = incidentOf(record.Type, problem.cause)
-	problem.Message = fmt.Sprintf("%s of type %s died in process %s within %s, %s with: %s",
-		count(record.DeadJobs(), "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow), share, problem.cause)
+	problem.brief = fmt.Sprintf("%s of type %s died in process %s within %s",
+		count(record.DeadJobs(), "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow))
+	problem.Message = fmt.Sprintf("%s, %s with: %s", problem.brief, share, problem.cause)
 	problem.blame(f.culprits(record, rates[key]))
 	if !f.keepsDeadLetters(record.Process) {
 		problem.Remedy = "remove the cause; these jobs are only in the log"
@@ -182,7 +183,7 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		problem := Problem{
 			Severity: criticalIf(rate.isTotal() && rate.isHigh()), Subject: record.Process, Processes: []string{record.Process},
 			Type: record.Type, Incident: incidentOf(record.Type, example.Cause),
-			Message: message + ": " + example.Cause,
+			Message: message + ": " + example.Cause, brief: message,
 			Remedy:  "remove the cause; these jobs then succeed at their next attempt",
 			Page:    page("processes"),
 			Command: command("history", "--process="+record.Process, "--type="+record.Type),

@@ -143,12 +143,13 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 		}
 		problem := Problem{
 			Severity: criticalIf(t.fetching == 0), Subject: name, Processes: []string{name}, Incident: incidentOf(name, t.example),
-			Message: fmt.Sprintf("process %s is failing on %s: %s", name, where, t.example),
-			Remedy:  "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
+			Remedy: "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
 		}
+		problem.say(fmt.Sprintf("process %s is failing on %s", name, where), t.example)
 		if t.inGrace && !t.lasting {
 			problem.Severity = Warning
 			problem.Message = fmt.Sprintf("process %s is waiting: %s", name, state.GraceReason)
+			problem.brief = problem.Message
 			problem.Remedy = "wait; jobs start again within 10 s"
 		}
 		if !t.lasting {

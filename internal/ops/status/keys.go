@@ -26,20 +26,23 @@ func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
 				strconv.Quote(key.Key), q.Process, span(seconds(key.Seconds)), strconv.Quote(key.JobID), count(key.Behind, "job", "jobs")),
 			Remedy: "remove the cause and run " + idCommand("jobs", "retry", key.JobID) + ", or skip the job with " + idCommand("jobs", "cancel", key.JobID),
 			Page:   page("job", "id", key.JobID, "process", q.Process), Command: showCommand("jobs", key.JobID),
+			brief:       fmt.Sprintf("a key of process %s has been blocked for %s, with %s behind it", q.Process, span(seconds(key.Seconds)), count(key.Behind, "job", "jobs")),
+			briefRemedy: "remove the cause, then retry or cancel the job that blocks it",
 		}
 		problem.Incident = f.incidentOfJob(q.Process, key.JobID)
 		problem.sizes = map[string]int64{"blocked keys": q.Keys.BlockedKeys}
 		if key.Held {
 			problem.Severity = Critical
-			problem.Message += "; the job has failed for good, and waits for an operator"
+			problem.add("; the job has failed for good, and waits for an operator")
 		}
 		if f.config.Tracking == nil {
 			problem.Remedy = "remove the cause; the key goes on when the job has succeeded or died; with tracking, you can also retry or cancel the job at once"
+			problem.briefRemedy = problem.Remedy
 			problem.Page = page("processes")
 			problem.Command = command("failures", "--process="+q.Process)
 		}
 		if q.Keys.BlockedKeys > 1 {
-			problem.Message += fmt.Sprintf(" (%s blocked too)", count(q.Keys.BlockedKeys-1, "other is", "others are"))
+			problem.add(fmt.Sprintf(" (%s blocked too)", count(q.Keys.BlockedKeys-1, "other is", "others are")))
 		}
 		problems = append(problems, problem)
 	}

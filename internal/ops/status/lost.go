@@ -72,6 +72,8 @@ func describeLost(job tracking.Job) Problem {
 		Message: fmt.Sprintf("job %q of process %s has left its queue without a recorded outcome, as after a purge or an outage of the tracking store", job.ID, job.Process),
 		Remedy:  "look in the hosts' logs whether it has run; then publish it again, or end its record with " + idCommand("jobs", "cancel", job.ID),
 		Page:    page("job", "id", job.ID, "process", job.Process), Command: showCommand("jobs", job.ID),
+		brief:       "a job of process " + job.Process + " seems to have left its queue without a recorded outcome",
+		briefRemedy: "look in the hosts' logs whether it has run; then publish it again, or cancel it",
 	}
 	if workflow.IsStepID(job.ID) {
 		problem.Remedy = "find out what takes jobs from the queue; a running workflow publishes its step again by itself"

@@ -29,6 +29,7 @@ func ignoredOptionProblem(o fleet.IgnoredOption) Problem {
 		Severity: Warning, Subject: o.Process, Processes: []string{o.Process},
 		key:     fmt.Sprintf("%s:%08x", o.Process, crc32.ChecksumIEEE([]byte(o.Cause))),
 		Message: fmt.Sprintf("in process %s, %s; one such job has the type %q", o.Process, o.Cause, o.Type),
+		brief:   fmt.Sprintf("in process %s, an option of a job of type %q is ignored", o.Process, o.Type),
 		Remedy:  o.Remedy, Page: page("processes"), Command: command("explain", "--process="+o.Process),
 	}
 }

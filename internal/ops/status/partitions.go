@@ -57,11 +57,11 @@ func (s spread) lacksPartitions() bool {
 // explain adds the idle hosts to a backlog, which more hosts would not shorten.
 func (s spread) explain(problem *Problem) {
 	if len(s.idleHosts) > 0 {
-		problem.Message += "; no job is running on " + hostNames(s.idleHosts)
+		problem.add("; no job is running on " + hostNames(s.idleHosts))
 		problem.Remedy = "the jobs wait in the partitions of other hosts: raise the concurrency, or spread the jobs over more keys"
 	}
 	if s.workers > s.partitions {
-		problem.Message += fmt.Sprintf("; its %d workers share %s, and each partition has one reader", s.workers, count(int64(s.partitions), "partition", "partitions"))
+		problem.add(fmt.Sprintf("; its %d workers share %s, and each partition has one reader", s.workers, count(int64(s.partitions), "partition", "partitions")))
 		problem.Remedy = fmt.Sprintf("raise the concurrency for the jobs that wait now, and give the topic at least %d partitions for new ones", s.workers)
 		problem.Command = command("doctor")
 	}

@@ -182,16 +182,17 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 	problem := Problem{
 		Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Since: ago(age),
 		Message: fmt.Sprintf("process %s has %s", q.Process, q.backlog()),
+		brief:   fmt.Sprintf("process %s has %s", q.Process, q.briefBacklog()),
 		Remedy:  "add hosts or raise its concurrency; if such waits are normal, raise backlog_warning",
 		Page:    page("processes"), Command: command("stats", "--watch", "--process="+q.Process),
 		explainedBy: []string{idOf("slots_busy", q.Process)},
 	}
 	if !isExact {
-		problem.Message += ", and jobs wait for about " + span(age)
+		problem.add(", and jobs wait for about " + span(age))
 	}
 	if q.runsNoHandler() && f.stalledFor(ctx, q) > q.config.BacklogWarning {
 		problem.Severity = Critical
-		problem.Message += "; no job is running or has finished in that time"
+		problem.add("; no job is running or has finished in that time")
 		problem.Remedy = "look at the hosts of this process and at their logs"
 		problem.Command = command("hosts")
 	}
@@ -206,6 +207,7 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 	switch {
 	case hangs:
 		problem.Message += fmt.Sprintf("; job %s of type %s has been running for %s", strconv.Quote(job.ID), strconv.Quote(job.Type), span(seconds(job.RunningSeconds)))
+		problem.brief += fmt.Sprintf("; a job of type %q has been running for %s", job.Type, span(seconds(job.RunningSeconds)))
 		problem.Remedy = "if that job hangs, cancel it or restart its host, and set a shorter handler_timeout; otherwise " + problem.Remedy
 		problem.Command = command("hosts")
 	case problem.Severity == Critical && q.config.Traits.BacklogPerProcess && orZero(q.Keys).BlockedKeys > 0:
@@ -217,7 +219,7 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 		problem.Severity = Warning
 		problem.Remedy = "wait: the breaker has closed, and its jobs return within two minutes"
 	case problem.Severity == Warning && orZero(q.Running) > 0 && f.stalledFor(ctx, q) > q.config.BacklogWarning:
-		problem.Message += "; none of its running jobs has finished in that time"
+		problem.add("; none of its running jobs has finished in that time")
 		problem.Remedy = "if they hang, cancel them or restart their hosts; otherwise " + problem.Remedy
 		problem.Command = command("hosts")
 	case problem.Severity == Warning:

@@ -52,6 +52,21 @@ func (q queue) backlog() string {
 	return text
 }
 
+// briefBacklog is backlog without keys, which come from the contents of jobs.
+func (q queue) briefBacklog() string {
+	if !q.isCounted() {
+		return q.backlog()
+	}
+	text := count(q.due(), "due job", "due jobs")
+	if orZero(q.Ready) > 0 && q.OldestSeconds != nil {
+		text += ", the oldest for " + span(seconds(*q.OldestSeconds))
+	}
+	if q.isHeldBack() {
+		text += fmt.Sprintf("; %d waiting (%s)", q.Waiting.Reasons[0].Jobs, q.Waiting.Reasons[0].Reason)
+	}
+	return text
+}
+
 func (q queue) isHeldBack() bool { return q.Waiting != nil && q.Waiting.Jobs > 0 }
 
 // waitingFor describes the jobs that wait for one reason.
@@ -191,6 +206,7 @@ func pausedProcesses(_ context.Context, f *facts) (problems []Problem, _ error) 
 		problems = append(problems, Problem{
 			Severity: Warning, Incident: "paused", Since: since, Subject: q.Process, Processes: []string{q.Process},
 			Message: fmt.Sprintf("process %s is paused on %s, with %s", q.Process, scope, q.backlog()),
+			brief:   fmt.Sprintf("process %s is paused on %s, with %s", q.Process, scope, q.briefBacklog()),
 			Remedy:  "resume it when its jobs may run; if the application has paused it, as in maintenance mode, resume it there", Page: page("processes"), Command: resume[q.Process],
 		})
 	}

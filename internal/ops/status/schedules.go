@@ -47,6 +47,7 @@ func scheduleProblems(f *facts, state schedule.State, explain func(schedule.Stat
 		problem.Page = page("schedules", "q", first.Name)
 		problem.Processes = []string{process}
 		problem.key = process
+		problem.brief = fmt.Sprintf("%s %s in process %s", count(others+1, "schedule is", "schedules are"), state, process)
 		// A schedule that fails for another reason must not be hidden with the first.
 		if state == schedule.StateFailing && slices.ContainsFunc(byProcess[process], func(s schedule.Status) bool { return s.Error == "" }) {
 			problem.explainedBy = nil
@@ -117,6 +118,7 @@ func droppedTicks(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: drop.Schedule, Processes: []string{drop.Process},
 			Message: fmt.Sprintf("schedule %s has dropped %s, the last one %s ago: %s", drop.Schedule, ticks, span(time.Since(drop.Last)), shorten(drop.Cause)),
+			brief:   fmt.Sprintf("a schedule of process %s has dropped %s", drop.Process, ticks),
 			Remedy:  "run the schedule if that work is still needed; with missed: all, late ticks are published",
 			Page:    page("schedules", "q", drop.Schedule),
 			Command: command("schedules", "show", drop.Schedule),

@@ -64,6 +64,9 @@ type Problem struct {
 	explainedBy []string
 	outage      outage
 	cause       string
+	// brief is Message without errors, keys and job ids. briefRemedy is set if Remedy has one of them. See Brief.
+	brief, briefRemedy string
+	isBrief            bool
 	// See Sizes, IsTotal, HasLasted and Patience.
 	sizes     map[string]int64
 	isTotal   bool

@@ -158,8 +158,8 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 		}
 		problems = append(problems, Problem{
 			Severity: Critical, Subject: store.subject, Since: store.since,
-			Message: fmt.Sprintf("%s, so %s: %s", event, store.effect, describe(cause)),
-			Remedy:  remedyOf(cause), Page: page("processes"), Command: command("doctor"),
+			Message: fmt.Sprintf("%s, so %s: %s", event, store.effect, describe(cause)), brief: event + ", so " + store.effect,
+			Remedy: remedyOf(cause), Page: page("processes"), Command: command("doctor"),
 			outage: outage{user: store.title, server: store.server, cause: writeerr.CauseOf(cause)},
 		})
 	}
@@ -177,6 +177,7 @@ func storesFull(_ context.Context, f *facts) (problems []Problem, unknown error)
 			Remedy: "raise maxmemory, or free memory", Page: page("processes"), Command: command("doctor"),
 			outage: outage{user: store.title, server: store.server, cause: writeerr.Full},
 		}
+		problem.brief = problem.Message
 		if store.refusal != nil {
 			problem.Message += ": " + describe(store.refusal)
 			problem.Remedy = remedyOf(store.refusal)

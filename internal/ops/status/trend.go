@@ -46,7 +46,7 @@ func (f *facts) noteShrinking(ctx context.Context, problem *Problem, q queue, ha
 		return
 	}
 	remaining := seconds(float64(due) / perSecond)
-	problem.Message += "; at the present rate it is gone in about " + span(remaining)
+	problem.add("; at the present rate it is gone in about " + span(remaining))
 	soon := soonGone * q.config.BacklogWarning
 	if remaining > soon {
 		return
@@ -98,11 +98,12 @@ func (f *facts) outrunLimit(ctx context.Context, q queue) (_ Problem, found bool
 	if middle-first <= noise || q.due()-middle <= noise {
 		return Problem{}, false
 	}
+	statement := fmt.Sprintf("jobs arrive faster than the limit of process %s lets them start, so their wait keeps growing: ", q.Process)
 	return Problem{
 		Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Since: ago(waited),
-		Message: fmt.Sprintf("jobs arrive faster than the limit of process %s lets them start, so their wait keeps growing: %s", q.Process, q.backlog()),
-		Remedy:  "raise the limit, or publish fewer jobs; if such waits are normal, raise backlog_warning",
-		Page:    page("processes"), Command: command("limits", "--process="+q.Process),
+		Message: statement + q.backlog(), brief: statement + q.briefBacklog(),
+		Remedy: "raise the limit, or publish fewer jobs; if such waits are normal, raise backlog_warning",
+		Page:   page("processes"), Command: command("limits", "--process="+q.Process),
 		sizes: map[string]int64{"jobs behind a limit": q.due()},
 	}, true
 }

@@ -40,10 +40,10 @@ func unappliedChanges(overview fleet.Overview) (problems []Problem) {
 			continue
 		}
 		first := outdated[0]
+		brief := count(int64(len(outdated)), "host has", "hosts have") + " " + kind.event
 		problems = append(problems, Problem{
 			Severity: Warning, Processes: hostedBy(outdated...), key: kind.key,
-			Message: fmt.Sprintf("%s %s; on %s: %s",
-				count(int64(len(outdated)), "host has", "hosts have"), kind.event, first.Name, shorten(kind.detail(first))),
+			Message: fmt.Sprintf("%s; on %s: %s", brief, first.Name, shorten(kind.detail(first))), brief: brief,
 			Remedy: kind.remedy, Page: page("hosts", "q", first.Name), Command: command("doctor"),
 		})
 	}

@@ -52,6 +52,7 @@ func expiryProblem(record *outcome.Failures, expired, completed int64) Problem {
 		Page:   page("history", "process", record.Process), Command: command("history", "--process="+record.Process, "--type="+record.Type),
 		key: typeKey(record.Process, record.Type) + ":expired",
 	}
+	problem.brief = problem.Message
 	problem.sizes = map[string]int64{"expired jobs": peakOf(minutesOf(record.Tallies), func(m history.Figures) int64 { return m.Discarded })}
 	for _, t := range record.Tallies {
 		if t.Expired > 0 {
@@ -62,10 +63,11 @@ func expiryProblem(record *outcome.Failures, expired, completed int64) Problem {
 }
 
 func stallProblem(process, jobType string, stall outcome.Stall, symptom string) Problem {
+	statement := fmt.Sprintf("of type %q in process %s %s for %s, on %s",
+		jobType, process, symptom, span(stall.At.Sub(stall.Since)), hostNames([]outcome.Host{stall.Host}))
 	return Problem{
 		Severity: Warning, Subject: process, Processes: []string{process}, Type: jobType, Since: stall.Since,
-		Message: fmt.Sprintf("job %q of type %q in process %s %s for %s, on %s",
-			stall.JobID, jobType, process, symptom, span(stall.At.Sub(stall.Since)), hostNames([]outcome.Host{stall.Host})),
+		Message: fmt.Sprintf("job %q %s", stall.JobID, statement), brief: "a job " + statement,
 		Remedy: "find what the job waits for or repeats, or cancel it; if such pauses are normal, raise backlog_warning",
 		Page:   page("hosts", "q", stall.Host.Name), Command: command("hosts"),
 		key: typeKey(process, jobType) + ":stalled",

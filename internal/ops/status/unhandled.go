@@ -31,6 +31,7 @@ func unhandledJobs(ctx context.Context, f *facts) (problems []Problem, _ error) 
 			Command: command("stats", "--process="+record.Process),
 			key:     typeKey(record.Process, record.Type) + ":unhandled",
 		}
+		problem.brief = problem.Message
 		if f.config.Tracking != nil {
 			problem.Command = command("jobs", "ls", "--process="+record.Process, "--type="+record.Type)
 		}

@@ -83,6 +83,7 @@ func failedWorkflows(ctx context.Context, f *facts) (problems []Problem, _ error
 		if recent == maxFailedWorkflows {
 			subject = "at least " + subject
 		}
+		brief := fmt.Sprintf("%s failed within %s", subject, span(outcome.DeathWindow))
 		if group.name != "" {
 			subject += " named " + strconv.Quote(group.name)
 		}
@@ -92,7 +93,7 @@ func failedWorkflows(ctx context.Context, f *facts) (problems []Problem, _ error
 		}
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: group.name, Processes: processes,
-			Message: fmt.Sprintf("%s failed within %s, the latest %s", subject, span(outcome.DeathWindow), cause),
+			Message: fmt.Sprintf("%s failed within %s, the latest %s", subject, span(outcome.DeathWindow), cause), brief: brief,
 			Remedy:  "remove the cause, then retry or remove them",
 			Page:    page("workflows", "state", string(model.Failed)),
 			Command: showCommand("workflows", group.latest.ID),

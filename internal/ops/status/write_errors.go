@@ -72,11 +72,12 @@ func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
 	if !found || f.trackingStore().down != nil {
 		return nil, nil
 	}
+	message := fmt.Sprintf("the tracking store answers %s slowly, which limits the rate of jobs", hostNames(e.hosts))
 	return []Problem{{
 		Severity: Warning, Subject: "tracking", Since: e.First,
-		Message: fmt.Sprintf("the tracking store answers %s slowly, which limits the rate of jobs", hostNames(e.hosts)),
-		Remedy:  "lower the load on its server or the delay to it",
-		Page:    page("hosts"), Command: command("doctor"),
+		Message: message, brief: message,
+		Remedy: "lower the load on its server or the delay to it",
+		Page:   page("hosts"), Command: command("doctor"),
 		key: "tracking:slow",
 	}}, nil
 }
@@ -91,6 +92,7 @@ func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ erro
 		problem := Problem{
 			Severity: Critical, Subject: endpoint.Name, Processes: e.subjects, Since: e.First,
 			Message: fmt.Sprintf("jobs cannot be published to transport %s: %s", endpoint.Name, e.err()),
+			brief:   fmt.Sprintf("jobs cannot be published to transport %s from %s", endpoint.Name, hostNames(e.hosts)),
 			Remedy:  "restore the connection of those hosts to the broker, or remove the cause of its refusal",
 			Page:    page("hosts"), Command: command("doctor", "--process="+e.Subject),
 			key: endpoint.Name + ":publish", explainedBy: f.brokerProblems(e.Subject),
@@ -113,6 +115,7 @@ func lostData(_ context.Context, f *facts) (problems []Problem, _ error) {
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: endpoint.Name, Processes: e.subjects, Since: e.First,
 			Message: fmt.Sprintf("any jobs that waited in transport %s are gone: %s saw that %s", endpoint.Name, hostNames(e.hosts), e.Error),
+			brief:   fmt.Sprintf("any jobs that waited in transport %s are gone", endpoint.Name),
 			Remedy:  "publish the ready, delayed and retrying jobs again, and turn on the server's persistence",
 			Page:    page("history"), Command: command("doctor", "--process="+e.Subject),
 			key: "transport:" + endpoint.Name, hasLasted: true,
@@ -129,6 +132,7 @@ func unreadLogs(_ context.Context, f *facts) ([]Problem, error) {
 	return []Problem{{
 		Severity: Warning, Subject: e.hosts[0].Name, Since: e.First,
 		Message: fmt.Sprintf("%s dropped %s: %s", hostNames(e.hosts), count(e.Count, "log line", "log lines"), e.Error),
+		brief:   fmt.Sprintf("%s dropped %s", hostNames(e.hosts), count(e.Count, "log line", "log lines")),
 		Remedy:  "restart the program that collects the log; jobs go on meanwhile",
 		Page:    page("hosts", "q", e.hosts[0].Name), Command: command("hosts"),
 		key: "host:log", hasLasted: true,

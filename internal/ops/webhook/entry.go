@@ -42,6 +42,7 @@ type entry struct {
 	DescribedAt time.Time        `json:"described_at,omitzero"`
 	Problems    []string         `json:"problems,omitempty"`
 	Sizes       map[string]int64 `json:"sizes,omitempty"`
+	IsBrief     bool             `json:"brief,omitempty"`
 }
 
 func newEntry(problems []status.Problem, since, now time.Time) entry {
@@ -65,6 +66,7 @@ func (e *entry) describe(problems []status.Problem, now time.Time) {
 	incident.Kind = e.Kind
 	incident.Subject = e.Subject
 	e.Problem = incident.Problem
+	e.IsBrief = status.IsBrief(incident.Problem)
 	e.Problems = incident.Problems
 	e.Sizes = status.Sizes(problems)
 	e.DescribedAt = now.UTC()

@@ -88,10 +88,10 @@ func (n *notifier) round(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	if n.service.Config().NotifyOmitsDetails {
+	if !n.service.Config().NotifyDetails {
 		// This keeps the details out of the stored entries too.
 		for i, problem := range summary.Problems {
-			summary.Problems[i] = status.WithoutDetails(problem)
+			summary.Problems[i] = status.Brief(problem)
 		}
 	}
 	n.hidden.update(ctx, n.ledger, status.Hidden(summary), now)

@@ -69,8 +69,8 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 		if s.pausedUntil.After(deadline) || !wait.Sleep(ctx, time.Until(s.pausedUntil)) {
 			return
 		}
-		if s.ledger.service.Config().NotifyOmitsDetails {
-			// The entry may be from before the setting.
+		if !s.ledger.service.Config().NotifyDetails && !e.IsBrief {
+			// The entry is from a release or a config that has posted details.
 			e.Problem = status.WithoutDetails(e.Problem)
 		}
 		err := s.poster.post(ctx, originOf(s.ledger.service).message(e, event))
