@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bufio"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -8,9 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/creack/pty"
+
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/processes/admin"
 )
 
 // expectClosed checks that nobody reads, publishes or purges without a token.
@@ -85,6 +89,23 @@ func TestJobsRunIfTheMadeTokenCannotBeStored(t *testing.T) {
 		t.Errorf("the job has not run: %d %s", code, stderr)
 	}
 	e2e.AwaitLog(t, webtest.Patience, host, "admin.token_not_stored")
+}
+
+// It replaces os.Stderr, so it does not run in parallel.
+func TestAMountedHandlerPrintsTheEndOfItsSignInLink(t *testing.T) {
+	lab := webtest.RedisLab(t, "")
+	screen, device, err := pty.Open()
+	testenv.Must(t, err)
+	defer screen.Close()
+	stderr := os.Stderr
+	os.Stderr = device
+	defer func() { os.Stderr = stderr }()
+	webtest.StartSite(t, lab, admin.HandlerOptions{})
+	testenv.Must(t, device.Close())
+	line, _ := bufio.NewReader(screen).ReadString('\n')
+	if !strings.Contains(line, " "+webtest.Prefix+"/#token="+e2e.MadeToken()+" ") {
+		t.Errorf("the terminal shows %q", line)
+	}
 }
 
 func TestTheDemoPrintsItsSignInLinkOnlyToATerminal(t *testing.T) {

@@ -21,10 +21,12 @@ type key struct {
 
 // keyring holds the tokens of one configuration. It does not change.
 type keyring struct {
-	named  []access.Token
-	keys   []*key
-	open   bool   // with ExternalAuth and no token, the only key stands for every request
-	advice string // for a request without a valid token
+	named []access.Token
+	keys  []*key
+	// open is set under ExternalAuth without a token. The only key then stands for every request.
+	open bool
+	// advice is the answer to a request without a valid token.
+	advice string
 }
 
 // newKeyring keeps the keys of previous that are unchanged, so that their requests go on.

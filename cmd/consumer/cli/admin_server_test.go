@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
+	"github.com/goconsumer/consumer/internal/base/usertoken"
 )
 
 func TestAReloadChangesTheAdminAddressAndItsToken(t *testing.T) {
@@ -90,6 +91,10 @@ func TestAReloadChangesTheAdminAddressAndItsToken(t *testing.T) {
 	if errs := logged("config.fault"); len(errs) != 1 || !strings.Contains(errs[0].Fault, "address already in use") {
 		t.Errorf("errs %+v", errs)
 	}
+
+	reload(fmt.Sprintf("admin: {listen: \"0.0.0.0:%s\"}\n", port), "config.reloaded")
+	want("no token, and none is configured", code(first, ""), 401)
+	want("the made token", code(first, usertoken.For(first)), 200)
 
 	reload("", "config.reloaded")
 	want("without an admin address", code(first, "two"), 0)

@@ -35,7 +35,8 @@ final class UserToken
 
     private static function isLoopback(string $host): bool
     {
-        return $host === 'localhost' || $host === '[::1]' || (str_starts_with($host, '127.') && ip2long($host) !== false);
+        $isIPv4Loopback = str_starts_with($host, '127.') && ip2long($host) !== false;
+        return $isIPv4Loopback || $host === 'localhost' || $host === '[::1]';
     }
 
     private static function stateDirectory(): string
