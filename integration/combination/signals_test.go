@@ -92,16 +92,6 @@ func (s *stepSpec) mayBeSkipped() bool {
 	return slices.ContainsFunc(s.needs, func(need *stepSpec) bool { return slices.Contains(need.Skips, s.Step) })
 }
 
-// mayLoseSkip covers a store that loses the outcome of the skipping step, but gets the idempotency key that follows it.
-// That step then succeeds as a duplicate, without running again.
-func (m model) mayLoseSkip(s *stepSpec) excuse {
-	if !m.idempotency {
-		return ""
-	}
-	skipper := s.needs[slices.IndexFunc(s.needs, func(need *stepSpec) bool { return slices.Contains(need.Skips, s.Step) })]
-	return firstExcuse(m.publishOf(skipper).runs, func(r *run) excuse { return m.mayBeForgotten(r.End, r.hold.until) })
-}
-
 // sendersLearnWhatWon holds until an operator lets the step wait afresh.
 func (m model) sendersLearnWhatWon() {
 	now := time.Now()
@@ -132,7 +122,7 @@ func (m model) branchesExcludeEachOther() {
 		for _, s := range w.steps {
 			p := m.publishOf(s)
 			if s.mayBeSkipped() {
-				m.expectUnless(m.mayLoseSkip(s), p, len(p.runs) == 0, "%s ran, although it was skipped", s.Step)
+				m.expect(p, len(p.runs) == 0, "%s ran, although it was skipped", s.Step)
 			}
 			if s.when == workflowmodel.WhenFallback && len(p.runs) > 0 {
 				m.fallbackFollowsAFailure(w, s, p.runs[0])

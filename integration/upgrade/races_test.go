@@ -62,3 +62,23 @@ func TestDuplicateOfAnOldStepSucceeds(t *testing.T) {
 		wantPrinted(current, "rows", "workflows", "show", "again", "--step=charge")
 	}, heldRelease, lastRelease)
 }
+
+func TestDuplicateOfAnOldStepSkipsWhatThatSkipped(t *testing.T) {
+	t.Parallel()
+	const steps = `
+steps:
+  check: {type: play.job, payload: {skip: [refund]}, meta: {idempotencyKey: order-7}}
+  refund: {type: report, needs: [check]}`
+	onBothStores(t, []string{"idempotency: {}"}, func(_ *testing.T, old, current e2e.CLI) {
+		submitFile(old, "id: original"+steps)
+		host := old.Work()
+		awaitWorkflows(old, "succeeded", 1)
+		host.Stop(limit)
+		migrate(current)
+		submitFile(current, "id: again"+steps)
+		current.Work()
+		awaitWorkflows(current, "succeeded", 2)
+		awaitPrinted(current, "duplicate of job", "jobs", "ls", "--output=json")
+		wantCounts(current, "again", model.Counts{Total: 2, Succeeded: 1, Skipped: 1})
+	}, lastRelease)
+}

@@ -13,6 +13,8 @@ type Claim struct {
 	From string
 	// JobID is stored with the key when Finish marks it done.
 	JobID string
+	// Note is stored beside JobID, unless the claim is Owned. No store can keep the key and lose its note.
+	Note string
 	// TTL is the time for which Finish keeps the key.
 	TTL time.Duration
 	// Owned makes a key remember its owner after it is done. Finish and renewals then change the
@@ -27,8 +29,8 @@ type Claim struct {
 type Status struct {
 	Acquired bool
 	Done     bool
-	// JobID names the job that marked the key done.
-	JobID string
+	// JobID names the job that marked the key done, and Note is that of its claim.
+	JobID, Note string
 	// Holder is the other owner.
 	Holder string
 }
@@ -38,7 +40,7 @@ type Status struct {
 type claimStore interface {
 	// Acquire leases each free key to its claim's owner, or renews that owner's lease.
 	Acquire(ctx context.Context, lease time.Duration, claims ...Claim) ([]Status, error)
-	// Finish marks each key done for its claim's TTL; one that is done already keeps its job id.
+	// Finish marks each key done for its claim's TTL; one that is done already keeps its job id and note.
 	// With a TTL of 0 it frees the key, if the owner still holds it.
 	Finish(ctx context.Context, claims ...Claim) error
 	// FreeDone frees owned keys that are done, and returns those that it has freed.

@@ -13,7 +13,7 @@ const (
 	donePrefix   = "D"
 )
 
-// ownerSeparator is followed by the owner of a done key. It is not UTF-8, so no job id has it.
+// ownerSeparator is followed by the owner or the note of a done key. It is not UTF-8, so no job id has it.
 const ownerSeparator = "\xff"
 
 var (
@@ -40,8 +40,8 @@ func (s claimScripts) Acquire(ctx context.Context, lease time.Duration, claims .
 	for i, value := range replies {
 		id, done := strings.CutPrefix(value, donePrefix)
 		if done {
-			id, _, _ = strings.Cut(id, ownerSeparator)
-			statuses[i] = Status{Done: true, JobID: id}
+			statuses[i].Done = true
+			statuses[i].JobID, statuses[i].Note, _ = strings.Cut(id, ownerSeparator)
 		} else {
 			statuses[i].Acquired = value == ""
 			statuses[i].Holder = strings.TrimPrefix(value, leasedPrefix)
@@ -63,7 +63,7 @@ func (s claimScripts) Finish(ctx context.Context, claims ...Claim) error {
 			owned = append(owned, Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, c.acceptedValue(), c.ownedValue(), millis}})
 			continue
 		case c.TTL > 0:
-			args = append(args, donePrefix+c.JobID, millis)
+			args = append(args, c.doneValue(), millis)
 		default:
 			args = append(args, leasedPrefix+c.Owner, "0")
 		}
@@ -74,6 +74,13 @@ func (s claimScripts) Finish(ctx context.Context, claims ...Claim) error {
 		_, err = s.store.Run(ctx, updateOwnedScript, owned...)
 	}
 	return err
+}
+
+func (c Claim) doneValue() string {
+	if c.Note == "" {
+		return donePrefix + c.JobID
+	}
+	return donePrefix + c.JobID + ownerSeparator + c.Note
 }
 
 func (c Claim) ownedValue() string { return donePrefix + c.JobID + ownerSeparator + c.Owner }

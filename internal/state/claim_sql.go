@@ -20,7 +20,7 @@ var (
 	markKeysDone string
 )
 
-const selectRefusedKeys = `SELECT wanted.key, stored.done, stored.job_id, CASE WHEN stored.done THEN '' ELSE stored.owner END
+const selectRefusedKeys = `SELECT wanted.key, stored.done, stored.job_id, stored.owner
 	FROM unnest($1::text[], $2::text[]) wanted (key, owner),
 	LATERAL (SELECT done, owner, job_id FROM {schema}.consumer_keys WHERE key = wanted.key LIMIT 1) stored
 	WHERE stored.done OR stored.owner <> wanted.owner`
@@ -41,7 +41,7 @@ func (s claimTables) fitsOneStatement(claims []Claim) bool {
 func inLockOrder(claims []Claim) []Claim {
 	stored := make([]Claim, len(claims))
 	for i, c := range claims {
-		stored[i] = Claim{Key: pgsql.Text(c.Key), Owner: pgsql.Text(c.Owner), JobID: pgsql.Text(c.JobID), TTL: c.TTL}
+		stored[i] = Claim{Key: pgsql.Text(c.Key), Owner: pgsql.Text(c.Owner), JobID: pgsql.Text(c.JobID), Note: pgsql.Text(c.Note), TTL: c.TTL}
 	}
 	slices.SortFunc(stored, func(a, b Claim) int { return cmp.Compare(a.Key, b.Key) })
 	return stored
@@ -58,10 +58,11 @@ func (s claimTables) acquireInSQL(ctx context.Context, lease time.Duration, clai
 		refused := map[string]Status{}
 		read := pgsql.Exec(selectRefusedKeys, keys, owners)
 		read.Each = func(row pgsql.Row) error {
-			var key, jobID, holder string
+			var key, jobID, owner string
 			var done bool
-			err := row.Scan(&key, &done, &jobID, &holder)
-			refused[pgsql.FromText(key)] = Status{Done: done, JobID: pgsql.FromText(jobID), Holder: pgsql.FromText(holder)}
+			err := row.Scan(&key, &done, &jobID, &owner)
+			stored := keyRow{Done: done, JobID: pgsql.FromText(jobID), Owner: pgsql.FromText(owner)}
+			refused[pgsql.FromText(key)] = stored.refusal()
 			return err
 		}
 		tx.Queue(pgsql.Exec(acquireKeys, keys, owners, lease), read)
@@ -82,11 +83,13 @@ func (s claimTables) acquireInSQL(ctx context.Context, lease time.Duration, clai
 func (s claimTables) markDoneInSQL(ctx context.Context, claims []Claim) error {
 	keys := make([]string, len(claims))
 	jobIDs := make([]string, len(claims))
+	notes := make([]string, len(claims))
 	lifetimes := make([]time.Duration, len(claims))
 	for i, c := range inLockOrder(claims) {
 		keys[i] = c.Key
 		jobIDs[i] = c.JobID
+		notes[i] = c.Note
 		lifetimes[i] = c.TTL
 	}
-	return s.store.Update(ctx, func(tx *table.Tx) { tx.Queue(pgsql.Exec(markKeysDone, keys, jobIDs, lifetimes)) })
+	return s.store.Update(ctx, func(tx *table.Tx) { tx.Queue(pgsql.Exec(markKeysDone, keys, jobIDs, lifetimes, notes)) })
 }

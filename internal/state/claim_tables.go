@@ -12,11 +12,19 @@ import (
 type keyRow struct {
 	Key  string `db:"key,key"`
 	Done bool   `db:"done"`
-	// Owner is empty once the key is done, unless the claim was Owned.
+	// Owner has the claim's note once the key is done, unless the claim was Owned.
 	Owner string `db:"owner"`
 	// JobID names the job that marked the key done.
 	JobID     string    `db:"job_id"`
 	ExpiresAt time.Time `db:"expires_at"`
+}
+
+// refusal is the status of a claim that the row keeps from its key.
+func (r keyRow) refusal() Status {
+	if r.Done {
+		return Status{Done: true, JobID: r.JobID, Note: r.Owner}
+	}
+	return Status{Holder: r.Owner}
 }
 
 var keyRows = table.New[keyRow]("consumer_keys")
@@ -46,11 +54,9 @@ func (k Keys) LeaseOwner(key string) string {
 // Acquire leases a free key, or renews the lease of its owner.
 func (k Keys) Acquire(c Claim, lease time.Duration) Status {
 	row, taken := keyRows.Get(k.tx, keyRow{Key: c.Key})
-	switch {
-	case row.Done:
-		return Status{Done: true, JobID: row.JobID}
-	case taken && row.Owner != c.Owner:
-		return Status{Holder: row.Owner}
+	isLeasedToOther := taken && row.Owner != c.Owner
+	if row.Done || isLeasedToOther {
+		return row.refusal()
 	}
 	k.put(c.leased(), lease)
 	return Status{Acquired: true}
@@ -88,7 +94,7 @@ func (k Keys) finish(c Claim) {
 	}
 	row, _ := keyRows.Get(k.tx, keyRow{Key: c.Key})
 	if !row.Done {
-		row = keyRow{Key: c.Key, Done: true, JobID: c.JobID}
+		row = keyRow{Key: c.Key, Done: true, Owner: c.Note, JobID: c.JobID}
 	}
 	k.put(row, c.TTL)
 }

@@ -3,14 +3,18 @@ package simulation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 func TestStepThatIsDoneBeforeMakesTheSameChoice(t *testing.T) {
@@ -51,6 +55,37 @@ func TestStepThatIsDoneBeforeMakesTheSameChoice(t *testing.T) {
 		s.work()
 		s.submit(order...)
 		s.after(3*time.Minute, model.Succeeded, "check ship")
+	})
+}
+
+func TestBranchStaysSkippedWhicheverWritesAFailoverUndoes(t *testing.T) {
+	for undone := range int64(8) {
+		simulate(t, fmt.Sprint(undone, " calls"), "idempotency: {}", func(t *testing.T, s *simulation) {
+			s.custom = func(ctx context.Context, run *workflow.Run) error {
+				err := run.Skip(ctx, []string{"refund"})
+				if !s.fixed.Swap(true) {
+					s.undoNextCalls(undone)
+				}
+				return err
+			}
+			s.work()
+			s.submit(`check custom "idempotencyKey":"order-7"`, "refund ok <check")
+			sim.Advance(5 * time.Minute)
+			s.wantStates(model.StepSucceeded, "check")
+			s.wantStates(model.StepSkipped, "refund")
+		})
+	}
+}
+
+// undoNextCalls makes the store go back to its present data after some calls.
+func (s *simulation) undoNextCalls(n int64) {
+	restore := s.State.Backup()
+	var calls atomic.Int64
+	s.State.Intercept(func(_ context.Context, _ []state.Call, apply func() error) error {
+		if calls.Add(1) == n+1 {
+			restore()
+		}
+		return apply()
 	})
 }
 

@@ -19,15 +19,29 @@ import (
 // retryDelay is how often a job checks a key that another job holds.
 const retryDelay = 100 * time.Millisecond
 
+// Marking says who marks the key of a successful job done.
+type Marking struct{ isDelegated func(*core.Job) bool }
+
+// Delegate makes another feature responsible for some jobs, so that it can store a note with their keys.
+// That feature finishes a job's DoneClaim in its Commit, and when an abandoned handler succeeds.
+func (m *Marking) Delegate(jobs func(*core.Job) bool) { m.isDelegated = jobs }
+
+// DoneClaim returns the claim that marks a job's key done. It reports false if the job has no key that counts.
+func DoneClaim(p *config.Process, job *core.Job) (_ state.Claim, counts bool) {
+	k := keys{process: p.Name}
+	return state.Claim{Key: k.keyOf(job), JobID: job.ID, TTL: p.IdempotencyTTL}, p.IdempotencyTTL > 0
+}
+
 // Feature implements the idempotency section of a process.
 func Feature(s *host.Service) (host.Attachment, error) {
 	standIns := newStandIns(s)
-	return host.Attachment{Name: "idempotency", Changes: standIns.answerChange, Extend: func(p *config.Process) core.Extension {
+	marking := &Marking{isDelegated: func(*core.Job) bool { return false }}
+	return host.Attachment{Name: "idempotency", Value: marking, Changes: standIns.answerChange, Extend: func(p *config.Process) core.Extension {
 		if p.IdempotencyTTL == 0 {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			k := &keys{store: store, standIns: standIns, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering, orderBy: p.OrderBy}
+			k := &keys{store: store, standIns: standIns, marking: marking, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering, orderBy: p.OrderBy}
 			k.warnings = warn.New(s.Logger().With("process", p.Name))
 			stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, Confirm: store.Confirm, WorkKey: k.keyOf}
 			return core.Extension{Stage: stage, Listener: k.listen}
@@ -57,6 +71,7 @@ type keys struct {
 	ordering core.Ordering
 	orderBy  string
 	standIns *standIns
+	marking  *Marking
 	warnings *warn.Log
 }
 
@@ -95,7 +110,7 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 			tickets[i].Value = &claims[i]
 		case status.Done:
 			k.warnOfSharedID(tickets[i])
-			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: status.JobID}))
+			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: status.JobID, Note: status.Note}))
 		default:
 			tickets[i].Wait(core.Wait{Reason: "idempotency key in use", Key: claims[i].Key, Retry: retryDelay})
 			k.standIns.noteWait(ctx, k.process, tickets[i].Job(), state.Claim{Key: claims[i].Key, Owner: status.Holder})
@@ -181,6 +196,9 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		case end.Abandoned: // the retry must not start at once beside the abandoned handler
 			k.store.Abandon(*claim)
 			continue
+		case end.Outcome == core.OutcomeSuccess && k.marking.isDelegated(ticket.Job()):
+			k.store.Abandon(*claim) // The key is done already.
+			continue
 		case end.Outcome == core.OutcomeSuccess:
 			claim.TTL = k.ttl
 			finish = k.store.Commit
@@ -222,7 +240,7 @@ func hasEnded(end core.Completion) bool {
 
 // listen marks the key of an abandoned handler that succeeded after all, so its retry is skipped.
 func (k *keys) listen(ev *core.Event) {
-	if ev.Kind == core.EventStuckReturned && ev.Outcome == core.OutcomeSuccess {
+	if ev.Kind == core.EventStuckReturned && ev.Outcome == core.OutcomeSuccess && !k.marking.isDelegated(ev.Job) {
 		claim := k.claim(ev.Job)
 		claim.TTL = k.ttl
 		k.store.FinishLater(claim)

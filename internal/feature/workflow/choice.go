@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
@@ -17,56 +17,61 @@ import (
 
 // A choice is the set of steps that a successful run has skipped, and whether it has added any. A step that
 // idempotency finds done does not run, so it repeats the choice of the job that has done its work. That job's
-// workflow may be deleted by then. The choice is therefore a done key of its own, which has the names in place of a job id.
+// workflow may be deleted by then, or a failover may have undone its outcome. The choice is therefore the note of the key.
 
 const (
-	// choiceMargin lets a choice outlast its idempotency key, which is marked done later.
-	choiceMargin = time.Hour
 	// choiceSeparator is in no name of a step.
 	choiceSeparator = "\n"
 	// addedMark stands among the names if the run has added steps. No step can have this name.
 	addedMark = "\tadded steps"
 )
 
-// choiceKey names the choice that the job doneBy has made under the idempotency key of this run.
-func (r *Run) choiceKey(doneBy string) string {
-	return state.Key("skips", doneBy, r.job.Meta.Text("idempotencyKey"))
+// doneClaim reports false for a step without an idempotency key that counts.
+func (r *Run) doneClaim() (_ state.Claim, counts bool) {
+	if r.idempotentIn == nil {
+		return state.Claim{}, false
+	}
+	return idempotency.DoneClaim(r.idempotentIn, r.job)
 }
 
-// saveChoices is for runs that have succeeded. It must come before their idempotency keys are marked done.
-func (w *Workflows) saveChoices(ctx context.Context, runs ...*Run) error {
-	// Without a key of its own, a step has no duplicate but itself.
+// markDone marks the idempotency keys of runs that have succeeded, each with its choice.
+func (w *Workflows) markDone(ctx context.Context, runs ...*Run) error {
+	claims := map[*Run]state.Claim{}
 	var keyed []model.Ref
 	for _, r := range runs {
-		if r.idempotencyTTL > 0 && r.job.Meta.Text("idempotencyKey") != "" {
+		claim, counts := r.doneClaim()
+		if !counts {
+			continue
+		}
+		claims[r] = claim
+		// Without a key of its own, a step has no duplicate but itself.
+		if r.job.Meta.Text("idempotencyKey") != "" {
 			keyed = append(keyed, r.Ref)
 		}
+	}
+	if len(claims) == 0 {
+		return nil
 	}
 	// Only the store knows of the steps that an earlier attempt or a REST call has added.
 	stored, err := w.stepsIfStored(ctx, keyed, model.StepParts{Added: true})
 	if err != nil {
 		return err
 	}
-	var claims []state.Claim
-	for _, r := range runs {
+	var marks []state.Claim
+	for r, claim := range claims {
 		r.mu.Lock()
-		names := strings.Join(r.skippedNames, choiceSeparator)
+		claim.Note = strings.Join(r.skippedNames, choiceSeparator)
 		r.mu.Unlock()
 		if stored[r.Ref].Added != "" {
-			names += choiceSeparator + addedMark
+			claim.Note += choiceSeparator + addedMark
 		}
-		if names != "" && r.idempotencyTTL > 0 {
-			claims = append(claims, state.Claim{Key: r.choiceKey(r.job.ID), JobID: names, TTL: r.idempotencyTTL + choiceMargin})
-		}
-	}
-	if len(claims) == 0 {
-		return nil
+		marks = append(marks, claim)
 	}
 	shared, err := w.service.State()
 	if err != nil {
 		return err
 	}
-	return shared.Finish(ctx, claims...)
+	return shared.Finish(ctx, marks...)
 }
 
 // stepsIfStored leaves out the steps of deleted workflows.
@@ -90,16 +95,19 @@ func (w *Workflows) stepsIfStored(ctx context.Context, steps []model.Ref, wanted
 
 // saveLateSuccess is for a handler that may have been abandoned. Idempotency counts its success, which is never committed.
 func (r *Run) saveLateSuccess(ctx context.Context) error {
+	if _, counts := r.doneClaim(); !counts {
+		return nil
+	}
 	r.mu.Lock()
 	result := r.result
 	r.mu.Unlock()
-	if result != "" && r.idempotencyTTL > 0 {
+	if result != "" {
 		err := r.workflows.record(ctx, "", []model.Event{{JobRef: r.JobRef, Kind: model.EventResult, Value: result}})
 		if err != nil {
 			return err
 		}
 	}
-	return r.workflows.saveChoices(ctx, r)
+	return r.workflows.markDone(ctx, r)
 }
 
 // duplicatesAmong returns the runs whose work a step has done before, and that have yet to repeat its choice.
@@ -107,6 +115,7 @@ func (s stage) duplicatesAmong(tickets []*core.Ticket) (runs []*Run) {
 	for _, ticket := range tickets {
 		r := s.runOf(ticket)
 		r.doneBy, _ = duplicate.DoneBy(ticket.Completion())
+		r.doneChoice = duplicate.NoteOf(ticket.Completion())
 		if IsStepID(r.doneBy) && r.refusal == "" && !r.hasRepeatedChoice {
 			runs = append(runs, r)
 		}
@@ -116,42 +125,24 @@ func (s stage) duplicatesAmong(tickets []*core.Ticket) (runs []*Run) {
 
 // repeatChoices gives each duplicate the skips and the result of its original.
 func (w *Workflows) repeatChoices(ctx context.Context, duplicates ...*Run) error {
-	var claims []state.Claim
-	runsByKey := map[string][]*Run{}
-	var originals []model.Ref
-	for _, r := range duplicates {
-		key := r.choiceKey(r.doneBy)
-		if runsByKey[key] == nil {
-			claims = append(claims, state.Claim{Key: key, Owner: r.owner})
-			original, _ := refOf(r.doneBy)
-			originals = append(originals, original)
-		}
-		runsByKey[key] = append(runsByKey[key], r)
-	}
-	if len(claims) == 0 {
-		return nil
-	}
-	shared, err := w.service.State()
+	err := w.readSeparateChoices(ctx, duplicates)
 	if err != nil {
 		return err
 	}
-	// A key is read by asking for it. The lease of one that does not exist ends at once.
-	choices, err := shared.Acquire(ctx, time.Millisecond, claims...)
-	if err != nil {
-		return err
+	originals := make([]model.Ref, len(duplicates))
+	for i, r := range duplicates {
+		originals[i], _ = refOf(r.doneBy)
 	}
 	stored, err := w.stepsIfStored(ctx, originals, model.StepParts{Result: true})
 	if err != nil {
 		return err
 	}
-	for i, choice := range choices {
-		for _, r := range runsByKey[claims[i].Key] {
-			r.repeatResult(stored[originals[i]])
-			r.warnOfSharedKey(originals[i], stored[originals[i]].Name)
-			err = r.repeatChoice(ctx, choice.JobID)
-			if err != nil {
-				return err
-			}
+	for i, r := range duplicates {
+		r.repeatResult(stored[originals[i]])
+		r.warnOfSharedKey(originals[i], stored[originals[i]].Name)
+		err = r.repeatChoice(ctx, r.doneChoice)
+		if err != nil {
+			return err
 		}
 	}
 	return nil

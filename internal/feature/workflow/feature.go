@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/feature/workflow/redisstore"
@@ -61,7 +62,7 @@ type Workflows struct {
 	workersReportedAt time.Time
 }
 
-// Feature runs the steps of workflows in every process, and makes Of work.
+// Feature runs the steps of workflows in every process, and makes Of work. List it after idempotency.
 func Feature(s *host.Service) (host.Attachment, error) {
 	w := &Workflows{
 		warnings: warn.New(s.Logger()),
@@ -74,6 +75,10 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	w.watched.Store(new([]string))
 	w.reconciler = reconcile.Join(s, w.participant())
 	w.tracker, _ = host.Lookup[*tracking.Tracker](s)
+	marking, hasIdempotency := host.Lookup[*idempotency.Marking](s)
+	if hasIdempotency {
+		marking.Delegate(isStep)
+	}
 	a := host.FollowConfig(s, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
 	a.Value = w
 	a.Close = w.close
@@ -82,7 +87,10 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Changes = w.answerChange
 	a.Metrics = s.WithHostLabel(w.metrics.read)
 	a.Extend = func(p *config.Process) core.Extension {
-		steps := stage{Workflows: w, process: p.Name, idempotencyTTL: p.IdempotencyTTL}
+		steps := stage{Workflows: w, process: p.Name}
+		if hasIdempotency {
+			steps.idempotentIn = p
+		}
 		return core.Extension{Stage: steps.hooks(), Middleware: w.middleware}
 	}
 	return a, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
@@ -37,8 +38,8 @@ type Run struct {
 	job      *core.Job
 	ticket   *core.Ticket
 	readOnly bool // see Foreground
-	// idempotencyTTL is 0 in a process without idempotency.
-	idempotencyTTL time.Duration
+	// idempotentIn is the process in which the step marks its idempotency key. It is nil in a program without such keys.
+	idempotentIn *config.Process
 
 	// Owned by the stage.
 	owner   string            // names the delivery in the step's lease; changes only while the Run is not registered
@@ -46,6 +47,7 @@ type Run struct {
 	refusal model.RefusalKind // why the store has rejected it
 	// These are for a step whose work was done before; see choice.go.
 	doneBy            string
+	doneChoice        string
 	hasRepeatedChoice bool
 	choiceError       error
 

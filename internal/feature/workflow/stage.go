@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
@@ -28,8 +29,8 @@ var errStoreDown = host.Errorf(core.ErrUnavailable, "the state store is unavaila
 // stage takes part in the admission and completion of one process's steps. A ticket's value is its *Run.
 type stage struct {
 	*Workflows
-	process        string
-	idempotencyTTL time.Duration
+	process      string
+	idempotentIn *config.Process // see Run
 }
 
 func (s stage) hooks() *core.Stage {
@@ -45,7 +46,7 @@ func workKey(job *core.Job) string { return fmt.Sprint(job.ID, " ", jobRefOf(job
 func (s stage) runOf(ticket *core.Ticket) *Run {
 	if ticket.Value == nil {
 		job := ticket.Job()
-		ticket.Value = &Run{workflows: s.Workflows, JobRef: jobRefOf(job), job: job, ticket: ticket, owner: state.NewOwner(), idempotencyTTL: s.idempotencyTTL}
+		ticket.Value = &Run{workflows: s.Workflows, JobRef: jobRefOf(job), job: job, ticket: ticket, owner: state.NewOwner(), idempotentIn: s.idempotentIn}
 	}
 	return ticket.Value.(*Run)
 }
@@ -181,17 +182,17 @@ func (s stage) commit(ctx context.Context, tickets []*core.Ticket) error {
 		return err
 	}
 	err = s.recordOutcomes(ctx, tickets)
-	if err != nil || s.idempotencyTTL == 0 {
+	if err != nil {
 		return err
 	}
-	// The choices follow the outcomes, because until then a step can run again and choose otherwise.
+	// The keys follow the outcomes, because a key has no result.
 	var succeeded []*Run
 	for _, ticket := range tickets {
 		if ticket.Completion().Outcome == core.OutcomeSuccess {
 			succeeded = append(succeeded, s.runOf(ticket))
 		}
 	}
-	return s.saveChoices(ctx, succeeded...)
+	return s.markDone(ctx, succeeded...)
 }
 
 func (s stage) recordOutcomes(ctx context.Context, tickets []*core.Ticket) error {

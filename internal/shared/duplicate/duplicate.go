@@ -13,6 +13,8 @@ import (
 type Error struct {
 	// JobID names the job that has done the work.
 	JobID string
+	// Note is what that job has stored with its idempotency key.
+	Note string
 }
 
 func (e *Error) Error() string { return "duplicate of job " + e.JobID + ", which has succeeded" }
@@ -24,6 +26,15 @@ func DoneBy(end core.Completion) (jobID string, ok bool) {
 		return "", false
 	}
 	return cause.JobID, true
+}
+
+// NoteOf returns the Note of the Error with which a job is discarded, or "".
+func NoteOf(end core.Completion) string {
+	cause, ok := errors.AsType[*Error](end.Rejection)
+	if !ok {
+		return ""
+	}
+	return cause.Note
 }
 
 // UniqueKey returns the unique key that publishing a job takes, or "".
