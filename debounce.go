@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Debounce runs the job once the queue has got no other job with the same key for wait. A later
-// job with the key supersedes it, so of a burst only the last job runs. Jobs with one key do not
-// run at the same time. It needs a state store, and cannot be combined with [Unique], [Delay] or [Key].
+// Debounce runs the job once the queue has got no other job of its type with the same key for wait, and
+// after ten times as long at the latest. A later job supersedes it, so of a burst only the last job runs.
+// The jobs of a burst do not run at the same time. It needs a state store, and cannot be combined with [Unique], [Delay] or [Key].
 func Debounce(key string, wait time.Duration) PublishOption {
 	return func(d *draft) error {
 		if key == "" || wait < time.Millisecond {
@@ -19,7 +19,7 @@ func Debounce(key string, wait time.Duration) PublishOption {
 }
 
 // DebounceMaxWait ends a burst of [Debounce] jobs that has lasted for limit: its last job runs,
-// and the next one starts a new burst. Zero means no limit, even if the queue has one.
+// and the next one starts a new burst. The default is the queue's, or ten quiet periods. Zero means no limit.
 func DebounceMaxWait(limit time.Duration) PublishOption {
 	return func(d *draft) error {
 		if limit != 0 && limit < time.Millisecond {
@@ -29,7 +29,7 @@ func DebounceMaxWait(limit time.Duration) PublishOption {
 	}
 }
 
-// UniqueUntilFinished rejects the job with [ErrDuplicate] while the queue has an unfinished job
+// UniqueUntilFinished rejects the job with [ErrDuplicate] while the queue has an unfinished job of its type
 // that was published with the same key. A job that waits for a retry is unfinished. It needs a
 // state store, which the publisher and the workers must share.
 func UniqueUntilFinished(key string) PublishOption {

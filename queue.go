@@ -109,8 +109,8 @@ type QueueConfig struct {
 	FairBy string
 	// MaxSize limits an encoded job, in bytes. The default is 16 MiB.
 	MaxSize int
-	// IdempotencyTTL is how long a job that has succeeded keeps others with its
-	// [IdempotencyKey], or else its id, from running. The default is off.
+	// IdempotencyTTL is how long a job that has succeeded keeps others with its [IdempotencyKey], or else
+	// its id, from running. By default only such a key counts, for 24 h.
 	IdempotencyTTL time.Duration
 	// RateLimit is off by default.
 	RateLimit RateLimit
@@ -159,6 +159,7 @@ type QueueConfig struct {
 	// UniqueUntilFinished frees a unique key when its job has finished, unless the job has meta.uniqueUntil.
 	UniqueUntilFinished bool
 	// DebounceWait and DebounceMaxWait apply to jobs with a meta.debounceKey but no times of their own.
+	// The default maximum is ten quiet periods.
 	DebounceWait, DebounceMaxWait time.Duration
 	// Replicas is the number of independent consumers in one worker. The default is 1.
 	Replicas int

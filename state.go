@@ -109,8 +109,8 @@ func WithSchedule(entry Schedule) Option {
 	})
 }
 
-// Unique rejects the job with [ErrDuplicate] if the queue got one with the same key less
-// than that job's window ago. In a transaction, the publish succeeds and a host drops the duplicate later.
+// Unique rejects the job with [ErrDuplicate] if the queue got one of its type with the same key
+// less than that job's window ago. In a transaction, the publish succeeds and a host drops the duplicate later.
 //
 //go:noinline
 func Unique(key string, window time.Duration) PublishOption {
@@ -125,8 +125,8 @@ func Unique(key string, window time.Duration) PublishOption {
 	}
 }
 
-// IdempotencyKey discards the job if one with the same key has succeeded. The queue needs
-// QueueConfig.IdempotencyTTL, or idempotency in the config file.
+// IdempotencyKey discards the job if one of its type with the same key has succeeded within 24 hours, or
+// within the workers' QueueConfig.IdempotencyTTL. It needs a state store.
 //
 //go:noinline
 func IdempotencyKey(key string) PublishOption {
@@ -134,8 +134,8 @@ func IdempotencyKey(key string) PublishOption {
 		switch {
 		case key == "":
 			return errors.New("the idempotency key is empty")
-		case processOf(d).IdempotencyTTL == 0:
-			return errors.New("the queue ignores idempotency keys: set QueueConfig.IdempotencyTTL, or idempotency in the config file")
+		case serviceOf(d).Config().State == nil && processOf(d).IdempotencyTTL == 0:
+			return errors.New("idempotency keys need a state store: " + stateHint)
 		}
 		return d.Job.Meta.Set("idempotencyKey", keyText(key))
 	}

@@ -95,8 +95,9 @@ func (m model) duplicate(p *publish) bool {
 // succeeded reports whether a job with an idempotency key has succeeded by the given time.
 func (m model) succeeded(key string, by time.Time) bool {
 	wasOn := m.idempotency || m.atStart().idempotency
-	return wasOn && slices.ContainsFunc(m.runs, func(r *run) bool {
-		return r.Result == "SUCCESS" && !r.End.After(by) && r.hold.idempotencyScope() == key
+	return slices.ContainsFunc(m.runs, func(r *run) bool {
+		counts := wasOn || r.publish.idempotencyKey != ""
+		return counts && r.Result == "SUCCESS" && !r.End.After(by) && r.hold.idempotencyScope() == key
 	})
 }
 

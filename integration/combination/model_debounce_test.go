@@ -39,7 +39,7 @@ func (s *scenario) addKeys(r *rand.Rand) {
 
 func (k keySpec) apply(t *testing.T, meta *core.Meta) {
 	if k.debounceKey != "" {
-		testenv.Must(t, errors.Join(meta.Set("debounceKey", k.debounceKey), meta.Set("debounceMs", debounceWait.Milliseconds())))
+		testenv.Must(t, errors.Join(meta.Set("debounceKey", k.debounceKey), meta.Set("debounceMs", debounceWait.Milliseconds()), meta.Set("debounceMaxMs", 0)))
 	}
 	if k.debounceKey == cappedKey {
 		testenv.Must(t, meta.Set("debounceMaxMs", 2*debounceWait.Milliseconds()))
@@ -49,15 +49,19 @@ func (k keySpec) apply(t *testing.T, meta *core.Meta) {
 	}
 }
 
+func (p *publish) sharesBurstWith(other *publish) bool {
+	return p.debounceKey != "" && p.debounceKey == other.debounceKey && p.jobType == other.jobType
+}
+
 func sharesDebounceKey(a, b *run) bool {
-	return a.publish.debounceKey != "" && a.publish.debounceKey == b.publish.debounceKey && a.hold.process == b.hold.process
+	return a.publish.sharesBurstWith(b.publish) && a.hold.process == b.hold.process
 }
 
 // supersedes is false for a replay, whose identity ends with its count.
 func (p *publish) supersedes(h *hold) bool {
 	older := h.publish
 	isMovedThere := slices.ContainsFunc(p.holds, func(own *hold) bool { return own.process == h.process })
-	hasSameKey := p.debounceKey != "" && p.debounceKey == older.debounceKey && (p.process == h.process || isMovedThere)
+	hasSameKey := p.sharesBurstWith(older) && (p.process == h.process || isMovedThere)
 	return hasSameKey && p.original() && p.Serial > older.Serial && strings.HasSuffix(older.identity, "/0")
 }
 

@@ -11,15 +11,19 @@ import (
 )
 
 func (h *hold) idempotencyScope() string {
-	return state.Key("idempotency", h.process, cmp.Or(h.publish.idempotencyKey, h.publish.id))
+	return typedKey("idempotency", h.process, h.publish.jobType, cmp.Or(h.publish.idempotencyKey, h.publish.id))
+}
+
+func typedKey(feature, process, jobType, key string) string {
+	return state.Key(feature, process, jobType+"\xff"+key)
 }
 
 // keysSucceedOnce checks what follows each run under its idempotency key.
 func (m model) keysSucceedOnce() {
-	if !m.idempotency {
-		return
-	}
 	for i, r := range m.runs {
+		if !m.idempotency && r.publish.idempotencyKey == "" {
+			continue
+		}
 		key := r.hold.idempotencyScope()
 		later := filter(m.runs[i+1:], func(other *run) bool { return other.hold.idempotencyScope() == key })
 		beside := lastOf(later, func(other *run) bool { return r.End.After(other.Start) })
@@ -36,7 +40,7 @@ func (j *jobSpec) uniqueScope() string {
 	if key == "" {
 		return ""
 	}
-	return state.Key("unique", j.process, key)
+	return typedKey("unique", j.process, j.jobType, key)
 }
 
 // ownerOf returns the latest publish that took a unique key before the given step, or nil.

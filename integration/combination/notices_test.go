@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 const noticeType = "consumer.cancelled"
@@ -34,7 +33,7 @@ func (m model) noticeSucceeded(key string) bool {
 	}
 	for id := range m.notices.handled.Range {
 		for _, process := range m.processes {
-			if state.Key("idempotency", process, id.(string)) == key {
+			if typedKey("idempotency", process, noticeType, id.(string)) == key {
 				return true
 			}
 		}

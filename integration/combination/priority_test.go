@@ -59,7 +59,7 @@ func (m model) priorityHoldsWithinLimits() {
 	}
 	for _, p := range m.publishes {
 		isDueAtOnce := p.original() && p.confirmed && p.delay == 0 && p.debounceKey == ""
-		mayWaitForDuplicate := m.idempotency && p.tenant != floodTenant
+		mayWaitForDuplicate := (m.idempotency || p.idempotencyKey != "") && p.tenant != floodTenant
 		if !isDueAtOnce || mayWaitForDuplicate || len(p.runs) == 0 || m.levelOf(p) == core.PriorityLow {
 			continue
 		}

@@ -38,6 +38,8 @@ type debounceSimulation struct {
 	jobs   *manage.Jobs
 	// confirming is called between the broker's storing a job and the client's learning of it.
 	confirming func()
+	// latestType is the type of the job that was sent last.
+	latestType string
 
 	mu      sync.Mutex
 	started []string
@@ -151,6 +153,11 @@ func (s *debounceSimulation) job(name, meta string) core.Outgoing {
 }
 
 func (s *debounceSimulation) send(jobs ...core.Outgoing) error {
+	s.mu.Lock()
+	for _, out := range jobs {
+		s.latestType = out.Job.Type
+	}
+	s.mu.Unlock()
 	return errors.Join(s.client.Publish(s.T.Context(), "p", jobs)...)
 }
 

@@ -1,6 +1,7 @@
 package features
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,10 +18,10 @@ import (
 
 const untilFinished = `"uniqueKey":"k","uniqueUntil":"finished"`
 
-// owner checks which job has the key. If want is "", the check takes the key itself.
+// owner checks which job has the key of the latest type. If want is "", the check takes the key itself.
 func (s *debounceSimulation) owner(want string) {
 	s.T.Helper()
-	probe := s.job("probe", untilFinished)
+	probe := s.job("probe:"+cmp.Or(s.latestType, "ok"), untilFinished)
 	probe.Delay = time.Hour
 	got, err := "", s.send(probe)
 	if duplicate, ok := errors.AsType[*unique.DuplicateError](err); ok {
@@ -122,11 +123,13 @@ func TestUniqueKeyIsKept(t *testing.T) {
 	})
 	simulateDebounce(t, "when another job with its id finishes", "", func(_ *testing.T, s *debounceSimulation) {
 		s.work()
-		s.publish(untilFinished, "a:fail")
+		s.publish(untilFinished, "a")
 		s.after(time.Second, "a")
-		s.publish(untilFinished, "a:slow")
-		s.broker.Push("p", s.job("a", untilFinished+`,"uniqueOwner":"earlier@p"`).Job.Append(nil))
-		s.after(time.Second, "a", "a", "a")
+		delayed := s.job("a", untilFinished)
+		delayed.Delay = time.Hour
+		testenv.Must(s.T, s.send(delayed))
+		s.broker.Push("p", s.job("a", untilFinished+`,"uniqueOwner":"t:earlier@p"`).Job.Append(nil))
+		s.after(time.Second, "a", "a")
 		s.owner("a")
 	})
 	simulateDebounce(t, "by a job that asks for a window", "unique: {until: finished}", func(_ *testing.T, s *debounceSimulation) {

@@ -22,7 +22,7 @@ type Process struct {
 	DecoderName     string // the format of a process with a Decoder
 	DecoderRevision string // changes with the Decoder's settings
 
-	IdempotencyTTL      time.Duration // 0 = off
+	IdempotencyTTL      time.Duration // 0 = only meta.idempotencyKey counts, for DefaultIdempotencyTTL
 	UniqueWindow        time.Duration
 	UniqueUntilFinished bool
 	Debounce            Debounce

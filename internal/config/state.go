@@ -53,6 +53,9 @@ type ConcurrencyLimit struct {
 	By    string
 }
 
+// DefaultIdempotencyTTL is how long a job that has succeeded keeps its idempotency key.
+const DefaultIdempotencyTTL = 24 * time.Hour
+
 // Debounce has the defaults for jobs with meta.debounceKey. Zero means none.
 type Debounce struct {
 	Wait, MaxWait time.Duration
@@ -81,8 +84,8 @@ func stateKey() schema.Key {
 }
 
 func idempotencyKey() schema.Key {
-	return schema.Key{Name: "idempotency", Optional: true, Doc: "Discard a job whose meta.idempotencyKey, or else jobId, has succeeded. Needs a state store.", Keys: []schema.Key{
-		{Name: "ttl", Type: schema.Duration(time.Millisecond), Default: 24 * time.Hour, Doc: "How long a success is remembered."},
+	return schema.Key{Name: "idempotency", Optional: true, Doc: "Make its jobId the idempotency key of a job that has no meta.idempotencyKey. Needs a state store.", Keys: []schema.Key{
+		{Name: "ttl", Type: schema.Duration(time.Millisecond), Default: DefaultIdempotencyTTL, Doc: "How long the success of any key is remembered."},
 	}}
 }
 
@@ -97,7 +100,7 @@ func uniqueKey() schema.Key {
 func debounceKey() schema.Key {
 	return schema.Key{Name: "debounce", Optional: true, Doc: "Settings for jobs that are published with meta.debounceKey. Needs a state store.", Keys: []schema.Key{
 		{Name: "wait", Type: schema.Duration(time.Millisecond), Doc: "How long a job waits for a newer one with its key. A job's meta.debounceMs overrides this."},
-		{Name: "max_wait", Type: schema.Duration(time.Millisecond), Doc: "Longest time that a burst delays a run, unless the job has meta.debounceMaxMs."},
+		{Name: "max_wait", Type: schema.Duration(time.Millisecond), Doc: "Longest time that a burst delays a run, unless the job has meta.debounceMaxMs. The default is ten quiet periods."},
 	}}
 }
 

@@ -9,6 +9,9 @@ import (
 type Claim struct {
 	Key   string
 	Owner string // unique to the request
+	// Former is the name that releases before 1.0 gave the key, if they had another. While that is done, or leased to
+	// another owner, Acquire reports it in place of Key.
+	Former string
 	// From is the owner whose lease Transfer gives to Owner.
 	From string
 	// JobID is stored with the key when Finish marks it done.
@@ -23,6 +26,9 @@ type Claim struct {
 	// WhileLeased makes Finish leave an owned key alone once it is done, so that a late call does not
 	// replace the TTL of another host. A TTL of 0 still frees it.
 	WhileLeased bool
+
+	// onlyReads makes Acquire report whether the owner could have the key, without leasing it.
+	onlyReads bool
 }
 
 // Status is the result of Acquire. If neither flag is set, another owner holds the key.
@@ -33,6 +39,8 @@ type Status struct {
 	JobID, Note string
 	// Holder is the other owner.
 	Holder string
+	// OfFormer means that this is the status of Claim.Former.
+	OfFormer bool
 }
 
 // claimStore keeps the keys of idempotency, unique jobs, debounce and schedules. Each change of a

@@ -13,6 +13,9 @@ const (
 	donePrefix   = "D"
 )
 
+// readPrefix precedes the value of a lease that lua/acquire.lua is not to take.
+const readPrefix = "?"
+
 // ownerSeparator is followed by the owner or the note of a done key. It is not UTF-8, so no job id has it.
 const ownerSeparator = "\xff"
 
@@ -33,6 +36,9 @@ func (s claimScripts) Acquire(ctx context.Context, lease time.Duration, claims .
 	calls, args, millis := make([]Call, len(claims)), make([]string, len(claims)), []string{formatMillis(lease)}
 	for i, c := range claims {
 		args[i] = leasedPrefix + c.Owner
+		if c.onlyReads {
+			args[i] = readPrefix + args[i]
+		}
 		calls[i] = Call{Key: c.Key, Args: args[i : i+1], Shared: millis}
 	}
 	replies, err := s.store.Run(ctx, acquireScript, calls...)

@@ -20,9 +20,10 @@ var (
 	markKeysDone string
 )
 
+// selectRefusedKeys follows the upsert, which has replaced the expired rows of the keys to lease.
 const selectRefusedKeys = `SELECT wanted.key, stored.done, stored.job_id, stored.owner
-	FROM unnest($1::text[], $2::text[]) wanted (key, owner),
-	LATERAL (SELECT done, owner, job_id FROM {schema}.consumer_keys WHERE key = wanted.key LIMIT 1) stored
+	FROM unnest($1::text[], $2::text[], $3::boolean[]) wanted (key, owner, is_leased),
+	LATERAL (SELECT done, owner, job_id FROM {schema}.consumer_keys WHERE key = wanted.key AND (wanted.is_leased OR expires_at > now()) LIMIT 1) stored
 	WHERE stored.done OR stored.owner <> wanted.owner`
 
 // fitsOneStatement is false if a key occurs twice, because an upsert changes a row only once.
@@ -41,22 +42,27 @@ func (s claimTables) fitsOneStatement(claims []Claim) bool {
 func inLockOrder(claims []Claim) []Claim {
 	stored := make([]Claim, len(claims))
 	for i, c := range claims {
-		stored[i] = Claim{Key: pgsql.Text(c.Key), Owner: pgsql.Text(c.Owner), JobID: pgsql.Text(c.JobID), Note: pgsql.Text(c.Note), TTL: c.TTL}
+		stored[i] = Claim{Key: pgsql.Text(c.Key), Owner: pgsql.Text(c.Owner), JobID: pgsql.Text(c.JobID), Note: pgsql.Text(c.Note), TTL: c.TTL, onlyReads: c.onlyReads}
 	}
 	slices.SortFunc(stored, func(a, b Claim) int { return cmp.Compare(a.Key, b.Key) })
 	return stored
 }
 
 func (s claimTables) acquireInSQL(ctx context.Context, lease time.Duration, claims []Claim) ([]Status, error) {
-	keys := make([]string, len(claims))
-	owners := make([]string, len(claims))
-	for i, c := range inLockOrder(claims) {
-		keys[i] = c.Key
-		owners[i] = c.Owner
+	var keys, owners, keysToLease, leaseOwners []string
+	var isLeased []bool
+	for _, c := range inLockOrder(claims) {
+		keys = append(keys, c.Key)
+		owners = append(owners, c.Owner)
+		isLeased = append(isLeased, !c.onlyReads)
+		if !c.onlyReads {
+			keysToLease = append(keysToLease, c.Key)
+			leaseOwners = append(leaseOwners, c.Owner)
+		}
 	}
 	refused, err := Query(ctx, s.store, func(tx *table.Tx) map[string]Status {
 		refused := map[string]Status{}
-		read := pgsql.Exec(selectRefusedKeys, keys, owners)
+		read := pgsql.Exec(selectRefusedKeys, keys, owners, isLeased)
 		read.Each = func(row pgsql.Row) error {
 			var key, jobID, owner string
 			var done bool
@@ -65,7 +71,7 @@ func (s claimTables) acquireInSQL(ctx context.Context, lease time.Duration, clai
 			refused[pgsql.FromText(key)] = stored.refusal()
 			return err
 		}
-		tx.Queue(pgsql.Exec(acquireKeys, keys, owners, lease), read)
+		tx.Queue(pgsql.Exec(acquireKeys, keysToLease, leaseOwners, lease), read)
 		return refused
 	})
 	if err != nil {

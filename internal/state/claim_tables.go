@@ -58,7 +58,9 @@ func (k Keys) Acquire(c Claim, lease time.Duration) Status {
 	if row.Done || isLeasedToOther {
 		return row.refusal()
 	}
-	k.put(c.leased(), lease)
+	if !c.onlyReads {
+		k.put(c.leased(), lease)
+	}
 	return Status{Acquired: true}
 }
 

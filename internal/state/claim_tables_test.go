@@ -19,8 +19,12 @@ func TestKeysInTablesAnswerLikeScripts(t *testing.T) {
 				claims[i] = state.Claim{
 					Key: teststate.Pick(r, "k", "l"), Owner: teststate.Pick(r, "a", "b"), JobID: teststate.Pick(r, "1", "\x002"),
 					From: teststate.Pick(r, "a", "b"), TTL: teststate.Pick(r, 0, 5*time.Second), Owned: r.IntN(2) == 0, WhileLeased: r.IntN(2) == 0,
-					Note: teststate.Pick(r, "", "x\ny"),
+					Former: teststate.Pick(r, "", "", "former"), Note: teststate.Pick(r, "", "x\ny"),
 				}
+			}
+			if r.IntN(5) == 0 {
+				claims[0].Key = "former"
+				claims[0].Former = ""
 			}
 			call := fmt.Sprintf(" %+v", claims)
 			switch r.IntN(8) {

@@ -34,9 +34,13 @@ func hasKey(job *core.Job) bool { return duplicate.DebounceKey(job) != "" }
 // isDebounced is false for a replay, which an operator wants to run.
 func isDebounced(job *core.Job) bool { return hasKey(job) && job.Meta.Replayed() == 0 }
 
-// storeKey has a hash tag, so that a script can read the lease too.
 func (k *keys) storeKey(job *core.Job) string {
-	return "debounce:{" + strings.TrimPrefix(state.Key("debounce", k.process, duplicate.DebounceKey(job)), "debounce:") + "}"
+	return k.nameOf(duplicate.Typed(job, duplicate.DebounceKey(job)))
+}
+
+// nameOf has a hash tag, so that a script can read the lease too.
+func (k *keys) nameOf(key string) string {
+	return "debounce:{" + k.process + ":" + state.Hash(key) + "}"
 }
 
 // sequenceOf returns 0 for a replay and for a job that bypassed publish.
@@ -44,7 +48,7 @@ func sequenceOf(job *core.Job) uint64 {
 	if job.Meta.Replayed() > 0 {
 		return 0
 	}
-	return parseNumber(job.Meta.String(sequenceMember))
+	return parseNumber(strings.TrimPrefix(job.Meta.String(sequenceMember), typedMark))
 }
 
 // parseNumber returns 0 for a text that is no number, or too large to be exact in Lua.

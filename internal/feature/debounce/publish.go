@@ -65,7 +65,7 @@ func (k *keys) number(ctx context.Context, store *state.Store, jobs []core.Outgo
 		return err
 	}
 	for i, out := range debounced {
-		if err := out.Job.Meta.Set(sequenceMember, formatNumber(numbers[i].sequence)); err != nil {
+		if err := out.Job.Meta.Set(sequenceMember, typedMark+formatNumber(numbers[i].sequence)); err != nil {
 			return err
 		}
 		// Without a delay, Kafka would also give the job to the other groups of its topic.

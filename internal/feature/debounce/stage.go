@@ -39,13 +39,17 @@ type lease struct {
 }
 
 func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ticket) error {
-	jobs, tokens, claims := make([]storedJob, len(tickets)), make([]string, len(tickets)), make([]state.Claim, len(tickets))
-	for i, ticket := range tickets {
-		jobs[i], tokens[i] = k.describe(ticket.Job()), state.NewOwner()
+	tickets, jobs, err := k.applyFormerBursts(ctx, store, tickets)
+	if err != nil {
+		return err
+	}
+	tokens, claims := make([]string, len(tickets)), make([]state.Claim, len(tickets))
+	for i := range tickets {
+		tokens[i] = state.NewOwner()
 		claims[i] = state.Claim{Key: jobs[i].key + leaseSuffix, Owner: ownerOf(jobs[i].sequence, tokens[i])}
 	}
 	var verdicts []verdict
-	_, err := store.HoldWith(ctx, claims, func() (_ []state.Status, err error) {
+	_, err = store.HoldWith(ctx, claims, func() (_ []state.Status, err error) {
 		verdicts, err = storeOn(store).admit(ctx, jobs, tokens)
 		statuses := make([]state.Status, len(verdicts))
 		for i, v := range verdicts {
@@ -60,18 +64,26 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 		return err
 	}
 	for i, v := range verdicts {
-		switch {
-		case v.superseded:
-			tickets[i].Reject(core.Discard(supersededError{v.latestID}))
-		case v.repeated:
-			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: tickets[i].Job().ID}))
-		case v.inUse:
-			tickets[i].Wait(core.Wait{Reason: "debounce key in use", Key: claims[i].Key, Retry: retryDelay})
-		default:
+		if !holdBack(tickets[i], v, claims[i].Key) {
 			tickets[i].Value = &lease{claims[i], v.sequence}
 		}
 	}
 	return nil
+}
+
+// holdBack marks the ticket of a job that must not run now, and reports whether it is such a job.
+func holdBack(ticket *core.Ticket, v verdict, leaseKey string) bool {
+	switch {
+	case v.superseded:
+		ticket.Reject(core.Discard(supersededError{v.latestID}))
+	case v.repeated:
+		ticket.Reject(core.Discard(&duplicate.Error{JobID: ticket.Job().ID}))
+	case v.inUse:
+		ticket.Wait(core.Wait{Reason: "debounce key in use", Key: leaseKey, Retry: retryDelay})
+	default:
+		return false
+	}
+	return true
 }
 
 type supersededError struct{ latestID string }

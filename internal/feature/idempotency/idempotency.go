@@ -28,55 +28,86 @@ func (m *Marking) Delegate(jobs func(*core.Job) bool) { m.isDelegated = jobs }
 
 // DoneClaim returns the claim that marks a job's key done. It reports false if the job has no key that counts.
 func DoneClaim(p *config.Process, job *core.Job) (_ state.Claim, counts bool) {
-	k := keys{process: p.Name}
-	return state.Claim{Key: k.keyOf(job), JobID: job.ID, TTL: p.IdempotencyTTL}, p.IdempotencyTTL > 0
+	k := keysOf(p)
+	if !k.counts(job) {
+		return state.Claim{}, false
+	}
+	return state.Claim{Key: k.keyOf(job), JobID: job.ID, TTL: k.ttl}, true
 }
 
-// Feature implements the idempotency section of a process.
+// Feature implements meta.idempotencyKey, and the idempotency section of a process.
 func Feature(s *host.Service) (host.Attachment, error) {
 	standIns := newStandIns(s)
 	marking := &Marking{isDelegated: func(*core.Job) bool { return false }}
 	return host.Attachment{Name: "idempotency", Value: marking, Changes: standIns.answerChange, Extend: func(p *config.Process) core.Extension {
-		if p.IdempotencyTTL == 0 {
+		if s.StateConfig().State == nil || s.Role() == host.RoleClient {
 			return core.Extension{}
 		}
-		return s.WithState(func(store *state.Store) core.Extension {
-			k := &keys{store: store, standIns: standIns, marking: marking, process: p.Name, ttl: p.IdempotencyTTL, ordering: p.Ordering, orderBy: p.OrderBy}
-			k.warnings = warn.New(s.Logger().With("process", p.Name))
-			stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, Confirm: store.Confirm, WorkKey: k.keyOf}
-			return core.Extension{Stage: stage, Listener: k.listen}
-		})
+		k := keysOf(p)
+		k.standIns = standIns
+		k.marking = marking
+		k.warnings = warn.New(s.Logger().With("process", p.Name))
+		if _, err := s.State(); errors.Is(err, host.ErrEmbedded) && !k.countsIDs {
+			return core.Extension{Listener: k.warnOfIgnoredKey}
+		}
+		extension := s.WithState(k.extension)
+		if !k.countsIDs {
+			keepToOwnKeys(extension.Stage)
+		}
+		return extension
 	}}, nil
 }
 
 // Forget frees the keys that jobs of a process have marked done, so that those jobs can run again.
-func Forget(ctx context.Context, s *host.Service, process string, jobs []*core.Job) error {
-	store, err := s.State()
-	if err != nil || len(jobs) == 0 {
-		return err
+func Forget(ctx context.Context, s *host.Service, process *config.Process, jobs []*core.Job) error {
+	k := keysOf(process)
+	var claims []state.Claim
+	for _, job := range jobs {
+		if k.counts(job) {
+			claims = append(claims, k.claim(job), state.Claim{Key: k.formerKeyOf(job), JobID: job.ID})
+		}
 	}
-	k := keys{process: process}
-	claims := make([]state.Claim, len(jobs))
-	for i, job := range jobs {
-		claims[i] = k.claim(job)
+	if len(claims) == 0 {
+		return nil
+	}
+	store, err := s.State()
+	if err != nil {
+		return err
 	}
 	return store.Forget(ctx, claims...)
 }
 
 // keys are the idempotency keys of one process. A ticket's value is the *state.Claim that it holds.
 type keys struct {
-	store    *state.Store
-	process  string
-	ttl      time.Duration
-	ordering core.Ordering
-	orderBy  string
-	standIns *standIns
-	marking  *Marking
-	warnings *warn.Log
+	store   *state.Store
+	process string
+	ttl     time.Duration
+	// countsIDs makes its id the key of a job that has none of its own.
+	countsIDs bool
+	ordering  core.Ordering
+	orderBy   string
+	standIns  *standIns
+	marking   *Marking
+	warnings  *warn.Log
 }
 
+func keysOf(p *config.Process) *keys {
+	return &keys{
+		process: p.Name, ttl: cmp.Or(p.IdempotencyTTL, config.DefaultIdempotencyTTL), countsIDs: p.IdempotencyTTL > 0,
+		ordering: p.Ordering, orderBy: p.OrderBy,
+	}
+}
+
+func (k *keys) extension(store *state.Store) core.Extension {
+	k.store = store
+	stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, Confirm: store.Confirm, WorkKey: k.keyOf}
+	return core.Extension{Stage: stage, Listener: k.listen}
+}
+
+func (k *keys) counts(job *core.Job) bool { return k.countsIDs || hasOwnKey(job) }
+
 func (k *keys) keyOf(job *core.Job) string {
-	return state.Key("idempotency", k.process, cmp.Or(job.Meta.Text("idempotencyKey"), job.ID))
+	return state.Key("idempotency", k.process, duplicate.Typed(job, cmp.Or(job.Meta.Text("idempotencyKey"), job.ID)))
 }
 
 func (k *keys) claim(job *core.Job) state.Claim {
@@ -87,10 +118,15 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if len(tickets) == 0 {
 		return k.store.Probe(ctx)
 	}
+	// A call that hangs would delay the jobs without a key.
+	if !k.countsIDs && !k.store.Up(ctx) {
+		return core.ErrUnavailable
+	}
 	claims := make([]state.Claim, len(tickets))
 	var resumed []state.Claim
 	for i, ticket := range tickets {
 		claims[i] = k.claim(ticket.Job())
+		claims[i].Former = k.formerKeyOf(ticket.Job())
 		if ticket.Job().Checkpoint().Saves > 0 {
 			for _, held := range k.standInClaims(ticket.Job()) {
 				resumed = append(resumed, state.Claim{Key: held.Key, Owner: claims[i].Owner, From: held.Owner})
@@ -112,8 +148,12 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 			k.warnOfSharedID(tickets[i])
 			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: status.JobID, Note: status.Note}))
 		default:
+			lease := state.Claim{Key: claims[i].Key, Owner: status.Holder}
+			if status.OfFormer {
+				lease.Key = claims[i].Former
+			}
 			tickets[i].Wait(core.Wait{Reason: "idempotency key in use", Key: claims[i].Key, Retry: retryDelay})
-			k.standIns.noteWait(ctx, k.process, tickets[i].Job(), state.Claim{Key: claims[i].Key, Owner: status.Holder})
+			k.standIns.noteWait(ctx, k.process, tickets[i].Job(), lease)
 		}
 	}
 	return err
@@ -240,7 +280,8 @@ func hasEnded(end core.Completion) bool {
 
 // listen marks the key of an abandoned handler that succeeded after all, so its retry is skipped.
 func (k *keys) listen(ev *core.Event) {
-	if ev.Kind == core.EventStuckReturned && ev.Outcome == core.OutcomeSuccess && !k.marking.isDelegated(ev.Job) {
+	isLateSuccess := ev.Kind == core.EventStuckReturned && ev.Outcome == core.OutcomeSuccess
+	if isLateSuccess && k.counts(ev.Job) && !k.marking.isDelegated(ev.Job) {
 		claim := k.claim(ev.Job)
 		claim.TTL = k.ttl
 		k.store.FinishLater(claim)

@@ -38,10 +38,12 @@ func standInOf(m reconcile.Message) string {
 }
 
 // standInClaims returns the claims under which a waiting job may hold its key.
-func (k *keys) standInClaims(job *core.Job) []state.Claim {
-	key := k.keyOf(job)
+func (k *keys) standInClaims(job *core.Job) (claims []state.Claim) {
 	owner := standIn(job)
-	return []state.Claim{{Key: key, Owner: owner}, {Key: key, Owner: owner + lapsingSuffix}}
+	for _, key := range []string{k.keyOf(job), k.formerKeyOf(job)} {
+		claims = append(claims, state.Claim{Key: key, Owner: owner}, state.Claim{Key: key, Owner: owner + lapsingSuffix})
+	}
+	return claims
 }
 
 // standIns ends the leases of stand-ins whose jobs are gone. It asks the reconciler only while a duplicate waits.
@@ -129,13 +131,13 @@ func (s *standIns) cutShort(ctx context.Context, lease state.Claim) {
 // free ends the leases of jobs that an operator takes from their queue.
 func (s *standIns) free(ctx context.Context, name string, jobs []*core.Job) error {
 	process, err := s.service.Process(name)
-	if err != nil || process.IdempotencyTTL == 0 {
+	if err != nil || s.service.StateConfig().State == nil {
 		return err
 	}
-	k := keys{process: name}
+	k := keysOf(process)
 	var claims []state.Claim
 	for _, job := range jobs {
-		if job.Checkpoint().Saves > 0 {
+		if job.Checkpoint().Saves > 0 && k.counts(job) {
 			claims = append(claims, k.standInClaims(job)...)
 		}
 	}

@@ -2,7 +2,6 @@ package keycheck
 
 import (
 	"fmt"
-	"hash/maphash"
 	"log/slog"
 	"strings"
 	"testing"
@@ -11,36 +10,25 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
-	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
-func TestKeysThatDoNothingOrTooMuchAreLogged(t *testing.T) {
-	for name, c := range map[string]struct {
-		meta, secondType, want string
-		ttl                    time.Duration
-	}{
-		"idempotency is off":       {meta: `"idempotencyKey":7`, secondType: "a", want: "set idempotency.ttl"},
-		"a true duplicate":         {meta: `"idempotencyKey":7`, secondType: "a", ttl: time.Hour},
-		"two types are duplicates": {meta: `"idempotencyKey":7`, secondType: "b", ttl: time.Hour, want: "same meta.idempotencyKey"},
-		"a true burst":             {meta: `"debounceKey":7,"debounceSeq":"1"`, secondType: "a"},
-		"two types are in a burst": {meta: `"debounceKey":7,"debounceSeq":"1"`, secondType: "b", want: "same meta.debounceKey"},
-		"debounce was bypassed":    {meta: `"debounceKey":7`, secondType: "a", want: "meta.debounceKey has no effect"},
-		"a replay":                 {meta: `"debounceKey":7,"replayed":1`, secondType: "b"},
-		"uniqueness was bypassed":  {meta: `"uniqueKey":7,"uniqueUntil":"finished"`, secondType: "a", want: "meta.uniqueKey has no effect"},
-		"unique until finished":    {meta: `"uniqueKey":7,"uniqueUntil":"finished","uniqueOwner":"o@p"`, secondType: "a"},
-		"unique for a window":      {meta: `"uniqueKey":7`, secondType: "a"},
+func TestKeysThatDoNothingAreLogged(t *testing.T) {
+	for name, c := range map[string]struct{ meta, want string }{
+		"an idempotency key":      {meta: `"idempotencyKey":7`},
+		"a burst":                 {meta: `"debounceKey":7,"debounceSeq":"1"`},
+		"debounce was bypassed":   {meta: `"debounceKey":7`, want: "meta.debounceKey has no effect"},
+		"a replay":                {meta: `"debounceKey":7,"replayed":1`},
+		"uniqueness was bypassed": {meta: `"uniqueKey":7,"uniqueUntil":"finished"`, want: "meta.uniqueKey has no effect"},
+		"unique until finished":   {meta: `"uniqueKey":7,"uniqueUntil":"finished","uniqueOwner":"o@p"`},
+		"unique for a window":     {meta: `"uniqueKey":7`},
 	} {
 		var lines strings.Builder
-		check := &checker{process: &config.Process{IdempotencyTTL: c.ttl}, log: warn.New(slog.New(slog.NewTextHandler(&lines, nil))), seed: maphash.MakeSeed()}
+		check := &checker{log: warn.New(slog.New(slog.NewTextHandler(&lines, nil)))}
 		check.listen(&core.Event{Kind: core.EventFinished}) // A malformed message has no job.
-		for _, jobType := range []string{"a", c.secondType} {
-			job, err := core.Decode(fmt.Appendf(nil, `{"jobType":%q,"meta":{%s}}`, jobType, c.meta))
-			if err != nil {
-				t.Fatal(err)
-			}
-			check.listen(&core.Event{Kind: core.EventFinished, Job: job})
-		}
+		job, err := core.Decode(fmt.Appendf(nil, `{"jobType":"a","meta":{%s}}`, c.meta))
+		testenv.Must(t, err)
+		check.listen(&core.Event{Kind: core.EventFinished, Job: job})
 		got := lines.String()
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
@@ -51,7 +39,7 @@ func TestKeysThatDoNothingOrTooMuchAreLogged(t *testing.T) {
 func TestABacklogIsOnlySampled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lines strings.Builder
-		check := &checker{process: &config.Process{}, log: warn.New(slog.New(slog.NewTextHandler(&lines, nil)))}
+		check := &checker{log: warn.New(slog.New(slog.NewTextHandler(&lines, nil)))}
 		finish := func(meta string) {
 			job, err := core.Decode(fmt.Appendf(nil, `{"jobType":"a","meta":{%s}}`, meta))
 			testenv.Must(t, err)

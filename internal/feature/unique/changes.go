@@ -73,8 +73,9 @@ func (w *watcher) freeKeys(ctx context.Context, process string, jobs []*core.Job
 			if claim, _, ok := claimOf(job); ok {
 				owned = append(owned, claim)
 			} else {
-				done := state.Claim{Key: storeKey(process, duplicate.UniqueKey(job)), JobID: job.ID}
-				calls.Go(func() { errs[i] = shared.Forget(ctx, done) })
+				done := state.Claim{Key: storeKey(process, job), JobID: job.ID}
+				former := state.Claim{Key: formerKey(process, job), JobID: job.ID}
+				calls.Go(func() { errs[i] = shared.Forget(ctx, done, former) })
 			}
 		}
 		calls.Wait()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -34,7 +35,11 @@ func expiryOf(job *core.Job, window, delay time.Duration) time.Duration {
 // Finishing the claim frees the key.
 func claimOf(job *core.Job) (claim state.Claim, origin string, ok bool) {
 	owner, origin, ok := duplicate.UniqueOwner(job)
-	return state.Claim{Key: storeKey(origin, job.Meta.Text("uniqueKey")), Owner: owner, JobID: job.ID, Owned: true}, origin, ok
+	key := storeKey(origin, job)
+	if !strings.HasPrefix(owner, typedMark) {
+		key = formerKey(origin, job)
+	}
+	return state.Claim{Key: key, Owner: owner, JobID: job.ID, Owned: true}, origin, ok
 }
 
 // dueChanges record a new due time. The key may also be listed for the process that the job was

@@ -61,8 +61,8 @@ func (k keys) publish(ctx context.Context, jobs []core.Outgoing, window time.Dur
 	pending := make([]*candidate, len(jobs))
 	for i, out := range jobs {
 		pending[i] = &candidate{out: &jobs[i], key: duplicate.UniqueKey(out.Job), err: &errs[i]}
-		if key := pending[i].key; key != "" {
-			pending[i].claim = state.Claim{Key: storeKey(k.process, key), JobID: out.Job.ID, TTL: windowOf(out.Job, window)}
+		if pending[i].key != "" {
+			pending[i].claim = state.Claim{Key: storeKey(k.process, out.Job), Former: formerKey(k.process, out.Job), JobID: out.Job.ID, TTL: windowOf(out.Job, window)}
 			if duplicate.UntilFinished(out.Job, k.untilFinished) {
 				pending[i].claim.Owned = true
 				pending[i].claim.TTL = expiryOf(out.Job, window, out.Delay)
@@ -115,7 +115,7 @@ func claimsOf(candidates []*candidate) (claims []state.Claim) {
 // If the store fails, so do the unique jobs and the jobs that are ordered behind one.
 func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased []*candidate) {
 	for _, c := range pending {
-		c.claim.Owner = state.NewOwner()
+		c.claim.Owner = typedMark + state.NewOwner()
 	}
 	var statuses []state.Status
 	err := k.store.Responsive()

@@ -1,5 +1,5 @@
-// Package unique rejects a publish whose meta.uniqueKey was used within its window, or belongs
-// to a job that has not finished.
+// Package unique rejects a publish whose meta.uniqueKey a job of its type has used within its window, or
+// keeps because it has not finished.
 package unique
 
 import (
@@ -66,4 +66,6 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	return a, nil
 }
 
-func storeKey(process, key string) string { return state.Key("unique", process, key) }
+func storeKey(process string, job *core.Job) string {
+	return state.Key("unique", process, duplicate.Typed(job, job.Meta.Text("uniqueKey")))
+}

@@ -31,7 +31,7 @@ func Rewind(ctx context.Context, s *host.Service, name string, to time.Time) (in
 		return 0, err
 	}
 	var freeKeys func([]transport.StoredJob) error
-	if process.IdempotencyTTL > 0 {
+	if s.StateConfig().State != nil {
 		freeKeys = func(batch []transport.StoredJob) error { return freeKeysOf(ctx, s, process, batch) }
 	}
 	count, err := log.Rewind(ctx, s.Binding(process), to, freeKeys)
@@ -50,7 +50,7 @@ func freeKeysOf(ctx context.Context, s *host.Service, process *config.Process, b
 			jobs = append(jobs, job)
 		}
 	}
-	return idempotency.Forget(ctx, s, process.Name, jobs)
+	return idempotency.Forget(ctx, s, process, jobs)
 }
 
 func conflictIfInUse(err error) error {

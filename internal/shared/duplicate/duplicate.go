@@ -48,6 +48,30 @@ func UniqueKey(job *core.Job) string {
 	return job.Meta.Text("uniqueKey")
 }
 
+// typeSeparator is not UTF-8, so no key has it.
+const typeSeparator = "\xff"
+
+// Typed joins the type of a job and one of its keys. Keys belong to a type, so stores know them by this text.
+func Typed(job *core.Job, key string) string { return job.Type + typeSeparator + key }
+
+// TypedUniqueKey is Typed for the UniqueKey, or "" if the job has none.
+func TypedUniqueKey(job *core.Job) string {
+	key := UniqueKey(job)
+	if key == "" {
+		return ""
+	}
+	return Typed(job, key)
+}
+
+// SplitTyped undoes Typed. The records of releases before 1.0 have keys without a type.
+func SplitTyped(typed string) (jobType, key string) {
+	at := strings.LastIndex(typed, typeSeparator)
+	if at < 0 {
+		return "", typed
+	}
+	return typed[:at], typed[at+len(typeSeparator):]
+}
+
 // OwnerMember is the member of meta that lets a job which is unique until finished free its key. A job
 // id would not do, since ids can repeat.
 const OwnerMember = "uniqueOwner"

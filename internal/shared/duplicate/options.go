@@ -2,6 +2,7 @@ package duplicate
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -13,6 +14,9 @@ import (
 
 // maxDebounce keeps times in microseconds exact in Lua.
 const maxDebounce = 366 * 24 * time.Hour
+
+// defaultPeriods is the maximum wait of a burst in quiet periods, unless its job or process has one.
+const defaultPeriods = 10
 
 // HasOptions is a fast test for the members of meta that DebounceTimes and CheckUntil read.
 func HasOptions(job *core.Job) bool {
@@ -46,7 +50,7 @@ func DebounceTimes(job *core.Job, defaultWait, defaultMax time.Duration) (wait, 
 	if err != nil {
 		return 0, 0, err
 	}
-	maxWait, err = millis(job, "debounceMaxMs", 0, defaultMax)
+	maxWait, err = millis(job, "debounceMaxMs", 0, cmp.Or(defaultMax, defaultPeriods*wait))
 	switch {
 	case err != nil:
 		return 0, 0, err

@@ -153,7 +153,7 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "debounce", bug: "a superseded job runs", file: "internal/feature/debounce/stage.go",
-			old: "\t\t\ttickets[i].Reject(core.Discard(supersededError{v.latestID}))\n",
+			old: "\t\tticket.Reject(core.Discard(supersededError{v.latestID}))\n",
 			new: "",
 		},
 		{
