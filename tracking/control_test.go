@@ -60,7 +60,7 @@ func TestCancelFreesTheKeysOfCancelledPublishesOnce(t *testing.T) {
 		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
 		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
-		equal(t, "freed", freed.keys, []string{"p/k"})
+		equal(t, "freed", freed.keys, []string{"p/t\xffk"})
 	})
 }
 
@@ -78,12 +78,12 @@ func TestCancelReadsTheKeyOfABaseLayoutRecordFromItsEnvelope(t *testing.T) {
 		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
 		r.downgrade("j")
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
-		equal(t, "freed", freed.keys, []string{"p/k"})
+		equal(t, "freed", freed.keys, []string{"p/t\xffk"})
 
 		r.ran("p", r.newPublish("done", "uniqueKey", "kept"), core.OutcomeSuccess)
 		r.downgrade("done")
 		testenv.Must(t, r.Remove(r.ctx, "done"))
-		equal(t, "freed", freed.keys, []string{"p/k"})
+		equal(t, "freed", freed.keys, []string{"p/t\xffk"})
 	})
 }
 
@@ -94,7 +94,7 @@ func TestRepeatOfACancelledPublishFreesItsKeyAgain(t *testing.T) {
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
 		r.publishThrough(foreignJob("j", jobrecord.PublishIDKey, "row-1", "uniqueKey", "k"))
 		r.wantState("j", StateDiscarded)
-		equal(t, "freed", freed.keys, []string{"p/k", "p/k"})
+		equal(t, "freed", freed.keys, []string{"p/t\xffk", "p/t\xffk"})
 	})
 }
 
@@ -108,7 +108,7 @@ func TestRemoveKeepsTheRecordUntilItsKeyIsFree(t *testing.T) {
 		freed.err = nil
 		testenv.Must(t, r.Remove(r.ctx, "j"))
 		r.wantGone("j")
-		equal(t, "freed", freed.keys, []string{"p/k"})
+		equal(t, "freed", freed.keys, []string{"p/t\xffk"})
 	})
 }
 

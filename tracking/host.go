@@ -87,7 +87,7 @@ func (t *Tracker) cancellationOf(e *jobrecord.Edit, loaded *jobrecord.Record, lo
 	if keyIsInEnvelope(e) {
 		job.KeyErr = err
 		if err == nil && duplicate.UniqueKey(envelope) != "" {
-			job.Keys = append(job.Keys, jobrecord.UniqueKey{Process: e.Process, Key: duplicate.UniqueKey(envelope)})
+			job.Keys = append(job.Keys, jobrecord.UniqueKey{Process: e.Process, Key: duplicate.TypedUniqueKey(envelope)})
 		}
 	}
 	if t.owesNotice(e) {

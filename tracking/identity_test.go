@@ -310,7 +310,7 @@ func TestRepeatWithoutAKeyLeavesThePublishItsKey(t *testing.T) {
 		r.enqueue("p", foreignJob("j", jobrecord.PublishIDKey, "row-1", "uniqueKey", "k"))
 		r.enqueue("p", foreignJob("j", jobrecord.PublishIDKey, "row-1"))
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
-		equal(t, "freed", freed.keys, []string{"p/k"})
+		equal(t, "freed", freed.keys, []string{"p/t\xffk"})
 	})
 }
 
@@ -319,11 +319,11 @@ func TestCancellingFreesTheKeyOfAJobThatOnlyItsWorkerHasRecorded(t *testing.T) {
 		freed := r.watchKeys()
 		r.ran("worker's name", r.newPublish("j", "uniqueKey", "k", "uniqueOwner", "owner@p"), core.OutcomeRequeued)
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
-		equal(t, "freed by the cancellation", freed.keys, []string{"p/k"})
+		equal(t, "freed by the cancellation", freed.keys, []string{"p/t\xffk"})
 
 		r.ran("p", r.newPublish("running", "uniqueKey", "l", "uniqueOwner", "owner@p"), "")
 		testenv.Must(t, r.Remove(r.ctx, "running"))
-		equal(t, "freed by the removal", freed.keys, []string{"p/k", "p/l"})
+		equal(t, "freed by the removal", freed.keys, []string{"p/t\xffk", "p/t\xffl"})
 	})
 }
 

@@ -51,7 +51,7 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 // freeRepeatedKeys frees the unique keys that repeats of cancelled publishes have taken again.
 func (h *hooks) freeRepeatedKeys(ctx context.Context, updates []*update) {
 	for _, u := range updates {
-		key := jobrecord.UniqueKey{Process: h.process, Key: duplicate.UniqueKey(u.Job)}
+		key := jobrecord.UniqueKey{Process: h.process, Key: duplicate.TypedUniqueKey(u.Job)}
 		if !u.FoundCancelled || key.Key == "" {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -30,8 +31,9 @@ func (h *trackerHost) Release(ctx context.Context, jobs []*jobrecord.Cancellatio
 			waiting = append(waiting, &host.ChangedJob{Old: &core.Job{ID: job.ID}})
 		}
 		for _, key := range job.Keys {
-			owner := &host.ChangedJob{Old: &core.Job{ID: job.ID}, MayBeRunning: true}
-			_ = owner.Old.Meta.Set("uniqueKey", key.Key) // A string always encodes.
+			jobType, uniqueKey := duplicate.SplitTyped(key.Key)
+			owner := &host.ChangedJob{Old: &core.Job{ID: job.ID, Type: jobType}, MayBeRunning: true}
+			_ = owner.Old.Meta.Set("uniqueKey", uniqueKey) // A string always encodes.
 			owners[key.Process] = append(owners[key.Process], owner)
 			ownerOf[owner] = job
 		}

@@ -31,7 +31,7 @@ type Cancellation struct {
 	KeyErr, NoticeErr error
 }
 
-// UniqueKey is a key that a job has taken in a process.
+// UniqueKey is a duplicate.TypedUniqueKey that a job has taken in a process.
 type UniqueKey struct{ Process, Key string }
 
 // Place is where the jobs of a process are.

@@ -33,7 +33,7 @@ type Publish struct {
 	// Until is the time at which the cancellation ends.
 	Until time.Time
 
-	// UniqueKey is the unique key that the publish owns. UniqueIn is the process in which it took the key.
+	// UniqueKey is the duplicate.TypedUniqueKey that the publish owns. UniqueIn is the process in which it took the key.
 	UniqueKey, UniqueIn string
 
 	// The remaining fields distinguish a foreign job from a later one with the same content.
@@ -160,7 +160,7 @@ func (e *Edit) pruneOldest() {
 
 // assignUniqueKey makes p the only owner of its job's unique key.
 func (e *Edit) assignUniqueKey(p *Publish, u *Update) {
-	key := duplicate.UniqueKey(u.Job)
+	key := duplicate.TypedUniqueKey(u.Job)
 	if key == "" {
 		return
 	}
@@ -177,7 +177,7 @@ func (e *Edit) assignUniqueKey(p *Publish, u *Update) {
 // assignUniqueKeyIfFree is assignUniqueKey for a publish that a worker reports first, for example because its publisher
 // could not reach the store. If another unfinished publish has the key, that one may be newer and keeps it.
 func (e *Edit) assignUniqueKeyIfFree(p *Publish, u *Update) {
-	key := duplicate.UniqueKey(u.Job)
+	key := duplicate.TypedUniqueKey(u.Job)
 	isTaken := slices.ContainsFunc(e.Publishes, func(other Publish) bool { return other.CanStart() && other.UniqueKey == key })
 	if key == "" || isTaken || p.Foreign {
 		return
