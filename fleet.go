@@ -117,15 +117,15 @@ func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
 }
 
 // PauseAllHosts stops every host from fetching the jobs of a queue, including hosts that start
-// later. Running jobs finish or yield. It waits up to three seconds for the live hosts, and the result says
-// how many have complied.
+// later. Running jobs finish or yield. It waits for the live hosts, and fails if one may go on. On RabbitMQ
+// and Kafka without a shared state store, it reaches only the client's own worker, as the result's Scope says.
 //
 //go:noinline
 func (c *Client) PauseAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
 	return changeOverride(ctx, c, queue, fleet.Pause)
 }
 
-// ResumeAllHosts undoes [Client.PauseAllHosts].
+// ResumeAllHosts ends the pause of a queue, wherever it was made.
 //
 //go:noinline
 func (c *Client) ResumeAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
@@ -133,7 +133,8 @@ func (c *Client) ResumeAllHosts(ctx context.Context, queue string) (FleetOverrid
 }
 
 // SetConcurrency sets a queue's handlers per replica on every host, from 1 to 100,000, until
-// [Client.ResetConcurrency]. It interrupts no job, and waits as [Client.PauseAllHosts] does.
+// [Client.ResetConcurrency]. It interrupts no job. It waits up to three seconds for the live hosts,
+// and the result says how many have complied.
 func (c *Client) SetConcurrency(ctx context.Context, queue string, n int) (FleetOverride, error) {
 	return changeOverride(ctx, c, queue, fleet.SetConcurrency(n))
 }

@@ -56,8 +56,8 @@ func (i *Inspector) Stats(ctx context.Context, process string) (core.QueueStats,
 	return operations.Stats(ctx, process)
 }
 
-// Pause pauses a process's queue at the broker, for all hosts. It returns
-// errors.ErrUnsupported if the broker cannot pause queues.
+// Pause pauses a process on all hosts. It returns errors.ErrUnsupported if neither its broker nor
+// a state store can keep the pause.
 func (i *Inspector) Pause(ctx context.Context, process string) error {
 	return i.setPaused(ctx, process, true)
 }

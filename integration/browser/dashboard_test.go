@@ -167,7 +167,7 @@ func (b browser) testPauseAndSchedules(t *testing.T) {
 	p := b.open(s, "processes")
 	p.press("button", "Pause")
 	p.see(".badge", "paused")
-	s.Expect("GET /api/v1/processes/play", "", `{"paused":true,"fleet_paused":true}`)
+	s.Expect("GET /api/v1/processes/play", "", `{"paused":true}`)
 	p.press("button", "Resume")
 	p.see(".badge", "running")
 	p.visit("schedules")

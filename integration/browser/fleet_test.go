@@ -101,7 +101,7 @@ func (b browser) testOneHost(t *testing.T) {
 		p.see("[aria-current=page][href='#/"+route+"']", "")
 		p.see(".note", "one host")
 	}
-	p.press("[aria-label='All hosts'] button", "Pause queue")
+	p.press("[aria-label='All hosts'] button", "Pause")
 	p.see(".toast", "Paused play on all hosts")
 	p.see(".state", "pausedthis host")
 	p.press("[aria-label='This host'] button", "Set concurrency")

@@ -64,7 +64,7 @@ func (b browser) testIncidents(t *testing.T) {
 	p.auditBoth("lost")
 	p.until(`document.querySelector(".tiles").getBoundingClientRect().bottom < innerHeight`)
 	p.press(".problems button", "Show all 3 problems")
-	p.see(".problems code", "consumer resume --all-hosts --process=play")
+	p.see(".problems code", "consumer resume --process=play")
 	p.until(element(".sidebar .count", "1 lost") + "?.offsetWidth > 0")
 	p.visit("job?id=long")
 	p.see(".timeline", "duration unknown")

@@ -21,7 +21,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
-func TestTheGuidesScheduleKeepsOneTickWaitingForAPausedProcess(t *testing.T) {
+func TestTheGuidesScheduleKeepsOneTickWaitingBehindABacklog(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile("../../docs/guide/schedules.md")
 	testenv.Must(t, err)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,16 +32,17 @@ func TestPauseStopsAllHostsAndThoseThatStartLater(t *testing.T) {
 		ids := l.push(200, `{"ms":100}`)
 		e2e.Eventually(t, hostsLimit, "jobs run", func() bool { return len(l.ReadLedger()) > 0 })
 
-		l.expectText(l.Command("pause", "--all-hosts", "--process=play"), "play: paused on all hosts (")
-		f := l.await(first, "both hosts are paused", isPausedOn(2))
+		l.await(first, "both hosts are listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 2 })
+		l.expectText(l.Command("pause", "--process=play"), "play: paused on all hosts (")
+		pausedAt := time.Now()
+		l.await(first, "both hosts are paused", isPausedOn(2))
 		deadline := time.Now().Add(time.Second) // for jobs that had their slot already
 		if e2e.Acceptance {
-			deadline = f.Overrides[0].ChangedAt.Add(2 * time.Second)
+			deadline = pausedAt.Add(2 * time.Second)
 		}
 		held := l.push(20, "{}")
 		late := l.ready()
 		l.await(first, "the third host is paused", isPausedOn(3))
-		l.expectText(l.call(first, "POST /processes/play/resume", "", http.StatusOK), `"paused":true`, `"fleet_paused":true`, `"scope":`)
 		time.Sleep(time.Until(deadline.Add(time.Second)))
 		var latest time.Time
 		for _, run := range l.ReadLedger() {
@@ -51,27 +53,85 @@ func TestPauseStopsAllHostsAndThoseThatStartLater(t *testing.T) {
 				t.Errorf("job %s was published after the pause and ran", run.ID)
 			}
 		}
-		t.Logf("the last job started %s after the pause", latest.Sub(f.Overrides[0].ChangedAt))
+		t.Logf("the last job started %s after the pause", latest.Sub(pausedAt))
 		if latest.After(deadline) || e2e.Processes(t, late.AdminAddr())["play"].InFlight != 0 {
 			t.Errorf("a job started %s too late", latest.Sub(deadline))
 		}
 
-		l.expectText(l.Command("resume", "--all-hosts", "--process=play"), "play: no override on any host (")
+		l.expectText(l.call(first, "POST /processes/play/resume", "", http.StatusOK), `"scope":"all_hosts"`)
 		l.AwaitSuccess(2*hostsLimit, append(ids, held...)...)
 	})
 }
 
-func TestPauseOfOneHostCountsThoseThatStillRun(t *testing.T) {
+func TestStopOfOneHostCountsThoseThatStillRun(t *testing.T) {
 	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		l := newHostsLab(t, b)
 		first, second := l.ready(), l.ready()
 		l.await(first, "both hosts are listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 2 })
 		l.Edit("127.0.0.1:0", first.AdminAddr())
-		l.expectText(l.Command("pause", "--process=play"), "1 other host still runs it", " pause --all-hosts --process=play")
+		l.expectText(l.Command("stop", "--process=play"), "1 other host still runs it", " pause --process=play")
 		second.Stop(hostsLimit)
 		l.await(first, "one host is left", func(f consumer.Fleet) bool { return len(f.Hosts) == 1 })
 		l.expectText(l.Command("stop", "--process=play"), "no other host runs it")
+	}, "RabbitMQ")
+}
+
+func TestEachResumeEndsEachPause(t *testing.T) {
+	t.Parallel()
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		l := newHostsLab(t, b)
+		host, console := l.ready(), l.serve()
+		l.await(host, "the host is listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 1 })
+		ways := []func(action string){
+			func(action string) { l.Command(action, "--process=play") },
+			func(action string) { l.Command(action, "--all-hosts", "--process=play") },
+			func(action string) { l.call(host, "POST /processes/play/"+action, "", http.StatusOK) },
+			func(action string) { l.call(console, "POST /processes/play/"+action, "", http.StatusOK) },
+			func(action string) { l.call(console, "POST /fleet/processes/play/"+action, "", http.StatusOK) },
+		}
+		for _, resume := range ways {
+			for _, pause := range ways {
+				pause("pause")
+			}
+			l.await(host, "the host is paused", isPausedOn(1))
+			ids := l.push(2, "{}")
+			resume("resume")
+			l.AwaitSuccess(hostsLimit, ids...)
+		}
+	}, "Redis", "RabbitMQ")
+}
+
+func TestPauseDoesNotClaimAFrozenHost(t *testing.T) {
+	t.Parallel()
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		l := newHostsLab(t, b)
+		first, frozen := l.ready(), l.ready()
+		l.await(first, "both hosts are listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 2 })
+		frozen.Signal(syscall.SIGSTOP)
+		defer frozen.Signal(syscall.SIGCONT)
+		l.expectText(l.Command("pause", "--process=play"), "1 of 1 complied; 1 host is lost")
+	}, "RabbitMQ")
+}
+
+func TestPauseWithoutAStoreSaysThatItReachesOneHost(t *testing.T) {
+	t.Parallel()
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		l := e2e.NewAdmin(t, b)
+		cli := e2e.CLI{Lab: l, Binary: e2e.Worker}
+		addr := cli.Work().AdminAddr()
+		e2e.AwaitReadiness(t, addr, http.StatusOK, hostsLimit)
+		l.Edit("127.0.0.1:0", addr)
+		if code, _, stderr := l.Run(e2e.Worker, "pause", "--all-hosts", "--process=play"); code != 78 || !strings.Contains(stderr, "share no state store") {
+			t.Errorf("pause --all-hosts: exit code %d: %s", code, stderr)
+		}
+		printed := cli.Command("pause", "--process=play")
+		if !strings.Contains(printed, "play: paused (host at") || !strings.Contains(printed, "no other host is affected") {
+			t.Errorf("pause has printed %s", printed)
+		}
+		id := cli.Publish()
+		cli.Command("resume", "--process=play")
+		l.AwaitSuccess(hostsLimit, id)
 	}, "RabbitMQ")
 }
 
@@ -110,11 +170,10 @@ func TestFixedPrefetchCapsTheConcurrency(t *testing.T) {
 
 func TestPauseOutlastsAStoreThatComesBackEmpty(t *testing.T) {
 	t.Parallel()
-	l := newRedisHostsLab(t)
+	l := newHostsLab(t, e2e.Open(t, "RabbitMQ"))
 	host, console := l.ready(), l.serve()
 	l.call(console, "POST /fleet/processes/play/pause", "", http.StatusOK)
 	l.await(console, "the host is paused", isPausedOn(1))
-	l.expectText(l.Command("resume", "--process=play"), "on every host", "still paused on all hosts")
 	l.store.Kill()
 	ids := l.push(5, "{}")
 	e2e.Eventually(t, hostsLimit, "the host notices the outage", func() bool { return len(host.Entries("fleet.unavailable")) > 0 })
@@ -155,5 +214,5 @@ func TestInvalidOverridesChangeNothing(t *testing.T) {
 
 	l.Command("pause", "--all-hosts", "--process=play")
 	l.Edit("  play:\n", "  renamed:\n")
-	l.expectText(l.Command("resume", "--all-hosts", "--process=play"), "play: no override")
+	l.expectText(l.Command("resume", "--all-hosts", "--process=play"), "play: resumed on all hosts")
 }

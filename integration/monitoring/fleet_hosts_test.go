@@ -108,7 +108,7 @@ func TestHostWithoutAStoreCoversItself(t *testing.T) {
 	l.expectText(l.call(host, "GET /info", "", http.StatusOK), `"fleet":"host"`)
 	l.expectText(l.call(host, "PUT /fleet/processes/play/concurrency", `{"concurrency":2}`, http.StatusOK), `"scope":"host"`, `"complied":1`)
 	l.expectText(l.Command("hosts"), "play: running 0/2", "concurrency 2 on this host", "covers one host")
-	if code, _, stderr := l.Run(l.Binary, "pause", "--all-hosts", "--process=play"); code != 78 || !strings.Contains(stderr, "share no state store") {
-		t.Errorf("pause --all-hosts: exit code %d: %s", code, stderr)
+	if code, _, stderr := l.Run(l.Binary, "concurrency", "set", "2", "--process=play"); code != 78 || !strings.Contains(stderr, "share no state store") {
+		t.Errorf("concurrency set: exit code %d: %s", code, stderr)
 	}
 }

@@ -62,13 +62,13 @@ type Status struct {
 	Error string `json:"error,omitempty" doc:"Why the next tick cannot be published."`
 	// LastJobError is the error of the schedule's latest dead job, unless one has succeeded since.
 	LastJobError string `json:"last_job_error,omitempty" doc:"The error of the latest dead job, unless a job has succeeded since."`
-	State        State  `json:"state" enum:"active,paused,overdue,failing,shadowed,unknown" doc:"overdue: a tick is more than a minute late. failing: see error and last_job_error."`
+	State        State  `json:"state" enum:"active,paused,overdue,failing,shadowed,unknown" doc:"paused: see paused, or ticks wait for a paused process. overdue: a tick is more than a minute late. failing: see error and last_job_error."`
 	// Dropped is nil unless ticks were dropped within the last day. It does not affect State.
-	Dropped *Dropped `json:"dropped,omitempty" doc:"Ticks that were never published, because they were over a minute late. Absent a day after the latest drop."`
+	Dropped *Dropped `json:"dropped,omitempty" doc:"Ticks that were never published, because they were over a minute late or their process was paused. Absent a day after the latest drop."`
 }
 
-// Dropped describes ticks that were over a minute late, and that the policy for missed ticks left out.
-// Drops that are less than a day apart add up. Ticks during a pause do not count.
+// Dropped describes ticks that were over a minute late or whose process was paused, and that the policy for missed ticks
+// left out. Drops that are less than a day apart add up. Ticks during the schedule's own pause do not count.
 type Dropped struct {
 	Ticks int64 `json:"ticks"`
 	// AtLeast means that there were too many ticks to count them all.

@@ -24,16 +24,6 @@ const (
 // comply. The change is stored even if they do not.
 type ChangeFunc func(ctx context.Context, s *host.Service, process string) (Override, error)
 
-// Pause stops a process from fetching jobs on all hosts, including those that start later.
-func Pause(ctx context.Context, s *host.Service, process string) (Override, error) {
-	return change(ctx, s, process, settingPaused, 1)
-}
-
-// Resume undoes Pause. It does not lift the pause of one host or of a Redis queue.
-func Resume(ctx context.Context, s *host.Service, process string) (Override, error) {
-	return change(ctx, s, process, settingPaused, 0)
-}
-
 // SetConcurrency returns the change that sets the handlers per replica on all hosts, including
 // those that start later.
 func SetConcurrency(n int) ChangeFunc {
@@ -41,40 +31,56 @@ func SetConcurrency(n int) ChangeFunc {
 		if n < 1 || n > MaxConcurrency {
 			return Override{}, host.Errorf(host.ErrInvalid, "concurrency must be between 1 and %d, not %d", MaxConcurrency, n)
 		}
-		return change(ctx, s, process, settingConcurrency, n)
+		return changeConcurrency(ctx, s, process, n)
 	}
 }
 
 // ResetConcurrency undoes SetConcurrency.
 func ResetConcurrency(ctx context.Context, s *host.Service, process string) (Override, error) {
-	return change(ctx, s, process, settingConcurrency, 0)
+	return changeConcurrency(ctx, s, process, 0)
 }
 
-func change(ctx context.Context, s *host.Service, process, setting string, value int) (Override, error) {
-	if process == "" || len(process) > maxNameBytes {
-		return Override{}, host.Errorf(host.ErrInvalid, "a process name must have 1 to %d bytes, not %d", maxNameBytes, len(process))
-	}
-	if _, err := s.Process(process); errors.Is(err, host.ErrUnknownProcess) && !Knows(ctx, s, process) {
-		return Override{}, err
-	}
-	store, _, err := openStore(s)
+func changeConcurrency(ctx context.Context, s *host.Service, process string, n int) (Override, error) {
+	err := writeSetting(ctx, s, process, settingConcurrency, n)
 	if err != nil {
 		return Override{}, err
 	}
-	if err := store.writeSetting(ctx, setting, process, value); err != nil {
-		return Override{}, err
-	}
-	return awaitCompliance(ctx, s, process)
+	return awaitHosts(ctx, s, process, expectation{timeout: complianceTimeout, isMet: allComply})
 }
 
-func awaitCompliance(ctx context.Context, s *host.Service, process string) (Override, error) {
-	for deadline := time.Now().Add(complianceTimeout); ; {
+func writeSetting(ctx context.Context, s *host.Service, process, setting string, value int) error {
+	if process == "" || len(process) > maxNameBytes {
+		return host.Errorf(host.ErrInvalid, "a process name must have 1 to %d bytes, not %d", maxNameBytes, len(process))
+	}
+	if _, err := s.Process(process); errors.Is(err, host.ErrUnknownProcess) && !Knows(ctx, s, process) {
+		return err
+	}
+	store, _, err := openStore(s)
+	if err != nil {
+		return err
+	}
+	return store.writeSetting(ctx, setting, process, value)
+}
+
+// expectation is what a change waits for.
+type expectation struct {
+	isMet   func(Override) bool
+	timeout time.Duration
+	// isPausedAtBroker is known from the change.
+	isPausedAtBroker bool
+}
+
+func allComply(o Override) bool { return o.Complied == o.Hosts }
+
+func awaitHosts(ctx context.Context, s *host.Service, process string, e expectation) (Override, error) {
+	for deadline := time.Now().Add(e.timeout); ; {
 		current, err := readSnapshot(ctx, s)
 		if err != nil {
 			return Override{}, fmt.Errorf("the change is stored, but the hosts cannot be read: %w", err)
 		}
+		current.pausedAtBroker = map[string]bool{process: e.isPausedAtBroker}
 		o := current.compliance(process)[0]
-		if o.Complied == o.Hosts || time.Now().After(deadline) || !wait.Sleep(ctx, rereadInterval) {
+		if e.isMet(o) || time.Now().After(deadline) || !wait.Sleep(ctx, rereadInterval) {
 			return o, nil
 		}
 	}
@@ -91,12 +97,6 @@ func Overrides(ctx context.Context, s *host.Service) (map[string]processes.Overr
 	}
 	current, _, err := store.readInstructions(ctx, nil)
 	return current.overrides, err
-}
-
-// IsPaused reports whether a process is known to be paused on all hosts.
-func IsPaused(ctx context.Context, s *host.Service, process string) bool {
-	overrides, _ := Overrides(ctx, s) // there are none after an error
-	return overrides[process].Paused
 }
 
 // Knows reports whether a host has the process or an override names it. Hosts may have another

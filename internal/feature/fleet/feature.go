@@ -40,7 +40,8 @@ func diagnose(ctx context.Context, s *host.Service, c *host.Checkup) {
 	if err != nil || !shared {
 		return
 	}
-	if IsPaused(ctx, s, c.Process.Name) {
-		c.Add("fleet", transport.SeverityWarning, "the process is paused on all hosts", "its jobs wait", "lift the pause with resume --all-hosts")
+	overrides, _ := Overrides(ctx, s) // The checks of the store report an error, and those of the broker its pause.
+	if overrides[c.Process.Name].Paused {
+		c.Add("fleet", transport.SeverityWarning, "the process is paused on all hosts", "its jobs wait", "end the pause with resume")
 	}
 }

@@ -19,6 +19,8 @@ type snapshot struct {
 	roster
 	instructions
 	shared bool
+	// pausedAtBroker is added by the callers that know it.
+	pausedAtBroker map[string]bool
 }
 
 func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
@@ -36,37 +38,51 @@ func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
 	return current, err
 }
 
-// Describe is Read with the warnings that need the brokers and other features.
+// Describe is Read with the pauses and warnings that need the brokers and other features.
 func Describe(ctx context.Context, s *host.Service) (Overview, error) {
-	overview, err := Read(ctx, s)
-	if err == nil {
-		overview.Warnings = append(workWarnings(ctx, s, overview), overview.Warnings...)
+	current, err := readSettled(ctx, s)
+	if err != nil {
+		return Overview{}, err
 	}
-	return overview, err
+	current.pausedAtBroker = readBrokerPauses(ctx, s)
+	overview := current.overview()
+	overview.Warnings = append(workWarnings(ctx, s, overview), overview.Warnings...)
+	return overview, nil
 }
 
-// Read lists the hosts, the overrides and the warnings about hosts. If an outage of the store can
-// explain why hosts are silent, it gives them a few seconds to report again.
+// Read lists the hosts, the overrides and the warnings about hosts.
 func Read(ctx context.Context, s *host.Service) (Overview, error) {
+	current, err := readSettled(ctx, s)
+	if err != nil {
+		return Overview{}, err
+	}
+	return current.overview(), nil
+}
+
+// readSettled gives hosts a few seconds to report again, if an outage of the store can explain why they are silent.
+func readSettled(ctx context.Context, s *host.Service) (snapshot, error) {
 	deadline := time.Now().Add(reconnectTime)
 	current, err := readSnapshot(ctx, s)
 	for err == nil && current.shared && current.reconnecting() && time.Now().Before(deadline) {
 		if !wait.Sleep(ctx, rereadInterval) {
-			return Overview{}, ctx.Err()
+			return snapshot{}, ctx.Err()
 		}
 		current, err = readSnapshot(ctx, s)
 	}
-	if err != nil {
-		return Overview{}, err
-	}
+	return current, err
+}
+
+func (c snapshot) overview() Overview {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(c.overrides)), maps.Keys(c.pausedAtBroker))
+	slices.Sort(names)
 	overview := Overview{
-		Scope: ScopeOf(current.shared), At: current.at, Hosts: []HostStatus{}, Warnings: hostWarnings(current),
-		Overrides: current.compliance(slices.Sorted(maps.Keys(current.overrides))...),
+		Scope: ScopeOf(c.shared), At: c.at, Hosts: []HostStatus{}, Warnings: hostWarnings(c),
+		Overrides: c.compliance(slices.Compact(names)...),
 	}
-	for _, h := range current.hosts {
+	for _, h := range c.hosts {
 		overview.Hosts = append(overview.Hosts, h.HostStatus)
 	}
-	return overview, nil
+	return overview
 }
 
 // compliance returns the overrides of the named processes, with their counts of hosts.
@@ -75,6 +91,11 @@ func (c snapshot) compliance(names ...string) []Override {
 	for i, name := range names {
 		wanted := c.overrides[name]
 		all[i] = Override{Process: name, Scope: ScopeOf(c.shared), Paused: wanted.Paused, Concurrency: wanted.Concurrency, ChangedAt: c.changedAt[name]}
+		if c.pausedAtBroker[name] && !wanted.Paused {
+			all[i].Paused = true
+			all[i].ChangedAt = time.Time{} // The broker keeps no time.
+			all[i].Scope = ScopeOf(c.shared || wanted.Concurrency == 0)
+		}
 		byName[name] = &all[i]
 	}
 	for _, h := range c.hosts {
@@ -86,21 +107,23 @@ func (c snapshot) compliance(names ...string) []Override {
 			if h.Health == HealthLost {
 				o.LostHosts++
 			} else {
-				o.count(p)
+				o.count(p, c.overrides[p.Process])
 			}
 		}
 	}
 	return all
 }
 
-// count adds the process of a live host.
-func (o *Override) count(p HostProcess) {
+// count adds the process of a live host. stored lacks a pause at the broker.
+func (o *Override) count(p HostProcess, stored processes.Override) {
 	o.Hosts++
 	o.Slots += p.Slots
 	if p.State == string(processes.StatePaused) {
 		o.PausedHosts++
 	}
-	if p.Pending || p.FleetPaused != o.Paused || p.FleetConcurrency != o.Concurrency {
+	hasReceived := !p.Pending && p.FleetPaused == stored.Paused && p.FleetConcurrency == stored.Concurrency
+	stillFetches := o.Paused && p.State == string(processes.StateRunning)
+	if !hasReceived || stillFetches {
 		return
 	}
 	o.Complied++

@@ -110,11 +110,11 @@ type Override struct {
 	Scope       string    `json:"scope" enum:"all_hosts,host" doc:"host: there is no shared state store, so it applies to this host until it stops."`
 	Paused      bool      `json:"paused"`
 	Concurrency int       `json:"concurrency,omitempty" doc:"Handlers per replica. Absent if each host uses its config."`
-	ChangedAt   time.Time `json:"changed_at"`
+	ChangedAt   time.Time `json:"changed_at,omitzero" doc:"Absent for a pause that the broker keeps."`
 
 	Hosts       int `json:"hosts" doc:"Live hosts that have the process."`
 	Complied    int `json:"complied" doc:"Those of them that have applied the override."`
-	PausedHosts int `json:"paused_hosts" doc:"Those of them on which the process is paused, also by a pause of the host or the queue."`
+	PausedHosts int `json:"paused_hosts" doc:"Those of them on which the process is paused, also by its own workers."`
 	CappedHosts int `json:"capped_hosts" doc:"Those of them that have fewer slots than the concurrency asks for."`
 	Slots       int `json:"slots" doc:"Jobs that the live hosts can run at once."`
 	LostHosts   int `json:"lost_hosts" doc:"Lost hosts that had the process. One that is only cut off from the store keeps its last instruction."`

@@ -48,6 +48,7 @@ func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 		}
 		var published []string
 		d := &dispatcher{catalog: c, shard: testShard.String(), shadowed: func(string) bool { return false }, log: slog.New(slog.DiscardHandler)}
+		d.checkPause = func(context.Context) (time.Time, error) { return time.Time{}, nil }
 		d.publish = func(_ context.Context, jobs []core.Outgoing) []error {
 			for _, out := range jobs {
 				published = append(published, out.Job.ID+string(out.Job.Payload))

@@ -179,7 +179,7 @@ func TestDamagedScheduleFailsAlone(t *testing.T) {
 	damaged := healthy
 	damaged.damage = errors.New("damaged")
 	d := dispatcher{shadowed: func(string) bool { return false }}
-	batch := d.plan([]record{damaged, healthy}, now)
+	batch := d.plan([]record{damaged, healthy}, time.Time{}, now)
 	if !errors.Is(batch[0].err, damaged.damage) || len(batch[0].jobs) != 0 || len(batch[1].jobs) != 1 {
 		t.Errorf("planned %+v and %+v", batch[0], batch[1])
 	}

@@ -27,15 +27,17 @@ const (
 
 // dispatcher publishes the due ticks of one shard. One goroutine uses it at a time.
 type dispatcher struct {
-	catalog   catalog
-	shard     string
-	publish   core.PublishFunc
-	shadowed  func(name string) bool
-	log       *slog.Logger
-	failures  *failureWriter
-	isRunning atomic.Bool
-	repeats   map[string]*warn.Outage // The keys are log events.
-	outage    failure                 // the poller's latest error from the store
+	catalog  catalog
+	shard    string
+	publish  core.PublishFunc
+	shadowed func(name string) bool
+	log      *slog.Logger
+	failures *failureWriter
+	// checkPause is processPauses.check for the shard's process.
+	checkPause func(context.Context) (pausedUntil time.Time, _ error)
+	isRunning  atomic.Bool
+	repeats    map[string]*warn.Outage // The keys are log events.
+	outage     failure                 // the poller's latest error from the store
 }
 
 // attempt is the work on one leased schedule. It updates the record's position and last run.
@@ -64,6 +66,10 @@ func (d *dispatcher) drain(ctx context.Context) {
 func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	ctx, cancel := wait.WithGrace(ctx, shutdownGrace, publishTimeout+leaseTime)
 	defer cancel()
+	pausedUntil, err := d.checkPause(ctx)
+	if err != nil {
+		return false, err
+	}
 	held := lease{shard: d.shard, owner: rand.Text()[:12], duration: leaseTime}
 	leased, now, err := d.catalog.store.lease(ctx, held, chunkSize)
 	if len(leased) == 0 {
@@ -77,7 +83,7 @@ func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	renewal.Start()
 	defer renewal.End()
 
-	batch := d.plan(leased, now)
+	batch := d.plan(leased, pausedUntil, now)
 	d.send(ctx, batch)
 	var outcomes []outcome
 	var gaps []gap
@@ -103,7 +109,7 @@ func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 }
 
 // plan applies the policies for missed ticks and builds the jobs.
-func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
+func (d *dispatcher) plan(leased []record, pausedUntil, now time.Time) (batch []*attempt) {
 	var missed, shadowed []string
 	tables := map[timing]*schedule.Timetable{}
 	for _, r := range leased {
@@ -122,11 +128,11 @@ func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
 			continue
 		}
 		line, stored := timeline{a.schedule(), a.table}, time.UnixMilli(a.position)
-		position := line.skipMissed(stored, now)
+		position := line.skipMissed(stored, pausedUntil, now)
 		a.position = position.UnixMilli()
 		if line.hasTick(stored, position) {
 			missed = append(missed, a.name)
-			a.gap = &gap{timeline: line, source: schedule.SourceRuntime, from: stored, to: position, cause: d.causeSince(a, a.table.Next(stored))}
+			a.gap = &gap{timeline: line, source: schedule.SourceRuntime, from: stored, to: position, cause: d.causeSince(a, a.table.Next(stored), pausedUntil)}
 		}
 		a.ticks, a.jobs, a.err = line.due(position, now, maxBatch/len(leased))
 		if a.err != nil {
@@ -139,8 +145,10 @@ func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
 }
 
 // causeSince returns why no tick of a schedule was published since a time.
-func (d *dispatcher) causeSince(a *attempt, t time.Time) string {
+func (d *dispatcher) causeSince(a *attempt, t, pausedUntil time.Time) string {
 	switch {
+	case !pausedUntil.Before(t):
+		return causePaused
 	case a.failure != "":
 		return a.failure
 	case d.outage.at.After(t):

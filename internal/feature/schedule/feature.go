@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -64,8 +65,12 @@ func failedTicksOf(s *host.Service) *failureWriter {
 func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule) error {
 	var loops []func(context.Context)
 	c, catalogErr := openCatalog(s)
+	store, storeErr := s.State()
+	var pauses *processPauses
+	if storeErr == nil {
+		pauses = &processPauses{service: s, store: storeOn(store.Quiet()), seenAt: map[string]time.Time{}}
+	}
 	for _, entry := range schedules {
-		store, storeErr := s.State()
 		table, err := entry.Timetable()
 		err = errors.Join(storeErr, err)
 		if err != nil {
@@ -73,13 +78,13 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 		}
 		r := &runner{
 			timeline: timeline{entry, table}, store: storeOn(store), log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
-			drops:   c.failures,
+			drops: c.failures, pauses: pauses,
 			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
 		}
 		loops = append(loops, r.run)
 	}
 	if catalogErr == nil {
-		loops = append(loops, newPoller(s, c).run)
+		loops = append(loops, newPoller(s, c, pauses).run)
 	} else if !noCatalog(catalogErr) {
 		return catalogErr
 	}

@@ -65,8 +65,9 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 
 // addFailures marks the schedules whose latest job has died, and those of the config whose next
 // tick a host has failed to publish. A run-time schedule has the latter in its record. It also adds
-// the dropped ticks.
+// the dropped ticks, and the pauses of processes.
 func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Status) error {
+	addProcessPauses(ctx, s, statuses)
 	c, err := openCatalog(s)
 	if noCatalog(err) {
 		return nil
@@ -107,6 +108,22 @@ func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Statu
 		}
 	}
 	return nil
+}
+
+// addProcessPauses corrects the state of the schedules that are overdue only because they wait for a resume.
+func addProcessPauses(ctx context.Context, s *host.Service, statuses []schedule.Status) {
+	isPaused := map[string]bool{}
+	for i, status := range statuses {
+		if status.State != schedule.StateOverdue {
+			continue
+		}
+		if _, isKnown := isPaused[status.Process]; !isKnown {
+			isPaused[status.Process] = isProcessPaused(ctx, s, status.Process)
+		}
+		if isPaused[status.Process] {
+			statuses[i].State = schedule.StatePaused
+		}
+	}
 }
 
 // withFailures is addFailures for one schedule.

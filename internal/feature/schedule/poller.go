@@ -23,6 +23,7 @@ type poller struct {
 	service  *host.Service
 	catalog  catalog
 	failures *failureWriter
+	pauses   *processPauses
 	inMemory bool
 
 	// Only the goroutine of run uses these.
@@ -39,9 +40,9 @@ type poller struct {
 	running sync.WaitGroup
 }
 
-func newPoller(s *host.Service, c catalog) *poller {
+func newPoller(s *host.Service, c catalog, pauses *processPauses) *poller {
 	return &poller{
-		service: s, catalog: c, failures: failedTicksOf(s), inMemory: s.StateConfig().State.Transport == "",
+		service: s, catalog: c, failures: failedTicksOf(s), pauses: pauses, inMemory: s.StateConfig().State.Transport == "",
 		dispatchers: map[string]*dispatcher{},
 	}
 }
@@ -100,7 +101,7 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 		switch {
 		case !served && next.wait < -stalledAfter:
 			stalled[next.name] = true
-			if !p.stalled[next.name] {
+			if !p.stalled[next.name] && !isProcessPaused(ctx, p.service, l.name()) {
 				p.service.Logger().Warn("schedule.stalled", "process", l.name(), "fix", l.stall().Fix())
 			}
 		case served && next.wait > 0:
@@ -126,6 +127,7 @@ func (p *poller) start(ctx context.Context, shard, process string) {
 	}
 	d.outage = p.outage
 	d.log = p.service.Logger().With("process", process)
+	d.checkPause = func(ctx context.Context) (time.Time, error) { return p.pauses.check(ctx, process) }
 	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return p.service.Forward(ctx, process, jobs) }
 	p.dispatchers[shard] = d
 	d.isRunning.Store(true)

@@ -37,6 +37,7 @@ type runner struct {
 	publish  core.PublishFunc
 	log      *slog.Logger
 	failures *failureWriter
+	pauses   *processPauses
 	drops    failureStore // nil if the store keeps no failure lists
 
 	outage        warn.Outage
@@ -65,6 +66,8 @@ func (r *runner) run(ctx context.Context) {
 		switch {
 		case errors.Is(err, errBusy):
 			wait.Sleep(ctx, busyDelay)
+		case errors.Is(err, errProcessPaused):
+			r.awaitResume(ctx)
 		case err != nil && ctx.Err() == nil:
 			if !state.IsStoreError(err) { // The store logs its outage once for all schedules.
 				r.outage.Failed(r.log).Error("schedule.error", "error", mask.URL(err.Error()))
@@ -78,6 +81,16 @@ func (r *runner) run(ctx context.Context) {
 			r.failure = ""
 			r.outage.Ended(r.log).Info("schedule.recovered")
 			r.sleepUntil(ctx, r.table.Next(r.position))
+		}
+	}
+}
+
+// awaitResume also returns after an error, which the next step reports.
+func (r *runner) awaitResume(ctx context.Context) {
+	for wait.Sleep(ctx, pollInterval) {
+		_, err := r.pauses.check(ctx, r.schedule.Process)
+		if !errors.Is(err, errProcessPaused) || r.heartbeat(ctx) != nil {
+			return
 		}
 	}
 }
@@ -131,11 +144,18 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		return nil
 	}
 	position := time.UnixMilli(max(stored, resumed))
-	r.position = r.skipMissed(position, now)
+	var pausedUntil time.Time
+	if r.hasTick(position, now) {
+		pausedUntil, err = r.pauses.check(ctx, r.schedule.Process)
+	}
+	if err != nil {
+		return err
+	}
+	r.position = r.skipMissed(position, pausedUntil, now)
 	if !r.hasTick(position, r.position) {
 		return r.publishDue(ctx, now)
 	}
-	if err := r.reportDropped(ctx, position); err != nil {
+	if err := r.reportDropped(ctx, position, pausedUntil); err != nil {
 		return err
 	}
 	if err := r.publishDue(ctx, now); err != nil {
@@ -147,7 +167,7 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 
 // reportDropped logs and stores the ticks between the stored position and the runner's, apart from
 // those that an earlier step has dropped.
-func (r *runner) reportDropped(ctx context.Context, stored time.Time) error {
+func (r *runner) reportDropped(ctx context.Context, stored, pausedUntil time.Time) error {
 	skipped, err := r.advance(ctx, positionKey(r.schedule)+skippedSuffix, 0)
 	if err != nil {
 		return err
@@ -161,14 +181,17 @@ func (r *runner) reportDropped(ctx context.Context, stored time.Time) error {
 	if r.drops == nil {
 		return nil
 	}
-	dropped := gap{timeline: r.timeline, source: schedule.SourceConfig, from: from, to: r.position, cause: r.causeSince(ctx, first)}
+	dropped := gap{timeline: r.timeline, source: schedule.SourceConfig, from: from, to: r.position, cause: r.causeSince(ctx, first, pausedUntil)}
 	// The ticks matter more than this note, and the log has the gap too.
 	_ = noteGaps(ctx, r.drops, []gap{dropped})
 	return nil
 }
 
-// causeSince returns why no tick was published since a time: the error of this host, or else of another.
-func (r *runner) causeSince(ctx context.Context, t time.Time) string {
+// causeSince returns why no tick was published since a time: a pause, the error of this host, or else of another.
+func (r *runner) causeSince(ctx context.Context, t, pausedUntil time.Time) string {
+	if !pausedUntil.Before(t) {
+		return causePaused
+	}
 	if r.failure != "" {
 		return r.failure
 	}

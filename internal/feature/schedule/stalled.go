@@ -34,7 +34,12 @@ func stalls(ctx context.Context, s *host.Service) (all []host.Stall) {
 		return nil
 	}
 	for _, overdue := range due.shards {
-		if l, err := parseShard(overdue.name); err == nil {
+		l, err := parseShard(overdue.name)
+		if err != nil {
+			continue
+		}
+		process, _ := l.declared(s)
+		if !isProcessPaused(ctx, s, cmp.Or(process, l.name())) {
 			all = append(all, l.stall())
 		}
 	}

@@ -21,8 +21,8 @@ type timeline struct {
 func (t timeline) hasTick(from, to time.Time) bool { return !t.table.Next(from).After(to) }
 
 // skipMissed moves a position past the missed ticks that the policy leaves out.
-func (t timeline) skipMissed(position, now time.Time) time.Time {
-	cutoff := now.Add(-missedAfter)
+func (t timeline) skipMissed(position, pausedUntil, now time.Time) time.Time {
+	cutoff := later(now.Add(-missedAfter), pausedUntil)
 	if !t.hasTick(position, cutoff) || t.schedule.Missed == schedule.MissedAll {
 		return position
 	}

@@ -5,9 +5,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
-	"github.com/goconsumer/consumer/internal/ops/queueops"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -40,7 +40,12 @@ func (i inspected) Stats(ctx context.Context, process string) (core.QueueStats, 
 }
 
 func (i inspected) SetPaused(ctx context.Context, process string, paused bool) error {
-	return queueops.PauseQueue(ctx, i.service, process, paused)
+	change := fleet.Resume
+	if paused {
+		change = fleet.Pause
+	}
+	_, err := change(ctx, i.service, process)
+	return err
 }
 
 func (i inspected) DeadLetters(ctx context.Context, process string) (deadletter.Store, error) {

@@ -1,2 +1,2 @@
-// Package queueops pauses, reads and rewinds a queue at its broker.
+// Package queueops reads and rewinds a queue at its broker.
 package queueops

@@ -179,8 +179,8 @@ func (f *facts) pauses() (resume map[string]string, _ error) {
 		}
 	}
 	for _, override := range overview.Overrides {
-		if override.Paused && override.Scope == fleet.ScopeAllHosts {
-			resume[override.Process] = command("resume", "--all-hosts", "--process="+override.Process)
+		if override.Paused {
+			resume[override.Process] = command("resume", "--process="+override.Process)
 		}
 	}
 	return resume, err
@@ -199,7 +199,7 @@ func pausedProcesses(_ context.Context, f *facts) (problems []Problem, _ error) 
 		}
 		var since time.Time
 		for _, override := range overview.Overrides {
-			if override.Process == q.Process && override.Paused {
+			if override.Process == q.Process && override.Paused && !override.ChangedAt.IsZero() {
 				since = ago(overview.At.Sub(override.ChangedAt))
 			}
 		}

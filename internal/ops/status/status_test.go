@@ -67,7 +67,7 @@ func TestPauseOfAllHostsIsListedWithItsBacklog(t *testing.T) {
 		sim.Advance(10 * time.Minute)
 		problem := s.expect("warning paused mail").Problems[0]
 		s.contains(problem.Message, "process mail is paused on all hosts, with 3 ready jobs")
-		s.contains(problem.Command, "consumer resume --all-hosts --process=mail")
+		s.contains(problem.Command, "consumer resume --process=mail")
 		all, err := observe.Overview(t.Context(), s.operator, nil)
 		if err != nil || !orZero(all[0].Paused) || orZero(all[1].Paused) {
 			t.Errorf("the statistics are %+v, %v; want only mail paused", all, err)

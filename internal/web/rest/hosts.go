@@ -23,8 +23,8 @@ func (a *API) addHosts() {
 		})
 
 	const process = "/fleet/processes/{name}"
-	a.addOverride("POST "+process+"/pause", "pause-fleet", "Pause a process on all hosts", fleet.Pause)
-	a.addOverride("POST "+process+"/resume", "resume-fleet", "Lift a pause for all hosts", fleet.Resume)
+	a.addOverride("POST "+process+"/pause", "pause-fleet", "Pause a process, and count the hosts that have complied", fleet.Pause)
+	a.addOverride("POST "+process+"/resume", "resume-fleet", "End the pause of a process, and count the hosts that have complied", fleet.Resume)
 	a.addOverride("DELETE "+process+"/concurrency", "reset-fleet-concurrency", "Restore a process's configured concurrency on all hosts", fleet.ResetConcurrency)
 	handle(a, operation("PUT "+process+"/concurrency", "set-fleet-concurrency", "Set a process's concurrency on all hosts"),
 		func(ctx context.Context, in *concurrencyInput) (fleet.Override, error) {

@@ -2,14 +2,11 @@ package rest
 
 import (
 	"context"
-	"errors"
-	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops/queueops"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -40,8 +37,8 @@ type Process struct {
 	PIDs      []int  `json:"pids,omitempty" doc:"Of child OS processes."`
 
 	Slots        int    `json:"slots" doc:"Jobs that the process can run at once on this host."`
-	FleetPaused  bool   `json:"fleet_paused" doc:"Whether a pause for all hosts is in force. Only POST /fleet/processes/{name}/resume lifts it."`
-	RunningHosts *int   `json:"running_hosts,omitempty" doc:"After a pause or stop of only this host: the other hosts that still run the process. Absent if they are unknown."`
+	FleetPaused  bool   `json:"fleet_paused" doc:"Whether this host has received a pause from the state store."`
+	RunningHosts *int   `json:"running_hosts,omitempty" doc:"After a stop: the other hosts that still run the process. Absent if they are unknown."`
 	Scope        string `json:"scope,omitempty" enum:"all_hosts,host" doc:"In the answer to a command: the hosts that it applied to."`
 }
 
@@ -105,64 +102,69 @@ func (a *API) addProcesses() {
 		func(context.Context, *none) ([]Process, error) { return a.Processes(), nil })
 	handle(a, processOperation("GET /processes/{name}", "get-process", "Get a process that this host runs"),
 		func(_ context.Context, in *NamePath) (Process, error) { return a.process(in.Name) })
-	a.addCommand("start", "Start a stopped or failed process on this host", func(h Host, _ context.Context, name string) error { return h.Start(name) })
-	a.addCommand("stop", "Stop a process gracefully on this host", func(h Host, _ context.Context, name string) error { return h.Stop(name) })
-	a.addCommand("restart", "Restart a process gracefully on this host", func(h Host, _ context.Context, name string) error { return h.Restart(name) })
-	a.addCommand("pause", "Stop fetching jobs: on all hosts with Redis or PostgreSQL, otherwise on this host", Host.Pause)
-	a.addCommand("resume", "Fetch jobs again: on all hosts with Redis or PostgreSQL, otherwise on this host", Host.Resume)
+	a.addCommand("start", "Start a stopped or failed process on this host", Host.Start)
+	a.addCommand("stop", "Stop a process gracefully on this host", Host.Stop)
+	a.addCommand("restart", "Restart a process gracefully on this host", Host.Restart)
+	a.addPause("pause", "Stop fetching jobs on all hosts; see scope in the answer", fleet.Pause, Host.Pause)
+	a.addPause("resume", "End the pause of a process", fleet.Resume, Host.Resume)
 }
 
-func (a *API) addCommand(command, summary string, run func(Host, context.Context, string) error) {
+func (a *API) addCommand(command, summary string, run func(Host, string) error) {
 	op := processOperation("POST /processes/{name}/"+command, command+"-process", summary)
 	handle(a, op, func(ctx context.Context, in *NamePath) (Process, error) {
-		var err error = &processes.UnknownProcessError{Name: in.Name}
-		if host := a.host(); host != nil {
-			err = run(host, ctx, in.Name)
+		process, err := a.onHost(in.Name, func(h Host) error { return run(h, in.Name) })
+		if err != nil {
+			return Process{}, err
 		}
-		pausing := command == "pause" || command == "resume"
-		if err == nil {
-			process, err := a.process(in.Name)
-			process.Scope = a.scope(in.Name, pausing)
-			halts := command == "pause" || command == "stop"
-			if halts && a.service != nil && process.Scope == fleet.ScopeHost {
-				process.RunningHosts = fleet.RunningElsewhere(ctx, a.service, in.Name)
-			}
-			return process, err
+		process.Scope = fleet.ScopeHost
+		if command == "stop" && a.service != nil {
+			process.RunningHosts = fleet.RunningElsewhere(ctx, a.service, in.Name)
 		}
-		_, elsewhere := errors.AsType[*processes.UnknownProcessError](err)
-		if elsewhere && a.service != nil && pausing {
-			return a.pauseAtBroker(ctx, in.Name, command == "pause")
-		}
-		return Process{}, err
+		return process, nil
 	})
 }
 
-// scope tells which hosts a command has reached. Without a service, that of a pause is unknown.
-func (a *API) scope(name string, pausing bool) string {
-	if pausing && a.service == nil {
-		return ""
+// onHost returns a process after a command to this host.
+func (a *API) onHost(name string, run func(Host) error) (Process, error) {
+	host := a.host()
+	if host == nil {
+		return Process{}, &processes.UnknownProcessError{Name: name}
 	}
-	return fleet.ScopeOf(pausing && queueops.PausesAtBroker(a.service, name))
+	err := run(host)
+	if err != nil {
+		return Process{}, err
+	}
+	return a.process(name)
 }
 
-// pauseAtBroker pauses or resumes a process that other hosts run.
-func (a *API) pauseAtBroker(ctx context.Context, name string, paused bool) (Process, error) {
-	process, err := a.configured(name)
+// addPause takes the command for a Host without a service, whose scope is unknown.
+func (a *API) addPause(command, summary string, change fleet.ChangeFunc, withoutService func(Host, context.Context, string) error) {
+	op := processOperation("POST /processes/{name}/"+command, command+"-process", summary)
+	handle(a, op, func(ctx context.Context, in *NamePath) (Process, error) {
+		if a.service == nil {
+			return a.onHost(in.Name, func(h Host) error { return withoutService(h, ctx, in.Name) })
+		}
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		result, err := a.changeOverride(ctx, in.Name, change)
+		if err != nil {
+			return Process{}, err
+		}
+		return a.afterPause(result), nil
+	})
+}
+
+// afterPause also describes a process that other hosts run.
+func (a *API) afterPause(result fleet.Override) Process {
+	process, err := a.process(result.Process)
 	if err != nil {
-		return Process{}, err
+		process = Process{Process: result.Process, State: "not_hosted"}
+		if configured := a.service.Config().Process(result.Process); configured != nil {
+			process.Transport = configured.Transport
+			process.Queue = configured.Queue
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	err = queueops.PauseQueue(ctx, a.service, name, paused)
-	if errors.Is(err, errors.ErrUnsupported) {
-		err = problem(http.StatusNotFound, "process %s does not run here, and transport %s has no shared pause: ask each host that runs it, or use /fleet/processes", name, process.Transport)
-	}
-	if err != nil {
-		return Process{}, err
-	}
-	fleetPaused := fleet.IsPaused(ctx, a.service, name)
-	return Process{
-		Process: name, Transport: process.Transport, Queue: process.Queue, State: "not_hosted",
-		Paused: paused || fleetPaused, FleetPaused: fleetPaused, Scope: fleet.ScopeAllHosts,
-	}, nil
+	process.Scope = result.Scope
+	process.Paused = result.Paused || result.PausedHosts > 0
+	return process
 }

@@ -24,7 +24,7 @@ func (p *Program) AskHost(ctx context.Context, cfg *config.Config, method, route
 // SendToHost is AskHost with a body in JSON.
 func (p *Program) SendToHost(ctx context.Context, cfg *config.Config, method, route string, content []byte, answer any) error {
 	if p.View != nil {
-		return UsageErrorf("--url does not reach this queue's broker: add --all-hosts")
+		return UsageErrorf("--url reaches no single host: use a config with its admin address")
 	}
 	if cfg.Admin == nil {
 		return &ExitError{ExitConfig, fmt.Errorf("%s has no admin address, which this command needs to reach the host; add admin: {listen: \"127.0.0.1:9090\"} and restart it", cfg.Path)}

@@ -15,31 +15,22 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
-	"github.com/goconsumer/consumer/internal/ops/queueops"
+	"github.com/goconsumer/consumer/processes"
 )
 
-const (
-	brokerPauseTimeout = 5 * time.Second
-	// ControlMargin is the time that a request to the admin API may take beyond shutdown_timeout.
-	ControlMargin = 30 * time.Second
-)
+// ControlMargin is the time that a request to the admin API may take beyond shutdown_timeout.
+const ControlMargin = 30 * time.Second
 
 // controlCommands returns the commands that pause, resume, restart, start, stop and resize
 // running processes.
 func controlCommands(p *app.Program) []*cobra.Command {
-	const (
-		viaHost   = "This applies to the host at the config's admin address."
-		viaBroker = "On Redis and PostgreSQL this applies to every host. On other brokers it applies to the host at the\nconfig's admin address, unless you add --all-hosts."
-	)
 	return []*cobra.Command{
-		withAllHosts(p, controlCommand(p, "pause", "Stop fetching jobs and let running ones finish or yield", viaBroker, pause),
-			fleet.Pause, "pause every host, including those that start later; needs a state store"),
-		withAllHosts(p, controlCommand(p, "resume", "Fetch jobs again after a pause", viaBroker, pause),
-			fleet.Resume, "lift a pause that was made with --all-hosts"),
+		pauseCommand(p, "pause", "Stop fetching jobs and let running ones finish or yield", fleet.Pause),
+		pauseCommand(p, "resume", "Fetch jobs again after a pause", fleet.Resume),
 		concurrencyCommand(p),
-		controlCommand(p, "restart", "Restart a process gracefully", viaHost, callAdminAPI),
-		controlCommand(p, "start", "Start a stopped or failed process", viaHost, callAdminAPI),
-		controlCommand(p, "stop", "Stop a process gracefully and keep its host running", viaHost, callAdminAPI),
+		controlCommand(p, "restart", "Restart a process gracefully"),
+		controlCommand(p, "start", "Start a stopped or failed process"),
+		controlCommand(p, "stop", "Stop a process gracefully and keep its host running"),
 	}
 }
 
@@ -47,39 +38,35 @@ func controlCommands(p *app.Program) []*cobra.Command {
 type controlResult struct {
 	Process string `json:"process"`
 	State   string `json:"state"`
-	Where   string `json:"where"` // a broker's queue, or a host's admin address
+	Where   string `json:"where"` // the host's admin address
 	Scope   string `json:"scope"`
 
-	FleetPaused bool `json:"fleet_paused"` // pause --all-hosts is in force
-	// RunningHosts counts the other hosts after a pause or stop of one. It is nil if they are unknown.
+	FleetPaused bool `json:"fleet_paused"` // the host has received a pause from the state store
+	// RunningHosts counts the other hosts after a stop of one. It is nil if they are unknown.
 	RunningHosts *int `json:"running_hosts,omitempty"`
 }
 
 // remainder says what the command has left undone, or returns "".
 func (r controlResult) remainder(action, program string) string {
-	halts := action == "pause" || action == "stop"
-	pauseAll := fmt.Sprintf("%s pause --all-hosts --process=%s", program, r.Process)
 	switch {
-	case r.FleetPaused && !halts:
-		return fmt.Sprintf("still paused on all hosts; lift that with %s resume --all-hosts --process=%s", program, r.Process)
-	case r.FleetPaused, !halts, r.Scope != fleet.ScopeHost:
+	case action != "stop" && (r.FleetPaused || r.State == string(processes.StatePaused)):
+		return fmt.Sprintf("still paused; end that with %s resume --process=%s", program, r.Process)
+	case action != "stop" || r.FleetPaused:
 		return ""
 	case r.RunningHosts == nil:
-		return "any other host still runs it; repeat this for each, or with a shared state store use " + pauseAll
+		return "any other host still runs it"
 	case *r.RunningHosts > 0:
-		return app.Counted(*r.RunningHosts, "other host still runs", "other hosts still run") + " it; pause all with " + pauseAll
+		return fmt.Sprintf("%s it; pause all with %s pause --process=%s", app.Counted(*r.RunningHosts, "other host still runs", "other hosts still run"), program, r.Process)
 	}
 	return "no other host runs it"
 }
 
-type controlFunc func(ctx context.Context, p *app.Program, action string, service *host.Service, process *config.Process) (controlResult, error)
-
-func controlCommand(p *app.Program, action, short, scope string, do controlFunc) *cobra.Command {
+func controlCommand(p *app.Program, action, short string) *cobra.Command {
 	var named []string
 	cmd := &cobra.Command{
 		Use:     action + " --process=NAME[,NAME…]",
 		Short:   short,
-		Long:    short + ".\n\n" + scope,
+		Long:    short + ".\n\nThis applies to the host at the config's admin address.",
 		Example: "  consumer " + action + " --process=orders",
 		Args:    app.NoArgs,
 	}
@@ -102,7 +89,7 @@ func controlCommand(p *app.Program, action, short, scope string, do controlFunc)
 		done := []controlResult{}
 		var failed error
 		for _, process := range picked {
-			result, err := do(cmd.Context(), p, action, service, process)
+			result, err := callAdminAPI(cmd.Context(), p, action, service, process)
 			if err != nil {
 				failed = errors.Join(failed, fmt.Errorf("process %s: %w", process.Name, err))
 				continue
@@ -123,25 +110,6 @@ func controlCommand(p *app.Program, action, short, scope string, do controlFunc)
 		return failed
 	}
 	return cmd
-}
-
-// pause pauses or resumes the queue at the broker, and falls back to the admin API if the
-// broker cannot.
-func pause(ctx context.Context, p *app.Program, action string, service *host.Service, process *config.Process) (controlResult, error) {
-	bounded, cancel := context.WithTimeout(ctx, brokerPauseTimeout)
-	defer cancel()
-	err := queueops.PauseQueue(bounded, service, process.Name, action == "pause")
-	switch {
-	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, host.ErrEmbedded):
-		return callAdminAPI(ctx, p, action, service, process)
-	case err != nil:
-		return controlResult{}, app.BrokerError(err)
-	}
-	where := "queue " + process.Queue + " on every host"
-	return controlResult{
-		Process: process.Name, State: action + "d", Where: where, Scope: fleet.ScopeAllHosts,
-		FleetPaused: fleet.IsPaused(bounded, service, process.Name),
-	}, nil
 }
 
 // callAdminAPI sends the action to the host at the config's admin address.

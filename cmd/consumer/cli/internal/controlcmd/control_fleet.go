@@ -1,6 +1,7 @@
 package controlcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,21 +14,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
 )
-
-// withAllHosts gives a control command the flag --all-hosts, with which it makes a change instead.
-func withAllHosts(p *app.Program, cmd *cobra.Command, change fleet.ChangeFunc, usage string) *cobra.Command {
-	allHosts := cmd.Flags().Bool("all-hosts", false, usage)
-	otherwise := cmd.RunE
-	cmd.Example += "\n" + cmd.Example + " --all-hosts"
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *allHosts {
-			return changeOverrides(p, cmd, change)
-		}
-		return otherwise(cmd, args)
-	}
-	return cmd
-}
 
 func concurrencyCommand(p *app.Program) *cobra.Command {
 	set := &cobra.Command{
@@ -63,6 +51,10 @@ func concurrencyCommand(p *app.Program) *cobra.Command {
 
 // changeOverrides applies a change to the processes that the command's flags name.
 func changeOverrides(p *app.Program, cmd *cobra.Command, change fleet.ChangeFunc) error {
+	return changeEach(p, cmd, change, PrintOverrides)
+}
+
+func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.Context, *host.Service, string) (R, error), printText func(io.Writer, []R)) error {
 	named, err := cmd.Flags().GetStringSlice("process")
 	if err != nil {
 		return err
@@ -82,25 +74,24 @@ func changeOverrides(p *app.Program, cmd *cobra.Command, change fleet.ChangeFunc
 			return err
 		}
 	}
-	if _, _, err := service.FleetStore(); err != nil {
-		return FleetError(err)
-	}
-	results, errs := make([]fleet.Override, len(named)), make([]error, len(named))
+	results, errs := make([]R, len(named)), make([]error, len(named))
 	// The changes run concurrently, because each one waits for the hosts.
 	var changes sync.WaitGroup
 	for i, name := range named {
-		changes.Go(func() {
-			results[i], errs[i] = change(cmd.Context(), service, name)
-			if errs[i] != nil {
-				errs[i] = fmt.Errorf("process %s: %w", name, errs[i])
-			}
-		})
+		changes.Go(func() { results[i], errs[i] = change(cmd.Context(), service, name) })
 	}
 	changes.Wait()
-	results = slices.DeleteFunc(results, func(o fleet.Override) bool { return o.Process == "" })
-	p.Change().Count(len(results))
+	done := []R{}
+	for i, err := range errs {
+		if err == nil {
+			done = append(done, results[i])
+		} else {
+			errs[i] = fmt.Errorf("process %s: %w", named[i], FleetError(err))
+		}
+	}
+	p.Change().Count(len(done))
 	output := app.OutputFlag(cmd.Flags().Lookup("output").Value.String())
-	return errors.Join(app.BrokerError(errors.Join(errs...)), app.Render(cmd, output, results, PrintOverrides))
+	return errors.Join(errors.Join(errs...), app.Render(cmd, output, done, printText))
 }
 
 // FleetError gives a missing state store the exit code ExitConfig.
@@ -148,7 +139,7 @@ func complianceText(o fleet.Override) string {
 			app.Counted(o.Slots, "slot", "slots"), app.Counted(o.CappedHosts, "host", "hosts"))
 	}
 	if !o.Paused && o.PausedHosts > 0 {
-		text += "; " + app.Counted(o.PausedHosts, "host is", "hosts are") + " still paused, which resume without --all-hosts lifts"
+		text += "; " + app.Counted(o.PausedHosts, "host is", "hosts are") + " still paused, as the application has asked"
 	}
 	return text
 }

@@ -24,27 +24,27 @@ function compliance(o) {
 }
 
 /**
- * Sends a command to this host, or to the broker.
+ * The answer to a command says which hosts it has reached.
  * @param {string} name
  * @param {Command} command
  */
 async function control(name, command) {
   const warning = "Running jobs finish. This host then reports not ready until the process is started again.";
   if (command === "stop" && !(await confirmed(`Stop ${name} on this host?`, warning, "Stop"))) return;
-  const { scope } = await request("POST", path`processes/${name}/${command}`);
+  const { scope, paused } = await request("POST", path`processes/${name}/${command}`);
+  if (command === "resume" && paused) return `${name} is still paused, as the application has asked.`;
   return `${pastTense[command]} ${name} ${where(scope)}.`;
 }
 
 /**
  * @param {string} method
  * @param {string} name
- * @param {"pause" | "resume" | "concurrency"} setting
  * @param {string} done what was done to the process
  * @param {object} [body]
  */
-async function override(method, name, setting, done, body) {
+async function changeConcurrency(method, name, done, body) {
   /** @type {Override} */
-  const result = await request(method, path`fleet/processes/${name}/${setting}`, body);
+  const result = await request(method, path`fleet/processes/${name}/concurrency`, body);
   return `${done} ${name} ${where(result.scope)}. ${compliance(result)}`;
 }
 
@@ -61,11 +61,11 @@ export function OverrideNote({ override: o, readOnly }) {
     o.lost_hosts && `${plural(o.lost_hosts, "lost host")} not counted.`,
   ];
   const buttons = !readOnly && [
-    o.paused && html`<${Action} key="resume" run=${() => override("POST", o.process, "resume", "Resumed")}>Resume<//>`,
-    o.concurrency && html`<${Action} key="reset" run=${() => override("DELETE", o.process, "concurrency", "Reset the concurrency of")}>Reset concurrency<//>`,
+    o.paused && html`<${Action} key="resume" run=${() => control(o.process, "resume")}>Resume<//>`,
+    o.concurrency && html`<${Action} key="reset" run=${() => changeConcurrency("DELETE", o.process, "Reset the concurrency of")}>Reset concurrency<//>`,
   ];
   return html`<${Note} tone="amber" title="${capitalize(settings)} ${where(o.scope)}." aside=${buttons}>
-    ${details.filter(Boolean).join(" ")} Changed <${Time} at=${o.changed_at} />.
+    ${details.filter(Boolean).join(" ")} ${o.changed_at && html`Changed <${Time} at=${o.changed_at} />.`}
   <//>`;
 }
 
@@ -76,7 +76,7 @@ const editConcurrency = (name, scope, current) => openForm({
   fields: html`
     <label>Jobs at once per replica<input name="concurrency" type="number" min="1" max="100000" required autofocus defaultValue=${current} /></label>
     <p class="muted">It replaces the configured value until you reset it${scope === "all_hosts" ? ", also on hosts that start later" : " or the host exits"}.</p>`,
-  submit: ({ concurrency }) => override("PUT", name, "concurrency", "Set the concurrency of", { concurrency: Number(concurrency) }),
+  submit: ({ concurrency }) => changeConcurrency("PUT", name, "Set the concurrency of", { concurrency: Number(concurrency) }),
 });
 
 /** @param {{label: string, children: Children[]}} props */
@@ -89,21 +89,22 @@ function Group({ label, children }) {
  *   scope is what the fleet routes reach at the moment.
  */
 export function ProcessControls({ process: { process: name, state, paused }, scope, override: current, concurrency }) {
-  const atBroker = paused != null; // the broker has a pause of its own, for all hosts
   const shared = scope === "all_hosts";
-  /** @type {(command: Command, label?: string) => Children} */
-  const button = (command, label = capitalize(command)) => html`<${Action} key=${label} run=${() => control(name, command)}>${label}<//>`;
+  const pausesAll = shared || paused != null; // The broker may keep the pause.
+  /** @type {(command: Command) => Children} */
+  const button = (command) => html`<${Action} key=${command} run=${() => control(name, command)}>${capitalize(command)}<//>`;
   const resize = html`<button key="concurrency" onClick=${() => editConcurrency(name, scope, current?.concurrency ?? concurrency)}>Set concurrency</button>`;
+  // The note of an override has its own button.
+  const pause = !current?.paused && button(paused || state === "paused" ? "resume" : "pause");
   const stopped = state === "stopped" || state === "failed";
   return html`<footer class="controls">
     <${Group} label="All hosts">
-      ${shared && !current?.paused && html`<${Action} key="pause" run=${() => override("POST", name, "pause", "Paused")}>Pause<//>`}
-      ${atBroker && (paused ? button("resume", "Resume queue") : !shared && button("pause", "Pause queue"))}
+      ${pausesAll && pause}
       ${shared && resize}
       <${Action} key="empty" kind="danger" run=${() => emptyQueue(name)}>Empty queue<//>
     <//>
     <${Group} label="This host">
-      ${state && !stopped && !atBroker && !current?.paused && button(state === "paused" ? "resume" : "pause")}
+      ${state && !stopped && !pausesAll && pause}
       ${scope === "host" && resize}
       ${state && (stopped ? button("start") : [button("restart"), button("stop")])}
     <//>

@@ -80,7 +80,7 @@
  *   longest_running: {id: string, type: string, process: string, running_seconds: number}[],
  * }} Host
  * @typedef {{
- *   process: string, scope: string, paused: boolean, concurrency?: number, changed_at: string,
+ *   process: string, scope: string, paused: boolean, concurrency?: number, changed_at?: string,
  *   hosts: number, complied: number, capped_hosts: number, lost_hosts: number,
  * }} Override
  */

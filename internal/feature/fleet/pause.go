@@ -1,0 +1,133 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// A process has one pause, which is kept in the first of these places that exists:
+//
+//  1. its broker, where the libraries see it too;
+//  2. the overrides in the fleet store, which may be in the memory of this host;
+//  3. the process manager of this host.
+//
+// A process can change its broker or store while it is paused, so Resume clears them all.
+
+// pauseTimeout outlasts the time for which a host that has crashed counts as live.
+const pauseTimeout = lostAfter + 2*time.Second
+
+// Pause stops a process from fetching jobs. The result's scope says whether that holds for all hosts, including
+// those that start later. It fails if a live host may go on. In a program that can reach no host, the error
+// is errors.ErrUnsupported or host.ErrEmbedded.
+func Pause(ctx context.Context, s *host.Service, process string) (Override, error) {
+	isAtBroker, err := pauseAtBroker(ctx, s, process, true)
+	if err != nil {
+		return Override{}, err
+	}
+	if isAtBroker {
+		// The broker enforces the pause, so the store only adds the numbers of hosts.
+		o, _ := awaitHosts(ctx, s, process, expectation{isMet: allComply, timeout: complianceTimeout, isPausedAtBroker: true})
+		o.Process = process
+		o.Scope = ScopeAllHosts
+		o.Paused = true
+		return o, nil
+	}
+	err = writeSetting(ctx, s, process, settingPaused, 1)
+	if lacksStore(err) && s.Host() != nil {
+		return Override{Process: process, Scope: ScopeHost, Paused: true}, s.Host().Manager().Pause(ctx, process)
+	}
+	if err != nil {
+		return Override{}, err
+	}
+	o, err := awaitHosts(ctx, s, process, expectation{isMet: allComply, timeout: pauseTimeout})
+	if err == nil && !allComply(o) {
+		err = host.Errorf(core.ErrUnavailable, "the pause is stored, but only %d of %d hosts have applied it: see which with the command hosts", o.Complied, o.Hosts)
+	}
+	return o, err
+}
+
+// Resume ends the pause. Override.PausedHosts counts the hosts whose own workers keep the process paused.
+func Resume(ctx context.Context, s *host.Service, process string) (Override, error) {
+	isAtBroker, brokerErr := pauseAtBroker(ctx, s, process, false)
+	storeErr := writeSetting(ctx, s, process, settingPaused, 0)
+	if lacksStore(storeErr) && isAtBroker {
+		return Override{Process: process, Scope: ScopeAllHosts}, brokerErr
+	}
+	if lacksStore(storeErr) && s.Host() != nil {
+		return Override{Process: process, Scope: ScopeHost}, s.Host().Manager().Resume(ctx, process)
+	}
+	err := errors.Join(brokerErr, storeErr)
+	if err != nil {
+		return Override{}, err
+	}
+	allRun := func(o Override) bool { return allComply(o) && o.PausedHosts == 0 }
+	o, err := awaitHosts(ctx, s, process, expectation{isMet: allRun, timeout: complianceTimeout})
+	if err == nil && isAtBroker {
+		o.Scope = ScopeAllHosts
+	}
+	return o, err
+}
+
+// IsPaused reports whether a process is known to have been paused with Pause.
+func IsPaused(ctx context.Context, s *host.Service, process string) bool {
+	overrides, _ := Overrides(ctx, s) // there are none after an error
+	if overrides[process].Paused {
+		return true
+	}
+	pauser, _ := pauserOf(s, process)
+	if pauser == nil {
+		return false
+	}
+	stats, err := s.Inspect(ctx, process)
+	return err == nil && stats.Paused != nil && *stats.Paused
+}
+
+func lacksStore(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
+}
+
+// pauserOf returns nil if the broker of a process keeps no pause, or if this program does not reach it.
+func pauserOf(s *host.Service, name string) (core.QueuePauser, error) {
+	_, driver, err := s.Resolve(name)
+	if lacksStore(err) || errors.Is(err, host.ErrUnknownProcess) {
+		return nil, nil //nolint:nilnil // The pause has other places.
+	}
+	pauser, _ := driver.(core.QueuePauser)
+	return pauser, err
+}
+
+func pauseAtBroker(ctx context.Context, s *host.Service, name string, paused bool) (hasPause bool, _ error) {
+	pauser, err := pauserOf(s, name)
+	if err != nil || pauser == nil {
+		return false, err
+	}
+	process, err := s.Process(name)
+	if err != nil {
+		return false, err
+	}
+	defer s.Samples().Expire()
+	ctx, cancel := context.WithTimeout(ctx, host.SampleTimeout)
+	defer cancel()
+	return true, pauser.PauseQueue(ctx, s.Binding(process), paused)
+}
+
+// readBrokerPauses returns the processes of the config that recent samples show as paused.
+func readBrokerPauses(ctx context.Context, s *host.Service) map[string]bool {
+	var names []string
+	for _, process := range s.Config().Processes {
+		if pauser, _ := pauserOf(s, process.Name); pauser != nil {
+			names = append(names, process.Name)
+		}
+	}
+	paused := map[string]bool{}
+	for i, sample := range s.Samples().Recent(ctx, names...) {
+		if sample.Err == nil && sample.Stats.Paused != nil && *sample.Stats.Paused {
+			paused[names[i]] = true
+		}
+	}
+	return paused
+}
