@@ -51,7 +51,7 @@ func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e
 		var e *jobrecord.Edit
 		refused := notFound(id)
 		err := t.modifyAndApply(ctx, []string{id}, func(n *jobrecord.Entry, now time.Time) {
-			records := n.VisibleIn(t.scope)
+			records := servedIn(ctx, n, t.scope)
 			if which == unfinishedRecord && slices.ContainsFunc(records, (*jobrecord.Edit).Unfinished) {
 				records = slices.DeleteFunc(records, func(e *jobrecord.Edit) bool { return !e.Unfinished() })
 			}
@@ -220,7 +220,7 @@ func (t *Tracker) Purged(ctx context.Context, jobs []*core.Job) error {
 	}
 	now := time.Now()
 	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *jobrecord.Entry) {
-		for _, e := range n.VisibleIn(t.scope) {
+		for _, e := range servedIn(ctx, n, t.scope) {
 			if e.State != jobrecord.StateComplete && slices.ContainsFunc(byID[n.ID], jobOf(&e.Record).Describes) {
 				e.Erase(now)
 				t.rules.Touch(e, now)

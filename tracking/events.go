@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -97,7 +98,8 @@ func deliver(ctx context.Context, out chan<- Event, events []jobrecord.Event, fi
 			ID: stored.ID, Name: EventName(stored.Name), Time: stored.Time, JobID: stored.JobID, Process: stored.Process, Type: stored.Type,
 			State: State(stored.State), Attempt: stored.Attempt, Progress: stored.Progress, Error: stored.Error,
 		}
-		if !filter.matches(&event) {
+		isHidden := event.Name != EventGap && !access.Serves(ctx, event.Process)
+		if isHidden || !filter.matches(&event) {
 			continue
 		}
 		select {

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // flushForRead lets a read see this tracker's own updates. If writes fail, the read still
@@ -27,7 +29,7 @@ func (t *Tracker) find(ctx context.Context, id string) (*jobrecord.Record, error
 	if err != nil {
 		return nil, storeError(err)
 	}
-	records := n.VisibleIn(t.scope)
+	records := servedIn(ctx, n, t.scope)
 	if len(records) == 0 {
 		return nil, notFound(id)
 	}
@@ -79,7 +81,7 @@ func (t *Tracker) Resolve(ctx context.Context, id string) (Job, error) {
 	if err != nil {
 		return Job{}, storeError(err)
 	}
-	e, err := onlyRecord(n, n.VisibleIn(t.scope))
+	e, err := onlyRecord(n, servedIn(ctx, n, t.scope))
 	if err != nil {
 		return Job{}, err
 	}
@@ -101,7 +103,7 @@ func (t *Tracker) Get(ctx context.Context, id string) (Job, error) {
 
 // GetBySeq returns the job with a numeric id, or ErrNotFound.
 func (t *Tracker) GetBySeq(ctx context.Context, seq int64) (Job, error) {
-	entries, err := t.store.scan(ctx, Query{Ascending: true, Limit: 1}, seq-1)
+	entries, err := t.scanServed(ctx, storage.Range{Filter: new(Query).filter(), Ascending: true, From: seq - 1, Limit: 1})
 	if err != nil {
 		return Job{}, storeError(err)
 	}
@@ -128,7 +130,11 @@ func (t *Tracker) Logs(ctx context.Context, id string) ([]LogLine, error) {
 // Counts returns the number of jobs in every state. An empty process or type matches all.
 func (t *Tracker) Counts(ctx context.Context, process, jobType string) (map[State]int64, error) {
 	t.flushForRead(ctx)
-	counts, err := t.store.counts(ctx, process, jobType)
+	parts, err := t.servedParts(ctx, process)
+	if err != nil {
+		return nil, storeError(err)
+	}
+	counts, err := t.countParts(ctx, parts, jobType)
 	return counts, storeError(err)
 }
 
@@ -136,14 +142,17 @@ func (t *Tracker) Counts(ctx context.Context, process, jobType string) (map[Stat
 func (t *Tracker) Types(ctx context.Context) ([]string, error) {
 	t.flushForRead(ctx)
 	types, err := t.store.Types(ctx)
-	slices.Sort(types)
-	return slices.Compact(types), storeError(err)
+	if err != nil {
+		return nil, storeError(err)
+	}
+	types, err = t.servedTypes(ctx, distinct(types))
+	return types, storeError(err)
 }
 
 // Processes returns the names of the processes that have records.
 func (t *Tracker) Processes(ctx context.Context) ([]string, error) {
 	names, err := t.store.Processes(ctx)
-	return names, storeError(err)
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !access.Serves(ctx, name) }), storeError(err)
 }
 
 // WorkTime returns the total run time of all attempts that the store has ever recorded.

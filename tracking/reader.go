@@ -46,13 +46,14 @@ func (r *reader) next(ctx context.Context, q Query, from int64) (storage.Candida
 	if err != nil || len(found.Listed) == 0 {
 		return found, nil, err
 	}
+	isHidden := func(r *jobrecord.Record) bool { return !isServed(ctx, r) }
 	if r.indexed == nil {
 		records, err := r.store.load(ctx, keysOf(found.Listed))
-		return found, records, err
+		return found, slices.DeleteFunc(records, isHidden), err
 	}
 	records, err := r.loadListed(ctx, found.Listed)
 	filter := q.filter()
-	return found, slices.DeleteFunc(records, func(r *jobrecord.Record) bool { return !filter.Covers(r.Index()) }), err
+	return found, slices.DeleteFunc(records, func(r *jobrecord.Record) bool { return isHidden(r) || !filter.Covers(r.Index()) }), err
 }
 
 func (r *reader) find(ctx context.Context, q Query, from int64) (found storage.Candidates, err error) {
@@ -70,7 +71,7 @@ func (r *reader) find(ctx context.Context, q Query, from int64) (found storage.C
 		r.indexed = nil
 	}
 	if r.indexed == nil {
-		found.Listed, err = r.store.Scan(ctx, wanted)
+		found.Listed, err = r.scanServed(ctx, wanted)
 	}
 	found.More = len(found.Listed) == q.Limit
 	if found.More {

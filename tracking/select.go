@@ -127,7 +127,7 @@ func (w *selector) keysOf(ctx context.Context, ids []string) (keys []string, ref
 	// Only a cancellation and a removal accept running jobs.
 	coversSubscribers := slices.Contains(w.states, StateActive)
 	err = w.store.modify(ctx, ids, func(n *jobrecord.Entry) { // nothing changes, so each id comes once
-		records := n.VisibleIn(w.query.Process)
+		records := servedIn(ctx, n, w.query.Process)
 		e, reason := onlyRecord(n, records)
 		switch {
 		case reason == nil:

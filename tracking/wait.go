@@ -65,7 +65,7 @@ func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*jobreco
 			return e.Key() != *key
 		}
 		isOutOfScope := t.scope != "" && !e.BelongsTo(t.scope)
-		return e.Process == "" || isOutOfScope
+		return e.Process == "" || isOutOfScope || !isServed(ctx, &e.Record)
 	})
 	if len(records) == 0 && t.scope != "" && slices.ContainsFunc(n.Records, func(e *jobrecord.Edit) bool { return t.isOnItsWay(n, e, t.scope) }) {
 		return &jobrecord.Record{Summary: jobrecord.Summary{State: jobrecord.StateInactive}}, nil

@@ -18,6 +18,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
 const (
@@ -94,12 +95,24 @@ func New(opts Options) *API {
 }
 
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	r = a.restoreID(r)
+	r = a.restoreID(a.limitToOwnProcesses(r))
 	if hasLargeBody(r) {
 		a.largeBodies.run(w, r, func() { a.mux.ServeHTTP(w, r) })
 		return
 	}
 	a.mux.ServeHTTP(w, r)
+}
+
+// limitToOwnProcesses sets no limit in a program that declares no queue, because nothing tells which are its own.
+func (a *API) limitToOwnProcesses(r *http.Request) *http.Request {
+	if a.service == nil {
+		return r
+	}
+	var own []string
+	for _, process := range a.service.Config().Processes {
+		own = append(own, process.Name)
+	}
+	return r.WithContext(access.WithServed(r.Context(), own))
 }
 
 func humaConfig(prefix string) huma.Config {
