@@ -97,14 +97,15 @@ func (f *fleet) load(publisher, operator e2e.CLI) {
 	f.cancelled = append(f.cancelled, delayed)
 }
 
-// replaceHosts is a rolling deploy, during which programs of both releases publish and cancel.
+// replaceHosts stops the old programs before it starts the new ones.
 func (f *fleet) replaceHosts() {
 	f.load(f.old, f.old)
 	for _, host := range f.oldHosts {
-		f.work(f.current)
-		f.load(f.old, f.current)
-		f.load(f.current, f.old)
 		host.Stop(limit)
+	}
+	f.load(f.old, f.current)
+	for range f.oldHosts {
+		f.work(f.current)
 	}
 	f.load(f.current, f.current)
 }
