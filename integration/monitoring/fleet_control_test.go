@@ -212,7 +212,7 @@ func TestInvalidOverridesChangeNothing(t *testing.T) {
 		t.Errorf("the store has %v", keys)
 	}
 
-	l.Command("pause", "--all-hosts", "--process=play")
+	l.Command("concurrency", "set", "2", "--process=play")
 	l.Edit("  play:\n", "  renamed:\n")
-	l.expectText(l.Command("resume", "--all-hosts", "--process=play"), "play: resumed on all hosts")
+	l.expectText(l.Command("concurrency", "reset", "--process=play"), "play: no override")
 }

@@ -78,7 +78,7 @@ func stateKey() schema.Key {
 	return schema.Key{Name: "state", Optional: true, Doc: "Store for the keys, limits, schedules and fleet data that hosts share.", Keys: []schema.Key{
 		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "Kind of store. `memory` serves a single host and is lost when it stops. The default follows from `transport`."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis or PostgreSQL transport that holds the state. Required unless the store is memory."},
-		{Name: "prefix", Type: schema.NonEmpty(), Default: DefaultStatePrefix, Doc: "Prefix of the Redis keys. Applications that share a Redis need different ones."},
+		{Name: "prefix", Type: schema.NonEmpty(), Default: DefaultStatePrefix, Doc: "Prefix of the Redis keys. Applications with different ones see nothing of each other."},
 		{Name: "fleet", Type: schema.Bool(), Default: true, Doc: "Whether hosts report their status and history, and follow instructions for all hosts."},
 	}}
 }

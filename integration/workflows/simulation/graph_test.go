@@ -75,7 +75,7 @@ func TestGraphs(t *testing.T) {
 	simulate(t, "the same id again", "", func(t *testing.T, s *simulation) {
 		s.work()
 		s.submit("a ok")
-		if _, created, err := s.workflows.Submit(t.Context(), workflow.Definition{ID: "w", Steps: s.steps("b ok")}); created || err != nil {
+		if _, created, err := s.workflows.Submit(t.Context(), workflow.Definition{ID: "w", Steps: s.steps("a ok")}); created || err != nil {
 			t.Errorf("created: %t, %v", created, err)
 		}
 		s.after(soon, model.Succeeded, "a")

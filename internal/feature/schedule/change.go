@@ -21,7 +21,7 @@ func Create(ctx context.Context, s *host.Service, entry schedule.Schedule) (sche
 	})
 }
 
-// Save creates or replaces a run-time schedule. One that is paused stays paused.
+// Save creates or replaces a run-time schedule. One that is paused stays paused, and one of another service is not replaced.
 func Save(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
 	return put(ctx, s, entry, func(entry schedule.Schedule, _ *record) (schedule.Schedule, error) { return entry, nil })
 }
@@ -40,10 +40,13 @@ type replaceFunc func(entry schedule.Schedule, old *record) (schedule.Schedule, 
 func put(ctx context.Context, s *host.Service, entry schedule.Schedule, replace replaceFunc) (status schedule.Status, err error) {
 	err = intercept(ctx, s, entry, func(ctx context.Context, entry schedule.Schedule) (err error) {
 		status, err = define(ctx, s, entry.Name, func(old *record) (schedule.Schedule, error) {
-			if old != nil {
-				return replace(entry, old)
+			if old == nil {
+				return entry, nil
 			}
-			return entry, nil
+			if old.isOfAnotherService(s, entry) {
+				return entry, host.Errorf(schedule.ErrExists, "schedule %q exists for a queue that this program does not declare: choose another name, or delete that schedule first", entry.Name)
+			}
+			return replace(entry, old)
 		})
 		return err
 	})
@@ -53,7 +56,7 @@ func put(ctx context.Context, s *host.Service, entry schedule.Schedule, replace 
 // Update changes fields of a run-time schedule, but not its name. It may call edit several times.
 func Update(ctx context.Context, s *host.Service, name string, edit func(*schedule.Schedule)) (schedule.Status, error) {
 	return define(ctx, s, name, func(old *record) (schedule.Schedule, error) {
-		if old == nil {
+		if old == nil || !old.isServed(ctx, s) {
 			return schedule.Schedule{}, unknown(s, name)
 		}
 		entry := old.schedule()
@@ -85,7 +88,7 @@ func define(ctx context.Context, s *host.Service, name string, build func(old *r
 			r.Paused = old.Paused
 			r.position = old.position
 			r.lastRun = old.lastRun
-		} else if err := checkOtherConfigs(ctx, c, name, now); err != nil {
+		} else if err := checkOtherConfigs(ctx, c, &r, now); err != nil {
 			return err
 		}
 		if old == nil || old.timing != r.timing {
@@ -129,11 +132,11 @@ func check(s *host.Service, entry schedule.Schedule) (record, error) {
 	return r, s.CheckJob(process, core.Outgoing{Job: job})
 }
 
-// checkOtherConfigs refuses a name that a running host has in a config that this program lacks.
-func checkOtherConfigs(ctx context.Context, c catalog, name string, now time.Time) error {
-	seen, err := c.positions.advance(ctx, anyTimingKey(name), 0)
+// checkOtherConfigs refuses a name that a running host has for the same queue, in a config that this program lacks.
+func checkOtherConfigs(ctx context.Context, c catalog, r *record, now time.Time) error {
+	seen, err := c.positions.advance(ctx, nameInQueue(r.name, r.Shard.Queue).anyTimingKey(), 0)
 	if err == nil && now.Sub(time.UnixMilli(seen.value)) < 3*heartbeatInterval {
-		return host.Errorf(schedule.ErrInConfig, "a host has had schedule %q in its config within the last %s", name, 3*heartbeatInterval)
+		return host.Errorf(schedule.ErrInConfig, "a host has had schedule %q in its config within the last %s", r.name, 3*heartbeatInterval)
 	}
 	return err
 }
@@ -171,8 +174,14 @@ func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedu
 	if paused {
 		action = setPause
 	}
-	if _, _, err := storeOn(store).pause(ctx, entry.Name, action); err != nil {
-		return schedule.Status{}, err
+	names := []storedName{storedNameOf(s, entry)}
+	if !paused {
+		names = append(names, bareName(entry)) // The schedule must not inherit a pause afterwards.
+	}
+	for _, name := range names {
+		if _, _, err := storeOn(store).pause(ctx, string(name), action); err != nil {
+			return schedule.Status{}, err
+		}
 	}
 	return Get(ctx, s, entry.Name)
 }
@@ -230,7 +239,7 @@ func withStored(ctx context.Context, s *host.Service, name string, use func(cata
 		return err
 	}
 	return c.modify(ctx, name, func(old *record, now time.Time) error {
-		if old == nil {
+		if old == nil || !old.isServed(ctx, s) {
 			return unknown(s, name)
 		}
 		return use(c, old, now)

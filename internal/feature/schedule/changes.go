@@ -77,5 +77,9 @@ func eraseJobError(ctx context.Context, s *host.Service, name, errText string) e
 	if err != nil || status.LastJobError != errtext.Cut(mask.URL(errText), maxFailureBytes) {
 		return err
 	}
-	return c.failures.noteFailures(ctx, deadJobs, []failure{{name: name, cause: "the job has been removed"}})
+	notes := []failure{{name: listedName(s, name), cause: "the job has been removed"}}
+	if notes[0].name != name {
+		notes = append(notes, failure{name: name})
+	}
+	return c.failures.noteFailures(ctx, deadJobs, notes)
 }

@@ -24,7 +24,7 @@ func TestHostWhoseClockJumpsAheadStopsNoSchedule(t *testing.T) {
 		table, err := everyMinute.Timetable()
 		testenv.Must(t, err)
 		var ahead atomic.Int64
-		r := &runner{timeline: timeline{everyMinute, table}, store: storeOn(store), log: slog.New(slog.NewTextHandler(&s.Log, nil))}
+		r := &runner{timeline: timeline{everyMinute, table}, name: nameInQueue(everyMinute.Name, "a"), store: storeOn(store), log: slog.New(slog.NewTextHandler(&s.Log, nil))}
 		r.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return service.Publish(ctx, "a", jobs) }
 		r.clock.host = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		go r.run(t.Context())
@@ -47,7 +47,7 @@ func TestPositionInTheFutureIsReplaced(t *testing.T) {
 		s.expect(65*time.Second, "s_000100@000100")
 		store, err := s.open().State()
 		testenv.Must(t, err)
-		_, err = storeOn(store).advance(t.Context(), positionKey(everyMinute), time.Now().Add(8*time.Hour).UnixMilli())
+		_, err = storeOn(store).advance(t.Context(), nameInQueue(everyMinute.Name, "a").positionKey(everyMinute), time.Now().Add(8*time.Hour).UnixMilli())
 		testenv.Must(t, err)
 		s.expect(2*time.Minute, "s_000200@000200 s_000300@000300")
 		if s.logged("schedule.clock_jumped") != 1 {

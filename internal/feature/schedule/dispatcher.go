@@ -132,7 +132,7 @@ func (d *dispatcher) plan(leased []record, pausedUntil, now time.Time) (batch []
 		a.position = position.UnixMilli()
 		if line.hasTick(stored, position) {
 			missed = append(missed, a.name)
-			a.gap = &gap{timeline: line, source: schedule.SourceRuntime, from: stored, to: position, cause: d.causeSince(a, a.table.Next(stored), pausedUntil)}
+			a.gap = &gap{timeline: line, name: a.name, source: schedule.SourceRuntime, from: stored, to: position, cause: d.causeSince(a, a.table.Next(stored), pausedUntil)}
 		}
 		a.ticks, a.jobs, a.err = line.due(position, now, maxBatch/len(leased))
 		if a.err != nil {

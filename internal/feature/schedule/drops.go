@@ -3,11 +3,13 @@ package schedule
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -50,8 +52,11 @@ func RecentDrops(ctx context.Context, s *host.Service) (drops []Drop, truncated 
 	byName, err := readDrops(ctx, c.failures, names)
 	for _, name := range names {
 		drop, found := byName[name]
-		_, inConfig := configured(s, name)
-		if found && inConfig == (drop.Source == schedule.SourceConfig) {
+		own := namesInLists(s, drop.Schedule)
+		_, hasNewer := byName[own[len(own)-1]]
+		isCurrent := name == own[len(own)-1] || (name == own[0] && !hasNewer)
+		_, inConfig := configured(s, drop.Schedule)
+		if found && isCurrent && inConfig == (drop.Source == schedule.SourceConfig) && access.Serves(ctx, drop.Process) {
 			drops = append(drops, drop)
 		}
 	}
@@ -59,16 +64,18 @@ func RecentDrops(ctx context.Context, s *host.Service) (drops []Drop, truncated 
 }
 
 // addDrops sets Status.Dropped.
-func addDrops(ctx context.Context, store failureStore, statuses []schedule.Status) error {
+func addDrops(ctx context.Context, s *host.Service, store failureStore, statuses []schedule.Status) error {
 	var names []string
 	for _, status := range statuses {
-		names = append(names, status.Name)
+		names = append(names, namesInLists(s, status.Name)...)
 	}
 	drops, err := readDrops(ctx, store, names)
 	for i, status := range statuses {
-		drop := drops[status.Name]
-		if drop.Source == status.Source {
-			statuses[i].Dropped = &drop.Dropped
+		for _, name := range namesInLists(s, status.Name) {
+			drop := drops[name]
+			if drop.Source == status.Source {
+				statuses[i].Dropped = &drop.Dropped
+			}
 		}
 	}
 	return err
@@ -78,7 +85,8 @@ func readDrops(ctx context.Context, store failureStore, names []string) (map[str
 	notes, err := store.readFailures(ctx, droppedTicks, names)
 	drops := map[string]Drop{}
 	for _, note := range notes {
-		drop := Drop{Schedule: note.name, NotedAt: note.at}
+		name, _, _ := strings.Cut(note.name, " ") // see storedName
+		drop := Drop{Schedule: name, NotedAt: note.at}
 		unreadable := json.Unmarshal([]byte(note.cause), &drop)
 		if unreadable == nil {
 			drops[note.name] = drop
@@ -90,6 +98,7 @@ func readDrops(ctx context.Context, store failureStore, names []string) (map[str
 // gap is a time (from, to] whose ticks are not published.
 type gap struct {
 	timeline
+	name     string // in the list
 	source   schedule.Source
 	from, to time.Time
 	cause    string
@@ -103,7 +112,7 @@ func noteGaps(ctx context.Context, store failureStore, gaps []gap) error {
 	}
 	var names []string
 	for _, g := range gaps {
-		names = append(names, g.schedule.Name)
+		names = append(names, g.name)
 	}
 	stored, err := readDrops(ctx, store, names)
 	if err != nil {
@@ -111,7 +120,7 @@ func noteGaps(ctx context.Context, store failureStore, gaps []gap) error {
 	}
 	var notes []failure
 	for _, g := range gaps {
-		drop, grown := g.addTo(stored[g.schedule.Name])
+		drop, grown := g.addTo(stored[g.name])
 		if !grown {
 			continue
 		}
@@ -119,7 +128,7 @@ func noteGaps(ctx context.Context, store failureStore, gaps []gap) error {
 		if err != nil {
 			return err
 		}
-		notes = append(notes, failure{name: g.schedule.Name, cause: string(text)})
+		notes = append(notes, failure{name: g.name, cause: string(text)})
 	}
 	if len(notes) == 0 {
 		return nil

@@ -58,11 +58,13 @@ func (w *failureWriter) listen(e *core.Event) {
 	if name == "" || len(name) > maxNameBytes || e.Job.Meta.Get("scheduledAt") == nil {
 		return
 	}
-	cause := ""
 	if e.Outcome == core.OutcomeDead {
-		cause = cmp.Or(e.ErrText, e.Reason, "unknown error")
+		w.note(listedName(w.service, name), cmp.Or(e.ErrText, e.Reason, "unknown error"))
+		return
 	}
-	w.note(name, cause)
+	for _, listed := range namesInLists(w.service, name) {
+		w.note(listed, "")
+	}
 }
 
 // note stores the cause of a schedule's failure. An empty cause removes the failure.

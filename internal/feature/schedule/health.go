@@ -37,18 +37,26 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 		return err
 	}
 	positions := storeOn(store)
-	key := positionKey(line.schedule)
-	stored, err := positions.read(ctx, key, key+skippedSuffix, key+heartbeatSuffix)
+	name := storedNameOf(s, line.schedule)
+	paused, resumed, err := positions.pause(ctx, string(name), readPause)
+	if err != nil {
+		return err
+	}
+	stored, err := positions.read(ctx, progressKeys(name, line.schedule)...)
+	if err == nil && stored[3].value == 0 { // It will inherit these.
+		name = bareName(line.schedule)
+		wasPaused, wasResumed, pauseErr := positions.pause(ctx, string(name), readPause)
+		paused = paused || wasPaused
+		resumed = max(resumed, wasResumed)
+		stored, err = positions.read(ctx, progressKeys(name, line.schedule)...)
+		err = errors.Join(pauseErr, err)
+	}
 	if err != nil {
 		return err
 	}
 	position, skipped, heartbeat, now := stored[0].value, stored[1].value, stored[2].value, stored[0].now
 	if position > 0 && position%1000 == 0 { // otherwise it is the starting position
 		setLastRun(status, position)
-	}
-	paused, resumed, err := positions.pause(ctx, line.schedule.Name, readPause)
-	if err != nil {
-		return err
 	}
 	if position == 0 { // the store has lost it, or no host has started
 		position = heartbeat
@@ -75,14 +83,16 @@ func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Statu
 		return err
 	}
 	for chunk := range slices.Chunk(statuses, chunkSize) {
-		if err := addDrops(ctx, c.failures, chunk); err != nil {
+		if err := addDrops(ctx, s, c.failures, chunk); err != nil {
 			return err
 		}
 		var names []string
 		running := map[string]*schedule.Status{}
 		for i := range chunk {
 			if status := &chunk[i]; !status.Paused && !status.Shadowed {
-				names, running[status.Name] = append(names, status.Name), status
+				for _, name := range namesInLists(s, status.Name) {
+					names, running[name] = append(names, name), status
+				}
 			}
 		}
 		ticks, ticksErr := c.failures.readFailures(ctx, failedTicks, names)

@@ -3,8 +3,6 @@ package schedule
 import (
 	"context"
 	"time"
-
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 const (
@@ -15,10 +13,8 @@ const (
 // heartbeatKeys hold the last time that a host ran the schedule with this timing, and with
 // any timing. Together they tell a rollback from downtime.
 func (r *runner) heartbeatKeys() (thisTiming, anyTiming string) {
-	return positionKey(r.schedule) + heartbeatSuffix, anyTimingKey(r.schedule.Name)
+	return r.positionKey() + heartbeatSuffix, r.name.anyTimingKey()
 }
-
-func anyTimingKey(name string) string { return state.Key("schedule", name, "") + heartbeatSuffix }
 
 // heartbeat writes this timing's key first, so that only another timing can put the shared
 // key ahead of it.
@@ -51,6 +47,6 @@ func (r *runner) skipOtherTimings(ctx context.Context, position int64) (int64, e
 		return position, err
 	}
 	until := time.UnixMilli(min(latest.value, r.clock.now().UnixMilli())) // another host's clock may be ahead
-	skipped, err := r.advance(ctx, positionKey(r.schedule), startingPosition(until).UnixMilli())
+	skipped, err := r.advance(ctx, r.positionKey(), startingPosition(until).UnixMilli())
 	return skipped.value, err
 }

@@ -123,7 +123,7 @@ func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int
 		}
 		more = len(found) == chunkSize
 		for _, l := range found {
-			if matches(q, l.name, l.summary) {
+			if matches(q, l.name, l.summary) && l.isServed(ctx, s) {
 				if len(page.Schedules)+len(names) == q.Limit {
 					next = "r" + strconv.FormatInt(after, 10)
 					break
@@ -148,7 +148,9 @@ func (c catalog) appendStatuses(ctx context.Context, s *host.Service, statuses [
 			return statuses, err
 		}
 		for i := range records {
-			statuses = append(statuses, records[i].status(s, now))
+			if records[i].isServed(ctx, s) {
+				statuses = append(statuses, records[i].status(s, now))
+			}
 		}
 	}
 	return statuses, nil

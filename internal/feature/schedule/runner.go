@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -32,6 +31,7 @@ var errBusy = errors.New("another host is publishing")
 // runner publishes the ticks of one schedule of the config.
 type runner struct {
 	timeline
+	name     storedName
 	store    positionStore
 	clock    clock
 	publish  core.PublishFunc
@@ -50,17 +50,14 @@ type runner struct {
 // hold that time, because it is also the last run.
 const skippedSuffix = ":skipped"
 
-// positionKey includes the timing, so that a new timing has no missed ticks.
-func positionKey(s schedule.Schedule) string {
-	return state.Key("schedule", s.Name, fmt.Sprintf("%s|%s|%d", s.Cron, s.Timezone, s.Every))
-}
+func (r *runner) positionKey() string { return r.name.positionKey(r.schedule) }
 
 // startingPosition adds a millisecond that tells it from a tick, which is a whole second.
 func startingPosition(t time.Time) time.Time { return t.Truncate(time.Second).Add(time.Millisecond) }
 
 func (r *runner) run(ctx context.Context) {
 	r.position = startingPosition(r.clock.now())
-	claim := state.Claim{Key: positionKey(r.schedule) + ":lease", Owner: rand.Text()}
+	claim := state.Claim{Key: r.positionKey() + ":lease", Owner: rand.Text()}
 	for failures := 0; ctx.Err() == nil; {
 		err := r.step(ctx, claim)
 		switch {
@@ -72,7 +69,7 @@ func (r *runner) run(ctx context.Context) {
 			if !state.IsStoreError(err) { // The store logs its outage once for all schedules.
 				r.outage.Failed(r.log).Error("schedule.error", "error", mask.URL(err.Error()))
 			}
-			r.failures.note(r.schedule.Name, err.Error())
+			r.failures.note(string(r.name), err.Error())
 			r.failure = err.Error()
 			failures++
 			wait.Sleep(ctx, backoff.Policy{First: busyDelay, Limit: maxBackoff}.Step(failures))
@@ -124,6 +121,12 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 	renewal.Start()
 	defer renewal.End()
 
+	if r.lastHeartbeat.IsZero() {
+		err = r.inherit(ctx)
+	}
+	if err != nil {
+		return err
+	}
 	stored, err := r.storedPosition(ctx)
 	if err == nil && r.lastHeartbeat.IsZero() {
 		stored, err = r.skipOtherTimings(ctx, stored)
@@ -135,7 +138,7 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		return err
 	}
 	now := r.clock.now()
-	paused, resumed, err := r.store.pause(ctx, r.schedule.Name, readPause)
+	paused, resumed, err := r.store.pause(ctx, string(r.name), readPause)
 	if err != nil {
 		return err
 	}
@@ -161,14 +164,14 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 	if err := r.publishDue(ctx, now); err != nil {
 		return err // the schedule stays overdue
 	}
-	_, err = r.advance(ctx, positionKey(r.schedule)+skippedSuffix, r.position.UnixMilli())
+	_, err = r.advance(ctx, r.positionKey()+skippedSuffix, r.position.UnixMilli())
 	return err
 }
 
 // reportDropped logs and stores the ticks between the stored position and the runner's, apart from
 // those that an earlier step has dropped.
 func (r *runner) reportDropped(ctx context.Context, stored, pausedUntil time.Time) error {
-	skipped, err := r.advance(ctx, positionKey(r.schedule)+skippedSuffix, 0)
+	skipped, err := r.advance(ctx, r.positionKey()+skippedSuffix, 0)
 	if err != nil {
 		return err
 	}
@@ -181,7 +184,7 @@ func (r *runner) reportDropped(ctx context.Context, stored, pausedUntil time.Tim
 	if r.drops == nil {
 		return nil
 	}
-	dropped := gap{timeline: r.timeline, source: schedule.SourceConfig, from: from, to: r.position, cause: r.causeSince(ctx, first, pausedUntil)}
+	dropped := gap{timeline: r.timeline, name: string(r.name), source: schedule.SourceConfig, from: from, to: r.position, cause: r.causeSince(ctx, first, pausedUntil)}
 	// The ticks matter more than this note, and the log has the gap too.
 	_ = noteGaps(ctx, r.drops, []gap{dropped})
 	return nil
@@ -195,7 +198,7 @@ func (r *runner) causeSince(ctx context.Context, t, pausedUntil time.Time) strin
 	if r.failure != "" {
 		return r.failure
 	}
-	noted, _ := r.drops.readFailures(ctx, failedTicks, []string{r.schedule.Name})
+	noted, _ := r.drops.readFailures(ctx, failedTicks, []string{string(r.name)})
 	if len(noted) > 0 && !noted[0].at.Before(t) {
 		return noted[0].cause
 	}
@@ -205,7 +208,7 @@ func (r *runner) causeSince(ctx context.Context, t, pausedUntil time.Time) strin
 // storedPosition returns the position in the store. The runner's own replaces it if the schedule is
 // new, if the store has lost it, or if a wrong clock has put it in the future.
 func (r *runner) storedPosition(ctx context.Context) (int64, error) {
-	stored, err := r.advance(ctx, positionKey(r.schedule), 0)
+	stored, err := r.advance(ctx, r.positionKey(), 0)
 	if err != nil {
 		return 0, err
 	}
@@ -216,7 +219,7 @@ func (r *runner) storedPosition(ctx context.Context) (int64, error) {
 		r.position = startingPosition(r.clock.now())
 	}
 	if stored.value == 0 {
-		stored, err = r.advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
+		stored, err = r.advance(ctx, r.positionKey(), r.position.UnixMilli())
 	}
 	return stored.value, err
 }
@@ -228,12 +231,18 @@ func (r *runner) publishDue(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	for _, out := range jobs {
+		_ = out.Job.Meta.Set("publishId", r.name.publishID()) // A string always encodes.
+	}
 	n, failed := confirmed(jobs, r.publish(ctx, jobs))
 	if n == 0 {
 		return failed
 	}
 	r.position = ticks[n-1]
 	r.log.Debug("schedule.published", "jobId", r.schedule.JobID(r.position), "ticks", n)
-	_, err = r.advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
+	_, err = r.advance(ctx, r.positionKey(), r.position.UnixMilli())
+	if err == nil {
+		_, err = r.advance(ctx, bareName(r.schedule).positionKey(r.schedule), r.position.UnixMilli())
+	}
 	return errors.Join(failed, err)
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
-// fleet is three hosts with one store and one broker. Its clock starts at midnight.
-type fleet struct {
+// threeHosts is three hosts with one store and one broker. Its clock starts at midnight.
+type threeHosts struct {
 	store     *state.Store
 	downUntil time.Time
 	ticks     []string // hhmmss of each published job; guarded by the schedule's lease
 }
 
-func (f *fleet) publish(_ context.Context, jobs []core.Outgoing) []error {
+func (f *threeHosts) publish(_ context.Context, jobs []core.Outgoing) []error {
 	time.Sleep(10 * time.Millisecond)
 	if time.Now().Before(f.downUntil) {
 		return slices.Repeat([]error{errors.New("down")}, len(jobs))
@@ -34,7 +34,7 @@ func (f *fleet) publish(_ context.Context, jobs []core.Outgoing) []error {
 	return nil
 }
 
-func (f *fleet) run(t *testing.T, s schedule.Schedule, d time.Duration) string {
+func (f *threeHosts) run(t *testing.T, s schedule.Schedule, d time.Duration) string {
 	s.Type = "t"
 	table, err := s.Timetable()
 	if err != nil {
@@ -45,7 +45,7 @@ func (f *fleet) run(t *testing.T, s schedule.Schedule, d time.Duration) string {
 	defer cancel()
 	var hosts sync.WaitGroup
 	for range 3 {
-		r := &runner{timeline: timeline{s, table}, store: storeOn(f.store), publish: f.publish, log: slog.New(slog.DiscardHandler)}
+		r := &runner{timeline: timeline{s, table}, name: bareName(s), store: storeOn(f.store), publish: f.publish, log: slog.New(slog.DiscardHandler)}
 		hosts.Go(func() { r.run(ctx) })
 	}
 	hosts.Wait()
@@ -54,9 +54,9 @@ func (f *fleet) run(t *testing.T, s schedule.Schedule, d time.Duration) string {
 
 func TestEachTickIsPublishedOnceDespiteACrashAndAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{store: state.NewMemory(), downUntil: time.Now().Add(9 * time.Second)}
+		f := &threeHosts{store: state.NewMemory(), downUntil: time.Now().Add(9 * time.Second)}
 		s := schedule.Schedule{Every: 3 * time.Second}
-		f.store.Acquire(t.Context(), leaseTime, state.Claim{Key: positionKey(s) + ":lease", Owner: "crashed"})
+		f.store.Acquire(t.Context(), leaseTime, state.Claim{Key: bareName(s).positionKey(s) + ":lease", Owner: "crashed"})
 		if got, want := f.run(t, s, 20*time.Second), "000003 000006 000009 000012 000015 000018"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -77,7 +77,7 @@ func TestMissedTicks(t *testing.T) {
 		{schedule.MissedSkip, 30*time.Minute + 59*time.Second, "010000 020000"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, s := &fleet{store: state.NewMemory()}, schedule.Schedule{Cron: "@hourly", Missed: c.missed}
+			f, s := &threeHosts{store: state.NewMemory()}, schedule.Schedule{Cron: "@hourly", Missed: c.missed}
 			f.run(t, s, 30*time.Minute)
 			time.Sleep(c.downtime)
 			if got := f.run(t, s, time.Hour); got != c.want {
@@ -89,7 +89,7 @@ func TestMissedTicks(t *testing.T) {
 
 func TestNewTimingHasNoMissedTicks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{store: state.NewMemory()}
+		f := &threeHosts{store: state.NewMemory()}
 		f.run(t, schedule.Schedule{Cron: "0 1 * * *"}, 3*time.Hour)
 		if got := f.run(t, schedule.Schedule{Cron: "0 2 * * *"}, time.Hour); got != "010000" {
 			t.Errorf("got %s", got)
@@ -100,7 +100,7 @@ func TestNewTimingHasNoMissedTicks(t *testing.T) {
 func TestRollbackDoesNotCatchUpOnTimeUnderAnotherTiming(t *testing.T) {
 	for _, missed := range []schedule.Missed{schedule.MissedLatest, schedule.MissedAll} {
 		synctest.Test(t, func(t *testing.T) {
-			f, original := &fleet{store: state.NewMemory()}, schedule.Schedule{Cron: "0 3,6 * * *", Missed: missed}
+			f, original := &threeHosts{store: state.NewMemory()}, schedule.Schedule{Cron: "0 3,6 * * *", Missed: missed}
 			f.run(t, original, time.Hour)
 			f.run(t, schedule.Schedule{Cron: "0 2 * * *"}, 3*time.Hour)
 			if got := f.run(t, original, 3*time.Hour); got != "020000 060000" {
@@ -112,8 +112,8 @@ func TestRollbackDoesNotCatchUpOnTimeUnderAnotherTiming(t *testing.T) {
 
 func TestDowntimeAfterARollingDeployIsCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, s := &fleet{store: state.NewMemory()}, schedule.Schedule{Cron: "0 1 * * *"}
-		go (&fleet{store: f.store}).run(t, schedule.Schedule{Every: time.Minute}, 20*time.Minute)
+		f, s := &threeHosts{store: state.NewMemory()}, schedule.Schedule{Cron: "0 1 * * *"}
+		go (&threeHosts{store: f.store}).run(t, schedule.Schedule{Every: time.Minute}, 20*time.Minute)
 		f.run(t, s, 10*time.Minute)
 		time.Sleep(2 * time.Hour)
 		if got := f.run(t, s, time.Minute); got != "010000" {
@@ -125,7 +125,7 @@ func TestDowntimeAfterARollingDeployIsCaughtUp(t *testing.T) {
 // Release 0.2.0 has stored positions without a heartbeat.
 func TestAPositionWithoutAHeartbeatIsContinued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, s := &fleet{store: state.NewMemory()}, schedule.Schedule{Cron: "@hourly", Missed: schedule.MissedAll}
+		f, s := &threeHosts{store: state.NewMemory()}, schedule.Schedule{Cron: "@hourly", Missed: schedule.MissedAll}
 		key, midnight := state.Key("schedule", "", "@hourly||0"), time.Now()
 		for _, published := range []time.Duration{time.Hour, 4 * time.Hour} {
 			time.Sleep(170 * time.Minute)

@@ -1,12 +1,15 @@
 package schedule
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // shard groups the run-time schedules that have one destination. Each shard has its own due times, so
@@ -77,4 +80,20 @@ func (l shard) reachable(s *host.Service) (process string, ok bool) {
 	}
 	p, err := s.Process(l.Queue)
 	return l.Queue, err == nil && l.isOnSameKindOfBroker(shardOf(s, p))
+}
+
+// isServed reports whether a request may see a schedule; see access.WithServed.
+func (d summary) isServed(ctx context.Context, s *host.Service) bool {
+	if access.Served(ctx) == nil || d.Shard == (shard{}) { // A damaged schedule has no shard, and must stay deletable.
+		return true
+	}
+	_, isDeclared := d.Shard.declared(s)
+	return isDeclared
+}
+
+// isOfAnotherService reports whether replacing a schedule would take it from a queue that this program does not know.
+func (d summary) isOfAnotherService(s *host.Service, replacement schedule.Schedule) bool {
+	_, isDeclared := d.Shard.declared(s)
+	process, err := s.Process(replacement.Process)
+	return !isDeclared && err == nil && d.Shard.Queue != "" && d.Shard.Queue != process.Queue
 }

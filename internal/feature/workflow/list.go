@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -36,7 +37,14 @@ func (w *Workflows) header(ctx context.Context, id string) (*model.Header, error
 		return nil, err
 	}
 	h, err := st.Header(ctx, id)
-	if h == nil && err == nil {
+	if err != nil {
+		return nil, err
+	}
+	if h == nil {
+		return nil, notFound(id)
+	}
+	isServed, err := w.isServed(ctx, h, h.Counts.Total)
+	if err == nil && !isServed {
 		return nil, notFound(id)
 	}
 	return h, err
@@ -106,7 +114,26 @@ func (w *Workflows) List(ctx context.Context, q model.Query) (model.Page, error)
 	if q.Text != "" {
 		return w.search(ctx, st, selected, jobmatch.NewSearch(q.Text))
 	}
-	return w.list(ctx, st, selected)
+	return w.fill(ctx, st, selected)
+}
+
+// fill makes up for the workflows that a request may not see, with up to searchPages further pages.
+func (w *Workflows) fill(ctx context.Context, st model.Store, q model.Listing) (model.Page, error) {
+	page, err := w.list(ctx, st, q)
+	for read := 1; err == nil && access.Served(ctx) != nil && read < searchPages; read++ {
+		if page.Next == "" || len(page.Workflows) >= q.Limit {
+			break
+		}
+		rest := q
+		cursor, _ := strconv.ParseInt(page.Next, 10, 64) // list has written it
+		rest.Before = time.UnixMicro(cursor)
+		rest.Limit -= len(page.Workflows)
+		var more model.Page
+		more, err = w.list(ctx, st, rest)
+		page.Workflows = append(page.Workflows, more.Workflows...)
+		page.Next = more.Next
+	}
+	return page, err
 }
 
 // search filters the pages of a listing until it has enough matches, or has read searchPages.
@@ -160,7 +187,12 @@ func (w *Workflows) list(ctx context.Context, st model.Store, q model.Listing) (
 	}
 	w.explainStalls(ctx, headers...)
 	for _, h := range headers {
-		if !onlyStalled || h.Stalled != "" {
+		isServed, err := w.isServed(ctx, h, firstSteps)
+		if err != nil {
+			return model.Page{}, err
+		}
+		isSelected := !onlyStalled || h.Stalled != ""
+		if isServed && isSelected {
 			page.Workflows = append(page.Workflows, h.Status)
 		}
 	}

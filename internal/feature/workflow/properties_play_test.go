@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
@@ -259,11 +260,12 @@ func (p *player) noteApproval(s *authoredStep, step model.Ref) {
 func (p *player) startJob(s *authoredStep, job model.JobRef) string {
 	r := &Run{workflows: p.w, JobRef: job, job: &core.Job{ID: job.JobID()}, owner: "test"}
 	if s.isIdempotent {
-		r.idempotencyTTL = time.Hour
-		testenv.Must(p.T, r.job.Meta.Set("idempotencyKey", s.Name))
+		r.idempotentIn = &config.Process{}
+		testenv.Must(p.T, r.job.Meta.Set("idempotencyKey", r.job.ID))
 	}
 	if p.history.isDuplicate(s) {
 		r.doneBy = p.history.original.last().steps[s.Name].JobID
+		r.doneChoice = p.noteOf(r)
 		testenv.Must(p.T, p.w.repeatChoices(p.Context(), r))
 		p.report(r.event(model.EventSucceeded, core.Completion{}))
 		return "is a duplicate"
@@ -274,6 +276,17 @@ func (p *player) startJob(s *authoredStep, job model.JobRef) string {
 	return "starts"
 }
 
+// noteOf reads the key of a duplicate's original, as the admission of idempotency does.
+func (p *player) noteOf(duplicate *Run) string {
+	testenv.Must(p.T, duplicate.job.Meta.Set("idempotencyKey", duplicate.doneBy))
+	claim, _ := duplicate.doneClaim()
+	shared, err := p.w.service.State()
+	testenv.Must(p.T, err)
+	statuses, err := shared.Acquire(p.Context(), time.Millisecond, claim)
+	testenv.Must(p.T, err)
+	return statuses[0].Note
+}
+
 func (p *player) endJob(s *authoredStep, r *Run) string {
 	if s.fails {
 		p.report(r.event(model.EventDead, core.Completion{}))
@@ -282,7 +295,7 @@ func (p *player) endJob(s *authoredStep, r *Run) string {
 	r.result = "1"
 	testenv.Must(p.T, r.Skip(p.Context(), s.skips))
 	p.report(r.event(model.EventSucceeded, core.Completion{}))
-	testenv.Must(p.T, p.w.saveChoices(p.Context(), r))
+	testenv.Must(p.T, p.w.markDone(p.Context(), r))
 	return "succeeds"
 }
 

@@ -24,7 +24,8 @@ import (
 
 const runLength = 20
 
-// Submit stores a workflow and publishes its first steps. It changes nothing if the id is stored.
+// Submit stores a workflow and publishes its first steps. It changes nothing if the id is stored, and fails
+// with tracking.ErrWrongState if that workflow has another definition.
 // Once the workflow is stored there is no error, because hosts publish what is left.
 func (w *Workflows) Submit(ctx context.Context, d Definition) (id string, created bool, err error) {
 	err = w.intercept(ctx, d.Steps, func(ctx context.Context, steps []Step) (err error) {
@@ -63,7 +64,7 @@ func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id stri
 	case err != nil:
 		return id, false, err
 	case e.Refused() == model.RefusedExists:
-		return id, false, nil
+		return id, false, w.checkRepeat(ctx, id, d.Name, steps)
 	case e.Refused() != "":
 		return id, false, host.Errorf(core.ErrUnavailable, "the submission stalled for a minute and was deleted: submit it again")
 	}

@@ -66,7 +66,7 @@ func TestWarningsDoNotFloodTheLog(t *testing.T) {
 		r.submit("b", graph("ship")...)
 		equal(t, "lines about one graph", lines(), 1)
 		for i := range 2 * warn.MaxLines {
-			r.submit("a", graph(fmt.Sprint("ship-", i))...)
+			r.submit(fmt.Sprint("w", i), graph(fmt.Sprint("ship-", i))...)
 		}
 		equal(t, "lines about many graphs", lines(), warn.MaxLines)
 		sim.Advance(warn.Interval)
