@@ -87,14 +87,14 @@ type (
 	//	Process     string
 	//	Scope       string // One of all_hosts, host. host: there is no shared state store, so it applies to this host until it stops.
 	//	Paused      bool
-	//	Concurrency int // Handlers per replica. Absent if each host uses its config.
-	//	ChangedAt   time.Time
-	//	Hosts       int // Live hosts that have the process.
-	//	Complied    int // Those of them that have applied the override.
-	//	PausedHosts int // Those of them on which the process is paused, also by a pause of the host or the queue.
-	//	CappedHosts int // Those of them that have fewer slots than the concurrency asks for.
-	//	Slots       int // Jobs that the live hosts can run at once.
-	//	LostHosts   int // Lost hosts that had the process. One that is only cut off from the store keeps its last instruction.
+	//	Concurrency int       // Handlers per replica. Absent if each host uses its config.
+	//	ChangedAt   time.Time // Absent for a pause that the broker keeps.
+	//	Hosts       int       // Live hosts that have the process.
+	//	Complied    int       // Those of them that have applied the override.
+	//	PausedHosts int       // Those of them on which the process is paused, also by its own workers.
+	//	CappedHosts int       // Those of them that have fewer slots than the concurrency asks for.
+	//	Slots       int       // Jobs that the live hosts can run at once.
+	//	LostHosts   int       // Lost hosts that had the process. One that is only cut off from the store keeps its last instruction.
 	FleetOverride = fleet.Override
 	// FleetWarning is a queue with jobs and no live worker, or a difference between configs.
 	//

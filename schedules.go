@@ -40,7 +40,7 @@ var (
 //	Shadowed     bool     // Shadowed marks a run-time schedule that does not run, because the config has one of the same name.
 //	Error        string   // Error says why the next tick cannot be published.
 //	LastJobError string   // LastJobError is the error of the schedule's latest dead job, unless one has succeeded since.
-//	State        State    // One of active, paused, overdue, failing, shadowed, unknown. overdue: a tick is more than a minute late. failing: see error and last_job_error.
+//	State        State    // One of active, paused, overdue, failing, shadowed, unknown. paused: see paused, or ticks wait for a paused process. overdue: a tick is more than a minute late. failing: see error and last_job_error.
 //	Dropped      *Dropped // Dropped is nil unless ticks were dropped within the last day. It does not affect State.
 type ScheduleStatus = schedule.Status
 

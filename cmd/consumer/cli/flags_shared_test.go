@@ -52,7 +52,6 @@ func TestAFlagHasOneDefinitionInAllCommands(t *testing.T) {
 		"watch":    {2, "refresh the numbers, or reload the code"},
 		"listen":   {2, "the demo has no config, and takes a free port"},
 
-		"all-hosts":    {2, "pause, or resume"},
 		"wait":         {2, "for jobs, or for a workflow"},
 		"wait-timeout": {2, "for jobs, or for a workflow"},
 	}

@@ -45,7 +45,7 @@ func changeConcurrency(ctx context.Context, s *host.Service, process string, n i
 	if err != nil {
 		return Override{}, err
 	}
-	return awaitHosts(ctx, s, process, expectation{timeout: complianceTimeout, isMet: allComply})
+	return awaitHosts(ctx, s, process, expectation{timeout: complianceTimeout, isMet: allComply, isPausedAtBroker: isPausedAtBroker(ctx, s, process)})
 }
 
 func writeSetting(ctx context.Context, s *host.Service, process, setting string, value int) error {
@@ -66,7 +66,7 @@ func writeSetting(ctx context.Context, s *host.Service, process, setting string,
 type expectation struct {
 	isMet   func(Override) bool
 	timeout time.Duration
-	// isPausedAtBroker is known from the change.
+	// isPausedAtBroker adds what the store does not know.
 	isPausedAtBroker bool
 }
 

@@ -75,13 +75,16 @@ func Resume(ctx context.Context, s *host.Service, process string) (Override, err
 // IsPaused reports whether a process is known to have been paused with Pause.
 func IsPaused(ctx context.Context, s *host.Service, process string) bool {
 	overrides, _ := Overrides(ctx, s) // there are none after an error
-	if overrides[process].Paused {
-		return true
-	}
+	return overrides[process].Paused || isPausedAtBroker(ctx, s, process)
+}
+
+func isPausedAtBroker(ctx context.Context, s *host.Service, process string) bool {
 	pauser, _ := pauserOf(s, process)
 	if pauser == nil {
 		return false
 	}
+	ctx, cancel := context.WithTimeout(ctx, host.SampleTimeout)
+	defer cancel()
 	stats, err := s.Inspect(ctx, process)
 	return err == nil && stats.Paused != nil && *stats.Paused
 }

@@ -98,7 +98,7 @@ func readDrops(ctx context.Context, store failureStore, names []string) (map[str
 // gap is a time (from, to] whose ticks are not published.
 type gap struct {
 	timeline
-	name     string // in the list
+	name     string // It is the name in the list.
 	source   schedule.Source
 	from, to time.Time
 	cause    string

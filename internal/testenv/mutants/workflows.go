@@ -68,7 +68,7 @@ func workflowMutants() []mutant {
 		},
 		{
 			bug: "workflow: a duplicate forgets the skips", file: dir + "choice.go", pkg: simulation, test: "TestStepThatIsDoneBeforeMakesTheSameChoice",
-			old: "r.repeatChoice(ctx, choice.JobID)", new: "r.repeatChoice(ctx, choice.JobID[:0])",
+			old: "r.repeatChoice(ctx, r.doneChoice)", new: "r.repeatChoice(ctx, r.doneChoice[:0])",
 		},
 		{
 			bug: "workflow: a rescheduled job cancels its step", file: dir + "changes.go", pkg: simulation, test: "TestEveryWorkflowEnds",
