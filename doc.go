@@ -57,7 +57,7 @@
 //	client := consumer.NewClient(driver, ordered)
 //	id, err := CloseOrder.Publish(ctx, client, Order{ID: 7}, consumer.Key("customer-42"))
 //
-// Later jobs overtake one that waits for its retry, unless RetryOrder is [RetryStrict] or [RetryHold].
+// Later jobs wait for one that is retried, unless RetryOrder is [RetryRelaxed].
 // [QueueConfig] also has OrderBy, which takes the key from the payload, and FairBy, which lets tenants take turns.
 //
 // # Checkpoints

@@ -101,7 +101,8 @@ type QueueConfig struct {
 	// OrderBy takes the key of [OrderingKey] from the job, as in "payload.accountId", "meta.tenantId" or "type". A job
 	// without that value keeps its [Key]. It needs PostgreSQL or Redis.
 	OrderBy string
-	// RetryOrder defaults to [RetryRelaxed]. With [RetryStrict], the later jobs of a [Key] wait for its retry.
+	// RetryOrder defaults to [RetryStrict]: the later jobs of a [Key] wait for its retry. With [RetryRelaxed] they overtake it,
+	// which is the default for other programs' Kafka records unless Ordering is set, and which [OrderingQueue] requires.
 	// With [RetryHold] they also wait for a job that has failed for good, until it is retried or cancelled. That needs tracking.
 	RetryOrder core.RetryOrder
 	// FairBy lets the job types ("type") or the values of a key ("meta.tenantId", "payload.tenant.id") take turns. It
@@ -178,7 +179,7 @@ func newProcess(q QueueConfig, name string, driver core.Driver, logger *slog.Log
 	if ordersAtNoCost && q.FairBy == "" {
 		spec.Ordering = core.OrderingKey
 	}
-	spec.Ordering = cmp.Or(q.Ordering, spec.Ordering)
+	spec.SetOrder(q.Ordering, q.RetryOrder)
 	return &config.Process{
 		Spec: spec, Enabled: true, IdempotencyTTL: q.IdempotencyTTL, RateLimit: q.rateLimit(),
 		UniqueWindow: cmp.Or(q.UniqueWindow, config.DefaultUniqueWindow), UniqueUntilFinished: q.UniqueUntilFinished,
@@ -206,7 +207,6 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Restart.Limit = cmp.Or(q.Restart.Limit, spec.Restart.Limit)
 	spec.Recycle = processes.Recycle{Jobs: q.Recycle.Jobs, After: q.Recycle.After}
 	spec.Types = q.Types
-	spec.SetRetryOrder(q.RetryOrder)
 	spec.FairBy = q.FairBy
 	spec.OrderBy = q.OrderBy
 	spec.StopOnOutage = q.StopOnOutage

@@ -38,11 +38,14 @@ func CheckCapabilities(b Binding, c Capabilities, transport string) error {
 	}
 	switch b.Ordering {
 	case OrderingKey:
-		return need("order", c.OrderKey, "ordering: key")
+		err = need("order", c.OrderKey, "ordering: key")
 	case OrderingPartition:
-		return need("order", c.OrderPartition, "ordering: partition")
+		err = need("order", c.OrderPartition, "ordering: partition")
 	case OrderingQueue:
-		return need("order", c.OrderQueue, "ordering: queue")
+		err = need("order", c.OrderQueue, "ordering: queue")
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	return checkRetryOrder(b, c, transport)
 }

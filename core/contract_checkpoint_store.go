@@ -69,8 +69,14 @@ type HoldLimiter interface {
 // Republisher may be implemented by Delivery.Native if the driver changes a body only by publishing a
 // copy, which loses the message's position. See Settlement.KeepPosition.
 type Republisher interface {
-	// CanRepublish is false if even a retry keeps its position. Only a store can then keep a checkpoint.
+	// CanRepublish is false if even a retry keeps its position. See Settlement.Checkpoint.
 	CanRepublish() bool
+}
+
+// CheckpointKeeper is implemented by a Republisher that cannot always republish. The engine asks it if Delivery.Attempt is set.
+type CheckpointKeeper interface {
+	// KeptCheckpoint returns the latest Settlement.Checkpoint of the message, or nil.
+	KeptCheckpoint() *Checkpoint
 }
 
 // ProgressKeeper may be implemented by Delivery.Native if the source requeues the messages that it has lost

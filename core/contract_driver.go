@@ -100,6 +100,9 @@ type Binding struct {
 	// FairBy names the value by which jobs take turns, as Job.KeyBy reads it. It is empty for none.
 	FairBy     string
 	RetryOrder RetryOrder
+	// RetryOrderIsAssumed is set if there is an ordering and the user has chosen no RetryOrder. That is then RetryStrict if
+	// the user has asked for the ordering. If the ordering is the broker's default, it is empty, and the driver decides.
+	RetryOrderIsAssumed bool
 	// OrderBy names the key of OrderingKey in a keyed queue; see Job.OrderingKeyBy.
 	OrderBy string
 	// StopOnOutage asks for Delivery.Lapsed on every message. A source that closes Lost in time needs none.
@@ -198,7 +201,7 @@ type Delivery struct {
 	// message is still settled: with its result if it has one, and otherwise with VerdictRelease.
 	Lapsed <-chan struct{}
 	// Native is private to the driver. The engine only checks it for Identifier, TxFinisher, TxRewriter,
-	// HoldLimiter, Republisher and ProgressKeeper.
+	// HoldLimiter, Republisher, CheckpointKeeper and ProgressKeeper.
 	Native any
 }
 
@@ -250,6 +253,9 @@ type Settlement struct {
 	// KeepPosition is set with Progressed for an ordered message of a Republisher. A store has the
 	// checkpoint, so the driver should requeue the message in place, and deliver it with Returned set.
 	KeepPosition bool
+	// Checkpoint is set if Next has a new one that no shared store has, and the Republisher cannot republish.
+	// The driver must store it beside the message; see CheckpointKeeper.
+	Checkpoint *Checkpoint
 	// Next is the envelope for the next delivery. InPlace drivers receive it only when the
 	// body must change: for VerdictDefer, which the envelope counts, for a new checkpoint, and after Isolate.
 	Next  []byte

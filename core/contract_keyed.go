@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -21,7 +22,7 @@ import (
 // RetryOrder says whether the later jobs of an ordering key wait for a retry.
 type RetryOrder string
 
-// The zero value is RetryRelaxed.
+// In a Binding, the zero value is RetryRelaxed; but see Binding.RetryOrderIsAssumed.
 const (
 	RetryRelaxed RetryOrder = "relaxed" // later jobs overtake a retry
 	RetryStrict  RetryOrder = "strict"  // later jobs wait until it has finished
@@ -108,7 +109,7 @@ func storedKey(key string) string {
 	return strings.ToValidUTF8(start, "") + "…" + hex.EncodeToString(sum[:])
 }
 
-// checkKeys returns a *SetupError if b asks for fairness or a strict order that it cannot have.
+// checkKeys returns a *SetupError if b asks for fairness or keys that it cannot have.
 func checkKeys(b Binding, c Capabilities, transport string) error {
 	switch {
 	case b.FairBy != "" && !c.Keyed:
@@ -121,12 +122,25 @@ func checkKeys(b Binding, c Capabilities, transport string) error {
 		return Setupf("process %s: order_by needs ordering: key; add that, or remove order_by", b.Process)
 	case b.Ordering == OrderingKey && c.Keyed && b.Priority == PriorityLevels:
 		return Setupf("process %s: ordering: key cannot be combined with priority: levels, because an urgent job would overtake the earlier jobs of its key; remove one of them", b.Process)
-	case b.RetryOrder != RetryStrict:
+	}
+	return nil
+}
+
+// checkRetryOrder returns a *SetupError if later jobs would overtake a retry, and the user has not agreed to that.
+func checkRetryOrder(b Binding, c Capabilities, transport string) error {
+	isStrict := b.RetryOrder == RetryStrict
+	canBlock := c.Keyed || c.InPlace || c.StrictRetries
+	losesOrder := b.Ordering == OrderingQueue || (isStrict && !canBlock)
+	switch {
+	case b.RetryOrderIsAssumed && losesOrder && !slices.Contains(b.Accept, "order"):
+		return Setupf("process %s: on transport %s, later jobs overtake a retry under ordering: %s; set retry_order: relaxed if they may, or choose another transport",
+			b.Process, transport, b.Ordering)
+	case b.RetryOrderIsAssumed || !isStrict:
 		return nil
 	case b.Ordering != OrderingKey && b.Ordering != OrderingPartition:
 		return Setupf("process %s: retry_order: strict needs ordering: key; add that, or remove retry_order", b.Process)
-	case !c.Keyed && !c.InPlace && !c.StrictRetries:
-		return Setupf("process %s: transport %s does not support retry_order: strict; remove it, or choose another transport", b.Process, transport)
+	case !canBlock:
+		return Setupf("process %s: transport %s does not support retry_order: strict; use relaxed, or choose another transport", b.Process, transport)
 	}
 	return nil
 }

@@ -182,6 +182,28 @@ func (t *task) keepsPosition() bool {
 	return t.hasFixedBody() || (republishes && t.ordered && !t.delivery.Charged && t.settings.sharesCheckpoints())
 }
 
+// checkpointForDriver implements Settlement.Checkpoint.
+func (t *task) checkpointForDriver() *Checkpoint {
+	state := t.checkpointState()
+	if !state.changed || !t.hasFixedBody() || t.settings.sharesCheckpoints() {
+		return nil
+	}
+	return new(state.latest)
+}
+
+// withKeptCheckpoint returns the job with the driver's checkpoint, if that is later than the one in its body.
+func (d *Delivery) withKeptCheckpoint(job *Job) *Job {
+	keeper, keeps := d.Native.(CheckpointKeeper)
+	if !keeps {
+		return job
+	}
+	kept := keeper.KeptCheckpoint()
+	if kept == nil || kept.Saves <= job.Checkpoint().Saves {
+		return job
+	}
+	return job.WithCheckpoint(*kept)
+}
+
 // withCheckpoint returns a version of the task's job with the latest checkpoint. changed is false if the
 // delivered body has that already.
 func (t *task) withCheckpoint(job *Job) (_ *Job, changed bool) {

@@ -20,11 +20,7 @@ const (
 	returnsAfterProgress = 2 // The run goes on, so its own crash would count.
 )
 
-var (
-	errNeedsSharedStore = fmt.Errorf("save the checkpoint: a queue in strict order cannot rewrite its jobs, "+
-		"so it needs a state store that all hosts share: %w", errors.ErrUnsupported)
-	errNoStore = fmt.Errorf("wait for the checkpoint: there is no state store: %w", errors.ErrUnsupported)
-)
+var errNoStore = fmt.Errorf("wait for the checkpoint: there is no state store: %w", errors.ErrUnsupported)
 
 // checkpointer holds the checkpoint of one delivery. A task has one only if its handler has used the
 // checkpoint, or if the store may have one for it. It is safe for concurrent use.
@@ -195,10 +191,6 @@ func (c *checkpointer) describeLocked(started time.Time) CheckpointRun {
 
 func (c *checkpointer) save(value []byte) error {
 	t := c.task
-	// The envelope cannot carry this checkpoint, and the next run may be on another host.
-	if t != nil && t.hasFixedBody() && !t.settings.sharesCheckpoints() {
-		return errNeedsSharedStore
-	}
 	c.mu.Lock()
 	saves, err := c.beginSaveLocked()
 	if err == nil {

@@ -92,6 +92,7 @@ func (s *settings) jobOf(ctx context.Context, d *Delivery) (job *Job, isNew bool
 	}
 	if d.Attempt > 0 {
 		job.Attempt = d.Attempt
+		job = d.withKeptCheckpoint(job)
 	}
 	if d.Deferred > 0 {
 		job.Meta.setCount("deferred", d.Deferred)

@@ -57,7 +57,8 @@ func newKeyWatches(s *settings) (watches []*keyWatch) {
 }
 
 func newOrderWatch(b *Binding) *keyWatch {
-	w := newKeyWatch(cmp.Or(b.OrderBy, partitionKeyPath), "they run in no order", b.RetryOrder == RetryStrict)
+	// A queue may mix jobs with and without a key, unless the user has asked for a strict order.
+	w := newKeyWatch(cmp.Or(b.OrderBy, partitionKeyPath), "they run in no order", b.RetryOrder == RetryStrict && !b.RetryOrderIsAssumed)
 	w.keyOf = func(t *task) (string, bool) {
 		// A broker with partitions orders by key without being asked.
 		isAskedFor := t.keyed || w.isStrict

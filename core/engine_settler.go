@@ -227,6 +227,9 @@ func (s *settler) settlement(t *task) Settlement {
 			out.Dead = t.deadRecord()
 		}
 	}
+	if out.Next != nil {
+		out.Checkpoint = t.checkpointForDriver()
+	}
 	return out
 }
 

@@ -123,6 +123,7 @@ func (p *process) binding(i int) core.Binding {
 		Options:     p.spec.Options,
 		Logger:      p.host.opts.Logger.With("process", p.spec.Name, "transport", p.spec.Transport, "replica", i),
 
-		StopOnOutage: p.spec.StopOnOutage,
+		RetryOrderIsAssumed: p.spec.RetryOrderIsAssumed,
+		StopOnOutage:        p.spec.StopOnOutage,
 	})
 }

@@ -24,7 +24,8 @@ type Spec struct {
 	OrderBy     string // see core.Binding
 	HoldFailed  bool   // see core.EngineConfig
 
-	StopOnOutage bool // see core.Binding
+	RetryOrderIsAssumed bool // see core.Binding
+	StopOnOutage        bool // see core.Binding
 
 	Retry           core.RetryPolicy
 	RetryTypes      []core.RetryRule
@@ -168,11 +169,15 @@ func (s Spec) withDefaults() Spec {
 	return s
 }
 
-// SetRetryOrder sets RetryOrder and HoldFailed from one setting.
-func (s *Spec) SetRetryOrder(order core.RetryOrder) {
-	s.RetryOrder = order
-	s.HoldFailed = order == core.RetryHold
-	if s.HoldFailed {
+// SetOrder applies the user's two settings, each of which is empty if it was left out. Ordering must have the
+// broker's default before. An order that the user has asked for holds through retries.
+func (s *Spec) SetOrder(ordering core.Ordering, retries core.RetryOrder) {
+	s.Ordering = cmp.Or(ordering, s.Ordering, core.OrderingNone)
+	s.RetryOrder = retries
+	s.RetryOrderIsAssumed = retries == "" && s.Ordering != core.OrderingNone
+	s.HoldFailed = retries == core.RetryHold
+	asksForKeys := ordering == core.OrderingKey || ordering == core.OrderingPartition
+	if s.HoldFailed || (s.RetryOrderIsAssumed && asksForKeys) {
 		s.RetryOrder = core.RetryStrict
 	}
 }

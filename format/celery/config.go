@@ -1,6 +1,8 @@
 package celery
 
 import (
+	"slices"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/transport"
@@ -36,8 +38,10 @@ func configure(p transport.Process) core.Decoder {
 
 func refuseStrictOrder(p transport.Process) {
 	order := core.RetryOrder(transport.Get[string](p, "retry_order"))
-	if order == core.RetryStrict || order == core.RetryHold {
+	isOrdered := transport.Get[string](p, "ordering") == string(core.OrderingKey)
+	isStrictByDefault := order == "" && isOrdered && !slices.Contains(transport.List[string](p, "accept"), "order")
+	if order == core.RetryStrict || order == core.RetryHold || isStrictByDefault {
 		p.Unsupportedf("retry_order", "cannot be strict with Celery's worker, whose retry() sends a new message behind the later tasks of its key: "+
-			"leave retry_order out, and repeat a call that must keep its place inside the task")
+			"set it to relaxed, and repeat a call that must keep its place inside the task")
 	}
 }

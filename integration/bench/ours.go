@@ -59,7 +59,7 @@ func register(w worker) (*core.Registry, error) {
 // consumeEngine runs the engine over a driver.
 func consumeEngine(transport string, ordering core.Ordering, open openDriver) func(context.Context, string, worker) (func() error, error) {
 	return func(ctx context.Context, addr string, w worker) (func() error, error) {
-		binding := core.Binding{Process: "bench", Queue: queueOf(addr), Concurrency: w.concurrency, Ordering: ordering}
+		binding := core.Binding{Process: "bench", Queue: queueOf(addr), Concurrency: w.concurrency, Ordering: ordering, RetryOrderIsAssumed: ordering != core.OrderingNone}
 		return startEngine(ctx, addr, w, transport, open, binding)
 	}
 }

@@ -315,6 +315,8 @@ func (s settings) config(extra ...string) string {
 		lines = append(lines, "retry_order: hold")
 	} else if s.isStrict {
 		lines = append(lines, "retry_order: strict")
+	} else {
+		lines = append(lines, "retry_order: relaxed")
 	}
 	if s.stopsOnOutage {
 		lines = append(lines, "stop_on_outage: true")

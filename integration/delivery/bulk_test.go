@@ -119,7 +119,7 @@ func TestBulkHandlerNeedsPrefetchOnRabbitMQ(t *testing.T) {
 	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		l := newBulkLab(t, b, &bulkEndpoint{}, "{size: 200}")
-		l.Edit("concurrency: 2", "concurrency: 1\n    ordering: queue")
+		l.Edit("concurrency: 2", "concurrency: 1\n    ordering: queue\n    retry_order: relaxed")
 		if code, _, stderr := l.Run(e2e.Stock, "run", "--process=job"); code != 78 || !strings.Contains(stderr, "bulk handler cannot be combined with ordering: queue") {
 			t.Errorf("exit code %d: %s", code, stderr)
 		}

@@ -269,16 +269,17 @@ func TestYieldedJobStaysFirstInItsOrder(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) *lab{
 		"RabbitMQ": newOrderedQueue,
 		"RabbitMQ4Classic": func(t *testing.T) *lab {
-			l := newLab(t, e2e.Open(t, "RabbitMQ4Classic"), "ordering: queue")
+			l := newLab(t, e2e.Open(t, "RabbitMQ4Classic"), "ordering: queue", "retry_order: relaxed")
 			l.Edit("concurrency: 8", "concurrency: 1")
 			return l
 		},
-		"Redis":      func(t *testing.T) *lab { return newLab(t, newRedis(t), "ordering: key") },
-		"PostgreSQL": func(t *testing.T) *lab { return newLab(t, e2e.Open(t, "PostgreSQL"), "ordering: key") },
-		"Kafka":      func(t *testing.T) *lab { return newLab(t, newKafka(t), "ordering: key") },
-		"Kafka in strict order": func(t *testing.T) *lab {
-			l := newLab(t, newKafka(t), "ordering: key")
-			l.Edit("kafka: {group", "kafka: {retry_order: strict, group")
+		"Redis":                  func(t *testing.T) *lab { return newLab(t, newRedis(t), "ordering: key") },
+		"PostgreSQL":             func(t *testing.T) *lab { return newLab(t, e2e.Open(t, "PostgreSQL"), "ordering: key") },
+		"Kafka":                  func(t *testing.T) *lab { return newLab(t, newKafka(t)) },
+		"Kafka in relaxed order": func(t *testing.T) *lab { return newLab(t, newKafka(t), "retry_order: relaxed") },
+		"Kafka without a state store": func(t *testing.T) *lab {
+			l := newLab(t, newKafka(t))
+			l.Edit("state: {transport: store}\n", "")
 			return l
 		},
 	} {
@@ -301,7 +302,7 @@ func TestYieldedJobStaysFirstInItsOrder(t *testing.T) {
 func TestOrderedJobThatCrashesItsHostsAfterAYieldBecomesADeadLetter(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	l := newLab(t, newRabbitMQ(t), "ordering: queue")
+	l := newLab(t, newRabbitMQ(t), "ordering: queue", "retry_order: relaxed")
 	l.Edit("concurrency: 8", "concurrency: 1", "max_crashes: 3", "max_crashes: 1")
 	l.Publish("job", `{"import":{"ms":10},"do":["KILL"]}`)
 	l.deploy("job")
@@ -314,26 +315,19 @@ func TestOrderedJobThatCrashesItsHostsAfterAYieldBecomesADeadLetter(t *testing.T
 	l.awaitDeadLetter()
 }
 
-func TestStrictOrderKeepsCheckpointsOnlyWithAStore(t *testing.T) {
+func TestKeyedJobOnKafkaKeepsItsCheckpointThroughRetriesAndAReplay(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	for _, hasStore := range []bool{true, false} {
 		t.Run(fmt.Sprint("store=", hasStore), func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t, newKafka(t), "ordering: key")
-			l.Edit("kafka: {group", "kafka: {retry_order: strict, group")
+			l := newLab(t, newKafka(t))
 			if !hasStore {
 				l.Edit("state: {transport: store}\n", "")
 			}
 			l.Publish("job", `{"import":{"rows":8,"fail":[3,3,5]}}`, consumer.Key("k"))
 			l.work()
-			job := l.AwaitState("job", tracking.StateDead)
-			if !hasStore {
-				if !strings.Contains(job.Error, "needs a state store") {
-					t.Errorf("the job has failed with %q", job.Error)
-				}
-				return
-			}
+			l.AwaitState("job", tracking.StateDead)
 			l.awaitDeadLetter()
 			l.command("dlq", "replay", "--process=play")
 			l.AwaitState("job", tracking.StateComplete)
@@ -378,7 +372,7 @@ func TestJobYieldsBeforeRabbitMQsConsumerTimeout(t *testing.T) {
 			t.Parallel()
 			b := e2e.NewRabbitMQOn(testrabbit.Start(t, testrabbit.V4).Vhost(t), "quorum")
 			b.Server.Ctl(t, "eval", "application:set_env(rabbit, channel_tick_interval, 500).")
-			l := newLab(t, b, "ordering: "+ordering)
+			l := newLab(t, b, "ordering: "+ordering, "retry_order: relaxed")
 			l.Edit("amqp: {", "amqp: {arguments: {x-consumer-timeout: 6000}, ", "concurrency: 8", "concurrency: 1")
 			l.OpenProducer(all.Transports())
 			l.Publish("job", `{"import":{"rows":150,"ms":100}}`)

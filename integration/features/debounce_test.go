@@ -220,7 +220,7 @@ func TestInvalidOptions(t *testing.T) {
 	}{
 		{meta: debounced + `,"uniqueKey":"u"`, want: "debounceKey uniqueKey"},
 		{meta: debounced, delay: time.Second, want: "debounceKey delay"},
-		{meta: debounced, process: "ordering: queue\n    concurrency: 1", want: "debounceKey ordering"},
+		{meta: debounced, process: "ordering: queue\n    retry_order: relaxed\n    concurrency: 1", want: "debounceKey ordering"},
 		{meta: debounced + `,"partitionKey":"p"`, process: "ordering: key", want: "debounceKey partitionKey"},
 		{meta: debounced + `,"deadline":1700000000000`, want: "deadline debounceMs"},
 		{meta: debounced, process: "debounce: {max_wait: 1s}", want: "max_wait debounceMs"},

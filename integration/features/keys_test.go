@@ -17,7 +17,7 @@ const fairByTenant = "fair_by: meta.tenantId"
 
 // newBlockedKey returns a lab in which the job "next" waits for the retry of "failing".
 func newBlockedKey(t *testing.T, b e2e.Broker) *lab {
-	l := newLab(t, b, "ordering: key", "retry_order: strict")
+	l := newLab(t, b, "ordering: key")
 	l.Edit("base_delay: 100ms", "base_delay: 5m")
 	l.Publish("failing", `{"do":["RETRY","SUCCESS"]}`, consumer.Key("k"))
 	l.Publish("next", `{}`, consumer.Key("k"))

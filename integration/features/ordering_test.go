@@ -3,6 +3,7 @@ package features
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,7 +72,7 @@ func TestKafkaKeysKeepTheirOrderUnderARateLimit(t *testing.T) {
 
 func newOrderedQueue(t *testing.T) *lab {
 	l := newLab(t, newRabbitMQ(t), "idempotency: {ttl: 1h}")
-	l.Edit("concurrency: 8", "concurrency: 1\n    ordering: queue")
+	l.Edit("concurrency: 8", "concurrency: 1\n    ordering: queue\n    retry_order: relaxed")
 	l.OpenProducer(all.Transports())
 	return l
 }
@@ -111,7 +112,7 @@ func TestStrictKeyContinuesWhenItsFailedJobIsCancelledOrRetried(t *testing.T) {
 	}{"cancel": {tracking.StateDiscarded, 2}, "retry": {tracking.StateComplete, 3}} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t, newKafka(t), "ordering: key", "retry_order: strict")
+			l := newLab(t, newKafka(t))
 			l.Edit("base_delay: 100ms", "base_delay: 5m")
 			l.Publish("failing", `{"do":["RETRY","SUCCESS"]}`, consumer.Key("k"))
 			l.Publish("next", `{}`, consumer.Key("k"))
@@ -126,4 +127,71 @@ func TestStrictKeyContinuesWhenItsFailedJobIsCancelledOrRetried(t *testing.T) {
 			}
 		})
 	}
+}
+
+// publishPrices publishes two jobs with one key, of which the first fails once.
+func (l *lab) publishPrices() {
+	l.Publish("price-10", `{"do":["RETRY","SUCCESS"]}`, consumer.Key("product"))
+	l.Publish("price-12", `{}`, consumer.Key("product"))
+}
+
+func TestAnOrderHoldsThroughARetry(t *testing.T) {
+	t.Parallel()
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		var keys []string
+		if _, ordersByDefault := b.(*e2e.Kafka); !ordersByDefault {
+			keys = append(keys, "ordering: key")
+		}
+		l := newLab(t, b, keys...)
+		l.publishPrices()
+		l.work()
+		wantRuns(t, l.awaitRuns(3), "price-10", "price-10", "price-12")
+	}, "Redis", "PostgreSQL", "Kafka")
+}
+
+func TestARelaxedOrderLetsJobsOvertakeARetry(t *testing.T) {
+	t.Parallel()
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b, "ordering: key", "retry_order: relaxed")
+		l.Edit("base_delay: 100ms", "base_delay: 5m")
+		l.publishPrices()
+		l.work()
+		wantRuns(t, l.awaitRuns(2), "price-10", "price-12")
+	}, "Redis", "PostgreSQL", "Kafka")
+}
+
+func TestStatusShowsABlockedKeyOnKafkaAndItsJobKeepsItsAttemptsThroughARestart(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newLab(t, newKafka(t))
+	l.Edit("base_delay: 100ms", "base_delay: 5m")
+	l.publishPrices()
+	l.Publish("keyless", `{"do":["RETRY"]}`)
+	host := l.work()
+	l.awaitRuns(2)
+	host.Stop(limit)
+	l.work()
+	l.Publish("other", `{}`, consumer.Key("other"))
+	l.AwaitState("other", tracking.StateComplete)
+	l.awaitOutput(`by job "price-10", with 1 job behind it`, "status")
+	l.command("jobs", "retry", "price-10")
+	last := l.awaitRuns(5)[3:]
+	wantRuns(t, last, "price-10", "price-12")
+	if last[0].Attempt != 2 {
+		t.Errorf("the retry has attempt %d, want 2", last[0].Attempt)
+	}
+}
+
+func TestAnOrderedQueueOnRabbitMQNeedsConsentToOvertaking(t *testing.T) {
+	t.Parallel()
+	l := newOrderedQueue(t)
+	l.Publish("job", `{}`)
+	l.Edit("retry_order: relaxed", "accept: []")
+	code, _, stderr := l.Run(e2e.Worker, "run", "--all")
+	if code != 78 || !strings.Contains(stderr, "set retry_order to relaxed") {
+		t.Fatalf("exit code %d: %s", code, stderr)
+	}
+	l.Edit("accept: []", "accept: [order]")
+	l.work()
+	l.awaitRuns(1)
 }

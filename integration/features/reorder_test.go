@@ -16,10 +16,11 @@ import (
 func TestEveryJobRunsAfterAnOrderOrAPriorityHasChangedOverABacklog(t *testing.T) {
 	const (
 		plain    = "ordering: none"
-		relaxed  = "ordering: key, order_by: payload.a"
-		strict   = relaxed + ", retry_order: strict"
-		hold     = relaxed + ", retry_order: hold"
-		otherKey = "ordering: key, order_by: payload.b"
+		ordered  = "ordering: key, order_by: payload.a"
+		relaxed  = ordered + ", retry_order: relaxed"
+		strict   = ordered + ", retry_order: strict"
+		hold     = ordered + ", retry_order: hold"
+		otherKey = "ordering: key, order_by: payload.b, retry_order: relaxed"
 		fair     = "fair_by: payload.a"
 		levels   = "priority: levels"
 	)

@@ -1,6 +1,7 @@
 package frameworks
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -55,7 +56,10 @@ func TestCeleryTasksRunInTheOrderOfTheirKeyAndRefuseAStrictOne(t *testing.T) {
 	wantTenInOrder(t, a.noted("posted"))
 	host.Stop(Patience)
 
-	a.add("consumer.yaml", "    retry_order: strict")
+	file := filepath.Join(a.lab.Dir, "consumer.yaml")
+	text, err := os.ReadFile(file)
+	testenv.Must(t, err)
+	testenv.Must(t, os.WriteFile(file, bytes.Replace(text, []byte("retry_order: relaxed"), nil, 1), 0o600))
 	host = a.start(celeryHost)
 	code := host.Wait(Patience)
 	if code != 78 || !strings.Contains(host.Stderr.String(), "cannot be strict with Celery's worker") {

@@ -23,7 +23,7 @@ func newLinkedProject(t *testing.T, b e2e.Broker, ordering string) *linkedProjec
 	variable := "AMQP_URL="
 	switch b := b.(type) {
 	case *e2e.RabbitMQ:
-		p.initProject = newInitProject(t, b, "ordering: "+ordering+", amqp: {queue_type: "+b.QueueType+"}", b.URL(), b.Server.Management())
+		p.initProject = newInitProject(t, b, "ordering: "+ordering+", retry_order: relaxed, amqp: {queue_type: "+b.QueueType+"}", b.URL(), b.Server.Management())
 	case *e2e.Kafka:
 		p.initProject = newInitProject(t, b, "kafka: {group: QUEUE, partitions: 1, session_timeout: 3s}", b.URL())
 		variable = "KAFKA_URL="

@@ -121,7 +121,7 @@ func TestTooManySlotsIsAWarning(t *testing.T) {
 }
 
 func TestEmbeddedErrorsNameTheReplacedBroker(t *testing.T) {
-	file := strings.Replace(oneProcess("ordering: queue"), "redis:", "amqp:", 1)
+	file := strings.Replace(oneProcess("ordering: queue", "retry_order: relaxed"), "redis:", "amqp:", 1)
 	c, err := config.Parse("consumer.yaml", []byte(file), config.Options{Transports: all.Transports(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)

@@ -91,8 +91,7 @@ func likelyPath(source selector.Source) string {
 
 // warnOfReorderedChanges finds the formats and mappings whose jobs do not get the order that they suggest.
 func (p *Process) warnOfReorderedChanges(s section) {
-	hasChosen := s.at("retry_order").exists() || s.at("kafka.retry_order").exists()
-	if p.DecoderName == "debezium" && p.Ordering == core.OrderingKey && !hasChosen {
+	if p.DecoderName == "debezium" && p.Ordering == core.OrderingKey && p.RetryOrder == "" {
 		s.warnf("format", "is debezium, where a retry can overwrite a newer change of its row: set retry_order to strict, or to relaxed if that does no harm")
 	}
 	mapped := mappingOf(s.at("mapping")).Meta["partitionKey"]

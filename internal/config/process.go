@@ -103,10 +103,11 @@ func (p *Process) loadSpec(s section) {
 	p.Ordering = core.Ordering(get[string](s, "ordering"))
 	p.FairBy = get[string](s, "fair_by")
 	p.OrderBy = get[string](s, "order_by")
-	retryOrder := core.RetryOrder(get[string](s, "retry_order"))
-	if retryOrder != core.RetryRelaxed { // The default is the zero value, as in Go.
-		p.SetRetryOrder(retryOrder)
+	var chosenOrdering core.Ordering
+	if s.at("ordering").exists() {
+		chosenOrdering = p.Ordering
 	}
+	p.SetOrder(chosenOrdering, core.RetryOrder(get[string](s, "retry_order")))
 	p.HandlerTimeout = cmp.Or(get[time.Duration](s, "handler_timeout"), -1) // 0s means none
 	p.ShutdownTimeout = get[time.Duration](s, "shutdown_timeout")
 	p.StopOnOutage = get[bool](s, "stop_on_outage")

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -34,8 +33,9 @@ func queueKeys() []schema.Key {
 		{Name: "ordering", Type: schema.Enum("none", "key", "partition", "queue"), Default: string(d.Ordering),
 			Doc: "Which jobs run one after another. On Kafka the default is `key`, except with `kafka.mode: share`."},
 		{Name: "order_by", Type: schema.Checked(checkKeyBy), Doc: "The field that groups jobs under `ordering: key`, such as payload.accountId. A job without that field uses its meta.partitionKey. PostgreSQL and Redis only."},
-		{Name: "retry_order", Type: schema.Enum("relaxed", "strict", "hold"), Default: string(core.RetryRelaxed),
-			Doc: "With `strict`, the later jobs of an ordering key wait while a job is retried. With `hold`, which needs tracking, they also wait for a job that has failed for good."},
+		{Name: "retry_order", Type: schema.Enum("relaxed", "strict", "hold"),
+			Doc: "With `strict`, the later jobs of an ordering key wait while a job is retried, and with `relaxed` they overtake it. With `hold`, which needs tracking, they also wait for a job that has failed for good. " +
+				"The default is `strict`, but `relaxed` for other programs' Kafka records unless you set `ordering`."},
 		{Name: "fair_by", Type: schema.Checked(checkKeyBy), Doc: "Let the job types (type) or the values of a key (meta.tenantId, payload.tenant.id) take turns. PostgreSQL and Redis only."},
 		{Name: "handler_timeout", Type: schema.Duration(0), Default: d.HandlerTimeout,
 			Env: "JOB_HANDLER_TIMEOUT_SECONDS", EnvType: wholeUnits(time.Second, 0), Doc: "Time limit of one attempt. 0s means none."},

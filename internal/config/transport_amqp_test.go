@@ -112,7 +112,7 @@ func TestInvalidRabbitMQSettingsAreConfigErrors(t *testing.T) {
 		})
 	}
 	for _, good := range []string{
-		onRabbit("priority: levels", "accept: [priority]"), onRabbit("priority: levels", "amqp: {queue_type: classic}"), onRabbit("ordering: queue"),
+		onRabbit("priority: levels", "accept: [priority]"), onRabbit("priority: levels", "amqp: {queue_type: classic}"), onRabbit("ordering: queue", "retry_order: relaxed"),
 		onRabbit("accept: [delay]", "amqp: {delay: ttl, delay_queue: wait}"),
 		onURL("amqps://u:p%40@h1:5671,h2,[::1]:7/a%2Fb?heartbeat=30&connection_timeout=2000&auth_mechanism=EXTERNAL"),
 	} {

@@ -155,6 +155,8 @@ func (s *Service) Binding(process *config.Process) core.Binding {
 		Timeout:     max(process.HandlerTimeout, 0),
 		Options:     process.Options,
 		Logger:      s.Logger().With("process", process.Name),
+
+		RetryOrderIsAssumed: process.RetryOrderIsAssumed,
 	})
 }
 

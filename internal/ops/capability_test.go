@@ -24,7 +24,7 @@ func TestDriversAcceptEveryValidConfig(t *testing.T) {
 			for _, more := range []string{
 				"priority: none", "priority: levels", "priority: levels, accept: [priority]", "priority: levels, amqp: {queue_type: classic}",
 				"delay_tiers: [1h]", "delay_tiers: [1m, 1h]", "amqp: {delay: ttl, delay_queue: d}", "amqp: {delay: ttl, delay_queue: d}, accept: [delay]",
-				"kafka: {mode: share}", "kafka: {retry_order: strict}", "retry_order: strict", "fair_by: type",
+				"kafka: {mode: share}", "kafka: {retry_order: strict}", "retry_order: strict", "retry_order: relaxed", "accept: [order]", "fair_by: type",
 			} {
 				text := fmt.Sprintf("transports: {t: {url: %q}}\nprocesses:\n  p: {transport: t, queue: q, ordering: %s, %s}\n", url, ordering, more)
 				if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

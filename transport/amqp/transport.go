@@ -100,6 +100,10 @@ func configure(p transport.Process) any {
 	if ordering := core.Ordering(transport.Get[string](p, "ordering")); ordering == core.OrderingKey || ordering == core.OrderingPartition {
 		p.Errorf("ordering", "cannot be %s on RabbitMQ: use queue (one job of the whole queue at a time) or none", ordering)
 	}
+	mayOvertake := transport.Get[string](p, "retry_order") != "" || slices.Contains(transport.List[string](p, "accept"), "order")
+	if transport.Get[string](p, "ordering") == string(core.OrderingQueue) && !mayOvertake {
+		p.Unsupportedf("ordering", "is queue, but on RabbitMQ later jobs overtake a retry: set retry_order to relaxed if they may, or use ordering: key on PostgreSQL, Redis or Kafka")
+	}
 	return o
 }
 

@@ -26,7 +26,7 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		return core.QueueStats{}, err
 	}
 	stats, err := inspect.Stats(ctx, cfg, d.sources.InFlight)
-	if err != nil || !cfg.StrictOrder {
+	if err != nil || cfg.Strict == queue.StrictNone {
 		return stats, err
 	}
 	err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) error {

@@ -29,7 +29,7 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 		},
 		Cluster: d.clusterOf(o), Binding: b, Remembered: o.remembered,
 		Share: o.Mode == ModeShare, NextProtocol: o.Protocol == ProtocolNext,
-		StartLatest: o.Start == StartLatest, StartTime: o.Start.time(), StrictOrder: o.RetryOrder == RetryStrict || b.RetryOrder == core.RetryStrict,
+		StartLatest: o.Start == StartLatest, StartTime: o.Start.time(), Strict: strictnessOf(b, o),
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,
 	}
 	cfg.Shared = d.logins.of(b, o, cfg.Cluster)
@@ -49,12 +49,25 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 	return cfg, nil
 }
 
+func strictnessOf(b core.Binding, o Options) queue.Strictness {
+	switch {
+	case o.RetryOrder == RetryRelaxed && b.RetryOrderIsAssumed:
+		return queue.StrictNone
+	case o.RetryOrder == RetryStrict || b.RetryOrder == core.RetryStrict:
+		return queue.StrictAll
+	case b.RetryOrderIsAssumed && b.Ordering == core.OrderingKey:
+		return queue.StrictOwn
+	}
+	return queue.StrictNone
+}
+
 // subscription is the value of queue.Config.Subscription.
 type subscription struct {
 	options Options
 	queue   string
 	content core.Content
 	accept  []string
+	strict  queue.Strictness
 	// strictBy is the ordering if it is strict.
 	strictBy core.Ordering
 }
@@ -65,8 +78,8 @@ func subscriptionOf(cfg *queue.Config, o Options) subscription {
 	o.Partitions = 0
 	o.Replication = 0
 	o.Start = ""
-	s := subscription{options: o, queue: cfg.Topic, content: cfg.Binding.Content, accept: cfg.Accept}
-	if cfg.StrictOrder {
+	s := subscription{options: o, queue: cfg.Topic, content: cfg.Binding.Content, accept: cfg.Accept, strict: cfg.Strict}
+	if cfg.Strict != queue.StrictNone {
 		s.strictBy = cfg.Binding.Ordering
 	}
 	return s
@@ -75,7 +88,7 @@ func subscriptionOf(cfg *queue.Config, o Options) subscription {
 // consumerConfigOf is configOf with the check that only a source needs.
 func (d *Driver) consumerConfigOf(b core.Binding) (*queue.Config, error) {
 	cfg, err := d.configOf(b)
-	if err == nil && cfg.StrictOrder && b.Ordering != core.OrderingKey && b.Ordering != core.OrderingPartition {
+	if err == nil && cfg.Strict == queue.StrictAll && b.Ordering != core.OrderingKey && b.Ordering != core.OrderingPartition {
 		err = core.Setupf("process %s: kafka.retry_order: strict requires an ordering: set ordering to key or partition, or remove retry_order", b.Process)
 	}
 	return cfg, err

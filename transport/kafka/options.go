@@ -27,7 +27,7 @@ const (
 	// DeclarePassive checks that they exist.
 	DeclarePassive Declare = "passive"
 	// DeclareNone neither creates topics nor checks their configs. Only the job topic and, for a
-	// worker, the due topic must exist.
+	// worker, the due topic and the state topic must exist.
 	DeclareNone Declare = "none"
 )
 
@@ -108,7 +108,7 @@ type Options struct {
 	// Replication is the replication factor of the topics that are created. The default is 3, or the number of
 	// brokers if that is lower.
 	Replication int
-	// RetryOrder selects whether later records of a key wait for a retry. The default is relaxed.
+	// RetryOrder selects whether later records of a key wait for a retry. The default is that of the process.
 	RetryOrder RetryOrder
 	// Window is the number of unfinished records buffered per partition; default 2000. Finished
 	// records above the committed offset do not count.
@@ -154,7 +154,6 @@ type OAuth struct {
 func (o Options) withDefaults() Options {
 	o.Start = cmp.Or(o.Start, StartEarliest)
 	o.Declare = cmp.Or(o.Declare, DeclareAuto)
-	o.RetryOrder = cmp.Or(o.RetryOrder, RetryRelaxed)
 	o.Window = cmp.Or(o.Window, 2000)
 	o.Protocol = cmp.Or(o.Protocol, ProtocolClassic)
 	o.Mode = cmp.Or(o.Mode, ModeGroup)
@@ -192,7 +191,7 @@ func (o Options) validate() error {
 		return core.Setupf("kafka.partitions is %d: set 1 to 10000, or 0 for the broker's default", o.Partitions)
 	case o.Replication < 0 || o.Replication > 100:
 		return core.Setupf("kafka.replication is %d: set 1 to 100, or 0 for the default", o.Replication)
-	case o.RetryOrder != RetryRelaxed && o.RetryOrder != RetryStrict:
+	case o.RetryOrder != "" && o.RetryOrder != RetryRelaxed && o.RetryOrder != RetryStrict:
 		return core.Setupf("kafka.retry_order %q is unknown: use relaxed or strict", o.RetryOrder)
 	case o.Window < 1 || o.Window > group.MaxWindow:
 		return core.Setupf("kafka.window is %d: set 1 to %d", o.Window, group.MaxWindow)

@@ -60,7 +60,7 @@ func configKeys() []schema.Key {
 			Doc: "auto creates missing topics, passive checks that they exist, none does neither."},
 		{Name: "partitions", Type: schema.Int(1, 10_000), Doc: "Partitions of created topics. The default is the broker's."},
 		{Name: "replication", Type: schema.Int(1, 100), Doc: "Replication factor of created topics. The default is 3, or the number of brokers if lower."},
-		{Name: "retry_order", Type: schema.Enum("relaxed", "strict"), Default: string(d.RetryOrder), Doc: "strict has the effect of retry_order: strict on the process."},
+		{Name: "retry_order", Type: schema.Enum("relaxed", "strict"), Doc: "Has the effect of retry_order on the process."},
 		{Name: "window", Type: schema.Int(1, group.MaxWindow), Default: d.Window, Doc: "Unfinished records held per partition."},
 		{Name: "protocol", Type: schema.Enum("classic", "next"), Default: string(d.Protocol), Doc: "Group protocol. next is KIP-848 and needs Kafka 4."},
 		{Name: "mode", Type: schema.Enum("group", "share"), Default: string(d.Mode), Doc: "Consumer group, or experimental share group (KIP-932)."},
@@ -80,11 +80,6 @@ func configKeys() []schema.Key {
 
 func configure(p transport.Process) any {
 	p.SetDefault("kafka.group", p.Name())
-	retryOrder := core.RetryOrder(transport.Get[string](p, "retry_order"))
-	if retryOrder == core.RetryHold { // The engine does the rest.
-		retryOrder = core.RetryStrict
-	}
-	p.SetDefault("kafka.retry_order", string(retryOrder))
 	o := Options{
 		Group:            transport.Get[string](p, "kafka.group"),
 		OwnPrefix:        transport.Get[string](p, "own_prefix"),
@@ -117,6 +112,9 @@ func configure(p transport.Process) any {
 	}
 	validateTopics(p, o)
 	validateOrdering(p, o)
+	if o.RetryOrder != "" && transport.Get[string](p, "ordering") != string(core.OrderingNone) {
+		p.SetDefault("retry_order", string(o.RetryOrder))
+	}
 	return o
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/queueops"
@@ -54,8 +55,7 @@ func (c *checkup) changeOrder() {
 	if c.Process.DecoderName != "debezium" || c.Process.Family != "kafka" {
 		return
 	}
-	order, _ := c.Process.Setting("kafka.retry_order")
-	if order != "strict" {
+	if c.Process.RetryOrder != core.RetryStrict {
 		c.Add("format", transport.SeverityWarning, "the later changes of a row overtake one that is retried",
 			"a copy of the table can end with stale rows", "set retry_order: strict")
 	}

@@ -46,11 +46,11 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: finished offsets overflow the commit metadata", file: dir + "group/backpressure.go", pkg: pkg, test: "TestFinishedOffsetsAlwaysFitTheMetadata",
-			old: "ranges*2*varintSize(span) <= room", new: "ranges > 0",
+			old: "p.progress.RangeBytes()+newRanges <= room", new: "newRanges > 0",
 		},
 		{
 			bug: "Kafka: dispatch ignores the metadata limit", file: dir + "group/dispatch.go", pkg: pkg, test: "TestDispatchWaitsForRoomInTheMetadata",
-			old: "!p.fitsMetadata(e.record.Offset)", new: "false",
+			old: "!p.fitsMetadata(e)", new: "false",
 		},
 		{
 			bug: "Kafka: records with a crash count are dispatched without a limit", file: dir + "group/dispatch.go", pkg: pkg, test: "TestSecondCrashBlamesFewJobs",

@@ -2,9 +2,9 @@ package group
 
 import (
 	"context"
-	"math/bits"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
@@ -19,6 +19,8 @@ const (
 	MaxWindow = 16_000
 	// maxDueRecords is the window that a source divides among its partitions of the due topic.
 	maxDueRecords = 20_480
+	// maxBlockedBytes limits the records of a partition that wait behind a retry outside its window.
+	maxBlockedBytes = 8 << 20
 	// pauseGrace lets quick jobs use up a fetch before their partition is paused. The client would
 	// fetch only the other partitions, and if those are empty, that takes fetchMaxWait.
 	pauseGrace = 100 * time.Millisecond
@@ -65,7 +67,7 @@ func (m *member) hasEnoughJobs() bool {
 	defer m.source.mu.Unlock()
 	records, size := 0, 0
 	for p := range m.partitionsLocked {
-		if !p.lanePaused && len(p.ready) > 0 && p.fitsMetadata(p.ready[0].record.Offset) {
+		if !p.lanePaused && len(p.ready) > 0 && p.fitsMetadata(p.ready[0]) {
 			records += len(p.ready) + len(p.fetched)
 			size += p.readyBytes()
 		}
@@ -116,50 +118,71 @@ func (p *partition) readyBytes() int {
 	return (len(p.ready) + len(p.fetched)) * len(p.ready[0].record.Value)
 }
 
+// readsPastBlocked reports whether the records that are blocked behind their key are outside the window. A retry
+// can take hours, during which the other keys must go on.
+func (p *partition) readsPastBlocked() bool {
+	hasOtherKeys := p.source.cfg.Binding.Ordering == core.OrderingKey
+	return hasOtherKeys && len(p.retries) > 0 && p.blocked < MaxWindow && p.blockedBytes < maxBlockedBytes
+}
+
+// dueSpan returns how many offsets a partition of the due topic has loaded from its commit on. It is 0 while a
+// retry in place holds that commit back.
+func (p *partition) dueSpan() int64 {
+	if p.kind != dueTopic || len(p.retries) > 0 {
+		return 0
+	}
+	return p.next - p.progress.Base
+}
+
 func (p *partition) isFull() bool {
-	spansMaxWindow := p.kind == dueTopic && p.next-p.progress.Base >= MaxWindow
-	return p.buffered() >= p.window() || p.readyBytes() >= FetchMaxBytes || spansMaxWindow
+	buffered := p.buffered()
+	if p.readsPastBlocked() {
+		buffered -= p.blocked
+	}
+	return buffered >= p.window() || p.readyBytes() >= FetchMaxBytes || p.dueSpan() >= MaxWindow
 }
 
 // hasRoom reports whether the partition is down to half of each limit. Records that are blocked
-// behind their key are subtracted from both the count and the window.
+// behind their key are subtracted from the count, and from the window if they are in it.
 func (p *partition) hasRoom() bool {
-	return p.buffered()-p.blocked <= (p.window()-p.blocked)/2 && p.readyBytes() <= FetchMaxBytes/2 &&
-		(p.kind != dueTopic || p.next-p.progress.Base <= MaxWindow/2)
+	window := p.window()
+	if !p.readsPastBlocked() {
+		window -= p.blocked
+	}
+	return p.buffered()-p.blocked <= window/2 && p.readyBytes() <= FetchMaxBytes/2 && p.dueSpan() <= MaxWindow/2
 }
 
-// fitsMetadata reports whether, with offset dispatched too, the finished offsets fit a commit
+// fitsMetadata reports whether, with e dispatched too, the finished offsets fit a commit
 // for every order of completion: as a bitmap, or with one more range per record in flight.
 //
 // This cannot block forever. The limit does not apply without records in flight or in-place
 // retries, nor to the lowest unfinished offset, which closes a gap, nor to a retry, whose entry is
 // larger than its outcome.
-func (p *partition) fitsMetadata(offset int64) bool {
+func (p *partition) fitsMetadata(e *entry) bool {
+	offset := e.record.Offset
 	isIdle := p.inFlight == 0 && len(p.retries) == 0
 	if isIdle || offset == p.progress.Base || p.retries.Of(offset) != nil {
 		return true
 	}
-	room := int64(p.metadataRoom())
+	room := int64(p.metadataRoom(e))
 	span := max(offset+1, p.progress.Top()) - p.progress.Base
-	ranges := int64(len(p.progress.Finished) + p.inFlight + 1)
-	return !p.metadataFull && (span <= 8*room || ranges*2*varintSize(span) <= room)
+	newRanges := int64(p.inFlight+1) * 2 * offsets.VarintSize(span)
+	return !p.metadataFull && (span <= 8*room || p.progress.RangeBytes()+newRanges <= room)
 }
 
-// metadataRoom returns the bytes left for finished offsets. In strict order it assumes that
-// every record in flight, and one more, is retried in place.
-func (p *partition) metadataRoom() int {
+// metadataRoom returns the bytes left for finished offsets. It assumes that every record in strict order
+// is retried in place if it is in flight, or the next one.
+func (p *partition) metadataRoom(next *entry) int {
 	limit := p.source.metadataLimit
 	room := limit.Packed() - offsets.HeaderBytes
-	retries := len(p.retries)
-	if p.keys != nil {
-		retries += p.inFlight + 1
+	retries := len(p.retries) + p.keysInFlight
+	if next.key != nil {
+		retries++
 	}
-	offsetBytes := int(varintSize(p.next - p.progress.Base))
+	offsetBytes := int(offsets.VarintSize(p.next - p.progress.Base))
 	crashBytes := offsets.CrashRangeBytes*min(len(p.crashes.Ranges), offsets.MaxCrashRanges) + (offsetBytes+1)*len(p.crashes.Records)
 	if p.kind == dueTopic {
 		crashBytes = offsets.CrashRecordBytes * limit.CrashRecords()
 	}
 	return room - crashBytes - (offsetBytes+offsets.RetryBytes)*retries
 }
-
-func varintSize(n int64) int64 { return int64(bits.Len64(uint64(n))+6) / 7 }

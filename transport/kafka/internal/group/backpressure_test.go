@@ -55,7 +55,7 @@ func TestFinishedOffsetsAlwaysFitTheMetadata(t *testing.T) {
 		withheld := 0
 		for next, end := p.progress.Base, p.progress.Base+n; p.progress.Base < end; {
 			for next < end && len(inFlight) < slots {
-				if !p.fitsMetadata(next) {
+				if !p.fitsMetadata(&entry{record: &kgo.Record{Offset: next}}) {
 					withheld++
 					break
 				}
@@ -115,7 +115,8 @@ func TestInPlaceRetriesAlwaysFitTheMetadata(t *testing.T) {
 	}
 	for next := int64(first); p.progress.Base < first+n; {
 		for next < first+n && len(inFlight) < slots && p.crashes.HasRoom(next, next == p.progress.Base, offsets.Limit{}) {
-			if !p.fitsMetadata(next) {
+			p.keysInFlight = p.inFlight
+			if !p.fitsMetadata(&entry{record: &kgo.Record{Offset: next}, key: &keyQueue{}}) {
 				withheld++
 				break
 			}

@@ -151,7 +151,7 @@ func (p *partition) snapshot(final bool) *snapshot {
 		// A higher limit would count a crash against the jobs of a paused process.
 		snap.isRefresh = true
 		meta.DispatchLimit = p.dispatchLimit
-	case !p.reservesRecords() && p.kind == jobTopic:
+	case p.kind == jobTopic:
 		p.resizeLookahead(time.Now())
 		snap.dispatchLimit = p.nextDispatchLimit()
 		meta.DispatchLimit = snap.dispatchLimit

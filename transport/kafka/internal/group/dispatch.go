@@ -101,13 +101,13 @@ func (p *partition) nextDispatchable(firstInBatch bool) *entry {
 	s := p.source
 	e := p.head()
 	switch {
-	case !p.fitsMetadata(e.record.Offset):
+	case !p.fitsMetadata(e):
 		notify.Wake(p.member.wakePoll) // hasEnoughJobs does not count this partition now
 	case e.isolated:
 		s.exclusive = e
-	case p.reservesRecords() && !e.dispatchable:
-		p.reserveRecords()
-	case !p.reservesRecords() && e.record.Offset >= p.dispatchLimit:
+	case e.isReservedSingly() && !e.dispatchable:
+		p.reserveRecords(e)
+	case !e.isReservedSingly() && e.record.Offset >= p.dispatchLimit:
 		p.raiseDispatchLimit(e.record.Offset)
 	default:
 		needsOwnBatch := e.suspectedPoison() && !firstInBatch
@@ -120,24 +120,29 @@ func (p *partition) nextDispatchable(firstInBatch bool) *entry {
 }
 
 // head returns the next ready entry. Strict order prefers the first one with a committed
-// reservation, so that a newly unblocked entry does not stall the others. If that one does not
+// reservation, so that a newly unblocked entry does not stall the others. If the first entry does not
 // fit the metadata, only the lowest offset and the retries can make progress.
 func (p *partition) head() *entry {
-	if p.strict {
+	first := p.ready[0]
+	if p.strict && first.key != nil {
 		i := slices.IndexFunc(p.ready, func(e *entry) bool { return e.dispatchable })
-		if i >= 0 && p.fitsMetadata(p.ready[i].record.Offset) {
+		if i >= 0 && p.fitsMetadata(p.ready[i]) {
 			return p.ready[i]
 		}
 	}
-	if p.kind == dueTopic && len(p.retries) > 0 && !p.fitsMetadata(p.ready[0].record.Offset) {
-		p.moveFittingToFront()
+	if len(p.retries) == 0 || p.fitsMetadata(first) {
+		return first
 	}
-	return p.ready[0]
+	if p.kind == dueTopic {
+		p.moveFittingToFront()
+		return p.ready[0]
+	}
+	return p.ready[max(slices.IndexFunc(p.ready, func(e *entry) bool { return e.retry != nil }), 0)]
 }
 
 // moveFittingToFront is for the due topic, whose ready entries are not in the order of their offsets.
 func (p *partition) moveFittingToFront() {
-	i := slices.IndexFunc(p.ready, func(e *entry) bool { return p.fitsMetadata(e.record.Offset) })
+	i := slices.IndexFunc(p.ready, p.fitsMetadata)
 	if i <= 0 {
 		return
 	}
@@ -161,12 +166,15 @@ func (p *partition) dispatch(e *entry) *core.Delivery {
 	e.inFlight = true
 	e.dispatchedIn = p.postponed
 	p.inFlight++
+	if e.key != nil {
+		p.keysInFlight++
+	}
 	p.source.inFlight++
 	if e.crashes > 0 {
 		p.crashedInFlight++
 		p.source.crashedInFlight++
 	}
-	if !p.reservesRecords() {
+	if !e.isReservedSingly() {
 		p.dispatched = max(p.dispatched, e.record.Offset+1)
 		if p.dispatchLimit-p.dispatched < p.lookahead/2 { // raise the limit before it is reached
 			p.requestCommit()
@@ -187,6 +195,9 @@ func (p *partition) endFlight(e *entry) {
 	s := p.source
 	e.inFlight = false
 	p.inFlight--
+	if e.key != nil {
+		p.keysInFlight--
+	}
 	p.countAwaited(e)
 	p.member.decrementInFlightLocked()
 	if e.crashes > 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
 )
 
 // Drain passes up to limit unfinished jobs to store, or all if limit is 0, and commits each stored
@@ -33,6 +34,9 @@ func Drain(ctx context.Context, cfg *queue.Config, limit int, store func([]trans
 		return err
 	}
 	err = run.describe(ctx)
+	if err == nil {
+		o.state, err = saved.Read(ctx, adm, cfg.State())
+	}
 	for _, name := range cfg.Consumed(o.existing) {
 		if err == nil && run.left > 0 {
 			err = run.drainTopic(ctx, name)

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
@@ -24,6 +25,7 @@ type offline struct {
 	adm       *cluster.Admin
 	positions kadm.Offsets
 	existing  kadm.TopicDetails
+	state     *saved.State // nil unless the jobs are to be moved
 	// guest is nil unless a commit needs a membership; see guest.go.
 	guest      *kgo.Client
 	abortGuest context.CancelFunc
@@ -74,6 +76,9 @@ func (o *offline) backlogOf(ctx context.Context, topic string) (*backlog, error)
 		if commit, ok := o.committed[tp]; ok {
 			p.restore(commit, log)
 		}
+		if len(p.retries) > 0 && o.state != nil {
+			p.checkpoints = o.state.Checkpoints
+		}
 		p.next = p.progress.Base
 		b.Start[tp.number] = p.next
 		b.parts[tp.number] = p
@@ -113,6 +118,9 @@ func (e *entry) stored() transport.StoredJob {
 	if e.retry != nil && !e.foreign {
 		if job, err := core.DecodeAny(stored.Body); err == nil {
 			job.Attempt = e.retry.Attempt
+			if checkpoint := e.storedCheckpoint(); checkpoint != nil {
+				job = job.WithCheckpoint(*checkpoint)
+			}
 			stored.Body = job.Append(nil)
 		}
 	}

@@ -99,6 +99,7 @@ func (p *partition) reassignTruncated(start, end int64) *partition {
 	q.dirty = true
 	q.progress = p.progress
 	q.retries = p.retries.Below(end)
+	q.checkpoints = p.checkpoints
 	q.crashes = p.crashes.Below(end)
 	q.progress.Truncate(end)
 	q.progress.Finish(q.progress.Base, start)

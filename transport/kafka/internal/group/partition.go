@@ -13,6 +13,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
+	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
 )
 
 // partition is the state of one assignment of a partition; a reassignment gets a new value. The
@@ -24,7 +26,7 @@ type partition struct {
 	topicID   [16]byte
 	kind      topicKind
 	tierDelay time.Duration
-	strict    bool // a job partition with retry_order: strict
+	strict    bool // a job partition whose ordered records are retried in place
 	lane      core.Lane
 	lost      chan struct{} // closed when stale is set
 
@@ -43,6 +45,7 @@ type partition struct {
 	ready           []*entry
 	unfinished      int // entries in any state before finished
 	inFlight        int
+	keysInFlight    int // entries in flight that are in strict order
 	crashedInFlight int // entries in flight that have a crash count
 
 	// positionIDs is set if release 0.4.0 has begun to read this log. Its keys and records then stay valid.
@@ -72,8 +75,10 @@ type partition struct {
 	reserved           []*entry // the next commit lists them as in flight
 
 	// See strict.go and isolate.go.
-	keys    map[string]*keyQueue // nil unless some of its records are in strict order
-	blocked int                  // entries that wait in key queues
+	keys         map[string]*keyQueue // nil unless some of its records are in strict order
+	blocked      int                  // entries that wait in key queues
+	blockedBytes int
+	checkpoints  saved.Checkpoints // see strict_checkpoint.go
 	// counted has the entries in flight whose state in retries counts one crash in advance.
 	counted []*entry
 
@@ -105,7 +110,7 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 	p := &partition{
 		topicPartition: tp, source: s, member: m, topicID: topicID, leaderEpoch: -1, lost: make(chan struct{}),
 		lane: core.Lane(tp.topic + "/" + strconv.Itoa(int(tp.number))), lookahead: s.minLookahead(),
-		marker: message.LogMarker{TopicID: topicID},
+		marker: message.LogMarker{TopicID: topicID}, checkpoints: saved.Checkpoints{},
 	}
 	switch delay, isTier := s.cfg.TierDelay(tp.topic); {
 	case isTier:
@@ -113,11 +118,11 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 		p.tierDelay = delay
 	case tp.topic == s.cfg.Due():
 		p.kind = dueTopic
-	case s.cfg.StrictOrder:
+	case s.cfg.Strict == queue.StrictAll, s.cfg.Strict == queue.StrictOwn && !s.cfg.Foreign:
 		p.strict = true
 	}
 	// A process that only reads its job topics gets its published jobs through the due topic.
-	if s.cfg.StrictOrder && (p.kind == jobTopic || tp.topic == s.cfg.Inbox()) {
+	if p.strict || (s.cfg.Strict != queue.StrictNone && tp.topic == s.cfg.Inbox()) {
 		p.keys = map[string]*keyQueue{}
 	}
 	return p
@@ -130,7 +135,7 @@ func (p *partition) active() bool { return !p.stale && !p.revoking }
 // records, and an entry for each would add much to their memory. All records are loaded where
 // their due time or key decides when they run.
 func (p *partition) loadBatch() int {
-	if p.kind == jobTopic && !p.strict {
+	if p.kind == jobTopic && len(p.keys) == 0 && len(p.retries) == 0 {
 		return 64
 	}
 	return math.MaxInt
@@ -177,7 +182,7 @@ func (p *partition) load(r *kgo.Record) *entry {
 	}
 	e.retry = p.retries.Of(r.Offset)
 	e.crashes = p.crashes.RecordCount(r.Offset)
-	if p.kind != jobTopic || p.strict { // it may wait for a long time
+	if p.kind != jobTopic { // it may wait for a long time
 		e.detach()
 	}
 	switch {

@@ -113,10 +113,10 @@ func TestLowestOffsetCanAlwaysBeReserved(t *testing.T) {
 	p := testPartition(io.Discard)
 	p.strict, p.metadataFull = true, true // only the lowest offset fits
 	p.retries = offsets.Retries{{Offset: 0, Attempt: 2}}
-	lowest := &entry{part: p, record: &kgo.Record{Offset: 0}, retry: &p.retries[0]}
+	lowest := &entry{part: p, record: &kgo.Record{Offset: 0}, retry: &p.retries[0], key: &keyQueue{}}
 	p.ready = []*entry{lowest}
 	for o := range int64(offsets.MaxCrashRecords) {
-		e := &entry{part: p, record: &kgo.Record{Offset: o + 1}}
+		e := &entry{part: p, record: &kgo.Record{Offset: o + 1}, key: &keyQueue{}}
 		p.ready = append(p.ready, e)
 		if p.crashes.HasRoom(e.record.Offset, false, offsets.Limit{}) {
 			p.crashes.SetInFlight(e.record.Offset, true)

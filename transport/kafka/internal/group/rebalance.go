@@ -67,15 +67,12 @@ func (m *member) adjustFetchOffsets(ctx context.Context, assigned map[string]map
 		}
 		logs, err = m.describeAssigned(ctx, assigned, committed)
 	}
-	for tp, log := range logs {
-		p := newPartition(m, tp, log.topicID)
-		if commit, ok := committed[tp]; ok {
-			p.restore(commit, log)
-		} else {
-			p.progress.Base = s.starts.of(tp, log)
-			p.dirty = true
-		}
-		assigned[tp.topic][tp.number] = kgo.NewOffset().At(p.progress.Base)
+	parts, err := m.restoreAll(ctx, logs, committed)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range parts {
+		assigned[p.topic][p.number] = kgo.NewOffset().At(p.progress.Base)
 		s.mu.Lock()
 		p.assign()
 		s.mu.Unlock()

@@ -1,14 +1,17 @@
 package group
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Consumer groups have no delivery count. To detect jobs that crash their worker, a record is
 // reserved in the commit metadata before it is dispatched, and the next owner counts a crash for
-// each record that is reserved and unfinished. A partition that dispatches in offset order
-// reserves all offsets below a dispatch limit. The others list single records.
+// each record that is reserved and unfinished. A dispatch limit reserves all the records below it that are
+// dispatched in offset order. The others are listed singly.
 
-// reservesRecords reports whether the partition dispatches out of offset order.
-func (p *partition) reservesRecords() bool { return p.kind == dueTopic || p.strict }
+// isReservedSingly reports whether the record may be dispatched out of offset order.
+func (e *entry) isReservedSingly() bool { return e.part.kind == dueTopic || e.key != nil }
 
 // The lookahead is the distance from the last dispatched record to the next dispatch limit. A
 // small one blames few jobs for a crash. A large one needs fewer commits, so fast jobs do not
@@ -56,14 +59,17 @@ func (p *partition) maxCrashedReserved() int64 {
 	return int64(max(p.source.maxCrashedInFlight()/max(len(p.source.lanes), 1), 1))
 }
 
-// reserveRecords requests a commit that lists ready records as in flight: as many as fit for the
+// reserveRecords requests a commit that lists the ready records from first on as in flight: as many as fit for the
 // due topic, and up to minLookahead in strict order.
-func (p *partition) reserveRecords() {
-	candidates := p.ready
+func (p *partition) reserveRecords(first *entry) {
+	candidates := p.ready[slices.Index(p.ready, first):]
 	if p.strict {
 		candidates = candidates[:min(int64(len(candidates)), p.source.minLookahead())]
 	}
 	for _, e := range candidates {
+		if !e.isReservedSingly() {
+			continue
+		}
 		offset := e.record.Offset
 		noRoom := !e.reserved && !p.crashes.HasRoom(offset, offset == p.progress.Base, p.source.metadataLimit)
 		if e.isolated || noRoom || (e.crashes > 0 && len(p.reserved) >= int(p.maxCrashedReserved())) {

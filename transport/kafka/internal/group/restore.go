@@ -6,10 +6,12 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
 )
 
 type committedOffsets map[topicPartition]kadm.Offset
@@ -19,6 +21,30 @@ type logState struct {
 	topicID    [16]byte
 	start, end int64
 	epochEnd   int64 // end offset of the committed leader epoch; math.MaxInt64 if unknown
+}
+
+// restoreAll returns the partitions of a new assignment. It reads the state topic only if their commits need it.
+func (m *member) restoreAll(ctx context.Context, logs map[topicPartition]logState, committed committedOffsets) (parts []*partition, _ error) {
+	s := m.source
+	readState := sync.OnceValues(func() (*saved.State, error) { return s.cfg.ReadState(ctx) })
+	for tp, log := range logs {
+		p := newPartition(m, tp, log.topicID)
+		if commit, ok := committed[tp]; ok {
+			p.restore(commit, log)
+		} else {
+			p.progress.Base = s.starts.of(tp, log)
+			p.dirty = true
+		}
+		if len(p.retries) > 0 {
+			state, err := readState()
+			if err != nil {
+				return nil, err
+			}
+			p.checkpoints = maps.Clone(state.Checkpoints)
+		}
+		parts = append(parts, p)
+	}
+	return parts, nil
 }
 
 // restore loads the state of a new assignment from the previous owner's commit and validates

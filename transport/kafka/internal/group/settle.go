@@ -42,7 +42,13 @@ func (s *Source) SettleOne(item *core.Settlement, done func(error)) {
 	isStrictRetry := e.key != nil && item.Next != nil
 	undoesIsolation := item.Verdict == core.VerdictRelease && !item.Progressed && e.retry != nil
 	if keepsPosition || isStrictRetry || undoesIsolation {
-		s.retryInPlace(e, item, done)
+		s.storeCheckpoint(e, item.Checkpoint, func(err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			s.retryInPlace(e, item, done)
+		})
 		return
 	}
 	// A record of the due topic has a position in the order only if it was published without a delay.
@@ -62,18 +68,23 @@ func (s *Source) SettleOne(item *core.Settlement, done func(error)) {
 
 // replace produces r and then finishes e.
 func (s *Source) replace(e *entry, r *kgo.Record, done func(error)) {
-	s.confirmAssigned(e.part, func(err error) {
+	s.produceAsOwner(e.part, r, func(err error) {
 		if err != nil {
 			done(err)
 			return
 		}
-		s.Produce(r, func(err error) {
-			if err != nil {
-				done(err)
-				return
-			}
-			s.finish(e, done)
-		})
+		s.finish(e, done)
+	})
+}
+
+// produceAsOwner is Produce for a record that only the owner of p may write.
+func (s *Source) produceAsOwner(p *partition, r *kgo.Record, done func(error)) {
+	s.confirmAssigned(p, func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		s.Produce(r, done)
 	})
 }
 
@@ -126,6 +137,7 @@ func (s *Source) finishLocked(e *entry, done func(error)) {
 		p.endFlight(e)
 		p.finish(e.record.Offset, e.record.Offset+1)
 		p.unblockKey(e.key)
+		p.forgetCheckpoint(e)
 		p.resumeIfRoom()
 	}
 	p.onCommit(done)

@@ -193,8 +193,11 @@ func (s *Source) Capabilities() core.Capabilities { return Capabilities(s.cfg) }
 // Capabilities returns the capabilities of a consumer group with these settings.
 func Capabilities(cfg *queue.Config) core.Capabilities {
 	order := "jobs are ordered within a partition, and later jobs overtake a retry; with ordering: key, records without a key are not ordered"
-	if cfg.StrictOrder {
+	if cfg.Strict != queue.StrictNone {
 		order = "jobs are ordered within a partition, and later jobs wait for a retry; delayed and replayed jobs are not ordered, nor are records without a key under ordering: key"
+	}
+	if cfg.Strict == queue.StrictOwn && cfg.Binding.Content != core.ContentEnvelopes {
+		order += "; later records overtake the retry of another program's record"
 	}
 	return core.Capabilities{
 		Delay:          core.SupportEmulated,

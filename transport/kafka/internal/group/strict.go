@@ -10,9 +10,10 @@ import (
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
+	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
-// With retry_order: strict, one record per key is in flight, and a failed record is retried in
+// In strict order, one record per key is in flight, and a failed record is retried in
 // place: it stays uncommitted, and its counters and due time go into the commit metadata. An ordered job
 // that yields at a checkpoint stays in place in the same way, with any retry_order.
 
@@ -30,10 +31,16 @@ func (p *partition) isStrictFor(r *kgo.Record) bool {
 // enqueue schedules a record that has no delay, or blocks it behind its key.
 func (p *partition) enqueue(e *entry) {
 	if key, ordered := p.strictKey(e.record); ordered {
+		e.detach() // it may wait for a long time
+		if p.kind == jobTopic {
+			// It may lie below a dispatch limit without having run.
+			e.crashes = p.crashes.RecordCount(e.record.Offset)
+		}
 		e.key = p.keys[key]
 		if e.key != nil {
 			e.key.blocked = append(e.key.blocked, e)
 			p.blocked++
+			p.blockedBytes += len(e.record.Value)
 			return
 		}
 		e.key = &keyQueue{key: key}
@@ -45,18 +52,31 @@ func (p *partition) enqueue(e *entry) {
 // strictKey returns the ordering key of r, derived as in the engine. Only the engine can decode
 // another program's message, so that has none but its record key.
 func (p *partition) strictKey(r *kgo.Record) (key string, ordered bool) {
+	cfg := p.source.cfg
 	switch {
 	case !p.isStrictFor(r):
 		return "", false
-	case p.source.cfg.Binding.Ordering == core.OrderingPartition:
+	case cfg.Binding.Ordering == core.OrderingPartition:
 		return "", true
-	case len(r.Key) > 0 || p.source.cfg.Foreign:
+	case cfg.Strict == queue.StrictOwn && cfg.Binding.Content == core.ContentMixed && publishedKey(r) == "":
+		return "", false
+	case len(r.Key) > 0 || cfg.Foreign:
 		return string(r.Key), len(r.Key) > 0
 	}
-	if job, err := core.DecodeAny(r.Value); err == nil {
-		key = job.Meta.PartitionKey()
-	}
+	key = publishedKey(r)
 	return key, key != ""
+}
+
+// publishedKey returns the ordering key in an envelope, or "".
+func publishedKey(r *kgo.Record) string {
+	if !mentionsPartitionKey(r.Value) {
+		return ""
+	}
+	job, err := core.DecodeAny(r.Value)
+	if err != nil {
+		return ""
+	}
+	return job.Meta.PartitionKey()
 }
 
 // unblockKey schedules the next record of a key after the previous one has finished.
@@ -68,6 +88,7 @@ func (p *partition) unblockKey(q *keyQueue) {
 		delete(p.keys, q.key)
 		return
 	}
+	p.blockedBytes -= len(q.blocked[0].record.Value)
 	p.schedule(q.blocked[0])
 	q.blocked[0] = nil
 	q.blocked = q.blocked[1:]
@@ -110,6 +131,7 @@ func (s *Source) retryInPlace(e *entry, item *core.Settlement, done func(error))
 		r := *e.record
 		r.Value = item.Next
 		p.schedule(&entry{part: p, record: &r, key: e.key, retry: retry})
+		p.resumeIfRoom()
 		notify.Wake(s.wakeReceive)
 	}
 	p.onCommit(done)

@@ -10,7 +10,7 @@ import (
 
 var _ core.RetryHolder = (*Source)(nil)
 
-// HeldRetries implements core.RetryHolder. With retry_order: strict, a retry waits in memory and
+// HeldRetries implements core.RetryHolder. In strict order, a retry waits in memory and
 // blocks the later records of its key. The engine lists these retries to find cancelled and resumed ones.
 func (s *Source) HeldRetries() (held []*core.Delivery) {
 	s.mu.Lock()

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -38,10 +39,14 @@ func AddBlockedKeys(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, 
 		p := newPartition(scan.member, topicPartition{commit.Topic, commit.Partition}, meta.TopicID)
 		p.progress = offsets.Progress{Base: commit.At, Finished: meta.Finished}
 		p.positionIDs = meta.HasPositionIDs()
+		p.crashes = offsets.AfterHandover(meta)
 		p.retries = slices.DeleteFunc(meta.Retries, isFirstAttempt)
 		if len(p.retries) > 0 {
 			parts = append(parts, p)
 		}
+	}
+	if len(parts) == 0 && cfg.Strict == queue.StrictOwn { // Most such queues have no keys.
+		return nil
 	}
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -67,6 +72,8 @@ type keyScan struct {
 	blocked []*core.BlockedKey
 	// oldestFree is the age in seconds of the oldest unfinished job that no key holds up.
 	oldestFree float64
+	// stopped is a partition whose blocked keys hold up the other jobs too, or "".
+	stopped core.Lane
 }
 
 // read scans one of some partitions, which share the limits.
@@ -103,8 +110,17 @@ func (s *keyScan) add(ctx context.Context, p *partition, r *kgo.Record, byKey ma
 	switch {
 	case isOrdered && byKey[key] != nil:
 		byKey[key].Behind++
+		p.blocked++
+		p.blockedBytes += len(r.Value)
 	case e.retry == nil:
 		s.oldestFree = max(s.oldestFree, ageInSeconds(r))
+		if isOrdered {
+			e.key = &keyQueue{key: key}
+		}
+		hasFullWindow := !p.readsPastBlocked() && p.blocked >= p.window()
+		if hasFullWindow || !p.fitsMetadata(e) {
+			s.stopped = p.lane
+		}
 	case isOrdered:
 		blocked := &core.BlockedKey{Key: key, JobID: s.source.cfg.Binding.JobIDOf(ctx, e.delivery()), Held: e.isHeld()}
 		if key == "" { // The whole partition is ordered.
@@ -128,6 +144,9 @@ func (s *keyScan) summarize(stats *core.QueueStats) {
 	// Many retries can fill the commit metadata, and then the jobs of other keys wait too.
 	if stats.OldestSeconds != nil {
 		stats.OldestSeconds = new(max(*stats.OldestSeconds, s.oldestFree))
+	}
+	if s.stopped != "" {
+		stats.Blocked = fmt.Sprintf("partition %s runs only its retries, because Kafka can keep track of no more blocked keys and jobs behind them", s.stopped)
 	}
 	var backlogs []core.KeyBacklog
 	var blocked []core.BlockedKey

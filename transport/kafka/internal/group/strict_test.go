@@ -221,22 +221,22 @@ func TestRejectedDeadLetterBlocksItsKey(t *testing.T) {
 	q.Done(s, q.Expect(s, "a2")...)
 }
 
-func TestBlockedRecordsFillTheWindow(t *testing.T) {
+func TestRecordsBehindARetryHaveAMemoryLimit(t *testing.T) {
 	t.Parallel()
 	const window, n = 10, 400
 	q := newStrictQueue(t, kafka.Options{Window: window})
 	var records []*kgo.Record
 	for i := range n {
-		records = append(records, &kgo.Record{Topic: q.Topic, Key: []byte("a"), Value: []byte(strings.Replace(testqueue.Job(fmt.Sprintf("a%03d", i)), `"n":`, `"x":"`+testqueue.RandomHex(4<<10)+`","n":`, 1))})
+		records = append(records, &kgo.Record{Topic: q.Topic, Key: []byte("a"), Value: []byte(strings.Replace(testqueue.Job(fmt.Sprintf("a%03d", i)), `"n":`, `"x":"`+testqueue.RandomHex(32<<10)+`","n":`, 1))})
 	}
 	records[n-1].Key = []byte("b")
 	q.Produce(records...)
 	s, _, _ := q.Open()
 	first := q.Expect(s, "a000")[0]
 	q.MustSettle(s, testqueue.Retry(t, first, 2, time.Hour))
-	testqueue.Eventually(t, "the partition is paused", s.FetchPaused)
-	if p := s.State(); p.HasRoom || p.Blocked != p.Unfinished-1 {
-		t.Errorf("%+v, want no room and all but one record blocked", p)
+	testqueue.Eventually(t, "the partition is paused", func() bool { return s.FetchPaused() && !s.State().HasRoom })
+	if p := s.State(); p.Blocked != p.Unfinished-1 {
+		t.Errorf("%+v, want all but one record blocked", p)
 	}
 	q.ReceiveNothing(s, 500*time.Millisecond)
 	s = reopenWithRetriesDue(q, s)
@@ -297,8 +297,8 @@ func TestDispatchWaitsForItsReservationCommit(t *testing.T) {
 	proxy.Resume(testproxy.ToServer)
 	ds := q.Expect(s, "a1", "b1")
 	_, meta := q.Committed(q.Topic, 0)
-	if want := []offsets.CrashRecord{{Offset: 0, InFlight: true}, {Offset: 2, InFlight: true}}; !slices.Equal(meta.Records, want) || meta.DispatchLimit > 0 {
-		t.Errorf("committed reservations %+v and dispatch limit %d, want %+v", meta.Records, meta.DispatchLimit, want)
+	if want := []offsets.CrashRecord{{Offset: 0, InFlight: true}, {Offset: 2, InFlight: true}}; !slices.Equal(meta.Records, want) {
+		t.Errorf("committed reservations %+v, want %+v", meta.Records, want)
 	}
 	q.MustSettle(s, testqueue.Retry(t, ds[0], 2, 0))
 	q.Expect(s, "a1")

@@ -4,6 +4,7 @@ package offsets
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 )
 
@@ -75,6 +76,19 @@ func (p *Progress) Top() int64 {
 	}
 	return p.Finished[len(p.Finished)-1].To
 }
+
+// RangeBytes returns the size of the finished offsets in the metadata, if they are encoded as ranges.
+func (p *Progress) RangeBytes() (size int64) {
+	at := p.Base
+	for _, r := range p.Finished {
+		size += VarintSize(r.From-at) + VarintSize(r.To-r.From)
+		at = r.To
+	}
+	return size
+}
+
+// VarintSize returns the size of a number in the metadata.
+func VarintSize(n int64) int64 { return int64(bits.Len64(uint64(n)|1)+6) / 7 }
 
 // Truncate forgets finished offsets from end on, after the log was truncated there.
 func (p *Progress) Truncate(end int64) {

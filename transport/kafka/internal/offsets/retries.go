@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Retry is the state of a record that is retried in place (retry_order: strict). The
+// Retry is the state of a record that is retried in place. The
 // log only has the body of the first attempt, so the counters and the due time are stored
 // in the commit metadata.
 type Retry struct {

@@ -9,11 +9,24 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // DefaultSessionTimeout is Kafka's default for both group protocols.
 const DefaultSessionTimeout = 45 * time.Second
+
+// Strictness says which of the ordered records block their key while they wait for a retry.
+type Strictness uint8
+
+const (
+	// StrictNone is retry_order: relaxed.
+	StrictNone Strictness = iota
+	// StrictOwn is the default: the jobs that were published with a key, but not other programs' records.
+	StrictOwn
+	// StrictAll applies if the user has set an ordering, or retry_order: strict.
+	StrictAll
+)
 
 // Config is a binding with its kafka.Options resolved. It is immutable.
 type Config struct {
@@ -31,7 +44,7 @@ type Config struct {
 	StartLatest  bool // start: latest
 	// StartTime is nil unless start is a time or an age.
 	StartTime        func() time.Time
-	StrictOrder      bool // retry_order: strict
+	Strict           Strictness
 	Window           int
 	InstanceID       string // group.instance.id of this replica; empty for a dynamic member
 	SessionTimeout   time.Duration
@@ -64,6 +77,15 @@ func (c *Config) UseAdmin(f func(*cluster.Admin) error) error {
 	err = f(adm)
 	c.Cluster.NoteError(err)
 	return err
+}
+
+// ReadState reads the group's state topic.
+func (c *Config) ReadState(ctx context.Context) (state *saved.State, err error) {
+	err = c.UseAdmin(func(adm *cluster.Admin) (err error) {
+		state, err = saved.Read(ctx, adm, c.State())
+		return err
+	})
+	return state, err
 }
 
 // WithAdmin is UseAdmin with a context that has a timeout.

@@ -16,22 +16,25 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // Queue is a job topic with its own group.
 type Queue struct {
 	*testing.T
-	Server   *testkafka.Server
-	Topic    string
-	Options  kafka.Options
-	Ordering core.Ordering
-	Decoder  core.Decoder // makes the queue foreign
-	Client   *kgo.Client  // produces to the partition set in each record
-	Admin    *kadm.Client
-	Logs     *Log
+	Server              *testkafka.Server
+	Topic               string
+	Options             kafka.Options
+	Ordering            core.Ordering
+	RetryOrderIsAssumed bool
+	Decoder             core.Decoder // makes the queue foreign
+	Client              *kgo.Client  // produces to the partition set in each record
+	Admin               *kadm.Client
+	Logs                *Log
 	// LastDriver is the driver of the source that was opened last.
 	LastDriver *kafka.Driver
 }
@@ -81,6 +84,7 @@ func (q *Queue) Topics() topics.Set {
 // Binding returns a binding with 8 slots that logs to q.Logs.
 func (q *Queue) Binding() core.Binding {
 	b := core.Binding{Process: "job", Queue: q.Topic, Concurrency: 8, Ordering: q.Ordering, Logger: slog.New(slog.NewTextHandler(q.Logs, nil))}
+	b.RetryOrderIsAssumed = q.RetryOrderIsAssumed
 	return core.Parser{Decoder: q.Decoder}.Bind(b)
 }
 
@@ -158,6 +162,14 @@ func (q *Queue) Committed(topic string, partition int32) (offsets.Progress, *off
 		q.Fatalf("the commit of %s/%d has the metadata %q", topic, partition, commit.Metadata)
 	}
 	return offsets.Progress{Base: commit.At, Finished: meta.Finished}, meta
+}
+
+// State reads the group's state topic.
+func (q *Queue) State() *saved.State {
+	q.Helper()
+	state, err := saved.Read(q.Context(), new(cluster.Config).AdminOf(q.Client), q.Topics().State())
+	testenv.Must(q.T, err)
+	return state
 }
 
 // DeleteTopic deletes a topic and waits until it is gone from the metadata.

@@ -2,6 +2,7 @@ package testqueue
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -101,3 +102,6 @@ func (w *Worker) Count() int {
 
 // Succeed is a handler that does nothing.
 func Succeed(context.Context, *core.Job) error { return nil }
+
+// Fail is a handler that asks for a retry.
+func Fail(context.Context, *core.Job) error { return errors.New("busy") }

@@ -49,7 +49,7 @@ type State struct {
 func (t Set) Describe(ctx context.Context, adm *cluster.Admin, search Search) (state State, err error) {
 	state.Details, err = t.Existing(ctx, adm, search)
 	if err == nil {
-		state.Configs, err = t.describeConfigs(ctx, adm, append(t.Consumed(state.Details), t.Dead(), t.DeadState())...)
+		state.Configs, err = t.describeConfigs(ctx, adm, append(t.Consumed(state.Details), t.Dead(), t.DeadState(), t.State())...)
 	}
 	return state, err
 }
@@ -105,12 +105,20 @@ func (c *topicCheck) add(check string, severity transport.Severity, config, want
 	}})
 }
 
+// lossOfState says what happens if one of the compacted topics loses records.
+func (t Set) lossOfState(topic string) string {
+	if topic == t.State() {
+		return "finished work can run again"
+	}
+	return "replayed dead letters can reappear"
+}
+
 func (c *topicCheck) cleanup() {
 	policy := c.configs[ConfigCleanup]
 	compacts := strings.Contains(policy, "compact")
 	severity, consequence := transport.SeverityDataLoss, "Kafka deletes jobs that exceed this limit, finished or not"
-	if c.name == c.DeadState() {
-		severity, consequence = transport.SeverityError, "replayed and purged dead letters can reappear"
+	if c.isCompacted(c.name) {
+		severity, consequence = transport.SeverityError, c.lossOfState(c.name)
 		if !compacts {
 			c.add(CheckCompaction, severity, ConfigCleanup, "compact", consequence)
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
-// stateSegmentBytes bounds the uncompacted part of the state topic, which every dlq
-// command reads: only closed segments are compacted.
+// stateSegmentBytes bounds the uncompacted part of a state topic, which its users
+// read whole: only closed segments are compacted.
 const stateSegmentBytes = "2097152"
 
 // envelopeGrowth is how much larger than another program's message its envelope can be. That holds
@@ -95,7 +95,8 @@ func (t Set) createMissing(ctx context.Context, adm *cluster.Admin, existing kad
 	settings[ConfigCleanup] = new("compact")
 	optional[configSegmentBytes] = new(stateSegmentBytes)
 	optional[configDirtyRatio] = new("0.1")
-	if err := create(1, t.DeadState()); err != nil {
+	compacted := slices.DeleteFunc(t.Owned(), func(name string) bool { return !t.isCompacted(name) })
+	if err := create(1, compacted...); err != nil {
 		return err
 	}
 	return t.awaitLeaders(ctx, adm)

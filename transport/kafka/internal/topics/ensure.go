@@ -58,6 +58,8 @@ func (t Set) Ensure(ctx context.Context, adm *cluster.Admin, consumer bool) (Inf
 	if err != nil {
 		return info, err
 	}
+	// A publisher must not fail for a topic that an earlier release did not have.
+	t.OmitsState = !consumer && (t.OmitsState || existing.Has(t.Due()))
 	if t.Declare == DeclareAuto {
 		info.Refused, err = t.Create(ctx, adm, existing)
 		if err != nil {
@@ -78,14 +80,14 @@ func (t Set) Ensure(ctx context.Context, adm *cluster.Admin, consumer bool) (Inf
 }
 
 // requireTopics returns an error if a required topic does not exist. With declare: none only the
-// topic that receives published jobs and, for a consumer, the due topic are required: a member
-// without a topic cannot join. The due topic receives delayed jobs from the retry tiers.
+// topic that receives published jobs and, for a consumer, the due and state topics are required:
+// a member without a topic cannot join. The due topic receives delayed jobs from the retry tiers.
 func (t Set) requireTopics(existing kadm.TopicDetails, consumer bool) error {
 	needed := t.Owned()
 	if t.Declare == DeclareNone {
 		needed = []string{t.Inbox()}
 		if consumer {
-			needed = append(needed, t.Due())
+			needed = append(needed, t.Due(), t.State())
 		}
 	}
 	for _, name := range needed {
@@ -99,7 +101,7 @@ func (t Set) requireTopics(existing kadm.TopicDetails, consumer bool) error {
 // checkConfigs reads the size limits, rejects topics that would lose jobs, and returns the
 // configs by topic.
 func (t Set) checkConfigs(ctx context.Context, adm *cluster.Admin, info Info) (map[string]map[string]string, error) {
-	names := slices.Concat(info.Jobs, info.Retries, []string{t.Dead(), t.DeadState()})
+	names := slices.Concat(info.Jobs, info.Retries, []string{t.Dead(), t.DeadState(), t.State()})
 	settings, err := t.describeConfigs(ctx, adm, names...)
 	if err != nil {
 		if t.Declare == DeclareNone {
@@ -115,9 +117,9 @@ func (t Set) checkConfigs(ctx context.Context, adm *cluster.Admin, info Info) (m
 			continue
 		}
 		compacts := strings.Contains(configs[ConfigCleanup], "compact")
-		switch isState := name == t.DeadState(); {
+		switch isState := t.isCompacted(name); {
 		case isState && !compacts:
-			return nil, core.Setupf("topic %s has cleanup.policy %s, so replayed dead letters can reappear: set it to compact", name, configs[ConfigCleanup])
+			return nil, core.Setupf("topic %s has cleanup.policy %s, so %s: set it to compact", name, configs[ConfigCleanup], t.lossOfState(name))
 		case isState && configs[ConfigCleanup] == "compact":
 			continue
 		case !isState && compacts:

@@ -39,6 +39,7 @@ func (t Set) objects(jobTopics []string) []transport.Object {
 	for _, step := range t.Ladder.Steps() {
 		add(t.Tier(step), "delayed jobs and retries that wait "+tier.Name(step), t.Partitions, unlimited())
 	}
+	add(t.State(), "the group's checkpoints", 1, map[string]string{ConfigCleanup: "compact"})
 	add(t.Dead(), "dead letters", 1, unlimited())
 	add(t.DeadState(), "marks of replayed and purged dead letters", 1, map[string]string{ConfigCleanup: "compact"})
 	return objects

@@ -40,6 +40,8 @@ type Set struct {
 	Partitions int
 	// Replication is the replication factor of new topics. 0 selects 3, or the number of brokers if that is lower.
 	Replication int
+	// OmitsState leaves State out of the topics that must exist. Only workers need it.
+	OmitsState bool
 }
 
 // Prefix starts the names of the process's own topics. It has the queue and the group, so no two processes share it.
@@ -69,6 +71,15 @@ func (t Set) Due() string { return t.retryPrefix() + "due" }
 
 // Tier is the topic of jobs that wait for the given delay tier.
 func (t Set) Tier(step time.Duration) string { return t.retryPrefix() + tier.Name(step) }
+
+// State is the compacted topic of package saved. Its name lets the ACLs of the retry topics cover it.
+func (t Set) State() string { return t.Prefix() + StateSuffix }
+
+// StateSuffix ends the name of each Set.State.
+const StateSuffix = ".retry.state"
+
+// isCompacted reports whether a topic is one of the two with state.
+func (t Set) isCompacted(topic string) bool { return topic == t.DeadState() || topic == t.State() }
 
 // Dead is the dead-letter topic.
 func (t Set) Dead() string { return t.Prefix() + ".dead" }
@@ -102,7 +113,7 @@ func (t Set) IsRetry(topic string) bool {
 
 // IsOwn reports whether a topic is one for the process's retries or dead letters.
 func (t Set) IsOwn(topic string) bool {
-	return t.IsRetry(topic) || topic == t.Dead() || topic == t.DeadState()
+	return t.IsRetry(topic) || topic == t.Dead() || t.isCompacted(topic)
 }
 
 // Consumes reports whether the group consumes a topic.
@@ -111,6 +122,9 @@ func (t Set) Consumes(topic string) bool { return t.IsJobTopic(topic) || t.IsRet
 // Owned returns the topics that the process creates.
 func (t Set) Owned() []string {
 	names := append([]string{t.Dead(), t.DeadState()}, t.Retries()...)
+	if !t.OmitsState {
+		names = append(names, t.State())
+	}
 	if t.OwnsJobTopic() {
 		return append([]string{t.Topic}, names...)
 	}

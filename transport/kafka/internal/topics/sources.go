@@ -14,7 +14,7 @@ import (
 // This file selects the job topics: the queue's own topic, a list, or the matches of a pattern.
 
 // ownTopic matches the retry and dead-letter topics of any process.
-var ownTopic = regexp.MustCompile(`^.+\.[\w-]+\.(dead|dead\.state|retry\.due|retry\.[0-9][0-9.hms]*[hms])$`)
+var ownTopic = regexp.MustCompile(`^.+\.[\w-]+\.(dead|dead\.state|retry\.due|retry\.state|retry\.[0-9][0-9.hms]*[hms])$`)
 
 // CompilePattern compiles an expression so that it matches whole names.
 func CompilePattern(expression string) (*regexp.Regexp, error) {
