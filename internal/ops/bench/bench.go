@@ -117,7 +117,7 @@ func newBench(s *host.Service, model *config.Process, temporary core.Binding, op
 	process := &config.Process{Spec: processes.Spec{
 		Name: temporary.Process, Transport: model.Transport, Queue: temporary.Queue, Options: temporary.Options, MaxSize: model.MaxSize,
 		Concurrency: cmp.Or(opts.Concurrency, model.Concurrency), Priority: temporary.Priority, Ordering: temporary.Ordering, Accept: temporary.Accept,
-		RetryOrder: temporary.RetryOrder, FairBy: temporary.FairBy, OrderBy: temporary.OrderBy,
+		RetryOrder: temporary.RetryOrder, RetryOrderIsAssumed: temporary.RetryOrderIsAssumed, FairBy: temporary.FairBy, OrderBy: temporary.OrderBy,
 	}}
 	b := &bench{opts: opts, process: process.Name, started: make(chan time.Time, 1)}
 	b.payload = []byte(`["` + strings.Repeat("x", max(opts.PayloadSize-len(`[""]`), 0)) + `"]`)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
@@ -46,7 +47,7 @@ func printExplanation(w io.Writer, e describe.Explanation) {
 	if e.OrderBy != "" {
 		fmt.Fprintf(w, "The ordering key is %s.\n", app.QuoteUnsafe(e.OrderBy))
 	}
-	if e.RetryOrder != "" {
+	if e.RetryOrder == core.RetryStrict || e.RetryOrder == core.RetryHold {
 		fmt.Fprintln(w, "The later jobs of a key wait for its retry.")
 	}
 	if e.FairBy != "" {
