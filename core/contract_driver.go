@@ -107,9 +107,21 @@ type Binding struct {
 	OrderBy string
 	// StopOnOutage asks for Delivery.Lapsed on every message. A source that closes Lost in time needs none.
 	StopOnOutage bool
+	// Subscriber is set only for a source.
+	Subscriber Subscriber
 
 	// parser is set by Parser.Bind if the queue is keyed.
 	parser *Parser
+}
+
+// Subscriber describes a process to a broker that keeps finished messages, and a position for each group of readers.
+type Subscriber struct {
+	// MayBeRenamed means that the user has chosen the process's name, and may have changed it.
+	MayBeRenamed bool
+	// Handlers has a digest of each handler, which a rename does not change.
+	Handlers []string
+	// Peers are the groups of the config's other processes that read the same messages.
+	Peers []string
 }
 
 // Validate returns a *SetupError if the binding names no queue. Drivers call it

@@ -21,6 +21,8 @@ type Extension struct {
 	Checkpoints CheckpointStore
 	// Witness keeps lost connections from counting as crashes. The first extension that has one counts.
 	Witness CrashWitness
+	// Subscriber supplies Binding.Subscriber for each new subscription.
+	Subscriber func() Subscriber
 	// HandledElsewhere reports whether another host of the process handles a type that this one does not. Such a job is
 	// deferred. While it cannot tell, it returns the error of [Postpone].
 	// isFinal means that the job ends if the answer is no, which is then worth a wait.

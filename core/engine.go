@@ -111,6 +111,11 @@ func (e *Engine) open(ctx context.Context) (*subscription, error) {
 	s := e.settings
 	binding := s.Binding
 	binding.Concurrency = e.Concurrency()
+	for _, x := range s.Extensions {
+		if x.Subscriber != nil {
+			binding.Subscriber = x.Subscriber()
+		}
+	}
 	source, err := s.Driver.OpenSource(ctx, binding, notices{engine: e})
 	if err != nil {
 		return nil, err

@@ -46,7 +46,7 @@ func TestAProcessOnKafkaHasTheDefaultsThatItShows(t *testing.T) {
 	t.Parallel()
 	c := mustLoad(t, onKafka("redis: {prefix: x}"), nil)
 	want := kafka.Options{
-		Group: "p", Start: "earliest", Declare: "auto", Window: 2000, Protocol: "classic", Mode: "group",
+		Start: "earliest", Declare: "auto", Window: 2000, Protocol: "classic", Mode: "group",
 		SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
 	}
 	p := c.Process("p")

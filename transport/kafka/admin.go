@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/retention"
 )
 
 var (
@@ -39,7 +40,12 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 func (d *Driver) Diagnose(ctx context.Context, b core.Binding) (findings []transport.Finding, err error) {
 	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (err error) {
 		findings, err = inspect.Diagnose(ctx, cfg, adm)
-		return err
+		if err != nil {
+			return err
+		}
+		kept, _ := retention.Check(ctx, cfg, adm) // The other checks report a topic or group that cannot be read.
+		findings = append(findings, kept...)
+		return nil
 	})
 	return findings, err
 }

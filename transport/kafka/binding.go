@@ -27,7 +27,7 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 			OwnPrefix: o.OwnPrefix, Topics: o.Topics, Foreign: b.Content == core.ContentForeign,
 			Declare: string(o.Declare), Partitions: o.Partitions, Replication: o.Replication,
 		},
-		Cluster: d.clusterOf(o), Binding: b, Remembered: o.remembered,
+		Cluster: d.clusterOf(o), Binding: b, Remembered: o.remembered, GroupIsDefault: o.Group == "",
 		Share: o.Mode == ModeShare, NextProtocol: o.Protocol == ProtocolNext,
 		StartLatest: o.Start == StartLatest, StartTime: o.Start.time(), Strict: strictnessOf(b, o),
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,
@@ -78,6 +78,7 @@ func subscriptionOf(cfg *queue.Config, o Options) subscription {
 	o.Partitions = 0
 	o.Replication = 0
 	o.Start = ""
+	o.Group = cfg.Group
 	s := subscription{options: o, queue: cfg.Topic, content: cfg.Binding.Content, accept: cfg.Accept, strict: cfg.Strict}
 	if cfg.Strict != queue.StrictNone {
 		s.strictBy = cfg.Binding.Ordering

@@ -99,6 +99,15 @@ func (d *Driver) Positions(ctx context.Context, b core.Binding) (hasOwn bool, ot
 	return hasOwn, others, err
 }
 
+// FindRename lets the doctor say what a host would refuse. It is not for applications.
+func (d *Driver) FindRename(ctx context.Context, b core.Binding) (rename *address.Rename, err error) {
+	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (err error) {
+		rename, err = inspect.FindRename(ctx, cfg, adm)
+		return err
+	})
+	return rename, err
+}
+
 // Progress lets a host remember which jobs of a previous address are finished. It is not for applications.
 func (d *Driver) Progress(ctx context.Context, b core.Binding, stored json.RawMessage) (address.Progress, error) {
 	var read inspect.Progress

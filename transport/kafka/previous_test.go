@@ -107,6 +107,7 @@ func TestRememberedOffsetsReplaceExpiredOnes(t *testing.T) {
 	testenv.Must(t, err)
 
 	forget(q, 0)
+	q.DeleteTopic(q.Topics().State()) // An earlier release had none.
 	unaided, err := d.Progress(t.Context(), b, nil)
 	if err != nil || unaided.Doubtful(false) != 3 {
 		t.Errorf("without the copy: %+v, %v; want 3 doubtful jobs", unaided, err)

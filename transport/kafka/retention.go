@@ -9,10 +9,23 @@ import (
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/retention"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-var _ transport.Retainer = (*Driver)(nil)
+var (
+	_ transport.Retainer = (*Driver)(nil)
+	_ transport.Trimmer  = (*Driver)(nil)
+)
+
+// CheckTrimming implements transport.Trimmer.
+func (d *Driver) CheckTrimming(ctx context.Context, b core.Binding) (findings []transport.Finding, err error) {
+	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (err error) {
+		findings, err = retention.Check(ctx, cfg, adm)
+		return err
+	})
+	return findings, err
+}
 
 // DescribeRetention implements transport.Retainer.
 func (d *Driver) DescribeRetention(ctx context.Context, b core.Binding) (string, error) {
@@ -20,7 +33,7 @@ func (d *Driver) DescribeRetention(ctx context.Context, b core.Binding) (string,
 	err := d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
 		state, err := cfg.Describe(ctx, adm, topics.Search{})
 		for _, topic := range cfg.JobTopics(state.Details) {
-			places = append(places, "in topic "+topic+" "+endOfRetention(state.Retention(topic)))
+			places = append(places, "in topic "+topic+" "+endOfRetention(state, topic))
 		}
 		return err
 	})
@@ -28,9 +41,13 @@ func (d *Driver) DescribeRetention(ctx context.Context, b core.Binding) (string,
 	return "Kafka keeps the messages " + strings.Join(places, ", and "), err
 }
 
-func endOfRetention(retention time.Duration) string {
-	if retention == 0 {
+func endOfRetention(state topics.State, topic string) string {
+	if limit := state.DefaultRetention(topic); state.IsManaged(topic) && limit > 0 {
+		return "until " + time.Now().Add(limit+retention.Interval).UTC().Format(time.RFC3339) + " plus its segment.ms, or until every group has finished them if that is later"
+	}
+	limit := state.Retention(topic)
+	if limit == 0 {
 		return "until you delete its records or set its retention.ms"
 	}
-	return "until " + time.Now().Add(retention).UTC().Format(time.RFC3339) + " plus its segment.ms"
+	return "until " + time.Now().Add(limit).UTC().Format(time.RFC3339) + " plus its segment.ms"
 }

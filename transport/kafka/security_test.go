@@ -231,6 +231,8 @@ func documentedACLs(t *testing.T, role, topic, group string) []testkafka.ACL {
 			acl.Groups = name
 		case "txn":
 			acl.TxnIDs = name
+		case "cluster":
+			acl.Cluster = true
 		}
 		for _, word := range words[3:] {
 			acl.Operations = append(acl.Operations, operations[word])
@@ -325,7 +327,7 @@ func minimalACLs(t *testing.T, s *testkafka.Secured) {
 			for left := range len(documentedACLs(t, role, topic, "g")) + 1 {
 				user := fmt.Sprintf("%s-without-%d", role, left)
 				b := bindingOf(topic, user)
-				if err := publish(t.Context(), super, b, time.Hour); err != nil { // creates the topics
+				if err := super.ApplyTopology(t.Context(), b); err != nil {
 					t.Fatal(err)
 				}
 				acls := documentedACLs(t, role, topic, user)

@@ -6,6 +6,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
+	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/share"
 )
@@ -29,6 +30,13 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	defer release()
 	if err := checkProtocol(ctx, cfg, adm); err != nil {
 		return nil, err
+	}
+	rename, err := inspect.FindRename(ctx, cfg, adm)
+	if err != nil {
+		return nil, err
+	}
+	if rename != nil {
+		return nil, core.Setupf("%s: %s", rename.Problem, rename.Choices)
 	}
 	info, err := cfg.Ensure(ctx, adm, true)
 	if err != nil {

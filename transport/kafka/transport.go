@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -79,7 +80,6 @@ func configKeys() []schema.Key {
 }
 
 func configure(p transport.Process) any {
-	p.SetDefault("kafka.group", p.Name())
 	o := Options{
 		Group:            transport.Get[string](p, "kafka.group"),
 		OwnPrefix:        transport.Get[string](p, "own_prefix"),
@@ -100,7 +100,8 @@ func configure(p transport.Process) any {
 		Compression:      transport.Get[string](p, "kafka.compression"),
 		OAuth:            configureOAuth(p),
 	}
-	if transport.IsEmbedded(p.URL()) { // a single node without topics or logins
+	p.SetDefault("kafka.group", p.Name()) // Options.Group stays empty, which tells that the user has not chosen it.
+	if transport.IsEmbedded(p.URL()) {    // a single node without topics or logins
 		o.Replication = 0
 		o.Declare = DeclareAuto
 		o.OAuth = OAuth{}
@@ -139,7 +140,7 @@ func configureOAuth(p transport.Process) OAuth {
 func validateTopics(p transport.Process, o Options) {
 	key, problem, found := o.topicsProblem()
 	if !found {
-		key, problem, found = namesProblem(topics.Set{Topic: transport.Get[string](p, "queue"), Topics: o.Topics, Group: o.Group, OwnPrefix: o.OwnPrefix})
+		key, problem, found = namesProblem(topics.Set{Topic: transport.Get[string](p, "queue"), Topics: o.Topics, Group: cmp.Or(o.Group, p.Name()), OwnPrefix: o.OwnPrefix})
 	}
 	if found {
 		p.Errorf(key, "%s", problem)

@@ -15,7 +15,7 @@ var _ address.WorkerFinder = (*Driver)(nil)
 // HasWorkers reports whether any program reads the queue of b. It is not for applications.
 func (d *Driver) HasWorkers(ctx context.Context, b core.Binding) (found bool, _ error) {
 	err := d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
-		found = inspect.CountReaders(ctx, cfg, adm, cfg.Consumes) > 0
+		found = inspect.HasWorker(ctx, cfg, adm)
 		return nil
 	})
 	return found, err

@@ -32,7 +32,12 @@ type PositionKeeper interface {
 	Positions(ctx context.Context, b core.Binding) (hasOwn bool, others []string, err error)
 	// Progress reads the positions of the group of b. layout is a stored Location.Layout, or nil.
 	Progress(ctx context.Context, b core.Binding, layout json.RawMessage) (Progress, error)
+	// FindRename returns nil unless a source would refuse b as a renamed process; see core.Subscriber.
+	FindRename(ctx context.Context, b core.Binding) (*Rename, error)
 }
+
+// Rename describes a process that would repeat the jobs which it has finished under another name.
+type Rename struct{ Problem, Choices string }
 
 // Progress describes the positions of a group, which the broker forgets some time after the last worker has left.
 type Progress struct {

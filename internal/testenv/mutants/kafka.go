@@ -18,7 +18,15 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a record is committed although its successor was not stored", file: dir + "group/settle.go", pkg: pkg, test: "TestMissingDeadLetterTopicLeavesTheJobUncommitted",
-			old: "			if err != nil {\n				done(err)\n				return\n			}\n			s.finish(e, done)\n", new: "			s.finish(e, done)\n",
+			old: "		if err != nil {\n			done(err)\n			return\n		}\n		s.finish(e, done)\n", new: "		s.finish(e, done)\n",
+		},
+		{
+			bug: "Kafka: retention deletes the jobs of an expired group", file: dir + "retention/readers.go", pkg: "./transport/kafka", test: "TestOnlyOldRecordsThatEveryGroupHasFinishedAreDeleted",
+			old: "r.addState(state, name, topic)", new: "_ = state",
+		},
+		{
+			bug: "Kafka: a crash counts against the jobs behind a key", file: dir + "group/strict.go", pkg: pkg, test: "TestCrashIsNotCountedAgainstTheJobsBehindAKey",
+			old: "e.crashes = p.crashes.RecordCount(e.record.Offset)", new: "",
 		},
 		{
 			bug: "Kafka: a recreated topic resumes at the old offset", file: dir + "group/restore.go", pkg: pkg, test: "TestRecreatedTopicIsReadFromItsStart",
@@ -62,7 +70,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a missing due topic is not reported", file: dir + "topics/ensure.go", pkg: "./transport/kafka", test: "TestDeclareNoneRequiresOnlyTheJobAndDueTopics",
-			old: "			needed = append(needed, t.Due())\n", new: "",
+			old: "			needed = append(needed, t.Due(), t.State())\n", new: "",
 		},
 		{
 			bug: "Kafka: the producer keeps the id of a deleted topic", file: dir + "producer/options.go", pkg: pkg, test: "TestRecreatedDeadLetterTopicNeedsNoRestart",
@@ -86,7 +94,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a record is dispatched before its reservation is committed", file: dir + "group/dispatch.go", pkg: pkg, test: "TestDispatchWaitsForItsReservationCommit",
-			old: "p.reserveRecords()\n", new: "p.reserveRecords()\nreturn e\n",
+			old: "p.reserveRecords(e)\n", new: "p.reserveRecords(e)\nreturn e\n",
 		},
 		{
 			bug: "Kafka: an isolated copy can run before its original is committed", file: dir + "topics/route.go", pkg: pkg, test: "TestIsolatedJobCountsACrashOnlyIfItRan",

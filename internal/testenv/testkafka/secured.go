@@ -1,6 +1,7 @@
 package testkafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,6 +105,7 @@ type ACL struct {
 	Topics     []string
 	Groups     []string
 	TxnIDs     []string // transactional ids
+	Cluster    bool
 }
 
 // Allow creates ACLs for a user and waits until they apply.
@@ -158,16 +160,19 @@ func (r ACL) builders(user string) []*kadm.ACLBuilder {
 		for _, name := range names {
 			pattern := kadm.ACLPatternLiteral
 			prefix, isPrefix := strings.CutSuffix(name, "*")
-			if isPrefix {
+			if isPrefix && prefix != "" {
 				pattern = kadm.ACLPatternPrefixed
 			}
 			b := kadm.NewACLs().Allow("User:" + user).AllowHosts().Operations(r.Operations...).ResourcePatternType(pattern)
-			all = append(all, to(b, prefix))
+			all = append(all, to(b, cmp.Or(prefix, name)))
 		}
 	}
 	add(r.Topics, (*kadm.ACLBuilder).Topics)
 	add(r.Groups, (*kadm.ACLBuilder).Groups)
 	add(r.TxnIDs, (*kadm.ACLBuilder).TransactionalIDs)
+	if r.Cluster {
+		add([]string{"kafka-cluster"}, func(b *kadm.ACLBuilder, _ ...string) *kadm.ACLBuilder { return b.Clusters() })
+	}
 	return all
 }
 

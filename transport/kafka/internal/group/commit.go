@@ -251,6 +251,7 @@ func (m *member) applyCommit(snap *snapshot) {
 		}
 	default:
 		m.touchSessionLocked()
+		m.source.notePositionLocked(snap)
 		// A partition that became stale meanwhile may be truncated, with new records at these offsets.
 		if p.kind != jobTopic && (snap.final || !p.stale) && !snap.isRefresh {
 			m.trimOffsets[p] = snap.offset.Offset

@@ -155,6 +155,9 @@ func (o *offline) commitSnapshots(ctx context.Context, snaps snapshots) error {
 			err = cmp.Or(err, snap.err)
 			snap.err = nil
 		}
+		if err == nil {
+			return o.savePositions(ctx, snaps)
+		}
 		if !isRebalanceError(err) || !wait.Sleep(ctx, commitBackoff(err)) {
 			return err
 		}

@@ -64,6 +64,8 @@ type partition struct {
 	// waitingSince is when the first of the callbacks was added.
 	waitingSince time.Time
 
+	position saved.Position // the last one that was passed to save.go
+
 	// See reserve.go.
 	dispatched int64 // offset after the highest dispatched record
 	// dispatchLimit is the highest limit that was committed. Only lower offsets may be dispatched.

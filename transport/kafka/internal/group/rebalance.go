@@ -212,6 +212,7 @@ func (p *partition) unassign() {
 	s.inFlight -= p.inFlight
 	s.crashedInFlight -= p.crashedInFlight
 	delete(m.parts[p.topic], p.number)
+	delete(s.unsaved, p.topicPartition)
 	s.lanes = slices.DeleteFunc(s.lanes, func(q *partition) bool { return q == p })
 	close(p.lost)
 	for _, done := range p.callbacks {

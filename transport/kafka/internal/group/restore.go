@@ -23,17 +23,25 @@ type logState struct {
 	epochEnd   int64 // end offset of the committed leader epoch; math.MaxInt64 if unknown
 }
 
-// restoreAll returns the partitions of a new assignment. It reads the state topic only if their commits need it.
+// restoreAll returns the partitions of a new assignment. It reads the state topic only for a missing commit or a retry.
 func (m *member) restoreAll(ctx context.Context, logs map[topicPartition]logState, committed committedOffsets) (parts []*partition, _ error) {
 	s := m.source
 	readState := sync.OnceValues(func() (*saved.State, error) { return s.cfg.ReadState(ctx) })
 	for tp, log := range logs {
 		p := newPartition(m, tp, log.topicID)
-		if commit, ok := committed[tp]; ok {
+		commit, hasCommit := committed[tp]
+		if !hasCommit { // It may have expired.
+			state, err := readState()
+			if err != nil {
+				return nil, err
+			}
+			commit, hasCommit = state.Commit(tp.topic, log.topicID, tp.number)
+			p.dirty = true
+		}
+		if hasCommit {
 			p.restore(commit, log)
 		} else {
 			p.progress.Base = s.starts.of(tp, log)
-			p.dirty = true
 		}
 		if len(p.retries) > 0 {
 			state, err := readState()

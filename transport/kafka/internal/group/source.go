@@ -23,6 +23,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
@@ -54,6 +55,11 @@ type Source struct {
 	// evictAfter is the shortest time without a heartbeat after which the coordinator may evict a member.
 	evictAfter time.Duration
 
+	// See save.go.
+	saving     chan struct{} // cap 1: a lock that keeps the saves in order, and guards the next two
+	savedOwner *queue.Config
+	saveFailed bool
+
 	// See reload.go.
 	reloaded    atomic.Pointer[queue.Config]
 	isSuspended atomic.Bool
@@ -70,6 +76,7 @@ type Source struct {
 	crashedInFlight int
 	exclusive       *entry // the isolated job that runs alone, or waits to
 	metadataLimit   offsets.Limit
+	unsaved         map[topicPartition]saved.Position // the commits that the state topic lacks
 }
 
 var (
@@ -99,6 +106,8 @@ func Open(ctx context.Context, cfg *queue.Config, n core.Notices, info topics.In
 
 func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 	s := &Source{cfg: cfg, log: cfg.Binding.Logger, unregister: func() {}, wakeReceive: make(chan struct{}, 1)}
+	s.saving = make(chan struct{}, 1)
+	s.unsaved = map[topicPartition]saved.Position{}
 	s.engine.attach(n)
 	s.notices = &s.engine
 	s.health = health.NewMonitor(s.notices, cfg.Subject())
@@ -153,6 +162,8 @@ func (s *Source) start(info topics.Info, jobClient *kgo.Client) (err error) {
 		s.tasks.Go(m.watchSession)
 	}
 	s.tasks.Go(s.retryMember.trimLoop)
+	s.tasks.Go(s.retentionLoop)
+	s.tasks.Go(s.saveLoop)
 	s.tasks.Go(func() { inspect.WatchRisks(s.ctx, s.cfg, s.notices) })
 	return nil
 }
@@ -247,6 +258,9 @@ func (s *Source) leave(ctx context.Context) error {
 		errs = append(errs, m.revokeAll(ctx))
 	}
 	if s.retryMember != nil {
+		if errors.Join(errs...) == nil {
+			s.save(ctx)
+		}
 		s.retryMember.trim(ctx)
 	}
 	s.cancel()

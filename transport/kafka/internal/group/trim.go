@@ -11,18 +11,47 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/retention"
 )
 
 const trimInterval = time.Minute
 
 // trimLoop deletes committed records from the retry topics until the source closes. These topics
-// have no retention limit, so they would grow forever. Their records would also run again once
-// the offsets of an empty group expire (offsets.retention.minutes, a week by default).
+// have no retention limit, so they would grow forever.
 func (m *member) trimLoop() {
 	for wait.Sleep(m.source.ctx, trimInterval) && m.trim(m.source.ctx) {
 	}
+}
+
+// retentionLoop applies package retention until the source closes. One source of the group does that: the owner of
+// the first partition of the due topic.
+func (s *Source) retentionLoop() {
+	for pause := metadataInterval; wait.Sleep(s.ctx, pause); {
+		s.mu.Lock()
+		isOwner := s.retryMember.parts[s.cfg.Due()][0] != nil
+		s.mu.Unlock()
+		pause = metadataInterval
+		if isOwner {
+			pause = s.applyRetention()
+		}
+	}
+}
+
+// applyRetention returns the time until its next call.
+func (s *Source) applyRetention() time.Duration {
+	ctx, cancel := context.WithTimeout(s.ctx, trimInterval)
+	defer cancel()
+	err := retention.Apply(ctx, s.latest(), s.adm)
+	if err != nil && s.ctx.Err() == nil {
+		s.log.Warn("kafka.trim", "group", s.cfg.Group, "hint", "finished records stay beyond the brokers' default retention", "error", err)
+	}
+	if err != nil && !core.IsSetup(err) {
+		return trimInterval
+	}
+	return retention.Interval
 }
 
 // trim sends DeleteRecords for the offsets committed since the last call. It returns false if
@@ -57,7 +86,7 @@ func (m *member) trim(ctx context.Context) bool {
 		return true
 	}
 	s.log.Warn("kafka.trim", "group", s.cfg.ConsumerGroup(),
-		"hint", "finished jobs stay in the retry topics, and run again if the group has no members for offsets.retention.minutes: grant the user DELETE on these topics, and give them cleanup.policy=delete", "error", err)
+		"hint", "finished jobs stay in the retry topics: grant the user DELETE on these topics, and give them cleanup.policy=delete", "error", err)
 	return false
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
 
-// They would otherwise run again after the group's offsets expire.
 func TestFinishedRetriesAreDeleted(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{})

@@ -179,10 +179,5 @@ func diagnoseOptions(cfg *queue.Config) []transport.Finding {
 			Consequence: fmt.Sprintf("after a crash, a restarted worker waits up to %s, because the old member keeps its partitions until its session expires", cfg.SessionTimeout),
 			Fix:         "set kafka.static_id to a stable name per host (with protocol: classic), or lower kafka.session_timeout"})
 	}
-	if cfg.SkipsPast() {
-		findings = append(findings, transport.Finding{Check: "start", Severity: transport.SeverityWarning, Message: "kafka.start is not earliest",
-			Consequence: "if the group has no members for offsets.retention.minutes (7 days by default), it applies again and can skip waiting jobs",
-			Fix:         "remove kafka.start once the group has run"})
-	}
 	return findings
 }

@@ -30,14 +30,14 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 		findings = append(findings, transport.Finding{Check: "transactions", Severity: transport.SeverityInfo,
 			Message: lag.openTransaction, Consequence: "they cannot run until it ends", Fix: "if this lasts, check that producer"})
 	}
-	if cfg.Foreign && lag.retries > 0 && !hasWorker(ctx, cfg, adm) {
+	if cfg.Foreign && lag.retries > 0 && !HasWorker(ctx, cfg, adm) {
 		slices.Sort(lag.retriesBehind)
 		findings = append(findings, transport.StrandedFinding(lag.retries, strings.Join(lag.retriesBehind, ", ")))
 	}
 	return findings
 }
 
-// hasWorker reports whether a member of the group reads the due topic, as no other program's consumer does.
-func hasWorker(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) bool {
-	return CountReaders(ctx, cfg, adm, func(topic string) bool { return topic == cfg.Due() }) > 0
+// HasWorker reports whether a member of the group reads the due topic, as no other program's consumer does.
+func HasWorker(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) bool {
+	return countReaders(ctx, cfg, adm, func(topic string) bool { return topic == cfg.Due() }) > 0
 }

@@ -37,7 +37,7 @@ func diagnosePartitions(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 	if partitions == 0 {
 		return nil
 	}
-	workers := CountReaders(ctx, cfg, adm, cfg.IsJobTopic)
+	workers := countReaders(ctx, cfg, adm, cfg.IsJobTopic)
 	finding := transport.Finding{
 		Check: check, Severity: transport.SeverityInfo,
 		Message:     fmt.Sprintf("the partition count of %s is %d, and the number of workers is %d", strings.Join(names, ", "), partitions, workers),
@@ -70,8 +70,8 @@ func diagnosePartitions(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 	return findings
 }
 
-// CountReaders counts the members of the consumer group that subscribe to a wanted topic.
-func CountReaders(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, isWanted func(topic string) bool) (n int) {
+// countReaders counts the members of the consumer group that subscribe to a wanted topic.
+func countReaders(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, isWanted func(topic string) bool) (n int) {
 	name := cfg.ConsumerGroup()
 	classic, _ := cluster.DescribeGroup(ctx, adm, name) // The check of permissions reports an error.
 	for _, m := range classic.Members {

@@ -66,7 +66,7 @@ func checkTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, sta
 		if !waits || age < retention/2 {
 			continue
 		}
-		fix := "add workers, or run " + topics.AlterCommand(name, topics.ConfigRetentionTime, "-1")
+		fix := "add workers, or run " + topics.AlterCommand(name, topics.ConfigRetentionTime, topics.ManagedRetention)
 		if cfg.Foreign {
 			fix = "add workers, or ask the topic's owner to raise retention.ms"
 		}

@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -56,6 +57,23 @@ func (s *Sender) Send(ctx context.Context, r *kgo.Record, done func(error)) {
 		}
 		done(Error(r, err))
 	})
+}
+
+// SendAll sends the records, and waits for their confirmations or the end of ctx. It returns one of the errors.
+func (s *Sender) SendAll(ctx context.Context, records []*kgo.Record) (err error) {
+	results := make(chan error, len(records))
+	for _, r := range records {
+		s.Send(ctx, r, func(err error) { results <- err })
+	}
+	for range records {
+		select {
+		case result := <-results:
+			err = cmp.Or(err, result)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
 }
 
 func (s *Sender) sendLarge(ctx context.Context, r *kgo.Record) (err error) {

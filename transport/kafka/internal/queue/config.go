@@ -39,9 +39,10 @@ type Config struct {
 	// Remembered is set only for a previous address of a process.
 	Remembered Remembered
 
-	Share        bool // mode: share
-	NextProtocol bool // protocol: next (KIP-848)
-	StartLatest  bool // start: latest
+	GroupIsDefault bool // the group has the process's name because the user has chosen none
+	Share          bool // mode: share
+	NextProtocol   bool // protocol: next (KIP-848)
+	StartLatest    bool // start: latest
 	// StartTime is nil unless start is a time or an age.
 	StartTime        func() time.Time
 	Strict           Strictness
@@ -77,6 +78,15 @@ func (c *Config) UseAdmin(f func(*cluster.Admin) error) error {
 	err = f(adm)
 	c.Cluster.NoteError(err)
 	return err
+}
+
+// Owner describes the process for its state topic.
+func (c *Config) Owner() saved.Owner {
+	owner := saved.Owner{Group: c.Group, Handlers: c.Binding.Subscriber.Handlers, Peers: c.Binding.Subscriber.Peers}
+	if !c.HasSeveral() {
+		owner.Topic = c.Topic
+	}
+	return owner
 }
 
 // ReadState reads the group's state topic.

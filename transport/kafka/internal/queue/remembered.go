@@ -25,32 +25,27 @@ type RememberedTopic struct {
 	Metadata map[int32]string `json:",omitempty"`
 }
 
-// Commits returns the offsets of the consumer group. For a partition that has none, it uses the remembered one.
-func (c *Config) Commits(ctx context.Context, adm *cluster.Admin) (kadm.OffsetResponses, error) {
-	commits, err := cluster.Commits(ctx, adm, c.ConsumerGroup())
-	if err != nil || len(c.Remembered) == 0 {
-		return commits, err
-	}
+// addRemembered gives the partitions that have no commit their remembered one.
+func (c *Config) addRemembered(ctx context.Context, adm *cluster.Admin, commits *kadm.OffsetResponses) error {
 	existing, err := adm.DescribeTopics(ctx, slices.Collect(maps.Keys(c.Remembered))...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for name, topic := range c.Remembered {
 		if err := existing[name].Err; err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return nil, err
+			return err
 		}
 		if topic.ID != existing[name].ID.String() {
 			continue
 		}
 		for number, at := range topic.Offsets {
-			commit, isStored := commits.Lookup(name, number)
-			if !isStored || commit.At < 0 {
+			if !hasCommit(*commits, name, number) {
 				offset := kadm.Offset{Topic: name, Partition: number, At: at, LeaderEpoch: -1, Metadata: topic.Metadata[number]}
 				commits.Add(kadm.OffsetResponse{Offset: offset})
 			}
 		}
 	}
-	return commits, nil
+	return nil
 }
 
 // With returns a copy in which the topics of a result of Config.Positions are replaced.

@@ -58,8 +58,7 @@ func (c *Config) StartsLate(topic string, positions kadm.Offsets) bool {
 	return len(positions[topic]) == 0
 }
 
-// WarnSkipped logs the number of records that the group skips by starting at ends. Kafka does
-// not distinguish a new group from one whose offsets have expired.
+// WarnSkipped logs the number of records that the group skips by starting at ends.
 func (c *Config) WarnSkipped(ctx context.Context, adm *cluster.Admin, ends kadm.Offsets) error {
 	starts, err := adm.ListStartOffsets(ctx, ends.TopicsSet().Topics()...)
 	err = cmp.Or(err, starts.Error())
@@ -73,7 +72,7 @@ func (c *Config) WarnSkipped(ctx context.Context, adm *cluster.Admin, ends kadm.
 		}
 		if skipped > 0 {
 			c.Binding.Logger.Warn("kafka.skipped", "topic", topic, "group", c.Group, "skipped", skipped,
-				"hint", "the group is new to the topic or its offsets have expired, and kafka.start skips these records; to run them, use consumer rewind")
+				"hint", "the group is new to the topic, and kafka.start skips these records; to run them, use consumer rewind")
 		}
 	}
 	return nil

@@ -1,5 +1,5 @@
 // Package saved encodes and reads the state topic of a group. That compacted topic has what the group's commits
-// cannot hold. Its records are stored data, so their keys and values must stay readable.
+// cannot hold, and a copy that outlasts them. Its records are stored data, so their keys and values must stay readable.
 package saved
 
 import (
@@ -14,7 +14,9 @@ import (
 
 // State is the content of a state topic.
 type State struct {
+	Owner       *Owner // nil if no worker has started
 	Checkpoints Checkpoints
+	positions   map[string]Position
 }
 
 // Read returns the latest value of each key. A topic that does not exist is empty.
@@ -23,7 +25,7 @@ func Read(ctx context.Context, adm *cluster.Admin, topic string) (*State, error)
 	if err != nil {
 		return nil, err
 	}
-	s := &State{Checkpoints: Checkpoints{}}
+	s := &State{Checkpoints: Checkpoints{}, positions: map[string]Position{}}
 	for reader := adm.NewReader(topic, bounds.Start, bounds.End); len(reader.Next) > 0; {
 		records, err := reader.Read(ctx)
 		if err != nil {
@@ -40,9 +42,13 @@ func Read(ctx context.Context, adm *cluster.Admin, topic string) (*State, error)
 
 // apply ignores the kinds of records that a later release may add.
 func (s *State) apply(r *kgo.Record) error {
-	kind, _, _ := strings.Cut(string(r.Key), "/")
-	if kind == checkpointKind {
+	switch kind, _, _ := strings.Cut(string(r.Key), "/"); kind {
+	case checkpointKind:
 		return s.Checkpoints.apply(r)
+	case positionKind:
+		return s.applyPosition(r)
+	case ownerKind:
+		return s.applyOwner(r)
 	}
 	return nil
 }

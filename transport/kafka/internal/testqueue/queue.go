@@ -31,6 +31,7 @@ type Queue struct {
 	Options             kafka.Options
 	Ordering            core.Ordering
 	RetryOrderIsAssumed bool
+	Subscriber          core.Subscriber
 	Decoder             core.Decoder // makes the queue foreign
 	Client              *kgo.Client  // produces to the partition set in each record
 	Admin               *kadm.Client
@@ -85,6 +86,7 @@ func (q *Queue) Topics() topics.Set {
 func (q *Queue) Binding() core.Binding {
 	b := core.Binding{Process: "job", Queue: q.Topic, Concurrency: 8, Ordering: q.Ordering, Logger: slog.New(slog.NewTextHandler(q.Logs, nil))}
 	b.RetryOrderIsAssumed = q.RetryOrderIsAssumed
+	b.Subscriber = q.Subscriber
 	return core.Parser{Decoder: q.Decoder}.Bind(b)
 }
 

@@ -58,7 +58,11 @@ func (t Set) Create(ctx context.Context, adm *cluster.Admin, existing kadm.Topic
 func (t Set) createMissing(ctx context.Context, adm *cluster.Admin, existing kadm.TopicDetails, replication int16, settings map[string]*string) (err error) {
 	partitions := t.partitions(existing)
 	if t.OwnsJobTopic() {
-		partitions, err = t.createEach(ctx, adm, existing, partitions, replication, settings, t.Topic)
+		own := maps.Clone(settings)
+		for name, value := range t.jobTopicSettings() {
+			own[name] = &value
+		}
+		partitions, err = t.createEach(ctx, adm, existing, partitions, replication, own, t.Topic)
 		if err != nil {
 			return err
 		}

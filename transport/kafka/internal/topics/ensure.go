@@ -53,13 +53,12 @@ const (
 // finds tiers that are no longer configured. It returns a *core.SetupError if retrying
 // cannot help.
 func (t Set) Ensure(ctx context.Context, adm *cluster.Admin, consumer bool) (Info, error) {
+	t.OmitsState = !consumer
 	info := Info{Partitions: map[string]int{}, MaxBytes: map[string]int32{}}
 	existing, err := t.Existing(ctx, adm, Search{Tiers: consumer})
 	if err != nil {
 		return info, err
 	}
-	// A publisher must not fail for a topic that an earlier release did not have.
-	t.OmitsState = !consumer && (t.OmitsState || existing.Has(t.Due()))
 	if t.Declare == DeclareAuto {
 		info.Refused, err = t.Create(ctx, adm, existing)
 		if err != nil {
@@ -101,7 +100,10 @@ func (t Set) requireTopics(existing kadm.TopicDetails, consumer bool) error {
 // checkConfigs reads the size limits, rejects topics that would lose jobs, and returns the
 // configs by topic.
 func (t Set) checkConfigs(ctx context.Context, adm *cluster.Admin, info Info) (map[string]map[string]string, error) {
-	names := slices.Concat(info.Jobs, info.Retries, []string{t.Dead(), t.DeadState(), t.State()})
+	names := slices.Concat(info.Jobs, info.Retries, []string{t.Dead(), t.DeadState()})
+	if !t.OmitsState {
+		names = append(names, t.State())
+	}
 	settings, err := t.describeConfigs(ctx, adm, names...)
 	if err != nil {
 		if t.Declare == DeclareNone {
@@ -142,6 +144,7 @@ func (t Set) describeConfigs(ctx context.Context, adm *cluster.Admin, names ...s
 	// A topic has about 35 configs, which workers would fetch every minute.
 	needed := []string{ConfigMaxBytes, ConfigCleanup, ConfigRetentionTime, ConfigRetentionBytes, ConfigMinISR, configUncleanElection}
 	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.IncludeSynonyms = true
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: needed})
 	}
@@ -159,6 +162,12 @@ func (t Set) describeConfigs(ctx context.Context, adm *cluster.Admin, names ...s
 		all[name] = map[string]string{}
 		for _, setting := range topic.Configs {
 			all[name][setting.Name] = *cmp.Or(setting.Value, new(string))
+			for _, synonym := range setting.ConfigSynonyms {
+				if _, isDefault := defaultRetentionUnits[synonym.Name]; isDefault && synonym.Value != nil {
+					// The first value of a name takes precedence.
+					all[name][synonym.Name] = cmp.Or(all[name][synonym.Name], *synonym.Value)
+				}
+			}
 		}
 	}
 	return all, nil

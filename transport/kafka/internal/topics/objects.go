@@ -30,7 +30,7 @@ func (t Set) objects(jobTopics []string) []transport.Object {
 	}
 	due := "delayed jobs and retries that are due soon"
 	if t.OwnsJobTopic() {
-		add(t.Topic, "jobs, read by group "+t.Group, t.Partitions, map[string]string{})
+		add(t.Topic, "jobs, read by group "+t.Group, t.Partitions, t.jobTopicSettings())
 	} else {
 		due = "published jobs, and " + due
 		objects = t.readOnlyObjects(jobTopics)
@@ -39,7 +39,7 @@ func (t Set) objects(jobTopics []string) []transport.Object {
 	for _, step := range t.Ladder.Steps() {
 		add(t.Tier(step), "delayed jobs and retries that wait "+tier.Name(step), t.Partitions, unlimited())
 	}
-	add(t.State(), "the group's checkpoints", 1, map[string]string{ConfigCleanup: "compact"})
+	add(t.State(), "a copy of the group's offsets, and its checkpoints", 1, map[string]string{ConfigCleanup: "compact"})
 	add(t.Dead(), "dead letters", 1, unlimited())
 	add(t.DeadState(), "marks of replayed and purged dead letters", 1, map[string]string{ConfigCleanup: "compact"})
 	return objects

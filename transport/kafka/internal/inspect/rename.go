@@ -1,0 +1,89 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/saved"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
+)
+
+// A group has the name of its process by default. So a renamed process is a new group, which would run all the
+// records that the topic has kept.
+
+// FindRename returns nil unless the process's group is new and unchosen, and another group of the queue seems to be
+// its earlier name.
+func FindRename(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (*address.Rename, error) {
+	if !cfg.GroupIsDefault || !cfg.Binding.Subscriber.MayBeRenamed {
+		return nil, nil
+	}
+	ctx, cancel := cluster.WithTimeout(ctx)
+	defer cancel()
+	positions, err := cfg.Positions(ctx, adm)
+	if err != nil || len(positions) > 0 {
+		return nil, cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
+	}
+	earlier, err := findEarlierGroup(ctx, cfg, adm)
+	if err != nil || earlier == "" {
+		return nil, err
+	}
+	return &address.Rename{
+		Problem: fmt.Sprintf("process %s would start the new group %q, although group %q has run the jobs of queue %s", cfg.Binding.Process, cfg.Group, earlier, cfg.Topic),
+		Choices: fmt.Sprintf("if you have renamed the process, set kafka.group: %q to resume there; if it is a new subscriber, set kafka.group: %q to read from kafka.start", earlier, cfg.Group),
+	}, nil
+}
+
+// findEarlierGroup returns "" if there is none. A group that the user may not read is another team's.
+func findEarlierGroup(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (string, error) {
+	byPrefix, err := retryTopics(ctx, cfg, adm)
+	delete(byPrefix, cfg.Prefix())
+	if err != nil || len(byPrefix) == 0 {
+		return "", err
+	}
+	groups, err := groupsByPrefix(ctx, cfg, adm)
+	if err != nil {
+		return "", err
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
+		name, err := earlierGroupAt(ctx, cfg, adm, prefix, groups[prefix])
+		if err != nil && !secret.IsDenied(err) {
+			return "", err
+		}
+		if name != "" && !slices.Contains(cfg.Binding.Subscriber.Peers, name) {
+			return name, nil
+		}
+	}
+	return "", nil
+}
+
+// earlierGroupAt returns the group whose topics have a prefix, if it has read one of the process's topics with one of
+// its handlers. An earlier release has not saved its handlers, so there it goes by whether the group has stopped.
+func earlierGroupAt(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, prefix string, listed kadm.ListedGroup) (string, error) {
+	state, err := saved.Read(ctx, adm, prefix+topics.StateSuffix)
+	if err != nil {
+		return "", err
+	}
+	name, isSame, read := listed.Group, strings.EqualFold(listed.State, "Empty"), state.Topics()
+	if owner := state.Owner; owner != nil {
+		name = owner.Group
+		isSame = slices.ContainsFunc(owner.Handlers, func(h string) bool { return slices.Contains(cfg.Binding.Subscriber.Handlers, h) })
+		read = append(read, owner.Topic)
+	}
+	if !isSame {
+		return "", nil
+	}
+	commits, err := cluster.Commits(ctx, adm, name)
+	if !slices.ContainsFunc(slices.AppendSeq(read, maps.Keys(commits)), cfg.IsJobTopic) {
+		return "", cluster.Wrap("fetch the offsets of group "+name, err)
+	}
+	return name, nil
+}
