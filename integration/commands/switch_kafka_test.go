@@ -54,6 +54,12 @@ func (l kafkaLab) leaveBacklog() (ready []string) {
 	return p.PublishMany("ready", 10)
 }
 
+// forgetSavedOffsets makes the group look like that of an earlier release, which had no state topic.
+func (l kafkaLab) forgetSavedOffsets(topic string) {
+	_, err := l.log.Admin.DeleteTopic(l.T.Context(), topic+"."+l.queue+".retry.state")
+	testenv.Must(l.T, err)
+}
+
 func (l kafkaLab) changeTopic() { l.Edit("queue: "+l.queue, "queue: new-"+l.queue) }
 
 func (l kafkaLab) wantProblem(text string, isWanted bool) {
@@ -102,6 +108,7 @@ func TestAMoveAsksBeforeItRepeatsJobsWhoseOffsetsAreGone(t *testing.T) {
 		testenv.Must(t, errors.Join(err, deleted.Error()))
 	}
 	forget(0)
+	l.forgetSavedOffsets(l.queue)
 	l.wantProblem("may have run already", true)
 	l.Expect("move --process=play --dry-run", 0, "would move")
 	l.Expect("move --process=play", 2, "may have run already", "--yes")
@@ -129,21 +136,29 @@ func TestAnotherQueueNameMovesNoRecordOfTheTopicsThatAreStillRead(t *testing.T) 
 	l.Expect("move --process=play", 0, "0 ready, 1 delayed")
 }
 
-func TestOffsetsThatHaveExpiredWithoutAHostAreReportedBeforeItsStart(t *testing.T) {
+func TestAProcessResumesAfterItsOffsetsHaveExpired(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := newKafkaLab(t, e2e.NewKafka(t), "classic")
+	l.Edit("state: {transport: redis}\ntracking: {transport: redis}\n", "")
 	host := l.StartPlay()
-	l.Expect("publish --type=play.job --count=20 --process=play", 0)
-	e2e.Eventually(t, time.Minute, "the jobs", func() bool { return len(l.ReadLedger()) == 20 })
+	l.AwaitSuccess(time.Minute, l.producer().PublishMany("finished", 20)...)
 	host.Stop(time.Minute)
-	l.wantProblem("has no offsets", false)
+	waiting := l.producer().PublishMany("waiting", 4)
 	_, err := l.log.Server.Admin(t).DeleteGroup(t.Context(), l.queue)
 	testenv.Must(t, err)
-	e2e.Eventually(t, time.Minute, "the problem", func() bool { return strings.Contains(problemsOf(l.Lab), "for 20 jobs in queue") })
-	l.Append("  other: {transport: kafka, queue: other-" + l.queue + ", enabled: false}\n")
-	l.Expect("move --from=play --to=other", 2, "20 of the jobs", "may have run already")
-	e2e.AwaitLog(t, time.Minute, l.StartPlay(), "address.new_group")
+	l.wantRunsInAll(24, waiting)
+}
+
+// wantRunsInAll runs a host until the latest jobs have succeeded.
+func (l kafkaLab) wantRunsInAll(want int, latest []string) {
+	l.T.Helper()
+	host := l.Start(e2e.Worker, nil, "run", "--all")
+	l.AwaitSuccess(time.Minute, latest...)
+	host.Stop(time.Minute)
+	if got := len(l.ReadLedger()); got != want {
+		l.T.Errorf("there were %d runs, want %d", got, want)
+	}
 }
 
 func TestAProcessThatStartsAtTheEndOfANewTopicTakesJobsOnceItHasAPosition(t *testing.T) {
@@ -167,11 +182,12 @@ func TestAProcessThatStartsAtTheEndOfANewTopicTakesJobsOnceItHasAPosition(t *tes
 		t.Log("the stored address of a host is no position")
 		_, err := l.log.Server.Admin(t).DeleteGroup(t.Context(), l.queue)
 		testenv.Must(t, err)
+		l.forgetSavedOffsets("new-" + l.queue)
 		l.Expect(publish, 78, "has no position there yet")
 	})
 }
 
-func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {
+func TestARenamedProcessIsRefusedUntilItChoosesAGroup(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	eachKafkaProtocol(t, func(t *testing.T, protocol string) {
@@ -183,29 +199,36 @@ func TestARenamedProcessIsWarnedOfItsNewGroupAndItsStrandedJobs(t *testing.T) {
 		l.Expect("publish --type=play.job --count=3 --delay=1h --process="+oldName, 0)
 		e2e.Eventually(t, time.Minute, "the jobs", func() bool { return len(l.ReadLedger()) == 20 })
 		host.Stop(time.Minute)
-		l.wantProblem("new group", false)
 
 		l.Edit("  "+oldName+":\n", "  "+newName+":\n")
-		remedy := `set kafka.group: \"` + oldName
-		l.wantProblem(remedy, true)
-		l.wantProblem("a host would repeat finished jobs", true)
-		l.wantProblem("has left 3 waiting jobs", true)
-		if _, stdout, _ := l.Run(e2e.Worker, "doctor", "-o", "json"); !strings.Contains(stdout, remedy) {
+		l.Expect("run --all", 78, "if you have renamed the process", "if it is a new subscriber")
+		// For its first seconds, a store does not vouch that it knows all hosts.
+		e2e.Eventually(t, time.Minute, "the stranded jobs", func() bool { return strings.Contains(problemsOf(l.Lab), "has left 3 waiting jobs") })
+		if _, stdout, _ := l.Run(e2e.Worker, "doctor", "-o", "json"); !strings.Contains(stdout, `set kafka.group: \"`+oldName) {
 			t.Errorf("doctor says:\n%s", stdout)
 		}
-		unheeded := l.ReadConfig()
 		l.Edit("partitions: 2", "group: "+oldName+", partitions: 2")
-		l.wantProblem("new group", false)
 		l.wantProblem("unknown_queue", false)
+		l.log.Push(t, "play", []string{e2e.Envelope("waiting", "play.job", "{}")})
+		l.wantRunsInAll(21, []string{"waiting"})
 
-		l.Configure(unheeded)
-		host = l.Start(e2e.Worker, nil, "run", "--all")
-		e2e.AwaitLog(t, time.Minute, host, "process.ready")
-		if entries := host.Entries("address.new_group", "process.ready"); entries[0].Msg != "address.new_group" {
-			t.Errorf("the host has logged %+v", entries)
-		}
+		l.Edit("group: "+oldName, "group: "+newName)
+		l.Start(e2e.Worker, nil, "run", "--all")
+		e2e.Eventually(t, time.Minute, "the new subscriber", func() bool { return len(l.ReadLedger()) == 42 })
 		l.wantProblem("has left 3 waiting jobs", true)
 		l.Append("  rescue: {transport: kafka, enabled: false, queue: " + l.queue + ", kafka: {group: " + oldName + ", topic_pattern: _}}\n")
 		l.Expect("move --from=rescue --to="+newName, 0, "0 ready, 3 delayed")
 	})
+}
+
+func TestANewSubscriberBesideAStoppedOneNeedsNoGroup(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newKafkaLab(t, e2e.NewKafka(t), "classic")
+	l.Edit("group: "+l.queue+", ", "", "  play:\n", "  first-"+l.queue+":\n")
+	l.log.Push(t, "play", []string{e2e.Envelope("event", "play.job", "{}")})
+	l.wantRunsInAll(1, []string{"event"})
+	l.Append("  second-" + l.queue + ": {transport: kafka, queue: " + l.queue + "}\n")
+	l.Start(e2e.Worker, nil, "run", "--process=second-"+l.queue)
+	e2e.Eventually(t, time.Minute, "the second run", func() bool { return len(l.ReadLedger()) == 2 })
 }

@@ -60,7 +60,7 @@ func (b *Kafka) Topics(t *testing.T, queue string) []string {
 	all := b.AllTopics(t)
 	var names []string
 	for _, name := range all.Names() {
-		if strings.HasPrefix(name, b.Queue(queue)+"."+b.Group(queue)+".retry.") {
+		if strings.HasPrefix(name, b.Queue(queue)+"."+b.Group(queue)+".retry.") && !strings.HasSuffix(name, ".state") {
 			names = append(names, name)
 		}
 	}

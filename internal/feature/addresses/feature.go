@@ -47,7 +47,6 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	a.Extend = b.extend
 	a.Diagnose = b.diagnose
 	a.Refuse = checkFanOut
-	a.Hosting = b.warnOfReruns
 	a.Close = func(context.Context) error {
 		b.writes.Wait()
 		return nil
@@ -56,7 +55,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 }
 
 func (b *book) extend(p *config.Process) core.Extension {
-	return core.Extension{Publish: func(next core.PublishFunc) core.PublishFunc {
+	subscriber := func() core.Subscriber { return subscriberOf(b.service, p) }
+	return core.Extension{Subscriber: subscriber, Publish: func(next core.PublishFunc) core.PublishFunc {
 		_, isKnown := b.published.LoadOrStore(p, true)
 		if !isKnown && isLasting(b.service, p) {
 			b.noteProducer(p)
@@ -67,6 +67,11 @@ func (b *book) extend(p *config.Process) core.Extension {
 		guard, _ := b.guards.LoadOrStore(p, &fanOutGuard{service: b.service, process: p, turn: make(chan struct{}, 1)})
 		return guard.(*fanOutGuard).intercept(next)
 	}}
+}
+
+func (b *book) diagnose(ctx context.Context, c *host.Checkup) {
+	diagnoseFanOut(ctx, b.service, c)
+	diagnoseRename(ctx, b.service, c)
 }
 
 // noteProducer follows the opening of the first publisher of a process.

@@ -57,17 +57,6 @@ func (f *facts) jobsLeftBehind(ctx context.Context, process *config.Process) (pr
 		problems = append(problems, problem)
 	}
 	problems = append(problems, splitSubscribers(ctx, s, process)...)
-	if !f.covers(process) { // Its broker need not exist.
-		return problems, err
-	}
-	rerun, _ := addresses.FindRerun(ctx, s, process) // Other checks report a server that is down.
-	if rerun != nil {
-		problems = append(problems, Problem{
-			Severity: Warning, Subject: process.Name, Processes: []string{process.Name},
-			Message: rerun.Message, Remedy: rerun.Remedy,
-			Page: page("processes"), Command: command("doctor"), key: process.Name + ":new_group",
-		})
-	}
 	return problems, err
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/processes"
@@ -140,10 +139,6 @@ func queuesWithoutWorker(ctx context.Context, f *facts) (problems []Problem, _ e
 		}
 		if f.config.Path == "" {
 			problem.Remedy = "start the service whose Worker consumes this queue; after a rename, move its jobs with move --from and --to"
-		}
-		if rerun, _ := addresses.FindRerun(ctx, f.service, q.config); rerun != nil { // Another problem has the details.
-			problem.Remedy = "a host would repeat finished jobs: " + rerun.Remedy
-			problem.Command = command("doctor", "--process="+q.Process)
 		}
 		if overview.Scope == fleet.ScopeHost { // another host may run it
 			problem.Severity = Warning

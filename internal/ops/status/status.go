@@ -93,6 +93,7 @@ var checks = []check{
 	{"store_down", slowLookups},
 	{"store_full", storesFull},
 	{"store_filling", fillingStore},
+	{"store_filling", keptRecords},
 	{"broker_down", brokersDown},
 	{"broker_down", failingPublishes},
 	{"broker_full", brokersFull},

@@ -1,0 +1,76 @@
+package addresses
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// subscriberOf lets a broker that keeps finished jobs tell a renamed process from a new subscriber.
+func subscriberOf(s *host.Service, p *config.Process) core.Subscriber {
+	if !p.Traits.BacklogPerProcess {
+		return core.Subscriber{}
+	}
+	cfg := s.Config()
+	subscriber := core.Subscriber{MayBeRenamed: cfg.Path != ""} // In Go, a process has the name of its queue.
+	for _, name := range s.Subscribers(p.Name) {
+		subscriber.Peers = append(subscriber.Peers, s.Address(cfg.Process(name)).Group)
+	}
+	for _, handler := range describeHandlers(cfg, p) {
+		// Two services may both run "python worker.py", but they rarely share a state store too.
+		digest := sha256.Sum256(fmt.Appendf(nil, "%s %q %s", describeState(cfg), p.Types, handler))
+		subscriber.Handlers = append(subscriber.Handlers, fmt.Sprintf("%x", digest[:8]))
+	}
+	return subscriber
+}
+
+// describeHandlers names the program instead if the config has no handler for the process.
+func describeHandlers(cfg *config.Config, p *config.Process) (all []string) {
+	for _, h := range cfg.HandlersOf(p.Name) {
+		target := "log"
+		switch {
+		case h.HTTP != nil:
+			target = processes.MaskURL(h.HTTP.URL)
+		case h.Exec != nil:
+			target = fmt.Sprintf("%q", h.Exec.Command)
+		case h.Worker != nil:
+			target = fmt.Sprintf("%q", h.Worker.Command)
+		}
+		all = append(all, h.Pattern+" "+target)
+	}
+	if build, isKnown := debug.ReadBuildInfo(); isKnown && len(all) == 0 {
+		all = append(all, build.Path)
+	}
+	return all
+}
+
+func describeState(cfg *config.Config) string {
+	if cfg.State == nil {
+		return ""
+	}
+	endpoint, _ := host.FindEndpoint(cfg, cfg.State.Transport)
+	return processes.MaskURL(endpoint.URL) + " " + cfg.State.Prefix
+}
+
+// diagnoseRename reports what a host would refuse.
+func diagnoseRename(ctx context.Context, s *host.Service, c *host.Checkup) {
+	driver, _ := s.CurrentDriver(c.Process.Transport) // The driver's users report an error.
+	keeper, keepsFinished := driver.(address.PositionKeeper)
+	if !keepsFinished {
+		return
+	}
+	binding := s.Binding(c.Process)
+	binding.Subscriber = subscriberOf(s, c.Process)
+	rename, _ := keeper.FindRename(ctx, binding) // Other checks report a server that is down.
+	if rename != nil {
+		c.Add("group", transport.SeverityError, rename.Problem, "the process does not start", rename.Choices)
+	}
+}
