@@ -268,6 +268,7 @@ func TestCommandsCoverEveryMatchingTopic(t *testing.T) {
 			t.Errorf("doctor does not say %q: %v, %v", want, findings, err)
 		}
 	}
+	applyTopology(q) // A publisher creates no state topic.
 	objects, err = d.DiffTopology(t.Context(), q.Binding())
 	isWrong := func(o transport.Object) bool { return o.State != transport.ObjectOK || o.Name == q.Topic }
 	if err != nil || objects[0].Name != a || objects[1].Name != b || slices.ContainsFunc(objects, isWrong) {

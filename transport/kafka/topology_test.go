@@ -41,18 +41,18 @@ func TestTopologyOfATemporaryQueue(t *testing.T) {
 			return len(slices.DeleteFunc(objects, func(o transport.Object) bool { return o.State != state })) == n
 		})
 	}
-	await(b, transport.ObjectMissing, 5)
+	await(b, transport.ObjectMissing, 6)
 	if err := d.ApplyTopology(t.Context(), b); err != nil {
 		t.Fatal(err)
 	}
-	await(b, transport.ObjectOK, 5)
+	await(b, transport.ObjectOK, 6)
 	q.Server.SetTopicConfig(t, b.Queue, "cleanup.policy", "compact")
 	await(b, transport.ObjectDifferent, 1)
 	if err := remove(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	await(b, transport.ObjectMissing, 5)
-	await(q.Binding(), transport.ObjectOK, 5)
+	await(b, transport.ObjectMissing, 6)
+	await(q.Binding(), transport.ObjectOK, 6)
 }
 
 func TestRetryAndDeadLetterTopicsRequireUnlimitedRetention(t *testing.T) {
@@ -113,7 +113,7 @@ func TestDeclarePassiveNamesAMissingTopic(t *testing.T) {
 	}
 }
 
-func TestDeclareNoneRequiresOnlyTheJobAndDueTopics(t *testing.T) {
+func TestDeclareNoneRequiresOnlyTheJobDueAndStateTopics(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{Declare: kafka.DeclareNone})
 	if err := openError(q); !strings.Contains(fmt.Sprint(err), q.Topics().Due()+" does not exist: create it, or set kafka.declare: auto") {
@@ -131,6 +131,10 @@ func TestDeclareNoneRequiresOnlyTheJobAndDueTopics(t *testing.T) {
 		t.Errorf("publish with only the job topic: %v", err)
 	}
 	q.Server.AddTopic(t, q.Topics().Due(), 1)
+	if err := openError(q); !strings.Contains(fmt.Sprint(err), q.Topics().State()+" does not exist") {
+		t.Errorf("without the state topic: %v", err)
+	}
+	q.Server.AddTopic(t, q.Topics().State(), 1)
 	s, _, _ := q.Open() // the other topics are optional
 	q.Done(s, q.Receive(s, 1)...)
 	q.Topic += "-other"

@@ -69,7 +69,7 @@ func kafkaMutants() []mutant {
 			old: "min(p.dispatched+p.lookahead, p.crashes.Next(p.dispatched)+p.maxCrashedReserved())", new: "p.dispatched + max(p.lookahead, p.maxCrashedReserved())",
 		},
 		{
-			bug: "Kafka: a missing due topic is not reported", file: dir + "topics/ensure.go", pkg: "./transport/kafka", test: "TestDeclareNoneRequiresOnlyTheJobAndDueTopics",
+			bug: "Kafka: a missing due topic is not reported", file: dir + "topics/ensure.go", pkg: "./transport/kafka", test: "TestDeclareNoneRequiresOnlyTheJobDueAndStateTopics",
 			old: "			needed = append(needed, t.Due(), t.State())\n", new: "",
 		},
 		{
