@@ -58,9 +58,10 @@ func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []e
 		return slices.Repeat([]error{err}, len(records))
 	}
 	defer func() { _ = opened.Close(ctx) }() // every record has its result by then
-	return opened.(*publisher).produce(ctx, len(records), func(i int) *kgo.Record {
-		r := message.ImportedDeadLetter(records[i])
-		r.Topic = l.store.Dead()
-		return r
-	})
+	letters := make([]*kgo.Record, len(records))
+	for i, record := range records {
+		letters[i] = message.ImportedDeadLetter(record)
+		letters[i].Topic = l.store.Dead()
+	}
+	return opened.(*publisher).produce(ctx, letters)
 }

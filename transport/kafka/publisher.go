@@ -3,9 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,13 +24,7 @@ type publisher struct {
 	driver *Driver
 	cfg    *queue.Config
 	guard  *groupGuard
-
-	// Most publishers of a host never publish, so the client is created on first use.
-	maxBytes map[string]int32
-	opening  sync.Once
-	openErr  error
-	client   *kgo.Client
-	sender   *producer.Sender
+	sender *producer.Sender
 	// callers counts the publishes that wait for the broker.
 	callers atomic.Int64
 }
@@ -63,15 +55,9 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 			risk.Log(b.Logger)
 		}
 	}
-	return &publisher{driver: d, cfg: cfg, guard: d.guardOf(cfg), maxBytes: info.MaxBytes}, nil
-}
-
-func (p *publisher) open() {
-	options := append(producer.Options(p.maxBytes, producer.PublishTimeout), producer.Compression())
-	p.client, p.openErr = p.cfg.Client("publisher", options...)
-	if p.openErr == nil {
-		p.sender = producer.NewSender(p.cfg.Cluster, p.cfg.Binding, p.client, producer.PublishTimeout)
-	}
+	// Most publishers of a host never publish, so they get no client yet.
+	sender := producer.NewSender(cfg.Cluster, b, nil, info.MaxBytes, producer.PublishTimeout)
+	return &publisher{driver: d, cfg: cfg, guard: d.guardOf(cfg), sender: sender}, nil
 }
 
 // Publish implements core.PublishPort. Jobs go to the due topic if the process only reads its job
@@ -115,75 +101,32 @@ func (p *publisher) routeDelayed(r *kgo.Record, delay time.Duration) {
 }
 
 func (p *publisher) publish(ctx context.Context, msgs []core.Message, route func(*kgo.Record, time.Duration)) []error {
-	return p.produce(ctx, len(msgs), func(i int) *kgo.Record {
-		r := newRecord(msgs[i])
-		route(r, msgs[i].Delay)
-		return r
-	})
+	records := make([]*kgo.Record, len(msgs))
+	for i, m := range msgs {
+		records[i] = newRecord(m)
+		route(records[i], m.Delay)
+	}
+	return p.produce(ctx, records)
 }
 
-// abandonDelay is how long a record outlives its caller's context. With that record, the client fails all buffered ones of
-// its partition, also those of other callers. So a working broker gets the time to answer, and only a stalled one loses them.
-const abandonDelay = time.Second
-
-// produce sends n records and returns their errors, or nil if all are confirmed.
-func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.Record) []error {
-	p.opening.Do(p.open)
-	if p.openErr != nil {
-		return slices.Repeat([]error{p.openErr}, n)
-	}
+// produce returns nil if all records are confirmed.
+func (p *publisher) produce(ctx context.Context, records []*kgo.Record) []error {
 	p.callers.Add(1)
 	defer p.callers.Add(-1)
-	type result struct {
-		index int
-		err   error
-	}
-	results := make(chan result, n)
-	sending, giveUp := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(abandonDelay, giveUp) })
-	for i := 0; i < n && ctx.Err() == nil; i++ {
-		p.sender.Send(sending, record(i), func(err error) { results <- result{index: i, err: err} })
-	}
-	errs := make([]error, n)
-	isAnswered := make([]bool, n)
-	for range n {
-		select {
-		case r := <-results: // each record has a delivery timeout
-			errs[r.index] = r.err
-			isAnswered[r.index] = true
-		case <-ctx.Done():
-			return failUnanswered(errs, isAnswered, fmt.Errorf("topic %s: %w", p.cfg.Inbox(), ctx.Err()))
-		}
-	}
-	stop()
+	errs := p.sender.SendAll(ctx, records)
 	if cmp.Or(errs...) == nil {
 		return nil
 	}
 	return errs
 }
 
-func failUnanswered(errs []error, isAnswered []bool, err error) []error {
-	for i := range errs {
-		if !isAnswered[i] {
-			errs[i] = err
-		}
-	}
-	return errs
-}
-
 // Close implements core.PublishPort.
 func (p *publisher) Close(ctx context.Context) error {
-	p.opening.Do(func() { p.openErr = core.ErrClosed })
-	if p.openErr != nil {
+	defer p.sender.Close()
+	if p.callers.Load() == 0 { // Any buffered record belongs to a publish that has failed.
 		return nil
 	}
-	var err error
-	if p.callers.Load() > 0 { // Any other buffered record belongs to a publish that has failed.
-		err = p.client.Flush(ctx)
-	}
-	p.sender.Close()
-	p.client.Close()
-	return err
+	return p.sender.Flush(ctx)
 }
 
 // newRecord encodes a job. A dead letter from another Kafka cluster keeps its key and user

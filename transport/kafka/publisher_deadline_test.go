@@ -74,9 +74,7 @@ func TestAStalledBrokerGetsFewOfThePublishesThatHaveTimedOut(t *testing.T) {
 	}
 	time.Sleep(2 * time.Second) // The client gives up on them after a second.
 	close(thawed)
-	if publish(time.Minute) != nil { // It can fail with those.
-		testenv.Must(t, publish(time.Minute))
-	}
+	testenv.Must(t, publish(time.Minute))
 	// The client keeps up to five requests in flight.
 	if stored := server.PartitionInfo("orders", 0).HighWatermark - 2; stored > timedOut/2 {
 		t.Errorf("the broker has got %d of the %d jobs", stored, timedOut)

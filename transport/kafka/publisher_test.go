@@ -1,16 +1,19 @@
 package kafka_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
@@ -57,5 +60,59 @@ func TestJobsThatArePublishedOneByOneTakeThePartitionsInTurn(t *testing.T) {
 	}
 	if !slices.Equal(counts, slices.Repeat([]int{2}, partitions)) {
 		t.Errorf("the partitions have %v jobs, want 2 each", counts)
+	}
+}
+
+func TestALargeJobKeepsItsPlaceInItsKey(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		bytes int
+		limit string // set once the publisher has read the first one
+	}{"refused by the client": {1_200_000, "1048588"}, "refused by the broker": {400_000, "5000"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := testqueue.New(t, 1, kafka.Options{})
+			port := q.Publisher()
+			q.Server.SetTopicConfig(t, q.Topic, "max.message.bytes", c.limit)
+			var batch []core.Message
+			for _, body := range []string{"1", strings.Repeat("2", c.bytes), "3", "4", "5"} {
+				batch = append(batch, core.Message{Body: []byte(body), Key: "k"})
+			}
+			testenv.Must(t, errors.Join(port.Publish(t.Context(), batch)...))
+			var order []byte
+			for _, r := range q.Server.Records(t, q.Topic) {
+				order = append(order, r.Value[0])
+			}
+			if string(order) != "12345" {
+				t.Errorf("the jobs are stored as %s", order)
+			}
+		})
+	}
+}
+
+func TestAPublishOutlastsTheCallersThatGiveUpInAStall(t *testing.T) {
+	t.Parallel()
+	q := testqueue.New(t, 1, kafka.Options{})
+	d, proxy := testqueue.NewDriver(q, q.Server, q.Options)
+	port, err := d.OpenPublisher(t.Context(), q.Binding())
+	testenv.Must(t, err)
+	defer port.Close(t.Context())
+	publish := func(timeout time.Duration, body string) error {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		return errors.Join(port.Publish(ctx, []core.Message{{Body: []byte(body)}})...)
+	}
+	testenv.Must(t, publish(time.Minute, "first"))
+	proxy.Stall(testproxy.ToServer)
+	for range 20 { // Some stay in the client, which keeps up to five requests in flight.
+		if err := publish(10*time.Millisecond, "impatient"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("on a stalled broker: %v", err)
+		}
+	}
+	time.AfterFunc(3*time.Second, func() { proxy.Resume(testproxy.ToServer) })
+	testenv.Must(t, publish(time.Minute, "patient"))
+	records := q.Server.Records(t, q.Topic)
+	if last := string(records[len(records)-1].Value); last != "patient" {
+		t.Errorf("the last record is %s", last)
 	}
 }

@@ -17,7 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -138,6 +140,7 @@ func TestAuthenticationAndACLs(t *testing.T) {
 	t.Run("OAUTHBEARER", func(t *testing.T) { oauthLogin(t, s) })
 	t.Run("refused", func(t *testing.T) { setupErrors(t, s) })
 	t.Run("ACLs", func(t *testing.T) { minimalACLs(t, s) })
+	t.Run("a late WRITE permission", func(t *testing.T) { lateWrite(t, s) })
 	t.Run("a foreign topic", func(t *testing.T) { readOnlyTopic(t, s) })
 }
 
@@ -287,6 +290,37 @@ func roles(super *kafka.Driver) map[string]func(ctx context.Context, d *kafka.Dr
 			_, err = deadletter.Purge(ctx, store, deadletter.Filter{}, deadletter.PurgeOptions{})
 			return err
 		},
+	}
+}
+
+// lateWrite checks that a publisher and a worker recover when their user gets its first WRITE permission.
+func lateWrite(t *testing.T, s *testkafka.Secured) {
+	const topic, user = "late-orders", "late"
+	super, b := openDriver(t, "kafka://"+s.Addr, nil), bindingOf(topic, user)
+	testenv.Must(t, errors.Join(super.ApplyTopology(t.Context(), b), publish(t.Context(), super, b, 0)))
+	s.AddUser(t, user, "secret")
+	s.Allow(t, user, testkafka.ACL{Operations: []kadm.ACLOperation{kadm.OpRead, kadm.OpDescribeConfigs}, Topics: []string{topic + "*"}},
+		testkafka.ACL{Operations: []kadm.ACLOperation{kadm.OpRead}, Groups: []string{user}})
+	d := openDriver(t, testkafka.URL("kafka", s.SASL, user, "secret", "sasl=scram-sha-256"), nil)
+	port, err := d.OpenPublisher(t.Context(), b)
+	testenv.Must(t, err)
+	defer port.Close(t.Context())
+	source, err := d.OpenSource(t.Context(), b, &testqueue.Notices{})
+	testenv.Must(t, err)
+	defer source.Close(t.Context())
+	retry := testqueue.Retry(t, drivertest.Receive(t, source, 1, testqueue.Timeout)[0], 2, time.Hour)
+	writes := map[string]func() error{
+		"a publish": func() error { return errors.Join(port.Publish(t.Context(), []core.Message{{Body: []byte("{}")}})...) },
+		"a retry":   func() error { return drivertest.Settle(source, retry)[0] },
+	}
+	for name, write := range writes {
+		if err := write(); err == nil || !strings.Contains(err.Error(), "grant it WRITE") {
+			t.Errorf("%s without the permission: %v", name, err)
+		}
+	}
+	s.Allow(t, user, testkafka.ACL{Operations: []kadm.ACLOperation{kadm.OpWrite}, Topics: []string{topic + "*"}})
+	for name, write := range writes {
+		testqueue.Eventually(t, name+" succeeds", func() bool { return write() == nil })
 	}
 }
 

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"maps"
 
@@ -63,7 +64,7 @@ func (s *Source) save(ctx context.Context) {
 	for _, position := range positions {
 		records = append(records, position.Record(s.cfg.State()))
 	}
-	err := s.sender.SendAll(ctx, records)
+	err := cmp.Or(s.sender.SendAll(ctx, records)...)
 	if err != nil && !s.saveFailed && s.ctx.Err() == nil {
 		s.log.Warn("kafka.state", "error", err, "hint", "if Kafka forgets the offsets of group "+s.cfg.Group+", the jobs since the last save run again")
 	}

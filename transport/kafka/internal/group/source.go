@@ -153,7 +153,7 @@ func (s *Source) start(info topics.Info, jobClient *kgo.Client) (err error) {
 	if err != nil {
 		return err
 	}
-	s.sender = producer.NewSender(s.cfg.Cluster, s.cfg.Binding, s.members()[0].client, producer.SettleTimeout)
+	s.sender = producer.NewSender(s.cfg.Cluster, s.cfg.Binding, s.members()[0].client, info.MaxBytes, producer.SettleTimeout)
 	s.tasks.Go(func() { s.delayed.Run(s.ctx) })
 	s.tasks.Go(func() { s.watchTopics(info) })
 	for _, m := range s.members() {

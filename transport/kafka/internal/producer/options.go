@@ -18,7 +18,7 @@ import (
 const (
 	// SettleTimeout applies to retries and dead letters, which the engine settles again after a failure.
 	SettleTimeout = 5 * time.Second
-	// PublishTimeout applies to new jobs. It is longer than a leader election.
+	// PublishTimeout applies to new jobs whose caller has no deadline. It is longer than a leader election.
 	PublishTimeout = 15 * time.Second
 )
 
@@ -87,6 +87,8 @@ func Error(r *kgo.Record, err error) error {
 		return fmt.Errorf("topic %s rejects a record of %d bytes, even compressed: raise its max.message.bytes: %w", r.Topic, len(r.Key)+len(r.Value), core.ErrTooLarge)
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return fmt.Errorf("topic %s does not exist: create it, or set kafka.declare: auto and start again: %w", r.Topic, err)
+	case isDeniedID(err):
+		return fmt.Errorf("topic %s: the user may write to no topic: grant it WRITE on this one, and before Kafka 3.0 IDEMPOTENT_WRITE on the cluster: %w", r.Topic, err)
 	case errors.Is(err, kerr.InvalidTopicException):
 		return cluster.Wrap("produce to topic "+r.Topic, err)
 	case errors.Is(err, kerr.UnsupportedCompressionType), errors.Is(err, kerr.UnsupportedForMessageFormat):
