@@ -189,7 +189,7 @@ func TestJobsOfTheConsumerAreReadRetriedAndBuriedByPHP(t *testing.T) {
 		t.Errorf("PHP had its jobs after %s", time.Since(start))
 	}
 	for _, item := range got {
-		if !item.Retry || item.Job.Attempt != 1 || item.Job.MaxAttempts != 3 {
+		if !item.Retry || item.Job.Attempt != 1 || item.Job.MaxAttempts != 5 { // PHP's own limit
 			t.Errorf("PHP cannot go on with %+v", item)
 		}
 	}
