@@ -91,10 +91,12 @@ func (c snapshot) compliance(names ...string) []Override {
 	for i, name := range names {
 		wanted := c.overrides[name]
 		all[i] = Override{Process: name, Scope: ScopeOf(c.shared), Paused: wanted.Paused, Concurrency: wanted.Concurrency, ChangedAt: c.changedAt[name]}
-		if c.pausedAtBroker[name] && !wanted.Paused {
+		// An override has one scope, so a pause of all hosts cannot join the concurrency of one.
+		hasSameScope := c.shared || wanted.Concurrency == 0
+		if c.pausedAtBroker[name] && !wanted.Paused && hasSameScope {
 			all[i].Paused = true
 			all[i].ChangedAt = time.Time{} // The broker keeps no time.
-			all[i].Scope = ScopeOf(c.shared || wanted.Concurrency == 0)
+			all[i].Scope = ScopeAllHosts
 		}
 		byName[name] = &all[i]
 	}
