@@ -380,7 +380,7 @@ func TestTimeoutsOpenIt(t *testing.T) {
 }
 
 func TestOrderedJobsKeepTheirOrder(t *testing.T) {
-	simulate(t, drivertest.Lanes(), "ordering: key, circuit_breaker: {by: type, failures: 1}", func(t *testing.T, l *lab) {
+	simulate(t, drivertest.Lanes(), "ordering: key, retry_order: relaxed, circuit_breaker: {by: type, failures: 1}", func(t *testing.T, l *lab) {
 		l.down.Store(true)
 		for range 10 {
 			for key := range 6 {

@@ -103,7 +103,7 @@ func TestCancelledProbeIsFollowedAtOnce(t *testing.T) {
 
 // The first job keeps its idempotency key while it waits with a checkpoint, so its duplicate cannot be a probe.
 func TestLastAttemptIsNotKeptForAJobThatWaitsForIt(t *testing.T) {
-	keys := "ordering: key, idempotency: {ttl: 1h}, retry: {type: fixed, max_attempts: 2, base_delay: 10ms}, circuit_breaker: {by: type, failures: 1, grace: 1s}"
+	keys := "ordering: key, retry_order: relaxed, idempotency: {ttl: 1h}, retry: {type: fixed, max_attempts: 2, base_delay: 10ms}, circuit_breaker: {by: type, failures: 1, grace: 1s}"
 	simulate(t, drivertest.Lanes(), keys, func(t *testing.T, l *lab) {
 		l.Features = append([]host.Feature{idempotency.Feature}, l.Features...)
 		l.handle = func(ctx context.Context, job *core.Job) error {
