@@ -3,6 +3,7 @@ package features
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ import (
 
 var errInjected = errors.New("injected")
 
-// debounceSimulation has a client and any number of hosts for the process p. The type of a job says what
+// debounceSimulation has a client and any number of hosts for the process p. The payload of a job says what
 // its handler does: ok, slow (10 s), retry (once, after a minute), defer (once), fail or discard.
 type debounceSimulation struct {
 	*sim.World
@@ -38,8 +39,6 @@ type debounceSimulation struct {
 	jobs   *manage.Jobs
 	// confirming is called between the broker's storing a job and the client's learning of it.
 	confirming func()
-	// latestType is the type of the job that was sent last.
-	latestType string
 
 	mu      sync.Mutex
 	started []string
@@ -115,16 +114,18 @@ func (s *debounceSimulation) handle(ctx context.Context, job *core.Job) error {
 	s.mu.Lock()
 	s.started = append(s.started, job.ID)
 	s.mu.Unlock()
+	var payload struct{ Does string }
+	testenv.Must(s.T, json.Unmarshal(job.Payload, &payload))
 	switch {
-	case job.Type == "slow":
+	case payload.Does == "slow":
 		wait.Sleep(ctx, 10*time.Second)
-	case job.Type == "retry" && job.Attempt == 1:
+	case payload.Does == "retry" && job.Attempt == 1:
 		return errInjected
-	case job.Type == "defer" && job.Meta.Deferred() == 0:
+	case payload.Does == "defer" && job.Meta.Deferred() == 0:
 		return core.Defer(errInjected)
-	case job.Type == "fail":
+	case payload.Does == "fail":
 		return core.Fail(errInjected)
-	case job.Type == "discard":
+	case payload.Does == "discard":
 		return core.Discard(errInjected)
 	}
 	return nil
@@ -141,23 +142,15 @@ func (s *debounceSimulation) after(d time.Duration, want ...string) {
 	}
 }
 
-// job takes "id" or "id:type", and the members of meta.
+// job takes "id" or "id:what its handler does", and the members of meta. All jobs have one type, and so share their keys.
 func (s *debounceSimulation) job(name, meta string) core.Outgoing {
-	id, jobType, typed := strings.Cut(name, ":")
-	if !typed {
-		jobType = "ok"
-	}
-	job, err := core.Decode([]byte(`{"jobId":"` + id + `","jobType":"` + jobType + `","meta":{` + meta + `}}`))
+	id, does, _ := strings.Cut(name, ":")
+	job, err := core.Decode([]byte(`{"jobId":"` + id + `","jobType":"sync","payload":{"does":"` + does + `"},"meta":{` + meta + `}}`))
 	testenv.Must(s.T, err)
 	return core.Outgoing{Job: job}
 }
 
 func (s *debounceSimulation) send(jobs ...core.Outgoing) error {
-	s.mu.Lock()
-	for _, out := range jobs {
-		s.latestType = out.Job.Type
-	}
-	s.mu.Unlock()
 	return errors.Join(s.client.Publish(s.T.Context(), "p", jobs)...)
 }
 

@@ -1,7 +1,6 @@
 package features
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +20,7 @@ const untilFinished = `"uniqueKey":"k","uniqueUntil":"finished"`
 // owner checks which job has the key of the latest type. If want is "", the check takes the key itself.
 func (s *debounceSimulation) owner(want string) {
 	s.T.Helper()
-	probe := s.job("probe:"+cmp.Or(s.latestType, "ok"), untilFinished)
+	probe := s.job("probe", untilFinished)
 	probe.Delay = time.Hour
 	got, err := "", s.send(probe)
 	if duplicate, ok := errors.AsType[*unique.DuplicateError](err); ok {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
@@ -61,12 +62,15 @@ func TestWaitsAreLimitedAndEndAtShutdown(t *testing.T) {
 	const limit = 250
 	s := webtest.NewSite(t)
 	s.Run("a", "mail", webtest.Script{}, "delayed")
+	request, err := http.NewRequest(http.MethodGet, s.Base+"/api/v1/jobs/a/wait", nil)
+	testenv.Must(t, err)
+	request.Header.Set("Authorization", "Bearer "+s.Token)
 	statuses := make(chan int, limit+1)
 	for range limit + 1 {
 		go func() {
 			status := http.StatusOK
 			for status == http.StatusOK {
-				response, err := s.Server.Client().Get(s.Base + "/api/v1/jobs/a/wait")
+				response, err := s.Server.Client().Do(request.Clone(t.Context()))
 				status = 0
 				if err == nil {
 					status = response.StatusCode

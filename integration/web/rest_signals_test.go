@@ -73,7 +73,7 @@ func TestSignalOverRESTIsCheckedAndStoredByteForByte(t *testing.T) {
 	defer client.Close()
 	page, err := client.WorkflowSteps(t.Context(), "w", consumer.StepQuery{Name: "a", Results: true})
 	testenv.Must(t, err)
-	if string(page.Steps[0].Result) != largest || page.Steps[0].Sender != "127.0.0.1" {
+	if string(page.Steps[0].Result) != largest || page.Steps[0].Sender != "token admin.token" {
 		t.Errorf("got the result %.80s from %q", page.Steps[0].Result, page.Steps[0].Sender)
 	}
 }

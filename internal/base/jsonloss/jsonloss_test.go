@@ -88,7 +88,7 @@ func TestAValueThatCannotArriveNamesItsField(t *testing.T) {
 		{struct{ order }{lossy}, hidden},
 		{tree{Children: []*tree{{Children: []*tree{{Order: lossy}}}}}, hidden},
 		{struct {
-			Order order `json:"-,"`
+			Order order `json:"-,"` //nolint:staticcheck // In encoding/json, this names the field "-".
 		}{lossy}, hidden},
 		{pointing{&base{ID: 7}}, "the field base of jsonloss.pointing is unexported"},
 		{notified{time.Second}, "the field N of jsonloss.notified has the interface type fmt.Stringer"},
