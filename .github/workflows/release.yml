@@ -21,6 +21,7 @@ jobs:
           go-version: "1.26" # go.mod would select 1.26.0, which lacks the later security fixes
           check-latest: true
           cache: false # a release takes nothing from another run
+      - run: scripts/zones.sh check
       - run: scripts/release.sh build "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v7
         with:

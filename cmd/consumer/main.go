@@ -3,7 +3,7 @@
 package main
 
 import (
-	// Schedules need time zones, also on systems without zone files.
+	// TZ and the loc of a MySQL URL need time zones, also on systems without zone files. Schedules have their own.
 	_ "time/tzdata"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	cron "github.com/netresearch/go-cron"
+
+	"github.com/goconsumer/consumer/internal/base/zones"
 )
 
 // Timetable computes the ticks of a schedule.
@@ -27,7 +29,7 @@ func (s Schedule) Timetable() (*Timetable, error) {
 	case s.Every > 0:
 		return &Timetable{every: int64(s.Every / time.Second), location: time.UTC}, nil
 	}
-	location, err := time.LoadLocation(s.Timezone)
+	location, err := zones.Load(s.Timezone)
 	if err != nil || s.Timezone == "Local" { // hosts would disagree about Local
 		return nil, fmt.Errorf("unknown timezone %q: use an IANA name such as Europe/Berlin", s.Timezone)
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	_ "time/tzdata"
 )
 
 func timetable(t *testing.T, s Schedule) *Timetable {
@@ -25,6 +24,7 @@ func TestNext(t *testing.T) {
 	}{
 		"interval":        {Schedule{Every: 10 * time.Minute}, "2027-01-01T00:07Z 2027-01-01T00:10Z 2027-01-01T00:20Z"},
 		"zone":            {Schedule{Cron: "0 3 * * *", Timezone: "Asia/Shanghai"}, "2027-01-01T00:00Z 2027-01-02T03:00+08:00"},
+		"rules of 2026":   {Schedule{Cron: "0 9 * * *", Timezone: "America/Vancouver"}, "2027-01-01T00:00Z 2027-01-01T09:00-07:00"},
 		"Sunday as 7":     {Schedule{Cron: "0 0 * * 7"}, "2027-01-01T00:00Z 2027-01-03T00:00Z"},
 		"day or weekday":  {Schedule{Cron: "0 0 13 * FRI"}, "2027-01-02T00:00Z 2027-01-08T00:00Z 2027-01-13T00:00Z"},
 		"last of month":   {Schedule{Cron: "0 0 L * *"}, "2027-02-01T00:00Z 2027-02-28T00:00Z 2027-03-31T00:00Z"},
