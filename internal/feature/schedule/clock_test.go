@@ -24,7 +24,7 @@ func TestHostWhoseClockJumpsAheadStopsNoSchedule(t *testing.T) {
 		table, err := everyMinute.Timetable()
 		testenv.Must(t, err)
 		var ahead atomic.Int64
-		r := &runner{timeline: timeline{everyMinute, table}, name: nameInQueue(everyMinute.Name, "a"), store: storeOn(store), log: slog.New(slog.NewTextHandler(&s.Log, nil))}
+		r := &runner{timeline: timeline{schedule: everyMinute, table: table}, name: nameInQueue(everyMinute.Name, "a"), store: storeOn(store), log: slog.New(slog.NewTextHandler(&s.Log, nil))}
 		r.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return service.Publish(ctx, "a", jobs) }
 		r.clock.host = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		go r.run(t.Context())

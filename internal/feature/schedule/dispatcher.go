@@ -127,12 +127,13 @@ func (d *dispatcher) plan(leased []record, pausedUntil, now time.Time) (batch []
 			shadowed = append(shadowed, a.name)
 			continue
 		}
-		line, stored := timeline{a.schedule(), a.table}, time.UnixMilli(a.position)
+		stored := time.UnixMilli(a.position)
+		line := a.timeline(a.table).postponedTo(time.UnixMilli(a.wasDue), stored)
 		position := line.skipMissed(stored, pausedUntil, now)
 		a.position = position.UnixMilli()
 		if line.hasTick(stored, position) {
 			missed = append(missed, a.name)
-			a.gap = &gap{timeline: line, name: a.name, source: schedule.SourceRuntime, from: stored, to: position, cause: d.causeSince(a, a.table.Next(stored), pausedUntil)}
+			a.gap = &gap{timeline: line, name: a.name, source: schedule.SourceRuntime, from: stored, to: position, cause: d.causeSince(a, line.next(stored), pausedUntil)}
 		}
 		a.ticks, a.jobs, a.err = line.due(position, now, maxBatch/len(leased))
 		if a.err != nil {
@@ -236,7 +237,7 @@ func (a *attempt) rejected() bool {
 func (a *attempt) outcome(now time.Time) outcome {
 	due, failure := now.Add(rejectedDelay), ""
 	if !a.rejected() {
-		due = a.table.Next(time.UnixMilli(a.position))
+		due = a.timeline(a.table).next(time.UnixMilli(a.position))
 		if a.err != nil {
 			due = now.Add(min(max(now.Sub(due), busyDelay), maxBackoff))
 		} else if due.Before(now) {

@@ -149,9 +149,9 @@ func (g gap) addTo(drop Drop) (_ Drop, grown bool) {
 		return drop, false
 	}
 	if drop.Ticks == 0 {
-		drop.First = g.table.Next(from)
+		drop.First = g.next(from)
 	}
-	drop.Last = g.table.Next(g.beforeLastTick(from, g.to))
+	drop.Last = g.next(g.beforeLastTick(from, g.to))
 	ticks, exact := g.countTicks(from, drop.Last)
 	drop.Ticks += ticks
 	drop.AtLeast = drop.AtLeast || !exact
@@ -162,11 +162,11 @@ func (g gap) addTo(drop Drop) (_ Drop, grown bool) {
 
 // countTicks counts the ticks in (from, last], where last is a tick.
 func (t timeline) countTicks(from, last time.Time) (n int64, exact bool) {
-	tick := t.table.Next(from)
+	tick := t.next(from)
 	if t.schedule.Every > 0 {
 		return int64(last.Sub(tick)/t.schedule.Every) + 1, true
 	}
-	for ; !tick.After(last); tick = t.table.Next(tick) {
+	for ; !tick.After(last); tick = t.next(tick) {
 		if n == maxCountedTicks {
 			return n, false
 		}

@@ -77,7 +77,7 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 			return err
 		}
 		r := &runner{
-			timeline: timeline{entry, table}, name: storedNameOf(s, entry), store: storeOn(store), log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
+			timeline: timeline{schedule: entry, table: table}, name: storedNameOf(s, entry), store: storeOn(store), log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
 			drops: c.failures, pauses: pauses,
 			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
 		}

@@ -55,7 +55,7 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 		return err
 	}
 	position, skipped, heartbeat, now := stored[0].value, stored[1].value, stored[2].value, stored[0].now
-	if position > 0 && position%1000 == 0 { // otherwise it is the starting position
+	if isLastRun(position) {
 		setLastRun(status, position)
 	}
 	if position == 0 { // the store has lost it, or no host has started
@@ -65,7 +65,7 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 	if !paused && position == 0 {
 		status.Error = "no host has started with this schedule"
 	} else if !paused {
-		status.NextRun = line.table.Next(time.UnixMilli(max(position, skipped, resumed)))
+		status.NextRun = line.at(stored[0].value).next(time.UnixMilli(max(position, skipped, resumed)))
 	}
 	status.State = stateAt(*status, now)
 	return nil

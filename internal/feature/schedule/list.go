@@ -179,7 +179,7 @@ func (r *record) status(s *host.Service, now time.Time) schedule.Status {
 	}
 	status.NextRun = table.Next(now)
 	if !r.Paused {
-		status.NextRun = table.Next(time.UnixMilli(r.position))
+		status.NextRun = r.timeline(table).next(time.UnixMilli(r.position))
 	}
 	if r.lastRun > 0 {
 		setLastRun(&status, r.lastRun)
@@ -199,7 +199,7 @@ func describe(entry schedule.Schedule) (schedule.Status, timeline, error) {
 	status := r.definition(schedule.SourceConfig)
 	status.NextRun = table.Next(time.Now())
 	status.State = schedule.StateUnknown
-	return status, timeline{entry, table}, nil
+	return status, timeline{schedule: entry, table: table}, nil
 }
 
 func setLastRun(status *schedule.Status, millis int64) {

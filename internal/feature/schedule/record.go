@@ -16,6 +16,7 @@ type record struct {
 	summary
 	content
 	progress
+	wasDue int64 // the due time that a lease has replaced, in Unix milliseconds; 0 without a lease
 	damage error // why the stored text cannot be read; such a record can still be replaced or deleted
 }
 
@@ -82,6 +83,15 @@ func (r *record) timetable() (*schedule.Timetable, error) {
 		return nil, r.damage
 	}
 	return r.schedule().Timetable()
+}
+
+// timeline returns the timeline from the schedule's position on.
+func (r *record) timeline(table *schedule.Timetable) timeline {
+	line := timeline{schedule: r.schedule(), table: table}
+	if r.position == r.lastRun { // Otherwise the last run may be of another timing.
+		return line.afterRun(time.UnixMilli(r.lastRun))
+	}
+	return line
 }
 
 func (r *record) encode() (summaryText, contentText string, err error) {

@@ -55,6 +55,18 @@ func (r *runner) positionKey() string { return r.name.positionKey(r.schedule) }
 // startingPosition adds a millisecond that tells it from a tick, which is a whole second.
 func startingPosition(t time.Time) time.Time { return t.Truncate(time.Second).Add(time.Millisecond) }
 
+// isLastRun reports whether a stored position is a published tick.
+func isLastRun(position int64) bool { return position > 0 && position%1000 == 0 }
+
+// at returns the timeline of a config's schedule from its stored position on.
+func (t timeline) at(position int64) timeline {
+	line := timeline{schedule: t.schedule, table: t.table}
+	if isLastRun(position) {
+		return line.afterRun(time.UnixMilli(position))
+	}
+	return line
+}
+
 func (r *runner) run(ctx context.Context) {
 	r.position = startingPosition(r.clock.now())
 	claim := state.Claim{Key: r.positionKey() + ":lease", Owner: rand.Text()}
@@ -77,7 +89,7 @@ func (r *runner) run(ctx context.Context) {
 			failures = 0
 			r.failure = ""
 			r.outage.Ended(r.log).Info("schedule.recovered")
-			r.sleepUntil(ctx, r.table.Next(r.position))
+			r.sleepUntil(ctx, r.next(r.position))
 		}
 	}
 }
@@ -146,6 +158,7 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		r.position = startingPosition(now)
 		return nil
 	}
+	r.timeline = r.at(stored)
 	position := time.UnixMilli(max(stored, resumed))
 	var pausedUntil time.Time
 	if r.hasTick(position, now) {
@@ -179,8 +192,8 @@ func (r *runner) reportDropped(ctx context.Context, stored, pausedUntil time.Tim
 	if !r.hasTick(from, r.position) {
 		return nil
 	}
-	first := r.table.Next(from)
-	r.log.Warn("schedule.missed", "from", first, "resumes", r.table.Next(r.position))
+	first := r.next(from)
+	r.log.Warn("schedule.missed", "from", first, "resumes", r.next(r.position))
 	if r.drops == nil {
 		return nil
 	}

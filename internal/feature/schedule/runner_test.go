@@ -45,7 +45,7 @@ func (f *threeHosts) run(t *testing.T, s schedule.Schedule, d time.Duration) str
 	defer cancel()
 	var hosts sync.WaitGroup
 	for range 3 {
-		r := &runner{timeline: timeline{s, table}, name: bareName(s), store: storeOn(f.store), publish: f.publish, log: slog.New(slog.DiscardHandler)}
+		r := &runner{timeline: timeline{schedule: s, table: table}, name: bareName(s), store: storeOn(f.store), publish: f.publish, log: slog.New(slog.DiscardHandler)}
 		hosts.Go(func() { r.run(ctx) })
 	}
 	hosts.Wait()

@@ -91,13 +91,15 @@ func decodeRecords(replies []string, err error) (found []record, now time.Time, 
 	if err != nil {
 		return nil, now, err
 	}
-	for fields := range slices.Chunk(replies[1:], 4) {
+	for fields := range slices.Chunk(replies[1:], 5) {
 		name, summary, content, parts := fields[0], fields[1], fields[2], strings.SplitN(fields[3], " ", 5)
 		if len(parts) < 5 {
 			continue
 		}
 		p := progress{revision: parts[0], position: parseNumber(parts[1]), lastRun: parseNumber(parts[2]), failure: parts[4]}
-		found = append(found, decodeRecord(name, summary, content, p))
+		r := decodeRecord(name, summary, content, p)
+		r.wasDue = parseNumber(fields[4])
+		found = append(found, r)
 	}
 	return found, time.UnixMilli(parseNumber(replies[0])), nil
 }

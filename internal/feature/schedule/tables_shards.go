@@ -50,7 +50,9 @@ func (t tables) lease(ctx context.Context, l lease, limit int) (leased []record,
 	err = t.change(ctx, scope{shards: []string{l.shard}}, func(tx *table.Tx) {
 		rows := dueRows(tx, l.shard, 0, limit)
 		now = nowOf(tx)
+		wasDue := map[string]int64{}
 		for _, row := range rows {
+			wasDue[row.Name] = toMillis(row.DueAt)
 			row.LeaseOwner = l.owner
 			row.DueAt = now.Add(l.duration)
 			progressRows.Put(tx, row)
@@ -58,6 +60,9 @@ func (t tables) lease(ctx context.Context, l lease, limit int) (leased []record,
 		loadDefinitions(tx, rows)
 		reindex(tx, l.shard)
 		leased = recordsOf(tx, rows)
+		for i := range leased {
+			leased[i].wasDue = wasDue[leased[i].name]
+		}
 		if len(rows) > 0 {
 			noteTime(tx, l.shard, now)
 		}

@@ -15,14 +15,23 @@ import (
 type timeline struct {
 	schedule schedule.Schedule
 	table    *schedule.Timetable
+
+	// These are zero unless another host has other rules for the time zone; see afterRun.
+	published time.Time     // the tick that it has published, as this host places it
+	lag       time.Duration // how much later it places ticks, which are not late until then
+}
+
+// next returns the first tick after a position.
+func (t timeline) next(position time.Time) time.Time {
+	return t.table.Next(later(position, t.published))
 }
 
 // hasTick reports whether there is a tick in (from, to].
-func (t timeline) hasTick(from, to time.Time) bool { return !t.table.Next(from).After(to) }
+func (t timeline) hasTick(from, to time.Time) bool { return !t.next(from).After(to) }
 
 // skipMissed moves a position past the missed ticks that the policy leaves out.
 func (t timeline) skipMissed(position, pausedUntil, now time.Time) time.Time {
-	cutoff := later(now.Add(-missedAfter), pausedUntil)
+	cutoff := later(now.Add(-missedAfter-t.lag), pausedUntil)
 	if !t.hasTick(position, cutoff) || t.schedule.Missed == schedule.MissedAll {
 		return position
 	}
@@ -46,7 +55,7 @@ func (t timeline) beforeLastTick(low, high time.Time) time.Time {
 
 // due returns the first ticks in (position, now] and their jobs.
 func (t timeline) due(position, now time.Time, limit int) (ticks []time.Time, jobs []core.Outgoing, err error) {
-	for tick := t.table.Next(position); !tick.After(now) && len(ticks) < limit; tick = t.table.Next(tick) {
+	for tick := t.next(position); !tick.After(now) && len(ticks) < limit; tick = t.next(tick) {
 		job, err := t.tickJob(tick)
 		if err != nil {
 			return nil, nil, err

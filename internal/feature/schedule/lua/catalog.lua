@@ -40,13 +40,14 @@ end
 
 local function readAll(hash, list) return #list > 0 and redis.call('HMGET', hash, unpack(list)) or {} end
 
--- records returns the time and the name, summary, content and progress of each schedule. It also
--- returns the progress alone.
-local function records(list)
+-- records returns the time and the name, summary, content, progress and optional due time of each
+-- schedule. It also returns the progress alone.
+local function records(list, dueTimes)
   local reply, summary, content, state = {millis()}, readAll(summaries, list), readAll(contents, list), readAll(progress, list)
   for i, name in ipairs(list) do
     push(reply, name, summary[i] or '')
     push(reply, content[i] or '', state[i] or '')
+    reply[#reply + 1] = dueTimes and dueTimes[i] or '0'
   end
   return reply, state
 end

@@ -2,8 +2,12 @@
 -- records of a reply that is lost wait for that lease.
 -- @include catalog
 local shard, owner, leaseMillis, limit = ...
-local list = redis.call('ZRANGE', dueKey(shard), '-inf', millis(), 'BYSCORE', 'LIMIT', 0, limit)
-local reply, texts = records(list)
+local due = redis.call('ZRANGE', dueKey(shard), '-inf', millis(), 'BYSCORE', 'LIMIT', 0, limit, 'WITHSCORES')
+local list, dueTimes = {}, {}
+for i = 1, #due / 2 do
+  list[i], dueTimes[i] = due[2 * i - 1], string.format('%.0f', tonumber(due[2 * i]))
+end
+local reply, texts = records(list, dueTimes)
 local fields, scores, expiry = {}, {}, millis(tonumber(leaseMillis))
 for i, name in ipairs(list) do
   local p = decode(texts[i])
