@@ -32,31 +32,43 @@ func NewProvider(ctx context.Context, service string) (*sdk.TracerProvider, erro
 	}
 	defer override(endpointURL())()
 	defer override(resourceAttributes())()
-	exporter, err := newExporter(ctx)
-	if err != nil {
-		return nil, err
-	}
 	described, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", service)),
 		resource.WithTelemetrySDK(), resource.WithProcessPID(), resource.WithFromEnv())
 	if err != nil {
-		_ = exporter.Shutdown(ctx) // it has sent nothing
 		return nil, core.Setupf("OTEL_RESOURCE_ATTRIBUTES: %s", err)
 	}
-	return sdk.NewTracerProvider(sdk.WithBatcher(exporter), sdk.WithResource(described)), nil
+	retrying, err := newExporter(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	once, err := newExporter(ctx, false)
+	if err != nil {
+		_ = retrying.Shutdown(ctx) // it has sent nothing
+		return nil, err
+	}
+	return sdk.NewTracerProvider(sdk.WithSpanProcessor(newBatcher(retrying, once)), sdk.WithResource(described)), nil
 }
 
-func newExporter(ctx context.Context) (sdk.SpanExporter, error) {
+func newExporter(ctx context.Context, retries bool) (sdk.SpanExporter, error) {
 	endpointVar, endpoint := setting("ENDPOINT")
 	// The SDK would silently fall back to localhost.
 	if u, err := url.Parse(endpoint); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, core.Setupf("%s must be a URL that starts with http:// or https://", endpointVar)
 	}
+	var httpOptions []otlptracehttp.Option
+	var grpcOptions []otlptracegrpc.Option
+	if !retries {
+		httpOptions = append(httpOptions, otlptracehttp.WithRetry(otlptracehttp.RetryConfig{Enabled: false}))
+		grpcOptions = append(grpcOptions, otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{Enabled: false}))
+	}
 	protocolVar, protocol := setting("PROTOCOL")
 	switch cmp.Or(strings.ToLower(protocol), "http/protobuf") {
 	case "http/protobuf":
-		return otlptracehttp.New(ctx)
+		return otlptracehttp.New(ctx, httpOptions...)
+	case "http/json":
+		return otlptracehttp.New(ctx, append(httpOptions, otlptracehttp.WithEncoding(otlptracehttp.EncodingJSON))...)
 	case "grpc":
-		return otlptracegrpc.New(ctx)
+		return otlptracegrpc.New(ctx, grpcOptions...)
 	}
-	return nil, core.Setupf("%s=%q is not supported: use http/protobuf or grpc", protocolVar, protocol)
+	return nil, core.Setupf("%s=%q is not supported: use http/protobuf, http/json or grpc", protocolVar, protocol)
 }

@@ -12,8 +12,8 @@ func TestEnvironmentThatLeavesTracingOff(t *testing.T) {
 		"TRACES_EXPORTER=none":                   "",
 		"TRACES_EXPORTER=otlp SDK_DISABLED=TRUE": "",
 		"TRACES_EXPORTER=zipkin":                 "use otlp or none",
-		"EXPORTER_OTLP_TRACES_ENDPOINT=no-scheme":               "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT must be a URL",
-		"TRACES_EXPORTER=otlp EXPORTER_OTLP_PROTOCOL=http/json": "use http/protobuf or grpc",
+		"EXPORTER_OTLP_TRACES_ENDPOINT=no-scheme":            "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT must be a URL",
+		"TRACES_EXPORTER=otlp EXPORTER_OTLP_PROTOCOL=thrift": "use http/protobuf, http/json or grpc",
 	} {
 		t.Run(settings, func(t *testing.T) {
 			setEnvironment(t, "OTEL_", settings)

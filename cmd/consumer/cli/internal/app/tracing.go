@@ -14,7 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// spanFlushTimeout limits how long an unreachable collector delays the exit.
+// spanFlushTimeout limits how long a slow collector delays the exit.
 const spanFlushTimeout = 3 * time.Second
 
 // tracing uses the SDK that the program has installed, or else the OTEL_* variables. Invalid
