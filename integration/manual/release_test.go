@@ -130,3 +130,24 @@ echo 'terms of the part' >library/part/COPYING`)
 	c.run("echo 'terms of the library' >library/License.md")
 	c.run(licences, "terms of the library", "terms of the part", "a notice")
 }
+
+func TestAReleaseNeedsTheLatestTimeZones(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	c := newDirectory(t)
+	c.env = append(c.env, "PIP_NO_INDEX=1", "PIP_FIND_LINKS="+c.dir)
+	c.run(`mkdir -p internal/base tzdata/zoneinfo tzdata-2999.1.dist-info
+cp -r "$SOURCE/scripts" .
+cp -r "$SOURCE/internal/base/zones" internal/base
+echo '# version 2999a' >tzdata/zoneinfo/tzdata.zi
+echo rules >tzdata/zoneinfo/Iceland
+echo Iceland >tzdata/zones
+printf 'Metadata-Version: 2.1\nName: tzdata\nVersion: 2999.1\n' >tzdata-2999.1.dist-info/METADATA
+echo 'Wheel-Version: 1.0' >tzdata-2999.1.dist-info/WHEEL
+python3 -m zipfile -c tzdata-2999.1-py3-none-any.whl tzdata tzdata-2999.1.dist-info`)
+	c.fail("scripts/zones.sh check", "but 2999a is out")
+	c.run("scripts/zones.sh update && scripts/zones.sh check && python3 -m zipfile -l internal/base/zones/zones.zip", "Iceland")
+	if !strings.Contains(read(t, ".github/workflows/release.yml"), "run: scripts/zones.sh check") {
+		t.Error("the workflow does not check the time zones")
+	}
+}
