@@ -37,6 +37,16 @@ func DeliveredJob(ctx context.Context) *Job {
 	return t.job
 }
 
+// DeliveryFrom returns the driver's message of ctx's job, which must not be modified. It returns nil
+// outside a handler or middleware, and for a whole bulk call.
+func DeliveryFrom(ctx context.Context) *Delivery {
+	t := taskFrom(ctx)
+	if t == nil {
+		return nil
+	}
+	return t.delivery
+}
+
 // HeadersFrom returns the headers that the producer set on the message of ctx's job. It returns nil
 // outside a handler or middleware, and for a whole bulk call. The caller must not modify them.
 func HeadersFrom(ctx context.Context) []Header {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 	collectorpb "go.opentelemetry.io/proto/otlp/collector/trace/v1"
+	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -70,9 +72,13 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 func attributeOf(span *tracepb.Span, key string) string {
 	for _, kv := range span.Attributes {
-		if kv.Key == key {
-			return kv.Value.GetStringValue()
+		if kv.Key != key {
+			continue
 		}
+		if number, ok := kv.Value.Value.(*commonpb.AnyValue_IntValue); ok {
+			return fmt.Sprint(number.IntValue)
+		}
+		return kv.Value.GetStringValue()
 	}
 	return "-"
 }
@@ -106,9 +112,34 @@ func TestOneTraceAcrossPublishFailureAndRetry(t *testing.T) {
 			"process " + where + " SPAN_KIND_CONSUMER -",
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("spans = %q, want %q", got, want)
+			t.Fatalf("spans = %q, want %q", got, want)
 		}
+		checkBrokerAttributes(t, b, r.spans[0], r.spans[1])
 	})
+}
+
+// checkBrokerAttributes takes the spans of the first job of a queue.
+func checkBrokerAttributes(t *testing.T, b e2e.Broker, send, process *tracepb.Span) {
+	queue := regexp.QuoteMeta(b.Queue("play"))
+	check := func(span *tracepb.Span, patterns map[string]string) {
+		for key, pattern := range patterns {
+			if got := attributeOf(span, key); !regexp.MustCompile("^(" + pattern + ")$").MatchString(got) {
+				t.Errorf("%s: %s is %q, want %s", span.Name, key, got, pattern)
+			}
+		}
+	}
+	everywhere := map[string]string{"server.address": `127\.0\.0\.1|localhost`, "server.port": `\d+`, "messaging.destination.name": queue}
+	check(send, everywhere)
+	check(process, everywhere)
+	check(send, map[string]string{"messaging.consumer.group.name": "-"})
+	switch b.Transport() {
+	case "kafka":
+		check(process, map[string]string{"messaging.consumer.group.name": ".*play.*", "messaging.destination.partition.id": `\d+`, "messaging.kafka.offset": "0"})
+	case "rabbit":
+		check(process, map[string]string{"messaging.rabbitmq.destination.routing_key": queue, "messaging.rabbitmq.message.delivery_tag": "1"})
+	default:
+		check(process, map[string]string{"messaging.consumer.group.name": "-", "messaging.destination.partition.id": "-"})
+	}
 }
 
 func TestTraceparentHeaderContinuesTheTraceThroughARetry(t *testing.T) {

@@ -255,12 +255,3 @@ func (s *Service) KindOf(name string) transport.Transport {
 	}
 	return kind
 }
-
-// MessagingSystem returns the OpenTelemetry messaging.system attribute of a transport.
-func (s *Service) MessagingSystem(name string) string {
-	system := s.KindOf(name).Name
-	if system == "amqp" {
-		return "rabbitmq" // its name in the semantic conventions
-	}
-	return system
-}

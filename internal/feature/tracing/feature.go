@@ -1,22 +1,44 @@
 package tracing
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/messaging"
 )
 
 // Attach returns the attachment that traces jobs with provider.
 func Attach(s *host.Service, provider trace.TracerProvider) host.Attachment {
 	return host.Attachment{Name: "tracing", Value: provider, Extend: func(p *config.Process) core.Extension {
-		return Extension(provider, Destination{System: s.MessagingSystem(p.Transport), Queue: p.Queue, Process: p.Name})
+		return Extension(provider, destinationOf(s, p))
 	}}
+}
+
+func destinationOf(s *host.Service, p *config.Process) Destination {
+	to := Destination{Name: p.Queue, Process: p.Name}
+	driver, _ := s.CurrentDriver(p.Transport) // The driver's users report an error.
+	if describer, ok := driver.(messaging.Describer); ok {
+		to.Queue = describer.DescribeQueue(s.Binding(p))
+	}
+	to.System = cmp.Or(to.System, s.KindOf(p.Transport).Name)
+	if endpoint, _ := host.FindEndpoint(s.Config(), p.Transport); isPartOfLogin(to.Server, endpoint.URL) {
+		to.Server = ""
+	}
+	return to
+}
+
+// isPartOfLogin recognizes a mistyped URL such as amqp://app:12/34@broker, whose server is read as app:12.
+func isPartOfLogin(server, url string) bool {
+	return strings.Contains(url, server) && !strings.Contains(mask.URL(url), server)
 }
 
 // StartWorkflow starts the span under which all steps of a workflow are traced, and returns its

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/shared/messaging"
 )
 
 const (
@@ -23,13 +24,6 @@ const (
 	traceparentKey = "traceparent"
 	tracestateKey  = "tracestate"
 )
-
-// Destination describes a queue in span attributes.
-type Destination struct {
-	System  string // messaging.system
-	Queue   string
-	Process string
-}
 
 // Extension returns the hooks that trace the jobs of one process.
 func Extension(provider trace.TracerProvider, to Destination) core.Extension {
@@ -56,7 +50,8 @@ type tracer struct {
 // publish gives each job a producer span. A job that already has a context, for example one
 // from the outbox, stays in its trace.
 func (t *tracer) publish(next core.PublishFunc) core.PublishFunc {
-	name, kind := "send "+t.to.Queue, []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindProducer)}
+	name, kind := "send "+t.to.Name, trace.WithSpanKind(trace.SpanKindProducer)
+	shared := trace.WithAttributes(t.to.attributes("send")...)
 	return func(ctx context.Context, jobs []core.Outgoing) []error {
 		spans := make([]trace.Span, len(jobs))
 		for i, out := range jobs {
@@ -64,13 +59,13 @@ func (t *tracer) publish(next core.PublishFunc) core.PublishFunc {
 			if origin := extract(out.Job); origin.IsValid() {
 				spanCtx = trace.ContextWithSpanContext(ctx, origin)
 			}
-			spanCtx, spans[i] = t.Start(spanCtx, name, kind...)
+			spanCtx, spans[i] = t.Start(spanCtx, name, kind, shared, t.to.forSampler(out.Job, messaging.Message{}))
 			Inject(spanCtx, out.Job)
 		}
 		errs := next(ctx, jobs)
 		for i, span := range spans {
 			if span.IsRecording() {
-				t.describe(span, "send", jobs[i].Job)
+				describe(span, jobs[i].Job, messaging.Message{})
 			}
 			if errs != nil && errs[i] != nil {
 				fail(span, "not_confirmed", errs[i].Error())
@@ -84,7 +79,8 @@ func (t *tracer) publish(next core.PublishFunc) core.PublishFunc {
 // process gives each attempt a consumer span. Retries keep the job's meta, so all attempts
 // are children of the same producer span.
 func (t *tracer) process(next core.Handler) core.Handler {
-	name, kind := "process "+t.to.Queue, []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer)}
+	name, kind := "process "+t.to.Name, trace.WithSpanKind(trace.SpanKindConsumer)
+	shared := trace.WithAttributes(t.to.attributes("process")...)
 	skipUnsampled := followsParent()
 	return func(ctx context.Context, job *core.Job) error {
 		adoptHeaders(core.HeadersFrom(ctx), job)
@@ -95,11 +91,12 @@ func (t *tracer) process(next core.Handler) core.Handler {
 		if parent == ctx { // looking for a span in the engine's context is expensive
 			parent = trace.ContextWithSpan(ctx, trace.SpanFromContext(context.Background()))
 		}
-		ctx, span := t.Start(parent, name, kind...)
+		message := t.to.message(core.DeliveryFrom(ctx))
+		ctx, span := t.Start(parent, name, kind, shared, t.to.forSampler(job, message))
 		if !span.IsRecording() {
 			return next(ctx, job)
 		}
-		t.describe(span, "process", job)
+		describe(span, job, message)
 		span.AddLink(trace.LinkFromContext(parent))
 		// job is the handler's own copy. Handlers in other languages continue the trace from it.
 		propagation.TraceContext{}.Inject(ctx, carrier{&job.Meta})
@@ -131,20 +128,6 @@ func end(ctx context.Context, span trace.Span, err error) {
 	if failed {
 		fail(span, result, err.Error())
 	}
-}
-
-// describe runs after sampling, so that unsampled jobs do not pay for attributes.
-func (t *tracer) describe(span trace.Span, operation string, job *core.Job) {
-	span.SetAttributes(
-		attribute.String("messaging.system", t.to.System),
-		attribute.String("messaging.operation.name", operation),
-		attribute.String("messaging.operation.type", operation),
-		attribute.String("messaging.destination.name", t.to.Queue),
-		attribute.String("messaging.message.id", text(job.ID)),
-		attribute.String("consumer.process", t.to.Process),
-		attribute.String("consumer.job.type", text(job.Type)),
-		attribute.Int("consumer.job.attempt", job.Attempt),
-	)
 }
 
 func fail(span trace.Span, errorType, message string) {

@@ -20,7 +20,7 @@ const (
 
 func recorded() (core.Extension, *tracetest.SpanRecorder) {
 	recorder := tracetest.NewSpanRecorder()
-	return Extension(sdk.NewTracerProvider(sdk.WithSpanProcessor(recorder)), Destination{"redis", "q", "p"}), recorder
+	return Extension(sdk.NewTracerProvider(sdk.WithSpanProcessor(recorder)), Destination{Name: "q", Process: "p"}), recorder
 }
 
 func jobWith(traceparent string) *core.Job {

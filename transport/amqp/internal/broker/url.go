@@ -92,3 +92,6 @@ func hostPort(host string, secure bool) (string, error) {
 
 // Server names the nodes and the virtual host.
 func (a *Endpoint) Server() string { return strings.Join(a.hosts, ",") + "/" + a.Vhost }
+
+// FirstHost returns the first host:port of the URL.
+func (a *Endpoint) FirstHost() string { return a.hosts[0] }

@@ -89,6 +89,12 @@ type position struct {
 	offset    int64
 }
 
+// Position returns where the record of a delivery was read.
+func Position(d *core.Delivery) (topic string, partition int32, offset int64) {
+	at := parseRef(d.Ref)
+	return at.topic, at.partition, at.offset
+}
+
 // parseRef reverses Ref. It returns the zero position for the reference of another broker.
 func parseRef(ref string) position {
 	topic, rest, _ := strings.Cut(ref, "/")
