@@ -67,7 +67,7 @@ func startOf(database fs.FS, name string) []byte {
 	if err != nil {
 		return nil
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }() // It was only read.
 	start, _ := io.ReadAll(io.LimitReader(file, 32))
 	return start
 }
