@@ -21,14 +21,14 @@ type FinalFailure struct {
 	Queue string
 	// Reason is failed, exhausted, unregistered, malformed, crashed, too_large or held.
 	Reason string
-	// Error is the text that the dead letter has.
+	// Error is the text that the dead letter gets.
 	Error string
 }
 
 // OnFinalFailure calls report for each job that this worker makes a dead letter, or holds under
 // [RetryHold], also if no handler has run. It panics after Run.
 //
-// The call follows the broker's confirmation, so it cannot affect the job, and a crash can skip it.
+// The call precedes the dead letter, so a crash can repeat it but not skip it. It cannot affect the job.
 // Calls run concurrently, each for up to 10 s, and Run waits for them. A panic is logged.
 // [ClientFrom] and [LoggerFrom] work with the call's context.
 func (w *Worker) OnFinalFailure(report func(context.Context, FinalFailure)) {

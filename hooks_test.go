@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"maps"
 	"strings"
 	"sync"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/consumertest"
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -165,6 +168,72 @@ func TestCallbacksThatPanicHangOrAreSlowLoseNothing(t *testing.T) {
 		held := w.broker.Held("orders")
 		if len(held.Dead) == 0 || len(held.Dead) != int(reported.Load()) || len(held.Dead)+held.Waiting() != jobs {
 			t.Errorf("%d jobs are dead, %d are reported and %d wait", len(held.Dead), reported.Load(), held.Waiting())
+		}
+	})
+}
+
+// newFailingWorker has one slot. Its jobs of the type "fail" become dead letters.
+func newFailingWorker(driver core.Driver, report func()) memoryWorker {
+	w := consumer.NewWorker(driver, "orders", consumer.WithLogger(slog.New(slog.DiscardHandler)), consumer.WithQueue("orders", consumer.QueueConfig{Concurrency: 1}))
+	consumer.Handle(w, "fail", func(context.Context, any) error { return consumer.Fail(io.EOF) })
+	consumer.Handle(w, "succeed", func(context.Context, any) error { return nil })
+	w.OnFinalFailure(func(context.Context, consumer.FinalFailure) { report() })
+	return memoryWorker{Worker: w}
+}
+
+func TestACrashDuringAReportRepeatsIt(t *testing.T) {
+	for _, body := range []string{`{"jobType":"fail"}`, `{"jobType":"succeed","meta":{"crashes":99}}`, "not JSON"} {
+		synctest.Test(t, func(t *testing.T) {
+			broker := drivertest.NewMemory(drivertest.Shape{})
+			broker.Push("orders", []byte(body))
+			driver := broker.Open()
+			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+			defer stop()
+			_ = newFailingWorker(driver, driver.Crash).Run(ctx) // It cannot settle its job.
+			var reports atomic.Int64
+			newFailingWorker(broker.Open(), func() { reports.Add(1) }).runFor(t, time.Minute)
+			if held := broker.Held("orders"); reports.Load() != 1 || len(held.Dead) != 1 {
+				t.Errorf("%s: %d reports after the crash, and %d dead letters", body, reports.Load(), len(held.Dead))
+			}
+		})
+	}
+}
+
+func TestAReportThatAlwaysCrashesDoesNotLoop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := drivertest.NewMemory(drivertest.Republishing())
+		broker.Push("orders", []byte("not JSON"))
+		for range 20 {
+			driver := broker.Open()
+			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+			_ = newFailingWorker(driver, driver.Crash).Run(ctx) // It cannot settle its job.
+			stop()
+		}
+		if held := broker.Held("orders"); len(held.Dead) != 1 {
+			t.Errorf("%d jobs are dead, and %d wait", len(held.Dead), held.Waiting())
+		}
+	})
+}
+
+func TestASlowReportDelaysOnlyItsJobAndIsNotRepeatedWithItsSettlement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := drivertest.NewMemory(drivertest.Shape{})
+		broker.Inject(drivertest.Fault{Op: drivertest.OpSettle, Times: 3, Err: io.EOF, Match: func(body []byte) bool { return strings.Contains(string(body), "fail") }})
+		broker.Push("orders", []byte(`{"jobType":"fail"}`))
+		for range 10 {
+			broker.Push("orders", []byte(`{"jobType":"succeed"}`))
+		}
+		var reports atomic.Int64
+		w := newFailingWorker(broker.Open(), func() {
+			time.Sleep(9 * time.Second)
+			reports.Add(1)
+			if held := broker.Held("orders"); len(held.Dead) > 0 || held.Waiting() != 1 {
+				t.Errorf("during the report, %d jobs are dead and %d are unsettled", len(held.Dead), held.Waiting())
+			}
+		})
+		w.runFor(t, time.Second)
+		if held := broker.Held("orders"); reports.Load() != 1 || len(held.Dead) != 1 {
+			t.Errorf("%d reports and %d dead letters", reports.Load(), len(held.Dead))
 		}
 	})
 }

@@ -68,7 +68,8 @@ type settings struct {
 	parser Parser
 	// checkpoints is nil if no extension has a store for them.
 	checkpoints CheckpointStore
-	witness     CrashWitness // nil if no extension has one
+	witness     CrashWitness               // nil if no extension has one
+	report      func(FinalFailure, func()) // nil if no extension has Report
 	gate        *gateMember
 	warnings    *warn.Log
 }
@@ -100,6 +101,9 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 	for _, x := range cfg.Extensions {
 		if s.checkpoints == nil {
 			s.checkpoints = x.Checkpoints
+		}
+		if s.report == nil {
+			s.report = x.Report
 		}
 		if s.witness == nil {
 			s.witness = x.Witness

@@ -98,7 +98,7 @@ func (m *emitter) emitFinished(t *task) {
 		}
 		switch {
 		case d.Verdict == VerdictDead:
-			ev.IDs = []string{cmp.Or(t.delivery.brokerID(), DeriveID(m.settings.Binding.Queue, t.delivery.Body))}
+			ev.IDs = []string{t.malformedID()}
 		case d.Verdict == VerdictRelease && m.settings.Decoder == nil: // the job was requeued before it was decoded
 			ev.Job, _, _ = m.settings.jobOf(context.Background(), t.delivery) // a malformed body has no job
 		}

@@ -12,11 +12,12 @@ import (
 // holds none of them. The fetch budget, the gate and a shutdown depend on its counts.
 type ledger struct {
 	gate    *gateMember
-	drained chan struct{} // capacity 1; signalled when undecided or the tasks reach 0
+	drained chan struct{} // capacity 1; signalled when undecided, reporting or the tasks reach 0
 
 	size      atomic.Int64 // len(tasks)
 	meanSize  atomic.Int64 // bytes per task; 0 without tasks
-	undecided atomic.Int64 // tasks that have not reached the settler
+	undecided atomic.Int64 // tasks that have not reached the settler or a report
+	reporting atomic.Int64 // decided tasks that wait for Extension.Report
 	requeuing atomic.Int64 // ordered tasks that are on their way back to the broker
 	finished  atomic.Int64
 	// overlapping counts the tasks that have ended, and in whose place others may be fetched.
@@ -110,6 +111,12 @@ func (l *ledger) addUndecided(n int) {
 	}
 }
 
+func (l *ledger) addReporting(n int64) {
+	if l.reporting.Add(n) == 0 {
+		notify.Wake(l.drained)
+	}
+}
+
 // markRequeuing counts an ordered task as requeuing until it is removed.
 func (l *ledger) markRequeuing(t *task) {
 	l.mu.Lock()
@@ -181,6 +188,8 @@ func (l *ledger) requestYield(lanes []Lane) {
 }
 
 func (l *ledger) allDecided() bool { return l.undecided.Load() == 0 }
+
+func (l *ledger) allReported() bool { return l.reporting.Load() == 0 }
 
 // holdsNoJob is isEmpty, but ignores a Receive in progress.
 func (l *ledger) holdsNoJob() bool { return l.size.Load() == 0 }

@@ -266,8 +266,14 @@ func (e *Engine) complete(tasks []*task) {
 
 // settle takes tasks whose decision the stages have seen.
 func (e *Engine) settle(tasks []*task) {
+	decided := len(tasks)
+	if e.settings.report != nil {
+		for _, t := range extract(&tasks, e.owesReport) {
+			e.reportFailure(t)
+		}
+	}
 	e.settler.add(tasks)
-	e.ledger.addUndecided(-len(tasks))
+	e.ledger.addUndecided(-decided)
 }
 
 // paceSettlements does nothing once the completer paces the outcomes, so that none waits twice.
@@ -328,6 +334,7 @@ func (e *Engine) load() flow.Load {
 		Lanes:       int(e.lanes.count.Load()),
 		Queued:      int(e.runner.queue.length.Load()),
 		Uncommitted: int(e.completer.uncommitted.Load()),
+		Reporting:   int(e.ledger.reporting.Load()),
 		Parked:      int(e.isolator.parked.Load()),
 		Staged:      e.completer.used.Load(),
 		Completing:  int(e.completer.backlog.Load()),

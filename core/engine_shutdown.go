@@ -104,6 +104,7 @@ func (e *Engine) drain() {
 			e.abandonHandlers()
 		}
 	}
+	e.waitUntil(e.ledger.allReported, math.MaxInt64, 0) // A report limits its own run time.
 	e.waitUntil(e.ledger.isEmpty, settleWait, abortWait)
 	e.waitUntil(e.ledger.holdsNoJob, e.settings.ShutdownTimeout-time.Since(began), 0)
 	e.signals.quit.raise()

@@ -48,6 +48,7 @@ type task struct {
 	progress     atomic.Pointer[progress]     // any goroutine may set it, once
 	mustYield    atomic.Bool                  // any goroutine may set it; see ErrYield
 	quiet        bool                         // it is requeued as a surplus, which has no EventFinished
+	reported     bool                         // see Extension.Report
 	inDeadSink   bool
 
 	decision      Decision

@@ -69,11 +69,15 @@ func (m model) finalFailuresAreReported() {
 	for _, p := range slices.Concat(m.publishes, m.stepPublishes) {
 		for _, hostID := range p.reportedBy {
 			reports := filter(p.reportedBy, func(other int) bool { return other == hostID })
-			failures := filter(p.holds, func(h *hold) bool { return h.host == hostID && h.hasFailedForGood() })
+			failures := filter(p.holds, func(h *hold) bool {
+				isUnconfirmed := h.outcome == "" || h.outcome == core.OutcomeReleased
+				mayHaveFailed := isUnconfirmed && m.mayBeRedelivered(h) != "" // The report precedes the confirmation.
+				return h.host == hostID && (h.hasFailedForGood() || mayHaveFailed)
+			})
 			m.expect(p, len(reports) <= len(failures), "host %d has reported %s %d times, for %d final failures", hostID, p, len(reports), len(failures))
 		}
 		if m.dead[p.identity] {
-			m.expectUnless(m.mayMissReport(p), p, len(p.reportedBy) > 0, "%s is a dead letter, but was not reported", p)
+			m.expect(p, len(p.reportedBy) > 0, "%s is a dead letter, but was not reported", p)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (h *Host) extension(spec processes.Spec) core.Extension {
 	return core.Extension{
 		Context:  func(context.Context) context.Context { return values },
 		Publish:  s.interceptor(spec.Name),
-		Listener: s.opts.hooks.failureListener(values, stopping),
+		Report:   s.opts.hooks.failureReporter(values, stopping),
 		Stopping: func() { close(stopping) },
 	}
 }

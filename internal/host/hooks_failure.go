@@ -2,23 +2,21 @@ package host
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 )
 
 const (
-	// maxReports bounds the memory of reports. A further one makes its engine wait, so none is dropped.
+	// maxReports bounds the jobs whose callbacks run at once. A further job waits, unsettled.
 	maxReports = 64
 	// reportTimeout keeps a callback that hangs from stopping an engine or a shutdown for ever.
 	reportTimeout = 10 * time.Second
 )
 
 // FinalFailure has the fields of consumer.FinalFailure.
-type FinalFailure struct {
-	Job                  *core.Job
-	Queue, Reason, Error string
-}
+type FinalFailure = core.FinalFailure
 
 // FailureFunc is told of a final failure.
 type FailureFunc func(context.Context, FinalFailure)
@@ -29,29 +27,27 @@ func (h *Hooks) OnFinalFailure(report FailureFunc) {
 	h.reportSlots = make(chan struct{}, maxReports)
 }
 
-// failureListener returns nil if there is no callback. The callbacks get the values of ctx.
-func (h *Hooks) failureListener(ctx context.Context, stopping <-chan struct{}) core.Listener {
+// failureReporter returns core.Extension.Report, or nil if there is no callback. The callbacks get the values of ctx.
+func (h *Hooks) failureReporter(ctx context.Context, stopping <-chan struct{}) func(FinalFailure, func()) {
 	if len(h.onFailure) == 0 {
 		return nil
 	}
-	return func(e *core.Event) {
-		isFinal := e.Outcome == core.OutcomeDead || e.Reason == core.ReasonHeld
-		if e.Kind != core.EventFinished || !isFinal {
-			return
-		}
-		for _, report := range h.onFailure {
-			failure := failureOf(e)
+	return func(failure FinalFailure, done func()) {
+		h.reports.Go(func() {
 			release := h.takeSlot(stopping)
-			h.reports.Go(func() {
-				report.callWithinLimit(ctx, failure)
-				release()
-			})
-		}
+			var calls sync.WaitGroup
+			for _, report := range h.onFailure {
+				calls.Go(func() { report.callWithinLimit(ctx, failure) })
+			}
+			calls.Wait()
+			release()
+			done()
+		})
 	}
 }
 
-// takeSlot does not make a stopping engine wait, which would give up on its last settlements and never
-// report them. The jobs that it still holds bound its reports.
+// takeSlot does not make the reports of a stopping engine wait, so that they all end within reportTimeout.
+// The jobs that it still holds bound them.
 func (h *Hooks) takeSlot(stopping <-chan struct{}) (release func()) {
 	select {
 	case h.reportSlots <- struct{}{}:
@@ -61,25 +57,16 @@ func (h *Hooks) takeSlot(stopping <-chan struct{}) (release func()) {
 	}
 }
 
-// awaitReports follows the end of all engines.
+// awaitReports follows the end of all engines. One that was aborted has not waited for its reports.
 func (s *Service) awaitReports() {
 	if s.Host() != nil { // Otherwise the reports are those of another Service with the same hooks.
 		s.opts.hooks.reports.Wait()
 	}
 }
 
-func failureOf(e *core.Event) FinalFailure {
-	var job core.Job
-	if e.Job != nil {
-		job = *e.Job
-	} else if len(e.IDs) > 0 {
-		job.ID = e.IDs[0]
-	}
-	return FinalFailure{Job: &job, Queue: e.Process, Reason: e.Reason, Error: e.ErrText}
-}
-
 func (report FailureFunc) callWithinLimit(ctx context.Context, failure FinalFailure) {
-	ctx = context.WithValue(ctx, failedJobKey{}, new(*failure.Job))
+	ctx = context.WithValue(ctx, failedJobKey{}, failure.Job)
+	failure.Job = new(*failure.Job) // The callback may change its copy.
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	result := make(chan error, 1)

@@ -70,6 +70,7 @@ type Load struct {
 	Queued      int           // jobs and batches that wait for a slot
 	Requeuing   bool          // ordered jobs are on their way back to the broker
 	Uncommitted int           // jobs whose Stage.Commit or Stage.Confirm has failed
+	Reporting   int           // final failures whose report has not ended
 	Parked      int           // suspects that wait while the gate is open
 	Staged      bool          // decisions go through the stages
 	Completing  int           // decisions that wait for the stages
@@ -171,9 +172,9 @@ func PlanFetch(limits Limits, load Load) Budget {
 	b.LaneRunnable = min(b.LaneRunnable, share)
 	b.LaneTotal = min(b.LaneTotal, share)
 
-	// Other jobs are fetched in place of those that wait for their key, a commit or isolation.
+	// Other jobs are fetched in place of those that wait for their key, a commit, a report or isolation.
 	usualWaiting, mostWaiting := limits.waitLimits(load)
-	setAside := min(load.Uncommitted+load.Parked, load.Slots+prefetch)
+	setAside := min(load.Uncommitted+load.Reporting+load.Parked, load.Slots+prefetch)
 	replaced := min(load.Waits.Keyed, mostWaiting) + setAside
 	b.Waiting = mostWaiting
 	b.PushWaiting = roundUp(replaced, usualWaiting, mostWaiting+setAside)

@@ -47,9 +47,9 @@ func ruleFaults() []mutant {
 			new: "if !w.service.Intercepts() || w.service != nil {",
 		},
 		{
-			says: "failure report", bug: "a job without attempts left is not reported", file: "internal/host/hooks_failure.go",
-			old: "isFinal := e.Outcome == core.OutcomeDead ||",
-			new: "isFinal := e.Reason == core.ReasonFailed ||",
+			says: "failure report", bug: "a job without attempts left is not reported", file: "core/engine_final_failure.go",
+			old: "isFinal := t.decision.Verdict == VerdictDead ||",
+			new: "isFinal := t.decision.Reason == ReasonFailed ||",
 		},
 		{
 			says: "time", bug: "a deadline is checked only at the fetch", file: "core/engine_task.go",
