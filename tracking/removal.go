@@ -26,9 +26,9 @@ type Removal struct {
 	met     map[string]bool
 	// queued is the result of Queued.
 	queued map[string]time.Time
-	// interrupted has the record keys of EachInterrupted.
-	interrupted []string
-	failed      storage.IDSet
+	// started has the record keys of EachStarted.
+	started []string
+	failed  storage.IDSet
 }
 
 // RefOf selects one job for BeginRemoval. It waits a moment for a job that a worker has yet to record.
@@ -89,8 +89,8 @@ func (r *Removal) add(ref Ref, e *jobrecord.Edit, refusal error) {
 	if e.Error != "" || len(e.Attempts) > 1 || slices.ContainsFunc(e.Attempts, mayFail) {
 		r.failed[ref.ID] = true
 	}
-	if e.State != jobrecord.StateComplete && !e.StartedAt.IsZero() {
-		r.interrupted = append(r.interrupted, ref.key)
+	if !e.StartedAt.IsZero() {
+		r.started = append(r.started, ref.key)
 	}
 	for _, p := range e.Publishes {
 		if !p.Stale() {
@@ -131,10 +131,10 @@ func (r *Removal) Covers(process string, job *core.Job) bool {
 	return covers
 }
 
-// EachInterrupted visits the jobs that have started and not succeeded, in bounded batches. Other stores
+// EachStarted visits the jobs that have started, in bounded batches. Other stores
 // may have their checkpoints or errors.
-func (r *Removal) EachInterrupted(ctx context.Context, visit func([]Job) error) error {
-	for keys := range slices.Chunk(r.interrupted, r.tracker.options.loadBatch()) {
+func (r *Removal) EachStarted(ctx context.Context, visit func([]Job) error) error {
+	for keys := range slices.Chunk(r.started, r.tracker.options.loadBatch()) {
 		records, err := r.tracker.loadKeys(ctx, keys)
 		if err != nil {
 			return err

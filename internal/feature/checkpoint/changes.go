@@ -96,11 +96,12 @@ func (s *sharedStore) restore(ctx context.Context, process string, jobs []*host.
 	return restored, nil
 }
 
-// erase leaves out dead letters, whose workers have deleted their checkpoints.
+// erase also covers the jobs that have ended, since a worker may crash between the acknowledgement and its deletion.
+// It cannot delete first: a crash would then redeliver the job without its checkpoint, to repeat all its work.
 func (s *sharedStore) erase(ctx context.Context, c *host.Change) error {
 	var keys []string
 	for _, job := range c.Jobs {
-		if c.Place == host.InQueue || job.HasLostRun {
+		if c.Place != host.InRecords || job.HasLostRun {
 			keys = append(keys, keyOf(c.Process, job.Old))
 		}
 	}

@@ -132,8 +132,8 @@ func (s sweep) untilDropped(ctx context.Context) (held bool, err error) {
 	}
 }
 
-// eraseTraces lets the features delete what they have for some records. Only the jobs that have started without
-// succeeding are read in full.
+// eraseTraces lets the features delete what they have for some records. Only the jobs that have started are read in
+// full. That includes those that have succeeded, because a worker may have crashed before it had cleaned up.
 func (e *erasure) eraseTraces(ctx context.Context, removal *tracking.Removal, refs []tracking.Ref) error {
 	byProcess := map[string][]*host.ChangedJob{}
 	for _, ref := range refs {
@@ -143,7 +143,7 @@ func (e *erasure) eraseTraces(ctx context.Context, removal *tracking.Removal, re
 	if err != nil {
 		return err
 	}
-	return removal.EachInterrupted(ctx, func(records []tracking.Job) error {
+	return removal.EachStarted(ctx, func(records []tracking.Job) error {
 		clear(byProcess)
 		for _, record := range records {
 			envelope, unreadable := envelopeOf(record)

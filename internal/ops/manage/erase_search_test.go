@@ -1,12 +1,15 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -37,6 +40,46 @@ func TestErasureCountsAJobThatDiesMeanwhileOnce(t *testing.T) {
 			if err != nil || report.Jobs != 1 {
 				t.Errorf("at %s: the report counts %d jobs, and the error is %v", at, report.Jobs, err)
 			}
+		})
+	}
+}
+
+func TestErasureDeletesTheCheckpointThatACrashHasLeftAfterTheEnd(t *testing.T) {
+	for name, result := range map[string]error{"Complete": nil, "Dead": core.Fail(errors.New("no")), "DeadWithoutRecord": core.Fail(errors.New("no"))} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, func(t *testing.T, s *site) {
+				s.Features = append(s.Features, checkpoint.Feature)
+				s.Config += "state: {store: memory}\n"
+				if name == "DeadWithoutRecord" {
+					s.Config = strings.Replace(s.Config, "tracking: {store: memory}\n", "", 1)
+				}
+				eraser := s.OpenForTest(sim.Program{Role: host.RoleClient})
+				store := s.State.Connect()
+				var ran *core.Job
+				registry := core.NewRegistry()
+				testenv.Must(t, registry.Handle("t", func(ctx context.Context, job *core.Job) error {
+					ran = new(*job)
+					err := core.AwaitCheckpoint(ctx, core.SaveCheckpoint(ctx, []byte(`"personal"`)))
+					store.Down.Store(true) // The worker never deletes it.
+					return cmp.Or(err, result)
+				}))
+				worker := s.Start(sim.Program{Registry: registry, State: store})
+				job, err := core.NewJob("t", map[string]int{"customer": 7})
+				testenv.Must(t, err)
+				testenv.Must(t, errors.Join(eraser.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
+				sim.Advance(time.Minute)
+				worker.Stop()
+				_, wasLeft := checkpoint.Stored(t.Context(), eraser, "p", ran)
+				if !wasLeft || s.broker.Held("q").Waiting() > 0 {
+					t.Fatal("the job has not ended with its checkpoint in the store")
+				}
+
+				_, err = Erase(t.Context(), eraser, "payload.customer=7", false)
+				testenv.Must(t, err)
+				if value, stays := checkpoint.Stored(t.Context(), eraser, "p", ran); stays {
+					t.Errorf("the store still has %s", value)
+				}
+			})
 		})
 	}
 }
