@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -17,8 +18,6 @@ const (
 
 	// maxExamples bounds each list of jobs. A reader asks whether they are still in trouble.
 	maxExamples = 3
-	// maxCauses bounds the causes of death that one minute has.
-	maxCauses = 3
 )
 
 // Failures are the recent failures of one job type in one process.
@@ -46,14 +45,6 @@ type Failures struct {
 	undoneAt time.Time
 }
 
-// Deaths counts the jobs that died of one cause within one minute.
-type Deaths struct {
-	Latest time.Time `json:"latest"`
-	Jobs   int64     `json:"jobs"`
-	// Cause is empty beyond maxCauses.
-	Cause string `json:"cause,omitempty"`
-}
-
 // Failure is one failed attempt.
 type Failure struct {
 	JobID    string    `json:"job_id,omitempty"`
@@ -71,55 +62,8 @@ type Failure struct {
 	payload []byte
 	// ranFor is the length of the attempt.
 	ranFor time.Duration
-}
-
-// DeadJobs returns the number of jobs that have died within DeathWindow.
-func (f *Failures) DeadJobs() (jobs int64) {
-	for _, minute := range f.Deaths {
-		jobs += minute.Jobs
-	}
-	return jobs
-}
-
-// DeathsByCause adds up the minutes. The cause that has begun last comes last.
-func (f *Failures) DeathsByCause() (causes []Deaths) {
-	for _, minute := range slices.SortedFunc(slices.Values(f.Deaths), func(a, b Deaths) int { return a.Latest.Compare(b.Latest) }) {
-		i := slices.IndexFunc(causes, func(d Deaths) bool { return d.Cause == minute.Cause })
-		if i < 0 {
-			causes = append(causes, minute)
-		} else {
-			causes[i].Jobs += minute.Jobs
-		}
-	}
-	return causes
-}
-
-func (f *Failures) addDeath(failure Failure) {
-	deaths := f.deathsOf(failure.Cause, failure.At)
-	deaths.Latest = failure.At
-	deaths.Jobs++
-	f.undoneAt = failure.At
-	f.tallyAt(failure.At).Dead++
-	f.Dead = keepExamples(slices.Insert(f.Dead, 0, failure), latestFirst)
-}
-
-// deathsOf returns the count of a cause in the minute of a time, which is the latest minute.
-func (f *Failures) deathsOf(cause string, at time.Time) *Deaths {
-	causes := 0
-	for i, deaths := range slices.Backward(f.Deaths) {
-		if deaths.Latest.Unix()/60 != at.Unix()/60 {
-			break
-		}
-		if deaths.Cause == cause {
-			return &f.Deaths[i]
-		}
-		causes++
-	}
-	if causes >= maxCauses && cause != "" {
-		return f.deathsOf("", at)
-	}
-	f.Deaths = append(f.Deaths, Deaths{Cause: cause})
-	return &f.Deaths[len(f.Deaths)-1]
+	// replays is how often the job has been replayed.
+	replays int
 }
 
 func (f *Failures) addRetry(failure Failure) {
@@ -231,6 +175,9 @@ func (f *Failures) adopt(writer Host, by time.Duration) {
 func (f *Failures) clone() *Failures {
 	copied := *f
 	copied.Deaths = slices.Clone(f.Deaths)
+	for i := range copied.Deaths {
+		copied.Deaths[i].ByReplays = maps.Clone(f.Deaths[i].ByReplays)
+	}
 	copied.Dead = slices.Clone(f.Dead)
 	copied.Retried = slices.Clone(f.Retried)
 	copied.Repeated = slices.Clone(f.Repeated)

@@ -223,3 +223,30 @@ func TestACauseLacksTheValuesOfADecryptedPayload(t *testing.T) {
 		s.want("the cause of the count", failures.Deaths[0].Cause, "no mailbox for <*>")
 	})
 }
+
+func TestAReplayedJobThatDiesAgainCountsOnce(t *testing.T) {
+	onSite(t, "{}", func(s *site) {
+		die := func(jobType string, first, jobs, replays int) {
+			for id := first; id < first+jobs; id++ {
+				s.broker.Push("p", fmt.Appendf(nil, `{"jobType":%q,"jobId":"%d","meta":{"replayed":%d}}`, jobType, id, replays))
+			}
+			sim.Advance(time.Minute)
+		}
+		const many = 3 * maxDigests
+		first, _ := s.start()
+		die("die.few", 0, 3, 0)
+		die("die.many", 0, many, 0)
+		first.Stop()
+		s.start()
+		die("die.few", 0, 2, 1)
+		die("die.few", 9, 1, 1) // Its first death is long past.
+		die("die.many", 0, many, 1)
+		die("die.many", 0, many, 2)
+		die("die.old", 0, many, 1)
+		types := s.read()
+		s.want("a few jobs", types["die.few"].DeadJobs(), 4)
+		s.want("those of their cause", types["die.few"].DeathsByCause()[0].Jobs, 4)
+		s.want("many jobs", types["die.many"].DeadJobs(), many)
+		s.want("many old jobs", types["die.old"].DeadJobs(), many)
+	})
+}

@@ -165,6 +165,7 @@ func failureOf(e *core.Event) Failure {
 	}
 	failure.JobID = keptText(e.Job.ID)
 	failure.Attempt = e.Job.Attempt
+	failure.replays = e.Job.Meta.Replayed()
 	payload := e.HandlerPayload
 	if payload == nil {
 		payload = e.Job.Payload

@@ -56,7 +56,7 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 		Remedy:  "remove the cause, then replay or purge them",
 		Page:    page("failures", "process", record.Process),
 		Command: command("failures", "--process="+record.Process),
-		key:     key, cause: latest.Cause, sizes: deathSizes(record), isTotal: rates[key].hasTotalShare(),
+		key:     key, deadJobs: record.DeadJobs(), cause: latest.Cause, sizes: deathSizes(record), isTotal: rates[key].hasTotalShare(),
 	}
 	// The message names the cause that has begun last among those of many jobs, so that routine deaths cannot hide it.
 	share := "the latest"
@@ -70,7 +70,7 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 	}
 	problem.Incident = incidentOf(record.Type, problem.cause)
 	problem.brief = fmt.Sprintf("%s of type %s died in process %s within %s",
-		count(record.DeadJobs(), "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow))
+		count(problem.deadJobs, "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow))
 	problem.Message = fmt.Sprintf("%s, %s with: %s", problem.brief, share, problem.cause)
 	problem.blame(f.culprits(record, rates[key]))
 	if !f.keepsDeadLetters(record.Process) {

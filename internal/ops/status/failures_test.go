@@ -261,3 +261,15 @@ func TestFailedWorkflowsAreCountedForAWhile(t *testing.T) {
 		s.contains(summary.Problems[0].Message, "2 workflows")
 	})
 }
+
+func TestAnIncidentCountsTheDeadJobsOfAllItsTypes(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
+		cause := core.Fail(errors.New("no such table"))
+		s.startFailing(map[string]error{"a": cause, "b": cause, "c": cause})
+		other := &core.Job{V: 1, ID: "c", Type: "other", Payload: []byte("{}"), Attempt: 1}
+		testenv.Must(s.t, errors.Join(s.operator.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
+		s.publishIDs("a", "b")
+		summary := s.expect("warning jobs_dead report", "warning jobs_dead report")
+		s.contains(summary.Incidents[0].Message, "; 3 jobs died in all")
+	})
+}

@@ -73,12 +73,14 @@ func Group(problems []Problem) (groups [][]Problem) {
 func NewIncident(problems []Problem) Incident {
 	incident := Incident{Problem: problems[0]}
 	var names, processes []string
+	var deadJobs int64
 	concernsAll := false
 	for _, p := range problems {
 		incident.Problems = append(incident.Problems, p.ID)
 		incident.Since = Earlier(incident.Since, p.Since)
 		processes = append(processes, p.Processes...)
 		concernsAll = concernsAll || p.Processes == nil
+		deadJobs += p.deadJobs
 		name := p.nameBeside(incident.Problem)
 		if !slices.Contains(names, name) {
 			names = append(names, name)
@@ -95,6 +97,9 @@ func NewIncident(problems []Problem) Incident {
 	incident.Message += "; also " + strings.Join(others[:min(len(others), maxListed)], ", ")
 	if len(others) > maxListed {
 		incident.Message += fmt.Sprintf(" and %d more", len(others)-maxListed)
+	}
+	if deadJobs > incident.deadJobs {
+		incident.Message += "; " + count(deadJobs, "job", "jobs") + " died in all"
 	}
 	return incident
 }

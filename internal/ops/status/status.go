@@ -64,6 +64,8 @@ type Problem struct {
 	explainedBy []string
 	outage      outage
 	cause       string
+	// deadJobs is the count of jobs_dead.
+	deadJobs int64
 	// brief is Message without errors, keys and job ids. briefRemedy is set if Remedy has one of them. See Brief.
 	brief, briefRemedy string
 	isBrief            bool
