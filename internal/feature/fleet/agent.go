@@ -40,14 +40,15 @@ type agent struct {
 	beaten atomic.Pointer[HostStatus]
 
 	// polling is held during the calls of a poll. No heartbeat waits for it.
-	polling               sync.Mutex
-	store                 store
-	watch                 host.StateWatch // tells whether the overrides in store have changed
-	heartbeats            *keeper.Renewal // nil unless hosts share store
-	known                 instructions
-	polledAt              time.Time
-	predecessorsForgotten bool
-	tidiedAt              time.Time // see forgetReplaced
+	polling                   sync.Mutex
+	store                     store
+	watch                     host.StateWatch // tells whether the overrides in store have changed
+	heartbeats                *keeper.Renewal // nil unless hosts share store
+	known                     instructions
+	polledAt                  time.Time
+	predecessorsForgotten     bool
+	tidiedAt                  time.Time // see forgetReplaced
+	followedAt, outageEndedAt time.Time // see forgetLeft
 
 	// mu guards what a heartbeat is made of.
 	mu       sync.Mutex
@@ -209,6 +210,7 @@ func (a *agent) follow(ctx context.Context) {
 	own := a.beaten.Swap(nil)
 	if own != nil {
 		a.forgetPredecessors(ctx, *own)
+		a.forgetLeft(ctx)
 		a.forgetReplaced(ctx)
 	}
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -73,7 +74,9 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 		if previous.silence < goneAfter || previous.isAwaited {
 			return
 		}
-		err = recordCrash(ctx, a.service, previous.HostStatus)
+		if !previous.leftInOutage {
+			err = recordCrash(ctx, a.service, previous.HostStatus)
+		}
 		if err != nil {
 			return
 		}
@@ -89,7 +92,8 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 	}
 }
 
-// isReplaced returns a function that selects the hosts that were lost long ago, and whose processes others run.
+// isReplaced returns a function that selects the hosts whose processes others run, and that were lost long ago
+// or have left during an outage.
 func (r roster) isReplaced() func(heartbeat) bool {
 	served := map[string]bool{}
 	for _, h := range r.hosts {
@@ -99,7 +103,8 @@ func (r roster) isReplaced() func(heartbeat) bool {
 	}
 	return func(h heartbeat) bool {
 		isMissed := slices.ContainsFunc(h.Processes, func(p HostProcess) bool { return p.works() && !served[p.Process] })
-		return h.silence > lostRetention && !isMissed
+		hasLeft := h.leftInOutage && h.Health == HealthLost
+		return (h.silence > lostRetention || hasLeft) && !isMissed
 	}
 }
 
@@ -128,6 +133,36 @@ func (a *agent) forgetReplaced(ctx context.Context) {
 	}
 	// One deletion for each heartbeat keeps the polls on time. The next one repeats it after an error.
 	_, _ = a.store.removeHeartbeat(ctx, r.hosts[i].ID)
+}
+
+// forgetLeft deletes the hosts that have left during an outage, once the others have had time to return. Readers leave
+// them out only while they can see that outage, which ends with the next one or with a deploy. The caller holds polling.
+func (a *agent) forgetLeft(ctx context.Context) {
+	if time.Since(cmp.Or(a.followedAt, a.started)) > maxGap {
+		a.outageEndedAt = time.Now()
+	}
+	a.followedAt = time.Now()
+	if a.outageEndedAt.IsZero() || time.Since(a.outageEndedAt) <= lostAfter {
+		return
+	}
+	r, err := a.store.readRoster(ctx)
+	if err != nil {
+		return
+	}
+	isReplaced := r.isReplaced()
+	for _, h := range r.hosts {
+		if !h.leftInOutage || !isReplaced(h) {
+			continue
+		}
+		removed, err := a.store.removeHeartbeat(ctx, h.ID)
+		if err != nil {
+			return
+		}
+		if removed {
+			a.service.Logger().Warn("fleet.host_left", "host", h.Name, "pid", h.PID, "detail", "it has not returned after an outage of the state store, and counts as stopped")
+		}
+	}
+	a.outageEndedAt = time.Time{}
 }
 
 // findPredecessor returns the index of the host on the same machine that fell silent last before a

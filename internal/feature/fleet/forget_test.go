@@ -133,3 +133,48 @@ func TestForgetRemovesOnlyLostHosts(t *testing.T) {
 		s.equal("hosts", s.healths(), map[string]int{HealthOK: 1})
 	})
 }
+
+// cutOff makes an outage of a minute, in whose middle it calls during.
+func cutOff(during func(), connections ...*sim.Store) {
+	for _, connection := range connections {
+		connection.Down.Store(true)
+	}
+	sim.Advance(30 * time.Second)
+	during()
+	sim.Advance(30 * time.Second)
+	for _, connection := range connections {
+		connection.Down.Store(false)
+	}
+}
+
+func TestHostThatStopsDuringAnOutageIsNeverLost(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		stopping, first := s.start()
+		_, second := s.start()
+		cutOff(func() { stopping.Stop() }, first, second)
+		for range 60 {
+			s.equal("lost hosts", s.healths()[HealthLost], 0)
+			sim.Advance(pollInterval)
+		}
+		cutOff(func() {}, second)
+		s.equal("hosts after another outage", s.healths(), map[string]int{HealthOK: 1})
+		s.startAndKill()
+		sim.Advance(time.Minute)
+		s.equal("hosts after a crash", s.healths(), map[string]int{HealthOK: 1, HealthLost: 1})
+	})
+}
+
+func TestRestartDuringAnOutageIsNoCrash(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		stopping, connection := s.start()
+		cutOff(func() {
+			stopping.Stop()
+			s.startOn(connection)
+		}, connection)
+		sim.Advance(time.Minute)
+		s.equal("hosts", s.healths(), map[string]int{HealthOK: 1})
+		crashes, err := ReadCrashes(s.ctx, s.operator)
+		testenv.Must(t, err)
+		s.equal("crashes", len(crashes), 0)
+	})
+}

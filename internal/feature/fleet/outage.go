@@ -17,6 +17,7 @@ const overdueAfter = heartbeatInterval + 2*pollInterval
 // silence of a host, so that starts again at its end.
 func (r roster) markLost() {
 	wasOutage := slices.ContainsFunc(r.hosts, r.hasOutlastedGap)
+	hasKeptHostOut := wasOutage || slices.ContainsFunc(r.hosts, r.hasStartedInGap)
 	for i := range r.hosts {
 		h := &r.hosts[i]
 		h.silence = r.at.Sub(h.SeenAt)
@@ -24,6 +25,7 @@ func (r roster) markLost() {
 			h.silence = min(h.silence, r.at.Sub(r.gapTo))
 			h.isAwaited = h.SeenAt.Before(r.gapTo) && h.silence <= lostAfter
 		}
+		h.leftInOutage = hasKeptHostOut && r.wasAliveAtGap(*h) && h.SeenAt.Before(r.gapTo)
 		if h.silence > lostAfter {
 			h.Health = HealthLost
 		}
@@ -33,6 +35,11 @@ func (r roster) markLost() {
 // hasOutlastedGap reports whether a host was alive throughout the latest gap, which was therefore an outage.
 func (r roster) hasOutlastedGap(h heartbeat) bool {
 	return r.wasAliveAtGap(h) && !h.SeenAt.Before(r.gapTo)
+}
+
+// hasStartedInGap reports whether a new host has had to wait for the end of the latest gap, which was therefore an outage.
+func (r roster) hasStartedInGap(h heartbeat) bool {
+	return r.gapTo.Sub(h.StartedAt) > maxGap && !h.SeenAt.Before(r.gapTo)
 }
 
 // wasAliveAtGap reports whether a host was alive when the latest gap began.

@@ -86,6 +86,8 @@ type heartbeat struct {
 	silence time.Duration // see roster.markLost
 	// isAwaited is set if the host has been silent since an outage of the store, and is not lost yet.
 	isAwaited bool
+	// leftInOutage is set if it has been silent since such an outage, in which it could not have said that it stops.
+	leftInOutage bool
 }
 
 // decodeHeartbeat rejects one that is unreadable or past its retention.
