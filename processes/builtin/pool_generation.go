@@ -159,7 +159,7 @@ func (g *generation) watch(m *member) {
 		case <-w.changed:
 		case <-ticks:
 			p.countTick(m)
-			p.countStoppedTick(m)
+			p.countStuckTick(m)
 		case <-w.exited:
 			exited = true
 		}

@@ -14,6 +14,7 @@ type protocolMembers struct {
 	attempts    int
 	pid         int
 	heartbeatMs int
+	leaseMs     int
 	cancels     bool
 	stopSignal  bool
 
@@ -49,6 +50,8 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 		m.pid = intOf(value)
 	case `"heartbeatms"`:
 		m.heartbeatMs = intOf(value)
+	case `"leasems"`:
+		m.leaseMs = intOf(value)
 	case `"cancel"`:
 		m.cancels = string(value) == "true"
 	case `"stopsignal"`:

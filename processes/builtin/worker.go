@@ -50,7 +50,7 @@ type worker struct {
 	helloWasLate atomic.Bool
 	jobs         atomic.Int64           // number of jobs sent to it
 	quietTicks   atomic.Int64           // heartbeat ticks since its latest message
-	stoppedTicks atomic.Int64           // heartbeat ticks since its process was stopped
+	stuckTicks   atomic.Int64           // heartbeat ticks for which it has looked frozen
 	activity     procfs.Activity        // the sample of the latest tick, which only generation.watch uses
 	retiredEarly atomic.Bool            // set before retirement is
 	retirement   atomic.Pointer[string] // the reason, if it has asked to be replaced
@@ -78,6 +78,7 @@ type hello struct {
 	cancels     bool
 	stopSignal  bool
 	heartbeat   time.Duration // the interval that an attached worker offers, or 0
+	lease       time.Duration // the silence after which it wants to lose its calls, or 0
 	at          time.Time
 }
 

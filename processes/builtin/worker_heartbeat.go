@@ -10,7 +10,7 @@ import (
 
 // The host cannot replace an application that is frozen, and its socket still accepts jobs. So an attached
 // worker may offer heartbeats, and gets no jobs while it is silent. It keeps the calls that it has, because
-// one of them may only be blocking its event loop, and must not run twice. worker_frozen.go has the exception.
+// one of them may only be blocking its event loop, and must not run twice. worker_frozen.go has the exceptions.
 
 const (
 	// silentTicks is the number of ticks without a message after which a worker is silent. They span three
@@ -25,8 +25,8 @@ var errSilent = errors.New("the application sends no heartbeat: it is frozen, or
 // noteMessage counts any message as a heartbeat.
 func (w *worker) noteMessage() {
 	quiet := w.quietTicks.Swap(0)
-	stopped := w.stoppedTicks.Swap(0)
-	if max(quiet, stopped) >= silentTicks {
+	stuck := w.stuckTicks.Swap(0)
+	if max(quiet, stuck) >= silentTicks {
 		notify.Wake(w.changed)
 	}
 }
@@ -52,7 +52,7 @@ func (p *WorkerPool) countTick(m *member) {
 // updateSilence takes a silent worker out of service, or puts one back that has sent a message.
 func (p *WorkerPool) updateSilence(m *member) {
 	// A worker without room has no quiet ticks. If it is frozen, its host must not fetch its jobs again.
-	silent := max(m.worker.quietTicks.Load(), m.worker.stoppedTicks.Load()) >= silentTicks
+	silent := max(m.worker.quietTicks.Load(), m.worker.stuckTicks.Load()) >= silentTicks
 	p.mu.Lock()
 	changed := silent != m.silent
 	if changed {

@@ -3,6 +3,7 @@
 package builtin_test
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -79,4 +80,23 @@ func TestWorkerWithoutRoomNeedsNoHeartbeats(t *testing.T) {
 		t.Error("a worker that runs its only job counts as silent")
 	}
 	busy.succeed(running)
+}
+
+func TestWorkerThatIsSilentForItsLeaseLosesItsCalls(t *testing.T) {
+	t.Parallel()
+	const lease = time.Second
+	app := startApplication(t, builtin.WorkerConfig{Concurrency: 1})
+	w := app.greet(`"concurrency":2,"heartbeatMs":50,"leaseMs":1000`)
+	running := app.beginOn(w)
+	began := time.Now()
+	w.beatUntil(func() bool { return time.Since(began) > 2*lease })
+	_ = w.SetReadDeadline(time.Now().Add(time.Minute))
+	if _, err := io.ReadAll(w.lines); err != nil {
+		t.Fatalf("the host has kept the connection: %v", err)
+	}
+	got := core.ResultOf(<-running)
+	if got.Status != core.StatusRetry || time.Since(began) < 3*lease {
+		t.Errorf("the call ends with %v after %s", got.Status, time.Since(began))
+	}
+	app.awaitLog(1, "worker.frozen")
 }

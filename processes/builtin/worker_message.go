@@ -85,6 +85,7 @@ func (w *worker) greetLocked(l *line) {
 	if w.isAttached {
 		w.pid.Store(int64(l.pid))
 		h.heartbeat = time.Duration(l.heartbeatMs) * time.Millisecond
+		h.lease = time.Duration(l.leaseMs) * time.Millisecond
 	}
 	w.hello.Store(h)
 }

@@ -23,7 +23,7 @@ func processMutants() []mutant {
 		{
 			bug: "a worker whose event loop is blocked loses its jobs", file: "processes/builtin/worker_frozen.go", pkg: pkg + "/builtin",
 			test: "TestWorkerKeepsItsCallUnlessItIsStoppedAndOwesHeartbeats",
-			old:  "	if !w.activity.Stopped || w.activity != previous {\n", new: "	if w.activity != previous {\n",
+			old:  "	return w.activity.Stopped && w.activity == previous\n", new: "	return w.activity == previous\n",
 		},
 		{
 			bug: "a child outlives its parent", file: "processes/child_link.go", pkg: pkg, test: "TestOrphanedChildAbortsAndRequeuesItsJobs",

@@ -16,12 +16,15 @@ class SocketChannel {
   #socket;
   #beatAt = performance.now();
 
-  /** @param {import("node:net").Socket} socket */
-  constructor(socket) {
+  /**
+   * @param {import("node:net").Socket} socket
+   * @param {number} [leaseMs] the silence after which the host takes its jobs back
+   */
+  constructor(socket, leaseMs) {
     this.#socket = socket;
     // A connection that breaks also closes, and the host's exit is reported.
     socket.on("error", () => {});
-    this.send(JSON.stringify({ concurrency: maxConcurrency, cancel: true, pid: process.pid, heartbeatMs }));
+    this.send(JSON.stringify({ concurrency: maxConcurrency, cancel: true, pid: process.pid, heartbeatMs, leaseMs }));
     // They come from the event loop, because a job could not start while that is blocked.
     const heartbeats = setInterval(() => this.#beat(), heartbeatMs).unref();
     socket.on("close", () => clearInterval(heartbeats));

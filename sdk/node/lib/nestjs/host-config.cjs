@@ -11,6 +11,8 @@ const { Store } = require("./store.cjs");
 // The module ends a job's attempts itself, so the host's limits must be out of reach.
 const unlimited = 1_000_000;
 const defaultMaxComplete = 1000;
+// The default of BullMQ.
+const defaultLockDuration = 30_000;
 
 /**
  * One worker runs all processors, as one process of the application does under BullMQ.
@@ -45,6 +47,15 @@ function hostConfig(processors, shared, worker) {
   };
   // The host would read the name of a variable after a single dollar sign.
   return JSON.stringify(config).replace(/\$\{/g, (opening) => `$${opening}`);
+}
+
+/**
+ * The processors share one connection, and so lose their jobs together. None may lose them early.
+ * @param {QueueWorker[]} processors
+ * @returns {number} milliseconds
+ */
+function leaseOf(processors) {
+  return Math.ceil(Math.max(...processors.map(({ opts }) => opts.lockDuration ?? defaultLockDuration)));
 }
 
 /** @param {QueueWorker} processor */
@@ -115,4 +126,5 @@ function duration(milliseconds) {
 }
 
 exports.hostConfig = hostConfig;
+exports.leaseOf = leaseOf;
 exports.processName = processName;

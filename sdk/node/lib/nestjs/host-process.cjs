@@ -15,6 +15,7 @@ const { logHostRecord, parseHostRecord } = require("./log.cjs");
  * @typedef {object} Application
  * @property {(socket: string) => string} config returns the host's config
  * @property {(channel: SocketChannel) => void} attach runs the jobs of a connection
+ * @property {number} leaseMs for how long it keeps its jobs while its event loop is blocked
  * @property {() => void} onStart is called when the host has accepted its config
  */
 
@@ -93,7 +94,7 @@ class HostProcess {
 
   /** @param {import("node:net").Socket} socket */
   #accept(socket) {
-    const channel = new SocketChannel(socket);
+    const channel = new SocketChannel(socket, this.#application.leaseMs);
     this.#channels.add(channel);
     socket.on("close", () => {
       this.#channels.delete(channel);

@@ -6,7 +6,7 @@ const { STOP_SIGNALS } = require("../termination.cjs");
 const { Worker } = require("../worker.cjs");
 const { BullQueue } = require("./bullmq-queue.cjs");
 const { getQueueToken, methodMarksOf, processorMarkOf } = require("./decorators.cjs");
-const { hostConfig, processName } = require("./host-config.cjs");
+const { hostConfig, leaseOf, processName } = require("./host-config.cjs");
 const { logger } = require("./log.cjs");
 const { Orphans } = require("./orphans.cjs");
 const { isResident, startsOwnHost } = require("./placement.cjs");
@@ -59,7 +59,7 @@ class NestWorker extends Worker {
     // Options that no host supports must stop the start, but the supervisor would only log them.
     config("");
     this.use((job, next) => this.#orphans.guard(job, next));
-    const supervisor = new Supervisor({ config, attach: (channel) => this.runAttached(channel) });
+    const supervisor = new Supervisor({ config, leaseMs: leaseOf(processors), attach: (channel) => this.runAttached(channel) });
     await supervisor.start();
     this.#supervisor = supervisor;
     for (const processor of processors) {

@@ -20,7 +20,7 @@ class Supervisor {
   /** @type {string[]} */
   #paused = [];
 
-  /** @param {Pick<Application, "config" | "attach">} application */
+  /** @param {Pick<Application, "config" | "attach" | "leaseMs">} application */
   constructor(application) {
     this.#application = application;
   }
@@ -73,7 +73,8 @@ class Supervisor {
 
   /** @returns {Promise<Exit>} */
   async #runHost(onStart = () => {}) {
-    this.#host = new HostProcess({ config: this.#application.config, attach: (channel) => this.#attach(channel), onStart });
+    const { config, leaseMs } = this.#application;
+    this.#host = new HostProcess({ config, leaseMs, attach: (channel) => this.#attach(channel), onStart });
     try {
       return await this.#host.run();
     } catch (error) {

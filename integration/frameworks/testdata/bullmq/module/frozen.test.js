@@ -9,11 +9,11 @@ const { Queue } = require("goconsumer/nestjs");
 const { SocketChannel } = require("../node_modules/goconsumer/lib/socket-channel.cjs");
 const { connection, start, until } = require("./support");
 
-const frozenMs = 60_000;
+const defaultLockMs = 30_000;
 
 /** Resolves when the instance has run a job of each queue. */
-async function startInstance(t, prefix, concurrency) {
-  const child = spawn("node", ["dist/instance.js", prefix, concurrency], { stdio: ["pipe", "pipe", "inherit"] });
+async function startInstance(t, prefix, concurrency, lockDuration = defaultLockMs) {
+  const child = spawn("node", ["dist/instance.js", prefix, concurrency, lockDuration], { stdio: ["pipe", "pipe", "inherit"] });
   t.after(() => child.kill("SIGKILL"));
   let ran = "";
   child.stdout.on("data", (text) => (ran += text));
@@ -26,7 +26,7 @@ async function startInstance(t, prefix, concurrency) {
   return { child, queues, ran: () => ran };
 }
 
-describe("after a minute of silence", { concurrency: true }, () => {
+describe("after a long silence", { concurrency: true }, () => {
   // With 50 for each of its two queues, the instance can fill every slot of its pool.
   for (const [load, concurrency] of [["steady", 10], ["full", 50]]) {
     test(`the jobs of a stopped instance go to another, and it starts none of them later: ${load}`, async (t) => {
@@ -40,7 +40,7 @@ describe("after a minute of silence", { concurrency: true }, () => {
       for (const queue of queues) await queue.addBulk(Array(100).fill({ name: "short", data: {} }));
       const ranHere = [];
       const { close } = await start(t, { prefix: load }, (job) => ranHere.push(`${job.queueName} ${job.id}`), { concurrency });
-      await until(async () => (await mail.getCompletedCount()) + (await other.getCompletedCount()) === 203, 2 * frozenMs);
+      await until(async () => (await mail.getCompletedCount()) + (await other.getCompletedCount()) === 203, 4 * defaultLockMs);
       await close();
       deepEqual([ranHere.length, new Set(ranHere).size], [201, 201]);
       equal((await mail.getJob(running.id)).stalledCounter, 1);
@@ -54,13 +54,24 @@ describe("after a minute of silence", { concurrency: true }, () => {
     });
   }
 
-  test("a job that blocks the event loop still runs once", async (t) => {
-    const { child, queues, ran } = await startInstance(t, "blocked", 10);
+  test("the jobs of an instance that hangs outside any job go to another", async (t) => {
+    const { child, queues, ran } = await startInstance(t, "hung", 10, 5000);
+    const jobs = await queues[0].addBulk(Array(10).fill({ name: "endless", data: {} }));
+    await until(() => ran().match(/endless/g)?.length === jobs.length);
+    child.kill("SIGUSR2");
+    const stalls = [];
+    await start(t, { prefix: "hung" }, (job) => stalls.push(job.stalledCounter));
+    await until(() => stalls.length === jobs.length, 4 * defaultLockMs);
+    deepEqual(stalls, Array(jobs.length).fill(1));
+  });
+
+  test("a job that blocks the event loop for less than its lockDuration runs once", async (t) => {
+    const { child, queues, ran } = await startInstance(t, "blocked", 10, 4 * defaultLockMs);
     const job = await queues[0].add("blocking", {});
     await until(() => ran().includes("blocking"));
     const ranHere = [];
     await start(t, { prefix: "blocked" }, ({ name }) => ranHere.push(name));
-    await sleep(frozenMs + 15_000);
+    await sleep(defaultLockMs + 15_000);
     child.stdin.end();
     await until(() => job.isCompleted());
     deepEqual([ran(), ranHere], ["first\nfirst\nblocking\n", []]);
