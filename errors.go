@@ -9,8 +9,11 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// Errors of publishing, for errors.Is. After any of them the job was not stored.
+// Errors of publishing, for errors.Is.
 var (
+	// ErrUnconfirmed means that the broker may have stored the job, or may still do so. After any other
+	// error, the job was not stored.
+	ErrUnconfirmed = core.ErrUnconfirmed
 	// ErrInvalid means that the job is malformed, or that the queue cannot honour an option.
 	ErrInvalid = host.ErrInvalid
 	// ErrUnknownProcess means that the config file has no process of that name.

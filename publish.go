@@ -26,9 +26,8 @@ type Request struct {
 // must encode to a JSON object or array; json.RawMessage and []byte are stored as they are.
 // A payload is [ErrInvalid] if a value in it cannot arrive, such as that of an unexported field.
 //
-// Publish never resends by itself. If the broker's reply is lost, it returns an error
-// although the job may be stored. The id is returned in that case too: pass it to [ID] when
-// you retry, so that the duplicate can be recognised.
+// After an error the job was not stored, unless that is [ErrUnconfirmed]. The id is returned in that
+// case too: pass it to [ID] when you retry, so that the duplicate can be recognised.
 //
 // It is needed if the job type is known only at run time. Otherwise use [Definition.Publish], which checks the payload's type.
 func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {

@@ -60,8 +60,12 @@ type Source interface {
 // PublishPort publishes to one queue. It must be safe for concurrent use.
 type PublishPort interface {
 	// Publish sends msgs and waits for the broker's confirmation. It returns nil if all were
-	// stored. Otherwise it returns one error per message, nil for the stored ones. A failed
-	// message may still have been stored if its confirmation was lost.
+	// stored. Otherwise it returns one error per message, nil for the stored ones. An error
+	// means that the message may have been stored, unless it is ErrTooLarge or ErrNotSent, or
+	// comes from NotStored.
+	//
+	// A message that is not on a connection when ctx ends is not sent. The memory of the calls
+	// that have returned is bounded, also while the broker is frozen.
 	Publish(ctx context.Context, msgs []Message) []error
 	// Close waits for publishes in flight and releases the port's resources.
 	Close(ctx context.Context) error

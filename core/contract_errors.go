@@ -23,12 +23,29 @@ var (
 	// ErrNotSent is returned for the valid jobs of a batch that contains an invalid one. No
 	// job of that batch is published.
 	ErrNotSent = errors.New("not sent: another job of the batch is invalid")
+	// ErrNotStored is wrapped by the error of a message that the broker has certainly not stored; see [NotStored].
+	ErrNotStored = errors.New("not stored")
+	// ErrUnconfirmed is wrapped by the error of a [Publisher] if the broker may have stored the job, or may
+	// still do so. After any other error the job was not stored.
+	ErrUnconfirmed = errors.New("may have been stored")
 	// ErrUnregistered is wrapped by a handler that passes jobs on to a program without a handler
 	// for the job's type. The engine treats the job like one that its own registry does not know.
 	ErrUnregistered = errors.New("unregistered jobType")
 	// ErrClosed is returned by a closed publisher, source or driver.
 	ErrClosed = errors.New("closed")
 )
+
+// NotStored marks the error of a message that a [PublishPort] has not sent, or that the broker has refused. NotStored of nil is nil.
+func NotStored(err error) error {
+	if err == nil || isNotStored(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrNotStored, err)
+}
+
+func isNotStored(err error) bool {
+	return errors.Is(err, ErrNotStored) || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrNotSent)
+}
 
 // SetupError is a permanent error in configuration, topology or permissions. Its text is one
 // sentence that names the fix. It stops only the affected process.

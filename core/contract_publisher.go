@@ -54,7 +54,7 @@ type Outgoing struct {
 // Publish sets a missing ID in job, where the caller can read it. If Attempt is 0, as in a struct
 // literal, it also applies defaults to V, Attempt and CreatedAt.
 //
-// After an error the job may still have been stored, if only the confirmation was lost.
+// The job may have been stored despite an error only if that wraps [ErrUnconfirmed].
 func (p *Publisher) Publish(ctx context.Context, job *Job) error {
 	return p.PublishAfter(ctx, job, 0)
 }
@@ -94,6 +94,11 @@ func (p *Publisher) send(ctx context.Context, jobs []Outgoing) []error {
 		msgs[i] = p.message(out)
 	}
 	errs := p.port.Publish(ctx, msgs)
+	for i, err := range errs {
+		if err != nil && !isNotStored(err) {
+			errs[i] = fmt.Errorf("%w: %w", ErrUnconfirmed, err)
+		}
+	}
 	p.notify(msgs, errs)
 	return errs
 }

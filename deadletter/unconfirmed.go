@@ -13,7 +13,7 @@ var ErrUnconfirmed = errors.New("the last batch may have taken effect")
 
 // unconfirmed adds ErrUnconfirmed to the error of a write, unless that is nil or a clear refusal.
 func unconfirmed(err error) error {
-	refused := core.IsSetup(err) || errors.Is(err, core.ErrTooLarge) || errors.Is(err, core.ErrNotSent)
+	refused := core.IsSetup(err) || errors.Is(err, core.ErrTooLarge) || errors.Is(err, core.ErrNotSent) || errors.Is(err, core.ErrNotStored)
 	if err == nil || refused || errors.Is(err, ErrUnconfirmed) {
 		return err
 	}

@@ -35,7 +35,7 @@ type hooks struct {
 	required bool // jobs wait for the store without limit
 
 	finishesInTx atomic.Bool // a handler has called core.FinishInTx
-	overlaps     atomic.Bool // see publishRecords.Overlap
+	takesJobs    atomic.Bool // the latest publish to the store's Redis has succeeded
 }
 
 // subjectOf describes a job, leaving out a payload or meta that must not be stored.

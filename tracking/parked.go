@@ -11,7 +11,6 @@ func (t *Tracker) park(updates []*update) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, u := range updates {
-		u.Created = false
 		parked := *u
 		parked.size = 0
 		if t.reserveLocked(&parked, u.size) {

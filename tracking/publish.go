@@ -11,8 +11,8 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
-// publish records jobs before their publish returns. The records of new ids are usually written during the
-// broker's round trip; see publishRecords. The others follow the broker's confirmation.
+// publish records jobs before their publish returns. The records of new ids may travel with their jobs; see
+// publishRecords. The others follow the broker's confirmation.
 func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 	return func(ctx context.Context, jobs []core.Outgoing) []error {
 		if copublish.IsInTransaction(ctx) {

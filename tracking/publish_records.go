@@ -7,7 +7,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/stack"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
@@ -16,8 +15,8 @@ import (
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
-// publishRecords writes the records of one publish during the broker's round trip; see package copublish. A driver on the
-// store's server carries them in its own request. With any other, the two requests overlap. Neither changes a known id.
+// publishRecords are the records of one publish, which a driver on the store's server carries in its own request; see
+// package copublish. That changes no known id.
 type publishRecords struct {
 	*hooks
 	jobs   []core.Outgoing
@@ -25,23 +24,17 @@ type publishRecords struct {
 	// positions has the index of each id in jobs, or -1 if the batch repeats the id. A single job needs none.
 	positions map[string]int
 
-	sharesServer bool
 	carriedBytes int
 }
 
 // publishState describes one job of a publish.
 type publishState struct {
-	// isFirstSend is false for a job that may have been published before with the same identity.
-	isFirstSend bool
-	isStored    bool
+	isStored bool
 	// isRefused means that the job may have a record, although the broker has not confirmed it.
 	isRefused bool
 }
 
-var (
-	_ pgsql.JobRecords  = (*publishRecords)(nil)
-	_ copublish.Records = (*publishRecords)(nil)
-)
+var _ pgsql.JobRecords = (*publishRecords)(nil)
 
 // newPublishRecords gives each job that has none a revision. As a method of hooks, it would bring the types of go-redis
 // into every package that names a Tracker.
@@ -53,7 +46,6 @@ func newPublishRecords(h *hooks, jobs []core.Outgoing) *publishRecords {
 	for i, out := range jobs {
 		if out.Job.Meta.Get(jobrecord.RevisionKey) == nil {
 			jobrecord.SetRevision(out.Job, h.uniqueNow().UnixMicro())
-			r.states[i].isFirstSend = out.Job.Meta.Get(jobrecord.PublishIDKey) == nil
 		}
 		if _, isRepeated := r.positions[out.Job.ID]; isRepeated {
 			r.positions[out.Job.ID] = -1
@@ -75,43 +67,6 @@ func (r *publishRecords) attachTo(ctx context.Context) context.Context {
 func (r *publishRecords) find(m *core.Message) (position int, ok bool) {
 	position = r.positions[m.ID]
 	return position, position >= 0 && r.jobs[position].Job.ID == m.ID && m.Type != core.TypeUndecoded
-}
-
-// Overlap implements copublish.Records. It writes early only after a publish that has succeeded, so an outage of the broker
-// adds no records but those of the calls in progress.
-func (r *publishRecords) Overlap(ctx context.Context, msgs []core.Message, send func() []error) []error {
-	var updates map[int]*update
-	if r.overlaps.Load() {
-		updates = r.queueEarly(ctx, msgs)
-	}
-	flushed := make(chan bool, 1)
-	if len(updates) > 0 {
-		go func() {
-			stack.Grow()
-			flushed <- r.flushIfHealthy(ctx)
-		}()
-	}
-	errs := send()
-	r.overlaps.Store(errs == nil && !r.sharesServer)
-	isFlushed := len(updates) > 0 && <-flushed
-	for i, u := range updates {
-		state := &r.states[r.positions[u.Job.ID]]
-		state.isStored = isFlushed && u.Created
-		state.isRefused = errs != nil && errs[i] != nil
-	}
-	return errs
-}
-
-// queueEarly returns its updates by the index of their messages. It leaves out repeats, because the
-// refusal of a repeat must not delete the record of the earlier send.
-func (r *publishRecords) queueEarly(ctx context.Context, msgs []core.Message) map[int]*update {
-	updates := make(map[int]*update, len(msgs))
-	for i := range msgs {
-		if position, ok := r.find(&msgs[i]); ok && r.states[position].isFirstSend {
-			updates[i] = r.queuePublish(ctx, r.process, r.jobs[position], jobrecord.PublishPending)
-		}
-	}
-	return updates
 }
 
 // changesFor returns the new entries for some of the publish's messages.
@@ -137,8 +92,7 @@ func (r *publishRecords) changesFor(msgs []core.Message) []storage.Change {
 // AreIn implements pgsql.JobRecords.
 func (r *publishRecords) AreIn(db pgsql.DB) bool {
 	store, isPostgres := r.backend.(*pgstore.Store)
-	r.sharesServer = isPostgres && store.Uses(db)
-	return r.sharesServer
+	return isPostgres && store.Uses(db)
 }
 
 // Insert implements pgsql.JobRecords.
@@ -176,12 +130,16 @@ const fewPublishes = 4
 // sent once it knows whether the jobs are stored.
 func (r *publishRecords) AddTo(ctx context.Context, client redis.Cmdable, pipe redis.Pipeliner, msgs []core.Message) (sent func(published bool)) {
 	store, isRedis := r.backend.(*redisstore.Store)
-	r.sharesServer = isRedis && store.SharesServerWith(client)
-	if !r.sharesServer || r.publishing.Load() > fewPublishes {
+	if !isRedis || !store.SharesServerWith(client) || r.publishing.Load() > fewPublishes {
 		return func(bool) {}
+	}
+	// A pipeline is no transaction, so the server could refuse the jobs and take their records.
+	if !r.takesJobs.Load() {
+		return r.takesJobs.Store
 	}
 	inserted := store.Insert(ctx, pipe, r.changesFor(msgs))
 	return func(published bool) {
+		r.takesJobs.Store(published)
 		for _, id := range inserted() {
 			r.states[r.positions[id]] = publishState{isStored: true, isRefused: !published}
 		}

@@ -48,6 +48,22 @@ func TestTheKitFailsBrokenDrivers(t *testing.T) {
 func brokenDrivers() []broken {
 	return []broken{
 		{
+			bug: "sends every call after its caller has left", caught: "a frozen broker gets few of the calls whose callers have left",
+			port: sendsLate(func(err error) error { return err }),
+		},
+		{
+			bug: "takes a timeout for a refusal", caught: "a frozen broker gets few of the calls whose callers have left",
+			port: sendsLate(core.NotStored),
+		},
+		{
+			bug: "ignores the caller's context", caught: "a call whose caller has left is not sent",
+			port: func(p *brokenPort) {
+				p.publish = func(ctx context.Context, msgs []core.Message) []error {
+					return p.PublishPort.Publish(context.WithoutCancel(ctx), msgs)
+				}
+			},
+		},
+		{
 			bug: "acks before the handler", caught: "what a vanished worker held is delivered again",
 			source: received(func(s *brokenSource, d *core.Delivery) bool { succeedNow(s, d); return true }),
 		},

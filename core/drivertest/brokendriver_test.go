@@ -81,6 +81,22 @@ func (p *brokenPort) Publish(ctx context.Context, msgs []core.Message) []error {
 	return p.publish(ctx, msgs)
 }
 
+// sendsLate goes on with a call after its caller has left with an error from explain.
+func sendsLate(explain func(error) error) func(*brokenPort) {
+	return func(p *brokenPort) {
+		p.publish = func(ctx context.Context, msgs []core.Message) []error {
+			result := make(chan []error, 1)
+			go func() { result <- p.PublishPort.Publish(context.WithoutCancel(ctx), msgs) }()
+			select {
+			case errs := <-result:
+				return errs
+			case <-ctx.Done():
+				return slices.Repeat([]error{explain(ctx.Err())}, len(msgs))
+			}
+		}
+	}
+}
+
 // brokenDriver wraps sources and publishers with a bug.
 type brokenDriver struct {
 	*MemoryDriver

@@ -14,6 +14,9 @@ func publishCases() []Case {
 		{Name: "a published batch keeps its order", needs: withoutLanes, run: batchKeepsOrder},
 		{Name: "a failed publish says which messages are not stored",
 			needs: harnessIs[Outage], run: publishDuringOutage},
+		{Name: "a frozen broker gets few of the calls whose callers have left",
+			needs: harnessIs[Freezer], run: publishWhileFrozen},
+		{Name: "a call whose caller has left is not sent", needs: harnessIs[Freezer], run: publishAfterLeaving},
 		{Name: "a handler can publish before it succeeds", run: publishFromHandler},
 	}
 }

@@ -11,7 +11,7 @@
 // Some cases run a core.Engine on the driver; the others call core.Source directly. A case for
 // an optional feature runs if the source declares it, and Run fails if a declared feature is
 // left untested. Fault cases run if the harness implements the matching interface: Cutter,
-// ReplyLoser, Expirer or Outage.
+// ReplyLoser, Expirer, Freezer or Outage.
 //
 // # In-memory broker
 //

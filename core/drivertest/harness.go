@@ -57,6 +57,13 @@ type Outage interface {
 	Up(t testing.TB, d core.Driver)
 }
 
+// Freezer is implemented by a harness that can keep the broker from reading one driver's requests
+// until Thaw, while the connections stay open.
+type Freezer interface {
+	Freeze(t testing.TB, d core.Driver)
+	Thaw(t testing.TB, d core.Driver)
+}
+
 // Expirer is implemented by a harness that can revoke all deliveries of a running driver, as
 // if its lease had expired.
 type Expirer interface {

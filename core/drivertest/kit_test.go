@@ -17,6 +17,7 @@ type memoryHarness struct {
 	m      *Memory
 	wrap   func(d *MemoryDriver) core.Driver // optional decorator
 	queues atomic.Int64
+	thaw   chan struct{}
 }
 
 func newMemoryHarness(shape Shape) *memoryHarness { return &memoryHarness{m: NewMemory(shape)} }
@@ -66,6 +67,13 @@ func (h *memoryHarness) Expire(_ testing.TB, d core.Driver)     { memoryOf(d).Ex
 func (h *memoryHarness) Down(testing.TB, core.Driver)           { h.m.Down() }
 func (h *memoryHarness) Up(testing.TB, core.Driver)             { h.m.Up() }
 func (h *memoryHarness) Held(_ testing.TB, b core.Binding) Held { return h.m.Held(b.Queue) }
+
+func (h *memoryHarness) Freeze(testing.TB, core.Driver) {
+	h.thaw = make(chan struct{})
+	h.m.Inject(Fault{Op: OpPublish, Hold: h.thaw})
+}
+
+func (h *memoryHarness) Thaw(testing.TB, core.Driver) { close(h.thaw) }
 
 func (h *memoryHarness) LoseReply(testing.TB, core.Driver) {
 	h.m.Inject(Fault{Op: OpSettle, Times: 3, LoseReply: true})

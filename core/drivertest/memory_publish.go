@@ -30,20 +30,23 @@ func (p *port) Publish(ctx context.Context, msgs []core.Message) []error {
 
 func (p *port) publish(ctx context.Context, msg *core.Message) error {
 	m := p.d.m
+	if ctx.Err() != nil {
+		return core.NotStored(ctx.Err())
+	}
 	f := m.match(OpPublish, msg.Body)
 	if err := f.wait(ctx, nil); err != nil {
-		return err
+		return core.NotStored(err)
 	}
 	if err := f.before(); err != nil {
-		return err
+		return core.NotStored(err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
 	case p.d.crashed:
-		return errCrashed
+		return core.NotStored(errCrashed)
 	case m.down:
-		return errDown
+		return core.NotStored(errDown)
 	case m.shape.MaxSize > 0 && len(msg.Body) > m.shape.MaxSize:
 		return core.ErrTooLarge
 	}

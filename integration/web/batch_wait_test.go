@@ -41,9 +41,36 @@ func TestBatchFailsOnlyTheJobsOfAnUnreachableBroker(t *testing.T) {
 	lab.Edit("transports: {", `transports: {down: {url: "redis://`+e2e.FreeAddress(t)+`"}, `)
 	s := webtest.StartSite(t, lab, admin.HandlerOptions{})
 	s.Expect(batchRoute, `{"jobs":[{"type":"t","id":"a"},{"type":"t","id":"b","process":"away"},{"type":"t","id":"c"}]}`,
-		`{"items":[{"id":"a","error":null},{"id":"b","error":{"status":502}},{"id":"c","error":null}]}`)
+		`{"items":[{"id":"a","error":null},{"id":"b","error":{"status":502,"type":"urn:consumer:not-stored"}},{"id":"c","error":null}]}`)
 	s.AwaitState("a", "complete")
 	s.AwaitState("c", "complete")
+}
+
+func TestAFailedPublishSaysWhetherItsJobMayBeStored(t *testing.T) {
+	t.Parallel()
+	lab := webtest.RedisLab(t, "  far: {transport: proxied, queue: far, enabled: false}")
+	proxy := lab.Broker.Proxy(t)
+	lab.Edit("transports: {", `transports: {proxied: {url: "redis://`+proxy.Addr()+`"}, `)
+	s := webtest.StartSite(t, lab, admin.HandlerOptions{})
+	const job = `{"type":"t","id":"unanswered","process":"far"}`
+	wantFailure := func(parts ...string) {
+		t.Helper()
+		reply := s.Call("POST /api/v1/jobs", job, 502)
+		for _, part := range parts {
+			if !strings.Contains(reply, part) {
+				t.Errorf("%s lacks %s", reply, part)
+			}
+		}
+	}
+	proxy.LoseReplies("unanswered", 2, nil)
+	wantFailure(`"type":"urn:consumer:unconfirmed"`, `"value":"unanswered"`, "may have been stored")
+	s.Expect(batchRoute, `{"jobs":[`+job+`]}`, `{"items":[{"error":{"status":502,"type":"urn:consumer:unconfirmed"}}]}`)
+	proxy.Refuse(true)
+	proxy.Cut()
+	wantFailure(`"type":"urn:consumer:not-stored"`, "not stored")
+	if ready, _ := lab.Broker.Counts(t, "far"); ready != 2 {
+		t.Errorf("%d jobs are stored", ready)
+	}
 }
 
 func TestWaitReturnsTheJobWhenItFinishesOrTimeIsUp(t *testing.T) {

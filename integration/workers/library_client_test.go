@@ -27,8 +27,8 @@ func (a *app) testClient(t *testing.T) {
 		{"publish", `{"type":"echo","id":"late","process":"play","delay_ms":3600000,"max_attempts":1,"priority":"high","meta":{"uniqueKey":"k"}}`, `"id":"late"`},
 		{"get", `{"id":"late"}`, `"state":"delayed"`, `"max_attempts":1`, `"priority":-10`},
 		{"wait", `{"id":"late","timeout_ms":50}`, `["WaitTimeout","job late is still delayed"]`},
-		{"publish", `{"type":"echo","meta":{"uniqueKey":"k"}}`, `["ApiError",409,"late"]`},
-		{"batch", `[{"type":"echo","meta":{"uniqueKey":"k"}},{"type":"throw","id":"b","payload":["Fail"]}]`, `["BatchError",[["ApiError",409,"late"],{"id":"b","process":"play"}]]`},
+		{"publish", `{"type":"echo","meta":{"uniqueKey":"k"}}`, `["ApiError",409,"late",false]`},
+		{"batch", `[{"type":"echo","meta":{"uniqueKey":"k"}},{"type":"throw","id":"b","payload":["Fail"]}]`, `["BatchError",[["ApiError",409,"late",false],{"id":"b","process":"play"}]]`},
 		{"wait", `{"id":"b"}`, `["JobFailed","dead"]`},
 		{"cancel", `{"id":"late","process":"play"}`, `null`},
 		{"wait", `{"id":"late"}`, `["JobFailed","discarded"]`},
@@ -51,6 +51,7 @@ func (a *app) testClient(t *testing.T) {
 	contains(t, a.call(t, "http://"+e2e.FreeAddress(t), token, "wait", `{"id":"a","timeout_ms":1}`), `["ApiError",0,"no response from`)
 	t.Run("ATokenThatLacksARight", a.testForbidden)
 	t.Run("BehindAFailingProxy", a.testFailingProxy)
+	t.Run("AFailedPublishSaysWhetherItsJobMayBeStored", a.testUnconfirmed)
 	t.Run("IDsThatAPathCannotCarry", a.testIDs)
 }
 
@@ -69,6 +70,26 @@ func (a *app) testForbidden(t *testing.T) {
 		if sent != 1 {
 			t.Errorf("%s sent %d requests", method, sent)
 		}
+	}
+}
+
+func (a *app) testUnconfirmed(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := strings.Split(r.URL.Path, "/")[1]
+		if answer == "none" {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(http.StatusBadGateway)
+		if answer != "proxy" {
+			_, _ = fmt.Fprintf(w, `{"status":502,"type":"urn:consumer:%s","detail":"cause"}`, answer)
+		}
+	}))
+	defer server.Close()
+	for url, isUnconfirmed := range map[string]bool{
+		server.URL + "/not-stored": false, server.URL + "/unconfirmed": true, server.URL + "/proxy": true, server.URL + "/none": true,
+		"http://" + e2e.FreeAddress(t): false,
+	} {
+		contains(t, a.call(t, url, token, "publish", `{"type":"t"}`), `["ApiError",`, fmt.Sprintf(",%t]", isUnconfirmed))
 	}
 }
 

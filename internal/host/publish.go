@@ -6,7 +6,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -28,7 +27,7 @@ func (s *Service) Forward(ctx context.Context, process string, jobs []core.Outgo
 	}
 	entry, err := s.openPublisher(ctx, process)
 	if err != nil {
-		return slices.Repeat([]error{err}, len(jobs))
+		return slices.Repeat([]error{core.NotStored(err)}, len(jobs))
 	}
 	return entry.publisher.PublishBatch(ctx, jobs)
 }
@@ -73,7 +72,7 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 		closeQuietly(port)
 		return nil, nil, err
 	}
-	publisher := s.PublisherThrough(process, watchedPort{copublish.Port(port), s, name}, s.Extensions(process),
+	publisher := s.PublisherThrough(process, watchedPort{port, s, name}, s.Extensions(process),
 		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit))
 	return port, publisher, nil
 }

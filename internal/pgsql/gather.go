@@ -123,7 +123,7 @@ func (g *gatherer) send(db DB, batch *gathering) {
 	defer close(batch.done)
 	tx := Begin(db)
 	defer tx.Close()
-	batch.connectErr = tx.connect(g.ctx)
+	batch.connectErr = tx.Connect(g.ctx)
 	time.Sleep(gatherTime)
 	g.mu.Lock()
 	if g.open[db] == batch {

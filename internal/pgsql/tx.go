@@ -51,7 +51,7 @@ func Read(ctx context.Context, db DB, queries ...Statement) error {
 	}
 	tx := Begin(db)
 	defer tx.Close()
-	err := tx.connect(ctx)
+	err := tx.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (tx *Tx) Queue(statements ...Statement) { tx.queued = append(tx.queued, sta
 // Send runs the queued statements and then the given ones. The deadline of the first call's context
 // bounds each statement of the transaction.
 func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
-	err := tx.connect(ctx)
+	err := tx.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (tx *Tx) Read(ctx context.Context, queries ...Statement) error {
 			return err
 		}
 	}
-	err := tx.connect(ctx)
+	err := tx.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (tx *Tx) Commit(ctx context.Context, statements ...Statement) error {
 	if !tx.isOpen && len(tx.queued) == 0 {
 		return nil
 	}
-	err := tx.connect(ctx)
+	err := tx.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,8 @@ func (tx *Tx) Commit(ctx context.Context, statements ...Statement) error {
 	return tx.flush(ctx)
 }
 
-func (tx *Tx) connect(ctx context.Context) error {
+// Connect waits for the connection of the transaction, unless it has one. It sends no statement.
+func (tx *Tx) Connect(ctx context.Context) error {
 	if tx.conn != nil {
 		return nil
 	}

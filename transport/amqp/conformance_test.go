@@ -243,6 +243,10 @@ func (h *harness) Limits() drivertest.Limits {
 
 func (h *harness) Cut(_ testing.TB, d core.Driver) { d.(*osProcess).proxy.Cut() }
 
+func (h *harness) Freeze(_ testing.TB, d core.Driver) { d.(*osProcess).proxy.Stall(testproxy.ToServer) }
+
+func (h *harness) Thaw(_ testing.TB, d core.Driver) { d.(*osProcess).proxy.Resume(testproxy.ToServer) }
+
 // Down returns when the broker has noticed.
 func (h *harness) Down(t testing.TB, d core.Driver) {
 	p := d.(*osProcess)

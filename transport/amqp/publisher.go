@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/shared/overdue"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
@@ -28,6 +29,8 @@ type jobPublisher struct {
 	immediate *confirm.Publisher
 	delays    *delay.Store
 	timeout   time.Duration
+	// The gate has no allowance, because a channel confirms in order: later messages would wait for an abandoned one anyway.
+	gate overdue.Gate
 }
 
 var (
@@ -92,9 +95,13 @@ func (p *jobPublisher) publish(ctx context.Context, exchange, key string, msgs [
 	errs := make([]error, len(msgs))
 	release, err := p.lease.Await(waiting)
 	if err != nil {
-		return slices.Repeat([]error{err}, len(msgs))
+		return slices.Repeat([]error{core.NotStored(err)}, len(msgs))
 	}
 	defer release()
+	err = p.gate.Pass(ctx) // The confirm timeout bounds this wait.
+	if err != nil {
+		return slices.Repeat([]error{core.NotStored(fmt.Errorf("%w: %w", errAwaitsTurn, err))}, len(msgs))
+	}
 	pending := make([]int, len(msgs))
 	for i := range pending {
 		pending[i] = i
@@ -113,7 +120,10 @@ func (p *jobPublisher) publish(ctx context.Context, exchange, key string, msgs [
 	return errs
 }
 
-var errAwaitsConfirm = errors.New("rabbitmq has not confirmed the message yet")
+var (
+	errAwaitsTurn    = errors.New("the caller has left before the message was sent to rabbitmq")
+	errAwaitsConfirm = errors.New("rabbitmq has not confirmed the message yet")
+)
 
 // publishResult is the broker's answer to the message at an index.
 type publishResult struct {
@@ -124,33 +134,52 @@ type publishResult struct {
 // send publishes the messages at the pending indexes, and waits for their confirms until ctx ends.
 func (p *jobPublisher) send(ctx context.Context, exchange, key string, msgs []core.Message, pending []int, errs []error) {
 	results := make(chan publishResult, len(pending))
+	requests := make([]*confirm.Request, len(pending))
 	immediate := make([]*confirm.Request, 0, len(pending))
-	for _, i := range pending {
+	for n, i := range pending {
 		errs[i] = errAwaitsConfirm
-		done := func(err error) { results <- publishResult{i, err} }
 		m := msgs[i]
-		msg := newMessage(m)
-		if msg.Priority == 0 { // a replayed message keeps its own priority
-			msg.Priority = priorityOf(&p.topology, m.Priority)
+		request := &confirm.Request{Msg: newMessage(m), Cancel: ctx.Done(), Done: func(err error) { results <- publishResult{i, err} }}
+		requests[n] = request
+		if request.Msg.Priority == 0 { // a replayed message keeps its own priority
+			request.Msg.Priority = priorityOf(&p.topology, m.Priority)
 		}
 		if m.Delay > 0 {
-			p.delays.Add(&confirm.Request{Msg: msg, Cancel: ctx.Done(), Done: done}, m.Delay)
+			p.delays.Add(request, m.Delay)
 			continue
 		}
-		immediate = append(immediate, &confirm.Request{Exchange: exchange, Key: key, Msg: msg, Cancel: ctx.Done(), Done: done})
+		request.Exchange = exchange
+		request.Key = key
+		immediate = append(immediate, request)
 	}
 	p.immediate.Send(immediate...)
-	for range pending {
+	p.awaitResults(ctx, results, len(pending), errs)
+	for n, i := range pending {
+		isAbandoned := errors.Is(errs[i], errAwaitsConfirm) || errors.Is(errs[i], core.ErrStale)
+		switch mayBeStored := requests[n].MayBeStored(); {
+		case isAbandoned && mayBeStored:
+			errs[i] = fmt.Errorf("%w: %w", errAwaitsConfirm, ctx.Err())
+		case isAbandoned:
+			errs[i] = core.NotStored(fmt.Errorf("%w: %w", errAwaitsTurn, ctx.Err()))
+		case !mayBeStored:
+			errs[i] = core.NotStored(errs[i])
+		}
+	}
+}
+
+// awaitResults stores n results in errs. If ctx ends first, it closes the gate until the rest have come.
+func (p *jobPublisher) awaitResults(ctx context.Context, results <-chan publishResult, n int, errs []error) {
+	for missing := n; missing > 0; missing-- {
 		select {
 		case result := <-results: // the confirm timeout bounds this wait
 			errs[result.index] = result.err
 		case <-ctx.Done():
-		}
-	}
-	for _, i := range pending {
-		isAbandoned := errors.Is(errs[i], errAwaitsConfirm) || errors.Is(errs[i], core.ErrStale)
-		if isAbandoned {
-			errs[i] = fmt.Errorf("%w: %w", errAwaitsConfirm, ctx.Err())
+			p.gate.Abandon(missing, func() {
+				for range missing {
+					<-results
+				}
+			})
+			return
 		}
 	}
 }

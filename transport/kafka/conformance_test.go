@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -106,6 +107,10 @@ func (h *harness) Open(t testing.TB) core.Driver {
 func (h *harness) Crash(_ testing.TB, d core.Driver) { d.(*osProcess).setDown(true) }
 
 func (h *harness) Cut(_ testing.TB, d core.Driver) { d.(*osProcess).proxy.Cut() }
+
+func (h *harness) Freeze(_ testing.TB, d core.Driver) { d.(*osProcess).proxy.Stall(testproxy.ToServer) }
+
+func (h *harness) Thaw(_ testing.TB, d core.Driver) { d.(*osProcess).proxy.Resume(testproxy.ToServer) }
 
 func (h *harness) Down(_ testing.TB, d core.Driver) { d.(*osProcess).setDown(true) }
 

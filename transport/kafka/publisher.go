@@ -80,7 +80,7 @@ func refuseDelayed(msgs []core.Message, refusal error) []error {
 	errs := slices.Repeat([]error{core.ErrNotSent}, len(msgs))
 	for i, m := range msgs {
 		if m.Delay > 0 {
-			errs[i] = refusal
+			errs[i] = core.NotStored(refusal)
 		}
 	}
 	return errs

@@ -148,6 +148,10 @@ func (h *harness) Down(_ testing.TB, d core.Driver) { d.(proxied).down() }
 
 func (h *harness) Up(_ testing.TB, d core.Driver) { d.(proxied).up() }
 
+func (h *harness) Freeze(_ testing.TB, d core.Driver) { d.(proxied).proxy.Stall(testproxy.ToServer) }
+
+func (h *harness) Thaw(_ testing.TB, d core.Driver) { d.(proxied).proxy.Resume(testproxy.ToServer) }
+
 func (h *harness) LoseReply(_ testing.TB, d core.Driver) { d.(proxied).loseReply("INSERT 0 1\x00") }
 
 // Expire deletes the driver's leases and recovers their jobs, as another worker would.

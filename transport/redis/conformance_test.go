@@ -230,6 +230,18 @@ func (h *redisHarness) Cut(_ testing.TB, d core.Driver) {
 	}
 }
 
+func (h *redisHarness) Freeze(_ testing.TB, d core.Driver) {
+	for _, proxy := range d.(*osProcess).proxies {
+		proxy.Stall(testproxy.ToServer)
+	}
+}
+
+func (h *redisHarness) Thaw(_ testing.TB, d core.Driver) {
+	for _, proxy := range d.(*osProcess).proxies {
+		proxy.Resume(testproxy.ToServer)
+	}
+}
+
 func (h *redisHarness) Down(t testing.TB, d core.Driver) {
 	for _, proxy := range d.(*osProcess).proxies {
 		proxy.Refuse(true)

@@ -42,7 +42,7 @@ func (p Port) Publish(ctx context.Context, msgs []core.Message) []error {
 	}
 	for from, to := range sqldb.Chunks(bodies) {
 		if err := p.insert(ctx, msgs[from:to], bodies[from:to]); err != nil {
-			return slices.Repeat([]error{sqldb.Wrap("insert into the outbox", err)}, len(msgs))
+			return slices.Repeat([]error{core.NotStored(sqldb.Wrap("insert into the outbox", err))}, len(msgs))
 		}
 	}
 	return nil

@@ -205,5 +205,8 @@ func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.P
 	if errors.Is(failed, core.ErrTooLarge) { // the waiting jobs are not too large, so they get another error
 		return core.ErrNotSent
 	}
+	if errors.Is(failed, core.ErrUnconfirmed) { // The waiting jobs were not sent.
+		return core.NotStored(fmt.Errorf("%w: an earlier job of the batch %s", core.ErrUnavailable, failed.Error()))
+	}
 	return failed
 }

@@ -14,16 +14,10 @@ import (
 // Apply first finds the publish that the update is about, or adds it. Only an update of the current publish can change
 // the record's state. An update of another publish can still add an attempt, log lines or a reason for waiting.
 //
-// Apply sets u.Created and u.FoundCancelled as results for the caller.
+// Apply sets u.FoundCancelled as a result for the caller.
 func (r *Rules) Apply(entry *Entry, u *Update, now time.Time) {
-	u.Created = entry.Empty()
 	if u.Status == PublishRefused {
 		entry.deleteRefused(u, now)
-		return
-	}
-	// A publish that the broker has yet to confirm may only create a record. A change to an existing one could not be
-	// undone if the broker refused the job.
-	if u.Status == PublishPending && !u.Created {
 		return
 	}
 	// Leave out the records of other subscribers.

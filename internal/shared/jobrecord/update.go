@@ -61,8 +61,6 @@ type Update struct {
 
 	// FoundCancelled is an output of Apply. It reports that the publish is cancelled.
 	FoundCancelled bool
-	// Created is an output of Apply. It reports that the id had no record.
-	Created bool
 }
 
 // PublishStatus is the broker's answer to a publish.
@@ -71,10 +69,7 @@ type PublishStatus int
 const (
 	// PublishConfirmed means that the broker has the job.
 	PublishConfirmed PublishStatus = iota
-	// PublishPending means that the broker has not answered yet. Apply ignores it for a known id,
-	// because it could not undo the change after a refusal.
-	PublishPending
-	// PublishRefused means that the publish has failed. Apply deletes the record that PublishPending has created.
+	// PublishRefused means that the publish has failed. Apply deletes the record that has travelled with the job.
 	PublishRefused
 )
 

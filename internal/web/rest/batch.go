@@ -82,7 +82,7 @@ func (a *API) createBatch(ctx context.Context, in *struct{ Body newBatch }) (bat
 		publishing.Go(func() {
 			for i, err := range a.service.Publish(ctx, process, batch) {
 				if err != nil {
-					failure := problemOf(err)
+					failure := publishProblem(batch[i].Job.ID, err)
 					failure.Detail = errtext.Cut(failure.Detail, maxItemError)
 					items[indexes[process][i]].Error = failure
 				}

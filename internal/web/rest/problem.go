@@ -39,6 +39,10 @@ func badRequest(format string, args ...any) error {
 
 func problemOf(err error) *huma.ErrorModel {
 	p := problem(statusOf(err), "%s", err)
+	if known, ok := errors.AsType[*huma.ErrorModel](err); ok && known.Type != "" {
+		p.Type = known.Type
+		p.Errors = known.Errors
+	}
 	if duplicate, ok := errors.AsType[*unique.DuplicateError](err); ok {
 		p.Errors = []*huma.ErrorDetail{{Location: "body.meta.uniqueKey", Message: "held by the job whose id is in value", Value: duplicate.JobID}}
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -76,7 +77,30 @@ func (a *API) createJob(ctx context.Context, in *struct{ Body newJob }) (created
 	}
 	audit.From(ctx).Describe("process", p.process)
 	audit.From(ctx).Describe("id", p.Job.ID)
-	return createdJob{p.Job.ID, p.process, p.attemptLimit}, a.publish(ctx, p)
+	if err := a.publish(ctx, p); err != nil {
+		return createdJob{}, publishProblem(p.Job.ID, err)
+	}
+	return createdJob{p.Job.ID, p.process, p.attemptLimit}, nil
+}
+
+// The types of a 502 from a publish. A proxy's 502 has neither.
+const (
+	typeNotStored   = "urn:consumer:not-stored"
+	typeUnconfirmed = "urn:consumer:unconfirmed"
+)
+
+// publishProblem tells the caller whether the job may have been stored.
+func publishProblem(id string, err error) *huma.ErrorModel {
+	p := problemOf(err)
+	switch {
+	case errors.Is(err, core.ErrUnconfirmed):
+		p = problem(http.StatusBadGateway, "%s", err)
+		p.Type = typeUnconfirmed
+		p.Errors = []*huma.ErrorDetail{{Location: "body.id", Message: "publish again with the id in value", Value: id}}
+	case p.Status >= http.StatusInternalServerError:
+		p.Type = typeNotStored
+	}
+	return p
 }
 
 func (a *API) publish(ctx context.Context, p publication) error {

@@ -376,7 +376,9 @@ class Client {
       .then(async (response) => ({ status: response.status, text: await response.text() }))
       .catch((error) => {
         const cause = error.cause?.errors?.[0] ?? error.cause ?? error; // an AggregateError has no message
-        throw new ApiError(0, { detail: `no response from ${this.#url}: ${cause}` });
+        const failure = new ApiError(0, { detail: `no response from ${this.#url}: ${cause}` });
+        failure.unconfirmed = cause.syscall !== "connect" && cause.syscall !== "getaddrinfo";
+        throw failure;
       });
     let reply;
     try {

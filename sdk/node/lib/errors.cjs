@@ -11,11 +11,13 @@ class ApiError extends Error {
 
   /**
    * @param {number} status the HTTP status, or 0 without a response
-   * @param {{detail?: string, errors?: {location?: string, value?: string}[]}} [problem]
+   * @param {{type?: string, detail?: string, errors?: {location?: string, value?: string}[]}} [problem]
    */
   constructor(status, problem) {
     super(problem?.detail ?? `unexpected HTTP ${status} response`);
     this.status = status;
+    /** After a publish: whether the job may have been stored. */
+    this.unconfirmed = (status < 300 || status >= 500) && problem?.type !== "urn:consumer:not-stored";
     const conflict = status === 409 ? problem?.errors?.[0] : undefined;
     const isSignal = conflict?.location === "body.step";
     /** The id of the job that holds the new job's uniqueKey. */

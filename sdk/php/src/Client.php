@@ -302,7 +302,11 @@ class Client implements ClientInterface, SignalSender
         });
         try {
             $stream = fopen("$this->url/api/v1$path", 'r', false, $context)
-                ?: throw new ApiError(0, ['detail' => "no response from $this->url: $warning"]);
+                ?: throw new ApiError(0, [
+                    'detail' => "no response from $this->url: $warning",
+                    // PHP reports the cause only as text.
+                    'type' => preg_match('/Connection refused|getaddrinfo/', "$warning") ? ApiError::NOT_STORED : '',
+                ]);
             $statusLine = stream_get_meta_data($stream)['wrapper_data'][0];
             return [(int) strstr($statusLine, ' '), (string) stream_get_contents($stream)];
         } finally {

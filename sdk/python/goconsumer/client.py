@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from datetime import datetime
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from socket import gaierror
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -280,7 +281,9 @@ class Client:
                 text = response.read()
         except (OSError, HTTPException) as error:
             detail = f"no response from {self._url.netloc}: {error}"
-            raise ApiError(0, {"detail": detail}) from error
+            failure = ApiError(0, {"detail": detail})
+            failure.unconfirmed = not isinstance(error, ConnectionRefusedError | gaierror)
+            raise failure from error
         try:
             reply = {} if response.status == 204 else json.loads(text)
         except ValueError:  # a proxy's error page

@@ -6,6 +6,8 @@ from typing import Any
 from .publisher import JobRef
 from .workflow import EndedBy
 
+_NOT_STORED = "urn:consumer:not-stored"
+
 
 class _PicklableError(Exception):
     """Unpickles without calling __init__, whose parameters differ from args."""
@@ -22,12 +24,15 @@ class ApiError(_PicklableError):
     """A failed request. status is the HTTP status, or 0 without a response.
 
     duplicate_of is the id of the job that holds the new job's uniqueKey. ended_by
-    names what came before a refused signal.
+    names what came before a refused signal. After a publish, unconfirmed is true if the
+    job may have been stored.
     """
 
     def __init__(self, status: int, problem: Mapping[str, Any]) -> None:
         super().__init__(problem.get("detail") or f"unexpected HTTP {status} response")
         self.status = status
+        is_certain = 300 <= status < 500 or problem.get("type") == _NOT_STORED
+        self.unconfirmed: bool = not is_certain
         causes = problem.get("errors") if status == 409 else None
         conflict = causes[0] if causes else {}
         is_signal = conflict.get("location") == "body.step"

@@ -15,7 +15,7 @@ async function call() {
 
 /** @type {(key: string, value: unknown) => unknown} */
 const describe = (_, value) => {
-  if (value instanceof ApiError) return [value.name, value.status, value.duplicateOf ?? value.message];
+  if (value instanceof ApiError) return [value.name, value.status, value.duplicateOf ?? value.message, value.unconfirmed];
   if (value instanceof BatchError) return [value.name, value.results];
   if (value instanceof JobFailed) return [value.name, value.job.state];
   if (value instanceof Error) return [value.name, value.message];

@@ -10,7 +10,9 @@ require __DIR__ . '/vendor/autoload.php';
 
 $describe = function (mixed $value) use (&$describe): mixed {
     return match (true) {
-        $value instanceof ApiError => ['ApiError', $value->status, $value->duplicateOf ?? $value->getMessage()],
+        $value instanceof ApiError => [
+            'ApiError', $value->status, $value->duplicateOf ?? $value->getMessage(), $value->unconfirmed,
+        ],
         $value instanceof BatchError => ['BatchError', array_map($describe, $value->results)],
         $value instanceof JobFailed => ['JobFailed', $value->job['state']],
         $value instanceof Throwable => [(new ReflectionClass($value))->getShortName(), $value->getMessage()],

@@ -20,7 +20,8 @@ def call(url: str, token: str, method: str) -> object:
 
 def describe(value: object) -> object:
     if isinstance(value, ApiError):
-        return ["ApiError", value.status, value.duplicate_of or str(value)]
+        detail = value.duplicate_of or str(value)
+        return ["ApiError", value.status, detail, value.unconfirmed]
     if isinstance(value, BatchError):
         return ["BatchError", value.results]
     if isinstance(value, JobFailed):

@@ -12,6 +12,8 @@ export type EndedBy = "signal" | "rejection" | "timeout" | "cancellation" | "ski
 /** A failed request. */
 declare class ApiError extends Error {
     status: number;
+    /** After a publish: whether the job may have been stored. */
+    unconfirmed: boolean;
     /** The id of the job that holds the new job's uniqueKey. */
     duplicateOf: string | undefined;
     /** What came before a refused signal. */
@@ -19,9 +21,10 @@ declare class ApiError extends Error {
     name: string;
     /**
      * @param {number} status the HTTP status, or 0 without a response
-     * @param {{detail?: string, errors?: {location?: string, value?: string}[]}} [problem]
+     * @param {{type?: string, detail?: string, errors?: {location?: string, value?: string}[]}} [problem]
      */
     constructor(status: number, problem?: {
+        type?: string;
         detail?: string;
         errors?: {
             location?: string;

@@ -137,9 +137,14 @@ func (o *channel) write(batch []*Request) (left []*Request) {
 // recorded first, because its confirm may arrive before Publish returns. No lock is held
 // during the call: the library holds its own while it waits for listen.
 func (o *channel) publish(request *Request) bool {
+	request.mayBeStored.Store(true) // It precedes the check, because the caller cancels and then reads it.
+	if request.withdraw() {
+		return true
+	}
 	o.mu.Lock()
 	if o.err != nil {
 		o.mu.Unlock()
+		request.mayBeStored.Store(false)
 		return false
 	}
 	timeout := max(o.owner.confirmTimeout, request.MinTimeout)
@@ -260,6 +265,7 @@ func (o *channel) confirmed(c amqp091.Confirmation) bool {
 	switch {
 	case p.returned:
 		owner.redeclarer.missing()
+		p.mayBeStored.Store(false)
 		err = errUnroutable(p.Exchange, p.Key)
 	case !c.Ack:
 		err = ErrNacked

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -48,6 +49,24 @@ type Request struct {
 	// Cancel withdraws the request if it is closed before the message is sent. Done then gets core.ErrStale.
 	Cancel <-chan struct{}
 	Done   func(error)
+
+	mayBeStored atomic.Bool
+}
+
+// MayBeStored reports whether the message was written, and the broker has not refused it for certain. If it is false after
+// Cancel is closed or Done is called, it stays so.
+func (r *Request) MayBeStored() bool { return r.mayBeStored.Load() }
+
+// withdraw fails the request if it is cancelled, and reports whether it did.
+func (r *Request) withdraw() bool {
+	select {
+	case <-r.Cancel:
+		r.mayBeStored.Store(false)
+		r.Done(core.ErrStale)
+		return true
+	default:
+		return false
+	}
 }
 
 // Why a publish failed.
@@ -152,11 +171,8 @@ func (p *Publisher) takeUnsent() []*Request {
 
 // rejectUnsendable fails a cancelled or invalid request and reports whether it did.
 func rejectUnsendable(p *Request) bool {
-	select {
-	case <-p.Cancel:
-		p.Done(core.ErrStale)
+	if p.withdraw() {
 		return true
-	default:
 	}
 	err := fault.At(fault.AMQPPublishAsked)
 	if err == nil {

@@ -5,21 +5,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/core"
 )
 
 // abandonDelay is how long a record outlives its caller's context. With that record, the client fails all buffered ones of
 // its partition, also those of other callers. So a working broker gets the time to answer.
 const abandonDelay = time.Second
 
+// maxAbandonedBytes is above 0, so that one stalled partition does not at once stop the publishes to all others.
+const maxAbandonedBytes = 8 << 20
+
 // SendAll produces records, and returns the result of each, translated by Error. Those of one key are stored in their
 // order. It waits for a stalled broker until the deadline of ctx, or else for the sender's timeout.
 func (s *Sender) SendAll(ctx context.Context, records []*kgo.Record) []error {
+	if err := s.gate.Pass(ctx); err != nil { // The delivery timeout bounds this wait.
+		return slices.Repeat([]error{core.NotStored(fmt.Errorf("the caller has left before the record was sent to kafka: %w", err))}, len(records))
+	}
 	sending, giveUp := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(abandonDelay, giveUp) })
-	b := batch{Sender: s, records: records, errs: make([]error, len(records)), sending: sending}
+	b := batch{Sender: s, records: records, errs: make([]error, len(records)), inDoubt: make([]bool, len(records)), sending: sending}
 	var run []int
 	var failure error
 	for i, r := range records {
@@ -41,16 +51,23 @@ func (s *Sender) SendAll(ctx context.Context, records []*kgo.Record) []error {
 		if ended != nil && errors.Is(err, ended) {
 			b.errs[i] = fmt.Errorf("topic %s: %w", records[i].Topic, ended)
 		}
+		if !b.inDoubt[i] {
+			b.errs[i] = core.NotStored(b.errs[i])
+		}
 	}
 	return b.errs
 }
 
 func (s *Sender) mayBeTooLarge(r *kgo.Record) bool {
+	return sizeOf(r) > int(cmp.Or(s.maxBytes[r.Topic], DefaultBatchBytes))/2
+}
+
+func sizeOf(r *kgo.Record) int {
 	size := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += len(h.Key) + len(h.Value)
 	}
-	return size > int(cmp.Or(s.maxBytes[r.Topic], DefaultBatchBytes))/2
+	return size
 }
 
 // batch is one call of SendAll.
@@ -58,6 +75,7 @@ type batch struct {
 	*Sender
 	records []*kgo.Record
 	errs    []error
+	inDoubt []bool          // an attempt may have stored the record
 	sending context.Context // the context of the records
 }
 
@@ -104,24 +122,50 @@ func (b *batch) attempt(ctx context.Context, indexes []int, produce func(context
 		index int
 		err   error
 	}
+	if ctx.Err() != nil {
+		for _, i := range indexes {
+			b.errs[i] = ctx.Err()
+		}
+		return
+	}
 	results := make(chan result, len(indexes))
 	for _, i := range indexes {
 		b.errs[i] = errUnanswered
-		if ctx.Err() == nil {
-			produce(b.sending, b.records[i], func(err error) { results <- result{index: i, err: err} })
-		}
+		produce(b.sending, b.records[i], func(err error) { results <- result{index: i, err: err} })
 	}
 	for range indexes {
 		select {
 		case r := <-results: // each record has a delivery timeout
 			b.errs[r.index] = r.err
+			b.inDoubt[r.index] = b.inDoubt[r.index] || !isRefusal(r.err)
 		case <-ctx.Done():
-			for _, i := range b.having(indexes, func(err error) bool { return errors.Is(err, errUnanswered) }) {
+			unanswered := b.having(indexes, func(err error) bool { return errors.Is(err, errUnanswered) })
+			bytes := 0
+			for _, i := range unanswered {
 				b.errs[i] = ctx.Err()
+				b.inDoubt[i] = true
+				bytes += recordOverhead + sizeOf(b.records[i])
 			}
+			b.gate.Abandon(bytes, func() {
+				for range unanswered {
+					<-results
+				}
+			})
 			return
 		}
 	}
+}
+
+// recordOverhead keeps small records below the number at which the client makes Produce wait.
+const recordOverhead = 1 << 10
+
+// isRefusal recognises the answers that a broker gives before it appends a record.
+func isRefusal(err error) bool {
+	refusals := []error{
+		kerr.TopicAuthorizationFailed, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, kerr.InvalidRecord,
+		kerr.UnsupportedCompressionType, kerr.UnsupportedForMessageFormat,
+	}
+	return isTooLarge(err) || isDeniedID(err) || slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 var errUnanswered = errors.New("the broker has not answered")

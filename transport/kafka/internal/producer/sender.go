@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/overdue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
@@ -24,6 +25,8 @@ type Sender struct {
 	timeout  time.Duration
 	closed   context.Context
 	cancel   context.CancelFunc
+
+	gate overdue.Gate
 
 	largeSlot chan struct{} // semaphore for one large record at a time
 	large     *kgo.Client   // guarded by largeSlot; opened on first use
@@ -46,6 +49,7 @@ const (
 // Options, and the caller closes it.
 func NewSender(config *cluster.Config, b core.Binding, lent *kgo.Client, maxBytes map[string]int32, timeout time.Duration) *Sender {
 	s := &Sender{config: config, binding: b, maxBytes: maxBytes, timeout: timeout, client: lent, isLent: lent != nil, largeSlot: make(chan struct{}, 1)}
+	s.gate.Allowance = maxAbandonedBytes
 	s.closed, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -31,7 +31,10 @@ func (db *Database) Wrap(op string, err error) error {
 	}
 	code := pgsql.Code(err)
 	verb := "answered"
-	if code == "" {
+	switch {
+	case errors.Is(err, context.DeadlineExceeded) && !WasNotSent(err): // It may only be busy.
+		verb = "has not answered in time"
+	case code == "":
 		verb = "cannot be reached"
 	}
 	// pgx puts each address that it has tried on a line of its own.

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,8 +13,9 @@ const (
 	// concurrentCommits is how many transactions run before further callers form a group. With two, the
 	// client prepares one while the server runs the other.
 	concurrentCommits = 2
-	// maxGroupWait keeps slow or hung transactions from holding up the callers behind them.
-	maxGroupWait = 10 * time.Millisecond
+	// maxGroupWait keeps hung transactions from holding up the callers behind them. Those then go alone, so that
+	// each further connection to a frozen server takes only one job.
+	maxGroupWait = 100 * time.Millisecond
 	// groupLockWait is short, because one caller's wait for a lock holds up its whole group.
 	groupLockWait = 10 * time.Millisecond
 	// maxGroupCallers and maxGroupedBody bound a group to 4 MiB.
@@ -27,80 +29,110 @@ type groupCommit struct {
 	run   transaction
 	slots chan struct{}
 
-	mu   sync.Mutex
-	open *group // takes the next caller; nil if no group waits
+	mu      sync.Mutex
+	waiting []*caller
+	// hasSender means that a call of send has yet to take its callers.
+	hasSender bool
 }
 
-// transaction commits statements. A lockWait of 0 sets no limit.
-type transaction func(ctx context.Context, lockWait time.Duration, statements []pgsql.Statement) error
-
-// group is one shared transaction.
-type group struct {
-	callers []caller // guarded by groupCommit.mu while the group is open
-	done    chan struct{}
-	err     error // set before done is closed
-}
+// transaction gets a connection, and only then asks for the statements to commit. It fails at once if ctx has ended.
+// A lockWait of 0 sets no limit.
+type transaction func(ctx context.Context, lockWait time.Duration, statements func() []pgsql.Statement) error
 
 type caller struct {
-	ctx        context.Context
 	statements []pgsql.Statement
+	result     chan error // cap 1
 }
 
 func newGroupCommit(run transaction) *groupCommit {
 	return &groupCommit{run: run, slots: make(chan struct{}, concurrentCommits)}
 }
 
-// commit is a transaction that other callers may share. If ctx ends first, they may still be committed.
+// alone is a transaction of one caller.
+func (c *groupCommit) alone(ctx context.Context, lockWait time.Duration, statements []pgsql.Statement) error {
+	return c.run(ctx, lockWait, func() []pgsql.Statement { return statements })
+}
+
+// commit is a transaction that other callers may share.
 func (c *groupCommit) commit(ctx context.Context, lockWait time.Duration, statements []pgsql.Statement) error {
+	if ctx.Err() != nil {
+		return c.alone(ctx, lockWait, statements)
+	}
 	select {
 	case c.slots <- struct{}{}:
 		defer func() { <-c.slots }()
-		return c.run(ctx, lockWait, statements)
+		return c.alone(ctx, lockWait, statements)
 	default:
 	}
-	g := c.join(caller{ctx: ctx, statements: statements})
-	select {
-	case <-g.done:
-	case <-ctx.Done():
-	}
-	switch {
-	case ctx.Err() != nil: // The group may have left this caller out.
-		return ctx.Err()
-	case pgsql.IsRefusal(g.err): // Nothing is committed, and the cause may be another caller's job.
-		return c.run(ctx, lockWait, statements)
-	}
-	return g.err
-}
-
-func (c *groupCommit) join(member caller) *group {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.open == nil || len(c.open.callers) == maxGroupCallers {
-		c.open = &group{done: make(chan struct{})}
-		go c.send(c.open)
-	}
-	c.open.callers = append(c.open.callers, member)
-	return c.open
-}
-
-// send uses no caller's context, because the end of one must not fail the others.
-func (c *groupCommit) send(g *group) {
-	defer close(g.done)
-	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-	case <-time.After(maxGroupWait):
-	}
-	c.mu.Lock()
-	if c.open == g {
-		c.open = nil
-	}
-	c.mu.Unlock()
-	var statements []pgsql.Statement
-	for _, member := range g.callers {
-		if member.ctx.Err() == nil {
-			statements = append(statements, member.statements...)
+	member := c.join(statements)
+	for patience := time.After(maxGroupWait); ; {
+		select {
+		case err := <-member.result:
+			if pgsql.IsRefusal(err) { // Nothing is committed, and the cause may be another caller's job.
+				return c.alone(ctx, lockWait, statements)
+			}
+			return err
+		case <-patience:
+		case <-ctx.Done():
+		}
+		if c.leave(member) {
+			return c.alone(ctx, lockWait, statements)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
 	}
-	g.err = c.run(context.Background(), groupLockWait, statements)
+}
+
+func (c *groupCommit) join(statements []pgsql.Statement) *caller {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	member := &caller{statements: statements, result: make(chan error, 1)}
+	c.waiting = append(c.waiting, member)
+	if !c.hasSender {
+		c.hasSender = true
+		go c.send()
+	}
+	return member
+}
+
+// leave reports false if the caller's statements are on a connection.
+func (c *groupCommit) leave(member *caller) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	at := slices.Index(c.waiting, member)
+	if at >= 0 {
+		c.waiting = slices.Delete(c.waiting, at, at+1)
+	}
+	return at >= 0
+}
+
+// send commits one group. It uses no caller's context, because the end of one must not fail the others.
+func (c *groupCommit) send() {
+	c.slots <- struct{}{}
+	defer func() { <-c.slots }()
+	group := sync.OnceValue(c.take)
+	err := c.run(context.Background(), groupLockWait, func() (statements []pgsql.Statement) {
+		for _, member := range group() {
+			statements = append(statements, member.statements...)
+		}
+		return statements
+	})
+	for _, member := range group() {
+		member.result <- err
+	}
+}
+
+// take removes the next group from the waiting callers, and starts a sender for the rest.
+func (c *groupCommit) take() []*caller {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := min(len(c.waiting), maxGroupCallers)
+	group := slices.Clone(c.waiting[:n])
+	c.waiting = slices.Delete(c.waiting, 0, n)
+	c.hasSender = len(c.waiting) > 0
+	if c.hasSender {
+		go c.send()
+	}
+	return group
 }

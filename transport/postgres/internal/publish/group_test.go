@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -22,7 +24,8 @@ func (refusal) SQLState() string { return "23514" }
 // server takes a fixed time for a transaction. It fails those that have the statement "bad", "locked" or "lost".
 type server struct {
 	*groupCommit
-	callers sync.WaitGroup
+	callers     sync.WaitGroup
+	connectTime atomic.Int64
 
 	mu           sync.Mutex
 	transactions []string
@@ -35,10 +38,17 @@ var errLost = errors.New("the reply is lost")
 func newBusyServer(t *testing.T, takes time.Duration) *server {
 	t.Helper()
 	s := &server{results: map[string]error{}}
-	s.groupCommit = newGroupCommit(func(_ context.Context, lockWait time.Duration, statements []pgsql.Statement) error {
+	s.groupCommit = newGroupCommit(func(ctx context.Context, lockWait time.Duration, statements func() []pgsql.Statement) error {
+		wait.Sleep(ctx, time.Duration(s.connectTime.Load()))
+		if ctx.Err() != nil {
+			return unsentError{ctx.Err()}
+		}
 		var names []string
-		for _, statement := range statements {
+		for _, statement := range statements() {
 			names = append(names, statement.SQL)
+		}
+		if names == nil {
+			return nil
 		}
 		s.mu.Lock()
 		s.transactions = append(s.transactions, strings.Join(names, " "))
@@ -157,7 +167,7 @@ func TestACallerThatLeavesIsLeftOutAndFailsNoOther(t *testing.T) {
 		cancel()
 		s.callers.Wait()
 		s.want(t, "stays")
-		s.wantResult(t, context.Canceled, "leaves")
+		s.wantResult(t, unsentError{context.Canceled}, "leaves")
 		s.wantResult(t, nil, "stays")
 	})
 }
@@ -169,8 +179,44 @@ func TestHungTransactionsHoldUpOthersOnlyBriefly(t *testing.T) {
 		s.call(t.Context(), "a", "b")
 		time.Sleep(maxGroupWait)
 		synctest.Wait()
-		s.want(t, "a b")
+		s.want(t, "a", "b")
 		s.callers.Wait()
+	})
+}
+
+func TestCallersWhoLeaveBeforeThereIsAConnectionAreNeitherKeptNorSent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newBusyServer(t, time.Millisecond)
+		s.connectTime.Store(int64(8 * time.Second))
+		for range 40 {
+			ctx, cancel := context.WithTimeout(t.Context(), maxGroupWait/2)
+			s.call(ctx, "a", "b", "c")
+			s.callers.Wait()
+			cancel()
+			s.wantResult(t, unsentError{context.DeadlineExceeded}, "a", "b", "c")
+		}
+		if len(s.waiting) > 0 {
+			t.Errorf("%d callers are kept", len(s.waiting))
+		}
+		time.Sleep(time.Minute)
+		s.want(t)
+	})
+}
+
+func TestACallerWhoLeavesASentGroupGetsNoCertainty(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newBusyServer(t, 10*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Millisecond)
+		defer cancel()
+		s.call(ctx, "leaves")
+		s.call(t.Context(), "stays")
+		s.callers.Wait()
+		s.want(t, "leaves stays")
+		if _, isUnsent := errors.AsType[unsentError](s.results["leaves"]); isUnsent || s.results["leaves"] == nil {
+			t.Errorf("got %#v", s.results["leaves"])
+		}
 	})
 }
 

@@ -42,7 +42,7 @@ func (p insertPort) Publish(ctx context.Context, msgs []core.Message) []error {
 		n := jobtable.BatchLen(rest)
 		err := p.insert(ctx, rest[:n])
 		if err != nil {
-			return slices.Repeat([]error{fmt.Errorf("insert into queue %s: %w", p.queue, err)}, len(msgs))
+			return slices.Repeat([]error{core.NotStored(fmt.Errorf("insert into queue %s: %w", p.queue, err))}, len(msgs))
 		}
 		rest = rest[n:]
 	}

@@ -1,7 +1,9 @@
 package publish
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,17 +44,18 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	defer p.mu.RUnlock()
 	var failure error
 	if p.closed {
-		failure = core.ErrClosed
+		failure = core.NotStored(core.ErrClosed)
 	}
 	var errs []error
 	for start := 0; start < len(msgs); {
 		end := start + jobtable.BatchLen(msgs[start:])
 		err := jobtable.CheckSize(msgs[start].Body)
 		if err == nil {
-			if failure == nil {
-				failure = p.insert(ctx, msgs[start:end])
-			}
 			err = failure
+		}
+		if err == nil {
+			err = p.insert(ctx, msgs[start:end])
+			failure = core.NotStored(err)
 		}
 		if err != nil && errs == nil {
 			errs = make([]error, len(msgs))
@@ -69,9 +72,20 @@ func (p *Publisher) insert(ctx context.Context, msgs []core.Message) error {
 	err := p.store(ctx, msgs)
 	if err == nil {
 		p.Announce(p.Queue)
+		return nil
 	}
-	return p.DB.WrapSetup("publish to "+p.Queue, err)
+	_, isUnsent := errors.AsType[unsentError](err)
+	failure := p.DB.WrapSetup("publish to "+p.Queue, err)
+	if isUnsent || pgsql.IsRefusal(err) {
+		return core.NotStored(failure)
+	}
+	return failure
 }
+
+// unsentError is that of a transaction which has got no connection.
+type unsentError struct{ error }
+
+func (e unsentError) Unwrap() error { return e.error }
 
 // store leaves the jobs of a keyed queue to the intake for a while if this user may only insert them.
 func (p *Publisher) store(ctx context.Context, msgs []core.Message) error {
@@ -101,7 +115,7 @@ func (p *Publisher) storeWithRecords(ctx context.Context, jobs pgsql.Statement, 
 		statements = append(statements, inserts...)
 		lockWait = recordLockWait
 	}
-	commit := p.commit
+	commit := p.groups.alone
 	if p.fitsGroup(msgs, statements) {
 		commit = p.groups.commit
 	}
@@ -110,7 +124,7 @@ func (p *Publisher) storeWithRecords(ctx context.Context, jobs pgsql.Statement, 
 		committed()
 	}
 	if pgsql.IsRefusal(err) && lockWait > 0 {
-		return p.commit(ctx, 0, statements[:1])
+		return p.groups.alone(ctx, 0, statements[:1])
 	}
 	return err
 }
@@ -125,16 +139,27 @@ func (p *Publisher) fitsGroup(msgs []core.Message, statements []pgsql.Statement)
 // recordLockWait limits the wait for a record that another transaction is inserting. It is below deadlock_timeout.
 const recordLockWait = 250 * time.Millisecond
 
-func (p *Publisher) commit(ctx context.Context, lockWait time.Duration, statements []pgsql.Statement) error {
+func (p *Publisher) commit(ctx context.Context, lockWait time.Duration, statements func() []pgsql.Statement) error {
 	ctx, cancel := context.WithTimeout(ctx, broker.CommandTimeout)
 	defer cancel()
 	tx := pgsql.Begin(p.DB.Shared)
 	defer tx.Close()
+	err := ctx.Err()
+	if err == nil {
+		err = cmp.Or(tx.Connect(ctx), ctx.Err())
+	}
+	if err != nil {
+		return unsentError{err}
+	}
+	batch := statements()
+	if len(batch) == 0 { // All callers have left.
+		return nil
+	}
 	tx.AllowSilence(broker.CommandTimeout) // A large job takes long to send, and no other job waits for a new row.
 	if lockWait > 0 {
 		tx.Queue(pgsql.LimitLockWait(lockWait))
 	}
-	return tx.Commit(ctx, statements...)
+	return tx.Commit(ctx, batch...)
 }
 
 // Close waits for the running calls of Publish, and refuses later ones.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"regexp"
 	"strings"
 
@@ -20,6 +21,25 @@ import (
 func IsReply(err error) bool {
 	_, ok := errors.AsType[goredis.Error](err)
 	return ok
+}
+
+// unsentError is that of commands which have got no connection.
+type unsentError struct{ error }
+
+func (e unsentError) Unwrap() error { return e.error }
+
+// HadNoEffect reports whether a failed command has certainly written nothing. A script can fail after its first write,
+// but a server that is full or read-only stops it there.
+func HadNoEffect(err error) bool {
+	if _, isOnMaster := errors.AsType[*ReplicationError](err); isOnMaster {
+		return false
+	}
+	if IsReply(err) {
+		return !strings.Contains(err.Error(), "user_script") || writeerr.CauseOf(err).RefusesWrites()
+	}
+	_, isUnsent := errors.AsType[unsentError](err)
+	network, isOfNetwork := errors.AsType[*net.OpError](err)
+	return isUnsent || isOfNetwork && network.Op == "dial"
 }
 
 // IsUnavailableCommand reports whether the server does not have a command or denies it.

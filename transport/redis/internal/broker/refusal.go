@@ -22,6 +22,8 @@ type admittedCall struct {
 	pool *nodePool
 	// wasRefused means that the server is at maxclients, and has closed the connection without reading from it.
 	wasRefused atomic.Bool
+	// lacksHandshake means that a new connection has failed before the call's commands were written.
+	lacksHandshake atomic.Bool
 }
 
 func (c *admittedCall) shakeHands(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
@@ -29,6 +31,7 @@ func (c *admittedCall) shakeHands(ctx context.Context, cmds []goredis.Cmder, sen
 	if indexError(cmds, writeerr.MaxClientsReply) >= 0 {
 		c.wasRefused.Store(true)
 	}
+	c.lacksHandshake.Store(err != nil && !IsReply(err))
 	return err
 }
 
@@ -39,6 +42,9 @@ func (n *nodePool) sendAdmitted(ctx context.Context, cmds []goredis.Cmder, send 
 	for refusals := 1; ; refusals++ {
 		err := send(ctx, cmds)
 		wasRefused := call.wasRefused.Swap(false)
+		if call.lacksHandshake.Swap(false) && err != nil && !wasRefused {
+			return failAll(cmds, unsentError{err})
+		}
 		if err == nil || !wasRefused || refusals > maxRefusals || n.bare.PoolStats().TotalConns == 0 {
 			return err
 		}

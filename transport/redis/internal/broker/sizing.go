@@ -64,12 +64,12 @@ func (n *nodePool) limit(size int) hook {
 		}
 		err := takePlace(ctx, places)
 		if err != nil {
-			return failAll(cmds, err)
+			return failAll(cmds, unsentError{err})
 		}
 		defer func() { <-places }()
 		err = n.limiter.Acquire(ctx, ctx.Value(urgentKey{}) != nil)
 		if err != nil {
-			return failAll(cmds, err)
+			return failAll(cmds, unsentError{err})
 		}
 		defer n.limiter.Release()
 		err = n.sendAdmitted(ctx, cmds, send)
@@ -81,6 +81,9 @@ func (n *nodePool) limit(size int) hook {
 }
 
 func takePlace(ctx context.Context, places chan struct{}) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	select {
 	case places <- struct{}{}:
 		return nil

@@ -36,7 +36,7 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	for i, m := range msgs {
 		switch {
 		case p.closed:
-			errs[i] = core.ErrClosed
+			errs[i] = core.NotStored(core.ErrClosed)
 		case len(m.Body) > maxBody:
 			errs[i] = core.ErrTooLarge
 		case p.Queue.HasRecords:
@@ -133,9 +133,12 @@ func (p *Publisher) inChunks(ctx context.Context, msgs []core.Message, indexes [
 			err = fault.At(fault.RedisPublished)
 		}
 		if err != nil {
-			err = failure(p.Queue, err)
-			for _, at := range indexes {
-				errs[at] = err
+			explained := failure(p.Queue, err)
+			for i, at := range indexes {
+				errs[at] = explained
+				if i >= n || broker.HadNoEffect(err) {
+					errs[at] = core.NotStored(explained)
+				}
 			}
 			return
 		}
