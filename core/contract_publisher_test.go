@@ -104,11 +104,11 @@ func TestPublishBatchHasAnErrorForEachItem(t *testing.T) {
 		}))
 	batch := []Outgoing{{Job: &Job{Type: "a"}}, {Job: &Job{Type: "b"}}, {Job: &Job{Type: "c"}}}
 	errs := publisher.PublishBatch(t.Context(), batch)
-	if len(errs) != 3 || errs[0] != nil || errs[1] != refused || errs[2] != nil {
+	if len(errs) != 3 || errs[0] != nil || !errors.Is(errs[1], refused) || errs[2] != nil {
 		t.Errorf("got %v", errs)
 	}
 	port.errs = []error{refused}
-	if err := publisher.Publish(t.Context(), batch[0].Job); err != refused {
+	if err := publisher.Publish(t.Context(), batch[0].Job); !errors.Is(err, refused) {
 		t.Errorf("got %v", err)
 	}
 	if errs := publisher.PublishBatch(t.Context(), nil); errs != nil || len(port.msgs) != 4 {
@@ -137,3 +137,13 @@ type discardPort struct{}
 
 func (discardPort) Publish(context.Context, []Message) []error { return nil }
 func (discardPort) Close(context.Context) error                { return nil }
+
+func TestAnErrorIsUnconfirmedUnlessTheDriverIsCertain(t *testing.T) {
+	lost := errors.New("the reply is lost")
+	for answer, isUnconfirmed := range map[error]bool{lost: true, ErrClosed: true, NotStored(lost): false, ErrTooLarge: false, ErrNotSent: false} {
+		err := NewPublisher(&memoryPort{errs: []error{answer}}).Publish(t.Context(), &Job{Type: "a"})
+		if !errors.Is(err, answer) || errors.Is(err, ErrUnconfirmed) != isUnconfirmed {
+			t.Errorf("%q has become %q", answer, err)
+		}
+	}
+}

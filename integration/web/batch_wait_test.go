@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
@@ -49,7 +50,7 @@ func TestBatchFailsOnlyTheJobsOfAnUnreachableBroker(t *testing.T) {
 func TestAFailedPublishSaysWhetherItsJobMayBeStored(t *testing.T) {
 	t.Parallel()
 	lab := webtest.RedisLab(t, "  far: {transport: proxied, queue: far, enabled: false}")
-	proxy := lab.Broker.Proxy(t)
+	proxy := testproxy.Start(t, lab.Server.Addr)
 	lab.Edit("transports: {", `transports: {proxied: {url: "redis://`+proxy.Addr()+`"}, `)
 	s := webtest.StartSite(t, lab, admin.HandlerOptions{})
 	const job = `{"type":"t","id":"unanswered","process":"far"}`
