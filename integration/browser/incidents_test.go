@@ -74,6 +74,8 @@ func (b browser) testIncidents(t *testing.T) {
 	store.Kill()
 	p.see(".problems .alert", "cannot reach the state store")
 	p.see(".problems .note", "Not checked: lost hosts")
-	p.seeCount(".alert", 1)
+	p.press(".problems button", "Show all 2 problems")
+	p.see(".problems code", "consumer resume --process=play") // The broker has the pause too.
+	p.seeCount(".alert", 2)
 	p.auditBoth("outage")
 }

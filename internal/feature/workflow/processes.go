@@ -12,9 +12,9 @@ import (
 const firstSteps = 16
 
 // isServed reports whether a request may see a workflow, judging by up to limit steps: one of them is in a served process,
-// or none has a job.
+// or none has a job. One that is stalled on a process that nobody runs is everybody's, or no operator could reassign it.
 func (w *Workflows) isServed(ctx context.Context, h *model.Header, limit int) (bool, error) {
-	if access.Served(ctx) == nil {
+	if access.Served(ctx) == nil || h.StalledProcess != "" {
 		return true, nil
 	}
 	var hasJob, hasServed bool
