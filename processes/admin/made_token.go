@@ -15,7 +15,7 @@ import (
 const (
 	sendConfigured = "send the admin token as Authorization: Bearer … or in " + tokenHeader
 	sendMade       = sendConfigured + ". This server has no admin.token, so it takes the token in ~/.local/state/consumer/token " +
-		"of the OS user who runs it. For other users and machines, set admin.token, or Token in Go"
+		"of the OS user who runs it, or below XDG_STATE_HOME if that is set. For other users and machines, set admin.token, or Token in Go"
 	setOne = "this server has no token that you can send: set admin.token, or Token in Go. Its log says why it could not store one of its own"
 )
 

@@ -26,15 +26,16 @@ const (
 
 // agent connects one host to the fleet store.
 type agent struct {
-	service  *host.Service
-	id, name string
-	started  time.Time
-	reloaded chan struct{} // capacity 1
-	failing  atomic.Bool   // the latest poll failed
-	stopping atomic.Bool
-	blocks   blockWatches
-	ignored  ignoredOptions
-	suspect  atomic.Pointer[suspect]
+	service   *host.Service
+	id, name  string
+	started   time.Time
+	reloaded  chan struct{} // capacity 1
+	failing   atomic.Bool   // the latest poll failed
+	stopping  atomic.Bool
+	isHolding atomic.Bool // see hold
+	blocks    blockWatches
+	ignored   ignoredOptions
+	suspect   atomic.Pointer[suspect]
 
 	// beaten is the latest heartbeat, until the next poll has tidied the list of hosts.
 	beaten atomic.Pointer[HostStatus]
@@ -72,6 +73,9 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 	running, quit := context.WithCancel(calls)
 	polled, done := make(chan struct{}), make(chan struct{})
 	unwatch := context.AfterFunc(hostCtx, func() { a.stopping.Store(true) })
+	if a.inBackground() {
+		a.hold()
+	}
 	go func() {
 		defer close(done)
 		if a.inBackground() {
@@ -85,6 +89,9 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 	case <-polled:
 	case <-hostCtx.Done():
 	case <-time.After(startTimeout):
+	}
+	if a.isHolding.Load() {
+		a.service.Logger().Warn("fleet.overrides_unknown", "detail", "processes on RabbitMQ and Kafka stay paused until the state store says whether they are")
 	}
 	return func() {
 		defer cancel()
@@ -130,6 +137,7 @@ func (a *agent) poll(ctx context.Context) {
 		a.apply(instructions{})
 	}
 	if store == nil {
+		a.release()
 		return
 	}
 	if a.watch.Unchanged(ctx) && !a.failing.Load() {
@@ -143,6 +151,7 @@ func (a *agent) poll(ctx context.Context) {
 	if err != nil {
 		return
 	}
+	a.release()
 	a.polledAt = time.Now()
 	if a.heartbeats == nil && a.inBackground() {
 		a.heartbeats = store.Renewal(heartbeatInterval, func(ctx context.Context) error { return a.beat(ctx, store) })

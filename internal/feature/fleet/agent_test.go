@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -25,4 +26,26 @@ func TestHeartbeatsGoOnWhileOnlyRenewalsGetAConnection(t *testing.T) {
 			t.Errorf("the host is lost: %+v", hosts)
 		}
 	})
+}
+
+func TestAHostThatStartsDuringAnOutageRunsNoJobUntilItKnowsOfAPause(t *testing.T) {
+	for name, isPaused := range map[string]bool{"paused": true, "not paused": false} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, func(t *testing.T, s *site) {
+				if isPaused {
+					_, err := Pause(s.ctx, s.operator, "p")
+					testenv.Must(t, err)
+				}
+				s.push()
+				connection := s.State.Connect()
+				connection.Hangs.Store(true)
+				s.startOn(connection)
+				sim.Advance(time.Minute)
+				s.equal("ready jobs in the outage", len(s.broker.Held("p").Ready), 1)
+				connection.Hangs.Store(false)
+				sim.Advance(time.Minute)
+				s.equal("the job still waits", len(s.broker.Held("p").Ready) == 1, isPaused)
+			})
+		})
+	}
 }

@@ -25,8 +25,8 @@ func unhandledJobs(ctx context.Context, f *facts) (problems []Problem, _ error) 
 		job := record.Unhandled[i]
 		problem := Problem{
 			Severity: Warning, Subject: record.Process, Processes: []string{record.Process}, Type: record.Type, Since: job.Since,
-			Message: fmt.Sprintf("a job of type %q in process %s has waited %s for a handler", record.Type, record.Process, span(job.Waited())),
-			Remedy:  "deploy its handler to every host of the process, and retry the waiting jobs to end their delay; if the type is gone, cancel them",
+			Message: fmt.Sprintf("a job of type %q in process %s has waited %s for a handler that fits it", record.Type, record.Process, span(job.Waited())),
+			Remedy:  "deploy that handler to every host of the process. The waiting jobs are delayed, so jobs retry runs them at once by their ids, or with --state=delayed; if the type is gone, cancel them",
 			Page:    page("processes"),
 			Command: command("stats", "--process="+record.Process),
 			key:     typeKey(record.Process, record.Type) + ":unhandled",

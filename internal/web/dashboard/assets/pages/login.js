@@ -12,7 +12,7 @@ export function LoginPage() {
     <form class="card form" onSubmit=${submit}>
       <h1 class="brand"><img src="assets/logo.svg" alt="" />Sign in to consumer</h1>
       <p class="muted">Enter the <code>admin.token</code>, or one of the <code>admin.tokens</code>, from the configuration. It is kept until you close this tab.</p>
-      <p class="muted">If there is none, open the link that the program has printed in its terminal, or enter the text of <code>~/.local/state/consumer/token</code>.</p>
+      <p class="muted">If there is none, open the link that the program has printed in its terminal, or enter the text of <code>~/.local/state/consumer/token</code>. With <code>XDG_STATE_HOME</code>, the file is below that directory.</p>
       <label>Token<input name="token" type="password" autocomplete="current-password" required autofocus /></label>
       ${error && html`<${Alert} title=${error} />`}
       <button class="primary">Sign in</button>
