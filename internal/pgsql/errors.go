@@ -28,8 +28,11 @@ const migrateAdvice = "create the tables with `consumer db migrate`, or in Go wi
 
 var errNotMigrated = errors.New("a migration is missing")
 
-var errVersionHidden = errors.New("row-level security hides the rows of " + VersionTable +
-	" from this user: run ALTER TABLE ... DISABLE ROW LEVEL SECURITY on the consumer_ tables, or give the user BYPASSRLS")
+var errSchemaClosed = errors.New("the user may not use the schema of the tables")
+
+const policyAdvice = "run ALTER TABLE ... DISABLE ROW LEVEL SECURITY on the consumer_ tables, or give the user BYPASSRLS"
+
+var errVersionHidden = errors.New("row-level security hides the rows of " + VersionTable + " from this user: " + policyAdvice)
 
 type serverError interface {
 	error
@@ -71,8 +74,12 @@ func Remedy(err error) string {
 		return migrateAdvice
 	}
 	switch Code(err) {
-	case CodeNoTable, CodeNoSchema:
-		return migrateAdvice
+	case CodeNoTable, CodeNoSchema: // The search path skips a schema without USAGE.
+		return migrateAdvice + "; if they exist, grant the user USAGE on their schema"
+	case CodeNoPermission:
+		if strings.Contains(err.Error(), "row-level security") {
+			return policyAdvice
+		}
 	case CodeReadOnly:
 		return "connect to the primary server, and check default_transaction_read_only"
 	case CodeTooManyConnections:

@@ -18,8 +18,8 @@ func TestSchema(t *testing.T) {
 	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
 		for name, test := range map[string]func(*testing.T, *testsql.Server){
 			"concurrent migrations take turns": testConcurrentMigrations, "the script can be repeated": testScript,
-			"hidden migrations are not missing": testHiddenVersion,
-			"obstacles are named":               testObstacles, "the session's defaults do not matter": testSessionDefaults,
+			"hidden migrations are not missing": testHiddenVersion, "a schema without USAGE is not empty": testClosedSchema,
+			"obstacles are named": testObstacles, "the session's defaults do not matter": testSessionDefaults,
 			"a statement for one use is not prepared": testOnce, "every table and column has a comment": testComments,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, server) })
@@ -118,6 +118,27 @@ func testHiddenVersion(t *testing.T, server *testsql.Server) {
 	admin.Exec("CREATE POLICY everybody ON consumer_transport_migrations USING (true)")
 	if err := pgsql.Verify(t.Context(), db, pgsql.State); err != nil {
 		t.Errorf("with a policy that shows the rows: %v", err)
+	}
+}
+
+func testClosedSchema(t *testing.T, server *testsql.Server) {
+	admin := server.Connect(t, server.TransportURL(t))
+	worker, user := admin.NewUser("SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + admin.Name())
+	admin.Exec("ALTER USER " + user + " SET search_path = public, " + admin.Name())
+	admin.Exec("REVOKE USAGE ON SCHEMA " + admin.Name() + " FROM PUBLIC, " + user)
+	withoutSchema, _, _ := strings.Cut(worker.URL, "?")
+	db := testsql.OpenTables(t, withoutSchema)
+	grant := "GRANT USAGE ON SCHEMA " + admin.Name() + " TO " + user
+	wantSetupError(t, db, grant)
+	_, migrated := pgmigrate.Migrate(t.Context(), db)
+	for _, err := range []error{migrated, pgsql.Run(t.Context(), db, pgsql.Exec("SELECT FROM consumer_jobs"))} {
+		if err == nil || !strings.Contains(err.Error(), "USAGE") {
+			t.Errorf("got %v", err)
+		}
+	}
+	admin.Exec(grant)
+	if err := pgsql.Verify(t.Context(), db, pgsql.State); err != nil {
+		t.Errorf("after the grant: %v", err)
 	}
 }
 

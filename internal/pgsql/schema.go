@@ -70,17 +70,32 @@ func (m Migration) Statements() []string {
 	return strings.Split(strings.TrimSuffix(m.text, ";\n"), ";\n\n")
 }
 
+// selectClosedSchemas finds the schemas with the table $1 that the search path names, and that the server skips
+// because this user lacks USAGE. Each row completes a GRANT.
+const selectClosedSchemas = `SELECT format('%I TO %I', schemaname, current_user) FROM pg_tables
+	WHERE tablename = $1 AND NOT has_schema_privilege(schemaname, 'USAGE') AND schemaname::text IN (
+		SELECT replace(btrim(entry, ' "'), '$user', current_user::text) FROM unnest(string_to_array(current_setting('search_path'), ',')) entry)`
+
 // MissingMigrations returns those that are not applied.
 func MissingMigrations(ctx context.Context, tx *Tx) ([]Migration, error) {
 	var exists, secured bool
-	var applied []string
-	err := tx.Read(ctx, TableExists(&exists, tx.db.Schema(), VersionTable))
+	var applied, closed []string
+	const inspect = "SELECT count(*) > 0, coalesce(bool_or(row_security_active(c.oid)), false) " + fromTable
+	err := tx.Read(ctx, Exec(inspect, VersionTable, tx.db.Schema()).Into(&exists, &secured))
+	if err == nil && !exists && tx.db.Schema() == "" {
+		err = tx.Read(ctx, Column(&closed, selectClosedSchemas, VersionTable))
+	}
+	if err == nil && secured {
+		err = tx.AcceptPolicies(ctx)
+	}
 	if err == nil && exists {
-		err = tx.Read(ctx, Column(&applied, "SELECT name FROM {schema}."+VersionTable),
-			Exec("SELECT row_security_active($1::text)", Qualify(tx.db.Schema(), VersionTable)).Into(&secured))
+		err = tx.Read(ctx, Column(&applied, "SELECT name FROM {schema}."+VersionTable))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the schema version: %w", err)
+	}
+	if len(closed) > 0 {
+		return nil, fmt.Errorf("%w: %s USAGE ON SCHEMA %s", errSchemaClosed, grantAdvice, closed[0])
 	}
 	if secured && len(applied) == 0 {
 		return nil, errVersionHidden
@@ -88,12 +103,14 @@ func MissingMigrations(ctx context.Context, tx *Tx) ([]Migration, error) {
 	return slices.DeleteFunc(slices.Clone(Migrations()), func(m Migration) bool { return slices.Contains(applied, m.Name) }), nil
 }
 
-// TableExists returns a statement that looks for a table. to_regclass would answer from a cache, which can
-// miss what the previous owner of a lock has done.
+// fromTable finds the table $1 in the schema $2, or else in the search path. to_regclass would answer from a cache,
+// which can miss what the previous owner of a lock has done.
+const fromTable = `FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+	WHERE c.relname = $1 AND CASE $2 WHEN '' THEN n.nspname = ANY (current_schemas(false)) ELSE n.nspname = $2 END`
+
+// TableExists returns a statement that looks for a table.
 func TableExists(exists *bool, schema, table string) Statement {
-	const sql = `SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-		WHERE c.relname = $1 AND CASE $2 WHEN '' THEN n.nspname = ANY (current_schemas(false)) ELSE n.nspname = $2 END)`
-	return Exec(sql, table, schema).Into(exists)
+	return Exec("SELECT EXISTS (SELECT "+fromTable+")", table, schema).Into(exists)
 }
 
 // KeyIndex finds the jobs of a key in consumer_jobs.

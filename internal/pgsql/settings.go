@@ -1,6 +1,7 @@
 package pgsql
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -22,14 +23,16 @@ const limitTransaction = `SELECT set_config('statement_timeout', $1, true), set_
 	pg_try_advisory_xact_lock_shared($4::int, (date_part('epoch', now())::bigint % 2147483647)::int),
 	CASE WHEN $5::text <> '0' THEN set_config('lock_timeout', $5, true) END`
 
+// Row-level security skips rows in silence, so a full queue would look empty and an outcome would look stale. With
+// row_security off, the server refuses each statement that a policy would affect. It grants nothing.
 var (
 	// tuneTransaction is limitTransaction for a session that is not tuned.
-	tuneTransaction = limitTransaction + eachPlanSetting(", set_config('%s', '%s', true)")
+	tuneTransaction = limitTransaction + ", set_config('row_security', 'off', true)" + eachPlanSetting(", set_config('%s', '%s', true)")
 	// untuneTransaction returns to the server's settings for one transaction.
 	untuneTransaction = "SELECT set_config('statement_timeout', NULL, true)" + eachPlanSetting(", set_config('%[1]s', NULL, true)")
 
 	tuneSession = `SELECT set_config('default_transaction_isolation', 'read committed', false), set_config('statement_timeout', '0', false),
-		pg_try_advisory_lock_shared($2::int, 0)` + eachPlanSetting(", set_config('%s', '%s', false)") + " WHERE pg_backend_pid() = $1::bigint"
+		set_config('row_security', 'off', false), pg_try_advisory_lock_shared($2::int, 0)` + eachPlanSetting(", set_config('%s', '%s', false)") + " WHERE pg_backend_pid() = $1::bigint"
 )
 
 func eachPlanSetting(format string) string {
@@ -51,6 +54,12 @@ func LimitLockWait(limit time.Duration) Statement {
 	statement := Exec("SELECT set_config('lock_timeout', $1, true)", milliseconds(limit))
 	statement.lockWait = limit
 	return statement
+}
+
+// AcceptPolicies lets the rest of the transaction run under row-level security. It takes a round trip of its own,
+// because the server refuses a statement as early as it is prepared.
+func (tx *Tx) AcceptPolicies(ctx context.Context) error {
+	return tx.Send(ctx, Exec("SELECT set_config('row_security', 'on', true)"))
 }
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

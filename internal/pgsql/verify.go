@@ -87,7 +87,7 @@ func VerifyVersion(ctx context.Context, db DB, part Part) error {
 
 func findMissingMigration(ctx context.Context, db DB, tx *Tx, part Part) (problem string, err error) {
 	missing, err := MissingMigrations(ctx, tx)
-	if errors.Is(err, errVersionHidden) {
+	if errors.Is(err, errVersionHidden) || errors.Is(err, errSchemaClosed) {
 		return err.Error(), nil
 	}
 	for _, m := range missing {

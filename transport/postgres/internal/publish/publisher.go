@@ -26,6 +26,8 @@ type Publisher struct {
 	groups   *groupCommit
 	// refusedAt is when the server last refused to file jobs, or nil.
 	refusedAt atomic.Pointer[time.Time]
+	// securedAt is when an insert last turned out to need a policy of row-level security, or nil.
+	securedAt atomic.Pointer[time.Time]
 
 	mu     sync.RWMutex // read-locked during a Publish
 	closed bool
@@ -87,10 +89,41 @@ type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
 
-// store leaves the jobs of a keyed queue to the intake for a while if this user may only insert them.
+// isRecent reports whether a refusal still decides how jobs are stored.
+func isRecent(refusal *time.Time) bool { return refusal != nil && time.Since(*refusal) <= time.Minute }
+
+// store also serves a producer whom a policy of row-level security allows to insert.
 func (p *Publisher) store(ctx context.Context, msgs []core.Message) error {
-	refusedAt := p.refusedAt.Load()
-	if p.binding.IsKeyed() && (refusedAt == nil || time.Since(*refusedAt) > time.Minute) {
+	if isRecent(p.securedAt.Load()) {
+		return p.storeUnderPolicies(ctx, msgs)
+	}
+	err := p.storeAndFile(ctx, msgs)
+	if pgsql.Code(err) != pgsql.CodeNoPermission {
+		return err
+	}
+	err = p.storeUnderPolicies(ctx, msgs)
+	if err == nil {
+		p.securedAt.Store(new(time.Now()))
+	}
+	return err
+}
+
+// storeUnderPolicies only inserts, because a policy refuses a new row aloud, but hides the others.
+func (p *Publisher) storeUnderPolicies(ctx context.Context, msgs []core.Message) error {
+	ctx, cancel := context.WithTimeout(ctx, broker.CommandTimeout)
+	defer cancel()
+	tx := pgsql.Begin(p.DB.Shared)
+	defer tx.Close()
+	tx.AllowSilence(broker.CommandTimeout)
+	if err := tx.AcceptPolicies(ctx); err != nil {
+		return unsentError{err}
+	}
+	return tx.Commit(ctx, jobtable.InsertStatement(p.Queue, msgs))
+}
+
+// storeAndFile leaves the jobs of a keyed queue to the intake for a while if this user may only insert them.
+func (p *Publisher) storeAndFile(ctx context.Context, msgs []core.Message) error {
+	if p.binding.IsKeyed() && !isRecent(p.refusedAt.Load()) {
 		err := p.storeWithRecords(ctx, keytable.FilingInsert(ctx, &p.binding, msgs), msgs)
 		if !pgsql.IsRefusal(err) {
 			return err
