@@ -141,6 +141,8 @@ func TestAuthenticationAndACLs(t *testing.T) {
 	t.Run("refused", func(t *testing.T) { setupErrors(t, s) })
 	t.Run("ACLs", func(t *testing.T) { minimalACLs(t, s) })
 	t.Run("a late WRITE permission", func(t *testing.T) { lateWrite(t, s) })
+	t.Run("a closed state topic", func(t *testing.T) { closedStateTopic(t, s) })
+	t.Run("named permissions", func(t *testing.T) { namedPermissions(t, s) })
 	t.Run("a foreign topic", func(t *testing.T) { readOnlyTopic(t, s) })
 }
 

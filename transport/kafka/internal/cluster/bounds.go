@@ -24,13 +24,13 @@ func BoundsOf(ctx context.Context, adm *Admin, topic string) (Bounds, error) {
 	b := Bounds{Start: map[int32]int64{}, End: map[int32]int64{}}
 	found, err := adm.DescribeTopics(ctx, topic)
 	if err != nil {
-		return b, Wrap("describe topic "+topic, err)
+		return b, WrapNeeding("DESCRIBE", "describe topic "+topic, err)
 	}
 	switch err := found[topic].Err; {
 	case err == kerr.UnknownTopicOrPartition:
 		return b, nil
 	case err != nil:
-		return b, Wrap("describe topic "+topic, err)
+		return b, WrapNeeding("DESCRIBE", "describe topic "+topic, err)
 	}
 	b.TopicID = found[topic].ID
 	starts, err := adm.ListStartOffsets(ctx, topic)

@@ -17,6 +17,15 @@ import (
 // Wrap adds the failed operation to err. It returns a *core.SetupError with a fix if
 // retrying cannot help.
 func Wrap(op string, err error) error {
+	return wrap(op, "a permission", err)
+}
+
+// WrapNeeding is Wrap for a request that needs one permission on its topics, which a denial does not name.
+func WrapNeeding(permission, op string, err error) error {
+	return wrap(op, "the "+permission+" permission", err)
+}
+
+func wrap(op, topicPermission string, err error) error {
 	if err == nil || core.IsSetup(err) {
 		return err
 	}
@@ -29,10 +38,12 @@ func Wrap(op string, err error) error {
 		err = secret.Refused(err)
 		fix = "authentication failed: check user, password and sasl in the transport's URL, or kafka.oauth"
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		fix = "the user lacks a permission on the topic: grant the ACLs listed in docs/reference/kafka.md"
+		fix = "the user lacks " + topicPermission + " on the topic: grant the ACLs listed in docs/reference/kafka.md"
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		fix = "the user lacks the READ permission on the group: grant it"
-	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		fix = "the user lacks the WRITE permission on the transactional id, which is the name of the dead-letter topic: grant it"
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		fix = "the user lacks a permission on the cluster: grant the ACLs listed in docs/reference/kafka.md"
 	case errors.Is(err, kerr.UnsupportedVersion):
 		fix = "the broker is too old for this: use Kafka 2.5 or newer, 4.0 for protocol: next"

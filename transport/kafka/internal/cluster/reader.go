@@ -87,7 +87,7 @@ func (s *Reader) awaitChunks(ctx context.Context) error {
 			break
 		}
 		if err != nil && !mayPass(err) {
-			return Wrap("read topic "+s.topic, err)
+			return WrapNeeding("READ", "read topic "+s.topic, err)
 		}
 		hasTimeLeft := wait.Sleep(reading, MetadataMinAge)
 		if !hasTimeLeft && ctx.Err() == nil {

@@ -211,7 +211,7 @@ func (w *writer) explain(err error) error {
 	if err == nil || errors.Is(err, core.ErrTooLarge) {
 		return err
 	}
-	return cluster.Wrap("mark dead letters of topic "+dead, err)
+	return cluster.WrapNeeding("WRITE", "mark dead letters of topic "+dead, err)
 }
 
 // marksPartitioner sends marks to statePartition and partitions jobs as usual.

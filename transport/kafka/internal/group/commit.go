@@ -214,6 +214,9 @@ func (m *member) commit(ctx context.Context, snaps snapshots) (err error) {
 			snap.err = nil
 		}
 		snap.err = cmp.Or(requestErr, snap.err)
+		if cluster.IsAny(snap.err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed) {
+			snap.err = fmt.Errorf("a commit needs the READ permission on group %s and topic %s: %w", s.cfg.ConsumerGroup(), snap.part.topic, snap.err)
+		}
 		if snap.isRefresh && snap.err != nil { // Nothing waits for it, and its topic may be gone.
 			continue
 		}

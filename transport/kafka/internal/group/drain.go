@@ -141,7 +141,7 @@ func (d *drain) commitOffsets(ctx context.Context, parts map[int32]*partition) e
 		}
 	}
 	if err := d.commitSnapshots(ctx, snaps); err != nil {
-		return cluster.Wrap("commit the moved jobs of group "+d.source.cfg.Group, err)
+		return cluster.WrapNeeding("READ", "commit the moved jobs of group "+d.source.cfg.Group, err)
 	}
 	for _, p := range parts {
 		if p.kind != jobTopic {

@@ -54,7 +54,7 @@ func Rewind(ctx context.Context, cfg *queue.Config, to time.Time, prepare func([
 	defer cancel()
 	err = o.commitSnapshots(ctx, snaps)
 	if err != nil {
-		return 0, cluster.Wrap("commit the offsets of group "+cfg.Group, err)
+		return 0, cluster.WrapNeeding("READ", "commit the offsets of group "+cfg.Group, err)
 	}
 	return count, nil
 }

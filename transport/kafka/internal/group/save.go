@@ -88,5 +88,5 @@ func (o *offline) savePositions(ctx context.Context, snaps snapshots) error {
 	for _, snap := range snaps {
 		records = append(records, snap.position().Record(topic))
 	}
-	return cluster.Wrap("copy the offsets to topic "+topic, o.client.ProduceSync(ctx, records...).FirstErr())
+	return cluster.WrapNeeding("WRITE", "copy the offsets to topic "+topic, o.client.ProduceSync(ctx, records...).FirstErr())
 }

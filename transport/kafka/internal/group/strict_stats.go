@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -26,6 +27,9 @@ const (
 // without the permission, the keys are only counted.
 func AddBlockedKeys(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, stats *core.QueueStats) error {
 	positions, err := cfg.Positions(ctx, adm)
+	if errors.Is(err, queue.ErrCommitsHidden) { // The keys are unknown, like the number of jobs.
+		return nil
+	}
 	if err != nil {
 		return cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
 	}

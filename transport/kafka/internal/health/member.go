@@ -91,7 +91,7 @@ func (m *Member) PollError(topic string, err error) (isFetchError bool) {
 		err = cluster.Wrap("join "+m.group, err)
 		m.monitor.Report(membership+m.role, err)
 	} else {
-		err = cluster.Wrap("read topic "+topic, err)
+		err = cluster.WrapNeeding("READ", "read topic "+topic, err)
 		m.monitor.ReportFor(m.role, err, fetchErrorTTL)
 	}
 	if core.IsSetup(err) && !secret.IsRefused(err) {

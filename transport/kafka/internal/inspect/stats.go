@@ -5,6 +5,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -80,7 +81,7 @@ type groupLag struct {
 	inPlace int64
 	// taken is how many of retries are due and have been taken by a worker.
 	taken       int64
-	jobsUnknown bool // the broker or the user's ACLs do not reveal the share group's offsets
+	jobsUnknown bool // the broker or the user's ACLs do not reveal the group's offsets
 
 	// openTransaction describes the records that the group has reached and cannot read yet, or is "".
 	openTransaction string
@@ -98,7 +99,8 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag gr
 	// A job that changes topic is produced first and committed afterwards. The commits are read before the
 	// end offsets, so such a job is counted in at least one of its two topics.
 	commits, err := cfg.Commits(ctx, adm)
-	if err != nil {
+	lag.jobsUnknown = errors.Is(err, queue.ErrCommitsHidden)
+	if err != nil && !lag.jobsUnknown {
 		return lag, cluster.Wrap("fetch the offsets of group "+cfg.ConsumerGroup(), err)
 	}
 	lag.commits = commits

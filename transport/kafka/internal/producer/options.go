@@ -89,6 +89,8 @@ func Error(r *kgo.Record, err error) error {
 		return fmt.Errorf("topic %s does not exist: create it, or set kafka.declare: auto and start again: %w", r.Topic, err)
 	case isDeniedID(err):
 		return fmt.Errorf("topic %s: the user may write to no topic: grant it WRITE on this one, and before Kafka 3.0 IDEMPOTENT_WRITE on the cluster: %w", r.Topic, err)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return fmt.Errorf("topic %s: the user may not write to it: grant it WRITE: %w", r.Topic, err)
 	case errors.Is(err, kerr.InvalidTopicException):
 		return cluster.Wrap("produce to topic "+r.Topic, err)
 	case errors.Is(err, kerr.UnsupportedCompressionType), errors.Is(err, kerr.UnsupportedForMessageFormat):

@@ -2,10 +2,13 @@ package queue
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -19,12 +22,41 @@ func (c *Config) Commits(ctx context.Context, adm *cluster.Admin) (kadm.OffsetRe
 	if err != nil {
 		return nil, err
 	}
-	// The role of an operator need not read the state topic.
-	if err := c.addSaved(ctx, adm, &commits); err != nil && !secret.IsDenied(err) {
+	savedErr := c.addSaved(ctx, adm, &commits)
+	if savedErr != nil && !secret.IsDenied(savedErr) {
+		return nil, savedErr
+	}
+	if err := c.addRemembered(ctx, adm, &commits); err != nil {
 		return nil, err
 	}
-	err = c.addRemembered(ctx, adm, &commits)
-	return commits, err
+	// The role of an operator need not read the state topic while the group has its offsets.
+	if savedErr != nil && c.mayHaveLostCommits(ctx, adm, commits) {
+		return nil, fmt.Errorf("%w: %w", ErrCommitsHidden, savedErr)
+	}
+	return commits, nil
+}
+
+// ErrCommitsHidden is the error of Commits for a user who cannot tell a new group from one whose offsets have expired.
+var ErrCommitsHidden = errors.New("only the state topic can have the group's offsets")
+
+// mayHaveLostCommits reports whether a worker has run, and a job topic has records but no commit. It is true in doubt.
+func (c *Config) mayHaveLostCommits(ctx context.Context, adm *cluster.Admin, commits kadm.OffsetResponses) bool {
+	unplaced := slices.DeleteFunc(slices.Clone(c.Named()), func(name string) bool { return len(commits[name]) > 0 })
+	isPatternUnplaced := c.Pattern != nil && len(commits) == 0
+	if c.Share || (len(unplaced) == 0 && !isPatternUnplaced) {
+		return false
+	}
+	ends, err := adm.ListEndOffsets(ctx, append([]string{c.State()}, unplaced...)...)
+	if err != nil {
+		return true
+	}
+	mayHaveRecords := map[string]bool{}
+	ends.Each(func(end kadm.ListedOffset) {
+		isInDoubt := end.Err != nil && !errors.Is(end.Err, kerr.UnknownTopicOrPartition)
+		mayHaveRecords[end.Topic] = mayHaveRecords[end.Topic] || end.Offset > 0 || isInDoubt
+	})
+	hasJobs := isPatternUnplaced || slices.ContainsFunc(unplaced, func(name string) bool { return mayHaveRecords[name] })
+	return hasJobs && mayHaveRecords[c.State()]
 }
 
 func hasCommit(commits kadm.OffsetResponses, topic string, partition int32) bool {
@@ -66,5 +98,5 @@ func (c *Config) uncommitted(ctx context.Context, adm *cluster.Admin, commits ka
 			}
 		}
 	}
-	return missing, cluster.Wrap("describe the topics of "+c.Topic, err)
+	return missing, cluster.WrapNeeding("DESCRIBE", "describe the topics of "+c.Topic, err)
 }

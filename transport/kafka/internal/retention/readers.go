@@ -111,7 +111,7 @@ func (r readers) addSaved(ctx context.Context, adm *cluster.Admin, groups kadm.L
 	probe := topic.Topic + ".any" + topics.StateSuffix
 	described, err := adm.DescribeTopics(ctx, probe)
 	if err := cmp.Or(err, described[probe].Err); errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return cluster.Wrap("look for the state topics of other groups", err)
+		return cluster.WrapNeeding("DESCRIBE", "look for the state topics of other groups", err)
 	}
 	names, err := adm.AllTopics(ctx, 0)
 	if err != nil {

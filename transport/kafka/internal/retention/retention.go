@@ -94,8 +94,8 @@ func (e expired) deleteFinished(ctx context.Context, cfg *queue.Config, adm *clu
 	// The records of a recreated topic have not run.
 	now, err := adm.DescribeTopics(ctx, e.topic.Topic)
 	if err != nil || now[e.topic.Topic].ID != e.topic.ID {
-		return cluster.Wrap("describe topic "+e.topic.Topic, err)
+		return cluster.WrapNeeding("DESCRIBE", "describe topic "+e.topic.Topic, err)
 	}
 	deleted, err := adm.DeleteRecords(ctx, below)
-	return cluster.Wrap("delete the finished records of topic "+e.topic.Topic, cmp.Or(err, deleted.Error()))
+	return cluster.WrapNeeding("DELETE", "delete the finished records of topic "+e.topic.Topic, cmp.Or(err, deleted.Error()))
 }

@@ -145,7 +145,7 @@ func (t Set) createEach(ctx context.Context, adm *cluster.Admin, existing kadm.T
 	}
 	created, err := adm.CreateTopics(ctx, partitions, replication, settings, names...)
 	if err != nil {
-		return 0, cluster.Wrap("create topics "+strings.Join(names, ", "), err)
+		return 0, cluster.WrapNeeding("CREATE", "create topics "+strings.Join(names, ", "), err)
 	}
 	for _, name := range names {
 		err := created[name].Err
@@ -164,7 +164,7 @@ func (t Set) createEach(ctx context.Context, adm *cluster.Admin, existing kadm.T
 		case isRejectedConfig(err):
 			return 0, &core.SetupError{Err: err, Sentence: fmt.Sprintf("the cluster rejects the settings of topic %s (%s): create it yourself; if it must have a retention limit, add retention to accept", name, created[name].ErrMessage)}
 		default:
-			return 0, cluster.Wrap("create topic "+name, err)
+			return 0, cluster.WrapNeeding("CREATE", "create topic "+name, err)
 		}
 	}
 	return partitions, nil

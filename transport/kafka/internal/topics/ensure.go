@@ -150,14 +150,14 @@ func (t Set) describeConfigs(ctx context.Context, adm *cluster.Admin, names ...s
 	}
 	resp, err := req.RequestWith(ctx, adm.Raw)
 	if err != nil {
-		return nil, cluster.Wrap("describe the configs of topics "+strings.Join(names, ", "), err)
+		return nil, cluster.WrapNeeding("DESCRIBE_CONFIGS", "describe the configs of topics "+strings.Join(names, ", "), err)
 	}
 	all := map[string]map[string]string{}
 	for _, topic := range resp.Resources {
 		name, err := topic.ResourceName, kerr.ErrorForCode(topic.ErrorCode)
 		isHidden := t.onlyReads(name) && errors.Is(err, kerr.TopicAuthorizationFailed)
 		if err != nil && !isHidden && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return nil, cluster.Wrap("describe the configs of topic "+name, err)
+			return nil, cluster.WrapNeeding("DESCRIBE_CONFIGS", "describe the configs of topic "+name, err)
 		}
 		all[name] = map[string]string{}
 		for _, setting := range topic.Configs {

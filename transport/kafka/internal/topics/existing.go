@@ -49,7 +49,7 @@ func (t Set) Find(ctx context.Context, adm *cluster.Admin, names []string, searc
 	isDescribed := func(name string) bool { return existing[name].Topic != "" }
 	more, err := adm.DescribeTopics(ctx, slices.DeleteFunc(found, isDescribed)...)
 	if err != nil {
-		return nil, cluster.Wrap("describe the topics of "+t.Topic, err)
+		return nil, cluster.WrapNeeding("DESCRIBE", "describe the topics of "+t.Topic, err)
 	}
 	maps.Copy(existing, more)
 	return existing, nil
@@ -58,11 +58,11 @@ func (t Set) Find(ctx context.Context, adm *cluster.Admin, names []string, searc
 func (t Set) describe(ctx context.Context, adm *cluster.Admin, names []string) (kadm.TopicDetails, error) {
 	existing, err := adm.DescribeTopics(ctx, names...)
 	if err != nil {
-		return nil, cluster.Wrap("describe the topics of "+t.Topic, err)
+		return nil, cluster.WrapNeeding("DESCRIBE", "describe the topics of "+t.Topic, err)
 	}
 	for name, detail := range existing {
 		if detail.Err != nil && !errors.Is(detail.Err, kerr.UnknownTopicOrPartition) {
-			return nil, cluster.Wrap("describe topic "+name, detail.Err)
+			return nil, cluster.WrapNeeding("DESCRIBE", "describe topic "+name, detail.Err)
 		}
 	}
 	return existing, nil
