@@ -80,6 +80,25 @@ func checkNothingDenied(t *testing.T, raw *goredis.Client) {
 	}
 }
 
+func TestARunningWorkerSaysHowToEndADenialInAScript(t *testing.T) {
+	t.Parallel()
+	server := testredis.StartKind(t, testredis.Redis)
+	raw := server.Client()
+	grant(t, raw, "worker", documentedACL(t, "consumer")...)
+	d, err := Open(as("worker", server), quick)
+	testenv.Must(t, err)
+	defer d.Close(context.Background())
+	source, err := d.OpenSource(t.Context(), binding(), &recorder{})
+	testenv.Must(t, err)
+	defer source.Close(context.Background())
+	grant(t, raw, "worker", "-zscore")
+	_, err = source.Receive(t.Context(), 1)
+	if err == nil || core.IsSetup(err) || !strings.Contains(err.Error(), "the ACL of its role") {
+		t.Errorf("got %v, want an outage with its remedy", err)
+	}
+	grant(t, raw, "worker", "+zscore")
+}
+
 func TestMissingPermissionIsNamedAtStart(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []testredis.Kind{testredis.Redis, testredis.Redis8, testredis.Valkey} {

@@ -66,6 +66,9 @@ func (p *Pool) Wrap(op string, err error) error {
 		return fmt.Errorf("%s: redis at %s cannot be reached: %w", op, p.Endpoint, err)
 	}
 	fix, down := transientReply(err)
+	if secret.IsDenied(err) {
+		fix = "; " + deniedFix
+	}
 	err = fmt.Errorf("%s: redis at %s answered: %w%s", op, p.Endpoint, err, fix)
 	if down {
 		return &unavailableError{err}
@@ -79,10 +82,12 @@ func (p *Pool) WrapSetup(op string, err error) error { return p.AsSetup(p.Wrap(o
 
 // AsSetup converts err to a *core.SetupError if retrying cannot help.
 func (p *Pool) AsSetup(err error) error {
-	if fix := p.setupFix(err); fix != "" {
-		return &core.SetupError{Sentence: strings.TrimSuffix(err.Error(), ".") + "; " + fix, Err: err}
+	fix := p.setupFix(err)
+	if fix == "" {
+		return err
 	}
-	return err
+	cause := strings.TrimSuffix(err.Error(), "; "+fix) // Wrap has added that of a denial.
+	return &core.SetupError{Sentence: strings.TrimSuffix(cause, ".") + "; " + fix, Err: err}
 }
 
 // transientReply looks up an error reply that reports a temporary state of the server.
@@ -126,6 +131,9 @@ func (e *unavailableError) Is(target error) bool { return target == core.ErrUnav
 // MissingCommandFix is the advice for a server that lacks a required command.
 const MissingCommandFix = "use Redis 6.2 or newer and do not rename or disable the command"
 
+// deniedFix is the advice for a denial. Inside a script, Redis 7.0 names neither the command nor the key.
+const deniedFix = "give the redis user of this URL the ACL of its role, which docs/reference/redis.md lists"
+
 // setupFix returns the fix for a configuration error, and "" for any other error.
 func (p *Pool) setupFix(err error) string {
 	has := func(text string) bool { return strings.Contains(err.Error(), text) }
@@ -145,7 +153,7 @@ func (p *Pool) setupFix(err error) string {
 	case has("WRONGPASS"):
 		return "correct user and password in the URL or password_command"
 	case has("NOPERM"), has("The user executing the script can't"), has("ACL failure in script"):
-		return "give the redis user of this URL the ACL of its role, which docs/reference/redis.md lists"
+		return deniedFix
 	case has("DB index is out of range"):
 		return "end the URL in the number of a database that the server has"
 	case has(clusterDisabled):
