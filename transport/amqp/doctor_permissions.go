@@ -54,6 +54,23 @@ func (p permission) granted(c *broker.Conn) (bool, error) {
 	return broker.CanWrite(c, p.name, p.key)
 }
 
+// closedTopics names the bindings that a topic permission forbids.
+func (d *doctor) closedTopics() (closed []string, _ error) {
+	for _, o := range d.declared {
+		if o.Kind != topology.KindBinding {
+			continue
+		}
+		granted, err := broker.CanReadTopic(d.conn, o.Route.Exchange, o.Route.Key, o.Name)
+		if err != nil {
+			return nil, err
+		}
+		if !granted {
+			closed = append(closed, "read on topic "+o.Route.Key+" of "+o.Route.Exchange)
+		}
+	}
+	return closed, nil
+}
+
 // checkPermissions also detects alarms, which the broker announces only to publishers.
 func (d *doctor) checkPermissions(context.Context) error {
 	var lacking []string
@@ -72,9 +89,18 @@ func (d *doctor) checkPermissions(context.Context) error {
 		}
 	}
 	d.pass("alarms", "no memory or disk alarm")
+	closed, err := d.closedTopics()
+	if err != nil {
+		return err
+	}
+	vhost := management.Quote(d.driver.dialer.Endpoint.Vhost)
+	if len(closed) > 0 {
+		d.add("permissions", transport.SeverityError, "the user lacks "+strings.Join(closed, ", "), "the process cannot bind its queue",
+			"add these keys to the user's read pattern with rabbitmqctl set_topic_permissions -p "+vhost)
+	}
 	if len(lacking) > 0 {
 		d.add("permissions", transport.SeverityError, "the user lacks "+strings.Join(lacking, ", "), "the process does not start or cannot settle jobs",
-			"add these names to the user's patterns with rabbitmqctl set_permissions -p "+management.Quote(d.driver.dialer.Endpoint.Vhost))
+			"add these names to the user's patterns with rabbitmqctl set_permissions -p "+vhost)
 	}
 	d.pass("permissions", "the user has the permissions that a worker needs")
 	return nil

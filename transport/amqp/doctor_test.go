@@ -87,6 +87,18 @@ func TestDoctorFindsMisconfigurations(t *testing.T) {
 	}
 }
 
+func TestDoctorNamesAMissingTopicPermission(t *testing.T) {
+	t.Parallel()
+	onReleases(t, func(t *testing.T, release testrabbit.Release) {
+		options := longTiers
+		options.Bindings = []Binding{{Exchange: "amq.topic", Key: "open.*"}, {Exchange: "amq.topic", Key: "closed.*"}}
+		w := newFixture(t, release, options)
+		limited := w.as(`.*`, `.*`, `.*`)
+		w.vhost.Server.Ctl(t, "set_topic_permissions", "-p", w.vhost.Name, "limited-"+w.vhost.Name, "amq.topic", "^$", `^open\.`)
+		w.contains(w.diagnose(limited), "error permissions: the user lacks read on topic closed.* of amq.topic\n")
+	})
+}
+
 func TestDoctorNamesMissingPermissions(t *testing.T) {
 	t.Parallel()
 	onReleases(t, func(t *testing.T, release testrabbit.Release) {

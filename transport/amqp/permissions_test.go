@@ -27,6 +27,17 @@ func (w *fixture) as(configure, write, read string) *Driver {
 	return d
 }
 
+func TestADeniedPublishNamesThePermission(t *testing.T) {
+	t.Parallel()
+	onReleases(t, func(t *testing.T, release testrabbit.Release) {
+		w := newFixture(t, release, Options{Declare: DeclareNone})
+		publisher, err := w.as(`.*`, `^orders`, `.*`).OpenPublisher(t.Context(), binding())
+		testenv.Must(t, err)
+		defer publisher.Close(t.Context())
+		w.contains(fmt.Sprint(publisher.Publish(t.Context(), []core.Message{{Body: []byte("{}")}})), "amq.default", "the write permission")
+	})
+}
+
 func TestMinimalPermissionsSuffice(t *testing.T) {
 	t.Parallel()
 	const own = `^orders(\..+)?$`

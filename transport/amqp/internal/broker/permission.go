@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
@@ -40,6 +41,18 @@ func CanWrite(c *Conn, name, key string) (bool, error) {
 		}
 		return err
 	}))
+}
+
+// CanReadTopic reports false if a topic permission forbids bindings with this key. It binds a queue that does
+// not exist, and is named after the given one so that the user's write pattern is likely to cover it.
+func CanReadTopic(c *Conn, exchange, key, queue string) (bool, error) {
+	err := OnChannel(c, func(ch *amqp091.Channel) error {
+		return ch.QueueBind(queue+".permission check", key, exchange, false, nil)
+	})
+	if Code(err) == amqp091.AccessRefused {
+		return !strings.Contains(err.Error(), "access to topic"), nil
+	}
+	return permitted(err)
 }
 
 func permitted(err error) (bool, error) {

@@ -203,7 +203,11 @@ func (o *channel) listen(closes <-chan *amqp091.Error, returns <-chan amqp091.Re
 	}
 	// Handled last, because confirms received before the close are valid.
 	if err := <-closes; err != nil {
-		o.end(fmt.Errorf("the broker closed the channel: %w", broker.Cause(err)))
+		cause := broker.Cause(err)
+		if err.Code == amqp091.AccessRefused { // RabbitMQ 3.10 does not name the permission.
+			cause = fmt.Errorf("%w; grant the user of the URL the write permission", cause)
+		}
+		o.end(fmt.Errorf("the broker closed the channel: %w", cause))
 		o.conn.NoteError(err)
 	} else {
 		o.end(errors.New("the channel was closed before the broker confirmed the message"))

@@ -257,7 +257,7 @@ func (c *Client) get(ctx context.Context, into any, path ...string) (http.Header
 	case http.StatusNotFound:
 		return nil, nil
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return nil, secret.Refused(core.Setupf("rabbitmq's management at %s refuses user %q: give the user the tag monitoring or management, or correct the management URL", c.base, login.User))
+		return nil, secret.Refused(core.Setupf("rabbitmq's management at %s refuses user %q: give the user the tag monitoring or management and permissions on vhost %q, or correct the management URL", c.base, login.User, c.vhost))
 	}
 	return nil, fmt.Errorf("rabbitmq's management at %s answers %s", c.base, response.Status)
 }

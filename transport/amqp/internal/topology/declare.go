@@ -185,7 +185,8 @@ func (t Topology) Explain(kind, name string, err error) error {
 			return setup(" does not exist: create it, or let this process do it with amqp.declare: auto or missing")
 		}
 	case amqp091.AccessRefused:
-		return setup(": the user of the URL lacks a permission: %s; grant it, or set amqp.declare: missing or none", broker.Cause(err))
+		return setup(": the user of the URL lacks a permission: %s; grant it (configure to declare, write on a bound queue or a dead-letter exchange, "+
+			"read on their source), or set amqp.declare: missing or none", broker.Cause(err))
 	case amqp091.ResourceLocked:
 		return setup(" is exclusive to another connection: declare it without that flag")
 	case amqp091.NotImplemented, amqp091.NotAllowed, amqp091.CommandInvalid:
