@@ -39,7 +39,7 @@ func HadNoEffect(err error) bool {
 	}
 	_, isUnsent := errors.AsType[unsentError](err)
 	network, isOfNetwork := errors.AsType[*net.OpError](err)
-	return isUnsent || isOfNetwork && network.Op == "dial"
+	return isUnsent || (isOfNetwork && network.Op == "dial")
 }
 
 // IsUnavailableCommand reports whether the server does not have a command or denies it.
