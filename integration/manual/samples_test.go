@@ -164,7 +164,7 @@ func TestHeadlineCommandHandlesAJobOnRabbitMQ(t *testing.T) {
 	p.expectGreenStatus()
 }
 
-func TestHeadlineCommandHandlesAJobWhileOnlyRabbitMQRuns(t *testing.T) {
+func TestHeadlineCommandWaitsForItsStoresWhileOnlyRabbitMQRuns(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	p := newShell(t)
@@ -172,7 +172,7 @@ func TestHeadlineCommandHandlesAJobWhileOnlyRabbitMQRuns(t *testing.T) {
 	p.compose("rabbitmq")
 	p.env = append(p.env, "REDIS_URL=redis://"+e2e.FreeAddress(t), "AMQP_MANAGEMENT_URL=http://"+e2e.FreeAddress(t))
 	p.command("consumer publish --process=job-amqp --type=demo.hello")
-	e2e.AwaitLog(t, patience, p.StartShell(p.env, "consumer run --process=job-amqp"), "job.done")
+	e2e.AwaitLog(t, patience, p.StartShell(p.env, "consumer run --process=job-amqp"), "stay paused until the state store")
 }
 
 func TestHeadlineCommandStartsWithoutABroker(t *testing.T) {
