@@ -218,7 +218,7 @@ func (c *client) publish(ctx context.Context, e *event) error {
 	switch e.action {
 	case actOutbox:
 		testenv.Must(c.t, job.Meta.Set("publishId", fmt.Sprint("row", spec.Serial)))
-		c.sent(job, true)
+		c.sent(job, nil)
 		return c.env.relay(ctx, c.service, spec.process, out)
 	case actForeign:
 		port, err := c.service.Port(ctx, spec.process)
@@ -235,7 +235,7 @@ func (c *client) publish(ctx context.Context, e *event) error {
 }
 
 // sent adds a message of the current step to the history.
-func (c *client) sent(job *core.Job, confirmed bool) {
+func (c *client) sent(job *core.Job, answer error) {
 	if name := scriptOf(job).Step; name != "" {
 		if job.Meta.Replayed() > 0 {
 			c.replayedStep(name)
@@ -248,7 +248,8 @@ func (c *client) sent(job *core.Job, confirmed bool) {
 		p.foreign = job.Meta.Get("trackingRev") == nil && job.Meta.Get("publishId") == nil
 		c.publishes = append(c.publishes, p)
 	}
-	p.sends = append(p.sends, send{event: e, confirmed: confirmed})
+	confirmed := answer == nil
+	p.sends = append(p.sends, send{event: e, confirmed: confirmed, notStored: errors.Is(answer, core.ErrNotStored)})
 	p.confirmed = p.confirmed || confirmed
 }
 

@@ -83,10 +83,13 @@ func (p observedPort) PublishRevived(ctx context.Context, msgs []core.Message) [
 func (p observedPort) observe(msgs []core.Message, errs []error) []error {
 	for i, msg := range msgs {
 		job := p.client.parse(msg.Body)
-		confirmed := errs == nil || errs[i] == nil
+		var answer error
+		if errs != nil {
+			answer = errs[i]
+		}
 		if job.Type != noticeType {
-			p.client.sent(job, confirmed)
-		} else if confirmed {
+			p.client.sent(job, answer)
+		} else if answer == nil {
 			p.client.notices.confirmed.Store(job.ID, true)
 		}
 	}

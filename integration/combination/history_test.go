@@ -101,6 +101,7 @@ type publish struct {
 type send struct {
 	*event
 	confirmed bool
+	notStored bool
 }
 
 // run is one call of a handler.

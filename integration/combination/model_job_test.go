@@ -16,7 +16,10 @@ func (m model) jobsFinish() {
 	for _, p := range m.publishes {
 		hasDied := slices.ContainsFunc(p.runs, func(r *run) bool { return r.state() == tracking.StateDead && !r.isSpared() })
 		hasResult := p.reached(tracking.StateComplete) || p.reached(tracking.StateDiscarded)
+		mayBeStored := slices.ContainsFunc(p.sends, func(s send) bool { return !s.notStored })
 		switch {
+		case p.original() && len(p.sends) > 0 && !mayBeStored:
+			m.expect(p, len(p.runs) == 0, "%s ran, although its publisher was told that it was not stored", p)
 		case m.dead[p.identity]:
 			m.expect(p, hasDied, "%s has a dead letter but did not fail", p)
 		case hasDied:

@@ -246,7 +246,7 @@ func TestUnderOnOutageRunAStoppingHostWaitsToRecordAFinishedJob(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, newRedis(t))
 	l.Configure(regexp.MustCompile(`shutdown_timeout: \w+`).ReplaceAllString(l.ReadConfig(), "shutdown_timeout: 1m"))
-	l.Edit("tracking: {transport: store}", "tracking: {transport: store, on_outage: run}", "idempotency: {ttl: 1h}", "")
+	l.Edit("tracking: {transport: store}", "tracking: {transport: store, on_outage: run}")
 	l.Publish("import", endlessImport)
 	worker := l.work()
 	l.AwaitRows("import", 1)

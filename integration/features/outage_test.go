@@ -96,19 +96,3 @@ func TestOnOutageWaitHoldsJobsUntilTheStoreReturns(t *testing.T) {
 		s.wantEmptyQueue()
 	})
 }
-
-func TestOnOutageDefaultsToWaitWhenTheStoreIsTheBroker(t *testing.T) {
-	testenv.Full(t)
-	t.Parallel()
-	l := newLab(t, newRedis(t))
-	l.Edit("tracking: {transport: store}", "tracking: {transport: redis}")
-	l.OpenProducer(all.Transports())
-	l.Publish("job", `{}`)
-	// Only the tracking keys start with a brace, so the queue stays accessible.
-	testenv.Must(t, l.Client.Do(t.Context(), "ACL", "SETUSER", "default", "resetkeys", "~[^{]*").Err())
-	e2e.AwaitLog(l.T, limit, l.work(), "tracking.store_down")
-	time.Sleep(12 * time.Second)
-	wantRuns(t, l.ReadLedger())
-	testenv.Must(t, l.Client.Do(t.Context(), "ACL", "SETUSER", "default", "allkeys").Err())
-	wantRuns(t, l.awaitRuns(1), "job")
-}

@@ -214,7 +214,7 @@ func TestReplayKeepsTheDeadLetterOfAStepThatWouldNotRun(t *testing.T) {
 transports: {redis: {url: %q}}
 state: {transport: redis}
 tracking: {transport: redis}
-processes: {p: {transport: redis, queue: p}}
+processes: {p: {transport: redis, unregistered: dead, queue: p}}
 `, testredis.Start(t).URL()))
 	host := s.Work()
 	for _, id := range []string{"removed", "kept"} {
