@@ -51,11 +51,12 @@ func TestStatusWarnsOfASlowTrackingStore(t *testing.T) {
 func TestCancelledAndPostponedJobsStayAwayWhileTheStoreIsSlow(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	// The longer delay exceeds the time limit of other commands.
-	for _, delay := range []time.Duration{300 * time.Millisecond, 3500 * time.Millisecond} {
+	// The longer delay exceeds the time limit of writes, so no job would finish under on_outage: wait.
+	for delay, onOutage := range map[time.Duration]string{300 * time.Millisecond: "wait", 3500 * time.Millisecond: "run"} {
 		t.Run(delay.String(), func(t *testing.T) {
 			t.Parallel()
 			l, proxy := newLabWithDistantRecords(t, e2e.LongSessions(e2e.Open(t, "Kafka")))
+			l.Edit("tracking: {", "tracking: {on_outage: "+onOutage+", ")
 			var cancelled, postponed []string
 			for range 20 {
 				cancelled = append(cancelled, l.Publish("--delay=30s"))
