@@ -54,7 +54,7 @@ func TestChangeThatIsKilledBetweenTwoStepsIsFinishedByARepeat(t *testing.T) {
 func (s changeScene) play(t *testing.T, b e2e.Broker, kind host.ChangeKind) {
 	l := newLab(t, b, "ordering: key", "retry_order: "+cmp.Or(s.failsUnder, "strict"), "unique: {until: finished}", "types: [play.job]")
 	if kind == host.Move { // A strict order allows no move beside workers.
-		l.Edit("    retry_order: strict\n", "")
+		l.Edit("retry_order: strict", "retry_order: relaxed")
 	}
 	l.addTarget("")
 	l.work()
