@@ -10,6 +10,8 @@ local types, writers, other = {select(10, ...)}, key .. ':writers', 'type:' .. o
 local buckets = bucketsAt(now() - age, resolutions)
 local last = redis.call('ZSCORE', writers, writer)
 if lacksKeys() or last and tonumber(last) >= tonumber(sequence) then return '' end
+-- These reads precede the mark of the write, so that a user who has lost the hash commands can repeat it.
+for _, bucket in ipairs(buckets) do bucket.total = redis.call('HGET', bucket.key, 'total') end
 if not last and redis.call('ZCARD', writers) >= tonumber(maxWriters) then
   redis.call('ZREM', writers, redis.call('ZRANGE', writers, 0, 0)[1])
 end
@@ -25,7 +27,7 @@ local function append(bucket, field, old, tally)
 end
 
 for _, bucket in ipairs(buckets) do
-  append(bucket.key, 'total', redis.call('HGET', bucket.key, 'total'), total)
+  append(bucket.key, 'total', bucket.total, total)
   for i = 1, #types, 2 do
     local field, tally = 'type:' .. types[i], types[i + 1]
     local old = redis.call('HGET', bucket.key, field)
