@@ -150,7 +150,7 @@ func TestEachIncidentOfADayIsPostedAndNothingElse(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	var d day
-	processes := []process{{name: "shop"}, {name: "spare", spare: true}, {name: "limited", keys: "rate_limit: {limit: 5, per: 1m}"}}
+	processes := []process{{name: "shop", keys: "unregistered: dead"}, {name: "spare", spare: true}, {name: "limited", keys: "rate_limit: {limit: 5, per: 1m}"}}
 	onSite(t, onTables, processes, d.addHandlers, func(s *site) {
 		midnight := time.Now()
 		at := func(minute int) time.Time { return midnight.Add(time.Duration(minute) * time.Minute) }

@@ -56,6 +56,9 @@ func play(t *testing.T, run runner, played ...incident) {
 		processes = append(processes, i.process)
 	}
 	prepare := func(s *site) {
+		if len(played) > 1 { // By default, an outage of the tracking store stops the jobs that other incidents need.
+			s.Config = strings.Replace(s.Config, "tracking: {", "tracking: {on_outage: run, ", 1)
+		}
 		for n, i := range played {
 			s.handlers[i.name] = func(ctx context.Context, job *core.Job) error {
 				if i.fault != nil && active[n].Load() {
