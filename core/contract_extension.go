@@ -17,7 +17,7 @@ type Extension struct {
 	Context func(context.Context) context.Context
 	// Stopping is called once, when the engine stops fetching for good. It must not block.
 	Stopping func()
-	// Report is told of each final failure before the broker is. It must not block, and must call done once, within a
+	// Report is told of each final failure before the stages are. It must not block, and must call done once, within a
 	// limited time. Until then the job stays unsettled, and a shutdown waits. The first extension that has one counts.
 	Report func(failure FinalFailure, done func())
 	// Checkpoints keeps checkpoints through a crash. The first extension that has a store counts.

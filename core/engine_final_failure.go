@@ -2,8 +2,8 @@ package core
 
 import "cmp"
 
-// A final failure is reported after the stages have stored it, and before the broker settles it. A crash
-// during the report therefore redelivers the job, which is reported again.
+// A final failure is reported before the stages and the broker store it. A crash during the report therefore
+// redelivers the job, and no record has called it dead.
 
 // reportCrashes is how many recoveries beyond MaxCrashes a job may have and still be reported. A report that
 // crashes its OS process would otherwise do so for ever.
@@ -18,7 +18,7 @@ type FinalFailure struct {
 // owesReport reports whether a decided task has yet to go through Extension.Report.
 func (e *Engine) owesReport(t *task) bool {
 	isFinal := t.decision.Verdict == VerdictDead || t.decision.Reason == ReasonHeld
-	if !isFinal || t.reported || t.replaced || t.isLost() {
+	if !isFinal || t.reported || t.replaced || t.isLost() || t.isCancelled() {
 		return false
 	}
 	if t.delivery.Found.N > e.settings.MaxCrashes+reportCrashes {
@@ -29,9 +29,11 @@ func (e *Engine) owesReport(t *task) bool {
 	return true
 }
 
-// reportFailure passes a task to the settler once its report has ended. Meanwhile another job is fetched in its place.
+// reportFailure passes a task to the stages once its report has ended. Meanwhile another job is fetched in its place.
 func (e *Engine) reportFailure(t *task) {
-	if e.signals.quit.Err() != nil { // Closing the source requeues the job.
+	if e.signals.quit.Err() != nil { // Nobody would wait for the report.
+		t.decision = released()
+		e.storeOutcomes([]*task{t})
 		return
 	}
 	t.reported = true
@@ -43,7 +45,7 @@ func (e *Engine) reportFailure(t *task) {
 	}
 	failure := FinalFailure{Job: job, Queue: e.settings.Binding.Process, Reason: t.decision.Reason, Error: t.decision.Error}
 	e.settings.report(failure, func() {
-		e.settler.add([]*task{t})
+		e.storeOutcomes([]*task{t})
 		e.ledger.addReporting(-1)
 		e.onLoadChange()
 	})

@@ -16,7 +16,7 @@ type ledger struct {
 
 	size      atomic.Int64 // len(tasks)
 	meanSize  atomic.Int64 // bytes per task; 0 without tasks
-	undecided atomic.Int64 // tasks that have not reached the settler or a report
+	undecided atomic.Int64 // tasks that have not reached the settler
 	reporting atomic.Int64 // decided tasks that wait for Extension.Report
 	requeuing atomic.Int64 // ordered tasks that are on their way back to the broker
 	finished  atomic.Int64

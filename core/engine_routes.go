@@ -259,6 +259,16 @@ func (e *Engine) complete(tasks []*task) {
 		t.moveTo(phaseCompleting)
 		e.admitter.vacate(t)
 	}
+	if e.settings.report != nil {
+		for _, t := range extract(&tasks, e.owesReport) {
+			e.reportFailure(t)
+		}
+	}
+	e.storeOutcomes(tasks)
+}
+
+// storeOutcomes takes decided tasks that owe no report.
+func (e *Engine) storeOutcomes(tasks []*task) {
 	if !e.completer.add(tasks) {
 		e.settle(tasks)
 	}
@@ -266,14 +276,8 @@ func (e *Engine) complete(tasks []*task) {
 
 // settle takes tasks whose decision the stages have seen.
 func (e *Engine) settle(tasks []*task) {
-	decided := len(tasks)
-	if e.settings.report != nil {
-		for _, t := range extract(&tasks, e.owesReport) {
-			e.reportFailure(t)
-		}
-	}
 	e.settler.add(tasks)
-	e.ledger.addUndecided(-decided)
+	e.ledger.addUndecided(-len(tasks))
 }
 
 // paceSettlements does nothing once the completer paces the outcomes, so that none waits twice.

@@ -72,6 +72,7 @@ func (m model) finalFailuresAreReported() {
 			failures := filter(p.holds, func(h *hold) bool {
 				isUnconfirmed := h.outcome == "" || h.outcome == core.OutcomeReleased
 				mayHaveFailed := isUnconfirmed && m.mayBeRedelivered(h) != "" // The report precedes the confirmation.
+				mayHaveFailed = mayHaveFailed || h.reason == core.ReasonCancelled // It also precedes a late cancellation.
 				return h.host == hostID && (h.hasFailedForGood() || mayHaveFailed)
 			})
 			m.expect(p, len(reports) <= len(failures), "host %d has reported %s %d times, for %d final failures", hostID, p, len(reports), len(failures))

@@ -46,6 +46,7 @@ func TestAFailureReportPrecedesItsDeadLetterAndTakesNoSlot(t *testing.T) {
 		e2e.Eventually(t, limit, "the report has begun", func() bool { return reports.Load() > 0 })
 		l.Publish("good", `{}`)
 		l.AwaitAttempts("good", tracking.StateComplete, 1)
+		l.AwaitAttempts("bad", tracking.StateActive, 1)
 		early := deadLetters()
 		close(finish)
 		e2e.Eventually(t, limit, "the dead letter is stored", func() bool { return deadLetters() == 1 })
