@@ -84,7 +84,10 @@ func probeTracking(ctx context.Context, s *host.Service) storeHealth {
 	if s.StartupConfig().Tracking == nil {
 		return storeHealth{}
 	}
-	health := storeHealth{subject: "tracking", title: "the tracking store", effect: "job records are missing or out of date"}
+	health := storeHealth{subject: "tracking", title: "the tracking store", effect: "jobs wait"}
+	if s.StartupConfig().Tracking.Options.OnOutage == tracking.OutageRun {
+		health.effect = "job records are missing or out of date"
+	}
 	health.transport = s.StartupConfig().Tracking.Transport
 	health.server = serverOf(s.StartupConfig(), health.transport)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)

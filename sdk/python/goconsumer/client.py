@@ -282,7 +282,8 @@ class Client:
         except (OSError, HTTPException) as error:
             detail = f"no response from {self._url.netloc}: {error}"
             failure = ApiError(0, {"detail": detail})
-            failure.unconfirmed = not isinstance(error, ConnectionRefusedError | gaierror)
+            is_unsent = isinstance(error, ConnectionRefusedError | gaierror)
+            failure.unconfirmed = not is_unsent
             raise failure from error
         try:
             reply = {} if response.status == 204 else json.loads(text)

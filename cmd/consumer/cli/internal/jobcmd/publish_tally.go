@@ -12,12 +12,16 @@ import (
 // publishTally counts the results of a publish command.
 type publishTally struct {
 	total, confirmed int
+	unconfirmed      int   // may have been stored
 	tooLarge         error // first job rejected for its size
 	failed           error // first retryable failure
 }
 
 // add records one job's result. A nil err means that it was confirmed.
 func (t *publishTally) add(id string, err error) {
+	if errors.Is(err, core.ErrUnconfirmed) {
+		t.unconfirmed++
+	}
 	switch {
 	case err == nil:
 		t.confirmed++
@@ -43,6 +47,8 @@ func (t *publishTally) outcome(ctx context.Context, next int) error {
 	stopped := context.Cause(ctx)
 	why := t.failed
 	switch {
+	case t.unconfirmed > 0:
+		text += fmt.Sprintf("; %s may have been stored, and would run twice if you publish %s again", app.Counted(t.unconfirmed, "job", "jobs"), others)
 	case why != nil || (stopped != nil && next == 0):
 		text += "; publish " + others + " again"
 	case stopped != nil:
