@@ -2,7 +2,7 @@
 # docker run -v "$PWD/consumer.yaml:/etc/consumer/consumer.yaml:ro" consumer
 #
 # The image has no shell. For exec and worker handlers, copy the binary into your own image.
-ARG GO_IMAGE=golang:1.26
+ARG GO_IMAGE=golang:1.27
 FROM ${GO_IMAGE} AS build
 WORKDIR /src
 COPY go.mod go.sum ./

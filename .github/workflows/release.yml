@@ -18,7 +18,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26" # go.mod would select 1.26.0, which lacks the later security fixes
+          go-version: "1.27" # go.mod would select 1.27.0, which lacks the later security fixes
           check-latest: true
           cache: false # a release takes nothing from another run
       - run: scripts/zones.sh check

@@ -23,6 +23,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26" # the same as in release.yml
+          go-version: "1.27" # the same as in release.yml
           check-latest: true
       - run: make vulncheck

@@ -8,7 +8,7 @@ if [ -n "$unformatted" ]; then
 	say "run gofmt -w on: $unformatted"
 	status=1
 fi
-lint=$(go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0)
+lint=$(go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0)
 for module in . $(nested_modules); do
 	go -C "$module" vet ./... || status=1
 	(cd "$module" && "$lint" run ./...) || status=1

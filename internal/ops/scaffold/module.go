@@ -36,7 +36,7 @@ func moduleFiles(dir string, opts Options) ([]file, error) {
 			}
 		}
 	}
-	return []file{{name: "go.mod", content: []byte(newModule + "\n\ngo 1.26.0\n")}}, nil
+	return []file{{name: "go.mod", content: []byte(newModule + "\n\ngo 1.27.0\n")}}, nil
 }
 
 // linkedModule points to a clone and takes over its requirements, so that the new
