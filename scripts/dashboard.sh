@@ -13,7 +13,7 @@ tools=$PWD/.build/dashboard
 install() {
 	cmp -s "$src/package-lock.json" "$tools/installed.json" && return
 	command -v npm >/dev/null || apt_install npm || {
-		say "npm was not found: install Node.js 20 or later"
+		say "npm was not found: install Node.js 26 or later"
 		exit 1
 	}
 	mkdir -p "$tools"
@@ -27,8 +27,8 @@ install() {
 vendor() {
 	local from=$tools/node_modules name
 	mkdir -p "$1"
-	sed '/^\/\/# sourceMappingURL/d' "$from/preact/dist/preact.module.js" >"$1/preact.min.js"
-	sed '/^\/\/# sourceMappingURL/d; s|from"preact"|from"./preact.min.js"|' "$from/preact/hooks/dist/hooks.module.js" >"$1/hooks.min.js"
+	sed '/^\/\/# sourceMappingURL/d' "$from/preact/dist/preact.mjs" >"$1/preact.min.js"
+	sed '/^\/\/# sourceMappingURL/d; s|from"preact"|from"./preact.min.js"|' "$from/preact/hooks/dist/hooks.mjs" >"$1/hooks.min.js"
 	cp "$from/htm/dist/htm.module.js" "$1/htm.min.js"
 	{ cat "$from/uplot/dist/uPlot.iife.min.js" && echo 'export default uPlot;'; } >"$1/uplot.min.js"
 	cp "$from/uplot/dist/uPlot.min.css" "$1/uplot.min.css"

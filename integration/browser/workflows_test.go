@@ -80,6 +80,7 @@ func (b browser) testWorkflowFanOut(t *testing.T) {
 	}
 	p.see(".node", "1,000\u00a0waiting")
 	p.seeCount(".node", 4)
+	p.until(`new Set([...document.querySelectorAll(".node")].map((node) => node.offsetLeft)).size === 4`)
 	p.seeCount(".edge.added", 1)
 	p.press(".node", "1,000 steps")
 	p.see("tbody tr:first-child", "part-000")

@@ -21,6 +21,9 @@ phone.addEventListener("change", () => narrow.set(phone.matches));
  */
 const urgency = ["failed", "running", "queued", "awaiting", "waiting", "cancelled", "succeeded", "skipped"];
 
+/** @param {Record<string, number>} lengths */
+const inPixels = (lengths) => Object.fromEntries(Object.entries(lengths).map(([name, length]) => [name, `${length}px`]));
+
 /** @param {{node: GraphNode, box: Box, onGroup: () => void}} props */
 function NodeLink({ node, box, onGroup }) {
   const { page, query } = route.use();
@@ -30,7 +33,7 @@ function NodeLink({ node, box, onGroup }) {
   const state = urgency.find((s) => presentStates(counts).includes(s)) ?? "waiting";
   /** @param {string} subject */
   const details = (subject) => html`<small>${[conditions[node.when], subject, process].filter(Boolean).join(" · ")}</small>`;
-  const shared = { class: "node", style: box, "data-tone": tones[state] };
+  const shared = { class: "node", style: inPixels(box), "data-tone": tones[state] };
   if (!isGroup(node)) {
     return html`<a ...${shared} href=${link(page, { ...query, step: name })} title="${name}: ${place}">
       <b>${name}</b>${details(kind)}<${WorkflowState} state=${state} />
@@ -53,7 +56,7 @@ function Drawing({ dagre, nodes, edges, onGroup }) {
     view.scrollTo(first.left + (first.width - view.clientWidth) / 2, first.top + (first.height - view.clientHeight) / 2);
   }, [vertical]);
   return html`
-    <div class="graph" ref=${frame}><div style=${{ width, height }}>
+    <div class="graph" ref=${frame}><div style=${inPixels({ width, height })}>
       <svg width=${width} height=${height} aria-hidden="true">
         <marker id="arrow" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="5" markerHeight="5" orient=${vertical ? 90 : 0}><path d="M0 0L8 4L0 8z" /></marker>
         ${lines.map(({ path, added }) => html`<path class=${added ? "edge added" : "edge"} d=${path} marker-end="url(#arrow)" />`)}
