@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // helpGroup is a section of the program's help.
@@ -33,6 +34,7 @@ func organizeHelp(root *cobra.Command) {
 	listsAll := help.Flags().Bool("all", false, "list every command, and the flags that they share")
 	standardHelp := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		showSwitchesPlainly(cmd)
 		switch {
 		case cmd.HasParent():
 			standardHelp(cmd, args)
@@ -45,6 +47,17 @@ func organizeHelp(root *cobra.Command) {
 	eachCommand(root, func(cmd *cobra.Command) {
 		cmd.Example = strings.ReplaceAll(cmd.Example, "consumer ", root.Name()+" ")
 	})
+}
+
+// showSwitchesPlainly keeps pflag from adding [=true|false] to each switch. It does so for values with the method IsBoolFlag.
+func showSwitchesPlainly(cmd *cobra.Command) {
+	for _, flags := range []*pflag.FlagSet{cmd.LocalFlags(), cmd.InheritedFlags()} {
+		flags.VisitAll(func(flag *pflag.Flag) {
+			if flag.Value.Type() == "bool" {
+				flag.Value = struct{ pflag.Value }{flag.Value}
+			}
+		})
+	}
 }
 
 // printShortHelp fits a terminal of 24 lines and 80 columns.

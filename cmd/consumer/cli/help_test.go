@@ -65,6 +65,8 @@ func reference(t *testing.T) string {
 		}
 		var page strings.Builder
 		cmd.DisableAutoGenTag = true
+		cmd.InitDefaultHelpFlag()
+		showSwitchesPlainly(cmd)
 		if err := doc.GenMarkdownCustom(cmd, &page, anchor); err != nil {
 			t.Fatal(err)
 		}
