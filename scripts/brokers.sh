@@ -8,8 +8,7 @@
 # in containers, and without Docker they come from conda-forge. Kafka comes from the jars in kafka/pom.xml.
 # Debezium and the schema registry come from Maven too.
 # redis8, valkey and rabbitmq4 come from conda-forge, through micromamba, or else from an image.
-# Oracle MySQL, the newest PostgreSQL and oauth2-proxy come only from conda-forge. So does Python 3.12,
-# if it is missing.
+# Oracle MySQL, the newest PostgreSQL and oauth2-proxy come only from conda-forge.
 #
 # env lists what it provided in CONSUMER_REQUIRE_BROKERS (rabbitmq as amqp), and fails only
 # if something that was already listed there is unavailable.
@@ -400,19 +399,8 @@ provide_celery-suite() {
 	python_with python-with-celery-suite python3 celery-suite.txt
 }
 
-make_python() {
-	type -P micromamba >/dev/null || return 1
-	say "installing Python from conda-forge into $1"
-	micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge python=3.12 pip
-}
-
 provide_django6() {
-	local python=python3
-	python3 -c 'import pip, sys; sys.exit(sys.version_info < (3, 12))' || python=$(once "$cache/python-3.12" make_python)/bin/python3 || {
-		say "no Python 3.12: put it as python3, or micromamba, into PATH, then run this again"
-		return 1
-	}
-	python_with python-with-django6 "$python" django6.txt
+	packaged python3-pip python3 -m pip --version && python_with python-with-django6 python3 django6.txt
 }
 
 # wanted NAME fails for the servers of a transport that is not selected.

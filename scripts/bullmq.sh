@@ -10,7 +10,7 @@ mkdir -p "$dir"
 cp "$src"/* "$dir"
 if ! cmp -s "$src/package-lock.json" "$dir/installed.json"; then
 	command -v npm >/dev/null || apt_install npm || {
-		say "npm was not found: install Node.js 20 or later"
+		say "npm was not found: install Node.js 26 or later"
 		exit 1
 	}
 	(cd "$dir" && npm ci --ignore-scripts --no-audit --no-fund) >&2

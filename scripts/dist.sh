@@ -28,7 +28,7 @@ trap 'rm -rf "$work"' EXIT
 release=$work/release
 licences=$release/THIRD_PARTY_LICENSES
 
-python_tools=(wheel==0.45.1 flit_core==3.12.0)
+python_tools=(wheel==0.48.0 flit_core==4.2.0)
 export PYTHONPATH=$cache/tools/${python_tools[0]}-${python_tools[1]}
 [ -d "$PYTHONPATH/wheel" ] || python3 -m pip install --quiet --target "$PYTHONPATH" "${python_tools[@]}"
 

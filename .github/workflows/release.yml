@@ -21,6 +21,9 @@ jobs:
           go-version: "1.27" # go.mod would select 1.27.0, which lacks the later security fixes
           check-latest: true
           cache: false # a release takes nothing from another run
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - run: scripts/zones.sh check
       - run: scripts/release.sh build "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v7

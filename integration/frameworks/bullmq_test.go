@@ -89,10 +89,6 @@ func TestTheFirstExampleOfNestJSRunsOnTheNewestVersion(t *testing.T) {
 
 // runOwnTests runs the application's e2e tests, and expects Jest to exit by itself.
 func runOwnTests(project nestProject) {
-	// Before Node.js 24.9, Jest cannot load the ES modules of this version, with BullMQ or without.
-	if project.version == newestNest {
-		return
-	}
 	server := testredis.Start(project.t)
 	defer server.Stop()
 	app := project.deployAs("e2e", "REDIS_PORT="+port(server.Addr))

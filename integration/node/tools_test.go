@@ -3,7 +3,6 @@ package node
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -33,10 +32,7 @@ func TestTypesCompileInEachModuleSystem(t *testing.T) {
 
 func TestRequireAndImportGiveTheSameClasses(t *testing.T) {
 	p := newProject(t)
-	args := []string{"--eval", `const required = require("goconsumer");
-		import("goconsumer").then((imported) => console.log(Object.keys(required).every((name) => imported[name] === required[name]), required.Fail.name))`}
-	if flag := "--no-experimental-require-module"; strings.Contains(p.run("node", "--help"), flag) {
-		args = append(args, flag) // as in Node 18
-	}
-	contains(t, p.run("node", args...), "true Fail")
+	const program = `const required = require("goconsumer");
+		import("goconsumer").then((imported) => console.log(Object.keys(required).every((name) => imported[name] === required[name]), required.Fail.name))`
+	contains(t, p.run("node", "--eval", program), "true Fail")
 }

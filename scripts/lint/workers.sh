@@ -15,8 +15,8 @@ need pip3 python3-pip
 need npm npm
 need rubocop rubocop
 
-python_tools=(ruff==0.17.5 mypy==2.4.1)
-node_tools=(@biomejs/biome@2.6.9 typescript@7.0.2 @types/node@26.6.6)
+python_tools=(ruff==0.17.8 mypy==2.5.0)
+node_tools=(@biomejs/biome@2.6.12 typescript@7.1.2 @types/node@26.6.13)
 tools=$cache/tools/workers-$(echo "${python_tools[*]} ${node_tools[*]} $(pip3 --version)" | cksum | cut -d' ' -f1)
 if [ ! -e "$tools/installed" ]; then
 	say "installing linters into $tools"
@@ -33,26 +33,26 @@ php_sources=("${sources[@]}" integration/frameworks/testdata/laravel)
 find "${php_sources[@]}" -name '*.php' -print0 | xargs -0 -n1 php -l >/dev/null
 phpcs --standard=PSR12 --extensions=php "${php_sources[@]}"
 
-# The RabbitMQ test producers are single-file scripts, and their libraries ship no types.
+# The RabbitMQ test producers are single-file scripts for Debian's Python, and their libraries ship no types.
 producers=transport/amqp/testdata/producers
 php -l "$producers/publish.php" >/dev/null
 phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects "$producers"
-ruff check --quiet --no-cache --select E,F,I,B,UP,ANN --target-version py310 "$producers"
+ruff check --quiet --no-cache --select E,F,I,B,UP,ANN --target-version py311 "$producers"
 mypy --strict --ignore-missing-imports --no-error-summary --cache-dir "$tools/mypy" "$producers"
 
-ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 integration/workers/testdata/protocol1
+ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py315 integration/workers/testdata/protocol1
 python=$(scripts/brokers.sh python-packages)/python-with-packages
 for dir in sdk/python examples/workers internal/ops/scaffold/files/python integration/workers/testdata/python \
 	integration/frameworks/testdata/{django,django-stock,celery,celery-suite} integration/bench/celery; do
-	ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$dir"
-	MYPYPATH=sdk/python mypy --config-file scripts/lint/mypy.ini --strict --python-version 3.10 --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy" "$dir"
+	ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py315 "$dir"
+	MYPYPATH=sdk/python mypy --config-file scripts/lint/mypy.ini --strict --python-version 3.15 --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy" "$dir"
 done
 
 # The producers of other systems are single-file programs. Some of their libraries ship no types.
 producers=integration/producers/testdata
 php -l "$producers/symfony_send.php" >/dev/null
 phpcs --standard=PSR12 --extensions=php --exclude=PSR1.Files.SideEffects,PSR1.Classes.ClassDeclaration "$producers"
-ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$producers"
+ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py315 "$producers"
 python=$(scripts/brokers.sh python-producers)/python-with-producers
 MYPYPATH=sdk/python mypy --strict --ignore-missing-imports --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy-producers" "$producers"
 rubocop --force-default-config --disable-pending-cops --cache false --format quiet "$producers"/*.rb

@@ -19,8 +19,8 @@ from celery.canvas import Signature
 from common import requests
 
 
-def signature(app: Celery, spec: dict[str, Any]) -> "Signature[Any]":
-    def members(name: str) -> "list[Signature[Any]]":
+def signature(app: Celery, spec: dict[str, Any]) -> Signature[Any]:
+    def members(name: str) -> list[Signature[Any]]:
         return [signature(app, member) for member in spec[name]]
 
     if "chain" in spec:

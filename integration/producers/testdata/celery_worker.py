@@ -13,7 +13,7 @@ from celery import Celery, Task, signals
 
 
 def main(url: str, queue: str, ledger: str, *tasks: str) -> None:
-    def record(task: "Task[Any, Any]", /, *args: object, **kwargs: object) -> None:
+    def record(task: Task[Any, Any], /, *args: object, **kwargs: object) -> None:
         run = {
             "task": task.name,
             "id": task.request.id,

@@ -76,7 +76,7 @@ def logical(base: str, name: str, /, **more: object) -> dict[str, object]:
 
 
 def avro_cases() -> Iterator[tuple[object, list[object]]]:
-    at = datetime.datetime(2026, 1, 2, 3, 4, 5, 678000, datetime.timezone.utc)
+    at = datetime.datetime(2026, 1, 2, 3, 4, 5, 678000, datetime.UTC)
     events = [record("Paid", id="long"), record("Refunded", id="long", why="string")]
     kinds: list[tuple[object, list[object]]] = [
         ("boolean", [True, False]),

@@ -71,7 +71,7 @@ def with_celery(url: str, queue: str, work: Work, count: int) -> None:
     taken = []
 
     @app.task(name="shop.bill", bind=True)
-    def bill(task: "Task[Any, Any]", n: int) -> None:
+    def bill(task: Task[Any, Any], n: int) -> None:
         taken.append(n)
         if len(taken) == count:
             os.kill(os.getpid(), signal.SIGTERM)

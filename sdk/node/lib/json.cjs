@@ -1,13 +1,10 @@
-// JSON that keeps large integers and the order of members exact. Both pass through the built-in
-// parser and encoder as strings with a random prefix, because Node 20 has no JSON.rawJSON.
+// JSON that keeps large integers and the order of members exact. Keys whose order would change pass
+// through the built-in parser and encoder with a random prefix.
 "use strict";
 const { randomUUID } = require("node:crypto");
 const { types } = require("node:util");
 
-const prefix = randomUUID();
-const prefixedNumber = new RegExp(`"${prefix}(-?\\d+)"`, "g");
-const keyPrefix = `${prefix}:`;
-const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const keyPrefix = `${randomUUID()}:`;
 const stringOrKey = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?/g;
 
 /**
@@ -25,10 +22,9 @@ const keyOrders = new WeakMap();
 function parse(text, { keepOrder = false } = {}) {
   const hasNumericKeys = keepOrder && /"\d+"\s*:/.test(text);
   if (!hasNumericKeys && !/\d{16}/.test(text)) return JSON.parse(text);
-  let marked = text.replace(stringOrNumber, (token) => (/^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${prefix}${token}"` : token));
-  if (hasNumericKeys) marked = marked.replace(stringOrKey, (token, colon) => (colon && /^"\d+"/.test(token) ? `"${keyPrefix}${token.slice(1)}` : token));
-  return JSON.parse(marked, (_, value) => {
-    if (typeof value === "string" && value.startsWith(prefix)) return BigInt(value.slice(prefix.length));
+  const marked = hasNumericKeys ? text.replace(stringOrKey, (token, colon) => (colon && /^"\d+"/.test(token) ? `"${keyPrefix}${token.slice(1)}` : token)) : text;
+  return JSON.parse(marked, (_, value, { source = "" }) => {
+    if (!Number.isSafeInteger(value) && /^-?\d+$/.test(source)) return BigInt(source);
     return hasNumericKeys && typeof value === "object" && value !== null && !Array.isArray(value) ? restoreKeys(value) : value;
   });
 }
@@ -61,16 +57,13 @@ function stringify(root, { lenient = false } = {}) {
   let marked = false;
   const text = JSON.stringify(root, (_, value) => {
     if (typeof value === "number" && !lenient && !Number.isFinite(value)) throw new TypeError(`${value} cannot be encoded as JSON`);
-    if (typeof value === "bigint") {
-      marked = true;
-      return `${prefix}${value}`;
-    }
+    if (typeof value === "bigint") return JSON.rawJSON(String(value));
     if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
     if (!types.isMap(value)) return convert(value);
     marked = true;
     return Object.fromEntries(Array.from(value, ([key, member]) => [keyPrefix + keyOf(key), member]));
   });
-  return marked ? text.replaceAll(keyPrefix, "").replace(prefixedNumber, "$1") : text;
+  return marked ? text.replaceAll(keyPrefix, "") : text;
 }
 
 /** @param {unknown} key */

@@ -3,13 +3,11 @@
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ._checkpoint import Checkpoint, Requests
 from ._interrupt import Target, TaskTarget, ThreadTarget
 from .outcome import Cancelled
-
-T = TypeVar("T")
 
 
 class Sink(Protocol):
@@ -60,15 +58,15 @@ class Call:
             if self._targets:
                 self._targets[-1].interrupt()
 
-    def interruptible(self, function: Callable[[], T]) -> T:
+    def interruptible[T](self, function: Callable[[], T]) -> T:
         """Run a function in which a cancellation raises Cancelled."""
         return self._run(ThreadTarget(), function)
 
-    def shielded(self, function: Callable[[], T]) -> T:
+    def shielded[T](self, function: Callable[[], T]) -> T:
         """Run a function that only waits for a task, which gets the cancellation."""
         return self._run(Target(), function)
 
-    async def cancellable(self, function: Callable[[], Awaitable[T]]) -> T:
+    async def cancellable[T](self, function: Callable[[], Awaitable[T]]) -> T:
         """Await a function in which a cancellation raises CancelledError."""
         target = TaskTarget()
         if not self._enter(target):
@@ -78,7 +76,7 @@ class Call:
         finally:
             self._leave(target)
 
-    def _run(self, target: Target, function: Callable[[], T]) -> T:
+    def _run[T](self, target: Target, function: Callable[[], T]) -> T:
         if not self._enter(target):
             raise Cancelled
         try:

@@ -27,7 +27,7 @@ class Layer:
     is_async: bool
 
     @classmethod
-    def of(cls, function: Callable[..., Any], role: str) -> "Layer":
+    def of(cls, function: Callable[..., Any], role: str) -> Layer:
         """Refuse a function that a call would not run."""
         if not callable(function):
             raise TypeError(f"the {role} must be callable")

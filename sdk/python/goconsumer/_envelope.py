@@ -32,7 +32,7 @@ class Envelope:
     max_attempts: int
 
     @classmethod
-    def of(cls, job: NewJob) -> "Envelope":
+    def of(cls, job: NewJob) -> Envelope:
         """Raise ValueError or TypeError for a job that the REST API would refuse."""
         _check_type_and_id(job)
         payload = json.loads(encode({} if job.payload is None else job.payload))
@@ -57,7 +57,7 @@ class Envelope:
         )
 
     @classmethod
-    def for_queue(cls, job: NewJob, process: str, publisher: str) -> "Envelope":
+    def for_queue(cls, job: NewJob, process: str, publisher: str) -> Envelope:
         """Like of, for a job that goes to the queue of process without a relay."""
         if job.process not in (None, process):
             raise ValueError(

@@ -6,7 +6,7 @@ import logging
 import threading
 from collections.abc import Coroutine, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _sentry
 from ._call import Call
@@ -17,8 +17,6 @@ from ._registry import Registry, Route
 from ._reply import Reply
 from .job import Job
 from .outcome import Cancelled, Outcome, Retry, Split, Yielded
-
-T = TypeVar("T")
 
 _logger = logging.getLogger("goconsumer")
 
@@ -176,7 +174,7 @@ class Execution:
             _logger.exception("error hook failed")
 
 
-def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+def finish[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that never suspends."""
     try:
         coroutine.send(None)

@@ -48,7 +48,7 @@ class ThreadTarget(Target):
     """
 
     _signal_thread: ClassVar[int | None] = None
-    _signalled: ClassVar["ThreadTarget | None"] = None
+    _signalled: ClassVar[ThreadTarget | None] = None
 
     def __init__(self) -> None:
         self._thread = threading.get_ident()

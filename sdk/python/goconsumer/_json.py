@@ -8,16 +8,14 @@ from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from pathlib import PurePath
-from typing import Any, TypeVar
+from typing import Any
 from uuid import UUID
-
-T = TypeVar("T")
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 _hooks: dict[type, Callable[[Any], object]] = {}
 
 
-def register_encoder(cls: type[T], convert: Callable[[T], object]) -> None:
+def register_encoder[T](cls: type[T], convert: Callable[[T], object]) -> None:
     """Encode a class and its subclasses as convert(value), in payloads and results."""
     if issubclass(cls, str | int | float | list | tuple | dict):
         raise TypeError(f"{cls.__name__} is encoded as the JSON type that it extends")
@@ -28,7 +26,7 @@ def encode(value: object, *, lenient: bool = False) -> bytes:
     """Encode a value in UTF-8. NaN and infinity are null if lenient, or an error."""
     try:
         text = _ENCODER.encode(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         # The encoder has no hook for keys. It has not consumed any iterator.
         try:
             text = _ENCODER.encode(_simplify(value, lenient))

@@ -3,14 +3,11 @@
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _PAUSE_S = 0.02  # the most that read_while_busy delays a cancellation
 
 
-def read_in_thread(
+def read_in_thread[T](
     calls: Iterator[T], dispatch: Callable[[T], object], end: Callable[[], object]
 ) -> None:
     """Call dispatch for each call, and then end, in a new thread."""
@@ -25,7 +22,7 @@ def read_in_thread(
     _start(read)
 
 
-def read_while_busy(calls: Iterator[T]) -> Iterator[T]:
+def read_while_busy[T](calls: Iterator[T]) -> Iterator[T]:
     """Yield the calls. While the caller works on one, a thread reads up to the next.
 
     Passing every call between threads would double the cost of a short job. So the

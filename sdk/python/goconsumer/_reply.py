@@ -26,7 +26,7 @@ class Reply:
     exception: BaseException | None = None
 
     @classmethod
-    def success(cls, job: Job, result: object) -> "Reply":
+    def success(cls, job: Job, result: object) -> Reply:
         try:
             text = b"" if result is None else encode(result, lenient=True)
         except Exception as error:
@@ -36,14 +36,14 @@ class Reply:
         )
 
     @classmethod
-    def without_result(cls, job: Job, cause: str) -> "Reply":
+    def without_result(cls, job: Job, cause: str) -> Reply:
         """The work is done, so the job must not run again."""
         if job.step_name:  # later steps would miss the result
             return cls("FAIL", f"encode result: {cause}")
         return cls("SUCCESS", log=f"result dropped: {cause}")
 
     @classmethod
-    def outcome(cls, outcome: Outcome | Yielded) -> "Reply":
+    def outcome(cls, outcome: Outcome | Yielded) -> Reply:
         return cls(outcome.status, str(outcome), outcome.delay_ms, exception=outcome)
 
     def members(self) -> bytes:

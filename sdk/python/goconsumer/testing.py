@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from ._envelope import Envelope, new_id
@@ -79,11 +79,11 @@ class FakeClient(Client):
         self, job: JobRef, *, at: datetime | None = None, delay_ms: int | None = None
     ) -> None:
         _new_time(at, delay_ms)
-        now = datetime.now(timezone.utc).timestamp()
+        now = datetime.now(UTC).timestamp()
         due = at.timestamp() if at else now + (delay_ms or 0) / 1000
         self._unfinished(job).update(
             state="delayed" if due > now else "inactive",
-            run_at=datetime.fromtimestamp(due, timezone.utc).isoformat(),
+            run_at=datetime.fromtimestamp(due, UTC).isoformat(),
         )
 
     def wait(self, job: JobRef, timeout_ms: float = 60_000) -> Any:  # noqa: ANN401 (JSON)

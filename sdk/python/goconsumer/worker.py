@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import closing
-from typing import Any, TypeVar
+from typing import Any
 
 from ._chain import Bridge, Layer
 from ._channel import Channel
@@ -16,10 +16,6 @@ from .outcome import Outcome
 
 Handler = Callable[[Job], object]
 Next = Callable[..., Any]
-H = TypeVar("H", bound=Handler)
-B = TypeVar("B", bound=Callable[[list[Job]], object])
-M = TypeVar("M", bound=Callable[[Job, Next], object])
-E = TypeVar("E", bound=Callable[[BaseException, Job], object])
 
 
 class Worker:
@@ -34,7 +30,7 @@ class Worker:
         self._registry = Registry()
         self._channel: Channel | None = None
 
-    def handle(self, pattern: str) -> Callable[[H], H]:
+    def handle[H: Handler](self, pattern: str) -> Callable[[H], H]:
         """Register the decorated function for a job type, or a pattern with *.
 
         Its return value is the job's result.
@@ -46,7 +42,9 @@ class Worker:
 
         return register
 
-    def handle_bulk(self, pattern: str) -> Callable[[B], B]:
+    def handle_bulk[B: Callable[[list[Job]], object]](
+        self, pattern: str
+    ) -> Callable[[B], B]:
         """Like handle, for a function that takes a list of jobs.
 
         It returns None, or a list with a result or an exception for each job. An
@@ -60,7 +58,7 @@ class Worker:
 
         return register
 
-    def use(self, middleware: M) -> M:
+    def use[M: Callable[[Job, Next], object]](self, middleware: M) -> M:
         """Run middleware(job, next) around each call of a handler.
 
         It returns next(), or await next() if it is async. The first one is outermost.
@@ -69,7 +67,7 @@ class Worker:
         self._registry.middleware.append(Layer.of(middleware, "middleware"))
         return middleware
 
-    def before_each(self, hook: H) -> H:
+    def before_each[H: Handler](self, hook: H) -> H:
         """Call hook(job) before the middleware, also for each job of a bulk call.
 
         A value other than None that it returns replaces the job's payload. An
@@ -78,7 +76,7 @@ class Worker:
         self._registry.job_hooks.append(Layer.of(hook, "before_each hook"))
         return hook
 
-    def on_error(self, hook: E) -> E:
+    def on_error[E: Callable[[BaseException, Job], object]](self, hook: E) -> E:
         """Call hook(error, job) for any exception but an Outcome or a cancellation."""
         self._registry.error_hooks.append(Layer.of(hook, "error hook"))
         return hook

@@ -5,7 +5,7 @@ import pickle
 import socket
 import sqlite3
 import unittest
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 from unittest.mock import Mock
 
@@ -186,7 +186,7 @@ class FakeClientTest(unittest.TestCase):
     def test_only_an_unfinished_job_can_be_changed(self) -> None:
         client = FakeClient()
         job = client.publish(NewJob("t"))
-        client.reschedule(job, at=datetime(2999, 1, 1, tzinfo=timezone.utc))
+        client.reschedule(job, at=datetime(2999, 1, 1, tzinfo=UTC))
         self.assertEqual(client.get(job)["state"], "delayed")
         client.cancel(job)
         with self.assertRaisesRegex(ApiError, "is discarded"):

@@ -4,7 +4,7 @@ import json
 import os
 import sys
 import time
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -41,9 +41,9 @@ def await_note(*words: str) -> None:
 
 
 def observe_results() -> dict[str, object]:
-    moment = datetime(2030, 1, 2, 3, 4, tzinfo=timezone.utc)
+    moment = datetime(2030, 1, 2, 3, 4, tzinfo=UTC)
     typed = (date(2030, 1, 2), moment, Decimal("19.99"), UUID(int=7), b"\xff", 2**70)
-    past = datetime(2020, 1, 1, tzinfo=timezone.utc).isoformat()
+    past = datetime(2020, 1, 1, tzinfo=UTC).isoformat()
     failing = [tasks.add.s(1, 1), tasks.fail.s()]
     results = {
         "types": tasks.show.delay(*typed, nan=float("nan"), text="世😀"),
@@ -167,7 +167,7 @@ def observe_rate_order() -> list[int]:
 def observe_rejection() -> list[str]:
     queue = Queue("rejects", Exchange("rejects", "fanout"))
     with app.connection() as connection, connection.SimpleQueue(queue) as rejects:
-        tasks.refused.apply_async(["世"], headers={"at": datetime.now(timezone.utc)})
+        tasks.refused.apply_async(["世"], headers={"at": datetime.now(UTC)})
         message = rejects.get(timeout=PATIENCE_S)
     death = message.headers["x-death"][0]
     task = [message.headers["task"], *message.payload[0]]

@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from goconsumer import Defer, Discard, Fail, Hold, Job, Retry, Worker
 
@@ -18,7 +18,7 @@ worker.handle("route.a.*")(lambda _: "long")
 worker.handle("route.a.b")(lambda _: "exact")
 worker.handle("mapped")(lambda job: job.payload["missing"])
 worker.handle("stdin")(lambda _: sys.stdin.read())
-worker.handle("date")(lambda _: datetime(2026, 1, 2, 3, 4, 5, tzinfo=timezone.utc))
+worker.handle("date")(lambda _: datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC))
 worker.handle("numbers")(lambda _: [2**53 + 1, float("nan"), float("inf")])
 
 

@@ -3,14 +3,11 @@
 import signal
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from celery.exceptions import SoftTimeLimitExceeded
 
 from ..outcome import Cancelled
 from ._slot import Slot, Stop
-
-T = TypeVar("T")
 
 # Celery also reserves this signal for the soft limit.
 INTERRUPT = signal.SIGUSR1
@@ -25,7 +22,7 @@ class TimeLimits:
         self._is_armed = False
         signal.signal(INTERRUPT, self._on_signal)
 
-    def run(
+    def run[T](
         self, function: Callable[[], T], soft_s: float | None, hard_s: float | None
     ) -> T:
         """Call a function in which SoftTimeLimitExceeded and Cancelled are raised."""

@@ -4,7 +4,7 @@ RabbitMQ cannot do it, because the host acknowledges what it has stored as dead,
 task that has waited comes from another queue.
 """
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from fnmatch import fnmatchcase
 
 from celery.utils.log import worker_logger as logger
@@ -32,7 +32,7 @@ def dead_letter(node: Node, message: Message) -> None:
         "count": 1 + sum(each["count"] for each in same),
         "exchange": exchange,
         "routing-keys": [key],
-        "time": datetime.now(timezone.utc),
+        "time": datetime.now(UTC),
     }
     headers["x-death"] = [death, *(each for each in deaths if each not in same)]
     confirmed = {"confirm_publish": True}

@@ -36,7 +36,7 @@ class Handover:
     known_config: str
 
     @classmethod
-    def received(cls) -> "Handover | None":
+    def received(cls) -> Handover | None:
         return cls(**json.loads(_HANDOVER)) if _HANDOVER else None
 
     def set_inheritable(self, inheritable: bool) -> None:
@@ -57,7 +57,7 @@ class Release:
         self.path = links[0] if links else _START
         self._command = [interpreter(_START), "-m", "celery", *sys.argv[1:]]
 
-    def start_trial(self) -> "subprocess.Popen[bytes]":
+    def start_trial(self) -> subprocess.Popen[bytes]:
         """Load the current release in another process, which exits with 0 if it can."""
         return subprocess.Popen(
             self._command,

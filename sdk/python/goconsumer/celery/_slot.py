@@ -48,7 +48,7 @@ class Slot:
         self._file = os.open(path, os.O_RDWR | (os.O_CREAT if create else 0), 0o600)
 
     @classmethod
-    def of_worker(cls, directory: Path, pid: int) -> "Slot":
+    def of_worker(cls, directory: Path, pid: int) -> Slot:
         return cls(directory / f"{pid}.slot", create=True)
 
     def __enter__(self) -> None:

@@ -40,7 +40,7 @@ class _Script:
     migrations: dict[str, str]
 
     @classmethod
-    def read(cls, name: str) -> "_Script":
+    def read(cls, name: str) -> _Script:
         text = (Path(__file__).parent / "sql" / f"{name}.sql").read_text("utf-8")
         preamble, *rest = _NAME_LINE.split(text)
         return cls(preamble, dict(zip(rest[::2], rest[1::2], strict=True)))
