@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
@@ -42,18 +41,9 @@ func LoadCheckpoint[T any](ctx context.Context) (checkpoint T, err error) {
 	var decoded T
 	err = decoder.Decode(&decoded)
 	if err != nil {
-		return checkpoint, core.Misfit(fmt.Errorf("decode the checkpoint: %w", withoutValue(err)))
+		return checkpoint, core.Misfit(fmt.Errorf("decode the checkpoint: %w", rawjson.WithoutData(err, &decoded)))
 	}
 	return decoded, nil
-}
-
-// withoutValue keeps a number of the checkpoint out of an error, which reaches the log.
-func withoutValue(err error) error {
-	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	if ok {
-		mismatch.Value, _, _ = strings.Cut(mismatch.Value, " ")
-	}
-	return err
 }
 
 // SaveCheckpoint records how far the calling handler has come, and restarts its time limit. The job gets

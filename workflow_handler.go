@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -56,7 +57,7 @@ func decodeStepResult(ctx context.Context, name string, result any) error {
 		return err
 	}
 	if err := json.Unmarshal(raw, result); err != nil {
-		return Fail(fmt.Errorf("decode the result of step %q: %w", name, err))
+		return Fail(fmt.Errorf("decode the result of step %q: %w", name, rawjson.WithoutData(err, result)))
 	}
 	return nil
 }

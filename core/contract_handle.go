@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
@@ -51,7 +50,7 @@ func unmarshalPayload(raw []byte, payload any) error {
 		}
 	}
 	if err != nil {
-		return describeMismatch(err, value.Type())
+		return describeMismatch(rawjson.WithoutData(err, payload), value.Type())
 	}
 	return nil
 }
@@ -63,16 +62,14 @@ func isNilPayload(raw []byte, into reflect.Type, err error) bool {
 	return mismatch && string(raw) == "{}" && (into.Kind() == reflect.Slice || into.Kind() == reflect.Pointer)
 }
 
-// describeMismatch names the mismatched field but omits its value. Errors from encoding/json and
-// custom unmarshallers can quote payload data.
+// describeMismatch omits the text of other errors, because custom unmarshallers can quote payload data.
 func describeMismatch(err error, into reflect.Type) error {
 	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	if !ok {
 		return fmt.Errorf("payload does not fit %v (%T)", into, err)
 	}
-	kind, _, _ := strings.Cut(mismatch.Value, " ") // "number 300" quotes the value
 	if mismatch.Field == "" {
-		return fmt.Errorf("payload is of JSON type %s, which does not fit %v", kind, mismatch.Type)
+		return fmt.Errorf("payload is of JSON type %s, which does not fit %v", mismatch.Value, mismatch.Type)
 	}
-	return fmt.Errorf("payload field %q is of JSON type %s, which does not fit %v", mismatch.Field, kind, mismatch.Type)
+	return fmt.Errorf("payload field %q is of JSON type %s, which does not fit %v", mismatch.Field, mismatch.Value, mismatch.Type)
 }

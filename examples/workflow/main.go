@@ -77,7 +77,7 @@ func submitAndReport(ctx context.Context, client *consumer.Client, text string, 
 		return err
 	}
 	for _, step := range page.Steps {
-		fmt.Fprintln(out, strings.TrimSpace(fmt.Sprintf("%-9s %-10s %s%s", step.Name, step.State, step.Result, step.Error)))
+		fmt.Fprintln(out, strings.TrimSpace(fmt.Sprintf("%-9s %-10s %s%s", step.Name, step.State, string(step.Result), step.Error)))
 	}
 	fmt.Fprintln(out, "workflow", status.State)
 	return nil

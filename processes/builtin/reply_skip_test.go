@@ -36,7 +36,7 @@ func (s *notedStep) String() string {
 	if s.failure != nil {
 		return s.failure.Error()
 	}
-	return fmt.Sprintf("%s%q", s.added, s.skipped)
+	return fmt.Sprintf("%s%q", string(s.added), s.skipped)
 }
 
 func stepAfter(ctx context.Context, output string) *notedStep {

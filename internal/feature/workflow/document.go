@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -65,23 +66,36 @@ const maxMetaMembers = 100
 // integer also accepts 100.0, as Python writes it.
 type integer int64
 
-func (n *integer) UnmarshalJSON(text []byte) error {
+func (n *integer) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	text, err := decoder.ReadValue()
+	if err != nil {
+		return err
+	}
 	var f float64
 	if json.Unmarshal(text, &f) == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
 		*n = integer(f)
 		return nil
 	}
-	return json.Unmarshal(text, (*int64)(n))
+	return nameMember(decoder, json.Unmarshal(text, (*int64)(n)))
 }
 
 // members also accepts [], as PHP writes an empty map.
 type members map[string]json.RawMessage
 
-func (m *members) UnmarshalJSON(text []byte) error {
-	if isEmptyList(text) {
-		return nil
+func (m *members) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	text, err := decoder.ReadValue()
+	if err != nil || isEmptyList(text) {
+		return err
 	}
-	return json.Unmarshal(text, (*map[string]json.RawMessage)(m))
+	return nameMember(decoder, json.Unmarshal(text, (*map[string]json.RawMessage)(m)))
+}
+
+// nameMember adds the member that the decoder has just read to an error about its type.
+func nameMember(decoder *jsontext.Decoder, err error) error {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		wrong.Field = decoder.StackPointer().LastToken()
+	}
+	return err
 }
 
 // unrepeated is raw JSON that a second member of the same name must not replace.
@@ -218,10 +232,10 @@ func newDecoder(text []byte) *json.Decoder {
 // explainJSON leaves out the Go types that the decoder's errors name.
 func explainJSON(err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		if wrong.Field == "needs" {
+		if strings.HasPrefix(wrong.Field, "needs") {
 			return errors.New("needs must be a list of step names")
 		}
-		return fmt.Errorf("%s cannot be a JSON %s", cmp.Or(strings.TrimPrefix(wrong.Field, "Document."), "it"), errtext.Cut(wrong.Value, 64))
+		return fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field, "it"), errtext.Cut(wrong.Value, 64))
 	}
 	if errors.Is(err, io.EOF) {
 		return errors.New("it is empty")

@@ -33,6 +33,8 @@ var invalidDocuments = map[string]string{
 	`{"steps":{"a\tb":{"type":"t"}}}`:                         `step "a\tb": its name must have`,
 	`{"steps":{"a":{"type":"other"}}}`:                        `step "a": process is required`,
 	`{"steps":{"a":{"type":"t","need":[]}}}`:                  `step "a": unknown field "need"`,
+	`{"steps":{"a":{"type":"t","needs":[1]}}}`:                `step "a": needs must be a list`,
+	`{"steps":{"a":{"type":"t","meta":"b"}}}`:                 `step "a": meta cannot be a JSON string`,
 	`{"steps":{"a":{"type":"t","needs":"b"}}}`:                `step "a": needs must be a list`,
 	`{"steps":{"a":{"type":"t","process":"pp"}}}`:             `step "a": no process is named "pp"`,
 	`{"steps":{"a":{"type":"t","when":"never"}}}`:             `step "a": when must be`,

@@ -169,7 +169,7 @@ type debugReport struct {
 var _ core.Reporter = (*debugReport)(nil)
 
 func (r *debugReport) Progress(done, total int64, data json.RawMessage) {
-	r.print("progress", fmt.Sprintf("%d/%d %s", done, total, data))
+	r.print("progress", fmt.Sprintf("%d/%d %s", done, total, string(data)))
 }
 
 func (r *debugReport) Log(line string) { r.print("log", line) }

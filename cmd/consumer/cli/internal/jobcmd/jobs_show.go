@@ -43,7 +43,7 @@ func printJob(w io.Writer, job tracking.Job) error {
 	for _, field := range [][2]string{
 		{"id", job.ID}, {"process", job.Process}, {"type", job.Type}, {"state", job.State.Label()},
 		{"reason", job.Reason}, {"error", job.Error}, {"priority", job.Priority.String()}, {"attempt", attemptOf(job)},
-		{"progress", strings.TrimSpace(fmt.Sprintf("%d%% %s", job.Progress.Percent, job.Progress.Data))},
+		{"progress", strings.TrimSpace(fmt.Sprintf("%d%% %s", job.Progress.Percent, string(job.Progress.Data)))},
 		{"created", app.JobTime(job.CreatedAt)}, {"due", app.JobTime(job.RunAt)}, {"finished", app.JobTime(job.FinishedAt)},
 		{"payload", cmp.Or(string(job.Payload), "(not stored)")}, {"meta", string(job.Meta)},
 		{"origin", string(job.Origin)}, {"checkpoint", string(job.Checkpoint)}, {"result", string(job.Result)},
