@@ -71,7 +71,7 @@ func (m model) finalFailuresAreReported() {
 			reports := filter(p.reportedBy, func(other int) bool { return other == hostID })
 			failures := filter(p.holds, func(h *hold) bool {
 				isUnconfirmed := h.outcome == "" || h.outcome == core.OutcomeReleased
-				mayHaveFailed := isUnconfirmed && m.mayBeRedelivered(h) != "" // The report precedes the confirmation.
+				mayHaveFailed := isUnconfirmed && m.mayBeRedelivered(h) != ""     // The report precedes the confirmation.
 				mayHaveFailed = mayHaveFailed || h.reason == core.ReasonCancelled // It also precedes a late cancellation.
 				return h.host == hostID && (h.hasFailedForGood() || mayHaveFailed)
 			})

@@ -49,8 +49,8 @@ func TestAnOrderThatTheUserAskedForIsStrictByDefault(t *testing.T) {
 	t.Parallel()
 	opts := config.Options{Transports: transport.Set{redis.Transport(), kafka.Transport()}}
 	for keys, want := range map[string]core.RetryOrder{
-		"transport: r":                "",
-		"transport: r, ordering: key": core.RetryStrict,
+		"transport: r":                                      "",
+		"transport: r, ordering: key":                       core.RetryStrict,
 		"transport: r, ordering: key, retry_order: relaxed": core.RetryRelaxed,
 
 		"transport: k, format: raw":                                  "",

@@ -39,13 +39,13 @@ func setEnvironment(t *testing.T, prefix, settings string) {
 
 func TestEndpointWithoutAScheme(t *testing.T) {
 	for settings, want := range map[string]string{
-		"":                                      "http://localhost:4318",
-		"CERTIFICATE=ca.pem":                    "https://localhost:4318",
-		"PROTOCOL=grpc":                         "http://localhost:4317",
-		"PROTOCOL=grpc INSECURE=false":          "https://localhost:4317",
-		"PROTOCOL=grpc TRACES_ENDPOINT=[::1]:1": "http://[::1]:1",
-		"PROTOCOL=grpc ENDPOINT=otel:4317":      "https://otel:4317",
-		"PROTOCOL=grpc ENDPOINT=http://otel":    "http://otel",
+		"":                                               "http://localhost:4318",
+		"CERTIFICATE=ca.pem":                             "https://localhost:4318",
+		"PROTOCOL=grpc":                                  "http://localhost:4317",
+		"PROTOCOL=grpc INSECURE=false":                   "https://localhost:4317",
+		"PROTOCOL=grpc TRACES_ENDPOINT=[::1]:1":          "http://[::1]:1",
+		"PROTOCOL=grpc ENDPOINT=otel:4317":               "https://otel:4317",
+		"PROTOCOL=grpc ENDPOINT=http://otel":             "http://otel",
 		"PROTOCOL=grpc ENDPOINT=otel:4317 INSECURE=true": "http://otel:4317",
 	} {
 		setEnvironment(t, "OTEL_EXPORTER_OTLP_", settings)
