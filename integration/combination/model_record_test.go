@@ -55,7 +55,7 @@ func (m model) recordMatchesRuns(publishes []*publish) {
 }
 
 func (m model) shownBy(record tracking.Job) *publish {
-	job, err := core.Decode(fmt.Appendf(nil, `{"jobType":%q,"payload":%s,"meta":%s}`, record.Type, record.Payload, record.Meta))
+	job, err := core.Decode(fmt.Appendf(nil, `{"jobType":%q,"payload":%s,"meta":%s}`, record.Type, string(record.Payload), string(record.Meta)))
 	if err != nil {
 		return nil
 	}

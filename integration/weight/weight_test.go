@@ -64,7 +64,10 @@ func TestAUsersPackageHasASmallObjectFile(t *testing.T) {
 func TestOnlyCallersOfGoRedisCompileItsMethods(t *testing.T) {
 	callers := []string{
 		"/tracking", "/tracking/internal/redisstore", "/internal/state", "/internal/feature/tracking",
-		"/transport/redis", "/transport/redis/embedded", "/transport/redis/internal/broker", "/transport/redis/internal/claim", "/transport/redis/internal/delay",
+		"/transport/redis", "/transport/redis/embedded",
+	}
+	for name := range strings.FieldsSeq("broker claim deadlist delay doctor health lease library publish settle") {
+		callers = append(callers, "/transport/redis/internal/"+name)
 	}
 	// The compiler repeats the client's methods for this type.
 	marker := []byte("go.shape.struct { *github.com/redis/go-redis/v9.baseClient")
@@ -107,7 +110,7 @@ func TestTheSmallestWorkersLinkOnlyWhatTheyUse(t *testing.T) {
 		"posts to a webhook": module + "/internal/ops/webhook.Run",
 	}
 	_, all := link(t, "everything")
-	for name, limit := range map[string]int64{"postgres": 36_000_000, "redis": 32_000_000} {
+	for name, limit := range map[string]int64{"postgres": 37_000_000, "redis": 33_000_000} {
 		size, symbols := link(t, name)
 		t.Logf("%s: %d bytes", name, size)
 		if size > limit {

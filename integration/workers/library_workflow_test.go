@@ -88,7 +88,7 @@ func (c workflowClient) expectSteps(id string, wants map[string]string) {
 		var page model.StepPage
 		c.rest(c.t, "GET", "/workflows/"+c.language.Name+id+"/steps?results=true&name="+url.QueryEscape(name), "", &page)
 		step := page.Steps[0]
-		contains(c.t, fmt.Sprintf("%s: %s %s %s%s", name, step.State, step.Needs, step.Result, step.Error), strings.ReplaceAll(want, "LANG", c.language.Name))
+		contains(c.t, fmt.Sprintf("%s: %s %s %s%s", name, step.State, step.Needs, string(step.Result), step.Error), strings.ReplaceAll(want, "LANG", c.language.Name))
 	}
 }
 

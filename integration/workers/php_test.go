@@ -150,7 +150,7 @@ func TestPHPBulkHandler(t *testing.T) {
 				return job.State.Finished()
 			})
 			cause, _, _ := strings.Cut(job.Error, ":")
-			outcomes = append(outcomes, fmt.Sprintf("%s %s%s", job.State, job.Result, cause))
+			outcomes = append(outcomes, fmt.Sprintf("%s %s%s", job.State, string(job.Result), cause))
 		}
 		return outcomes
 	}

@@ -16,7 +16,7 @@ VALUES: dict[str, object] = {
     "long": 1798151019027,
     "negative": -1798151019027,
     "decimal": decimal.Decimal("3.14"),
-    "time": datetime.datetime.fromtimestamp(1798151019, datetime.timezone.utc),
+    "time": datetime.datetime.fromtimestamp(1798151019, datetime.UTC),
     "null": None,
     "array": [1798151019027, "a"],
     "table": {"ts": 1798151019027},

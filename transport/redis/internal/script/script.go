@@ -80,7 +80,7 @@ func Source(names ...string) (joined string) {
 
 // Preload caches a worker's scripts, so that compiling them delays no job. A failure is
 // harmless because of the fallback to EVAL.
-func Preload(ctx context.Context, c goredis.Cmdable) {
+func Preload(ctx context.Context, c goredis.Scripter) {
 	for _, s := range []*goredis.Script{Renew, Claim, Settle, Promote, Recover} {
 		if s.Load(ctx, c).Err() != nil {
 			return
@@ -89,7 +89,7 @@ func Preload(ctx context.Context, c goredis.Cmdable) {
 }
 
 // RemoveDead runs remove_dead.lua in the form that the server can compile.
-func RemoveDead(ctx context.Context, c goredis.Cmdable, keys []string, args ...any) (string, error) {
+func RemoveDead(ctx context.Context, c goredis.Scripter, keys []string, args ...any) (string, error) {
 	codes, err := removeDead.Run(ctx, c, keys, args...).Text()
 	if goredis.HasErrorPrefix(err, "Error compiling script") {
 		return removeDeadNoFlags.Run(ctx, c, keys, args...).Text()
