@@ -92,12 +92,16 @@ func (r *workflowRunner) cancelAndRetry(ctx context.Context, n int) error {
 
 func awaitNoKey(ctx context.Context, rdb *redis.Client, pattern string) error {
 	for {
-		keys := rdb.Scan(ctx, 0, pattern, 100).Iterator()
-		if !keys.Next(ctx) {
-			return keys.Err()
+		scan := rdb.Scan(ctx, 0, pattern, 100).Iterator()
+		var left string
+		for left = range scan.Vals(ctx) {
+			break
+		}
+		if left == "" {
+			return scan.Err()
 		}
 		if err := sleep(ctx, 200*time.Millisecond); err != nil {
-			return fmt.Errorf("key %s is left: %w", keys.Val(), err)
+			return fmt.Errorf("key %s is left: %w", left, err)
 		}
 	}
 }

@@ -228,11 +228,8 @@ func readContents(t *testing.T, client *redis.Client, queue string) Contents {
 // Keys returns the keys that match a pattern.
 func Keys(t *testing.T, client *redis.Client, pattern string) []string {
 	t.Helper()
-	var found []string
 	scan := client.Scan(t.Context(), 0, pattern, 1000).Iterator()
-	for scan.Next(t.Context()) {
-		found = append(found, scan.Val())
-	}
+	found := slices.Collect(scan.Vals(t.Context()))
 	if err := scan.Err(); err != nil {
 		t.Fatalf("scan %s: %v", pattern, err)
 	}

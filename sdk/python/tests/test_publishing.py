@@ -108,9 +108,8 @@ class RefusalTest(unittest.TestCase):
         for fields, cause in cases:
             for publisher in publishers:
                 with self.subTest(cause), self.assertRaisesRegex(ValueError, cause):
-                    publisher.publish_batch(
-                        [NewJob("t"), NewJob(**{"type": "t"} | fields)]
-                    )
+                    arguments: dict[str, Any] = {"type": "t", **fields}
+                    publisher.publish_batch([NewJob("t"), NewJob(**arguments)])
 
     def test_redis_queue_refuses_the_options_that_need_a_host(self) -> None:
         for job, cause in [
