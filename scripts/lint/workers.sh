@@ -74,7 +74,8 @@ nest=integration/frameworks/testdata/bullmq
 mkdir "$project/nest"
 ln -s "$(scripts/node-packages.sh $nest/nest11)" "$project/nest/node_modules"
 cp -r sdk/node "$project/nest/library"
-check_js --declaration --emitDeclarationOnly --outDir "$project/types" "$project"/nest/library/{index.js,lib/nestjs/index.js}
+# FakeClient marks its overrides as internal, so that they keep the signatures of Client.
+check_js --declaration --stripInternal --emitDeclarationOnly --outDir "$project/types" "$project"/nest/library/{index.js,lib/nestjs/index.js}
 check_js --noEmit "$project/nest/library/lib/nestjs/cli.cjs"
 cp sdk/node/lib/nestjs/worker-host.d.cts "$project/types/lib/nestjs"
 # These files are not exported.

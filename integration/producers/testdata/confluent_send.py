@@ -100,7 +100,8 @@ def serialize(
         kind = operator.attrgetter(part["message"])(generated(file))
         data = json_format.ParseDict(data, kind())
         serializer = ProtobufSerializer(kind, registry, config)
-    return serializer(data, context)
+    encoded: bytes | None = serializer(data, context)
+    return encoded
 
 
 def records(registry: SchemaRegistryClient, topic: str) -> Iterator[Record]:

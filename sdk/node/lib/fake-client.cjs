@@ -51,13 +51,13 @@ class FakeClient extends Client {
     this.#worker = worker;
   }
 
-  /** @type {Client["publish"]} */
+  /** @type {Client["publish"]} @internal */
   async publish(job) {
     const [ref] = await this.publishBatch([job]);
     return ref;
   }
 
-  /** @type {Client["publishBatch"]} */
+  /** @type {Client["publishBatch"]} @internal */
   async publishBatch(jobs) {
     const checked = Array.from(jobs, (job) => ({ job, envelope: new Envelope(job) }));
     if (this.error) throw this.error;
@@ -68,24 +68,24 @@ class FakeClient extends Client {
     });
   }
 
-  /** @type {Client["get"]} */
+  /** @type {Client["get"]} @internal */
   async get(job) {
     return { ...find(this.#jobs, "job", job.id) };
   }
 
-  /** @type {Client["cancel"]} */
+  /** @type {Client["cancel"]} @internal */
   async cancel(job) {
     Object.assign(this.#unfinished(job), { state: "discarded", reason: "cancelled" });
   }
 
-  /** @type {Client["reschedule"]} */
+  /** @type {Client["reschedule"]} @internal */
   async reschedule(job, time) {
     const { at, delay_ms: delayMs = 0 } = timeChange(time);
     const due = at ?? new Date(Date.now() + delayMs);
     Object.assign(this.#unfinished(job), { state: due > new Date() ? "delayed" : "inactive", run_at: due.toISOString() });
   }
 
-  /** @type {Client["wait"]} */
+  /** @type {Client["wait"]} @internal */
   async wait(job, _options) {
     const record = find(this.#jobs, "job", job.id);
     if (this.#worker && !finishedStates.includes(record.state)) {
@@ -97,7 +97,7 @@ class FakeClient extends Client {
     return resultOf(record);
   }
 
-  /** @type {Client["submitWorkflow"]} */
+  /** @type {Client["submitWorkflow"]} @internal */
   async submitWorkflow(steps, { id = newId(), name } = {}) {
     const document = copySteps(steps);
     if (this.error) throw this.error;
@@ -108,7 +108,7 @@ class FakeClient extends Client {
     return id;
   }
 
-  /** @type {Client["getWorkflow"]} */
+  /** @type {Client["getWorkflow"]} @internal */
   async getWorkflow(id) {
     /** @type {Record<string, number>} */
     const counts = { waiting: 0 };
@@ -119,13 +119,13 @@ class FakeClient extends Client {
     return { ...find(this.#workflows, "workflow", id), counts };
   }
 
-  /** @type {Client["waitWorkflow"]} */
+  /** @type {Client["waitWorkflow"]} @internal */
   async waitWorkflow(id, _options) {
     const status = await this.getWorkflow(id);
     throw status.state === "running" ? new WaitTimeout(`workflow ${id} is still running`) : new WorkflowFailed(status);
   }
 
-  /** @type {Client["workflowSteps"]} */
+  /** @type {Client["workflowSteps"]} @internal */
   async *workflowSteps(id, { name, neededBy, state, process, type } = {}) {
     const steps = find(this.workflows, "workflow", id);
     for (const [own, definition] of steps) {
@@ -135,30 +135,30 @@ class FakeClient extends Client {
     }
   }
 
-  /** @type {Client["addSteps"]} */
+  /** @type {Client["addSteps"]} @internal */
   async addSteps(id, parent, steps) {
     const stored = find(this.workflows, "workflow", id);
     find(stored, "step", parent);
     for (const [name, step] of copySteps(steps, stored)) stored.set(name, step);
   }
 
-  /** @type {Client["signalWorkflow"]} */
+  /** @type {Client["signalWorkflow"]} @internal */
   async signalWorkflow(id, step, options = {}) {
     return this.#signal(id, step, approval(options));
   }
 
-  /** @type {Client["rejectStep"]} */
+  /** @type {Client["rejectStep"]} @internal */
   async rejectStep(id, step, reason, options = {}) {
     return this.#signal(id, step, rejection(reason, options));
   }
 
-  /** @type {Client["cancelWorkflow"]} */
+  /** @type {Client["cancelWorkflow"]} @internal */
   async cancelWorkflow(id, _options) {
     find(this.#workflows, "workflow", id).state = "cancelled";
     return await this.getWorkflow(id);
   }
 
-  /** @type {Client["retryWorkflow"]} */
+  /** @type {Client["retryWorkflow"]} @internal */
   async retryWorkflow(id) {
     find(this.#workflows, "workflow", id).state = "running";
     for (const name of this.signals.get(id)?.keys() ?? []) {
@@ -167,13 +167,13 @@ class FakeClient extends Client {
     return await this.getWorkflow(id);
   }
 
-  /** @type {Client["createSchedule"]} */
+  /** @type {Client["createSchedule"]} @internal */
   async createSchedule(schedule) {
     if (this.#schedules.has(schedule.name)) throw new ApiError(409, { detail: `schedule ${schedule.name} exists` });
     return await this.saveSchedule(schedule);
   }
 
-  /** @type {Client["saveSchedule"]} */
+  /** @type {Client["saveSchedule"]} @internal */
   async saveSchedule(schedule) {
     if (!schedule.cron === !schedule.every) throw new ApiError(400, { detail: "a schedule needs either cron or every" });
     const paused = this.#schedules.get(schedule.name)?.paused ?? false;
@@ -181,35 +181,35 @@ class FakeClient extends Client {
     return await this.getSchedule(schedule.name);
   }
 
-  /** @type {Client["getSchedule"]} */
+  /** @type {Client["getSchedule"]} @internal */
   async getSchedule(name) {
     return { ...find(this.#schedules, "schedule", name) };
   }
 
-  /** @type {Client["schedules"]} */
+  /** @type {Client["schedules"]} @internal */
   async *schedules(query = {}) {
     yield* [...this.#schedules.values()].filter((schedule) => matches(schedule, query));
   }
 
-  /** @type {Client["pauseSchedule"]} */
+  /** @type {Client["pauseSchedule"]} @internal */
   async pauseSchedule(name) {
     find(this.#schedules, "schedule", name).paused = true;
     return await this.getSchedule(name);
   }
 
-  /** @type {Client["resumeSchedule"]} */
+  /** @type {Client["resumeSchedule"]} @internal */
   async resumeSchedule(name) {
     find(this.#schedules, "schedule", name).paused = false;
     return await this.getSchedule(name);
   }
 
-  /** @type {Client["runSchedule"]} */
+  /** @type {Client["runSchedule"]} @internal */
   async runSchedule(name) {
     const { type, process, payload, meta } = find(this.#schedules, "schedule", name);
     return await this.publish({ type, process, payload, meta });
   }
 
-  /** @type {Client["deleteSchedule"]} */
+  /** @type {Client["deleteSchedule"]} @internal */
   async deleteSchedule(name) {
     find(this.#schedules, "schedule", name);
     this.#schedules.delete(name);
