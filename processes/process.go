@@ -119,7 +119,7 @@ func (p *process) run(ctx context.Context) {
 		p.beginDrain()
 	})
 	if len(p.view.Types()) == 0 {
-		p.logger.Warn("process.no_handlers", "fix", "register handlers: otherwise every job is dead-lettered as unregistered")
+		p.logger.Warn("process.no_handlers", "fix", "register handlers: otherwise no job of this process runs")
 	}
 	hooked := p.spec.Isolation != IsolationOS // otherwise the children run the hooks
 	if !hooked || p.hookInit(ctx) {

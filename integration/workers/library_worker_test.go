@@ -52,7 +52,7 @@ func (a *app) testResults(t *testing.T) {
 		{"route.x", `{}`, "complete", 1, "short"},
 		{"route.a.x", `{}`, "complete", 1, "long"},
 		{"route.a.b", `{}`, "complete", 1, "exact"},
-		{"routex", `{}`, "dead", 1, "no handler for job type routex"},
+		{"routex", `{}`, "dead", 2, "no handler for job type routex"}, // It waits once for a deploy.
 		{"async", `{}`, "complete", 2, "awaited"},
 		{"throw", `["Retry"]`, "failed", 1, "chosen"},
 		{"throw", `["Defer"]`, "delayed", 1, "chosen"},
