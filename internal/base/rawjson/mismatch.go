@@ -32,7 +32,8 @@ func structFields(path string, t reflect.Type) string {
 		if t.Kind() != reflect.Struct {
 			break
 		}
-		if t = memberType(t, name); t == nil {
+		t = memberType(t, name)
+		if t == nil {
 			break
 		}
 		fields = append(fields, name)
