@@ -84,7 +84,7 @@ func TestLibrariesResumeAfterAFailureAndAReload(t *testing.T) {
 		l := newLibraryImportLab(t, language)
 		l.Edit("admin: {", "admin: {token: "+token+", ")
 		host := l.Work()
-		api := &app{url: "http://" + host.AdminAddr()}
+		api := &app{url: "http://" + host.AdminAddr(), token: token}
 		failing := l.Publish(`--payload={"import":{"rows":8,"ms":0,"fail":[3,5],"wait":true}}`)
 		l.AwaitState("dead", failing)
 		l.WantEachRowOnce(failing)

@@ -90,6 +90,7 @@ type app struct {
 	lab      *e2e.Lab
 	host     *e2e.Program
 	url      string
+	token    string
 }
 
 func startApp(t *testing.T, language scaffold.Language, dir, worker string) *app {
@@ -99,7 +100,7 @@ func startApp(t *testing.T, language scaffold.Language, dir, worker string) *app
 	lab.Dir = dir
 	host := lab.Start(e2e.Stock, nil, "run", "--all")
 	e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusOK, patience)
-	return &app{language, lab, host, "http://" + host.AdminAddr()}
+	return &app{language, lab, host, "http://" + host.AdminAddr(), token}
 }
 
 // rest calls the API without a library.
@@ -107,7 +108,7 @@ func (a *app) rest(t *testing.T, method, path, body string, reply any) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, a.url+"/api/v1"+path, strings.NewReader(body))
 	testenv.Must(t, err)
-	request.Header.Set("Authorization", "Bearer "+token)
+	request.Header.Set("Authorization", "Bearer "+a.token)
 	request.Header.Set("Content-Type", "application/json")
 	response, err := http.DefaultClient.Do(request)
 	testenv.Must(t, err)
@@ -140,7 +141,7 @@ func TestInitWritesAProjectThatRunsWithoutARegistry(t *testing.T) {
 		host := lab.Start(e2e.Stock, []string{"CONSUMER_LISTEN=127.0.0.1:0"}, "run", "--all", "--embedded")
 		contains(t, execute(t, lab.Dir, "", "env", "CONSUMER_URL=http://"+host.AdminAddr(), language.Program, script), "closed order 7")
 
-		api := &app{url: "http://" + host.AdminAddr()}
+		api := &app{url: "http://" + host.AdminAddr(), token: e2e.MadeToken()}
 		var workflow struct{ State string }
 		const step = `"type":"order.close","payload":{"id":7}`
 		api.rest(t, "POST", "/workflows", `{"id":"w","steps":{"a":{`+step+`},"b":{`+step+`,"needs":["a"]}}}`, &workflow)

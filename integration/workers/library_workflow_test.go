@@ -65,7 +65,7 @@ func TestWorkflowsInTheLibraries(t *testing.T) {
 			"AWorkerBehindAWrapperRefusesASave":         workflowClient.testSaveBehindAWrapper,
 		} {
 			t.Run(language.Name+"/"+name, func(t *testing.T) {
-				test(workflowClient{&app{language, lab, host, "http://" + host.AdminAddr()}, t})
+				test(workflowClient{&app{language, lab, host, "http://" + host.AdminAddr(), e2e.MadeToken()}, t})
 			})
 		}
 	}

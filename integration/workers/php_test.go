@@ -41,7 +41,7 @@ func startPHPApplication(t *testing.T, dir, process, port, settings string) *app
 	lab.Dir = dir
 	host := lab.Start(e2e.Stock, nil, "run", "--all")
 	e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusOK, patience)
-	return &app{language: php, lab: lab, host: host, url: "http://" + host.AdminAddr()}
+	return &app{language: php, lab: lab, host: host, url: "http://" + host.AdminAddr(), token: token}
 }
 
 // startPHPShop is startPHPApplication with a table of orders that holds the order 0. The host does not replace a

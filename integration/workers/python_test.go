@@ -45,7 +45,7 @@ func startPython(t *testing.T, script, workerSettings string, edits ...string) *
 	lab.Dir = dir
 	host := lab.Start(e2e.Stock, nil, "run", "--all")
 	e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusOK, patience)
-	return &app{language: scaffold.Language{Name: "python"}, lab: lab, host: host, url: "http://" + host.AdminAddr()}
+	return &app{language: scaffold.Language{Name: "python"}, lab: lab, host: host, url: "http://" + host.AdminAddr(), token: token}
 }
 
 // submit publishes a job, given as the members of its JSON object, and returns its id.
