@@ -67,9 +67,9 @@ func (m model) priorityHoldsWithinLimits() {
 		passed := filter(m.runs, func(r *run) bool {
 			return sharesLimit(first, r, true) && m.levelOf(r.publish) > m.levelOf(p) && r.Start.After(from) && r.Start.Before(first.Start)
 		})
-		// A job gives up its turn when its check for cancellation fails. On a flaky store, the checks of others pass.
-		isUnchecked := m.isFaulty(from, first.Start, trackingStore)
-		reason := cmp.Or(firstExcuse(p.holdsBy(first.Start), m.mayBeRedelivered), excuseIf(isUnchecked, "the tracking store failed while it waited"))
+		// A job gives up its turn when its check for cancellation or its request for a permit fails. On a flaky store, those of others pass.
+		isUnchecked := m.isFaulty(from, first.Start, trackingStore) || m.isFaulty(from, first.Start, stateStore)
+		reason := cmp.Or(firstExcuse(p.holdsBy(first.Start), m.mayBeRedelivered), excuseIf(isUnchecked, "a store failed while it waited"))
 		// Behind a breaker the job does not ask for a permit, and any host may probe. So its turn begins again.
 		turns := 1 + len(filter(p.breakerWaits, first.Start.After))
 		m.expectUnless(reason, p, len(passed) <= turns*2*m.limit*m.hosts, "%s waited until %s for %d less urgent jobs", p, m.clock(first.Start), len(passed))
