@@ -21,13 +21,15 @@ func TestCallersWhoRetryDoNotPileUpBehindAFrozenBroker(t *testing.T) {
 	for name, start := range e2e.PrivateBrokers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			retryThroughAFreeze(t, start(t))
+			// Kafka's client fails a whole partition with one record, so the driver keeps a record for a second after its caller has left.
+			lingers := map[string]time.Duration{"Kafka": time.Second}[name]
+			retryThroughAFreeze(t, start(t), lingers)
 		})
 	}
 }
 
 // retryThroughAFreeze has callers who each publish one job, and try again with its id after every error.
-func retryThroughAFreeze(t *testing.T, b e2e.Private) {
+func retryThroughAFreeze(t *testing.T, b e2e.Private, lingers time.Duration) {
 	const callers, deadline, freeze = 32, 200 * time.Millisecond, 8 * time.Second
 	lab := e2e.NewLab(t, b, strings.Replace(e2e.PlayConfig, "REPLICAS", "1", 1))
 	client, err := consumer.LoadClient(lab.ConfigFile, all.Transports())
@@ -78,7 +80,7 @@ func retryThroughAFreeze(t *testing.T, b e2e.Private) {
 	total := strings.Count(stored, "caller-")
 	t.Logf("%d jobs are stored as %d", callers, total)
 	// A caller has at most one call on a connection when the broker freezes, and one when the broker is still catching up.
-	if total > 3*callers {
+	if total > (3+int(lingers/deadline))*callers {
 		t.Errorf("%d jobs are stored as %d", callers, total)
 	}
 }

@@ -71,7 +71,7 @@ func (s *secrets) deliver() {
 // postJob returns the status and the body of a publish through the REST API.
 func postJob(address, id, payload string) (int, string) {
 	body := fmt.Sprintf(`{"id":%q,"process":"play","type":"play.job","payload":%s}`, id, payload)
-	client := http.Client{Timeout: 2 * time.Minute}
+	client := http.Client{Transport: e2e.SignedIn.Transport, Timeout: 2 * time.Minute}
 	response, err := client.Post("http://"+address+"/api/v1/jobs", "application/json", strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error()
