@@ -196,9 +196,11 @@ func TestCallersWhoLeaveBeforeThereIsAConnectionAreNeitherKeptNorSent(t *testing
 			cancel()
 			s.wantResult(t, unsentError{context.DeadlineExceeded}, "a", "b", "c")
 		}
+		s.groupCommit.mu.Lock()
 		if len(s.waiting) > 0 {
 			t.Errorf("%d callers are kept", len(s.waiting))
 		}
+		s.groupCommit.mu.Unlock()
 		time.Sleep(time.Minute)
 		s.want(t)
 	})
