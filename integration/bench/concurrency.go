@@ -32,7 +32,7 @@ func concurrencyFamily() family {
 		contenders: []contender{
 			featureSet{}.contender(plainWorker, "consumer.Worker with metrics and logs"),
 			limitedTo(1_000_000, "meta.tenantId").contender(oneKey, "with a concurrency limit by tenant that is never reached"),
-			limitedTo(2, "meta.idempotencyKey").contender(manyKeys, "with a concurrency limit for which every job has its own key"),
+			limitedTo(2, "meta.correlationKey").contender(manyKeys, "with a concurrency limit for which every job has its own key"),
 			limitedTo(fullKeyLimit, "meta.tenantId").contender(reached, "with 5 jobs at once per tenant"),
 		},
 		rows: []row{

@@ -154,7 +154,7 @@ func publishOrdersTo(ctx context.Context, client *consumer.Client, queue string,
 			tenant = "t2"
 		}
 		requests[i] = consumer.Request{Type: jobType, Payload: payload, Options: []consumer.PublishOption{
-			consumer.Meta("tenantId", tenant), consumer.Meta("idempotencyKey", fmt.Sprintf("order:%d:paid", payload.OrderID)),
+			consumer.Meta("tenantId", tenant), consumer.Meta("correlationKey", fmt.Sprintf("order:%d:paid", payload.OrderID)),
 		}}
 	}
 	_, err := client.PublishBatch(ctx, queue, requests)
@@ -166,7 +166,7 @@ func submitOrders(ctx context.Context, client *consumer.Client, batch []orderPai
 	steps := make([]consumer.Steps, len(batch))
 	for i, payload := range batch {
 		steps[i] = consumer.Step(strconv.Itoa(i), queue, jobType, payload,
-			consumer.Meta("tenantId", "t1"), consumer.Meta("idempotencyKey", fmt.Sprintf("order:%d:paid", payload.OrderID)))
+			consumer.Meta("tenantId", "t1"), consumer.Meta("correlationKey", fmt.Sprintf("order:%d:paid", payload.OrderID)))
 	}
 	_, err := client.SubmitWorkflow(ctx, consumer.Workflow{Steps: consumer.Batch(steps...)})
 	return err

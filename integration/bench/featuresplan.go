@@ -40,7 +40,7 @@ func featuresFamily() family {
 			featureSet{queue: consumer.QueueConfig{RateLimit: unreached}}.contender(limited, "with a rate limit by tenant that is never reached"),
 			fixedWindow(windowed),
 			featureSet{queue: consumer.QueueConfig{StopOnOutage: true}}.contender(stopping, "with stop_on_outage"),
-			limitedTo(2, "meta.idempotencyKey").contender(keyed, "with a concurrency limit for which every job has its own key"),
+			limitedTo(2, "meta.correlationKey").contender(keyed, "with a concurrency limit for which every job has its own key"),
 			featureSet{tracked: true, queue: consumer.QueueConfig{IdempotencyTTL: time.Hour, RateLimit: unreached}}.contender(all, "with all three"),
 			featureSet{queue: consumer.QueueConfig{RateLimit: reached}}.contender(throttled, "with 10 jobs a second per tenant"),
 		},

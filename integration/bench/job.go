@@ -38,7 +38,7 @@ type envelope struct {
 
 type meta struct {
 	TenantID       string `json:"tenantId"`
-	IdempotencyKey string `json:"idempotencyKey"`
+	CorrelationKey string `json:"correlationKey"`
 }
 
 func newOrder(n int) orderPaid {
@@ -74,7 +74,7 @@ func encodeJob(p orderPaid) []byte {
 	body, err := json.Marshal(envelope{
 		V: 1, ID: fmt.Sprintf("job_20260712153000_%012x", p.OrderID), Type: jobType,
 		Payload: p,
-		Meta:    meta{TenantID: "t1", IdempotencyKey: fmt.Sprintf("order:%d:paid", p.OrderID)},
+		Meta:    meta{TenantID: "t1", CorrelationKey: fmt.Sprintf("order:%d:paid", p.OrderID)},
 		Attempt: 1, MaxAttempts: 5, CreatedAt: time.Now().Unix(),
 	})
 	if err != nil {

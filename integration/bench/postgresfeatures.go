@@ -19,7 +19,7 @@ import (
 const withIdempotency, withConcurrencyKey, withFinish = "idempotency", "concurrency key", "FinishInTx"
 
 func postgresFeatures() []contender {
-	perJob := consumer.ConcurrencyLimit{Limit: 1, By: "meta.idempotencyKey"}
+	perJob := consumer.ConcurrencyLimit{Limit: 1, By: "meta.correlationKey"}
 	return []contender{
 		postgresWorker(withIdempotency, "an idempotency key for each job", consumer.QueueConfig{IdempotencyTTL: time.Hour}, false),
 		postgresWorker(withConcurrencyKey, "a concurrency limit with a key for each job", consumer.QueueConfig{ConcurrencyLimit: perJob}, false),
