@@ -93,7 +93,8 @@ func runOwnTests(project nestProject) {
 	defer server.Stop()
 	app := project.deployAs("e2e", "REDIS_PORT="+port(server.Addr))
 	const config = `{"roots": ["dist"], "testRegex": "e2e-spec.js$", "transform": {}, "testTimeout": 60000, "cacheDirectory": "cache"}`
-	jest := app.lab.StartShell(app.env, "exec ../node_modules/.bin/jest --runInBand --config='"+config+"'")
+	// Without the flag, Jest cannot load the ES modules of Nest 12.
+	jest := app.lab.StartShell(app.env, "exec node --experimental-vm-modules ../node_modules/.bin/jest --runInBand --config='"+config+"'")
 	code := jest.Wait(2 * Patience)
 	if code != 0 {
 		project.t.Errorf("the application's own tests fail:\n%s", jest.Stderr.String())

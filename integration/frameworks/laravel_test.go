@@ -73,7 +73,7 @@ func TestLaravelAcceptance(t *testing.T) {
 // start runs a host with the processes app and default. Its retry policy allows three attempts, an hour apart, so
 // that any other number or delay is Laravel's. The process spare has the attempts that the manual advises.
 func (l laravel) start() *e2e.Program {
-	l.Lab.Edit("processes:\n", "processes:\n  default: {transport: broker, queue: default, retry: {max_attempts: 3, base_delay: 1h}}\n")
+	l.Lab.Edit("processes:\n", "processes:\n  default: {transport: broker, queue: default, unregistered: dead, retry: {max_attempts: 3, base_delay: 1h}}\n")
 	l.Lab.Edit("processes:\n", "processes:\n  spare: {transport: broker, queue: spare, handler_timeout: 5s, retry: {max_attempts: 100}}\n")
 	l.StartWeb()
 	return l.StartHost()

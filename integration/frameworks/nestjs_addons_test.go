@@ -12,8 +12,10 @@ const (
 Sentry.init();`
 
 	startOpenTelemetry = `import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-http";
-import { BatchSpanProcessor, NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
-new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(new OTLPTraceExporter({ url: process.env.SPANS_URL }))] }).register();`
+import { trace } from "@opentelemetry/api";
+import { BatchSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
+const exporter = new OTLPTraceExporter({ url: process.env.SPANS_URL });
+trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new BatchSpanProcessor({ exporter })] }));`
 
 	tryBullMQAddOns = `import { BullMQAdapter } from "@bull-board/api/bullMQAdapter";
 import { BullMQOtel } from "bullmq-otel";
