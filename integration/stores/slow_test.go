@@ -56,7 +56,7 @@ func TestCancelledAndPostponedJobsStayAwayWhileTheStoreIsSlow(t *testing.T) {
 		t.Run(delay.String(), func(t *testing.T) {
 			t.Parallel()
 			l, proxy := newLabWithDistantRecords(t, e2e.LongSessions(e2e.Open(t, "Kafka")))
-			l.Edit("tracking: {", "tracking: {on_outage: "+onOutage+", ")
+			l.Edit("\ntracking: {", "\ntracking: {on_outage: "+onOutage+", ")
 			var cancelled, postponed []string
 			for range 20 {
 				cancelled = append(cancelled, l.Publish("--delay=30s"))
