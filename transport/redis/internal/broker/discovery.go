@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -83,28 +84,39 @@ func (c *cluster) sendToLiveNode(ctx context.Context, cmds []goredis.Cmder, _ go
 	return err
 }
 
+// errUseSlots makes go-redis fall back from CLUSTER SHARDS, which the documented ACL does not grant, to CLUSTER SLOTS.
+var errUseSlots = errors.New("the driver reads the slot map with CLUSTER SLOTS")
+
 // askSeedsToo returns a hook for the node at own of a ClusterClient. go-redis asks one node at a time
 // for the slot map, so a silent one would use up the deadline of the command that needs the map.
 func (e *Endpoint) askSeedsToo(own string) hook {
 	others := slices.DeleteFunc(slices.Clone(e.Hosts), func(addr string) bool { return addr == own })
 	addrs := append([]string{own}, others...)
 	return func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
-		cmd, isSlots := cmds[0].(*goredis.ClusterSlotsCmd)
-		if !isSlots || len(cmds) > 1 {
+		if len(cmds) > 1 {
 			return send(ctx, cmds)
 		}
-		answer := askForSlots(ctx, addrs, func(ctx context.Context, addr string) *goredis.ClusterSlotsCmd {
+		ask := func(ctx context.Context, addr string) *goredis.ClusterSlotsCmd {
 			if addr != own {
 				return e.readSlots(ctx, addr)
 			}
 			// A late reply must not change the caller's command.
-			copied := goredis.NewClusterSlotsCmd(ctx, cmd.Args()...)
+			copied := goredis.NewClusterSlotsCmd(ctx, "cluster", "slots")
 			_ = send(ctx, []goredis.Cmder{copied})
 			return copied
-		})
-		cmd.SetVal(answer.slots)
-		cmd.SetErr(answer.err)
-		return answer.err
+		}
+		switch cmd := cmds[0].(type) {
+		case *goredis.ClusterShardsCmd:
+			// If both commands fail, go-redis reports this one's error, which must therefore be the real one.
+			cmd.SetErr(cmp.Or(askForSlots(ctx, addrs, ask).err, errUseSlots))
+		case *goredis.ClusterSlotsCmd:
+			answer := askForSlots(ctx, addrs, ask)
+			cmd.SetVal(answer.slots)
+			cmd.SetErr(answer.err)
+		default:
+			return send(ctx, cmds)
+		}
+		return cmds[0].Err()
 	}
 }
 
