@@ -88,7 +88,7 @@ func TestWatchedStatsTellTheRateOfARunningHost(t *testing.T) {
 	l := e2e.NewRedisPlay(t, "1")
 	p := l.Start(e2e.Stock, nil, "stats", "--watch", "--interval=200ms")
 	e2e.Eventually(t, 10*time.Second, "a first look", func() bool { return strings.Contains(p.Stdout.String(), "ready=0") })
-	l.Push("play", "play.job", 0, 400, func(int) string { return `{"ms":20}` })
+	l.Push("play", "play.job", 0, 4000, func(int) string { return `{"ms":20}` }) // The drain must outlast two samples.
 	worker := l.StartPlay()
 	rate := regexp.MustCompile(`rate=[1-9]`)
 	e2e.Eventually(t, 20*time.Second, "a rate", func() bool { return rate.MatchString(p.Stdout.String()) })
