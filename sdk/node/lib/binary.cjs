@@ -54,7 +54,8 @@ function warnIfOlder(path) {
   const own = JSON.parse(readFileSync(join(__dirname, "../package.json"), "utf8")).version;
   const found = spawnSync(path, ["version"], { encoding: "utf8" }).stdout?.match(release)?.[1];
   if (found && sortKey(found).localeCompare(sortKey(own), "en", { numeric: true }) < 0) {
-    process.emitWarning(`${path} has version ${found}, but this library needs ${own} or later`);
+    // emitWarning prints a tick later, by when the launcher has replaced this process.
+    console.error(`warning: ${path} has version ${found}, but this library needs ${own} or later`);
   }
 }
 
