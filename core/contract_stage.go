@@ -31,6 +31,9 @@ type Stage struct {
 	// After an error all the jobs wait and the process is not ready. An idle engine calls
 	// Admit without tickets as a health check.
 	Admit func(context.Context, []*Ticket) error
+	// Begin is the last check of an admitted job, just before its handler. It is called concurrently and
+	// must not block. If it reports false, the job is admitted again.
+	Begin func(*Ticket) bool
 	// Release undoes Admit for jobs that have to wait after all.
 	Release func(context.Context, []*Ticket)
 	// Postpone returns a delay for each job that this stage made wait and that returns to

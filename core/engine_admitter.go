@@ -250,11 +250,15 @@ func (a *admitter) confirm(t *task) bool {
 		a.engine.decide(t, decision)
 		return false
 	}
-	// The batcher and the isolator have just checked their jobs.
+	// The batcher and the isolator have just checked their jobs, and cannot take one back.
 	if t.batch != nil || t.isIsolated() {
-		return true
+		mayBegin := a.stages.begin(t)
+		if !mayBegin {
+			a.engine.decide(t, released())
+		}
+		return mayBegin
 	}
-	if !a.stages.reassign(t) && !t.isAdmissionStale() && a.reserveWorker(t) {
+	if !a.stages.reassign(t) && !t.isAdmissionStale() && a.reserveWorker(t) && a.stages.begin(t) {
 		return true
 	}
 	a.takeBack(t)

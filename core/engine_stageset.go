@@ -75,6 +75,16 @@ func (s *stageSet) include(t *task, stage int) {
 	t.tickets[stage].applies = true
 }
 
+// begin reports whether each stage lets a task start.
+func (s *stageSet) begin(t *task) bool {
+	for i, stage := range s.list {
+		if stage.Begin != nil && t.hasStage(i) && !stage.Begin(&t.tickets[i]) {
+			return false
+		}
+	}
+	return true
+}
+
 // ended shows the decision of a task that has run to the stages, and returns the first Wait, or nil.
 func (s *stageSet) ended(t *task) (first *Wait) {
 	if len(s.watchers) == 0 {

@@ -44,9 +44,15 @@ func (r *run) ConfirmRun(ctx context.Context) error {
 // Either Republish comes later and refuses an active job, or the record shows its lock or its cancellation.
 func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 	t := r.tracker
-	err := r.askStore(ctx, timeout)
-	if err != nil {
-		return err
+	if !r.hooks.skipsConfirmations() {
+		entry, err := r.readAfterFlush(ctx, timeout)
+		if err != nil {
+			return core.Postpone(unconfirmedDelay, err)
+		}
+		t.applyMarkers(map[string]*jobrecord.Marker{r.Job.ID: entry.Marker()}, []*run{r})
+		if entry.IsLocked(time.Now()) {
+			return core.Postpone(unconfirmedDelay, errBeingReplaced)
+		}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,22 +60,6 @@ func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 		return core.ErrCancelled
 	}
 	r.confirmed = true
-	return nil
-}
-
-// askStore applies the record's cancellation to the run. Its error postpones the job.
-func (r *run) askStore(ctx context.Context, timeout time.Duration) error {
-	if r.hooks.skipsConfirmations() {
-		return nil
-	}
-	n, err := r.readAfterFlush(ctx, timeout)
-	if err != nil {
-		return core.Postpone(unconfirmedDelay, err)
-	}
-	r.tracker.applyMarkers(map[string]*jobrecord.Marker{r.Job.ID: n.Marker()}, []*run{r})
-	if n.IsLocked(time.Now()) {
-		return core.Postpone(unconfirmedDelay, errBeingReplaced)
-	}
 	return nil
 }
 

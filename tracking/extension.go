@@ -3,7 +3,6 @@ package tracking
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 // engines and publishers. Workers, clients and the command line do this themselves.
 func (t *Tracker) Extension(process string) core.Extension {
 	h := &hooks{Tracker: t, process: process, required: t.options.OnOutage != OutageRun}
-	stage := &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled, Resumed: h.resumed}
+	stage := &core.Stage{Admit: h.admit, Begin: h.begin, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled, Resumed: h.resumed}
 	if h.required {
 		stage.Confirm = h.confirmOutcomes
 	}
@@ -79,17 +78,9 @@ func originSize(job *core.Job) int {
 func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
 		r, err := t.start(ctx)
-		for errors.Is(err, errPromised) {
-			err = cmp.Or(r.askStore(ctx, confirmTimeout), postponeIfExpired(job))
-			if err == nil {
-				r, err = t.start(ctx)
-			}
-		}
 		switch {
-		case errors.Is(err, core.ErrCancelled):
-			core.Cancel(ctx)
-			return err
 		case err != nil:
+			core.Cancel(ctx)
 			return err
 		case r == nil:
 			return next(ctx, job)
@@ -103,7 +94,7 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 	}
 }
 
-// start records the start of a handler, unless its job was cancelled just before. It returns errPromised once for each promise.
+// start records the start of a handler, unless its job was cancelled just before.
 func (t *Tracker) start(ctx context.Context) (*run, error) {
 	job, now := core.DeliveredJob(ctx), t.uniqueNow()
 	t.mu.Lock()
@@ -114,9 +105,6 @@ func (t *Tracker) start(ctx context.Context) (*run, error) {
 		return nil, nil
 	case r.cancelled:
 		return r, core.ErrCancelled
-	case r.mustAsk:
-		r.mustAsk = false
-		return r, errPromised
 	default:
 		r.ctx = ctx
 		r.started = now

@@ -147,6 +147,37 @@ func TestAnAdmissionKeepsAPromise(t *testing.T) {
 	}, limitUntil(&mayStart), noteStart)
 }
 
+func TestAJobThatIsLockedDuringItsAdmissionIsAdmittedAgain(t *testing.T) {
+	var current *system
+	var admittedAt time.Time
+	lockOnce := core.Extension{Stage: &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+		if len(tickets) == 0 {
+			return nil
+		}
+		if admittedAt.IsZero() {
+			time.Sleep(10 * time.Millisecond) // the lookup finds no lock
+			go func() {
+				_ = current.Republish(current.ctx, "j", func(context.Context, Job, *core.Job) error {
+					time.Sleep(time.Second)
+					return errDown
+				})
+			}()
+			time.Sleep(10 * time.Millisecond)
+			current.host.watch()
+		}
+		admittedAt = time.Now()
+		return nil
+	}}}
+	withSystem(t, Options{}, func(context.Context, *core.Job) error {
+		equal(t, "age of the admission", time.Since(admittedAt), 0)
+		return nil
+	}, func(t *testing.T, s *system) {
+		current = s
+		s.publish("j", time.Second, nil)
+		s.after(time.Minute, "j", StateComplete)
+	}, lockOnce)
+}
+
 func TestAWorkerKeepsItsPromiseToASlowStore(t *testing.T) {
 	var mayStart atomic.Bool
 	withSystem(t, Options{OnOutage: OutageRun}, answer, func(t *testing.T, s *system) {

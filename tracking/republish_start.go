@@ -25,8 +25,6 @@ const (
 	startLag = 500 * time.Millisecond
 )
 
-var errPromised = errors.New("the store must be asked before the job starts")
-
 // lockedRecords are records as they are after their locks, by key.
 type lockedRecords struct {
 	loaded map[string]*jobrecord.Record
@@ -121,7 +119,7 @@ func (l lockedRecords) unstartedJob(old *jobrecord.Edit) (*core.Job, error) {
 
 // promiseLocked answers a lock once, for a run that has not started.
 func (r *run) promiseLocked(m *jobrecord.Marker) {
-	if m.HoldsBack(&r.Subject) && !r.promisedTo.Equal(m.LockedUntil) {
+	if !r.isStarting && m.HoldsBack(&r.Subject) && !r.promisedTo.Equal(m.LockedUntil) {
 		r.promisedTo = m.LockedUntil
 		r.promisedAt = time.Now()
 		r.mustAsk = true
@@ -130,8 +128,24 @@ func (r *run) promiseLocked(m *jobrecord.Marker) {
 	}
 }
 
-// lookUpBeforeStart is lookUp for runs that are about to start. It keeps the promises that were stored before it, so
-// that those runs need no call of their own between the engine's checks and their handlers.
+// begin sends a run with an open promise back to admission. It must not wait for the lock in its slot, where the
+// grants of the other stages, such as a rate token, would grow old.
+func (h *hooks) begin(ticket *core.Ticket) bool {
+	r := ticket.Value.(*run)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r.isStarting = !r.mustAsk || h.skipsConfirmations()
+	return r.isStarting
+}
+
+// isHeldBack reports whether a run must wait after lookUpBeforeStart: for a lock, or until its promise is stored.
+func (r *run) isHeldBack(m *jobrecord.Marker) bool {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	return m.HoldsBack(&r.Subject) || (r.mustAsk && !r.hooks.skipsConfirmations())
+}
+
+// lookUpBeforeStart is lookUp for runs that are about to start. It keeps the promises that were stored before it.
 func (t *Tracker) lookUpBeforeStart(ctx context.Context, runs []*run) (map[string]*jobrecord.Marker, error) {
 	ids := make([]string, len(runs))
 	promisedAt := map[*run]time.Time{}

@@ -35,6 +35,8 @@ type run struct {
 	confirmed bool // see confirm
 	finished  bool
 	mustAsk   bool // it has promised to ask the store before it starts
+	// isStarting is set once the run has passed begin. Its start then answers a lock.
+	isStarting bool
 	// promisedTo is the end of the latest lock that the run has answered.
 	promisedTo time.Time
 	promisedAt time.Time

@@ -88,7 +88,7 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 		if markers[r.Job.ID].Replaces(&r.Subject) {
 			r.ticket.Reject(replacedError{})
 		}
-		if markers[r.Job.ID].HoldsBack(&r.Subject) {
+		if r.isHeldBack(markers[r.Job.ID]) {
 			r.ticket.Wait(core.Wait{Reason: reasonBeingChanged, Key: r.Job.ID, Stay: true, Retry: heldRetry})
 		}
 	}
@@ -106,7 +106,7 @@ func (h *hooks) recheck(ctx context.Context, tickets []*core.Ticket) error {
 	}
 	markers, err := h.lookUpBeforeStart(ctx, runs)
 	h.applyMarkers(markers, runs)
-	if slices.ContainsFunc(runs, func(r *run) bool { return markers[r.Job.ID].HoldsBack(&r.Subject) }) {
+	if slices.ContainsFunc(runs, func(r *run) bool { return r.isHeldBack(markers[r.Job.ID]) }) {
 		return errBeingReplaced
 	}
 	return storeError(err)
