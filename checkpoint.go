@@ -10,11 +10,13 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/base/jsonloss"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // MaxCheckpointSize is the size of the largest checkpoint, in bytes of JSON.
-const MaxCheckpointSize = core.MaxCheckpointSize
+const MaxCheckpointSize = bounds.MaxCheckpointSize
 
 // Errors of saving a checkpoint, for errors.Is.
 var (
@@ -23,7 +25,7 @@ var (
 	// A handler that goes on has yielded all the same, and its later saves and its result do not count.
 	ErrYield = core.ErrYield
 	// ErrInvalidCheckpoint means that JSON cannot carry the value, or that it is too large. The previous checkpoint stays.
-	ErrInvalidCheckpoint = core.ErrInvalidCheckpoint
+	ErrInvalidCheckpoint = jobrun.ErrInvalidCheckpoint
 )
 
 // LoadCheckpoint returns what the calling handler's job has last saved, in this run or an earlier one. It

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -27,13 +28,13 @@ var (
 // Reasons why a handler's context ends, for context.Cause.
 var (
 	// ErrTimedOut means that the job's time limit has passed.
-	ErrTimedOut = core.ErrTimedOut
+	ErrTimedOut = jobrun.ErrTimedOut
 	// ErrStopping means that the shutdown timeout has passed. The job is requeued. See also [Stopping].
 	ErrStopping = core.ErrStopping
 	// ErrCancelled means that the job was cancelled.
-	ErrCancelled = core.ErrCancelled
+	ErrCancelled = jobrun.ErrCancelled
 	// ErrLost means that the broker gave the job to another worker.
-	ErrLost = core.ErrLost
+	ErrLost = jobrun.ErrLost
 )
 
 // ErrDecodeLater is wrapped by a [Decoder] that needs a service which is down. The message waits without

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Job is a job with its id, attempt number and meta.
@@ -92,4 +93,4 @@ func Stopping(ctx context.Context) <-chan struct{} { return core.Stopping(ctx) }
 
 // Extend sets the calling handler's time limit to d from now. It reports false outside a
 // handler, without a time limit, and after the limit has passed.
-func Extend(ctx context.Context, d time.Duration) bool { return core.Extend(ctx, d) }
+func Extend(ctx context.Context, d time.Duration) bool { return jobrun.Extend(ctx, d) }

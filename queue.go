@@ -63,7 +63,13 @@ type Origin = core.Origin
 
 // OriginFrom returns the original message of the running job. It returns nil for a job that was published
 // as an envelope, and outside a handler.
-func OriginFrom(ctx context.Context) *Origin { return core.OriginFrom(ctx) }
+func OriginFrom(ctx context.Context) *Origin {
+	job := core.DeliveredJob(ctx)
+	if job == nil {
+		return nil
+	}
+	return job.Origin()
+}
 
 // Restart is the backoff for restarting a crashed replica.
 //

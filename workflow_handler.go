@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -32,7 +32,7 @@ func SetResult(ctx context.Context, value any) error {
 	if err != nil {
 		return Fail(fmt.Errorf("encode the result: %w", err))
 	}
-	core.ReportResult(ctx, raw)
+	jobrun.ReportResult(ctx, raw)
 	return nil
 }
 

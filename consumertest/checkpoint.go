@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Resume is [Run] for a job that has saved checkpoint in an earlier run.
@@ -36,7 +37,7 @@ func RunInterrupted[P any](t testing.TB, register func(*consumer.Worker), job co
 
 func requestYield(next core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
-		core.RequestYield(ctx)
+		jobrun.RequestYield(ctx)
 		return next(ctx, job)
 	}
 }

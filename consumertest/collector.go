@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
@@ -68,13 +69,13 @@ func (c *collector) listen(e *core.Event) {
 		return
 	}
 	switch {
-	case e.Kind == core.EventStarted:
+	case e.Kind == eventkind.Started:
 		c.running[e.Job] = len(r.Attempts)
 		r.Attempts = append(r.Attempts, Attempt{})
 		if len(r.Attempts) == maxRuns {
 			c.done()
 		}
-	case e.Kind == core.EventFinished:
+	case e.Kind == eventkind.Finished:
 		c.finishLocked(r, e)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -51,6 +52,6 @@ func deliver(ctx context.Context, worker *consumer.Worker, name string, message 
 		return err
 	}
 	message.Route = cmp.Or(message.Route, process.Queue)
-	body := core.Undecoded(message, core.NewID()).Append(nil)
+	body := core.Undecoded(message, jobid.New()).Append(nil)
 	return errors.Join(port.Publish(context.WithValue(ctx, underTest{}, core.Checkpoint{}), []core.Message{{Body: body}})...)
 }

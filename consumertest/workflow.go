@@ -10,6 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
@@ -44,7 +46,7 @@ func runWorkflow(t testing.TB, register func(*consumer.Worker), workflow consume
 	recorder.runsStep = func(core.Message) bool { return true }
 	handlers.Of(worker).Listeners = []core.Listener{limitRuns(stop)}
 	register(worker)
-	skipBulkWaits(worker, core.MaxBulkSize)
+	skipBulkWaits(worker, bounds.MaxBulkSize)
 	var result *WorkflowResult
 	err := whileRunning(ctx, worker, func(ctx context.Context) (err error) {
 		result, err = awaitWorkflow(ctx, worker.Client(), workflow, signals)
@@ -95,7 +97,7 @@ func limitRuns(stop context.CancelCauseFunc) core.Listener {
 	var mu sync.Mutex
 	counts := map[string]int{}
 	return func(e *core.Event) {
-		if e.Kind != core.EventStarted {
+		if e.Kind != eventkind.Started {
 			return
 		}
 		mu.Lock()

@@ -8,16 +8,9 @@ import (
 	"maps"
 	"slices"
 	"time"
-)
 
-// Limits of BulkOptions. Brokers limit the time until an acknowledgement.
-const (
-	MaxBulkSize = 10_000
-	MaxBulkWait = time.Minute
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
-
-// DefaultBulkBytes is the default of BulkOptions.MaxBytes.
-const DefaultBulkBytes = 1 << 20
 
 // BulkOptions say when a bulk handler is called.
 type BulkOptions struct {
@@ -105,12 +98,12 @@ type bulkHandler struct {
 func registerBulk(r *Registry, pattern string, options BulkOptions, h bulkHandler, mw []Middleware) error {
 	options.Size = cmp.Or(options.Size, 100)
 	options.Wait = cmp.Or(options.Wait, 100*time.Millisecond)
-	options.MaxBytes = cmp.Or(options.MaxBytes, DefaultBulkBytes)
+	options.MaxBytes = cmp.Or(options.MaxBytes, bounds.DefaultBulkBytes)
 	switch {
-	case options.Size < 1 || options.Size > MaxBulkSize:
-		return fmt.Errorf("register handler for %q: the bulk size must be between 1 and %d, not %d", pattern, MaxBulkSize, options.Size)
-	case options.Wait < 0 || options.Wait > MaxBulkWait:
-		return fmt.Errorf("register handler for %q: the bulk wait must be between 0 and %s, not %s", pattern, MaxBulkWait, options.Wait)
+	case options.Size < 1 || options.Size > bounds.MaxBulkSize:
+		return fmt.Errorf("register handler for %q: the bulk size must be between 1 and %d, not %d", pattern, bounds.MaxBulkSize, options.Size)
+	case options.Wait < 0 || options.Wait > bounds.MaxBulkWait:
+		return fmt.Errorf("register handler for %q: the bulk wait must be between 0 and %s, not %s", pattern, bounds.MaxBulkWait, options.Wait)
 	case options.MaxBytes < 0:
 		return fmt.Errorf("register handler for %q: the bulk MaxBytes must not be negative, but is %d", pattern, options.MaxBytes)
 	}
@@ -134,7 +127,7 @@ func registerBulk(r *Registry, pattern string, options BulkOptions, h bulkHandle
 }
 
 // AdjustBulk replaces the options of every bulk handler, as a test does to skip their waits.
-// adjust must return a Size from 1 to MaxBulkSize and a positive Wait. A MaxBytes of 0 keeps the old one.
+// adjust must return a Size from 1 to 10,000 and a positive Wait. A MaxBytes of 0 keeps the old one.
 func (r *Registry) AdjustBulk(adjust func(BulkOptions) BulkOptions) {
 	bulk := make(map[string]BulkOptions, len(r.bulk)) // clones and views share the old map
 	for pattern, options := range r.bulk {

@@ -13,6 +13,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 type (
@@ -204,7 +207,7 @@ func TestWrongNumberOfResultsRetriesAll(t *testing.T) {
 		(&bulkRig{handle: func(context.Context, rows) error { return core.BulkErrors{nil} }}).start(s)
 		s.pass(150 * time.Millisecond)
 		s.wantOutcomes("r-0", core.OutcomeRequeued)
-		if text := s.events(core.EventFinished)[0].ErrText; !strings.Contains(text, "1 results for 2 jobs") {
+		if text := s.events(eventkind.Finished)[0].ErrText; !strings.Contains(text, "1 results for 2 jobs") {
 			s.Errorf("the error is %q", text)
 		}
 	})
@@ -256,7 +259,7 @@ func TestStuckBulkCallCountsOnce(t *testing.T) {
 		r := &bulkRig{handle: func(ctx context.Context, _ rows) error {
 			if calls.Add(1) == 1 {
 				time.Sleep(time.Minute)
-				if !errors.Is(context.Cause(ctx), core.ErrTimedOut) {
+				if !errors.Is(context.Cause(ctx), jobrun.ErrTimedOut) {
 					s.Errorf("the cause is %v", context.Cause(ctx))
 				}
 			}
@@ -267,7 +270,7 @@ func TestStuckBulkCallCountsOnce(t *testing.T) {
 		s.pass(10 * time.Second)
 		s.want("stuck handlers", e.Stuck(), 1)
 		s.wantOutcomes("r-7", core.OutcomeRequeued, core.OutcomeSuccess)
-		if stack := s.events(core.EventStuck)[0].Stack; !strings.Contains(string(stack), "TestStuckBulkCallCountsOnce") {
+		if stack := s.events(eventkind.Stuck)[0].Stack; !strings.Contains(string(stack), "TestStuckBulkCallCountsOnce") {
 			s.Errorf("the stack is not the handler's:\n%s", stack)
 		}
 		s.pass(time.Minute)
@@ -282,8 +285,8 @@ func TestBulkContexts(t *testing.T) {
 			if core.JobFrom(ctx) != nil || ctx.Value(key{}) != nil || jobs[1].Context().Value(key{}) != "r-1" {
 				s.Error("the values of a job must be in its own context only")
 			}
-			core.Cancel(jobs[0].Context())
-			core.Extend(ctx, time.Hour)
+			jobrun.Cancel(jobs[0].Context())
+			jobrun.Extend(ctx, time.Hour)
 			return core.BulkErrors{errors.New("skipped"), work(time.Minute)(ctx, nil)}
 		}}
 		r.middleware = append(r.middleware, func(next core.Handler) core.Handler {
@@ -296,7 +299,7 @@ func TestBulkContexts(t *testing.T) {
 		s.pass(2 * time.Minute)
 		s.wantOutcomes("r-0", core.OutcomeDiscarded)
 		s.wantOutcomes("r-1", core.OutcomeSuccess)
-		s.want("timeouts", len(s.events(core.EventTimedOut)), 0)
+		s.want("timeouts", len(s.events(eventkind.TimedOut)), 0)
 	})
 }
 
@@ -402,7 +405,7 @@ func TestBulkCallsKeepTheOrderOfAKey(t *testing.T) {
 }
 
 func TestInvalidBulkOptions(t *testing.T) {
-	for _, options := range []core.BulkOptions{{Size: -1}, {Size: core.MaxBulkSize + 1}, {Wait: -1}, {Wait: time.Hour}} {
+	for _, options := range []core.BulkOptions{{Size: -1}, {Size: bounds.MaxBulkSize + 1}, {Wait: -1}, {Wait: time.Hour}} {
 		if core.HandleBulk(core.NewRegistry(), "row", options, bulkWork(0)) == nil {
 			t.Errorf("%+v is accepted", options)
 		}
@@ -426,7 +429,7 @@ func TestBulkCallIsCancelledWithTheLastOfItsJobs(t *testing.T) {
 		r := &bulkRig{BulkOptions: core.BulkOptions{Size: 2}}
 		r.handle = func(ctx context.Context, batch rows) error {
 			for _, job := range batch {
-				core.Cancel(job.Context())
+				jobrun.Cancel(job.Context())
 				time.Sleep(time.Millisecond)
 				ended = append(ended, ctx.Err() != nil)
 			}

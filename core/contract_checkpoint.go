@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // ErrYield is returned by a save if the job should continue in another run. The checkpoint is saved. A
@@ -20,10 +22,6 @@ import (
 //
 // A handler may also return it unasked. Without a new checkpoint, that is a deferral.
 var ErrYield error = &Result{Status: StatusDefer, Err: errors.New("the job yields at its checkpoint")}
-
-// ErrInvalidCheckpoint is returned for a value that is not JSON, or is too large or too deeply nested.
-// The previous checkpoint stays.
-var ErrInvalidCheckpoint = errors.New("invalid checkpoint")
 
 var errWholeBulkCall = errors.New("a checkpoint belongs to one job: in a bulk handler, pass the context of that job")
 
@@ -40,7 +38,7 @@ func LoadCheckpoint(ctx context.Context) (json.RawMessage, error) {
 // SaveCheckpoint makes value the running job's checkpoint, and restarts its time limit. nil and null
 // clear the checkpoint. It does no I/O. Outside a handler it only checks the value.
 //
-// The value is saved if the error is the run's first [ErrYield], [ErrTimedOut] or [ErrCancelled], and not after any other.
+// The value is saved if the error is the run's first [ErrYield], jobrun.ErrTimedOut or jobrun.ErrCancelled, and not after any other.
 // The handler should return the error.
 func SaveCheckpoint(ctx context.Context, value json.RawMessage) error {
 	c, value, err := prepareSave(ctx, value)
@@ -67,7 +65,7 @@ func SaveCheckpointWithoutYield(ctx context.Context, value json.RawMessage) erro
 // AwaitCheckpoint waits until the CheckpointStore has the value of a save. saved is the result of that
 // [SaveCheckpoint], and is returned unless it is nil.
 //
-// The error wraps errors.ErrUnsupported if there is no store, and [ErrLost] if a later run of the job has
+// The error wraps errors.ErrUnsupported if there is no store, and jobrun.ErrLost if a later run of the job has
 // written to it. During an outage it wraps [ErrUnavailable], and postpones the job if the handler returns it.
 func AwaitCheckpoint(ctx context.Context, saved error) error {
 	c, _ := checkpointerFrom(ctx)
@@ -91,14 +89,6 @@ func SaveCheckpointInTx(ctx context.Context, exec ExecFunc, value json.RawMessag
 		return errors.New("save the checkpoint: pass the context of a handler that a worker runs")
 	}
 	return c.noteYield(c.saveInTx(ctx, exec, value))
-}
-
-// RequestYield makes the running job's next save return [ErrYield]. It may be called from any goroutine.
-func RequestYield(ctx context.Context) {
-	t := taskFrom(ctx)
-	if t != nil {
-		t.mustYield.Store(true)
-	}
 }
 
 // WithCurrentCheckpoint returns job with the latest checkpoint of ctx's run, for a handler that passes
@@ -152,12 +142,12 @@ func checkCheckpoint(value []byte) error {
 	switch {
 	case len(value) == 0:
 		return nil
-	case len(value) > MaxCheckpointSize:
-		return fmt.Errorf("%w: it has %d bytes, and the limit is %d", ErrInvalidCheckpoint, len(value), MaxCheckpointSize)
+	case len(value) > bounds.MaxCheckpointSize:
+		return fmt.Errorf("%w: it has %d bytes, and the limit is %d", jobrun.ErrInvalidCheckpoint, len(value), bounds.MaxCheckpointSize)
 	case !utf8.Valid(value) || !rawjson.Valid(value):
-		return fmt.Errorf("%w: it is not JSON in UTF-8", ErrInvalidCheckpoint)
-	case rawjson.DeeperThan(value, MaxNesting):
-		return fmt.Errorf("%w: it is nested more than %d levels deep", ErrInvalidCheckpoint, MaxNesting)
+		return fmt.Errorf("%w: it is not JSON in UTF-8", jobrun.ErrInvalidCheckpoint)
+	case rawjson.DeeperThan(value, bounds.MaxNesting):
+		return fmt.Errorf("%w: it is nested more than %d levels deep", jobrun.ErrInvalidCheckpoint, bounds.MaxNesting)
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package core
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // CheckpointStore keeps the checkpoints of one process outside their envelopes, so that they survive a
@@ -41,24 +43,11 @@ type CheckpointRun struct {
 type CheckpointEntry interface {
 	// Put has the checkpoint written soon. It must not block.
 	Put(StoredCheckpoint)
-	// Flush writes the checkpoint of the latest Put now. It returns ErrLost if the store refuses that.
+	// Flush writes the checkpoint of the latest Put now. It returns jobrun.ErrLost if the store refuses that.
 	Flush(context.Context) error
 	// Close is called when the delivery has left the engine. It must not block.
-	Close(CheckpointEnd)
+	Close(jobrun.CheckpointEnd)
 }
-
-// CheckpointEnd says what a job needs of its CheckpointEntry after a delivery.
-type CheckpointEnd uint8
-
-const (
-	// CheckpointNeeded means that the broker may lack the checkpoint, so a pending write is still made.
-	CheckpointNeeded CheckpointEnd = iota
-	// CheckpointInEnvelope means that the broker has it. A pending write is dropped, because it could
-	// arrive after the job has ended.
-	CheckpointInEnvelope
-	// CheckpointObsolete means that the job has ended. The stored checkpoint is deleted soon.
-	CheckpointObsolete
-)
 
 // HoldLimiter may be implemented by Delivery.Native if the broker takes a message back after some time.
 type HoldLimiter interface {

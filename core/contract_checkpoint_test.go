@@ -13,6 +13,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // longJob does some steps of a second, and saves their number after each.
@@ -76,7 +79,7 @@ func (j *longJob) wantStarts(s *fixture, want ...int) {
 // wantFirstAttempts checks that no run has used an attempt or a deferral, or has counted a crash.
 func (s *fixture) wantFirstAttempts() {
 	s.Helper()
-	for _, ev := range s.events(core.EventStarted) {
+	for _, ev := range s.events(eventkind.Started) {
 		if ev.Job.Attempt != 1 || ev.Job.Meta.Get("defers") != nil || ev.Job.Meta.Crashes() != 0 {
 			s.Errorf("%s ran as attempt %d with %s", ev.Job.ID, ev.Job.Attempt, ev.Job.Meta.JSON())
 		}
@@ -150,17 +153,17 @@ func TestAnotherProgramsMessageKeepsItsCheckpoint(t *testing.T) {
 }
 
 func TestInvalidCheckpointIsAnErrorThatKeepsThePreviousOne(t *testing.T) {
-	largest := `"` + strings.Repeat("x", core.MaxCheckpointSize-2) + `"`
+	largest := `"` + strings.Repeat("x", bounds.MaxCheckpointSize-2) + `"`
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		s.push(envelope("job", "job"))
 		s.start(map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
 			err := core.SaveCheckpoint(ctx, []byte(largest))
 			for _, value := range []string{
 				`"secret` + largest[1:], `{"secret":`, `1,"secret":2`, "\"secret\xff\"",
-				strings.Repeat("[", core.MaxNesting+1) + strings.Repeat("]", core.MaxNesting+1),
+				strings.Repeat("[", bounds.MaxNesting+1) + strings.Repeat("]", bounds.MaxNesting+1),
 			} {
 				refusal := core.SaveCheckpoint(ctx, []byte(value))
-				if !errors.Is(refusal, core.ErrInvalidCheckpoint) || strings.Contains(refusal.Error(), "secret") {
+				if !errors.Is(refusal, jobrun.ErrInvalidCheckpoint) || strings.Contains(refusal.Error(), "secret") {
 					s.Errorf("saving %.20s returned %v", value, refusal)
 				}
 			}
@@ -282,7 +285,7 @@ func TestJobsYieldWhenTheirLanesAreRevoked(t *testing.T) {
 		s.start(job.handlers(), wide)
 		s.pass(time.Minute)
 		s.want("steps", job.done, keys*job.steps)
-		s.want("stale jobs", len(s.events(core.EventStale)), 0)
+		s.want("stale jobs", len(s.events(eventkind.Stale)), 0)
 		if len(job.starts) <= keys || len(job.starts) >= 2*keys {
 			s.Errorf("runs started at %v, want one more for each job that has moved", job.starts)
 		}
@@ -407,7 +410,7 @@ func TestAbandonedRunKeepsItsCheckpointAndCannotSaveAgain(t *testing.T) {
 				err := <-late
 				s.start(handlers)
 				value := <-resumed
-				if !errors.Is(err, core.ErrLost) || value != "1" {
+				if !errors.Is(err, jobrun.ErrLost) || value != "1" {
 					s.Errorf("the late save returned %v, and the next run loaded %s", err, value)
 				}
 				s.pass(time.Second)
@@ -437,7 +440,7 @@ func TestRunThatHasLostItsJobCannotSave(t *testing.T) {
 		s.pass(time.Second)
 		e.d.Expire()
 		err := <-refusal
-		if !errors.Is(err, core.ErrLost) {
+		if !errors.Is(err, jobrun.ErrLost) {
 			s.Errorf("the save returned %v", err)
 		}
 	})

@@ -3,19 +3,10 @@ package core
 import (
 	"context"
 	"errors"
-	"time"
 )
 
-// Causes of a handler's cancellation, for context.Cause.
-var (
-	// ErrTimedOut means that the job exceeded its time limit.
-	ErrTimedOut = errors.New("time limit passed")
-	// ErrLost means that this consumer lost ownership of the job. The handler's result is ignored.
-	ErrLost = errors.New("job was lost to another consumer")
-	// ErrStopping means that the process is shutting down. The job is requeued without using an
-	// attempt.
-	ErrStopping = errors.New("process is stopping")
-)
+// ErrStopping is the context.Cause of a handler whose process is shutting down. The job is requeued without using an attempt.
+var ErrStopping = errors.New("process is stopping")
 
 // JobFrom returns the running job, or nil outside a handler and for a whole bulk call.
 func JobFrom(ctx context.Context) *Job {
@@ -65,16 +56,6 @@ func HeadersFrom(ctx context.Context) []Header {
 	return headers
 }
 
-// OriginFrom returns the original message of ctx's job; see [Job.Origin]. It returns nil outside a
-// handler or middleware, and for a whole bulk call.
-func OriginFrom(ctx context.Context) *Origin {
-	t := taskFrom(ctx)
-	if t == nil {
-		return nil
-	}
-	return t.job.origin
-}
-
 // AttemptLimit returns the number of attempts that the running job gets: the lower of its own limit
 // and that of the retry policy. Outside a handler it is job.MaxAttempts.
 func AttemptLimit(ctx context.Context, job *Job) int {
@@ -101,40 +82,4 @@ func Stopping(ctx context.Context) <-chan struct{} {
 		return c.run.worker.runner.draining
 	}
 	return nil
-}
-
-// Extend moves the running handler's deadline to d from now. It returns false outside a handler,
-// if there is no time limit, or if the handler has already timed out.
-func Extend(ctx context.Context, d time.Duration) bool {
-	c, ok := runContextFrom(ctx)
-	return ok && c.run.extend(d)
-}
-
-// RestartTimeout is Extend by the handler's current time limit.
-func RestartTimeout(ctx context.Context) bool {
-	c, ok := runContextFrom(ctx)
-	return ok && c.run.extend(c.run.timeLimit())
-}
-
-// SuspendTimeout stops the time limit of the running job, for middleware that waits before
-// it calls the handler. resume starts the whole limit again. One job of a bulk call cannot stop
-// the limit that it shares with the others.
-func SuspendTimeout(ctx context.Context) (resume func()) {
-	c, ok := runContextFrom(ctx)
-	if !ok || c != c.run.ctx {
-		return func() {}
-	}
-	limit := c.run.timeLimit()
-	c.run.extend(365 * 24 * time.Hour)
-	return func() { c.run.extend(limit) }
-}
-
-// KeepSlot makes the engine wait for the running handler even if it ignores its cancellation. The handler
-// is reported as stuck, but its job keeps its slot, its leases and its ordering key until it returns or
-// [Engine.Abort] is called. It is for work that nobody can end, such as a call in another program.
-func KeepSlot(ctx context.Context) {
-	c, ok := runContextFrom(ctx)
-	if ok {
-		c.run.keepsSlot.Store(true)
-	}
 }

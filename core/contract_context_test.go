@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func newRunContext(parent context.Context) *runContext {
@@ -41,9 +43,9 @@ func TestRunContextKeepsItsCancellationCause(t *testing.T) {
 			timedOut.Done()
 			stopped.Done()
 		}
-		timedOut.cancel(ErrTimedOut)
+		timedOut.cancel(jobrun.ErrTimedOut)
 		hardStop(ErrStopping)
-		for ctx, want := range map[*runContext]error{timedOut: ErrTimedOut, stopped: ErrStopping} {
+		for ctx, want := range map[*runContext]error{timedOut: jobrun.ErrTimedOut, stopped: ErrStopping} {
 			if ctx.cause() != want {
 				t.Errorf("asked %v: the engine sees cause %v, want %v", ask, ctx.cause(), want)
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // words decodes a body "TYPE ID [MEMBER JSON]".
@@ -46,7 +47,7 @@ func TestTheOriginReachesEveryAttemptAndTheDeadLetter(t *testing.T) {
 		s.m.Push(queue, []byte("t a"), core.Header{Name: "crashes", Value: 9})
 		var seen []string
 		s.start(map[string]core.Handler{"t": func(ctx context.Context, job *core.Job) error {
-			seen = append(seen, describeOrigin(core.OriginFrom(ctx))+fmt.Sprint(job.Meta.Crashes(), len(core.HeadersFrom(ctx))))
+			seen = append(seen, describeOrigin(core.DeliveredJob(ctx).Origin())+fmt.Sprint(job.Meta.Crashes(), len(core.HeadersFrom(ctx))))
 			return errors.New("again")
 		}}, decoding(words))
 		s.pass(time.Second)
@@ -189,12 +190,12 @@ func TestMessagesWaitInOrderWhileTheDecoderIsUnavailable(t *testing.T) {
 
 		up.Store(true)
 		s.pass(2 * time.Second)
-		for _, ev := range s.events(core.EventStarted) {
+		for _, ev := range s.events(eventkind.Started) {
 			if ev.Job.Attempt != 1 || ev.Job.Meta.Crashes() != 0 {
 				s.Errorf("started %s", ev.Job.Append(nil))
 			}
 		}
-		s.want("finished jobs", len(s.events(core.EventFinished)), 3)
+		s.want("finished jobs", len(s.events(eventkind.Finished)), 3)
 		if !s.m.Capabilities().Lanes {
 			s.wantStarts("1", "new", "3")
 		}
@@ -245,7 +246,7 @@ func TestADecodedDueTimeDelaysAndADeadlineDiscards(t *testing.T) {
 		s.pass(2 * time.Hour)
 		s.wantOutcomes("late", core.OutcomeDiscarded)
 		s.wantOutcomes("later", core.OutcomeDeferred, core.OutcomeSuccess)
-		started := s.events(core.EventStarted)[0]
+		started := s.events(eventkind.Started)[0]
 		if !started.Time.Equal(due) || started.Job.Attempt != 1 || started.Job.Meta.Deferred() != 0 {
 			s.Errorf("started %s at %s", started.Job.Append(nil), started.Time)
 		}
@@ -306,7 +307,7 @@ func TestSmallMessagesWithLargePayloadsAreNotAllDecodedAtOnce(t *testing.T) {
 			s.m.Resume(queue)
 			s.pass(time.Minute)
 		}
-		s.want("finished jobs", len(s.events(core.EventFinished)), 2000)
+		s.want("finished jobs", len(s.events(eventkind.Finished)), 2000)
 		if most.Load() > slots+64 { // the slots and the least prefetch
 			s.Errorf("%d large payloads were in memory", most.Load())
 		}

@@ -17,9 +17,6 @@ var (
 	// ErrUnavailable is returned when the broker is reachable but temporarily serves no
 	// requests: it is starting, busy or without a leader. Retry later.
 	ErrUnavailable = errors.New("the broker is unavailable")
-	// ErrTooManyStuck is returned when max_stuck handlers have ignored cancellation.
-	// Goroutines cannot be killed, so the program should be restarted.
-	ErrTooManyStuck = errors.New("too many handlers ignore their cancellation (max_stuck): restart the program and make handlers return when their context ends")
 	// ErrNotSent is returned for the valid jobs of a batch that contains an invalid one. No
 	// job of that batch is published.
 	ErrNotSent = errors.New("not sent: another job of the batch is invalid")
@@ -28,9 +25,6 @@ var (
 	// ErrUnconfirmed is wrapped by the error of a [Publisher] if the broker may have stored the job, or may
 	// still do so. After any other error the job was not stored.
 	ErrUnconfirmed = errors.New("may have been stored")
-	// ErrUnregistered is wrapped by a handler that passes jobs on to a program without a handler
-	// for the job's type. The engine treats the job like one that its own registry does not know.
-	ErrUnregistered = errors.New("unregistered jobType")
 	// ErrClosed is returned by a closed publisher, source or driver.
 	ErrClosed = errors.New("closed")
 )

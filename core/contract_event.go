@@ -1,35 +1,23 @@
 package core
 
-import "time"
+import (
+	"log/slog"
+	"time"
 
-// EventKind is the type of an Event.
-type EventKind uint8
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+)
 
-// Event kinds, each with the Event fields that it sets.
+// EventKind says what an [Event] is about. It is a small integer.
+type EventKind = eventkind.Kind
+
+// The kinds that a source reports through [Notices], each with the fields that it sets. The engine's own kinds are internal.
 const (
-	EventStarted          EventKind = iota + 1 // a handler is about to run: Job, Wait
-	EventFinished                              // a decision is durable: Job (nil when malformed; IDs has the dead letter's id), Outcome, Cost, Wait, …
-	EventExpired                               // meta.deadline passed; EventFinished (discarded) follows
-	EventTimedOut                              // a handler was cancelled by its time limit
-	EventStuck                                 // a handler ignored its cancellation: Stack
-	EventStuckReturned                         // a stuck handler returned and its result was ignored: Outcome, if it succeeded
-	EventPanicked                              // a handler panicked: Err, Stack
-	EventStale                                 // a settlement was dropped because ownership of the job was lost
-	EventSettleError                           // a settlement failed and will be retried: Err, N failures
-	EventRedelivered                           // unacknowledged deliveries were recovered: Cause, N, IDs
-	EventSuspect                               // a suspected poison job will run in isolation: Job, N recoveries
-	EventDeadOverflow                          // dead letters dropped by on_full: drop_oldest: N, IDs
-	EventPriorityIgnored                       // meta.priority on a process with priority none
-	EventStatus                                // the engine's status changed, or it is still not ready, after 5 s and then each minute: Status
-	EventPublished                             // N jobs stored
-	EventDelayLate                             // a delayed job became ready: Wait is how late
-	EventRisks                                 // the current findings of one broker check: Cause names the check, Risks, N
-	EventPrefetchRequeued                      // N jobs waited too long for a slot and are requeued, with no EventFinished
-	EventWaiting                               // a job waits in admission: Job, Reason
-	EventWaiters                               // all jobs that wait in admission, up to ten times a second while there are any: Waiters
-	EventOptionIgnored                         // jobs lack the order or deadline that was asked for, at most once a minute for each Cause: Job, Cause, Reason (the remedy)
-	EventNoProgress                            // a running job saves the same checkpoint again, at most every 10 s: Job, Wait since its last progress (0 once it gets further)
-	EventDataLost                              // the broker has lost data that it had confirmed: Err
+	EventRedelivered  = eventkind.Redelivered  // unacknowledged deliveries were recovered: Cause, N, IDs
+	EventDeadOverflow = eventkind.DeadOverflow // dead letters dropped by on_full: drop_oldest: N, IDs
+	EventDelayLate    = eventkind.DelayLate    // a delayed job became ready: Wait is how late
+	EventDataLost     = eventkind.DataLost     // the broker has lost data that it had confirmed: Err
 )
 
 // Event describes a step in an engine, driver or publisher. Logs and metrics are derived from
@@ -56,30 +44,33 @@ type Event struct {
 	Stack     []byte
 	Status    Status
 	Risks     []Risk
-	Waiters   []Waiter // EventFinished has one if the job was postponed for a Wait
+	Waiters   []snapshot.Waiter // eventkind.Finished has one if the job was postponed for a Wait
 
-	// HandlerPayload is the payload as middleware has left it, for example decrypted. EventFinished has it if the
+	// HandlerPayload is the payload as middleware has left it, for example decrypted. eventkind.Finished has it if the
 	// handler has returned an error, whose text may quote it.
 	HandlerPayload []byte
 }
 
-// ReasonSpared is the Event.Reason of a failed run whose job keeps its attempt, as behind an open
-// circuit breaker. Its outcome is OutcomeRequeued, like that of any other retry.
-const ReasonSpared = "spared"
-
 // Failed reports whether the event is the end of a failure: a retry, a failed run that a stage has
 // spared, or a dead letter. ErrText has the error.
 func (e *Event) Failed() bool {
-	return e.Kind == EventFinished && e.Reason != ReasonReleased && (e.Outcome == OutcomeRequeued || e.Outcome == OutcomeDead)
-}
-
-// Waiter is a job that is due and cannot start yet.
-type Waiter struct {
-	Reason, Label string    // see Wait
-	Due           time.Time // see Job.DueAt
+	return e.Kind == eventkind.Finished && e.Reason != jobrun.ReasonReleased && (e.Outcome == OutcomeRequeued || e.Outcome == OutcomeDead)
 }
 
 // Listener receives events and must not be nil. Listeners are called in order for each event, and
 // concurrently for different events. They must not block or retain the pointer. Panics are
 // recovered.
 type Listener func(*Event)
+
+// Risk is a broker setting or state that can lose or strand jobs. Object and Fix
+// identify it from one check to the next. None of the fields may contain a secret.
+type Risk struct {
+	Object  string // the affected queue, list or topic
+	Problem string // the setting and its consequence
+	Fix     string // the command or setting that removes the risk
+}
+
+// Log writes the risk as an error line. A source reports it in an event instead.
+func (r Risk) Log(logger *slog.Logger) {
+	logger.Error("broker.risk", "object", r.Object, "problem", r.Problem, "fix", r.Fix)
+}

@@ -3,16 +3,21 @@ package core
 import (
 	"context"
 	"slices"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Extension attaches an optional feature, such as tracking or tracing, to one
 // process. Every field may be nil. Of several extensions, the first is outermost.
 type Extension struct {
-	Check      BatchCheck         // sees each fetched batch before its jobs start
 	Stage      *Stage             // takes part in admission and completion
 	Middleware Middleware         // wraps every handler, outside the registry's middleware
 	Listener   Listener           // receives the engine's events
 	Publish    PublishInterceptor // wraps every publish to the process's queue
+	// Check decides which jobs of a fetched batch run. It returns nil to run them all, or one error per job: nil runs
+	// the job, jobrun.ErrCancelled discards it, and any other error is treated as if the handler had returned it.
+	// Fetching waits for it, so it must limit its own run time. It must not modify the jobs. If it panics, the jobs run.
+	Check func(ctx context.Context, jobs []*Job) []error
 	// Context adds values for all handlers, including bulk handlers. It is called once.
 	Context func(context.Context) context.Context
 	// Stopping is called once, when the engine stops fetching for good. It must not block.
@@ -23,7 +28,7 @@ type Extension struct {
 	// Checkpoints keeps checkpoints through a crash. The first extension that has a store counts.
 	Checkpoints CheckpointStore
 	// Witness keeps lost connections from counting as crashes. The first extension that has one counts.
-	Witness CrashWitness
+	Witness jobrun.CrashWitness
 	// Subscriber supplies Binding.Subscriber for each new subscription.
 	Subscriber func() Subscriber
 	// HandledElsewhere reports whether another host of the process handles a type that this one does not. Such a job is
@@ -32,14 +37,6 @@ type Extension struct {
 	// It is called concurrently, and must limit its own run time.
 	HandledElsewhere func(jobType string, isFinal bool) (bool, error)
 }
-
-// BatchCheck decides which jobs of a fetched batch run. It returns nil to run
-// them all, or one error per job: nil runs the job, ErrCancelled discards it, and
-// any other error is treated as if the handler had returned it.
-//
-// Fetching waits for the check, so it must limit its own run time. It must not
-// modify the jobs. If it panics, the jobs run.
-type BatchCheck func(ctx context.Context, jobs []*Job) []error
 
 // PublishFunc publishes jobs. It returns nil when all are confirmed, and otherwise
 // one error (or nil) per job.

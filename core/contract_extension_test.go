@@ -9,6 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func extend(x core.Extension) func(*core.EngineConfig) {
@@ -17,7 +19,7 @@ func extend(x core.Extension) func(*core.EngineConfig) {
 
 func TestBatchCheckRejectsJobsBeforeTheyStart(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
-		verdicts := map[string]error{"j-0": core.ErrCancelled, "j-1": core.Fail(errors.New("no"))}
+		verdicts := map[string]error{"j-0": jobrun.ErrCancelled, "j-1": core.Fail(errors.New("no"))}
 		s.pushJobs(3, "j", "t")
 		s.start(map[string]core.Handler{"t": succeed},
 			extend(core.Extension{Check: func(context.Context, []*core.Job) []error { panic("broken check") }}),
@@ -31,7 +33,7 @@ func TestBatchCheckRejectsJobsBeforeTheyStart(t *testing.T) {
 		s.wantOutcomes("j-0", core.OutcomeDiscarded)
 		s.wantOutcomes("j-1", core.OutcomeDead)
 		s.wantOutcomes("j-2", core.OutcomeSuccess)
-		s.want("started", len(s.events(core.EventStarted)), 1)
+		s.want("started", len(s.events(eventkind.Started)), 1)
 		s.want("logged panics", min(s.logs("check.panic"), 1), 1)
 	})
 }
@@ -42,7 +44,7 @@ func TestCancelDiscardsARunningJobUnlessItSucceeds(t *testing.T) {
 		s.start(map[string]core.Handler{"stops": work(time.Hour), "finishes": ignoreCancel(2 * time.Second)},
 			extend(core.Extension{Middleware: func(next core.Handler) core.Handler {
 				return func(ctx context.Context, job *core.Job) error {
-					time.AfterFunc(time.Second, func() { core.Cancel(ctx) })
+					time.AfterFunc(time.Second, func() { jobrun.Cancel(ctx) })
 					return next(ctx, job)
 				}
 			}}))
@@ -60,7 +62,7 @@ func TestProgressRestartsTheTimeLimit(t *testing.T) {
 				if err := work(800*time.Millisecond)(ctx, job); err != nil {
 					return err
 				}
-				core.ReportProgress(ctx, i+1, 4, nil)
+				jobrun.ReportProgress(ctx, i+1, 4, nil)
 			}
 			return nil
 		}}, func(c *core.EngineConfig) { c.Timeout = time.Second })

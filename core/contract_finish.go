@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 const (
@@ -37,8 +39,6 @@ type TxFinisher interface {
 // FinishInTx ends the running job in a transaction of its handler. If that commits, the job has succeeded
 // and its handler is not called again. The error wraps errors.ErrUnsupported unless the driver's
 // deliveries are TxFinishers. After any error, the caller must roll back.
-//
-// A Reporter with the method ConfirmRun(context.Context) error may refuse the finish.
 func FinishInTx(ctx context.Context, exec ExecFunc) error {
 	t := taskFrom(ctx)
 	if t == nil {
@@ -52,15 +52,12 @@ func FinishInTx(ctx context.Context, exec ExecFunc) error {
 	if t.hasYielded() {
 		return fmt.Errorf("finish the job: %w", abortAfterYield(ctx, exec))
 	}
-	guard, ok := ctx.Value(reporterKey{}).(interface{ ConfirmRun(context.Context) error })
-	if ok {
-		err := guard.ConfirmRun(ctx)
-		if err != nil {
-			return t.refuseFinish(err)
-		}
+	err := jobrun.ConfirmRun(ctx)
+	if err != nil {
+		return t.refuseFinish(err)
 	}
 	t.finishing.Store(true)
-	err := finisher.FinishIn(ctx, exec, t.workKey())
+	err = finisher.FinishIn(ctx, exec, t.workKey())
 	if errors.Is(err, ErrKeyFinished) {
 		return t.refuseFinish(Postpone(keyFinishedDelay, err))
 	}

@@ -30,8 +30,8 @@ const (
 	RetryHold RetryOrder = "hold"
 )
 
-// MaxKeyBytes is the length of the longest key that a broker stores. Longer keys are hashed.
-const MaxKeyBytes = 200
+// maxKeyBytes is the length of the longest key that a broker stores. Longer keys are hashed.
+const maxKeyBytes = 200
 
 // KeyLimiter is implemented by the sources of keyed queues.
 type KeyLimiter interface {
@@ -100,7 +100,7 @@ func (b Binding) KeyOfJob(job *Job) string {
 
 // storedKey returns a key that any broker can store as text. Different keys stay different.
 func storedKey(key string) string {
-	if len(key) <= MaxKeyBytes && utf8.ValidString(key) && !strings.Contains(key, "\x00") {
+	if len(key) <= maxKeyBytes && utf8.ValidString(key) && !strings.Contains(key, "\x00") {
 		return key
 	}
 	const kept = 64

@@ -23,35 +23,6 @@ type Pool interface {
 	Attach(report func(error)) (detach func())
 }
 
-// Reserver is a Pool that sets a worker aside before a job starts. Its jobs wait for a worker
-// in admission, and not inside Handle. Callers of Reserve are served in order, before TryReserve.
-type Reserver interface {
-	// Reserve waits for an idle worker. It returns nil when ctx ends.
-	Reserve(ctx context.Context) Reservation
-	// TryReserve returns an idle worker, or nil.
-	TryReserve() Reservation
-}
-
-// Reservation is a worker that is set aside for one job.
-type Reservation interface {
-	// Release returns an unused worker to its pool.
-	Release()
-}
-
-// TakeReservation hands the worker that was reserved for the running job over to Pool.Handle.
-// It returns nil if there is none, or if it was taken before.
-func TakeReservation(ctx context.Context) Reservation {
-	t := taskFrom(ctx)
-	if t == nil || t.admissionState == nil {
-		return nil
-	}
-	reservation := t.reservation.Swap(nil)
-	if reservation == nil {
-		return nil
-	}
-	return *reservation
-}
-
 // HandlePool is [Registry.Handle] for a [Pool].
 func (r *Registry) HandlePool(pattern string, pool Pool, mw ...Middleware) error {
 	if pool == nil {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -39,7 +41,7 @@ func (p *workerPool) Attach(report func(error)) (detach func()) {
 	return func() { p.report = nil }
 }
 
-func (p *workerPool) Reserve(ctx context.Context) core.Reservation {
+func (p *workerPool) Reserve(ctx context.Context) jobrun.Reservation {
 	select {
 	case <-p.idle:
 		return p
@@ -48,7 +50,7 @@ func (p *workerPool) Reserve(ctx context.Context) core.Reservation {
 	}
 }
 
-func (p *workerPool) TryReserve() core.Reservation {
+func (p *workerPool) TryReserve() jobrun.Reservation {
 	select {
 	case <-p.idle:
 		return p
@@ -58,8 +60,8 @@ func (p *workerPool) TryReserve() core.Reservation {
 }
 
 func (p *workerPool) Handle(ctx context.Context, job *core.Job) error {
-	worker := core.TakeReservation(ctx)
-	if worker == nil || core.TakeReservation(ctx) != nil {
+	worker := jobrun.TakeReservation(ctx)
+	if worker == nil || jobrun.TakeReservation(ctx) != nil {
 		return core.Fail(errors.New("the job does not have exactly one worker"))
 	}
 	defer worker.Release()
@@ -90,7 +92,7 @@ func TestJobsWaitForAPoolWithoutASlot(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		pool := newWorkerPool(1, 1)
 		plain := func(ctx context.Context, _ *core.Job) error {
-			if core.TakeReservation(ctx) != nil {
+			if jobrun.TakeReservation(ctx) != nil {
 				return core.Fail(errors.New("a job of another handler has a worker"))
 			}
 			return nil
@@ -103,7 +105,7 @@ func TestJobsWaitForAPoolWithoutASlot(t *testing.T) {
 		s.want("running", e.Running(), 1)
 		s.wantOutcomes("plain-0", core.OutcomeSuccess)
 		s.pass(6 * time.Second)
-		s.want("finished", len(s.events(core.EventFinished)), 7)
+		s.want("finished", len(s.events(eventkind.Finished)), 7)
 		s.want("dead letters", len(s.m.Held(queue).Dead), 0)
 		s.want("idle workers", len(pool.idle), 1)
 	})
@@ -201,7 +203,7 @@ func TestBulkPoolGetsBatchesWithoutReservations(t *testing.T) {
 		s.start(nil, func(c *core.EngineConfig) { c.Handlers = view })
 		s.pass(time.Second)
 		s.want("calls", len(pool.bulkLen), 1)
-		s.want("finished", len(s.events(core.EventFinished)), 3)
+		s.want("finished", len(s.events(eventkind.Finished)), 3)
 	})
 }
 
@@ -213,7 +215,7 @@ func TestNilPoolIsRefused(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}
-	if core.TakeReservation(t.Context()) != nil {
+	if jobrun.TakeReservation(t.Context()) != nil {
 		t.Error("there is a reservation outside a handler")
 	}
 }
@@ -229,12 +231,12 @@ func TestReportDuringAShutdownDoesNotAnnounceTheShutdown(t *testing.T) {
 		s.pushJobs(1, "j", "slow")
 		e := s.start(nil, s.withPool(pool, map[string]core.Handler{"slow": slow}))
 		s.pass(500 * time.Millisecond)
-		announced := len(s.events(core.EventStatus))
+		announced := len(s.events(eventkind.Status))
 		if err := e.drain(); err != nil {
 			s.Fatal(err)
 		}
 		s.wantOutcomes("j-0", core.OutcomeSuccess)
-		s.want("status events", len(s.events(core.EventStatus)), announced)
+		s.want("status events", len(s.events(eventkind.Status)), announced)
 	})
 }
 
@@ -256,9 +258,9 @@ func TestAStartIsAnnouncedAsNotReadyOnlyAfterAMinute(t *testing.T) {
 		testenv.Must(s, err)
 		s.start(nil, func(c *core.EngineConfig) { c.Handlers = view })
 		s.pass(59 * time.Second)
-		s.want("events of a normal start", len(s.events(core.EventStatus)), 0)
+		s.want("events of a normal start", len(s.events(eventkind.Status)), 0)
 		s.pass(2 * time.Second)
-		s.want("events of a slow start", len(s.events(core.EventStatus)), 1)
+		s.want("events of a slow start", len(s.events(eventkind.Status)), 1)
 	})
 }
 
@@ -273,7 +275,7 @@ func TestAnEngineThatStaysNotReadySaysSoAfterFiveSecondsAndThenEachMinute(t *tes
 		pool.report(nil)
 		s.pass(time.Hour)
 		var got []string
-		for _, ev := range s.events(core.EventStatus)[1:] {
+		for _, ev := range s.events(eventkind.Status)[1:] {
 			got = append(got, fmt.Sprint(ev.Time.Sub(began), " ", ev.Status.Ready))
 		}
 		if strings.Join(got, ", ") != "0s false, 5s false, 1m5s false, 2m5s false, 2m30s true" {

@@ -4,13 +4,16 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 // Publisher publishes jobs to one queue, on any transport. It is safe for
 // concurrent use.
 type Publisher struct {
 	port      PublishPort
-	event     Event // template for EventPublished
+	event     Event // template for eventkind.Published
 	format    Format
 	listeners []Listener
 	publish   PublishFunc // the method send, wrapped in the interceptors
@@ -19,10 +22,10 @@ type Publisher struct {
 // PublisherOption configures a Publisher.
 type PublisherOption func(*Publisher)
 
-// WithListeners sends EventPublished to listeners, labelled with process, transport and queue.
+// WithListeners sends eventkind.Published to listeners, labelled with process, transport and queue.
 func WithListeners(process, transport, queue string, listeners ...Listener) PublisherOption {
 	return func(p *Publisher) {
-		p.event = Event{Kind: EventPublished, Process: process, Transport: transport, Queue: queue}
+		p.event = Event{Kind: eventkind.Published, Process: process, Transport: transport, Queue: queue}
 		p.listeners = append(p.listeners, listeners...)
 	}
 }
@@ -125,7 +128,7 @@ func checkAll(jobs []Outgoing) []error {
 // literal, whose other zero fields are also unset.
 func (j *Job) fill() {
 	if j.ID == "" {
-		j.ID = NewID()
+		j.ID = jobid.New()
 	}
 	if j.Attempt > 0 {
 		return

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -97,7 +98,7 @@ func TestPublishBatchHasAnErrorForEachItem(t *testing.T) {
 	publisher := NewPublisher(port, WithListeners("p", "r", "orders",
 		func(*Event) { panic("a listener's own trouble") },
 		func(e *Event) {
-			if e.Kind != EventPublished || e.Process != "p" || e.Transport != "r" || e.Queue != "orders" || e.Time.IsZero() {
+			if e.Kind != eventkind.Published || e.Process != "p" || e.Transport != "r" || e.Queue != "orders" || e.Time.IsZero() {
 				t.Errorf("got %+v", e)
 			}
 			published = append(published, e.N)

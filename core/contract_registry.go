@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/core/internal/glob"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/base/nearest"
 )
 
@@ -26,12 +26,8 @@ type Registry struct {
 // NewRegistry returns an empty registry.
 func NewRegistry() *Registry { return &Registry{} }
 
-// MatchType reports whether jobType matches pattern, in which * matches zero or more
-// characters, including dots.
-func MatchType(pattern, jobType string) bool { return glob.Match(pattern, jobType) }
-
-// Handle registers an untyped handler and its middleware for a job type or pattern (see
-// MatchType). An exact type takes precedence, then the pattern with the longest prefix before
+// Handle registers an untyped handler and its middleware for a job type or pattern, in which * matches any
+// characters, including dots. An exact type takes precedence, then the pattern with the longest prefix before
 // its first *. Handle rejects a duplicate, and a pattern that overlaps another of equal
 // precedence.
 func (r *Registry) Handle(pattern string, h Handler, mw ...Middleware) error {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 type reports []string
@@ -20,11 +20,11 @@ func (r *reports) ResultError(cause string)     { *r = append(*r, cause) }
 func TestReportsReachTheContextsReporter(t *testing.T) {
 	t.Parallel()
 	var got reports
-	ctx := core.WithReporter(t.Context(), &got)
-	core.ReportProgress(ctx, 1, 2, json.RawMessage(`{}`))
-	core.ReportLog(ctx, "line")
-	core.ReportResult(ctx, json.RawMessage(`7`))
-	core.ReportResultError(ctx, "too large")
+	ctx := jobrun.WithReporter(t.Context(), &got)
+	jobrun.ReportProgress(ctx, 1, 2, json.RawMessage(`{}`))
+	jobrun.ReportLog(ctx, "line")
+	jobrun.ReportResult(ctx, json.RawMessage(`7`))
+	jobrun.ReportResultError(ctx, "too large")
 	if fmt.Sprintf("%q", got) != `["1/2 {}" "line" "7" "too large"]` {
 		t.Errorf("got %q", got)
 	}

@@ -83,9 +83,6 @@ func Throttled(d time.Duration, cause error) error {
 	return &Result{Status: StatusDefer, Delay: max(d, 0), HasDelay: true, Err: cause, throttled: true}
 }
 
-// ReasonPostponed is the Event.Reason of a job deferred by [Postpone], or by the engine for a [Wait].
-const ReasonPostponed = "postponed"
-
 // Postpone is DeferAfter that does not count towards max_defers, so the job may
 // wait indefinitely. It is meant for middleware such as a rate limiter.
 func Postpone(d time.Duration, cause error) error {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // RetryHolder is implemented by sources that keep a retry in place, where it blocks later jobs
@@ -36,7 +37,7 @@ func isLeftover(d *Delivery, s *settings) bool {
 	if !ok || blocker.BlocksKeyFor() <= 0 {
 		return false
 	}
-	isUnwantedHold := IsHold(blocker.BlocksKeyFor()) && !s.HoldFailed
+	isUnwantedHold := jobrun.IsHold(blocker.BlocksKeyFor()) && !s.HoldFailed
 	return isUnwantedHold || s.Binding.RetryOrder != RetryStrict
 }
 

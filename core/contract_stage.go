@@ -143,7 +143,7 @@ func (k *Ticket) Reject(err error) { k.rejected = err }
 func (k *Ticket) Wait(w Wait) { k.wait = &w }
 
 // Cancel discards the job unless its handler succeeds. It may be called from any goroutine
-// until Confirm has succeeded. To interrupt a running handler, also call the function [Cancel].
+// until Confirm has succeeded. To interrupt a running handler, also call the function jobrun.Cancel.
 func (k *Ticket) Cancel() { taskOf(k).cancelled.Store(true) }
 
 // Completion describes how a delivery ended.

@@ -1,23 +1,44 @@
-// Package core, for plug-in authors, defines jobs and handlers, and runs them against any broker.
+// Package core, for plug-in authors, is the contract between the engine and a broker or a message format. It also has the
+// engine, the registry and the retry policy. Applications use the module's root package, consumer.
 //
-// # Handler authors
+// # The contract of a transport
 //
-// Use the module's root package, consumer. It has the functions of this package that a handler needs,
-// under the same names: [Fail], [Discard], [RetryAfter], [DeferAfter], [JobFrom] and [Stopping]. Its
-// Worker takes the place of a [Registry], and its ClientFrom that of [PublisherFrom].
+// The core decides, and the transport settles. A transport implements three interfaces:
 //
-// # Driver authors
+//   - A [Driver] is a connection to a broker. For the queue that a [Binding] names, it opens the other two.
+//   - A [PublishPort] stores each [Message], and returns when the broker has confirmed it.
+//   - A [Source] receives each [Delivery], and later carries out its [Settlement]. It declares its [Capabilities],
+//     and reports its health through [Notices].
 //
-// Implement [Driver], [Source] and [PublishPort], declare [Capabilities], and run
-// the conformance suite in package drivertest. Further interfaces, such as
-// [Inspector] and [Prefetcher], are optional.
+// A settlement has one of five verdicts:
 //
-// # Hosts
+//   - [VerdictDone] removes the message.
+//   - [VerdictRetry] and [VerdictDefer] store the next envelope with a delay, and then remove the message.
+//   - [VerdictDead] stores a [DeadRecord], and then removes the message.
+//   - [VerdictRelease] returns the message to its queue.
 //
-// An [Engine] fetches from one [Source], runs handlers, turns each result into a
-// [Decision] and has the driver settle it. It reports every step as an [Event].
-// Most programs do not create engines themselves: they use the module's root
-// package or package processes.
+// A message leaves the broker only after its replacement is stored. The engine repeats a settlement that has failed, so a
+// repeat must be harmless. These errors tell it more:
 //
-// Delivery is at least once, so handlers must be idempotent.
+//   - [ErrStale]: another worker may own the delivery.
+//   - [ErrUnavailable]: the broker is down.
+//   - [ErrTooLarge] and [NotStored]: the broker has certainly not stored the message.
+//   - [Setupf]: no retry can help.
+//
+// Further interfaces, such as [Inspector], [Extender], [Isolator] and [Prefetcher], are optional. Package transport adds a
+// driver to the config file and the command line, and package drivertest is its conformance suite.
+// docs/internals/writing-a-transport.md follows an example.
+//
+// # The contract of a format
+//
+// A [Decoder] turns the [Origin], another program's message, into a [Job]. Package format adds it to the config file.
+//
+// # The engine
+//
+// A transport or a format needs none of the rest. An [Engine] fetches from one source and runs the handlers of a [Registry].
+// The [RetryPolicy] turns each result into a [Decision], which the source settles. A [Stage] adds a rule about starting or
+// finishing, and an [Event] reports each step.
+//
+// Delivery is at least once, so handlers must be idempotent. Those of a registry have [Fail], [Discard], [RetryAfter], [DeferAfter],
+// [JobFrom], [Stopping] and [PublisherFrom]. In package consumer, the last is ClientFrom, and the others have the same names.
 package core

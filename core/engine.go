@@ -11,6 +11,8 @@ import (
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // Engine fetches, runs and settles jobs for one replica of a process. Run may be called only once.
@@ -71,9 +73,9 @@ func NewEngine(cfg EngineConfig) (*Engine, error) {
 //
 // Run waits for all its goroutines except abandoned handlers, and returns:
 //   - nil if every job was settled or requeued
-//   - *UnsettledError if the broker did not confirm that
+//   - *jobrun.UnsettledError if the broker did not confirm that
 //   - *SetupError if retrying cannot help
-//   - ErrTooManyStuck when MaxStuck is reached
+//   - jobrun.ErrTooManyStuck when MaxStuck is reached
 //   - any other error if the source could not be opened
 func (e *Engine) Run(ctx context.Context) error {
 	sub, err := e.open(ctx)
@@ -141,7 +143,7 @@ func (e *Engine) attachFlowControl(source Source, caps Capabilities) flow.Limits
 		Prefetch:    max(s.Prefetch, 0),
 		BulkSize:    s.Binding.BulkSize,
 		BulkBytes:   s.Handlers.largestBulk().MaxBytes,
-		MaxBulkSize: MaxBulkSize,
+		MaxBulkSize: bounds.MaxBulkSize,
 		OnlyBulk:    len(s.Handlers.types) == len(e.batcher.typesByPattern),
 		NoPrefetch:  caps.NoPrefetch,
 	}
@@ -273,16 +275,8 @@ func (e *Engine) Stuck() int { return int(e.runner.stuck.Load()) }
 // Finished returns the number of deliveries that have left the engine.
 func (e *Engine) Finished() int64 { return e.ledger.finished.Load() }
 
-// RunningJob describes a busy slot. A bulk call is represented by its first job.
-type RunningJob struct {
-	ID, Type string
-	Started  time.Time
-	// Progressed is when its checkpoint or its number of finished steps last changed. It is zero before that.
-	Progressed time.Time
-}
-
 // LongestRunning returns up to n running jobs, the oldest first.
-func (e *Engine) LongestRunning(n int) []RunningJob { return e.runner.longestRunning(n) }
+func (e *Engine) LongestRunning(n int) []snapshot.RunningJob { return e.runner.longestRunning(n) }
 
 // notices implements Notices.
 type notices struct{ engine *Engine }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // maxSlowRepeats is how many slow admissions in a row are repeated. After that the stores count as
@@ -193,7 +195,7 @@ func (a *admitter) readmit(ctx context.Context, t *task) *Wait {
 func (t *task) takeRefusal(stage int) bool {
 	ticket := &t.tickets[stage]
 	if t.isCancelled() {
-		if errors.Is(ticket.rejected, ErrCancelled) {
+		if errors.Is(ticket.rejected, jobrun.ErrCancelled) {
 			t.rejected = ticket.rejected
 		}
 		return true

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // poolWaiter connects one engine's waiting tasks to a pool.
 type poolWaiter struct {
-	Reserver
+	jobrun.Reserver
 	wait   Wait
 	wanted chan struct{} // capacity 1: a task waits for this pool
 }
@@ -20,7 +21,7 @@ func (p *poolWaiter) key() waitKey { return waitKey{key: p.wait.Key, pool: p} }
 func reservingPools(view *RegistryView) map[string]*poolWaiter {
 	pools := map[string]*poolWaiter{}
 	for _, pattern := range view.types {
-		pool, ok := view.pools[pattern].(Reserver)
+		pool, ok := view.pools[pattern].(jobrun.Reserver)
 		if !ok {
 			continue
 		}
@@ -75,7 +76,7 @@ func (a *admitter) reserveWorkers(ctx context.Context, pool *poolWaiter) {
 
 // assignWorker gives a worker to the first waiting task, which is then admitted again. It reports
 // false if no task waits.
-func (a *admitter) assignWorker(pool *poolWaiter, reservation Reservation) bool {
+func (a *admitter) assignWorker(pool *poolWaiter, reservation jobrun.Reservation) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	q := a.waits.queues[pool.key()]

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // Limits for unordered jobs that wait in memory. Ordered jobs wait without limit, except in a keyed queue.
@@ -84,7 +86,7 @@ func (a *admitter) announceLocked(now time.Time) []Event {
 	waiters := append(a.waits.waiters(since), a.standby.requeued...)
 	if len(waiters) > 0 {
 		a.waitersEmittedAt = now
-		events = append(events, Event{Kind: EventWaiters, Waiters: waiters})
+		events = append(events, Event{Kind: eventkind.Waiters, Waiters: waiters})
 	}
 	return events
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 const (
@@ -41,10 +43,10 @@ type standby struct {
 
 	restUntil time.Time
 	// requeued describes the jobs that began the rest, so that operators still see its reason.
-	requeued []Waiter
+	requeued []snapshot.Waiter
 }
 
-type spare struct{ Reservation }
+type spare struct{ jobrun.Reservation }
 
 // updateStandby begins a standby or ends a rest.
 func (a *admitter) updateStandby() {
@@ -116,7 +118,7 @@ func (a *admitter) removeBlockedLocked(now time.Time) []*task {
 }
 
 // keepSpare takes a worker for which no task waits, and reports false unless the engine fetches on demand.
-func (a *admitter) keepSpare(pool *poolWaiter, reservation Reservation) bool {
+func (a *admitter) keepSpare(pool *poolWaiter, reservation jobrun.Reservation) bool {
 	defer a.engine.onLoadChange()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -166,7 +168,7 @@ func (a *admitter) expireSpare(expired *spare) {
 }
 
 // takeSpare returns nil if no worker waits for a job.
-func (a *admitter) takeSpare() Reservation {
+func (a *admitter) takeSpare() jobrun.Reservation {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.standby.spares) == 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // countingSource counts the jobs that an engine fetches.
@@ -71,13 +72,13 @@ func TestWaitWithRequeueLeavesTheJobsAtTheBroker(t *testing.T) {
 		s.pass(4 * time.Second)
 		s.want("jobs in memory", e.Held(), 0)
 		s.want("jobs fetched", int(fetched.Load()), 3)
-		reports := s.events(core.EventWaiters)
+		reports := s.events(eventkind.Waiters)
 		latest := reports[len(reports)-1]
 		if len(latest.Waiters) != 3 || time.Since(latest.Time) > time.Second {
 			s.Errorf("the latest report of the wait is %+v", latest)
 		}
 		s.pass(4*time.Second + time.Millisecond)
-		s.want("finished", len(s.events(core.EventFinished)), 3)
+		s.want("finished", len(s.events(eventkind.Finished)), 3)
 	})
 }
 

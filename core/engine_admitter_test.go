@@ -11,6 +11,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // scriptedStage records its calls as "admit a b", and lets a test mark the tickets.
@@ -89,7 +91,7 @@ func TestStageCancelsAndRejectsJobsBeforeTheyStart(t *testing.T) {
 			case "j-0":
 				ticket.Cancel()
 			case "j-1":
-				ticket.Reject(core.ErrCancelled)
+				ticket.Reject(jobrun.ErrCancelled)
 			case "j-2":
 				ticket.Reject(core.Fail(errBusy))
 			}
@@ -164,10 +166,10 @@ func TestFailingStageMakesJobsWaitAndTheEngineUnready(t *testing.T) {
 				s.pushJobs(20, "j", "t")
 				s.pass(3 * time.Second)
 				s.want("jobs taken from the broker", e.Held(), 4)
-				s.want("reports of waiting jobs", len(s.events(core.EventWaiting)), 4)
+				s.want("reports of waiting jobs", len(s.events(eventkind.Waiting)), 4)
 				s.wantStarts()
 				s.pass(10 * time.Second)
-				s.want("started", len(s.events(core.EventStarted)), 20)
+				s.want("started", len(s.events(eventkind.Started)), 20)
 				if !e.Status().Ready {
 					s.Errorf("status after the recovery: %+v", e.Status())
 				}
@@ -208,7 +210,7 @@ func TestNoMoreJobsAreAdmittedThanTheSlotsCanStart(t *testing.T) {
 		s.pushJobs(6, "j", "slow")
 		s.start(map[string]core.Handler{"slow": work(time.Second)}, stage.install, slots(1))
 		s.pass(6*time.Second + 500*time.Millisecond)
-		s.want("finished", len(s.events(core.EventFinished)), 6)
+		s.want("finished", len(s.events(eventkind.Finished)), 6)
 		s.want("admissions that were undone", stage.count("release"), 0)
 	})
 }
@@ -227,7 +229,7 @@ func TestWaitingJobEndsAtItsDeadlineOrWhenItIsCancelled(t *testing.T) {
 		s.pass(3 * time.Second)
 		s.wantOutcomes("expires", core.OutcomeDiscarded)
 		s.wantOutcomes("cancelled", core.OutcomeDiscarded)
-		s.want("expired", len(s.events(core.EventExpired)), 1)
+		s.want("expired", len(s.events(eventkind.Expired)), 1)
 	})
 }
 
@@ -243,7 +245,7 @@ func TestJobThatExpiresBeforeItsAdmissionTakesNoToken(t *testing.T) {
 		}
 		s.pass(5 * time.Second)
 		s.want("admissions", stage.count("admit"), 1)
-		s.want("expired", len(s.events(core.EventExpired)), 4)
+		s.want("expired", len(s.events(eventkind.Expired)), 4)
 	})
 }
 
@@ -266,8 +268,8 @@ func TestLongWaitsEndInARequeue(t *testing.T) {
 				s.pushJobs(3, "j", "t")
 				s.start(succeeding, stage.install, func(cfg *core.EngineConfig) { cfg.Binding.Priority = c.priority })
 				s.pass(c.after)
-				s.want("requeue rounds", len(s.events(core.EventPrefetchRequeued)), c.want)
-				s.want("finished", len(s.events(core.EventFinished)), 0)
+				s.want("requeue rounds", len(s.events(eventkind.PrefetchRequeued)), c.want)
+				s.want("finished", len(s.events(eventkind.Finished)), 0)
 			})
 		})
 	}
@@ -282,9 +284,9 @@ func TestSurplusOfAKeyIsPostponedByTheDelaysOfItsStage(t *testing.T) {
 		s.start(succeeding, withStage(stage), slots(8))
 		s.pass(2 * time.Second)
 		delays := map[string]time.Duration{}
-		for _, ev := range s.events(core.EventFinished) {
+		for _, ev := range s.events(eventkind.Finished) {
 			delays[ev.Job.ID] = ev.Delay.Round(5 * time.Second)
-			if ev.Reason != core.ReasonPostponed || ev.ErrText != "rate limit" || len(ev.Job.Meta.Get("crashRecoveries")) > 0 {
+			if ev.Reason != jobrun.ReasonPostponed || ev.ErrText != "rate limit" || len(ev.Job.Meta.Get("crashRecoveries")) > 0 {
 				s.Errorf("job %s ended with %q, %q", ev.Job.ID, ev.Reason, ev.ErrText)
 			}
 		}
@@ -316,7 +318,7 @@ func TestJobsThatMustStayAreNotPostponed(t *testing.T) {
 		e := s.start(succeeding, stage.install)
 		s.pass(30 * time.Second)
 		s.want("jobs in memory", e.Held(), 4+16)
-		s.want("finished", len(s.events(core.EventFinished)), 0)
+		s.want("finished", len(s.events(eventkind.Finished)), 0)
 	})
 }
 
@@ -374,7 +376,7 @@ func TestShutdownDuringAnAdmissionStartsNothingAndKeepsTheStatus(t *testing.T) {
 		}
 		s.wantStarts()
 		s.wantOutcomes("j-0", core.OutcomeReleased)
-		for _, ev := range s.events(core.EventStatus) {
+		for _, ev := range s.events(eventkind.Status) {
 			if !ev.Status.Ready {
 				s.Errorf("the shutdown reported %+v", ev.Status)
 			}
@@ -429,7 +431,7 @@ func TestStageWithoutFunctionsChangesNothing(t *testing.T) {
 		rig := &bulkRig{BulkOptions: core.BulkOptions{Size: 10, Wait: time.Second}}
 		rig.start(s, waits.install, withStage(&core.Stage{}))
 		s.pass(time.Minute)
-		s.want("started", len(s.events(core.EventStarted)), 5)
+		s.want("started", len(s.events(eventkind.Started)), 5)
 		s.want("panics", s.logs("stage.panic"), 0)
 	})
 }

@@ -3,21 +3,13 @@ package core
 import (
 	"cmp"
 	"context"
-	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Under a strict order, a job that waits for a retry or a deferral blocks its key: the broker keeps it first,
 // and the later jobs wait. With EngineConfig.HoldFailed, a job that would become a dead letter is held instead.
 // For the broker that is a retry which is never due, so every driver with a strict order supports it.
-
-// ReasonHeld is the Decision.Reason of a job that is held in place of becoming a dead letter.
-const ReasonHeld = "held"
-
-// holdDelay is the delay of a held job.
-const holdDelay = 100 * 365 * 24 * time.Hour
-
-// IsHold reports whether a retry with this much delay left is a held job.
-func IsHold(delay time.Duration) bool { return delay > holdDelay/2 }
 
 // retriesInPlace reports whether the later jobs of the task's key would wait for its retry. It does not ask the
 // sequencer, because a job without a handler is decided before it gets there.
@@ -50,7 +42,7 @@ func (t *task) holdIfDead(d Decision) Decision {
 	next := *t.job
 	next.Meta.Delete("crashes", "deadline")
 	next.Meta.SetLastError(d.Error)
-	return Decision{Verdict: VerdictRetry, Outcome: OutcomeRequeued, Reason: ReasonHeld, Error: d.Error, Next: &next, Delay: holdDelay}
+	return Decision{Verdict: VerdictRetry, Outcome: OutcomeRequeued, Reason: jobrun.ReasonHeld, Error: d.Error, Next: &next, Delay: jobrun.HoldDelay}
 }
 
 // JobIDOf returns the id that a message has as a job, or "" if it is none.

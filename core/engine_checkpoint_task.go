@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // This file follows a checkpoint through the engine: the fetcher restores it, the worker ends its
@@ -239,7 +240,7 @@ func (t *task) closeCheckpoints(settled bool) {
 	c := t.useCheckpointer()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.entry == nil && end == CheckpointObsolete {
+	if c.entry == nil && end == jobrun.CheckpointObsolete {
 		c.entry = c.store().Open(c.describeLocked(time.Now()))
 	}
 	if c.entry != nil {
@@ -247,12 +248,12 @@ func (t *task) closeCheckpoints(settled bool) {
 	}
 }
 
-func (t *task) checkpointEnd(settled bool) CheckpointEnd {
+func (t *task) checkpointEnd(settled bool) jobrun.CheckpointEnd {
 	switch {
 	case settled && (t.decision.Verdict == VerdictDone || t.decision.Verdict == VerdictDead):
-		return CheckpointObsolete
+		return jobrun.CheckpointObsolete
 	case !settled || t.keepsPosition() || t.checkpointState().inDoubt:
-		return CheckpointNeeded
+		return jobrun.CheckpointNeeded
 	}
-	return CheckpointInEnvelope
+	return jobrun.CheckpointInEnvelope
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestJobContinuesFromAYieldThatItsHandlerIgnores(t *testing.T) {
@@ -24,7 +25,7 @@ func TestJobContinuesFromAYieldThatItsHandlerIgnores(t *testing.T) {
 					starts = append(starts, first)
 					for row := first; row < 10; row++ {
 						if row == 2 {
-							core.RequestYield(ctx)
+							jobrun.RequestYield(ctx)
 						}
 						if saveNumber(ctx, row+1) != nil {
 							err = result
@@ -49,7 +50,7 @@ func TestNoJobOfABulkCallSucceedsAfterAnIgnoredYield(t *testing.T) {
 		rig := &bulkRig{BulkOptions: core.BulkOptions{Size: 3}}
 		rig.handle = func(_ context.Context, jobs rows) error {
 			if len(rig.sizes()) == 1 {
-				core.RequestYield(jobs[0].Context())
+				jobrun.RequestYield(jobs[0].Context())
 				_ = saveNumber(jobs[0].Context(), 1)
 			}
 			return nil
@@ -68,7 +69,7 @@ func TestFailureWithALastCheckpointIsNoYield(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		s.push(envelope("job", "job"))
 		s.start(map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
-			core.RequestYield(ctx)
+			jobrun.RequestYield(ctx)
 			return errors.Join(core.SaveCheckpointWithoutYield(ctx, []byte("1")), core.Fail(errors.New("bad row")))
 		}})
 		s.pass(time.Minute)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // storeOutageDelay postpones a job whose handler has waited for the store in vain.
@@ -246,7 +248,7 @@ func (c *checkpointer) forgiveCrashesLocked(value []byte) {
 // beginSaveLocked returns the count of the next save.
 func (c *checkpointer) beginSaveLocked() (int64, error) {
 	if !c.isOpenLocked() {
-		return 0, fmt.Errorf("save the checkpoint: %w", ErrLost)
+		return 0, fmt.Errorf("save the checkpoint: %w", jobrun.ErrLost)
 	}
 	// The job continues from the checkpoint at which it has yielded. A handler that ignores the yield may
 	// have skipped work since, so a later save must not count.
@@ -276,7 +278,7 @@ func (c *checkpointer) flush(ctx context.Context) error {
 		return nil
 	}
 	err = fmt.Errorf("wait for the checkpoint: %w", err)
-	if errors.Is(err, ErrLost) || ctx.Err() != nil {
+	if errors.Is(err, jobrun.ErrLost) || ctx.Err() != nil {
 		return err
 	}
 	// An outage of the store is not the job's fault, so it costs neither an attempt nor a deferral.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // ledger is a stage for the jobs whose id starts with "kept". Its Commit fails until a given time.
@@ -68,7 +69,7 @@ func TestFailedCommitHoldsOnlyItsOwnJobs(t *testing.T) {
 		}
 		s.pass(2 * time.Second)
 		s.wantOutcomes("kept", core.OutcomeSuccess)
-		s.want("starts", len(s.events(core.EventStarted)), 2)
+		s.want("starts", len(s.events(eventkind.Started)), 2)
 		l.want(s, "commit success", "complete success")
 		if !e.Status().Ready {
 			s.Errorf("got %+v", e.Status())
@@ -136,7 +137,7 @@ func TestAJobIsSettledOnlyOnceItsOutcomeIsConfirmed(t *testing.T) {
 		}
 		s.pass(2 * time.Second)
 		s.wantOutcomes("kept", core.OutcomeSuccess)
-		s.want("starts", len(s.events(core.EventStarted)), 1)
+		s.want("starts", len(s.events(eventkind.Started)), 1)
 	})
 }
 

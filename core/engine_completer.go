@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 const (
@@ -217,7 +218,7 @@ func (c *completer) callStage(index int, store storeFunc, batch []*task, selects
 func applyCancellations(batch []*task) {
 	for _, t := range batch {
 		if t.isCancelled() && t.decision.Outcome != OutcomeSuccess {
-			t.committed = t.committed && t.decision.Reason == ReasonCancelled
+			t.committed = t.committed && t.decision.Reason == jobrun.ReasonCancelled
 			t.decision = t.cancellation()
 			t.quiet = false
 		}

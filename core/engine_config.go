@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // EngineConfig configures an Engine. A zero field selects its default.
@@ -68,7 +69,7 @@ type settings struct {
 	parser Parser
 	// checkpoints is nil if no extension has a store for them.
 	checkpoints CheckpointStore
-	witness     CrashWitness               // nil if no extension has one
+	witness     jobrun.CrashWitness        // nil if no extension has one
 	report      func(FinalFailure, func()) // nil if no extension has Report
 	gate        *gateMember
 	warnings    *warn.Log

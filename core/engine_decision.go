@@ -5,8 +5,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/goconsumer/consumer/core/internal/glob"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/glob"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Decision is the action chosen for one delivery. The engine passes it to the transport as a
@@ -14,7 +15,7 @@ import (
 type Decision struct {
 	Verdict   Verdict // how the broker settles the delivery
 	Outcome   Outcome // how the run has ended for the job
-	Reason    string  // dead-letter reason, "expired", ReasonCancelled or ReasonPostponed
+	Reason    string  // dead-letter reason, "expired", jobrun.ReasonCancelled or jobrun.ReasonPostponed
 	Error     string  // error text for the dead letter and the log
 	Next      *Job    // the next envelope of a retry or a deferral
 	Delay     time.Duration
@@ -24,13 +25,9 @@ type Decision struct {
 	Spared    bool  // the run has failed with Error, but uses no attempt; see Stage.Ended
 }
 
-// ReasonReleased is the Decision.Reason of a retry whose error text is exactly "released". The retry uses an attempt, but
-// does not count as a failure. For example, a handler returns that error when another job holds a lock that it needs.
-const ReasonReleased = "released"
-
 // Failed reports whether the run has failed: the job is retried, or has no attempt left.
 func (d *Decision) Failed() bool {
-	isRetried := d.Verdict == VerdictRetry && d.Reason != ReasonReleased
+	isRetried := d.Verdict == VerdictRetry && d.Reason != jobrun.ReasonReleased
 	return isRetried || d.Reason == ReasonExhausted
 }
 
@@ -115,8 +112,8 @@ func (p *Policy) retried(job *Job, r Result, text string) Decision {
 		Verdict: VerdictRetry, Outcome: OutcomeRequeued, Error: text, Next: &next,
 		Delay: delayOf(r, retry, job.Attempt, job),
 	}
-	if text == ReasonReleased {
-		d.Reason = ReasonReleased
+	if text == jobrun.ReasonReleased {
+		d.Reason = jobrun.ReasonReleased
 	}
 	return d
 }
@@ -166,7 +163,7 @@ func waiting(job *Job, wait *Wait, delay time.Duration) Decision {
 
 // postponed defers a job without counting the deferral.
 func postponed(job *Job, delay time.Duration, text string) Decision {
-	return Decision{Verdict: VerdictDefer, Outcome: OutcomeDeferred, Reason: ReasonPostponed, Error: text, Next: job, Delay: delay}
+	return Decision{Verdict: VerdictDefer, Outcome: OutcomeDeferred, Reason: jobrun.ReasonPostponed, Error: text, Next: job, Delay: delay}
 }
 
 func crashed(job *Job) Decision {

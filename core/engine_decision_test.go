@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func TestPostponeCostsNoAttemptAndNoDeferral(t *testing.T) {
@@ -46,7 +47,7 @@ func TestWaitIsMeasuredFromTheDueTime(t *testing.T) {
 		s.pass(7 * time.Second)
 		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { return core.RetryAfter(time.Minute, nil) }})
 		s.pass(90 * time.Second)
-		started := s.events(core.EventStarted)
+		started := s.events(eventkind.Started)
 		if len(started) != 2 || started[0].Wait != 2*time.Second || started[1].Wait != time.Nanosecond {
 			s.Errorf("want a wait of 2s and then the minimum, got %+v", started)
 		}

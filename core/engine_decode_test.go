@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 func TestInvalidJobsAreDecidedOnce(t *testing.T) {
@@ -32,10 +34,10 @@ func TestInvalidJobsAreDecidedOnce(t *testing.T) {
 		if !slices.Equal(got, []int64{1, 1, 99}) {
 			t.Errorf("handlers saw v %v, want 1, 1, 99", got)
 		}
-		s.want("deliveries that were settled", len(s.events(core.EventFinished)), 6)
+		s.want("deliveries that were settled", len(s.events(eventkind.Finished)), 6)
 		// Derived, or the broker's own.
-		ids := []string{core.DeriveID(queue, []byte(noJSON)), core.DeriveID(queue, []byte(noType)), queue + "-1", queue + "-2"}
-		for _, ev := range s.events(core.EventFinished) {
+		ids := []string{jobid.Derive(queue, []byte(noJSON)), jobid.Derive(queue, []byte(noType)), queue + "-1", queue + "-2"}
+		for _, ev := range s.events(eventkind.Finished) {
 			if ev.Job == nil && (len(ev.IDs) != 1 || !slices.Contains(ids, ev.IDs[0])) {
 				t.Errorf("a malformed message's event has the ids %q", ev.IDs)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 const roundTrip = 5 * time.Millisecond
@@ -95,7 +96,7 @@ func TestUnconfirmedJobsAreBoundedAtADistance(t *testing.T) {
 				s.want("jobs that a crash would repeat", e.Held(), c.want)
 				stalled.Store(false)
 				s.pass(20 * c.cost)
-				s.want("starts", len(s.events(core.EventStarted)), jobs)
+				s.want("starts", len(s.events(eventkind.Started)), jobs)
 				s.want("jobs left", e.Held(), 0)
 			})
 		})
@@ -117,9 +118,9 @@ func TestAJobThatWasFetchedAheadCanBeCancelled(t *testing.T) {
 		s.pass(time.Second)
 		isCancelled.Store(true)
 		s.pass(100*time.Millisecond + roundTrip) // An admission is valid for so long.
-		started := len(s.events(core.EventStarted))
+		started := len(s.events(eventkind.Started))
 		s.pass(5 * time.Second)
-		s.want("starts", len(s.events(core.EventStarted)), started)
+		s.want("starts", len(s.events(eventkind.Started)), started)
 		s.want("ended jobs", int(e.Finished()), 400)
 	})
 }

@@ -5,6 +5,10 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // eventPool reuses Event values, which is why listeners must not retain them.
@@ -57,7 +61,7 @@ func (m *emitter) emitTask(kind EventKind, t *task, fill func(*Event)) {
 }
 
 func (m *emitter) emitStarted(t *task) {
-	m.emitTask(EventStarted, t, func(ev *Event) {
+	m.emitTask(eventkind.Started, t, func(ev *Event) {
 		ev.Time = t.ctx.run.started
 		ev.Wait = t.waited
 	})
@@ -68,7 +72,7 @@ func (m *emitter) emitFinished(t *task) {
 	if t.quiet {
 		return
 	}
-	m.emitTask(EventFinished, t, func(ev *Event) {
+	m.emitTask(eventkind.Finished, t, func(ev *Event) {
 		d := &t.decision
 		ev.Outcome = d.Outcome
 		ev.Reason = d.Reason
@@ -79,19 +83,19 @@ func (m *emitter) emitFinished(t *task) {
 		if d.Error != "" && !t.abandoned { // An abandoned handler may still change its job.
 			ev.HandlerPayload = t.handlerJob.Payload
 		}
-		if d.Reason == ReasonHeld { // It has no next run.
+		if d.Reason == jobrun.ReasonHeld { // It has no next run.
 			ev.Delay = 0
 		}
 		if d.Spared {
 			ev.Outcome = OutcomeRequeued
-			ev.Reason = ReasonSpared
+			ev.Reason = jobrun.ReasonSpared
 		}
 		if d.Next != nil {
 			ev.Next = d.Next.Attempt
 		}
 		if d.Wait != nil {
 			due, _ := d.Next.DueAt()
-			ev.Waiters = []Waiter{{Reason: d.Wait.Reason, Label: d.Wait.Label, Due: cmp.Or(due, time.Now())}}
+			ev.Waiters = []snapshot.Waiter{{Reason: d.Wait.Reason, Label: d.Wait.Label, Due: cmp.Or(due, time.Now())}}
 		}
 		if t.job != nil {
 			return

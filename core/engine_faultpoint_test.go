@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // sceneEnv is the environment variable that selects the broker shape for TestFaultScene, which
@@ -105,7 +106,7 @@ func faultScene(s *fixture) {
 	}
 
 	ended := map[string]bool{}
-	for _, ev := range s.events(core.EventFinished) {
+	for _, ev := range s.events(eventkind.Finished) {
 		if ev.Outcome == core.OutcomeSuccess || ev.Outcome == core.OutcomeDead {
 			ended[eventID(ev)] = true
 		}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // prepareAll decodes tasks, decides those that need no slot and returns the others. The error is that of decodeAll.
@@ -157,12 +159,12 @@ func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 	return Decision{}, false
 }
 
-// reportIgnoredPriority emits EventPriorityIgnored for the first delivery of a job.
+// reportIgnoredPriority emits eventkind.PriorityIgnored for the first delivery of a job.
 func (f *fetcher) reportIgnoredPriority(t *task) {
 	priority, set := t.job.Meta.Priority()
 	ignored := set && priority != PriorityNormal && f.settings.Binding.Priority == PriorityNone
 	if ignored && t.job.Attempt <= 1 && t.job.Meta.Deferred() == 0 {
-		f.events.emitTask(EventPriorityIgnored, t, nil)
+		f.events.emitTask(eventkind.PriorityIgnored, t, nil)
 	}
 }
 
@@ -186,7 +188,7 @@ func (f *fetcher) check(ctx context.Context, tasks []*task) []*task {
 	return tasks
 }
 
-func (f *fetcher) callCheck(ctx context.Context, check BatchCheck, tasks []*task) []error {
+func (f *fetcher) callCheck(ctx context.Context, check func(context.Context, []*Job) []error, tasks []*task) []error {
 	defer func() {
 		if v := recover(); v != nil {
 			f.settings.logPanic("check.panic", v)
@@ -201,7 +203,7 @@ func (f *fetcher) callCheck(ctx context.Context, check BatchCheck, tasks []*task
 
 // rejected is the decision for a job that a check or a stage has ended with err.
 func rejected(t *task, err error) Decision {
-	if errors.Is(err, ErrCancelled) {
+	if errors.Is(err, jobrun.ErrCancelled) {
 		return cancelled()
 	}
 	return t.settings.policy.After(t.job, ResultOf(err))

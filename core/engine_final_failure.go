@@ -1,6 +1,11 @@
 package core
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+)
 
 // A final failure is reported before the stages and the broker store it. A crash during the report therefore
 // redelivers the job, and no record has called it dead.
@@ -17,7 +22,7 @@ type FinalFailure struct {
 
 // owesReport reports whether a decided task has yet to go through Extension.Report.
 func (e *Engine) owesReport(t *task) bool {
-	isFinal := t.decision.Verdict == VerdictDead || t.decision.Reason == ReasonHeld
+	isFinal := t.decision.Verdict == VerdictDead || t.decision.Reason == jobrun.ReasonHeld
 	if !isFinal || t.reported || t.replaced || t.isLost() || t.isCancelled() {
 		return false
 	}
@@ -53,5 +58,5 @@ func (e *Engine) reportFailure(t *task) {
 
 // malformedID is the id of the dead letter of a message that is no job.
 func (t *task) malformedID() string {
-	return cmp.Or(t.delivery.brokerID(), DeriveID(t.settings.Binding.Queue, t.delivery.Body))
+	return cmp.Or(t.delivery.brokerID(), jobid.Derive(t.settings.Binding.Queue, t.delivery.Body))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // fixture runs engines on one queue of an in-memory broker, in virtual time, and records their
@@ -202,7 +203,7 @@ func (s *fixture) events(kind core.EventKind) []core.Event {
 // outcomes lists how a job's runs ended.
 func (s *fixture) outcomes(id string) []core.Outcome {
 	var out []core.Outcome
-	for _, ev := range s.events(core.EventFinished) {
+	for _, ev := range s.events(eventkind.Finished) {
 		if ev.Job != nil && ev.Job.ID == id {
 			out = append(out, ev.Outcome)
 		}
@@ -296,7 +297,7 @@ func (s *fixture) pushKeyed(key, jobType string, ids ...string) {
 func (s *fixture) wantStarts(want ...string) {
 	s.Helper()
 	var got []string
-	for _, ev := range s.events(core.EventStarted) {
+	for _, ev := range s.events(eventkind.Started) {
 		got = append(got, ev.Job.ID)
 	}
 	if !slices.Equal(got, want) {

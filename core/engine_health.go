@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // operation is a step of a job's path that can fail for a while. The order is that of their
@@ -39,7 +40,7 @@ type health struct {
 	stopping    bool    // fetching has stopped for good
 	windingDown bool    // another engine is replacing this one
 	failure     error   // the error that ends Run
-	last        Status  // last emitted in an EventStatus
+	last        Status  // last emitted in an eventkind.Status
 	starting    bool    // the engine has not been ready yet, and has tried for less than warn.Reminder
 	reminded    bool    // the reminder has fired since the engine was last ready
 	// reminder announces the status again while the engine is not ready. It is nil until the source is open.
@@ -116,7 +117,7 @@ func (h *health) update(change func()) {
 		h.interrupt()
 	}
 	if announce {
-		h.events.emit(&Event{Kind: EventStatus, Status: status})
+		h.events.emit(&Event{Kind: eventkind.Status, Status: status})
 		h.scheduleReminder()
 	}
 }

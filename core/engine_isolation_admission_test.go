@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // startWaitingSuspect returns while an admitted suspect waits for a job of another process, which ends two seconds later.
@@ -22,7 +23,7 @@ func (s *fixture) startWaitingSuspect(stage *core.Stage) *engine {
 	s.pass(time.Millisecond)
 	e := s.start(hs, withGate, withStage(stage))
 	s.pass(500 * time.Millisecond)
-	s.want("suspects that wait", len(s.events(core.EventSuspect)), 1)
+	s.want("suspects that wait", len(s.events(eventkind.Suspect)), 1)
 	return e
 }
 
@@ -53,7 +54,7 @@ func TestASuspectThatIsStoppedWhileItWaitsDoesNotRun(t *testing.T) {
 				isStopped.Store(true)
 				s.pass(time.Minute)
 				s.wantOutcomes("suspect", core.OutcomeDiscarded)
-				s.want("starts", len(s.events(core.EventStarted)), 0)
+				s.want("starts", len(s.events(eventkind.Started)), 0)
 			})
 		})
 	}
@@ -68,11 +69,11 @@ func TestASuspectWaitsForALimitThatIsReachedMeanwhileAndThenRunsAlone(t *testing
 				s.startWaitingSuspect(&core.Stage{Admit: markOnce(&isFull, refuse)})
 				isFull.Store(true)
 				s.pass(full)
-				s.want("starts beyond the limit", len(s.events(core.EventStarted)), 0)
+				s.want("starts beyond the limit", len(s.events(eventkind.Started)), 0)
 				isFull.Store(false)
 				s.pass(time.Minute)
 				s.wantLast("suspect", core.OutcomeSuccess)
-				s.want("starts", len(s.events(core.EventStarted)), 1)
+				s.want("starts", len(s.events(eventkind.Started)), 1)
 			})
 		})
 	}
@@ -96,7 +97,7 @@ func TestASuspectDoesNotStartAfterAPause(t *testing.T) {
 		e := s.startWaitingSuspect(&core.Stage{})
 		e.Pause()
 		s.pass(time.Minute)
-		s.want("starts", len(s.events(core.EventStarted)), 0)
+		s.want("starts", len(s.events(eventkind.Started)), 0)
 		e.Resume()
 		s.pass(time.Minute)
 		s.wantLast("suspect", core.OutcomeSuccess)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // poisonHandler signals its start and then blocks, simulating a killed process.
@@ -138,7 +139,7 @@ func TestJobsRecoveredOnceAreNotIsolated(t *testing.T) {
 		s.start(hs)
 		s.pass(10 * time.Second)
 		s.want("handlers that run side by side", int(running.Load()), 4)
-		s.want("isolated runs", len(s.events(core.EventSuspect)), 0)
+		s.want("isolated runs", len(s.events(eventkind.Suspect)), 0)
 		close(release)
 		s.pass(time.Second)
 		s.want("messages left", s.m.Held(queue).Waiting(), 0)
@@ -290,7 +291,7 @@ func TestFailedIsolationIsRetried(t *testing.T) {
 		s.start(map[string]core.Handler{"suspect": succeed})
 		s.pass(time.Minute)
 		s.wantLast("suspect", core.OutcomeSuccess)
-		s.want("handler runs", len(s.events(core.EventStarted)), 1)
+		s.want("handler runs", len(s.events(eventkind.Started)), 1)
 	})
 }
 
@@ -324,7 +325,7 @@ func TestIsolationDoesNotWaitForFailingSettlements(t *testing.T) {
 		hs := map[string]core.Handler{"job": succeed, "suspect": succeed}
 		other.start(hs, func(c *core.EngineConfig) { c.Gate = gate })
 		s.pass(time.Second)
-		other.want("failed settlements", min(len(other.events(core.EventSettleError)), 1), 1)
+		other.want("failed settlements", min(len(other.events(eventkind.SettleError)), 1), 1)
 
 		s.crashTwice("suspect")
 		s.start(hs, func(c *core.EngineConfig) { c.Gate = gate })
@@ -343,7 +344,7 @@ func TestUnsettledIsolatedJobDoesNotBlockOthers(t *testing.T) {
 		hs := map[string]core.Handler{"job": succeed, "suspect": succeed}
 		s.start(hs, func(c *core.EngineConfig) { c.Gate = gate })
 		s.pass(10 * time.Second)
-		s.want("runs of the isolated job", len(s.events(core.EventStarted)), 1)
+		s.want("runs of the isolated job", len(s.events(eventkind.Started)), 1)
 
 		other := newFixture(s.T, drivertest.Republishing())
 		other.pushJobs(3, "job", "job")

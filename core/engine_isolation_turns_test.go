@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func withGate(gate *core.Gate) func(*core.EngineConfig) {
@@ -124,7 +125,7 @@ func TestJobWithAnExternalHandlerIsIsolatedOnlyInItsLastRuns(t *testing.T) {
 			case <-time.After(5 * time.Minute):
 			}
 			if kills <= maxCrashes+1 {
-				s.want("suspects", len(s.events(core.EventSuspect)), 0)
+				s.want("suspects", len(s.events(eventkind.Suspect)), 0)
 			}
 		}
 		s.want("kills", kills, maxCrashes+3)

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 const (
@@ -152,7 +153,7 @@ func (i *isolator) tendWaiting() {
 func (i *isolator) isolate(ctx context.Context, quit <-chan struct{}, source Source, next *isolation) {
 	t := next.task
 	limit := t.isolationTime()
-	i.events.emitTask(EventSuspect, t, func(ev *Event) { ev.N = t.found + t.recoveries })
+	i.events.emitTask(eventkind.Suspect, t, func(ev *Event) { ev.N = t.found + t.recoveries })
 	began := time.Now()
 	var err error
 	if i.awaitAlone(ctx, next) {

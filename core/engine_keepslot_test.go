@@ -7,10 +7,12 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func keepSlotForAnHour(ctx context.Context, _ *core.Job) error {
-	core.KeepSlot(ctx)
+	jobrun.KeepSlot(ctx)
 	time.Sleep(time.Hour)
 	return nil
 }
@@ -27,7 +29,7 @@ func TestKeptSlotOutlastsTheTimeLimitAndTheShutdown(t *testing.T) {
 		s.wantStarts("j-0")
 		s.wantOutcomes("j-0")
 		s.want("stuck", e.Stuck(), 1)
-		s.want("reports", len(s.events(core.EventStuck)), 1)
+		s.want("reports", len(s.events(eventkind.Stuck)), 1)
 		if err := e.drain(); err != nil {
 			s.Error(err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // lapsingSource has a lease that lapses once.
@@ -56,7 +57,7 @@ func TestLapsedLeaseStopsAJobAtNoCostAndKeepsAResult(t *testing.T) {
 		s.wantOutcomes("finishes", core.OutcomeSuccess)
 		s.wantOutcomes("waits", core.OutcomeReleased, core.OutcomeSuccess)
 		s.wantFirstAttempts()
-		if !errors.Is(cause, core.ErrLost) {
+		if !errors.Is(cause, jobrun.ErrLost) {
 			s.Errorf("the handler was cancelled with %v", cause)
 		}
 	})

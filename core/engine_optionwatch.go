@@ -1,8 +1,12 @@
 package core
 
-import "time"
+import (
+	"time"
 
-// optionEventInterval is the time between two EventOptionIgnored with one cause.
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+)
+
+// optionEventInterval is the time between two eventkind.OptionIgnored with one cause.
 const optionEventInterval = time.Minute
 
 // mistake is a reason why a job does not run as its publisher or its process has asked. Its texts contain
@@ -65,7 +69,7 @@ func (w *optionWatch) report(event string, t *task, m *mistake, attributes ...an
 	w.emittedAt[m] = time.Now()
 	w.settings.warnings.Warn(event, m.cause+": "+m.remedy, append(attributes, "jobId", t.job.ID, "jobType", t.job.Type)...)
 	if m.needsOperator {
-		w.events.emitTask(EventOptionIgnored, t, func(ev *Event) {
+		w.events.emitTask(eventkind.OptionIgnored, t, func(ev *Event) {
 			ev.Cause = m.cause
 			ev.Reason = m.remedy
 		})

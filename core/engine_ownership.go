@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // lossGroups cancels handlers when the source loses ownership of their deliveries, or is no longer sure
@@ -24,7 +25,7 @@ type ownership struct{ lost, lapsed <-chan struct{} }
 // lossGroup is the reference-counted context of the deliveries that share an ownership.
 type lossGroup struct {
 	ownership
-	ctx    context.Context // handlers' parent; cancelled with ErrLost
+	ctx    context.Context // handlers' parent; cancelled with jobrun.ErrLost
 	cancel context.CancelCauseFunc
 	users  int
 }
@@ -65,10 +66,10 @@ func (g *lossGroups) groupLocked(owned ownership) *lossGroup {
 func (l *lossGroup) watch(reportLosses func()) {
 	select {
 	case <-l.lost:
-		l.cancel(ErrLost)
+		l.cancel(jobrun.ErrLost)
 		reportLosses()
 	case <-l.lapsed:
-		l.cancel(ErrLost)
+		l.cancel(jobrun.ErrLost)
 	case <-l.ctx.Done(): // the group is empty, or the shutdown was forced
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // stream feeds an engine with jobs of 100 ms, and measures how long they wait before and after their handlers.
@@ -56,11 +57,11 @@ const streamCost, streamGap = 100 * time.Millisecond, 3 * time.Millisecond
 func (s *stream) measure(ev *core.Event) {
 	s.timesMu.Lock()
 	defer s.timesMu.Unlock()
-	if ev.Kind == core.EventStarted {
+	if ev.Kind == eventkind.Started {
 		s.toStart[ev.Job.ID] = time.Since(s.pushed[ev.Job.ID])
 		s.returned[ev.Job.ID] = time.Now().Add(streamCost)
 	}
-	if ev.Kind == core.EventFinished {
+	if ev.Kind == eventkind.Finished {
 		s.toSettled[ev.Job.ID] = time.Since(s.returned[ev.Job.ID])
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // panics are the ways in which code around a handler can end, by job type.
@@ -64,7 +65,7 @@ func TestPanicUsesOneAttempt(t *testing.T) {
 				t.Errorf("%s: dead letter says %q: %q", jobType, r.Reason, r.Error)
 			}
 		}
-		s.want("panics reported with a stack", withStack(s.events(core.EventPanicked)), len(panics)-1) // Goexit is not a panic
+		s.want("panics reported with a stack", withStack(s.events(eventkind.Panicked)), len(panics)-1) // Goexit is not a panic
 
 		s.pushJobs(50, "normal", "normal")
 		s.pass(time.Second)
@@ -109,7 +110,7 @@ func TestPanicEventKeepsTheErrorThatWasItsValue(t *testing.T) {
 		s.pushJobs(1, "j", "t")
 		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { panic(errBusy) }})
 		s.pass(time.Millisecond)
-		panics := s.events(core.EventPanicked)
+		panics := s.events(eventkind.Panicked)
 		if len(panics) != 1 || !errors.Is(panics[0].Err, errBusy) {
 			s.Errorf("got %+v", panics)
 		}

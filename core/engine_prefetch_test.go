@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 var mixedHandlers = map[string]core.Handler{"quick": succeed, "slow": work(time.Second)}
@@ -25,14 +26,14 @@ func TestNewWorkersShareSlowJobsPrefetchedAfterQuickOnes(t *testing.T) {
 			s.start(mixedHandlers)
 		}
 		s.pass(3 * time.Second)
-		finished := s.events(core.EventFinished)
+		finished := s.events(eventkind.Finished)
 		s.want("finished", len(finished), 360)
 		for _, ev := range finished {
 			if ev.Outcome != core.OutcomeSuccess || ev.Job.Attempt != 1 || ev.Job.Meta.Crashes() != 0 {
 				s.Errorf("outcome %s for %s", ev.Outcome, ev.Job.Append(nil))
 			}
 		}
-		s.want("requeue rounds", len(s.events(core.EventPrefetchRequeued)), 1)
+		s.want("requeue rounds", len(s.events(eventkind.PrefetchRequeued)), 1)
 	})
 }
 
@@ -86,8 +87,8 @@ func TestSlowJobsAreNotPrefetched(t *testing.T) {
 		s.pushJobs(60, "slow", "slow")
 		s.start(mixedHandlers)
 		s.pass(time.Minute)
-		s.want("finished", len(s.events(core.EventFinished)), 60)
-		s.want("requeue rounds", len(s.events(core.EventPrefetchRequeued)), 0)
+		s.want("finished", len(s.events(eventkind.Finished)), 60)
+		s.want("requeue rounds", len(s.events(eventkind.PrefetchRequeued)), 0)
 	})
 }
 
@@ -97,8 +98,8 @@ func TestOrderedJobsAreNotRequeued(t *testing.T) {
 		s.pushJobs(20, "slow", "slow")
 		s.start(mixedHandlers, func(c *core.EngineConfig) { c.Binding.Ordering, c.Binding.Concurrency = core.OrderingPartition, 1 })
 		s.pass(time.Minute)
-		s.want("finished", len(s.events(core.EventFinished)), 320)
-		s.want("requeue rounds", len(s.events(core.EventPrefetchRequeued)), 0)
+		s.want("finished", len(s.events(eventkind.Finished)), 320)
+		s.want("requeue rounds", len(s.events(eventkind.PrefetchRequeued)), 0)
 	})
 }
 
@@ -162,6 +163,6 @@ func TestFixedSourcePrefetchIsLeftAlone(t *testing.T) {
 		s.start(mixedHandlers, d.install)
 		s.pass(time.Minute)
 		d.want(s, 4)
-		s.want("requeue rounds", len(s.events(core.EventPrefetchRequeued)), 0)
+		s.want("requeue rounds", len(s.events(eventkind.PrefetchRequeued)), 0)
 	})
 }

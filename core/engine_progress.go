@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
-// noProgressInterval is the time between two EventNoProgress of one job.
+// noProgressInterval is the time between two eventkind.NoProgress of one job.
 const noProgressInterval = 10 * time.Second
 
 // progress follows whether a running job gets further. A task has one only if its handler has saved a checkpoint or
@@ -16,7 +18,7 @@ type progress struct {
 	mu sync.Mutex
 	// at is zero until the first progress.
 	at time.Time
-	// announcedAt is the time of the latest EventNoProgress since then.
+	// announcedAt is the time of the latest eventkind.NoProgress since then.
 	announcedAt time.Time
 	checkpoint  []byte
 	done        int64
@@ -55,7 +57,7 @@ func (t *task) noteProgress(isFurther bool) {
 	r := t.ctx.run
 	stalled, isNews := t.useProgress().note(isFurther, r.started)
 	if isNews {
-		r.worker.runner.events.emitTask(EventNoProgress, t, func(ev *Event) { ev.Wait = stalled })
+		r.worker.runner.events.emitTask(eventkind.NoProgress, t, func(ev *Event) { ev.Wait = stalled })
 	}
 }
 

@@ -1,6 +1,10 @@
 package core
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+)
 
 // Unstarted jobs return to the broker in one way: withdraw takes them from their owners, and
 // requeue decides them. A pause, a shutdown, a closed gate, a revoked lane and a stall differ only
@@ -88,7 +92,7 @@ func (e *Engine) requeueSurplus(tasks []*task) {
 	if len(tasks) == 0 {
 		return
 	}
-	e.events.emit(&Event{Kind: EventPrefetchRequeued, N: len(tasks)})
+	e.events.emit(&Event{Kind: eventkind.PrefetchRequeued, N: len(tasks)})
 	for _, t := range tasks {
 		t.quiet = true
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func TestBatchFetchedDuringARevocationKeepsItsOrder(t *testing.T) {
@@ -42,7 +43,7 @@ func TestBatchFetchedDuringARevocationKeepsItsOrder(t *testing.T) {
 		s.pass(time.Minute)
 
 		started := map[string][]string{}
-		for _, ev := range s.events(core.EventStarted) {
+		for _, ev := range s.events(eventkind.Started) {
 			key, _, _ := strings.Cut(ev.Job.ID, "-")
 			started[key] = append(started[key], ev.Job.Type)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // The routes pass tasks from one part to the next, in the order of this file. They keep no state and
@@ -216,7 +217,7 @@ func (e *Engine) decide(t *task, d Decision) {
 	}
 	d = t.holdIfDead(d)
 	if d.Reason == reasonExpired {
-		e.events.emitTask(EventExpired, t, nil)
+		e.events.emitTask(eventkind.Expired, t, nil)
 	}
 	t.decision = d
 	unblocks := t.blockedSequence()

@@ -4,10 +4,9 @@ import (
 	"context"
 	"sync"
 	"time"
-)
 
-// runKey is the context key of the *runContext itself.
-type runKey struct{}
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+)
 
 // runContext is a handler's context. Unlike a standard context, its deadline can move; see Extend.
 // The underlying cancellable context is allocated lazily, because most very fast handlers never
@@ -80,7 +79,7 @@ func (c *runContext) Deadline() (time.Time, bool) {
 }
 
 func (c *runContext) Value(key any) any {
-	if key == (runKey{}) {
+	if key == (jobrun.ControlKey{}) {
 		return c
 	}
 	return c.inner().Value(key)
@@ -88,7 +87,7 @@ func (c *runContext) Value(key any) any {
 
 // runContextFrom returns the context of the handler or bulk call that ctx derives from.
 func runContextFrom(ctx context.Context) (*runContext, bool) {
-	c, ok := ctx.Value(runKey{}).(*runContext)
+	c, ok := ctx.Value(jobrun.ControlKey{}).(*runContext)
 	return c, ok
 }
 

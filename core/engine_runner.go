@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // runner owns the slots. Each slot is a worker that takes work from the runner's queue, calls the
@@ -154,16 +156,16 @@ func (r *runner) stop() {
 	r.exited.Wait()
 }
 
-func (r *runner) longestRunning(n int) []RunningJob {
-	var jobs []RunningJob
+func (r *runner) longestRunning(n int) []snapshot.RunningJob {
+	var jobs []snapshot.RunningJob
 	for _, w := range r.listWorkers() {
 		current := w.current.Load()
 		if current != nil {
 			first := current.tasks[0].job
-			jobs = append(jobs, RunningJob{ID: first.ID, Type: first.Type, Started: current.started, Progressed: current.progressedAt()})
+			jobs = append(jobs, snapshot.RunningJob{ID: first.ID, Type: first.Type, Started: current.started, Progressed: current.progressedAt()})
 		}
 	}
-	slices.SortFunc(jobs, func(a, b RunningJob) int { return a.Started.Compare(b.Started) })
+	slices.SortFunc(jobs, func(a, b snapshot.RunningJob) int { return a.Started.Compare(b.Started) })
 	return jobs[:min(n, len(jobs))]
 }
 
@@ -199,12 +201,12 @@ func (r *runner) sample() slotSample {
 func (r *runner) decisionFor(t *task, err, cause error, limit time.Duration) Decision {
 	job := t.job
 	policy := &r.settings.policy
-	if err != nil && errors.Is(cause, ErrCancelled) {
+	if err != nil && errors.Is(cause, jobrun.ErrCancelled) {
 		return cancelled()
 	}
-	if errors.Is(err, ErrUnregistered) {
+	if errors.Is(err, jobrun.ErrUnregistered) {
 		d := t.decideUnregistered()
-		if d.Reason != ReasonPostponed {
+		if d.Reason != jobrun.ReasonPostponed {
 			d.Error = errtext.Cut(err.Error(), maxErrorBytes)
 		}
 		return d
@@ -217,9 +219,9 @@ func (r *runner) decisionFor(t *task, err, cause error, limit time.Duration) Dec
 		return policy.After(job, result)
 	}
 	switch {
-	case errors.Is(cause, ErrStopping), errors.Is(cause, ErrLost), r.isRequeueRequest(err):
+	case errors.Is(cause, ErrStopping), errors.Is(cause, jobrun.ErrLost), r.isRequeueRequest(err):
 		return released()
-	case errors.Is(cause, ErrTimedOut):
+	case errors.Is(cause, jobrun.ErrTimedOut):
 		result = timedOut(limit)
 	}
 	return policy.After(job, result)

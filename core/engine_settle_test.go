@@ -14,6 +14,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestFailedSettlementIsRetriedWithoutRerunningTheHandler(t *testing.T) {
@@ -29,9 +31,9 @@ func TestFailedSettlementIsRetriedWithoutRerunningTheHandler(t *testing.T) {
 		s.want("messages at the broker meanwhile", s.m.Held(queue).Waiting(), 1)
 		s.pass(5 * time.Second)
 		s.wantOutcomes("job", core.OutcomeSuccess)
-		s.want("handler runs", len(s.events(core.EventStarted)), 1)
+		s.want("handler runs", len(s.events(eventkind.Started)), 1)
 		var tries []int
-		for _, ev := range s.events(core.EventSettleError) {
+		for _, ev := range s.events(eventkind.SettleError) {
 			tries = append(tries, ev.N)
 			if !errors.Is(ev.Err, refused) {
 				t.Errorf("settle error is %v", ev.Err)
@@ -103,7 +105,7 @@ func TestLostReplyCreatesNoDuplicate(t *testing.T) {
 				t.Errorf("job-%d had outcomes %v, want one retry and one success", i, got)
 			}
 		}
-		s.want("handler runs", len(s.events(core.EventStarted)), 20)
+		s.want("handler runs", len(s.events(eventkind.Started)), 20)
 		s.want("messages left", s.m.Held(queue).Waiting(), 0)
 	})
 }
@@ -153,7 +155,7 @@ func TestDeadSinkStoresBeforeTheAck(t *testing.T) {
 		for i := range 3 {
 			s.wantOutcomes(fmt.Sprintf("job-%d", i), core.OutcomeDead)
 		}
-		s.want("handler runs", len(s.events(core.EventStarted)), 3)
+		s.want("handler runs", len(s.events(eventkind.Started)), 3)
 	})
 }
 
@@ -174,12 +176,12 @@ func TestResultOfALostDeliveryIsDroppedAndCounted(t *testing.T) {
 		s.pass(time.Millisecond)
 		e.d.Expire()
 		s.pass(5 * time.Second)
-		if cause := <-causes; !errors.Is(cause, core.ErrLost) {
+		if cause := <-causes; !errors.Is(cause, jobrun.ErrLost) {
 			t.Errorf("the handler's context ended with %v, want ErrLost", cause)
 		}
-		s.want("stale results", len(s.events(core.EventStale)), 1)
+		s.want("stale results", len(s.events(eventkind.Stale)), 1)
 		s.wantOutcomes("job", core.OutcomeSuccess)
-		s.want("handler runs", len(s.events(core.EventStarted)), 2)
+		s.want("handler runs", len(s.events(eventkind.Started)), 2)
 		s.want("messages left", s.m.Held(queue).Waiting(), 0)
 	})
 }
@@ -345,6 +347,6 @@ func TestIgnoredPriorityIsCountedOncePerJob(t *testing.T) {
 		s.start(map[string]core.Handler{"fails": func(context.Context, *core.Job) error { return errors.New("no") }})
 		s.pass(10 * time.Second)
 		s.wantOutcomes("urgent", core.OutcomeRequeued, core.OutcomeRequeued, core.OutcomeDead)
-		s.want("jobs with an ignored priority", len(s.events(core.EventPriorityIgnored)), 1)
+		s.want("jobs with an ignored priority", len(s.events(eventkind.PriorityIgnored)), 1)
 	})
 }

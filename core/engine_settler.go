@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // settler sends decisions to the source in batches. It flushes whenever fewer than
@@ -140,7 +141,7 @@ func (s *settler) dropDisowned(batch []*task) []*task {
 	for _, t := range dropped {
 		t.closeCheckpoints(false)
 		if !t.replaced {
-			s.events.emitTask(EventStale, t, nil)
+			s.events.emitTask(eventkind.Stale, t, nil)
 		}
 	}
 	s.engine.finish(dropped)
@@ -285,7 +286,7 @@ func (s *settler) apply(results []settleResult) {
 		case errors.Is(err, ErrStale):
 			t.stale = true
 			t.closeCheckpoints(false)
-			s.events.emitTask(EventStale, t, nil)
+			s.events.emitTask(eventkind.Stale, t, nil)
 			finished = append(finished, t)
 		case errors.Is(err, ErrTooLarge) && (t.decision.Next != nil || t.isYielding()):
 			// The error is permanent, so retrying cannot help.
@@ -308,7 +309,7 @@ func (s *settler) apply(results []settleResult) {
 func (s *settler) retryLater(t *task, err error) {
 	t.failedSettles++
 	s.engine.exemptFromGate(t)
-	s.events.emitTask(EventSettleError, t, func(ev *Event) {
+	s.events.emitTask(eventkind.SettleError, t, func(ev *Event) {
 		ev.Err = err
 		ev.N = t.failedSettles
 	})

@@ -2,12 +2,11 @@ package core
 
 import (
 	"context"
-	"fmt"
 	"math"
-	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Time limits of the shutdown steps that follow ShutdownTimeout.
@@ -116,7 +115,7 @@ func (e *Engine) drain() {
 
 // abandonHandlers requeues the jobs whose handlers ignore their cancellation. A job that uses checkpoints
 // would continue elsewhere beside its handler, so it stays until that returns, its time limit passes, or
-// Abort is called. So does a job with KeepSlot, whatever its time limit.
+// Abort is called. So does a job with jobrun.KeepSlot, whatever its time limit.
 func (e *Engine) abandonHandlers() {
 	saving := 0
 	kept := e.runner.abandonExcept(func(r *run) bool {
@@ -181,7 +180,7 @@ func (e *Engine) closeSource(source Source) error {
 			unsettled = append(unsettled, t.id())
 			continue
 		}
-		e.events.emitTask(EventFinished, t, func(ev *Event) {
+		e.events.emitTask(eventkind.Finished, t, func(ev *Event) {
 			ev.Outcome = OutcomeReleased
 			ev.IDs = []string{t.id()}
 		})
@@ -191,31 +190,9 @@ func (e *Engine) closeSource(source Source) error {
 	case failure != nil:
 		return failure
 	case len(unsettled) > 0:
-		return &UnsettledError{Process: e.settings.Binding.Process, IDs: unsettled, Err: err}
+		return &jobrun.UnsettledError{Process: e.settings.Binding.Process, IDs: unsettled, Err: err}
 	case err != nil:
 		e.settings.Logger.Warn("source.close", "process", e.settings.Binding.Process, "error", err)
 	}
 	return nil
 }
-
-// UnsettledError lists the jobs that a shutdown could neither settle nor requeue. The broker will
-// redeliver them.
-type UnsettledError struct {
-	Process string
-	IDs     []string
-	Err     error // why they could not be released
-}
-
-func (e *UnsettledError) Error() string {
-	const shown = 20
-	ids := e.IDs
-	more := ""
-	if len(ids) > shown {
-		more = fmt.Sprintf(" and %d more", len(ids)-shown)
-		ids = ids[:shown]
-	}
-	return fmt.Sprintf("process %s stopped with %d unsettled jobs, which stay with the broker and will run again: %s%s (%v)",
-		e.Process, len(e.IDs), strings.Join(ids, ", "), more, errtext.OneLine(fmt.Sprint(e.Err)))
-}
-
-func (e *UnsettledError) Unwrap() error { return e.Err }

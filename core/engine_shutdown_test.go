@@ -12,6 +12,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest(t *testing.T) {
@@ -23,7 +25,7 @@ func TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest(t *testing.T) {
 			t.Errorf("stop: %v", err)
 		}
 		done := 0
-		for _, ev := range s.events(core.EventFinished) {
+		for _, ev := range s.events(eventkind.Finished) {
 			if ev.Job == nil {
 				t.Errorf("event with outcome %s does not identify its job", ev.Outcome)
 			}
@@ -66,7 +68,7 @@ func TestShutdownTimeoutCancelsAndRequeues(t *testing.T) {
 			}
 		}
 		s.want("ready jobs", len(s.m.Held(queue).Ready), 3)
-		for _, ev := range s.events(core.EventFinished) {
+		for _, ev := range s.events(eventkind.Finished) {
 			if ev.Outcome != core.OutcomeReleased {
 				t.Errorf("%s ended as %s, want released", ev.Job.ID, ev.Outcome)
 			}
@@ -88,7 +90,7 @@ func TestWindDownIgnoresShutdownTimeout(t *testing.T) {
 		if e.err != nil {
 			t.Errorf("Run returned %v", e.err)
 		}
-		s.want("handler runs", len(s.events(core.EventStarted)), 4)
+		s.want("handler runs", len(s.events(eventkind.Started)), 4)
 		s.want("ready jobs", len(s.m.Held(queue).Ready), 16)
 		s.want("jobs in flight", len(s.m.Held(queue).InFlight), 0)
 	})
@@ -174,7 +176,7 @@ func TestShutdownDuringAnOutageListsUnsettledJobs(t *testing.T) {
 		s.pass(time.Millisecond)
 		s.m.Down()
 		err := e.drain()
-		var unsettled *core.UnsettledError
+		var unsettled *jobrun.UnsettledError
 		if !errors.As(err, &unsettled) {
 			t.Fatalf("Run returned %v, want an *UnsettledError", err)
 		}
@@ -217,7 +219,7 @@ func TestJobRequeuedBeforeDecodingIsIdentified(t *testing.T) {
 		}
 		s.pass(time.Second)
 		released := 0
-		for _, ev := range s.events(core.EventFinished) {
+		for _, ev := range s.events(eventkind.Finished) {
 			if ev.Job == nil {
 				t.Errorf("event with outcome %s does not identify its job", ev.Outcome)
 				return
@@ -239,14 +241,14 @@ func TestPausedEngineHoldsNoJobsAndIsReady(t *testing.T) {
 		e.Pause()
 		s.pushJobs(5, "job", "job")
 		s.pass(time.Minute)
-		s.want("handler runs while paused", len(s.events(core.EventStarted)), 0)
+		s.want("handler runs while paused", len(s.events(eventkind.Started)), 0)
 		if st := e.Status(); !st.Ready || !st.Paused {
 			t.Errorf("status is %+v, want ready and paused", st)
 		}
 		s.want("ready jobs", len(s.m.Held(queue).Ready), 5)
 		e.Resume()
 		s.pass(time.Second)
-		s.want("handler runs after Resume", len(s.events(core.EventStarted)), 5)
+		s.want("handler runs after Resume", len(s.events(eventkind.Started)), 5)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // sparing returns a stage that applies to no job, and answers the first run with a Wait.
@@ -60,7 +61,7 @@ func TestSparedRunIsAFailureWithItsError(t *testing.T) {
 				})
 				s.pass(time.Minute)
 				var failures []string
-				for _, e := range s.events(core.EventFinished) {
+				for _, e := range s.events(eventkind.Finished) {
 					if e.Failed() {
 						failures = append(failures, e.Reason+": "+e.ErrText)
 					}

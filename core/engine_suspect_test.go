@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // tenantLimit is a stage that lets one job per tenant run. The tenant is the job's id up to its dash.
@@ -76,7 +77,7 @@ func TestJobsThatOnlyWaitedDuringTwoCrashesAreNoSuspects(t *testing.T) {
 				start()
 				s.pass(3 * time.Minute)
 				suspects := map[string]bool{}
-				for _, ev := range s.events(core.EventSuspect) {
+				for _, ev := range s.events(eventkind.Suspect) {
 					suspects[ev.Job.ID] = true
 				}
 				if len(suspects) > 1 {
@@ -85,7 +86,7 @@ func TestJobsThatOnlyWaitedDuringTwoCrashesAreNoSuspects(t *testing.T) {
 				for i := range 12 {
 					s.wantLast(fmt.Sprint("a-", i), core.OutcomeSuccess)
 				}
-				for _, ev := range s.events(core.EventStarted) {
+				for _, ev := range s.events(eventkind.Started) {
 					if ev.Job.Meta.Get("crashRecoveries") != nil {
 						s.Errorf("the handler of %s sees %s", ev.Job.ID, ev.Job.Meta.JSON())
 					}
@@ -108,7 +109,7 @@ func TestSuspectThatWaitsDoesNotBlockOtherJobs(t *testing.T) {
 		s.wantOutcomes("a-0")
 		s.pass(time.Minute)
 		s.wantLast("a-0", core.OutcomeSuccess)
-		s.want("isolated runs", min(len(s.events(core.EventSuspect)), 1), 1)
+		s.want("isolated runs", min(len(s.events(eventkind.Suspect)), 1), 1)
 	})
 }
 
@@ -151,7 +152,7 @@ func TestCountedCopyThatHasToWaitIsReplacedAndStillRunsAlone(t *testing.T) {
 		}
 		charged := false
 		handler := func(context.Context, *core.Job) error {
-			charged = len(s.m.Held(queue).InFlight) == 1 && len(s.events(core.EventSuspect)) > 2
+			charged = len(s.m.Held(queue).InFlight) == 1 && len(s.events(eventkind.Suspect)) > 2
 			return nil
 		}
 		s.start(map[string]core.Handler{"suspect": handler}, withStage(&core.Stage{Admit: admit}))
@@ -193,7 +194,7 @@ func TestLostSuspectReopensTheGateAtOnce(t *testing.T) {
 		e.d.Expire()
 		s.pass(time.Second)
 		other.wantOutcomes("quick-0", core.OutcomeSuccess)
-		s.want("starts of the lost job", len(s.events(core.EventStarted)), 0)
+		s.want("starts of the lost job", len(s.events(eventkind.Started)), 0)
 	})
 }
 
@@ -203,7 +204,7 @@ func TestFailedIsolationIsNotRepeatedInABusyLoop(t *testing.T) {
 		s.m.Inject(drivertest.Fault{Op: drivertest.OpIsolate, Times: 100, Err: errBusy})
 		e := s.start(map[string]core.Handler{"suspect": succeed})
 		s.pass(2500 * time.Millisecond)
-		s.want("tries", len(s.events(core.EventSuspect)), 3)
+		s.want("tries", len(s.events(eventkind.Suspect)), 3)
 		if e.Status().Ready {
 			s.Error("the engine is ready although it cannot isolate the job")
 		}
@@ -216,7 +217,7 @@ func TestStaleIsolationDoesNotRunOrSettleTheJob(t *testing.T) {
 		s.m.Inject(drivertest.Fault{Op: drivertest.OpIsolate, Times: 1, LoseReply: true, Err: core.ErrStale})
 		e := s.start(map[string]core.Handler{"suspect": succeed})
 		s.pass(100 * time.Millisecond)
-		s.want("stale deliveries", len(s.events(core.EventStale)), 1)
+		s.want("stale deliveries", len(s.events(eventkind.Stale)), 1)
 		s.wantOutcomes("suspect")
 		if !e.Status().Ready {
 			s.Errorf("status: %+v", e.Status())
@@ -225,7 +226,7 @@ func TestStaleIsolationDoesNotRunOrSettleTheJob(t *testing.T) {
 		e.d.Expire() // the broker redelivers the job with the crash that was counted in advance
 		s.pass(time.Second)
 		s.wantOutcomes("suspect", core.OutcomeSuccess)
-		s.want("crashes", s.events(core.EventStarted)[0].Job.Meta.Crashes(), 0)
+		s.want("crashes", s.events(eventkind.Started)[0].Job.Meta.Crashes(), 0)
 	})
 }
 
@@ -235,7 +236,7 @@ func TestReplacedSuspectIsNeitherStaleNorFinished(t *testing.T) {
 		s.start(map[string]core.Handler{"suspect": succeed})
 		s.pass(time.Minute)
 		s.wantOutcomes("suspect", core.OutcomeSuccess)
-		s.want("stale deliveries", len(s.events(core.EventStale)), 0)
+		s.want("stale deliveries", len(s.events(eventkind.Stale)), 0)
 	})
 }
 
@@ -277,7 +278,7 @@ func TestSuspectRunsAloneOnASourceThatCannotCountCrashes(t *testing.T) {
 			wrapSource(func(source core.Source) core.Source { return struct{ core.Source }{source} }))
 		s.pass(time.Second)
 		s.wantOutcomes("suspect", core.OutcomeSuccess)
-		s.want("isolated runs", len(s.events(core.EventSuspect)), 1)
+		s.want("isolated runs", len(s.events(eventkind.Suspect)), 1)
 	})
 }
 

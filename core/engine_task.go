@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // task is the engine's state for one delivery. It has one owner at a time, which its phase names.
@@ -47,7 +48,7 @@ type task struct {
 	checkpointer atomic.Pointer[checkpointer] // any goroutine may set it, once
 	progress     atomic.Pointer[progress]     // any goroutine may set it, once
 	mustYield    atomic.Bool                  // any goroutine may set it; see ErrYield
-	quiet        bool                         // it is requeued as a surplus, which has no EventFinished
+	quiet        bool                         // it is requeued as a surplus, which has no eventkind.Finished
 	reported     bool                         // see Extension.Report
 	inDeadSink   bool
 
@@ -69,17 +70,17 @@ type crashState struct {
 	isolationDone chan struct{} // capacity 1; set when the task gets the gate
 	hasGate       atomic.Bool   // the isolator sets it
 
-	custody *Custody    // nil unless the witness has been asked about it
-	givenUp atomic.Bool // the witness has been told of its end; any goroutine may set it
+	custody *jobrun.Custody // nil unless the witness has been asked about it
+	givenUp atomic.Bool     // the witness has been told of its end; any goroutine may set it
 }
 
 // admissionState is the part of a task that the stages and pools need.
 type admissionState struct {
-	tickets     []Ticket                    // one per stage
-	reservation atomic.Pointer[Reservation] // the handler may take it
-	cancelled   atomic.Bool                 // a stage may set it at any time
-	withdrawn   bool                        // it must be requeued after the stage call; guarded by the admitter's lock
-	admitted    bool                        // counted in admitter.admitted
+	tickets     []Ticket                           // one per stage
+	reservation atomic.Pointer[jobrun.Reservation] // the handler may take it
+	cancelled   atomic.Bool                        // a stage may set it at any time
+	withdrawn   bool                               // it must be requeued after the stage call; guarded by the admitter's lock
+	admitted    bool                               // counted in admitter.admitted
 	admittedAt  time.Time
 	rejected    error
 	committed   bool // the stages have stored its decision
@@ -88,7 +89,7 @@ type admissionState struct {
 	wait         *Wait // why it cannot start; nil if nothing has refused it
 	waitsFor     waitKey
 	waitingSince time.Time
-	announced    string // the reason in its last EventWaiting
+	announced    string // the reason in its last eventkind.Waiting
 
 	waitsForOwnKey bool
 	// keyRest is how long its key rests once it is requeued.

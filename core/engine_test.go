@@ -10,6 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestInvalidEngineConfigIsNamed(t *testing.T) {
@@ -98,7 +100,7 @@ func TestStatusIsAnnouncedOncePerChange(t *testing.T) {
 		e.Pause()
 		e.Resume()
 		var got []string
-		for _, ev := range s.events(core.EventStatus) {
+		for _, ev := range s.events(eventkind.Status) {
 			got = append(got, fmt.Sprint(ev.Status.Ready, " ", ev.Status.Paused))
 			if ev.Time.IsZero() || ev.Queue != queue {
 				s.Errorf("an event has time %v and queue %q", ev.Time, ev.Queue)
@@ -211,7 +213,7 @@ func TestHandlerContextDescribesItsJob(t *testing.T) {
 		handler := func(ctx context.Context, job *core.Job) error {
 			_, hasDeadline := ctx.Deadline()
 			got = fmt.Sprint(core.JobFrom(ctx) == job, core.DeliveredJob(ctx).ID, core.AttemptLimit(ctx, job), core.PublisherFrom(ctx) == publisher,
-				core.Stopping(ctx) != nil, core.Extend(ctx, time.Hour), hasDeadline, len(core.HeadersFrom(ctx)), ctx.Value(key{}))
+				core.Stopping(ctx) != nil, jobrun.Extend(ctx, time.Hour), hasDeadline, len(core.HeadersFrom(ctx)), ctx.Value(key{}))
 			return nil
 		}
 		middleware := func(next core.Handler) core.Handler {
@@ -225,7 +227,7 @@ func TestHandlerContextDescribesItsJob(t *testing.T) {
 			Context:    func(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, "extension") },
 			Middleware: middleware,
 			Listener: func(ev *core.Event) {
-				if ev.Kind == core.EventFinished {
+				if ev.Kind == eventkind.Finished {
 					finished++
 				}
 			},
@@ -241,11 +243,11 @@ func TestHandlerContextDescribesItsJob(t *testing.T) {
 func TestContextFunctionsAreHarmlessOutsideAHandler(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	core.Cancel(ctx)
-	core.SuspendTimeout(ctx)()
+	jobrun.Cancel(ctx)
+	jobrun.SuspendTimeout(ctx)()
 	isNil := core.JobFrom(ctx) == nil && core.DeliveredJob(ctx) == nil && core.HeadersFrom(ctx) == nil &&
 		core.PublisherFrom(ctx) == nil && core.Stopping(ctx) == nil
-	if !isNil || core.Extend(ctx, time.Hour) || core.RestartTimeout(ctx) || core.AttemptLimit(ctx, &core.Job{MaxAttempts: 7}) != 7 {
+	if !isNil || jobrun.Extend(ctx, time.Hour) || jobrun.RestartTimeout(ctx) || core.AttemptLimit(ctx, &core.Job{MaxAttempts: 7}) != 7 {
 		t.Error("a function found a job")
 	}
 }
@@ -272,7 +274,7 @@ func TestHandlerCanRequeueItsJobOnlyDuringAShutdown(t *testing.T) {
 func TestHandlerThatReportsAnUnknownTypeCountsAsUnregistered(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		s.pushJobs(1, "j", "t")
-		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { return core.ErrUnregistered }})
+		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { return jobrun.ErrUnregistered }})
 		s.pass(time.Second)
 		if s.dead("j-0").Reason != core.ReasonUnregistered {
 			s.Errorf("reason %q", s.dead("j-0").Reason)
@@ -286,7 +288,7 @@ func TestSuspendedTimeLimitStartsAgain(t *testing.T) {
 		var left time.Duration
 		s.pushJobs(1, "j", "t")
 		s.start(map[string]core.Handler{"t": func(ctx context.Context, _ *core.Job) error {
-			resume := core.SuspendTimeout(ctx)
+			resume := jobrun.SuspendTimeout(ctx)
 			time.Sleep(time.Minute)
 			resume()
 			deadline, _ := ctx.Deadline()
@@ -295,7 +297,7 @@ func TestSuspendedTimeLimitStartsAgain(t *testing.T) {
 		}}, func(c *core.EngineConfig) { c.Timeout = time.Second })
 		s.pass(2 * time.Minute)
 		s.wantOutcomes("j-0", core.OutcomeSuccess)
-		if left != time.Second || core.Extend(leaked, time.Hour) {
+		if left != time.Second || jobrun.Extend(leaked, time.Hour) {
 			s.Errorf("%s was left after resume, or the limit of a finished job was extended", left)
 		}
 	})
@@ -311,7 +313,7 @@ func TestRequeuedJobTakesTheLaterJobsOfItsKeyAlong(t *testing.T) {
 		s.start(succeeding, orderedByKey, slots(8))
 		s.pass(time.Minute)
 		var ordered []string
-		for _, ev := range s.events(core.EventStarted) {
+		for _, ev := range s.events(eventkind.Started) {
 			if ev.Job.ID != "suspect" {
 				ordered = append(ordered, ev.Job.ID)
 			}
@@ -381,7 +383,7 @@ func TestFinishedEventOfARetryNamesTheNextAttempt(t *testing.T) {
 		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { return errBusy }}, extend(core.Extension{}))
 		s.pass(time.Second)
 		var next []int
-		for _, ev := range s.events(core.EventFinished) {
+		for _, ev := range s.events(eventkind.Finished) {
 			next = append(next, ev.Next)
 		}
 		if fmt.Sprint(next) != "[2 3 0]" {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // ignoreCancel returns a handler that runs for a fixed time, even if cancelled.
@@ -48,10 +50,10 @@ func TestStuckHandlerLosesItsJobAndSlot(t *testing.T) {
 			}
 		}
 		started := map[string]time.Time{}
-		for _, ev := range s.events(core.EventStarted) {
+		for _, ev := range s.events(eventkind.Started) {
 			started[ev.Job.ID] = ev.Time
 		}
-		for _, ev := range s.events(core.EventFinished) {
+		for _, ev := range s.events(eventkind.Finished) {
 			if ev.Outcome != core.OutcomeDead {
 				continue
 			}
@@ -60,16 +62,16 @@ func TestStuckHandlerLosesItsJobAndSlot(t *testing.T) {
 			}
 		}
 		s.want("handlers that hang still", e.Stuck(), 2)
-		s.want("abandoned handlers", len(s.events(core.EventStuck)), 3)
-		for _, ev := range s.events(core.EventStuck) {
+		s.want("abandoned handlers", len(s.events(eventkind.Stuck)), 3)
+		for _, ev := range s.events(eventkind.Stuck) {
 			if !strings.Contains(string(ev.Stack), "ignoreCancel") {
 				t.Errorf("the stack of %s does not show where it hangs:\n%s", ev.Job.ID, ev.Stack)
 			}
 		}
 		s.pass(time.Until(start.Add(70 * time.Second)))
 		s.want("handlers that hang in the end", e.Stuck(), 0)
-		s.want("late returns", len(s.events(core.EventStuckReturned)), 3)
-		s.want("settlements", len(s.events(core.EventFinished)), 23)
+		s.want("late returns", len(s.events(eventkind.StuckReturned)), 3)
+		s.want("settlements", len(s.events(eventkind.Finished)), 23)
 	})
 }
 
@@ -83,7 +85,7 @@ func TestTooManyStuckHandlersEndTheEngine(t *testing.T) {
 			c.ShutdownTimeout = time.Second
 		})
 		<-e.ended
-		if !errors.Is(e.err, core.ErrTooManyStuck) {
+		if !errors.Is(e.err, jobrun.ErrTooManyStuck) {
 			t.Errorf("Run returned %v, want ErrTooManyStuck", e.err)
 		}
 		if st := e.Status(); st.Ready || st.Reason == "" {
@@ -108,8 +110,8 @@ func TestHandlerReturningWithinGraceIsNotStuck(t *testing.T) {
 		s.pass(5 * time.Second)
 		s.wantOutcomes("slow", core.OutcomeDead)
 		s.wantOutcomes("done", core.OutcomeSuccess)
-		s.want("timeouts", len(s.events(core.EventTimedOut)), 2)
-		s.want("stuck", len(s.events(core.EventStuck))+e.Stuck(), 0)
+		s.want("timeouts", len(s.events(eventkind.TimedOut)), 2)
+		s.want("stuck", len(s.events(eventkind.Stuck))+e.Stuck(), 0)
 	})
 }
 
@@ -162,8 +164,8 @@ func TestJobExpiresWhileWaitingForItsOrderingKey(t *testing.T) {
 		s.wantOutcomes("first", core.OutcomeSuccess)
 		s.wantOutcomes("late", core.OutcomeDiscarded)
 		s.wantOutcomes("last", core.OutcomeSuccess)
-		s.want("expired jobs", len(s.events(core.EventExpired)), 1)
-		s.want("started jobs", len(s.events(core.EventStarted)), 2)
+		s.want("expired jobs", len(s.events(eventkind.Expired)), 1)
+		s.want("started jobs", len(s.events(eventkind.Started)), 2)
 	})
 }
 
@@ -177,7 +179,7 @@ func TestLateSuccessOfAStuckHandlerIsReported(t *testing.T) {
 			return nil
 		}})
 		s.pass(time.Minute)
-		returned := s.events(core.EventStuckReturned)
+		returned := s.events(eventkind.StuckReturned)
 		if len(returned) != 1 || returned[0].Outcome != core.OutcomeSuccess {
 			s.Errorf("got %+v", returned)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func TestUnregisteredRetryIsABoundedBackoff(t *testing.T) {
@@ -22,7 +23,7 @@ func TestUnregisteredRetryIsABoundedBackoff(t *testing.T) {
 		s.pass(time.Minute)
 		s.wantOutcomes("ghost", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead)
 		var delays []time.Duration
-		for _, ev := range s.events(core.EventFinished)[:4] {
+		for _, ev := range s.events(eventkind.Finished)[:4] {
 			delays = append(delays, ev.Delay)
 		}
 		if want := []time.Duration{time.Second, 2 * time.Second, 3 * time.Second, 3 * time.Second}; !slices.Equal(delays, want) {

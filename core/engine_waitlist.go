@@ -7,6 +7,8 @@ import (
 
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // waitList holds the tasks that cannot start yet, in one queue for each thing that they wait
@@ -216,7 +218,7 @@ func (l *waitList) all() (tasks []*task) {
 
 // waiters describes the tasks that have waited since the given time. Those that wait for a pool's
 // worker are left out, like those that wait for a slot.
-func (l *waitList) waiters(since time.Time) (all []Waiter) {
+func (l *waitList) waiters(since time.Time) (all []snapshot.Waiter) {
 	for _, t := range l.all() {
 		if t.waitsFor.pool != nil || t.waitingSince.After(since) {
 			continue
@@ -226,21 +228,21 @@ func (l *waitList) waiters(since time.Time) (all []Waiter) {
 	return all
 }
 
-func (t *task) waiter() Waiter {
+func (t *task) waiter() snapshot.Waiter {
 	due, known := t.job.DueAt()
 	if !known {
 		due = t.waitingSince
 	}
-	return Waiter{Reason: t.wait.Reason, Label: t.wait.Label, Due: due}
+	return snapshot.Waiter{Reason: t.wait.Reason, Label: t.wait.Label, Due: due}
 }
 
-// unannounced returns an EventWaiting for each task that has waited since the given time,
+// unannounced returns an eventkind.Waiting for each task that has waited since the given time,
 // once per reason.
 func (l *waitList) unannounced(since time.Time) (events []Event) {
 	for _, t := range l.all() {
 		if t.announced != t.wait.Reason && !t.waitingSince.After(since) {
 			t.announced = t.wait.Reason
-			events = append(events, Event{Kind: EventWaiting, Job: t.job, Type: t.pattern, Reason: t.announced})
+			events = append(events, Event{Kind: eventkind.Waiting, Job: t.job, Type: t.pattern, Reason: t.announced})
 		}
 	}
 	return events

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 var errGoexit = errors.New("handler ended its goroutine (runtime.Goexit)")
@@ -39,7 +40,7 @@ type run struct {
 	bulk    *bulkCall // nil outside a batch
 
 	deadline  atomic.Int64 // Unix nanoseconds; 0 = no time limit; written under the worker's lock
-	keepsSlot atomic.Bool  // see KeepSlot
+	keepsSlot atomic.Bool  // see jobrun.KeepSlot
 
 	// Guarded by the worker's lock.
 	limit     time.Duration
@@ -173,13 +174,13 @@ func (w *worker) call(t *task) (err error) {
 	return t.handler(&t.ctx, &t.handlerJob)
 }
 
-// reportPanic emits EventPanicked and returns the job's result.
+// reportPanic emits eventkind.Panicked and returns the job's result.
 func (w *worker) reportPanic(t *task, value any, stack []byte) error {
 	err := fmt.Errorf("panic: %v", value)
 	if cause, ok := value.(error); ok {
 		err = fmt.Errorf("panic: %w", cause)
 	}
-	w.runner.events.emitTask(EventPanicked, t, func(ev *Event) {
+	w.runner.events.emitTask(eventkind.Panicked, t, func(ev *Event) {
 		ev.Err = err
 		ev.Stack = stack
 	})
@@ -262,7 +263,7 @@ func (w *worker) reportLateReturn(t *task, err error) {
 	if c != nil && c.decided != nil {
 		<-c.decided
 	}
-	w.runner.events.emitTask(EventStuckReturned, t, func(ev *Event) {
+	w.runner.events.emitTask(eventkind.StuckReturned, t, func(ev *Event) {
 		if ResultOf(err).Status == StatusSuccess {
 			ev.Outcome = OutcomeSuccess
 		}

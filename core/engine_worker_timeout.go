@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // onDeadline enforces the time limit: it cancels the handler at the deadline, and abandons it after
@@ -26,17 +29,17 @@ func (w *worker) onDeadline() {
 	case r.keepsSlot.Load():
 		w.reportStuckLocked(r)
 	default:
-		w.abandonLocked(func(t *task) Decision { return w.runner.decisionFor(t, ErrTimedOut, r.stuckCause(), r.limit) })
+		w.abandonLocked(func(t *task) Decision { return w.runner.decisionFor(t, jobrun.ErrTimedOut, r.stuckCause(), r.limit) })
 	}
 }
 
 // stuckCause returns ErrStopping for a run that a shutdown had cancelled before its time limit, and
-// otherwise ErrTimedOut.
+// otherwise jobrun.ErrTimedOut.
 func (r *run) stuckCause() error {
 	if errors.Is(r.ctx.cause(), ErrStopping) {
 		return ErrStopping
 	}
-	return ErrTimedOut
+	return jobrun.ErrTimedOut
 }
 
 // timeOutLocked cancels the handlers of a run and starts the grace period.
@@ -44,11 +47,11 @@ func (w *worker) timeOutLocked(r *run) {
 	r.timedOut = true
 	for _, t := range r.tasks {
 		if !t.returned {
-			t.ctx.cancel(ErrTimedOut)
-			w.runner.events.emitTask(EventTimedOut, t, func(ev *Event) { ev.Err = timedOut(r.limit).Err })
+			t.ctx.cancel(jobrun.ErrTimedOut)
+			w.runner.events.emitTask(eventkind.TimedOut, t, func(ev *Event) { ev.Err = timedOut(r.limit).Err })
 		}
 	}
-	r.ctx.cancel(ErrTimedOut)
+	r.ctx.cancel(jobrun.ErrTimedOut)
 	r.setDeadlineLocked(time.Now().Add(w.runner.settings.Grace))
 }
 
@@ -84,7 +87,7 @@ func (w *worker) abandonLocked(decision func(*task) Decision) {
 		runner.batcher.forget(r.tasks[0].batch)
 	}
 	if stuck >= runner.settings.MaxStuck && !r.keepsSlot.Load() {
-		runner.fail(ErrTooManyStuck)
+		runner.fail(jobrun.ErrTooManyStuck)
 	} else {
 		runner.startWorker()
 	}
@@ -98,7 +101,7 @@ func (w *worker) reportStuckLocked(r *run) int {
 	}
 	r.stuck = true
 	stuck := int(w.runner.stuck.Add(1))
-	w.runner.events.emitTask(EventStuck, r.tasks[0], func(ev *Event) {
+	w.runner.events.emitTask(eventkind.Stuck, r.tasks[0], func(ev *Event) {
 		ev.Stack = goroutineStack(w.goid.Load())
 		ev.N = stuck
 	})

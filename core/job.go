@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/jsonloss"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 // Job is a decoded envelope. Decode and Append preserve the payload, unknown fields and
@@ -45,7 +46,7 @@ func NewJob(jobType string, payload any) (*Job, error) {
 	if len(raw) == 0 || string(raw) == "null" {
 		raw = []byte("{}")
 	}
-	j := &Job{V: 1, ID: NewID(), Type: jobType, Payload: raw, Attempt: 1}
+	j := &Job{V: 1, ID: jobid.New(), Type: jobType, Payload: raw, Attempt: 1}
 	j.SetCreated(time.Now())
 	if err := j.validate(rawjson.IsRaw(payload)); err != nil {
 		return nil, err

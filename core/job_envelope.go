@@ -8,14 +8,14 @@ import (
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
-// MalformedError reports why a body is not a valid envelope. Its text becomes the dead
+// malformedError reports why a body is not a valid envelope. Its text becomes the dead
 // letter's error and is part of the wire format.
-type MalformedError struct{ Text string }
+type malformedError struct{ Text string }
 
-func (e *MalformedError) Error() string { return e.Text }
+func (e *malformedError) Error() string { return e.Text }
 
-// Decode parses an envelope, or returns a *MalformedError. The job aliases body, which must
-// not be modified afterwards. A missing jobId leaves ID empty (see DeriveID), and a missing
+// Decode parses an envelope, or says why the body is none. The job aliases body, which must
+// not be modified afterwards. A missing jobId leaves ID empty (see jobid.Derive), and a missing
 // createdAt defaults to the current time.
 func Decode(body []byte) (*Job, error) {
 	var f fields
@@ -42,7 +42,7 @@ type fields struct {
 // check f.top.
 func (f *fields) scan(body []byte) error {
 	if !utf8.Valid(body) {
-		return &MalformedError{"not UTF-8 at byte " + strconv.Itoa(invalidUTF8(body))}
+		return &malformedError{"not UTF-8 at byte " + strconv.Itoa(invalidUTF8(body))}
 	}
 	start := rawjson.SkipSpace(body, len(body)-len(rawjson.TrimBOM(body)))
 	if start == len(body) {
@@ -67,7 +67,7 @@ func (f *fields) scan(body []byte) error {
 	return nil
 }
 
-func notJSON(at int) error { return &MalformedError{"not JSON at byte " + strconv.Itoa(at)} }
+func notJSON(at int) error { return &malformedError{"not JSON at byte " + strconv.Itoa(at)} }
 
 func (f *fields) scanMembers(body []byte, start int) (end int, ok bool) {
 	if f.delayQueue {
@@ -121,17 +121,17 @@ func invalidUTF8(body []byte) int {
 // job builds a Job from the scanned fields.
 func (f *fields) job(body []byte) (*Job, error) {
 	if f.top != '{' {
-		return nil, &MalformedError{"not a JSON object"}
+		return nil, &malformedError{"not a JSON object"}
 	}
 	if f.typ.Absent() || body[f.typ.Start] != '"' || f.typ.Len() == len(`""`) {
-		return nil, &MalformedError{"no jobType"}
+		return nil, &malformedError{"no jobType"}
 	}
 	payload := f.payload.Of(body)
 	switch {
 	case f.payload.Absent() || payload[0] == 'n':
 		payload = []byte("{}")
 	case payload[0] != '{' && payload[0] != '[':
-		return nil, &MalformedError{"payload is not an object or list"}
+		return nil, &malformedError{"payload is not an object or list"}
 	}
 	j := &Job{V: 1, Payload: payload, Attempt: 1}
 	j.Type = j.readString(f.typ.Of(body))

@@ -6,10 +6,8 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
-
-// MaxCheckpointSize is the size of the largest checkpoint, in bytes of JSON.
-const MaxCheckpointSize = 64 << 10
 
 // The top-level members of an envelope that hold its checkpoint. They are part of Job.extra, so a job
 // without them is no larger.
@@ -97,5 +95,5 @@ func (j *Job) checkpointRoom() int {
 	if c.IsZero() {
 		return 0
 	}
-	return min(len(c.Value), MaxCheckpointSize) + names
+	return min(len(c.Value), bounds.MaxCheckpointSize) + names
 }

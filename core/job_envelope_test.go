@@ -65,7 +65,7 @@ func TestDecodeReportsWhyABodyIsMalformed(t *testing.T) {
 		`{"jobType":"t","payload":{},"payload":false}`: "payload is not an object or list",
 	} {
 		job, err := Decode([]byte(body))
-		malformed, ok := errors.AsType[*MalformedError](err)
+		malformed, ok := errors.AsType[*malformedError](err)
 		if !ok || malformed.Text != want || job != nil {
 			t.Errorf("%q: %v, %v; want %s", body, job, err, want)
 		}

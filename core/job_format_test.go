@@ -59,7 +59,7 @@ func TestADelayQueueMessageWithoutATopicIsMalformed(t *testing.T) {
 		`{"jobType":"t","payload":{}}`: "no jobType", `{"topic":"t","payload":1}`: "payload is not an object or list", `[]`: "not a JSON object", `{`: "not JSON at byte 1",
 	} {
 		_, err := FormatDelayQueue.Decode([]byte(in))
-		var malformed *MalformedError
+		var malformed *malformedError
 		if !errors.As(err, &malformed) || malformed.Text != want {
 			t.Errorf("%s: %v, want %s", in, err, want)
 		}

@@ -53,7 +53,7 @@ func seeds(f *testing.F) []string {
 func checkSyntax(t *testing.T, body []byte, err error) {
 	t.Helper()
 	text := ""
-	if malformed, ok := errors.AsType[*MalformedError](err); ok {
+	if malformed, ok := errors.AsType[*malformedError](err); ok {
 		text = malformed.Text
 	} else if err != nil {
 		t.Fatalf("%v is not a *MalformedError", err)

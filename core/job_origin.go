@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 // Origin is a message as another program published it. A job that was decoded from one keeps it
@@ -160,7 +161,7 @@ func isContainer(text []byte) bool { return len(text) > 0 && (text[0] == '{' || 
 func (o *Origin) deriveID(queue string) string {
 	isBare := (o.Route == "" || o.Route == queue) && o.Key == "" && o.Timestamp.IsZero()
 	if isBare && len(o.Headers) == 0 && len(o.Properties) == 0 && o.Body != nil {
-		return DeriveID(queue, o.Body)
+		return jobid.Derive(queue, o.Body)
 	}
 	h := sha256.New()
 	write := func(part []byte) {

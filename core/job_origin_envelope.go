@@ -136,7 +136,7 @@ func readField(value []byte) Field {
 	case '"':
 		return Field{Value: append([]byte{}, rawjson.Unquote(value)...)}
 	}
-	if members := Members(value); len(members) == 1 {
+	if members := rawjson.MemberMap(value); len(members) == 1 {
 		decoded, err := base64.StdEncoding.DecodeString(rawjson.Text(members["base64"]))
 		if err == nil && !utf8.Valid(decoded) {
 			return Field{Value: decoded}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 // asRaw decodes any message to a job of type raw.
@@ -209,7 +211,7 @@ func TestMessagesThatDifferInAnyWayGetDifferentIDs(t *testing.T) {
 		}
 		reordered := mustParse(t, parser, &core.Delivery{Body: body, Headers: []core.Header{b, a}}).ID
 		bare := mustParse(t, parser, &core.Delivery{Body: body, Route: queue}).ID
-		if seen[reordered] != 8 || bare != core.DeriveID(queue, body) {
+		if seen[reordered] != 8 || bare != jobid.Derive(queue, body) {
 			t.Errorf("the order of headers changes the id, or a bare message has a new one: %s", bare)
 		}
 	}
@@ -247,7 +249,7 @@ func TestADecodersJobIsChecked(t *testing.T) {
 	t.Parallel()
 	nested := func(n int) json.RawMessage { return []byte(strings.Repeat("[", n) + strings.Repeat("]", n)) }
 	for want, job := range map[string]*core.Job{
-		"":                       {Type: strings.Repeat("t", 1024), Payload: nested(core.MaxNesting)},
+		"":                       {Type: strings.Repeat("t", 1024), Payload: nested(bounds.MaxNesting)},
 		"returned no job":        nil,
 		"has no job type":        {},
 		"no job type":            {Type: core.TypeUndecoded},
@@ -255,7 +257,7 @@ func TestADecodersJobIsChecked(t *testing.T) {
 		"must be UTF-8":          {Type: "\xff"},
 		"not valid JSON":         {Type: "t", Payload: []byte("{")},
 		"object or list":         {Type: "t", Payload: []byte("7")},
-		"more than 256 levels":   {Type: "t", Payload: nested(core.MaxNesting + 1)},
+		"more than 256 levels":   {Type: "t", Payload: nested(bounds.MaxNesting + 1)},
 		"4 times max_size":       {Type: "t", Payload: []byte(`["` + strings.Repeat("x", 4100) + `"]`)},
 		"the decoder panicked: ": {Type: "panic"},
 	} {

@@ -10,12 +10,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 // Limits on the jobs that a Decoder returns.
 const (
-	// MaxNesting is the deepest payload. PHP reads 512 levels, and Python about 1,000.
-	MaxNesting = 256
 	// maxExpansion is the largest payload, as a multiple of max_size. Binary data grows in JSON.
 	maxExpansion = 4
 	// maxNameBytes limits a type or ID, which become parts of keys and log lines.
@@ -85,7 +84,7 @@ func (p *Parser) parse(ctx context.Context, d *Delivery) (job *Job, isNew bool, 
 	}
 	switch {
 	case job.Type == TypeUndecoded && job.origin == nil:
-		return nil, false, &MalformedError{"an undecoded job has lost its origin"}
+		return nil, false, &malformedError{"an undecoded job has lost its origin"}
 	case job.Type == TypeUndecoded, job.origin != nil && job.origin.decodeAgain && !job.Edited():
 		isNew = job.Type == TypeUndecoded
 		job, err = p.decodeAgain(ctx, job)
@@ -188,8 +187,8 @@ func (p *Parser) checkDecoded(job *Job, m *Origin) error {
 	if err := job.validate(!isScanned); err != nil {
 		return err
 	}
-	if rawjson.DeeperThan(job.Payload, MaxNesting) {
-		return fmt.Errorf("the payload is nested more than %d levels deep", MaxNesting)
+	if rawjson.DeeperThan(job.Payload, bounds.MaxNesting) {
+		return fmt.Errorf("the payload is nested more than %d levels deep", bounds.MaxNesting)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 // Wrap converts a plain message into a job, for processes with a default_job_type. A JSON
 // object or array becomes the payload unchanged; other text becomes {"value": text}. The job
-// has no ID (see DeriveID).
+// has no ID (see jobid.Derive).
 //
 // Wrap behaves like Decode and reports wrapped as false in two cases: body is already an
 // envelope (it has a non-null jobType and a non-null jobId or v), or it is invalid UTF-8,

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -53,7 +54,7 @@ func TestWrapLeavesEnvelopesAlone(t *testing.T) {
 			}
 			continue
 		}
-		malformed, ok := errors.AsType[*MalformedError](err)
+		malformed, ok := errors.AsType[*malformedError](err)
 		if !ok || malformed.Text != wantErr || wrapped || job != nil {
 			t.Errorf("%q: %v, %v, %v; want %s", body, job, wrapped, err, wantErr)
 		}
@@ -111,15 +112,15 @@ func TestNewJobRejectsInvalidInput(t *testing.T) {
 func TestNewIDsAreUniqueAndDerivedIDsStable(t *testing.T) {
 	t.Parallel()
 	fresh := regexp.MustCompile(`^job_\d{14}_[0-9a-f]{12}$`)
-	a, b := NewID(), NewID()
+	a, b := jobid.New(), jobid.New()
 	if !fresh.MatchString(a) || a == b {
 		t.Errorf("fresh ids %q and %q", a, b)
 	}
 	// printf 'orders\0{}' | sha256sum
-	if got, want := DeriveID("orders", []byte("{}")), "job_f244f9e10513386cb7df5027"; got != want {
+	if got, want := jobid.Derive("orders", []byte("{}")), "job_f244f9e10513386cb7df5027"; got != want {
 		t.Errorf("derived %q, want %q", got, want)
 	}
-	if DeriveID("a", []byte("b")) == DeriveID("ab", nil) {
+	if jobid.Derive("a", []byte("b")) == jobid.Derive("ab", nil) {
 		t.Error("queue and body are not separated in the hash")
 	}
 }

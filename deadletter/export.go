@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // AppendLine appends e to dst as one NDJSON line, without the newline. A stored record is copied
 // with its line breaks removed. A bare job, or an entry that is not a JSON object, is wrapped in a
 // record.
 func AppendLine(dst []byte, e *Entry) []byte {
-	members := core.Members(e.Stored)
+	members := rawjson.MemberMap(e.Stored)
 	// A bare job is wrapped, because an import gives fresh attempts only to a record.
 	if members["job"] == nil && e.Record.Job != nil {
 		return append(dst, OneLine(Append(nil, &e.Record))...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
@@ -68,7 +69,7 @@ func (f Filter) Match(e *Entry) bool {
 		!f.Since.IsZero() && r.At.Before(f.Since),
 		!f.Until.IsZero() && !r.At.Before(f.Until),
 		r.Process != "" && strings.Contains(","+f.Without+",", ","+r.Process+","),
-		f.Type != "" && (r.Job == nil || !core.MatchType(f.fold(f.Type), f.fold(r.Job.Type))):
+		f.Type != "" && (r.Job == nil || !glob.Match(f.fold(f.Type), f.fold(r.Job.Type))):
 		return false
 	}
 	// These checks come last, because they cost most.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 // appendOrigin writes the member origin of a record without a job. It has the form of an envelope's, but
@@ -20,7 +22,7 @@ func appendOrigin(dst []byte, origin *core.Origin) []byte {
 		bare.Body = []byte{}
 	}
 	envelope := core.Undecoded(&bare, "").Append(nil)
-	return append(append(dst, `,"origin":`...), core.Members(envelope)["origin"]...)
+	return append(append(dst, `,"origin":`...), rawjson.MemberMap(envelope)["origin"]...)
 }
 
 func readOrigin(member, body []byte) *core.Origin {
@@ -48,8 +50,8 @@ func (e *Entry) undecoded() *core.Job {
 	origin := *cmp.Or(r.Origin, &core.Origin{Body: r.Raw})
 	origin.Route = cmp.Or(origin.Route, r.Queue)
 	id := e.ID
-	if id == core.DeriveID(r.Queue, r.Raw) && (r.Origin != nil || r.Source != "") { // equal bodies may be different messages
-		id = core.DeriveID(r.Queue, e.Stored)
+	if id == jobid.Derive(r.Queue, r.Raw) && (r.Origin != nil || r.Source != "") { // equal bodies may be different messages
+		id = jobid.Derive(r.Queue, e.Stored)
 	}
 	return core.Undecoded(&origin, id)
 }

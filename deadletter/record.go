@@ -14,6 +14,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 // MaxError is the longest error text in a record, in bytes.
@@ -70,9 +72,9 @@ func CutError(text string) string {
 // three-member records.
 func Read(stored []byte) *Entry {
 	e := &Entry{Stored: stored}
-	members := core.Members(stored)
+	members := rawjson.MemberMap(stored)
 	if members == nil {
-		e.ID = core.DeriveID("", stored)
+		e.ID = jobid.Derive("", stored)
 		e.Err = errors.New("the entry is not a dead-letter record")
 		return e
 	}
@@ -104,7 +106,7 @@ func (e *Entry) readBareJob() bool {
 	}
 	r := &e.Record
 	if job.ID == "" {
-		job.ID = core.DeriveID(r.Queue, e.Stored)
+		job.ID = jobid.Derive(r.Queue, e.Stored)
 	}
 	r.Job = job
 	e.ID = job.ID
@@ -119,12 +121,12 @@ func (e *Entry) readJob(job, raw json.RawMessage) {
 	r := &e.Record
 	if len(job) == 0 || string(job) == "null" {
 		if json.Unmarshal(raw, &r.Raw) != nil || len(raw) == 0 {
-			e.ID = core.DeriveID(r.Queue, e.Stored)
+			e.ID = jobid.Derive(r.Queue, e.Stored)
 			e.Err = errors.New("the record has no job")
 			return
 		}
 		if _, err := core.DecodeAny(r.Raw); err != nil || r.Reason != core.ReasonTooLarge {
-			e.ID = core.DeriveID(r.Queue, r.Raw)
+			e.ID = jobid.Derive(r.Queue, r.Raw)
 			e.Err = fmt.Errorf("the record keeps raw input that is not a job (%s)", r.Reason)
 			return
 		}
@@ -132,12 +134,12 @@ func (e *Entry) readJob(job, raw json.RawMessage) {
 	}
 	decoded, err := core.DecodeAny(job)
 	if err != nil {
-		e.ID = core.DeriveID(r.Queue, e.Stored)
+		e.ID = jobid.Derive(r.Queue, e.Stored)
 		e.Err = fmt.Errorf("the record's job cannot be read: %w", err)
 		return
 	}
 	if decoded.ID == "" {
-		decoded.ID = core.DeriveID(r.Queue, job)
+		decoded.ID = jobid.Derive(r.Queue, job)
 	}
 	r.Job = decoded
 	e.ID = decoded.ID

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 const envelope = `{"v":1,"jobId":"j1","jobType":"order.paid","payload":{"n":9007199254740993,"o":{},"l":[],"f":1.0},"meta":{"tenantId":"t1"},"attempt":3,"maxAttempts":5,"createdAt":1720764000,"custom":{"b":1}}`
@@ -43,7 +44,7 @@ func TestRecordKeepsRawInput(t *testing.T) {
 		t.Fatalf("stored %s", stored)
 	}
 	e := Read(stored)
-	if e.Err == nil || string(e.Record.Raw) != string(raw) || e.ID != core.DeriveID("orders", raw) {
+	if e.Err == nil || string(e.Record.Raw) != string(raw) || e.ID != jobid.Derive("orders", raw) {
 		t.Fatalf("read %+v", e)
 	}
 	if e := Read(Append(nil, &core.DeadRecord{Reason: core.ReasonMalformed})); e.Err == nil || len(e.Record.Raw) != 0 {

@@ -14,6 +14,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -161,7 +163,7 @@ func TestBrokerOutageSetsStateRetrying(t *testing.T) {
 		var statuses []core.Status
 		opts := b.options()
 		opts.Listeners = []core.Listener{func(e *core.Event) {
-			if e.Kind == core.EventStatus {
+			if e.Kind == eventkind.Status {
 				mu.Lock()
 				defer mu.Unlock()
 				statuses = append(statuses, e.Status)
@@ -293,7 +295,7 @@ func TestHandlersPublishThroughTheirProcess(t *testing.T) {
 		opts.Registry = registry
 		published := make(chan core.Event, 10)
 		opts.Listeners = []core.Listener{func(e *core.Event) {
-			if e.Kind == core.EventPublished {
+			if e.Kind == eventkind.Published {
 				published <- *e
 			}
 		}}
@@ -361,7 +363,7 @@ func TestTooManyStuckHandlersStopTheirProcessAndAskForARestart(t *testing.T) {
 		if s := m.Status()[1]; !s.Ready || s.NeedsRestart {
 			t.Errorf("the other is %+v", s)
 		}
-		if err := stop(); processes.ExitCode(err) != processes.ExitFailed || !errors.Is(err, core.ErrTooManyStuck) {
+		if err := stop(); processes.ExitCode(err) != processes.ExitFailed || !errors.Is(err, jobrun.ErrTooManyStuck) {
 			t.Errorf("stop: %v", err)
 		}
 		close(let)

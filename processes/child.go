@@ -15,6 +15,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/workdir"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // Child describes how a program re-executes itself to run one replica. The child calls Connect
@@ -70,7 +72,7 @@ type child struct {
 	override Override // last requested state, including a local pause
 	serving  bool     // the child has asked for its override
 	status   childStatus
-	longest  []core.RunningJob
+	longest  []snapshot.RunningJob
 	busy     bool
 	end      *childExit
 	killed   string // why the parent killed it
@@ -258,7 +260,7 @@ func (c *child) applyReport(r *report) {
 	now := c.state()
 	c.mu.Unlock()
 	if now != before {
-		c.watch(&core.Event{Kind: core.EventStatus, Status: now})
+		c.watch(&core.Event{Kind: eventkind.Status, Status: now})
 	}
 	for i := range r.Events {
 		e := &r.Events[i]

@@ -3,6 +3,7 @@ package processes
 import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // Status returns the last reported health. The counters below also come from that report.
@@ -60,7 +61,7 @@ func (c *child) Stuck() int { return c.lastStatus().Stuck }
 
 func (c *child) Finished() int64 { return c.lastStatus().Finished }
 
-func (c *child) LongestRunning(n int) []core.RunningJob {
+func (c *child) LongestRunning(n int) []snapshot.RunningJob {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.longest[:min(n, len(c.longest), c.status.Running)]

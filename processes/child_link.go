@@ -12,6 +12,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 const (
@@ -38,7 +40,7 @@ type Link struct {
 	busy   bool // the parent knows that handlers may be running
 	events []childEvent
 
-	longest   []core.RunningJob // the longest-running jobs that were last sent
+	longest   []snapshot.RunningJob // the longest-running jobs that were last sent
 	longestAt time.Time
 }
 
@@ -64,11 +66,11 @@ func (l *Link) Listener() core.Listener { return l.forward }
 
 func (l *Link) forward(e *core.Event) {
 	switch e.Kind {
-	case core.EventStarted:
+	case eventkind.Started:
 		l.reportBusy()
-	case core.EventWaiters: // the child stores them itself
+	case eventkind.Waiters: // the child stores them itself
 		return
-	case core.EventStatus: // sent as report.Status
+	case eventkind.Status: // sent as report.Status
 		return
 	}
 	l.mu.Lock()
@@ -76,7 +78,7 @@ func (l *Link) forward(e *core.Event) {
 	if len(l.events) < maxEvents {
 		l.events = append(l.events, newChildEvent(e, len(l.events)))
 	}
-	if e.Kind == core.EventRedelivered || e.Kind == core.EventSuspect { // the job may crash this process before the next report
+	if e.Kind == core.EventRedelivered || e.Kind == eventkind.Suspect { // the job may crash this process before the next report
 		if l.reports.send(&report{Events: l.events}) == nil {
 			l.events = nil
 		}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // Parent and child exchange gob streams over two pipes: commands on the child's standard
@@ -58,7 +60,7 @@ type childStatus struct {
 }
 
 // childJobs lists the longest-running jobs. gob cannot tell an empty slice from a missing one.
-type childJobs struct{ Jobs []core.RunningJob }
+type childJobs struct{ Jobs []snapshot.RunningJob }
 
 // childEvent is the subset of core.Event that metrics and the parent's features need.
 type childEvent struct {
@@ -79,7 +81,7 @@ type childExit struct {
 	LoginRefused bool
 	Text         string
 	Unsettled    []string // IDs of unsettled jobs
-	Left         bool     // the error was a *core.UnsettledError, possibly without IDs
+	Left         bool     // the error was a *jobrun.UnsettledError, possibly without IDs
 }
 
 func newChildExit(err error) *childExit {
@@ -89,7 +91,7 @@ func newChildExit(err error) *childExit {
 	end := &childExit{Text: err.Error()}
 	end.Setup = core.IsSetup(err)
 	end.LoginRefused = end.Setup && secret.LocksOut(err)
-	if unsettled, ok := errors.AsType[*core.UnsettledError](err); ok {
+	if unsettled, ok := errors.AsType[*jobrun.UnsettledError](err); ok {
 		end.Unsettled = unsettled.IDs
 		end.Left = true
 		end.Text = unsettled.Err.Error()
@@ -107,7 +109,7 @@ func (e *childExit) err(process string) error {
 	case e.Setup:
 		return &core.SetupError{Sentence: e.Text}
 	case e.Left:
-		return &core.UnsettledError{Process: process, IDs: e.Unsettled, Err: errors.New(e.Text)}
+		return &jobrun.UnsettledError{Process: process, IDs: e.Unsettled, Err: errors.New(e.Text)}
 	}
 	return errors.New(e.Text)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // childMark makes the test binary a child OS process.
@@ -186,7 +187,7 @@ func TestChildSendsReportsAndHandlesCommands(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
-	if n := p.relayed[core.EventFinished]; n != 200 || p.relayed[core.EventStarted] != 200 {
+	if n := p.relayed[eventkind.Finished]; n != 200 || p.relayed[eventkind.Started] != 200 {
 		t.Errorf("relayed %v", p.relayed)
 	}
 	if s := p.Status()[0]; s.Restarts != 0 || len(s.PIDs) != 0 || s.Finished != 200 {
@@ -386,9 +387,9 @@ func TestEventsAreFlushedBeforeASuspectedPoisonJobRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { // Serve is not running, so there are no periodic reports
-		link.forward(&core.Event{Kind: core.EventFinished, Outcome: core.OutcomeSuccess})
+		link.forward(&core.Event{Kind: eventkind.Finished, Outcome: core.OutcomeSuccess})
 		link.forward(&core.Event{Kind: core.EventRedelivered, N: 3})
-		link.forward(&core.Event{Kind: core.EventSuspect, N: 2})
+		link.forward(&core.Event{Kind: eventkind.Suspect, N: 2})
 	}()
 	var received []core.EventKind
 	for decoder := gob.NewDecoder(reports); len(received) < 3; {
@@ -400,7 +401,7 @@ func TestEventsAreFlushedBeforeASuspectedPoisonJobRuns(t *testing.T) {
 			received = append(received, e.Kind)
 		}
 	}
-	if !slices.Equal(received, []core.EventKind{core.EventFinished, core.EventRedelivered, core.EventSuspect}) {
+	if !slices.Equal(received, []core.EventKind{eventkind.Finished, core.EventRedelivered, eventkind.Suspect}) {
 		t.Errorf("the parent received %v", received)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // setup returns h's Setup with different specs.
@@ -182,7 +183,7 @@ func TestAReplicaIsRecycledAtItsLimitsWithoutACrash(t *testing.T) {
 				return nil
 			case <-time.After(time.Second):
 				for _, l := range e.cfg.Listeners {
-					l(&core.Event{Kind: core.EventFinished, Outcome: core.OutcomeSuccess})
+					l(&core.Event{Kind: eventkind.Finished, Outcome: core.OutcomeSuccess})
 				}
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
 )
 
@@ -18,7 +19,7 @@ type engine interface {
 	SetConcurrency(n int)
 	Status() core.Status
 	Slots() int
-	LongestRunning(n int) []core.RunningJob
+	LongestRunning(n int) []snapshot.RunningJob
 	Running() int
 	Held() int
 	Stuck() int

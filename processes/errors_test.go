@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -13,7 +13,7 @@ func TestLastLineNamesTheProcessAlthoughSeveralConnectionsFailed(t *testing.T) {
 	joined := errors.Join(errors.New("refused"), errors.New("refused"), errors.New("timeout"))
 	err := &processes.StopError{Processes: []*processes.ProcessError{
 		{Process: "p", Err: &processes.GiveUpError{After: time.Second, Reason: joined.Error()}},
-		{Process: "p", Err: &core.UnsettledError{Process: "p", IDs: []string{"a"}, Err: joined}},
+		{Process: "p", Err: &jobrun.UnsettledError{Process: "p", IDs: []string{"a"}, Err: joined}},
 	}}
 	want := "process p: gave up after 1s: refused; timeout; " +
 		"process p stopped with 1 unsettled jobs, which stay with the broker and will run again: a (refused; timeout)"

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // fakeEngine is an engine that runs a script.
@@ -45,7 +47,7 @@ func (e *fakeEngine) Finished() int64               { return 10 }
 func (e *fakeEngine) SetConcurrency(n int) { e.concurrency.Store(int64(n)) }
 func (e *fakeEngine) Slots() int           { return cmp.Or(int(e.concurrency.Load()), e.cfg.Binding.Concurrency) }
 
-func (e *fakeEngine) LongestRunning(int) []core.RunningJob { return nil }
+func (e *fakeEngine) LongestRunning(int) []snapshot.RunningJob { return nil }
 
 func (e *fakeEngine) Status() core.Status {
 	e.mu.Lock()
@@ -59,7 +61,7 @@ func (e *fakeEngine) update(change func(*core.Status)) {
 	status := e.state
 	e.mu.Unlock()
 	for _, l := range e.cfg.Listeners {
-		l(&core.Event{Kind: core.EventStatus, Status: status})
+		l(&core.Event{Kind: eventkind.Status, Status: status})
 	}
 }
 

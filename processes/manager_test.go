@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestMain(m *testing.M) {
@@ -109,7 +110,7 @@ func TestRunErrorMapsToExitCode(t *testing.T) {
 	setup := &core.SetupError{Sentence: "queue q has other arguments; delete it"}
 	unsettled := func(ctx context.Context, e *fakeEngine) error {
 		_ = works(ctx, e)
-		return &core.UnsettledError{IDs: []string{"job_1"}}
+		return &jobrun.UnsettledError{IDs: []string{"job_1"}}
 	}
 	cases := map[string]struct {
 		a, b      script
@@ -123,7 +124,7 @@ func TestRunErrorMapsToExitCode(t *testing.T) {
 		"a setup error beside a good process": {ends(setup), works, true, ExitOK, [2]State{StateFailed, StateStopped}},
 		"setup errors everywhere":             {ends(setup), ends(setup), false, ExitConfig, [2]State{StateFailed, StateFailed}},
 		"a setup error and a crash loop":      {ends(setup), crashes, false, ExitFailed, [2]State{StateFailed, StateFailed}},
-		"too many stuck handlers":             {ends(core.ErrTooManyStuck), ends(core.ErrTooManyStuck), false, ExitFailed, [2]State{StateFailed, StateFailed}},
+		"too many stuck handlers":             {ends(jobrun.ErrTooManyStuck), ends(jobrun.ErrTooManyStuck), false, ExitFailed, [2]State{StateFailed, StateFailed}},
 		"a broker that is down":               {ends(errDown), works, true, ExitOK, [2]State{StateStopped, StateStopped}},
 		"panics":                              {func(context.Context, *fakeEngine) error { panic("boom") }, works, true, ExitFailed, [2]State{StateFailed, StateStopped}},
 	}
@@ -340,7 +341,7 @@ func TestAStopIsNeverIgnored(t *testing.T) {
 				<-ctx.Done()
 				select {
 				case <-e.aborted:
-					return &core.UnsettledError{IDs: []string{"job_1"}}
+					return &jobrun.UnsettledError{IDs: []string{"job_1"}}
 				case <-time.After(e.cfg.ShutdownTimeout):
 					return nil
 				}
@@ -362,7 +363,7 @@ func TestAStopIsNeverIgnored(t *testing.T) {
 			if time.Since(begin) > 0 || ExitCode(err) != ExitFailed {
 				t.Errorf("abort took %v and gave %v", time.Since(begin), err)
 			}
-			if u, ok := errors.AsType[*core.UnsettledError](err); !ok || u.IDs[0] != "job_1" {
+			if u, ok := errors.AsType[*jobrun.UnsettledError](err); !ok || u.IDs[0] != "job_1" {
 				t.Errorf("got %v, want the unsettled job by name", err)
 			}
 		})

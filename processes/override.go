@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // longestListed is the number of jobs that LongestRunning returns.
@@ -40,17 +40,17 @@ func (p *process) override() Override { return (*p.host.overrides.Load())[p.spec
 
 // LongestRunning returns up to five running jobs of a process, the oldest first. Child processes
 // report theirs once a second.
-func (m *Manager) LongestRunning(name string) []core.RunningJob {
+func (m *Manager) LongestRunning(name string) []snapshot.RunningJob {
 	p, err := m.find(name)
 	if err != nil {
 		return nil
 	}
-	var jobs []core.RunningJob
+	var jobs []snapshot.RunningJob
 	for _, r := range p.replicas {
 		if e := r.current(); e != nil {
 			jobs = append(jobs, e.LongestRunning(longestListed)...)
 		}
 	}
-	slices.SortFunc(jobs, func(a, b core.RunningJob) int { return a.Started.Compare(b.Started) })
+	slices.SortFunc(jobs, func(a, b snapshot.RunningJob) int { return a.Started.Compare(b.Started) })
 	return jobs[:min(longestListed, len(jobs))]
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func TestOverrideIsIndependentOfPauseAndOutlastsRestartsAndReloads(t *testing.T) {
@@ -46,7 +46,7 @@ func TestChildAppliesAnOverrideBeforeItsFirstJob(t *testing.T) {
 		return s.State == StatePaused && s.Slots == 4 && !s.OverridePending
 	})
 	p.mu.Lock()
-	started := p.relayed[core.EventStarted]
+	started := p.relayed[eventkind.Started]
 	p.mu.Unlock()
 	if started != 0 {
 		t.Errorf("%d jobs started in a paused child", started)

@@ -12,7 +12,7 @@ import (
 // recycledError reports that a healthy engine stopped at a Recycle limit.
 type recycledError struct {
 	limit     string // the limit that was reached: jobs, memory or time
-	unsettled error  // the engine's *core.UnsettledError, if any
+	unsettled error  // the engine's *jobrun.UnsettledError, if any
 }
 
 func (e *recycledError) Error() string { return "recycled after its limit of " + e.limit }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // replica runs one engine at a time and replaces it when it exits.
@@ -61,15 +63,15 @@ func (r *replica) runOnce(ctx context.Context) (up time.Duration, err error) {
 	var readySince atomic.Pointer[time.Time]
 	engine, closeAfter, err := r.newEngine(ctx, recycler, func(e *core.Event) {
 		switch {
-		case e.Kind == core.EventStatus && e.Status.Ready:
+		case e.Kind == eventkind.Status && e.Status.Ready:
 			now := time.Now()
 			readySince.CompareAndSwap(nil, &now)
 			r.process.host.pastStart.Store(r.process.spec.Name, true)
 			r.tried.Store(true)
 			r.unreachable.Ended(r.logger).Info("process.reachable")
-		case e.Kind == core.EventFinished:
+		case e.Kind == eventkind.Finished:
 			recycler.countJob(e)
-		case e.Kind == core.EventPanicked && e.Err != nil: // relayed events have no Err; the child calls the hook
+		case e.Kind == eventkind.Panicked && e.Err != nil: // relayed events have no Err; the child calls the hook
 			r.process.hookException(e.Err)
 		}
 	})
@@ -89,7 +91,7 @@ func (r *replica) runOnce(ctx context.Context) (up time.Duration, err error) {
 		up = max(time.Since(*since), 1)
 	}
 	recycled, ok := errors.AsType[*recycledError](context.Cause(recycler.ctx))
-	_, unsettled := errors.AsType[*core.UnsettledError](err)
+	_, unsettled := errors.AsType[*jobrun.UnsettledError](err)
 	switch {
 	case ctx.Err() == nil && ok && (err == nil || unsettled): // any other error is a crash while winding down
 		recycled.unsettled = err

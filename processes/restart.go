@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // minStable is the minimum uptime that resets a replica's failure counts.
@@ -116,7 +117,7 @@ func (p *process) isLockedOut(err error) bool {
 
 // isPermanent reports whether restarting the engine cannot fix err.
 func isPermanent(err error) bool {
-	return core.IsSetup(err) || errors.Is(err, core.ErrTooManyStuck)
+	return core.IsSetup(err) || errors.Is(err, jobrun.ErrTooManyStuck)
 }
 
 // recycled logs a recycled engine and records any jobs that it left unsettled.
@@ -130,7 +131,7 @@ func (r *replica) recycled(err *recycledError) {
 // stopped handles an engine's error after a requested stop. It records unsettled jobs and
 // ignores broker errors.
 func (r *replica) stopped(err error) {
-	if u, ok := errors.AsType[*core.UnsettledError](err); ok {
+	if u, ok := errors.AsType[*jobrun.UnsettledError](err); ok {
 		r.process.recordUnsettled(u)
 		r.logger.Error("process.unsettled", "jobs", len(u.IDs), "error", MaskURL(err.Error()))
 	} else if v, ok := errors.AsType[*childCrashError](err); ok {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // State is the lifecycle state of a process.
@@ -83,7 +84,7 @@ func (p *process) status() ProcessStatus {
 	switch {
 	case err != nil:
 		s.Reason = err.Error()
-		s.NeedsRestart = errors.Is(err, core.ErrTooManyStuck)
+		s.NeedsRestart = errors.Is(err, jobrun.ErrTooManyStuck)
 	case state == StateStarting:
 		s.State, s.Reason = combine(health, tried)
 		s.Ready = s.State == StateRunning || s.State == StatePaused

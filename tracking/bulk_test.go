@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
@@ -90,7 +91,7 @@ func testOftenReplacedJobCountsOnce(t *testing.T, f *fixture) {
 	for _, job := range messages[10:replacements] {
 		drop := f.runUpdate("p", job, core.OutcomeDiscarded)
 		drop.Ran = false
-		drop.Reason = core.ReasonCancelled
+		drop.Reason = jobrun.ReasonCancelled
 		f.send(drop)
 	}
 	due, delayed, err := f.store.CountStale(f.ctx, "p", time.Now())

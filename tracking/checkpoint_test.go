@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -22,7 +23,7 @@ func TestOnlyAJobThatCanContinueKeepsItsCheckpoint(t *testing.T) {
 		case err != nil:
 			return err
 		case saved == nil:
-			core.RequestYield(ctx)
+			jobrun.RequestYield(ctx)
 			return core.SaveCheckpoint(ctx, checkpoint)
 		case job.ID == "dead":
 			return core.Fail(errors.New("no"))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -32,7 +33,7 @@ func (r *run) ConfirmRun(ctx context.Context) error {
 	r.tracker.mu.Unlock()
 	switch {
 	case cancelled:
-		return core.ErrCancelled
+		return jobrun.ErrCancelled
 	case confirmed:
 		return nil
 	}
@@ -57,7 +58,7 @@ func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r.cancelled {
-		return core.ErrCancelled
+		return jobrun.ErrCancelled
 	}
 	r.confirmed = true
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -78,7 +79,7 @@ func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e
 
 // Cancel stops the unfinished publishes of a job id, and frees their unique keys. A waiting job
 // is discarded at once, and workers drop it when the broker delivers it. A running handler's
-// context is cancelled with core.ErrCancelled; if the handler returns nil anyway, the job
+// context is cancelled with jobrun.ErrCancelled; if the handler returns nil anyway, the job
 // completes. Cancelling twice is not an error, but cancelling a job that finished otherwise is
 // ErrWrongState.
 func (t *Tracker) Cancel(ctx context.Context, id string) error {
@@ -87,7 +88,7 @@ func (t *Tracker) Cancel(ctx context.Context, id string) error {
 
 func (t *Tracker) cancelOne(ctx context.Context, id string) error {
 	e, err := t.change(ctx, id, unfinishedRecord, func(e *jobrecord.Edit, now time.Time) error {
-		if !e.Unfinished() && e.Reason != core.ReasonCancelled {
+		if !e.Unfinished() && e.Reason != jobrun.ReasonCancelled {
 			return finishedError{wrongState(&e.Record)}
 		}
 		// A repeat frees the keys of a discarded job, but cannot tell whether its notice was sent.

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -103,7 +104,7 @@ func (s *system) republish(ctx context.Context, _ Job, job *core.Job) error {
 }
 
 func answer(ctx context.Context, _ *core.Job) error {
-	core.ReportResult(ctx, []byte("42"))
+	jobrun.ReportResult(ctx, []byte("42"))
 	return nil
 }
 
@@ -145,7 +146,7 @@ func TestCancelStopsARunningHandlerOnAnotherHost(t *testing.T) {
 		s.publish("j", 0, nil)
 		s.after(time.Second, "j", StateActive)
 		testenv.Must(t, s.Cancel(s.ctx, "j"))
-		equal(t, "reason", s.after(time.Second, "j", StateDiscarded).Reason, core.ReasonCancelled)
+		equal(t, "reason", s.after(time.Second, "j", StateDiscarded).Reason, jobrun.ReasonCancelled)
 		testenv.Must(t, s.Cancel(s.ctx, "j"))
 		_, err := s.Wait(s.ctx, "j")
 		wantError(t, err, ErrFailed)
@@ -253,7 +254,7 @@ func TestJobsFromOtherProducersAreRecordedAtDelivery(t *testing.T) {
 
 func TestOmittedPayloadsAndLargeResultsStayOutOfTheStore(t *testing.T) {
 	withSystem(t, Options{OmitPayloads: true, MaxValueSize: 100}, func(ctx context.Context, _ *core.Job) error {
-		core.ReportResult(ctx, []byte(strconv.Quote(strings.Repeat("x", 100))))
+		jobrun.ReportResult(ctx, []byte(strconv.Quote(strings.Repeat("x", 100))))
 		return nil
 	}, func(t *testing.T, s *system) {
 		s.publish("j", 0, nil)

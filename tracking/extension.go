@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -80,7 +82,7 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 		r, err := t.start(ctx)
 		switch {
 		case err != nil:
-			core.Cancel(ctx)
+			jobrun.Cancel(ctx)
 			return err
 		case r == nil:
 			return next(ctx, job)
@@ -90,7 +92,7 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 				return err
 			}
 		}
-		return next(core.WithReporter(ctx, r), job)
+		return next(jobrun.WithReporter(ctx, r), job)
 	}
 }
 
@@ -104,7 +106,7 @@ func (t *Tracker) start(ctx context.Context) (*run, error) {
 	case r == nil:
 		return nil, nil
 	case r.cancelled:
-		return r, core.ErrCancelled
+		return r, jobrun.ErrCancelled
 	default:
 		r.ctx = ctx
 		r.started = now
@@ -117,7 +119,7 @@ func (t *Tracker) start(ctx context.Context) (*run, error) {
 
 // listen records why a job waits.
 func (t *Tracker) listen(ev *core.Event) {
-	if ev.Kind != core.EventWaiting {
+	if ev.Kind != eventkind.Waiting {
 		return
 	}
 	t.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -325,7 +326,7 @@ func BenchmarkWhere(b *testing.B) {
 			}
 			began := time.Now()
 			for i := range records {
-				job := newJob(core.NewID(), "order.paid", fmt.Sprintf(`{"orderId":%d,"customer":"c-%d","total":19.5}`, i, i%1000))
+				job := newJob(jobid.New(), "order.paid", fmt.Sprintf(`{"orderId":%d,"customer":"c-%d","total":19.5}`, i, i%1000))
 				jobrecord.SetRevision(job, tracker.uniqueNow().UnixMicro())
 				tracker.Published(ctx, "orders", core.Outgoing{Job: job})
 				if i%1000 == 999 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -59,7 +60,7 @@ func (u *update) isFirstRun() bool {
 
 func (t *Tracker) firstRun(u *update, now time.Time) storage.FirstRun {
 	run := storage.FirstRun{
-		ID: u.Job.ID, Process: u.Process, Type: core.CutText(u.Job.Type, jobrecord.MaxTypeBytes), Revision: u.Revision,
+		ID: u.Job.ID, Process: u.Process, Type: errtext.CutEnd(u.Job.Type, jobrecord.MaxTypeBytes), Revision: u.Revision,
 		Address: u.Place.Address, Worker: u.Attempt.Worker, MaxAttempts: cmp.Or(u.MaxAttempts, u.Job.MaxAttempts),
 		FollowsStart: u.Attempt.Version > 1, StartedAt: u.At, Due: now.Add(jobrecord.ActiveLease), Events: make([]jobrecord.Event, 0, 2),
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -113,7 +114,7 @@ func TestAJobThatExpiresWhileItsRunIsConfirmedDoesNotRun(t *testing.T) {
 	var current *system
 	// The job's lookup is quick, and the store is slow from its start on.
 	slowDown := core.Extension{Listener: func(e *core.Event) {
-		if e.Kind == core.EventStarted {
+		if e.Kind == eventkind.Started {
 			current.host.heldRuns()[0].hooks.finishesInTx.Store(true)
 			current.latency.Store(int64(700 * time.Millisecond))
 		}
@@ -130,7 +131,7 @@ func TestAnAdmissionKeepsAPromise(t *testing.T) {
 	var mayStart atomic.Bool
 	var startedAt time.Time
 	noteStart := core.Extension{Listener: func(e *core.Event) {
-		if e.Kind == core.EventStarted {
+		if e.Kind == eventkind.Started {
 			startedAt = time.Now()
 		}
 	}}

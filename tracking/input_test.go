@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -89,7 +90,7 @@ func TestLateUpdateDoesNotReviveAFinishedForeignJob(t *testing.T) {
 func TestReportsMustBeUTF8(t *testing.T) {
 	latin1 := []byte("\"caf\xe9\"")
 	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
-		core.ReportResult(ctx, latin1)
+		jobrun.ReportResult(ctx, latin1)
 		return nil
 	}, func(t *testing.T, s *system) {
 		s.publish("j", time.Second, nil)

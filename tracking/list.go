@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -116,7 +117,7 @@ func (q *Query) matches(job *Job) bool {
 	if q.Priority != nil && *q.Priority != job.Priority {
 		return false
 	}
-	if q.TypePattern != "" && !core.MatchType(q.TypePattern, job.Type) {
+	if q.TypePattern != "" && !glob.Match(q.TypePattern, job.Type) {
 		return false
 	}
 	if !q.Since.IsZero() && job.UpdatedAt.Before(q.Since) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -120,7 +121,7 @@ func TestSearchSelectsNoJobByItsBookkeeping(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		now := time.Now()
 		for range 10 {
-			r.enqueue("p", r.newPublish(core.NewID(), "dueAt", now.UnixMilli(), "tenantId", "acme"))
+			r.enqueue("p", r.newPublish(jobid.New(), "dueAt", now.UnixMilli(), "tenantId", "acme"))
 		}
 		for _, text := range []string{strconv.FormatInt(now.Unix(), 10)[:4], now.UTC().Format("20060102"), "job", "Rev", "tenant", "{", `":`} {
 			refs, _ := r.selected(Selection{Text: text})

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
@@ -63,7 +64,7 @@ func (h *hooks) areRecorded(tickets []*core.Ticket) bool {
 		switch {
 		case h.buffer.written < r.outcomeWritten:
 			areRecorded = false
-		case u.FoundCancelled && u.Reason != core.ReasonCancelled && u.Attempt.Outcome != core.OutcomeSuccess && !r.wasFoundCancelled:
+		case u.FoundCancelled && u.Reason != jobrun.ReasonCancelled && u.Attempt.Outcome != core.OutcomeSuccess && !r.wasFoundCancelled:
 			r.wasFoundCancelled = true
 			cancelled = append(cancelled, r)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -101,7 +102,7 @@ func BenchmarkPostgres(b *testing.B) {
 			defer func() { testenv.Must(b, f.Close(f.ctx)) }()
 			jobs := make([]*core.Job, b.N)
 			for i := range jobs {
-				jobs[i] = f.order(core.NewID(), strconv.Itoa(i))
+				jobs[i] = f.order(jobid.New(), strconv.Itoa(i))
 			}
 			measure := func(phase string, updateOf func(*core.Job) *update) {
 				client, server := ownCPU(b), serverCPU(b, db)

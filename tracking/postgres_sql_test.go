@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -57,7 +58,7 @@ func testValuesKeepTheirBytes(t *testing.T, db database) {
 		`1.50`: "1.50", `"a\u0000b"`: "a\uFFFDb", `"a\\u0000"`: `a\u0000`, `"\ud83d"`: "\uFFFD", `"\uD83D\uDE00"`: "😀", `"\udc00\ud83d"`: "\uFFFD\uFFFD",
 		"\"\xff\"": "\uFFFD", `{ "b":1,  "b":2 }`: `{ "b":1,  "b":2 }`, `1e999999`: "1e999999", deep: "",
 	} {
-		id := core.NewID()
+		id := jobid.New()
 		job := f.order(id, value)
 		outcome := f.runUpdate("p", job, core.OutcomeSuccess)
 		outcome.Result = job.Payload

@@ -9,7 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -27,12 +28,12 @@ func Progress(ctx context.Context, done, total int64, data any) {
 			Log(ctx, "progress data not stored: %v", err)
 		}
 	}
-	core.ReportProgress(ctx, done, total, raw)
+	jobrun.ReportProgress(ctx, done, total, raw)
 }
 
 // Log appends a line, formatted as by fmt.Sprintf, to the log of the handler's job.
 func Log(ctx context.Context, format string, args ...any) {
-	core.ReportLog(ctx, fmt.Sprintf(format, args...))
+	jobrun.ReportLog(ctx, fmt.Sprintf(format, args...))
 }
 
 // SetProgress is Progress for an unfinished job that runs elsewhere, such as behind an
@@ -98,5 +99,5 @@ func newProgress(done, total int64, data json.RawMessage) *jobrecord.Progress {
 }
 
 func newLogLine(attempt int, text string) jobrecord.LogLine {
-	return jobrecord.LogLine{Time: time.Now().UTC(), Attempt: attempt, Text: strings.Clone(core.CutText(text, maxTextBytes))}
+	return jobrecord.LogLine{Time: time.Now().UTC(), Attempt: attempt, Text: strings.Clone(errtext.CutEnd(text, maxTextBytes))}
 }

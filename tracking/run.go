@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
@@ -51,7 +52,7 @@ type run struct {
 	wasFoundCancelled bool
 }
 
-var _ core.Reporter = (*run)(nil)
+var _ jobrun.Reporter = (*run)(nil)
 
 // updateLocked returns the run's buffered update, adding one if needed. It returns nil if
 // the run is over or the buffer is full.
@@ -85,9 +86,9 @@ func (r *run) finish(cancel bool) {
 	}
 	switch {
 	case end.Lost:
-		end.Decision = core.Decision{Outcome: OutcomeLost, Error: core.ErrLost.Error()}
+		end.Decision = core.Decision{Outcome: OutcomeLost, Error: jobrun.ErrLost.Error()}
 	case r.cancelled && end.Outcome != core.OutcomeSuccess:
-		end.Decision = core.Decision{Outcome: core.OutcomeDiscarded, Reason: core.ReasonCancelled, Error: core.ErrCancelled.Error()}
+		end.Decision = core.Decision{Outcome: core.OutcomeDiscarded, Reason: jobrun.ReasonCancelled, Error: jobrun.ErrCancelled.Error()}
 	case end.Outcome == core.OutcomeSuccess && r.resultError != "":
 		end.Reason = ReasonResultNotStored
 		end.Error = r.resultError
@@ -104,7 +105,7 @@ func (r *run) finish(cancel bool) {
 		r.pending = nil
 	}
 	u := r.updateLocked()
-	if r.guessed && end.Reason == core.ReasonCancelled {
+	if r.guessed && end.Reason == jobrun.ReasonCancelled {
 		r.traceGuess(u)
 	}
 	if u == nil {
@@ -120,7 +121,7 @@ func (r *run) finish(cancel bool) {
 		u.WaitReason = end.Wait.Reason
 	}
 	u.BlocksKey = end.BlocksKey && end.Next != nil
-	if end.Next != nil && end.Reason != core.ReasonHeld {
+	if end.Next != nil && end.Reason != jobrun.ReasonHeld {
 		u.RunAt = a.FinishedAt.Add(end.Delay)
 	}
 	r.addCheckpointLocked(u, end)
@@ -157,7 +158,7 @@ func (r *run) traceGuess(u *update) {
 	}
 }
 
-// Progress implements core.Reporter.
+// Progress implements jobrun.Reporter.
 func (r *run) Progress(done, total int64, data json.RawMessage) {
 	if err := r.tracker.options.checkValue("progress data", data); err != nil {
 		r.Log(err.Error())
@@ -175,7 +176,7 @@ func (r *run) Progress(done, total int64, data json.RawMessage) {
 	})
 }
 
-// Log implements core.Reporter.
+// Log implements jobrun.Reporter.
 func (r *run) Log(text string) {
 	const overhead = 64
 	line := newLogLine(r.Job.Attempt, text)
@@ -190,7 +191,7 @@ func (r *run) Log(text string) {
 	})
 }
 
-// Result implements core.Reporter.
+// Result implements jobrun.Reporter.
 func (r *run) Result(value json.RawMessage) {
 	if err := r.tracker.options.checkValue("result", value); err != nil {
 		r.Log(err.Error())
@@ -208,7 +209,7 @@ func (r *run) Result(value json.RawMessage) {
 	})
 }
 
-// ResultError receives core.ReportResultError.
+// ResultError receives jobrun.ReportResultError.
 func (r *run) ResultError(cause string) {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()

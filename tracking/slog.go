@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // LogHandler returns a slog handler that writes records of level Info and above to the log
@@ -24,6 +24,6 @@ func LogHandler(ctx context.Context) slog.Handler {
 type logWriter struct{ ctx context.Context }
 
 func (w logWriter) Write(line []byte) (int, error) {
-	core.ReportLog(w.ctx, strings.TrimSuffix(string(line), "\n"))
+	jobrun.ReportLog(w.ctx, strings.TrimSuffix(string(line), "\n"))
 	return len(line), nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -126,4 +127,4 @@ type replacedError struct{}
 
 func (replacedError) Error() string { return "a later message of the job has replaced this one" }
 
-func (replacedError) Unwrap() error { return core.ErrCancelled }
+func (replacedError) Unwrap() error { return jobrun.ErrCancelled }

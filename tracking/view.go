@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -41,7 +42,7 @@ func jobOf(r *jobrecord.Record) Job {
 			job.Checkpoint = encodable(envelope.Checkpoint().Value)
 		}
 		if envelope.Origin() != nil {
-			job.Origin = encodable(core.Members(r.Envelope)["origin"])
+			job.Origin = encodable(rawjson.MemberMap(r.Envelope)["origin"])
 		}
 	}
 	if r.Publisher != "" && (job.Meta == nil || r.MetaOmitted) {

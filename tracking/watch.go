@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -71,10 +71,10 @@ func (t *Tracker) applyMarkers(markers map[string]*jobrecord.Marker, runs []*run
 	}
 	t.mu.Unlock() // the engine calls listeners while it holds the locks that these calls take
 	for _, ctx := range cancel {
-		core.Cancel(ctx)
+		jobrun.Cancel(ctx)
 	}
 	for _, ctx := range extend {
-		core.RestartTimeout(ctx)
+		jobrun.RestartTimeout(ctx)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
@@ -182,10 +184,10 @@ func TestChattyHandlerDoesNotFillTheBuffer(t *testing.T) {
 	line := strings.Repeat("x", maxTextBytes)
 	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
 		for range bufferMax/len(large) + 1 {
-			core.ReportProgress(ctx, 1, 2, large)
+			jobrun.ReportProgress(ctx, 1, 2, large)
 		}
 		for range bufferMax / len(line) {
-			core.ReportLog(ctx, line)
+			jobrun.ReportLog(ctx, line)
 		}
 		return nil
 	}, func(t *testing.T, s *system) {
@@ -197,7 +199,7 @@ func TestChattyHandlerDoesNotFillTheBuffer(t *testing.T) {
 
 func TestResultThatWasNotPassedOnIsExplained(t *testing.T) {
 	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
-		core.ReportResultError(ctx, "too large")
+		jobrun.ReportResultError(ctx, "too large")
 		return nil
 	}, func(t *testing.T, s *system) {
 		s.publish("j", 0, nil)
@@ -229,7 +231,7 @@ func TestOnlyAWaitEventChangesTheRecordOfAnAdmittedJob(t *testing.T) {
 	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
 		s.publish("j", 0, nil)
 		s.after(2*time.Second, "j", StateInactive)
-		s.host.listen(&core.Event{Kind: core.EventFinished, Job: s.host.heldRuns()[0].ticket.Job(), Reason: "other"})
+		s.host.listen(&core.Event{Kind: eventkind.Finished, Job: s.host.heldRuns()[0].ticket.Job(), Reason: "other"})
 		testenv.Must(t, s.host.Flush(s.ctx))
 		equal(t, "reason", s.get("j").Reason, "gate")
 	}, g.extension())

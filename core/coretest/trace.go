@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // Trace is the history of a job.
@@ -70,10 +71,10 @@ func (r *recording) listen(ev *core.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch ev.Kind {
-	case core.EventStarted:
+	case eventkind.Started:
 		r.Attempts = append(r.Attempts, Attempt{Number: ev.Job.Attempt, At: ev.Time.Sub(r.start)})
 		r.running = true
-	case core.EventFinished:
+	case eventkind.Finished:
 		r.finished(ev)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // checkpointCases cover one rule: however a job comes back, its next run starts from its checkpoint. Either
@@ -98,4 +99,4 @@ func (c *oneCheckpoint) Put(stored core.StoredCheckpoint) {
 func (c *oneCheckpoint) Open(core.CheckpointRun) core.CheckpointEntry { return c }
 func (*oneCheckpoint) IsShared() bool                                 { return true }
 func (*oneCheckpoint) Flush(context.Context) error                    { return nil }
-func (*oneCheckpoint) Close(core.CheckpointEnd)                       {}
+func (*oneCheckpoint) Close(jobrun.CheckpointEnd)                     {}

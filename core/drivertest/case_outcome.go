@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // outcomeCases check the broker state that each handler result produces.
@@ -164,7 +165,7 @@ func (o outcome) run(k *kit) {
 		adjust = func(*core.EngineConfig) {}
 	}
 	k.start(handlers{"kit.job": o.handler}, adjust)
-	k.awaitLedger("outcome", k.limits.Patience, func(l *ledger) bool { return l.count(core.EventFinished) >= len(o.want) })
+	k.awaitLedger("outcome", k.limits.Patience, func(l *ledger) bool { return l.count(eventkind.Finished) >= len(o.want) })
 	k.awaitEmpty()
 	k.checkOutcomes(o.want)
 	if got := len(k.ledger.runsOf("")); got != o.runs {
@@ -272,13 +273,13 @@ func bytesUnchanged(k *kit) {
 func noHotLoop(k *kit) {
 	k.send(k.open(), core.Message{Body: []byte("{")}, core.Message{Body: []byte(`{"jobType":"kit.ghost"}`)}, core.Message{Body: []byte("[]")})
 	w := k.start(handlers{"kit.job": succeed})
-	k.awaitLedger("three dead letters", k.limits.Patience, func(l *ledger) bool { return l.count(core.EventFinished) >= 3 })
+	k.awaitLedger("three dead letters", k.limits.Patience, func(l *ledger) bool { return l.count(eventkind.Finished) >= 3 })
 	k.publish(k.open(), k.job("after", "kit.job"))
 	k.awaitOutcomes("after", core.OutcomeSuccess)
 	if err := w.drain(); err != nil {
 		k.Errorf("stop: %v", err)
 	}
-	if n := k.ledger.count(core.EventFinished); n != 4 {
+	if n := k.ledger.count(eventkind.Finished); n != 4 {
 		k.Errorf("%d deliveries were finished, want 4", n)
 	}
 	if n := len(k.h.Held(k, k.b).Dead); n != 3 {
@@ -292,7 +293,7 @@ func alwaysFails(k *kit) {
 	k.start(handlers{"kit.job": func(context.Context, *core.Job) error { return errBusy }}, func(c *core.EngineConfig) {
 		c.Retry.BaseDelay = base
 	})
-	k.awaitLedger("eight dead letters", k.limits.Patience, func(l *ledger) bool { return l.count(core.EventFinished) >= 8*3 })
+	k.awaitLedger("eight dead letters", k.limits.Patience, func(l *ledger) bool { return l.count(eventkind.Finished) >= 8*3 })
 	for i := range 8 {
 		runs := k.ledger.runsOf(fmt.Sprintf("job-%d", i))
 		if len(runs) != 3 {

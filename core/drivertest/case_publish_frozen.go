@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
 const (
@@ -57,7 +58,7 @@ func publishWhileFrozen(k *kit) {
 	freezer.Thaw(k, d)
 
 	// A driver that has kept calls sends them before this one.
-	k.await("publishing works again", k.limits.Patience, func() bool { return call(core.NewID(), k.limits.Patience) == nil })
+	k.await("publishing works again", k.limits.Patience, func() bool { return call(jobid.New(), k.limits.Patience) == nil })
 	time.Sleep(time.Second)
 	checkAnswers(k, answers)
 }

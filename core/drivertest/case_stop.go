@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // stopCases cover Source.Stop, Source.Close and engine shutdown.
@@ -149,7 +150,7 @@ func startAgain(k *kit) {
 		k.publish(k.open(), k.job(id, "kit.job"))
 		k.awaitOutcomes(id, core.OutcomeSuccess)
 		if err := w.drain(); err != nil {
-			var unsettled *core.UnsettledError
+			var unsettled *jobrun.UnsettledError
 			k.Errorf("stop %d: %v (unsettled: %v)", round, err, errors.As(err, &unsettled))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // run is one execution of a handler.
@@ -71,7 +72,7 @@ func (l *ledger) begin(j *core.Job) (end func(success bool)) {
 func (l *ledger) listen(ev *core.Event) {
 	l.change(func() {
 		l.events = append(l.events, ev.Kind)
-		if ev.Kind == core.EventFinished {
+		if ev.Kind == eventkind.Finished {
 			id := ""
 			if ev.Job != nil {
 				id = ev.Job.ID

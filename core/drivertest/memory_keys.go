@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // This file simulates keyed queues; core/contract_keyed.go is their contract. A choice reads all ready messages,
@@ -176,7 +177,7 @@ func (q *queue) addKeyStats(b core.Binding, stats *core.QueueStats) {
 			continue
 		}
 		entry := core.BlockedKey{Key: key.name, JobID: jobIDOf(key.returned.body), Behind: backlog.Jobs, Seconds: time.Since(key.blockedAt).Seconds()}
-		entry.Held = core.IsHold(time.Until(key.restsUntil))
+		entry.Held = jobrun.IsHold(time.Until(key.restsUntil))
 		if key.returned.claim == nil {
 			entry.Behind--
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // BenchmarkListeners measures the cost of metrics and logging per successful job.
@@ -14,8 +15,8 @@ func BenchmarkListeners(b *testing.B) {
 	metrics := telemetry.NewMetrics().Listener()
 	logs := telemetry.LogListener(slog.New(slog.DiscardHandler), nil)
 	job := &core.Job{ID: "job_1", Type: "order.paid", Attempt: 1}
-	started := &core.Event{Kind: core.EventStarted, Process: "p", Job: job, Type: "order.*", Wait: time.Second}
-	finished := &core.Event{Kind: core.EventFinished, Process: "p", Job: job, Type: "order.*", Outcome: core.OutcomeSuccess, Cost: time.Millisecond}
+	started := &core.Event{Kind: eventkind.Started, Process: "p", Job: job, Type: "order.*", Wait: time.Second}
+	finished := &core.Event{Kind: eventkind.Finished, Process: "p", Job: job, Type: "order.*", Outcome: core.OutcomeSuccess, Cost: time.Millisecond}
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {

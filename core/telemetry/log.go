@@ -7,6 +7,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // LogListener logs finished jobs and operational events. job.done is logged at debug level, or
@@ -32,21 +34,21 @@ type logListener struct {
 
 func (l *logListener) log(e *core.Event) {
 	switch e.Kind {
-	case core.EventFinished:
+	case eventkind.Finished:
 		l.finished(e)
-	case core.EventTimedOut:
+	case eventkind.TimedOut:
 		logEvent(l.logger, slog.LevelWarn, "job.timeout", e)
-	case core.EventStuck:
+	case eventkind.Stuck:
 		logEvent(l.logger, slog.LevelError, "job.stuck", e, stack(e))
-	case core.EventStuckReturned:
+	case eventkind.StuckReturned:
 		logEvent(l.logger, slog.LevelInfo, "job.stuck_returned", e)
-	case core.EventPanicked:
+	case eventkind.Panicked:
 		logEvent(l.logger, slog.LevelError, "job.panicked", e, stack(e))
-	case core.EventStale: // Each job in flight has one after a connection is replaced.
+	case eventkind.Stale: // Each job in flight has one after a connection is replaced.
 		logEvent(l.logger, slog.LevelInfo, "job.stale", e)
-	case core.EventSuspect:
+	case eventkind.Suspect:
 		logEvent(l.logger, slog.LevelWarn, "job.suspect", e, slog.Int("found", e.N))
-	case core.EventSettleError:
+	case eventkind.SettleError:
 		l.outages.settleFailed(l.logger, e)
 	case core.EventRedelivered:
 		logEvent(l.logger, redeliveryLevel(e), "jobs.redelivered", e, slog.String("cause", e.Cause), slog.Int("jobs", e.N), firstIDs(e))
@@ -54,11 +56,11 @@ func (l *logListener) log(e *core.Event) {
 		logEvent(l.logger, slog.LevelError, "dead_letter.overflow", e, slog.Int("jobs", e.N), slog.Any("ids", e.IDs))
 	case core.EventDataLost:
 		logEvent(l.logger, slog.LevelError, "broker.data_lost", e)
-	case core.EventRisks:
+	case eventkind.Risks:
 		l.risks.update(l.logger, e)
-	case core.EventPrefetchRequeued:
+	case eventkind.PrefetchRequeued:
 		logEvent(l.logger, slog.LevelDebug, "prefetch.requeued", e, slog.Int("jobs", e.N))
-	case core.EventStatus:
+	case eventkind.Status:
 		l.outages.status(l.logger, e)
 	}
 }
@@ -91,9 +93,9 @@ func (l *logListener) finished(e *core.Event) {
 	case core.OutcomeRequeued:
 		level, message = slog.LevelWarn, "job.retry"
 		switch e.Reason {
-		case core.ReasonHeld:
+		case jobrun.ReasonHeld:
 			level, message = slog.LevelError, "job.held"
-		case core.ReasonReleased:
+		case jobrun.ReasonReleased:
 			level, message = slog.LevelInfo, "job.released"
 		}
 	case core.OutcomeDead:
@@ -109,7 +111,7 @@ func (l *logListener) finished(e *core.Event) {
 		}
 	case core.OutcomeDeferred:
 		level, message = slog.LevelInfo, "job.deferred"
-		if e.Reason == core.ReasonPostponed {
+		if e.Reason == jobrun.ReasonPostponed {
 			level = slog.LevelDebug
 		}
 	case core.OutcomeReleased:
@@ -137,7 +139,7 @@ func (l *logListener) finished(e *core.Event) {
 // isReplaced reports whether a delivery was cancelled because another message has taken its place. Only then does a
 // stage give a cancellation its own text.
 func isReplaced(e *core.Event) bool {
-	return e.Reason == core.ReasonCancelled && e.ErrText != "" && e.ErrText != core.ErrCancelled.Error()
+	return e.Reason == jobrun.ReasonCancelled && e.ErrText != "" && e.ErrText != jobrun.ErrCancelled.Error()
 }
 
 func withoutReason(e *core.Event) *core.Event {
@@ -153,7 +155,7 @@ func logEvent(logger *slog.Logger, level slog.Level, message string, e *core.Eve
 	attrs = append(attrs, slog.String("process", e.Process), slog.String("transport", e.Transport), slog.String("queue", e.Queue))
 	if e.Job != nil {
 		attrs = append(attrs, slog.String("jobId", e.Job.ID), slog.String("jobType", e.Job.Type), slog.Int("attempt", e.Job.Attempt))
-	} else if e.Kind == core.EventFinished && len(e.IDs) == 1 { // malformed body; same values as in dlq ls
+	} else if e.Kind == eventkind.Finished && len(e.IDs) == 1 { // malformed body; same values as in dlq ls
 		attrs = append(attrs, slog.String("jobId", e.IDs[0]), slog.String("jobType", ""), slog.Int("attempt", 0))
 	}
 	attrs = append(attrs, more...)

@@ -14,6 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Metrics holds a host's consumer_* metrics in a private registry, along with the Go runtime
@@ -127,36 +129,36 @@ func (m *Metrics) Listener() core.Listener { return m.count }
 
 func (m *Metrics) count(e *core.Event) {
 	switch e.Kind {
-	case core.EventStarted:
+	case eventkind.Started:
 		if e.Wait > 0 { // 0: not known
 			m.waitOf(e.Process).Observe(e.Wait.Seconds())
 		}
-	case core.EventFinished:
+	case eventkind.Finished:
 		s := m.seriesOf(seriesKey{e.Process, e.Type, e.Outcome})
 		s.jobs.Inc()
 		if isSkipped(e) {
 			m.skipped.WithLabelValues(e.Process).Inc()
 		}
-		if e.Cost > 0 && e.Reason != core.ReasonPostponed { // otherwise no handler ran
+		if e.Cost > 0 && e.Reason != jobrun.ReasonPostponed { // otherwise no handler ran
 			s.duration.Observe(e.Cost.Seconds())
 		}
 	case core.EventDelayLate:
 		m.delayError.WithLabelValues(e.Process).Observe(e.Wait.Seconds())
-	case core.EventSettleError:
+	case eventkind.SettleError:
 		m.settleErrors.WithLabelValues(e.Process).Inc()
-	case core.EventStale:
+	case eventkind.Stale:
 		m.staleSettlements.WithLabelValues(e.Process).Inc()
 	case core.EventRedelivered:
 		m.redeliveries.WithLabelValues(e.Process, e.Cause).Add(float64(e.N))
 	case core.EventDeadOverflow:
 		m.deadLetterOverflow.WithLabelValues(e.Process).Add(float64(e.N))
-	case core.EventPriorityIgnored:
+	case eventkind.PriorityIgnored:
 		m.priorityIgnored.WithLabelValues(e.Process).Inc()
-	case core.EventRisks:
+	case eventkind.Risks:
 		m.risks.WithLabelValues(e.Process, e.Cause).Set(float64(e.N))
-	case core.EventPrefetchRequeued:
+	case eventkind.PrefetchRequeued:
 		m.prefetchRequeued.WithLabelValues(e.Process).Add(float64(e.N))
-	case core.EventPublished:
+	case eventkind.Published:
 		m.published.WithLabelValues(e.Process).Add(float64(e.N))
 	}
 }

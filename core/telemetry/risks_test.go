@@ -6,11 +6,12 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func TestRiskIsLoggedOnceAndExportedUntilResolved(t *testing.T) {
 	t.Parallel()
-	resolved := core.Event{Kind: core.EventRisks, Process: "p", Cause: "policy"}
+	resolved := core.Event{Kind: eventkind.Risks, Process: "p", Cause: "policy"}
 	found := resolved
 	found.N, found.Risks = 1, []core.Risk{{Object: "orders.dead", Problem: "expires", Fix: "clear it"}}
 	lines := logged(t, nil, found, found, resolved, resolved)

@@ -7,10 +7,11 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func discarded(jobType, reason string) core.Event {
-	return core.Event{Kind: core.EventFinished, Process: "p", Outcome: core.OutcomeDiscarded, Reason: reason, Job: &core.Job{Type: jobType}}
+	return core.Event{Kind: eventkind.Finished, Process: "p", Outcome: core.OutcomeDiscarded, Reason: reason, Job: &core.Job{Type: jobType}}
 }
 
 func TestEachSkippedTypeIsLoggedOnceUpToALimit(t *testing.T) {

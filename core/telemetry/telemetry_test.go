@@ -18,6 +18,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -45,19 +47,19 @@ func TestEveryEventIsCountedUnderItsName(t *testing.T) {
 	listen := m.Listener()
 	job := &core.Job{ID: "job_1", Type: "from the wire"}
 	for _, e := range []core.Event{
-		{Kind: core.EventStarted, Job: job, Type: "order.*", Wait: 2 * time.Second},
-		{Kind: core.EventFinished, Job: job, Type: "order.*", Outcome: core.OutcomeSuccess, Cost: 20 * time.Millisecond},
-		{Kind: core.EventFinished, Job: job, Type: "order.*", Outcome: core.OutcomeSuccess, Cost: 20 * time.Millisecond},
-		{Kind: core.EventFinished, Job: job, Type: "order.*", Outcome: core.OutcomeRequeued, Cost: 20 * time.Millisecond},
-		{Kind: core.EventFinished, Type: "other", Outcome: core.OutcomeDead},
-		{Kind: core.EventFinished, Outcome: core.OutcomeDiscarded},
+		{Kind: eventkind.Started, Job: job, Type: "order.*", Wait: 2 * time.Second},
+		{Kind: eventkind.Finished, Job: job, Type: "order.*", Outcome: core.OutcomeSuccess, Cost: 20 * time.Millisecond},
+		{Kind: eventkind.Finished, Job: job, Type: "order.*", Outcome: core.OutcomeSuccess, Cost: 20 * time.Millisecond},
+		{Kind: eventkind.Finished, Job: job, Type: "order.*", Outcome: core.OutcomeRequeued, Cost: 20 * time.Millisecond},
+		{Kind: eventkind.Finished, Type: "other", Outcome: core.OutcomeDead},
+		{Kind: eventkind.Finished, Outcome: core.OutcomeDiscarded},
 		{Kind: core.EventDelayLate, Wait: 3 * time.Millisecond},
-		{Kind: core.EventSettleError, N: 3},
-		{Kind: core.EventStale, Job: job},
+		{Kind: eventkind.SettleError, N: 3},
+		{Kind: eventkind.Stale, Job: job},
 		{Kind: core.EventRedelivered, Cause: "orphan", N: 4},
 		{Kind: core.EventDeadOverflow, N: 2},
-		{Kind: core.EventPriorityIgnored, Job: job},
-		{Kind: core.EventPublished, N: 7},
+		{Kind: eventkind.PriorityIgnored, Job: job},
+		{Kind: eventkind.Published, N: 7},
 	} {
 		e.Process = "p"
 		listen(&e)
@@ -110,7 +112,7 @@ func TestPanicInAMetricsCallbackIsRecovered(t *testing.T) {
 	m := telemetry.NewMetrics()
 	m.WatchProcesses(func() []telemetry.ProcessSample { panic("boom") })
 	m.WatchQueue("p", func(context.Context) (core.QueueStats, error) { panic("boom") })
-	m.Listener()(&core.Event{Kind: core.EventStale, Process: "p"})
+	m.Listener()(&core.Event{Kind: eventkind.Stale, Process: "p"})
 	if got := scrape(t, m); !strings.Contains(got, `consumer_stale_settlements_total{process="p"} 1`) {
 		t.Errorf("the other metrics are gone:\n%s", got)
 	}
@@ -223,25 +225,25 @@ func TestEachOutcomeIsALineWithItsLevelAndFields(t *testing.T) {
 		event core.Event
 		want  string
 	}{
-		"success": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeSuccess, Cost: 1500 * time.Microsecond},
+		"success": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeSuccess, Cost: 1500 * time.Microsecond},
 			`{"level":"DEBUG","msg":"job.done","outcome":"success","cost_ms":1.5}`},
-		"retry": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeRequeued, Next: 3, Delay: time.Second, ErrText: "later"},
+		"retry": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeRequeued, Next: 3, Delay: time.Second, ErrText: "later"},
 			`{"level":"WARN","msg":"job.retry","outcome":"requeued","cost_ms":0,"next_attempt":3,"delay_ms":1000,"error":"later"}`},
-		"release": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeRequeued, Reason: core.ReasonReleased, Next: 3, Delay: time.Second},
+		"release": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeRequeued, Reason: jobrun.ReasonReleased, Next: 3, Delay: time.Second},
 			`{"level":"INFO","msg":"job.released","outcome":"requeued","cost_ms":0,"next_attempt":3,"delay_ms":1000,"reason":"released"}`},
-		"defer": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeDeferred, Next: 2, Delay: time.Second},
+		"defer": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeDeferred, Next: 2, Delay: time.Second},
 			`{"level":"INFO","msg":"job.deferred","outcome":"deferred","cost_ms":0,"next_attempt":2,"delay_ms":1000}`},
-		"dead": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeDead, Reason: "failed", ErrText: "dial redis://:hush-hush@h:1"},
+		"dead": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeDead, Reason: "failed", ErrText: "dial redis://:hush-hush@h:1"},
 			`{"level":"ERROR","msg":"job.dead","outcome":"dead","cost_ms":0,"reason":"failed","error":"dial redis://:***@h:1"}`},
-		"expired": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeDiscarded, Reason: "expired"},
+		"expired": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeDiscarded, Reason: "expired"},
 			`{"level":"INFO","msg":"job.discarded","outcome":"discarded","cost_ms":0,"reason":"expired"}`},
-		"released": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeReleased, Cost: time.Millisecond},
+		"released": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeReleased, Cost: time.Millisecond},
 			`{"level":"INFO","msg":"job.released","outcome":"released","cost_ms":1}`},
-		"released before its start": {core.Event{Kind: core.EventFinished, Job: job, Outcome: core.OutcomeReleased},
+		"released before its start": {core.Event{Kind: eventkind.Finished, Job: job, Outcome: core.OutcomeReleased},
 			`{"level":"DEBUG","msg":"job.released","outcome":"released","cost_ms":0}`},
-		"timeout": {core.Event{Kind: core.EventTimedOut, Job: job, Err: errors.New("timed out after 2s")},
+		"timeout": {core.Event{Kind: eventkind.TimedOut, Job: job, Err: errors.New("timed out after 2s")},
 			`{"level":"WARN","msg":"job.timeout","error":"timed out after 2s"}`},
-		"stuck": {core.Event{Kind: core.EventStuck, Job: job, Stack: []byte("goroutine 7")},
+		"stuck": {core.Event{Kind: eventkind.Stuck, Job: job, Stack: []byte("goroutine 7")},
 			`{"level":"ERROR","msg":"job.stuck","stack":"goroutine 7"}`},
 	}
 	for name, c := range cases {
@@ -270,7 +272,7 @@ func TestEachOutcomeIsALineWithItsLevelAndFields(t *testing.T) {
 func TestLogSuccessRaisesTheLineOfItsProcess(t *testing.T) {
 	t.Parallel()
 	lines := logged(t, func(process string) bool { return process == "p" },
-		core.Event{Kind: core.EventFinished, Job: &core.Job{}, Outcome: core.OutcomeSuccess})
+		core.Event{Kind: eventkind.Finished, Job: &core.Job{}, Outcome: core.OutcomeSuccess})
 	if lines[0]["level"] != "INFO" {
 		t.Errorf("got %v", lines[0])
 	}
@@ -278,7 +280,7 @@ func TestLogSuccessRaisesTheLineOfItsProcess(t *testing.T) {
 
 func TestMalformedInputIsALineWithTheKeysOfAJob(t *testing.T) {
 	t.Parallel()
-	lines := logged(t, nil, core.Event{Kind: core.EventFinished, Outcome: core.OutcomeDead, Reason: "malformed", ErrText: "no jobType", IDs: []string{"raw-1"}})
+	lines := logged(t, nil, core.Event{Kind: eventkind.Finished, Outcome: core.OutcomeDead, Reason: "malformed", ErrText: "no jobType", IDs: []string{"raw-1"}})
 	if l := lines[0]; l["jobId"] != "raw-1" || l["jobType"] != "" || l["attempt"] != 0.0 || l["reason"] != "malformed" || l["msg"] != "job.dead" {
 		t.Errorf("got %v", lines[0])
 	}
@@ -303,9 +305,9 @@ func TestRedeliveredJobsAreNamedWhereTheyAreKnown(t *testing.T) {
 func TestAStatusIsALineWithItsReasonMasked(t *testing.T) {
 	t.Parallel()
 	lines := logged(t, nil,
-		core.Event{Kind: core.EventStatus, Status: core.Status{Ready: true}},
-		core.Event{Kind: core.EventStatus, Status: core.Status{Ready: true, Paused: true}},
-		core.Event{Kind: core.EventStatus, Status: core.Status{Reason: "dial redis://:hush-hush@h:1: refused"}})
+		core.Event{Kind: eventkind.Status, Status: core.Status{Ready: true}},
+		core.Event{Kind: eventkind.Status, Status: core.Status{Ready: true, Paused: true}},
+		core.Event{Kind: eventkind.Status, Status: core.Status{Reason: "dial redis://:hush-hush@h:1: refused"}})
 	if lines[0]["msg"] != "process.ready" || lines[1]["msg"] != "process.paused" || lines[2]["msg"] != "process.not_ready" ||
 		lines[2]["reason"] != "dial redis://:***@h:1: refused" {
 		t.Errorf("got %v", lines)

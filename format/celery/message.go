@@ -17,7 +17,7 @@ func unpack(m *core.Origin) ([]byte, error) {
 	if !ok || object[0] != '{' {
 		return m.Body, nil
 	}
-	members := core.Members(object)
+	members := rawjson.MemberMap(object)
 	if !startsWith(members["body"], '"') || !startsWith(members["properties"], '{') {
 		return m.Body, nil
 	}

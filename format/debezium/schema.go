@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 // Kafka Connect's names of the types whose JSON is base64 of an unscaled integer.
@@ -38,8 +38,8 @@ func withoutSchema(value []byte) ([]byte, error) {
 		return value, nil
 	case !hasDecimals(schema):
 		return payload, nil
-	case rawjson.DeeperThan(value, core.MaxNesting):
-		return nil, fmt.Errorf("it is nested more than %d levels deep", core.MaxNesting)
+	case rawjson.DeeperThan(value, bounds.MaxNesting):
+		return nil, fmt.Errorf("it is nested more than %d levels deep", bounds.MaxNesting)
 	}
 	w := writer{limit: 4*len(value) + 1<<20}
 	err := w.write(typeOf(schema), payload)

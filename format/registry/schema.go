@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/registry/internal/avrojson"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/format/registry/internal/protofile"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 // schema is a compiled schema. With neither avro nor proto, it is a JSON Schema.
@@ -144,7 +144,7 @@ func checkJSON(data []byte) ([]byte, error) {
 	switch {
 	case !ok:
 		return nil, errors.New("the data is not JSON")
-	case rawjson.DeeperThan(data, core.MaxNesting):
+	case rawjson.DeeperThan(data, bounds.MaxNesting):
 		return nil, plain.ErrTooDeep
 	}
 	return data, nil

@@ -9,6 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/handlers"
 )
 
@@ -60,7 +62,7 @@ func fullKey(ctx context.Context, env environment, t trial, c contender) (values
 	count, waits, w := newCounter(t), newDurations(others), consumer.NewWorker(driver, queue, options...)
 	var postponed atomic.Int64
 	handlers.Of(w).Listeners = []core.Listener{func(ev *core.Event) {
-		if ev.Kind == core.EventFinished && ev.Reason == core.ReasonPostponed {
+		if ev.Kind == eventkind.Finished && ev.Reason == jobrun.ReasonPostponed {
 			postponed.Add(1)
 		}
 	}}

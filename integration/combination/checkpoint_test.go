@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // parts is the number of checkpoints in the work of one attempt.
@@ -70,7 +71,7 @@ func (r *run) workInParts(ctx context.Context, s script, work time.Duration, rep
 			save = core.SaveCheckpointWithoutYield
 		}
 		err = save(ctx, fmt.Appendf(nil, `{"Owner":%q,"Parts":%d}`, s.owner(), c.Saved+1))
-		if errors.Is(err, core.ErrLost) {
+		if errors.Is(err, jobrun.ErrLost) {
 			return false
 		}
 		c.Saved++

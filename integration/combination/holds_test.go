@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -56,13 +57,13 @@ const fetched core.EventKind = 0
 
 // observer is the feature that reports a host's sightings. It has no stage, which would change a job's path.
 func observer(hostID int, send func(report)) host.Feature {
-	kinds := []core.EventKind{fetched, core.EventSuspect, core.EventStarted, core.EventFinished, core.EventStale}
+	kinds := []core.EventKind{fetched, eventkind.Suspect, eventkind.Started, eventkind.Finished, eventkind.Stale}
 	return sim.Extending(func(p *config.Process) core.Extension {
 		listen := func(e *core.Event) {
 			if e.Kind == core.EventRedelivered && e.Cause == "orphan" {
 				send(report{RecoveredAt: time.Now()})
 			}
-			waitsForBreaker := e.Kind == core.EventWaiting && e.Reason == breaker.Reason
+			waitsForBreaker := e.Kind == eventkind.Waiting && e.Reason == breaker.Reason
 			isReported := waitsForBreaker || slices.Contains(kinds, e.Kind)
 			if e.Job == nil || e.Job.Type == noticeType || !isReported {
 				return
@@ -82,7 +83,7 @@ func observer(hostID int, send func(report)) host.Feature {
 }
 
 func (p *publish) addSighting(s *sighting) {
-	if s.Kind == core.EventWaiting {
+	if s.Kind == eventkind.Waiting {
 		p.breakerWaits = append(p.breakerWaits, s.At)
 		return
 	}
@@ -92,17 +93,17 @@ func (p *publish) addSighting(s *sighting) {
 		p.holds = append(p.holds, h)
 	}
 	switch s.Kind {
-	case core.EventSuspect:
+	case eventkind.Suspect:
 		h.isSuspect = true
-	case core.EventStarted:
+	case eventkind.Started:
 		h.started = s.At
 		h.calledAt = s.EventAt
-	case core.EventFinished, core.EventStale:
+	case eventkind.Finished, eventkind.Stale:
 		h.until = s.At
 		h.cost = s.Cost
 		h.outcome = s.Outcome
 		h.reason = s.Reason
-		h.isStale = s.Kind == core.EventStale
+		h.isStale = s.Kind == eventkind.Stale
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -71,8 +72,8 @@ func (m model) finalFailuresAreReported() {
 			reports := filter(p.reportedBy, func(other int) bool { return other == hostID })
 			failures := filter(p.holds, func(h *hold) bool {
 				isUnconfirmed := h.outcome == "" || h.outcome == core.OutcomeReleased
-				mayHaveFailed := isUnconfirmed && m.mayBeRedelivered(h) != ""     // The report precedes the confirmation.
-				mayHaveFailed = mayHaveFailed || h.reason == core.ReasonCancelled // It also precedes a late cancellation.
+				mayHaveFailed := isUnconfirmed && m.mayBeRedelivered(h) != ""       // The report precedes the confirmation.
+				mayHaveFailed = mayHaveFailed || h.reason == jobrun.ReasonCancelled // It also precedes a late cancellation.
 				return h.host == hostID && (h.hasFailedForGood() || mayHaveFailed)
 			})
 			m.expect(p, len(reports) <= len(failures), "host %d has reported %s %d times, for %d final failures", hostID, p, len(reports), len(failures))
@@ -84,5 +85,5 @@ func (m model) finalFailuresAreReported() {
 }
 
 func (h *hold) hasFailedForGood() bool {
-	return h.outcome == core.OutcomeDead || h.reason == core.ReasonHeld
+	return h.outcome == core.OutcomeDead || h.reason == jobrun.ReasonHeld
 }

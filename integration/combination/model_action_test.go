@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -57,7 +57,7 @@ func (m model) replacedJobStaysAway(old *publish, e *event) {
 		return
 	}
 	extra := lastOf(old.runs, func(r *run) bool {
-		isInterrupted := r.hold.reason == core.ReasonCancelled && r.End.After(e.begin)
+		isInterrupted := r.hold.reason == jobrun.ReasonCancelled && r.End.After(e.begin)
 		return r.End.After(e.end) || isInterrupted || (e.is(actReschedule) && r.Result == "SUCCESS")
 	})
 	reason := m.mayMissStore(trackingStore, e.begin, e.end)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -214,4 +215,4 @@ func (m model) findsItsJob(e *event) {
 }
 
 // isSpared reports whether an open breaker has given a failed run its attempt back.
-func (r *run) isSpared() bool { return r.Result == "RETRY" && r.hold.reason == core.ReasonSpared }
+func (r *run) isSpared() bool { return r.Result == "RETRY" && r.hold.reason == jobrun.ReasonSpared }

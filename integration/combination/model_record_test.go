@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -47,7 +48,7 @@ func (m model) recordMatchesRuns(publishes []*publish) {
 	m.expectUnless(lost, latest, m.mayEndAs(shown, record.State), "%s is recorded as %s (%s: %s)", shown, record.State, record.Reason, record.Error)
 	if shown.reached(tracking.StateComplete) {
 		// A record without its outcome looks unfinished, so an operator can cancel it before it is marked as lost.
-		isCancelled := record.Reason == core.ReasonCancelled && m.mayBeCancelled(shown)
+		isCancelled := record.Reason == jobrun.ReasonCancelled && m.mayBeCancelled(shown)
 		cancelled := excuseIf(isCancelled, m.mayLoseOutcome(shown))
 		m.expectUnless(cmp.Or(lost, cancelled, m.mayEndTwice(shown)), latest, record.State == tracking.StateComplete, "%s succeeded, but is recorded as %s", shown, record.State)
 	}
@@ -104,5 +105,5 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 // hasLeftItsCall reports whether a job was cancelled between its middleware, which records the start, and the bulk call.
 func (h *hold) hasLeftItsCall() bool {
 	hasRun := slices.ContainsFunc(h.publish.runs, func(r *run) bool { return r.hold == h })
-	return h.publish.jobType == "bulk" && !h.started.IsZero() && !hasRun && h.reason == core.ReasonCancelled
+	return h.publish.jobType == "bulk" && !h.started.IsZero() && !hasRun && h.reason == jobrun.ReasonCancelled
 }

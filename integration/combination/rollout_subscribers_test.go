@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -143,7 +144,7 @@ func (s *typeRollout) start(isNew bool) *subscriberHost {
 		testenv.Must(s.T, program.Registry.Handle(newType, succeed))
 	}
 	listen := func(e *core.Event) {
-		isOfARun := e.Kind == core.EventStarted || e.Kind == core.EventFinished
+		isOfARun := e.Kind == eventkind.Started || e.Kind == eventkind.Finished
 		if isOfARun && !h.crashed.Load() {
 			s.note(e)
 		}
@@ -157,7 +158,7 @@ func (s *typeRollout) note(e *core.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delivery := e.Process + " " + e.Job.ID
-	if e.Kind == core.EventStarted {
+	if e.Kind == eventkind.Started {
 		s.started[delivery] = true
 		return
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
@@ -188,7 +189,7 @@ func TestOnlyABlockedEngineNeedsARestart(t *testing.T) {
 		s.stopHosts()
 		unblock := make(chan struct{})
 		listen := func(e *core.Event) {
-			if e.Kind == core.EventFinished && e.Process == "other" {
+			if e.Kind == eventkind.Finished && e.Process == "other" {
 				<-unblock
 			}
 		}

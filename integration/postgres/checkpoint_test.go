@@ -13,9 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/core"
 	sqlpostgres "github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
@@ -111,7 +111,7 @@ func TestAHandlerThatIgnoresItsYieldCannotCommit(t *testing.T) {
 			return err
 		}
 		ignore := func(error) error { return nil }
-		core.RequestYield(ctx)
+		jobrun.RequestYield(ctx)
 		err = saveInTx(ctx, pool, "at the yield", ignore)
 		commits <- saveInTx(ctx, pool, "later", ignore)
 		commits <- pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return ignore(consumer.FinishInTx(ctx, sqlpostgres.PgxTx(tx))) })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/builtin"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -112,9 +113,9 @@ func ownHandlersKey() schema.Key {
 
 func bulkKey(doc, unit string) schema.Key {
 	return schema.Key{Name: "bulk", Optional: true, Doc: doc, Keys: []schema.Key{
-		{Name: "size", Type: schema.Int(1, core.MaxBulkSize), Default: 100, Doc: "Most jobs in one " + unit + "."},
+		{Name: "size", Type: schema.Int(1, bounds.MaxBulkSize), Default: 100, Doc: "Most jobs in one " + unit + "."},
 		{Name: "wait", Type: schema.Duration(time.Millisecond), Default: 100 * time.Millisecond, Doc: "How long the first job waits for others; at most 1m."},
-		{Name: "max_bytes", Type: schema.Size(1), Default: core.DefaultBulkBytes, Doc: "Most bytes of jobs in one " + unit + ". A larger job is sent alone."},
+		{Name: "max_bytes", Type: schema.Size(1), Default: bounds.DefaultBulkBytes, Doc: "Most bytes of jobs in one " + unit + ". A larger job is sent alone."},
 	}}
 }
 
@@ -124,7 +125,7 @@ func loadBulk(s section) *core.BulkOptions {
 		return nil
 	}
 	options := &core.BulkOptions{Size: get[int](s, "size"), Wait: get[time.Duration](s, "wait"), MaxBytes: get[int](s, "max_bytes")}
-	if options.Wait > core.MaxBulkWait {
+	if options.Wait > bounds.MaxBulkWait {
 		s.errorf("wait", "must be at most 1m, because brokers limit the time until an acknowledgement")
 	}
 	return options

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -39,7 +39,7 @@ func loadSchedule(s section) schedule.Schedule {
 		Payload: json.RawMessage(get[string](s, "payload")), Meta: map[string]any{},
 	}
 	entry.Process, _ = s.reference("process", "processes")
-	meta := core.Members([]byte(get[string](s, "meta")))
+	meta := rawjson.MemberMap([]byte(get[string](s, "meta")))
 	if s.at("meta").exists() && meta == nil {
 		s.errorf("meta", "must be a mapping")
 	}

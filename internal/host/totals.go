@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Totals count the work of a host on one process since the host started.
@@ -63,14 +65,14 @@ func (p *processTotals) lock(process string) *lockedTotals {
 
 func (p *processTotals) listen(e *core.Event) {
 	switch {
-	case e.Kind == core.EventStarted && e.Wait > 0: // 0: not known
+	case e.Kind == eventkind.Started && e.Wait > 0: // 0: not known
 		totals := p.lock(e.Process)
 		totals.Wait.add(e.Wait)
 		totals.Unlock()
-	case e.Kind == core.EventFinished:
+	case e.Kind == eventkind.Finished:
 		totals := p.lock(e.Process)
 		totals.AddOutcome(e.Outcome, 1)
-		if e.Cost > 0 && e.Reason != core.ReasonPostponed { // otherwise no handler ran
+		if e.Cost > 0 && e.Reason != jobrun.ReasonPostponed { // otherwise no handler ran
 			totals.Run.add(e.Cost)
 		}
 		totals.Unlock()

@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
@@ -57,7 +59,7 @@ func (m *checkpointMembers) setCheckpointMember(name, value []byte, truncated bo
 // save saves the line's checkpoint for the job of ctx. It first adds the line's steps, which may wait for the store.
 func (l *line) save(ctx context.Context) error {
 	if len(l.checkpoint) == 0 {
-		return fmt.Errorf("%w: it must be JSON of at most %d bytes", core.ErrInvalidCheckpoint, core.MaxCheckpointSize)
+		return fmt.Errorf("%w: it must be JSON of at most %d bytes", jobrun.ErrInvalidCheckpoint, bounds.MaxCheckpointSize)
 	}
 	if l.badSteps && stepctx.From(ctx) != nil {
 		return core.Fail(errStepsTooLarge)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
@@ -33,7 +35,7 @@ func wantCheckpoint(ctx context.Context, t *testing.T, want string) {
 func TestReplySavesItsCheckpoint(t *testing.T) {
 	t.Parallel()
 	const value = `{"id": 9007199254740993,"a":[{}]}`
-	largest := `"` + strings.Repeat("x", core.MaxCheckpointSize-2) + `"`
+	largest := `"` + strings.Repeat("x", bounds.MaxCheckpointSize-2) + `"`
 	retry := outcome{core.StatusRetry, policyDelay, ""}
 	for name, c := range map[string]struct {
 		members string
@@ -64,7 +66,7 @@ func TestReplySavesItsCheckpoint(t *testing.T) {
 				err := open(t)(ctx, decode(t, envelope))
 				check(t, err, c.want)
 				wantCheckpoint(ctx, t, c.saved)
-				if errors.Is(err, core.ErrInvalidCheckpoint) != (name == "too large") {
+				if errors.Is(err, jobrun.ErrInvalidCheckpoint) != (name == "too large") {
 					t.Errorf("the result is %v", err)
 				}
 			})

@@ -20,7 +20,7 @@ import (
 // A JSON reply on the last line of stdout sets the result. Without one the exit code does:
 // 0 SUCCESS, 65 and 100 FAIL, 76 DEFER, and RETRY for 75, any other code or a signal.
 // The error is then the start and end of stderr. Lines such as {"log":"…"} and
-// {"progress":{"done":1,"total":4}} go to the job's core.Reporter.
+// {"progress":{"done":1,"total":4}} go to the job's jobrun.Reporter.
 //
 // When the job's context ends, the group gets SIGTERM, and SIGKILL after KillAfter.
 func (c *Commands) Exec(command ...string) core.Handler {

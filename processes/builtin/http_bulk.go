@@ -86,7 +86,7 @@ func resultsOf(jobs []taskJob, replies []json.RawMessage, source string) error {
 	}
 	lines := make([]line, len(jobs))
 	for i, raw := range replies {
-		for name, value := range core.Members(raw) {
+		for name, value := range rawjson.MemberMap(raw) {
 			lines[i].set([]byte(strconv.Quote(name)), value, false)
 		}
 		if id := lines[i].jobID; id != "" && id != jobs[i].ID {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // WorkerConfig describes a pool of resident workers.
@@ -32,7 +33,7 @@ type WorkerConfig struct {
 	Requests    Requests      `json:"-"` // If it is nil, the requests of workers are ignored.
 
 	// Socket is the path of a Unix socket on which an application listens. Each connection to it is a worker, and
-	// Command is not run. Such a worker is never killed: see [core.KeepSlot].
+	// Command is not run. Such a worker is never killed: see [jobrun.KeepSlot].
 	Socket string
 	// ApplicationEnded, which may be nil, is closed before the host stops because that application has ended.
 	ApplicationEnded <-chan struct{} `json:"-"`
@@ -67,8 +68,8 @@ type WorkerPool struct {
 }
 
 var (
-	_ core.BulkPool = (*WorkerPool)(nil)
-	_ core.Reserver = (*WorkerPool)(nil)
+	_ core.BulkPool   = (*WorkerPool)(nil)
+	_ jobrun.Reserver = (*WorkerPool)(nil)
 )
 
 var errNotStarted = errors.New("no worker has started yet")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // keepTime is how long a free worker is kept for a process that may have more jobs. An engine fetches
@@ -23,7 +24,7 @@ type rankedPool struct {
 	precedence int
 }
 
-var _ core.Reserver = rankedPool{}
+var _ jobrun.Reserver = rankedPool{}
 
 // Size has room for one job that waits for a worker. Its engine then has the next job in line when a worker
 // becomes free, even if a fetch takes longer than keepTime.
@@ -46,11 +47,11 @@ func (r rankedPool) Handle(ctx context.Context, job *core.Job) error {
 	return r.pool.handle(ctx, job, r.precedence)
 }
 
-func (r rankedPool) Reserve(ctx context.Context) core.Reservation {
+func (r rankedPool) Reserve(ctx context.Context) jobrun.Reservation {
 	return r.pool.reserve(ctx, r.precedence)
 }
 
-func (r rankedPool) TryReserve() core.Reservation { return r.pool.tryReserve(r.precedence) }
+func (r rankedPool) TryReserve() jobrun.Reservation { return r.pool.tryReserve(r.precedence) }
 
 func (r rankedPool) DefaultAttempts() int { return r.pool.DefaultAttempts() }
 

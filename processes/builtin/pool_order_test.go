@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
@@ -20,7 +21,7 @@ func TestFreeWorkerGoesToTheHighestPrecedence(t *testing.T) {
 	served := make(chan int)
 	for waiting, precedence := range []int{0, 1, 3, 2} {
 		go func() {
-			reservation := pool.WithPrecedence(precedence).(core.Reserver).Reserve(ctx)
+			reservation := pool.WithPrecedence(precedence).(jobrun.Reserver).Reserve(ctx)
 			served <- precedence
 			if reservation != nil {
 				reservation.Release()

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // queue holds those who wait for a worker. A reservation is a claim on the pool's capacity and
@@ -49,10 +49,10 @@ func (r reservation) Release() {
 	r.pool.dispatchLocked()
 }
 
-// Reserve implements [core.Reserver].
-func (p *WorkerPool) Reserve(ctx context.Context) core.Reservation { return p.reserve(ctx, 0) }
+// Reserve implements [jobrun.Reserver].
+func (p *WorkerPool) Reserve(ctx context.Context) jobrun.Reservation { return p.reserve(ctx, 0) }
 
-func (p *WorkerPool) reserve(ctx context.Context, precedence int) core.Reservation {
+func (p *WorkerPool) reserve(ctx context.Context, precedence int) jobrun.Reservation {
 	granted := make(chan struct{})
 	p.mu.Lock()
 	p.queue.reservers = append(p.queue.reservers, reserver{precedence: precedence, granted: granted})
@@ -73,10 +73,10 @@ func (p *WorkerPool) reserve(ctx context.Context, precedence int) core.Reservati
 	return nil
 }
 
-// TryReserve implements [core.Reserver].
-func (p *WorkerPool) TryReserve() core.Reservation { return p.tryReserve(0) }
+// TryReserve implements [jobrun.Reserver].
+func (p *WorkerPool) TryReserve() jobrun.Reservation { return p.tryReserve(0) }
 
-func (p *WorkerPool) tryReserve(precedence int) core.Reservation {
+func (p *WorkerPool) tryReserve(precedence int) jobrun.Reservation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	q := &p.queue
@@ -114,7 +114,7 @@ func (p *WorkerPool) acquire(ctx context.Context, t task) (*member, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	taken := core.TakeReservation(ctx)
+	taken := jobrun.TakeReservation(ctx)
 	reserved := taken == reservation{p}
 	if taken != nil && !reserved {
 		taken.Release()
@@ -139,7 +139,7 @@ func (p *WorkerPool) acquire(ctx context.Context, t task) (*member, error) {
 }
 
 func (p *WorkerPool) await(ctx context.Context, r *request) (*member, error) {
-	resume := core.SuspendTimeout(ctx)
+	resume := jobrun.SuspendTimeout(ctx)
 	defer resume()
 	select {
 	case <-r.done:

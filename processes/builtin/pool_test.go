@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
@@ -166,8 +167,8 @@ func TestWorkerIsReplacedAfterACrashOrTimeout(t *testing.T) {
 	waiting, stop := context.WithTimeout(t.Context(), time.Millisecond)
 	defer stop()
 	check(t, p.run(waiting, "{}"), outcome{core.StatusDefer, time.Second, ""}) // it never had a worker
-	cancel(core.ErrTimedOut)
-	check(t, <-done, outcome{core.StatusRetry, policyDelay, core.ErrTimedOut.Error()})
+	cancel(jobrun.ErrTimedOut)
+	check(t, <-done, outcome{core.StatusRetry, policyDelay, jobrun.ErrTimedOut.Error()})
 	if p.pid("{}") == before || alive(before) {
 		t.Error("the timed-out worker is still running")
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
@@ -91,7 +92,7 @@ func TestCancellationReachesOneJobAndSparesItsWorker(t *testing.T) {
 	p := startPool(t, builtin.WorkerConfig{Concurrency: 3},
 		multiplexed(`*'"cancel"'*) why=${line#*'cancel":"'}; reply $run DISCARD ${why%'"}'};;`))
 	pid := p.pid("{}")
-	reasons := map[error]string{core.ErrTimedOut: "timeout", core.ErrCancelled: "cancelled", core.ErrStopping: "shutdown", core.ErrLost: "shutdown"}
+	reasons := map[error]string{jobrun.ErrTimedOut: "timeout", jobrun.ErrCancelled: "cancelled", core.ErrStopping: "shutdown", jobrun.ErrLost: "shutdown"}
 	for cause, reason := range reasons {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		done := p.hold(ctx, newJob("a", `["hold"]`))
@@ -110,8 +111,8 @@ func TestIgnoredCancellationKillsTheWorkerAndCostsOtherJobsNoAttempt(t *testing.
 	pid := p.pid("{}")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	stuck, other := p.hold(ctx, newJob("stuck", `["hold"]`)), p.hold(t.Context(), newJob("other", `["hold"]`))
-	cancel(core.ErrTimedOut)
-	check(t, <-stuck, outcome{core.StatusRetry, policyDelay, core.ErrTimedOut.Error()})
+	cancel(jobrun.ErrTimedOut)
+	check(t, <-stuck, outcome{core.StatusRetry, policyDelay, jobrun.ErrTimedOut.Error()})
 	check(t, <-other, outcome{core.StatusDefer, 0, "the worker was killed to stop another job"})
 	if p.pid("{}") == pid || p.log.count("worker.killed", "jobId=stuck") != 1 || p.log.count("worker.exited") > 0 {
 		t.Error("want a new worker, and a warning that names the job")
@@ -125,7 +126,7 @@ func TestLastAttemptThatTimesOutInABlockedWorkerIsRepeatedAlone(t *testing.T) {
 	last.Attempt = last.MaxAttempts
 	ctx, cancel := context.WithCancelCause(t.Context())
 	shared, blocker := p.hold(ctx, last), p.hold(t.Context(), newJob("blocker", `["hold"]`))
-	cancel(core.ErrTimedOut)
+	cancel(jobrun.ErrTimedOut)
 	check(t, <-shared, outcome{core.StatusDefer, 0, ""})
 	<-blocker
 
@@ -134,8 +135,8 @@ func TestLastAttemptThatTimesOutInABlockedWorkerIsRepeatedAlone(t *testing.T) {
 	if p.TryReserve() != nil {
 		t.Error("another job may join the repeated attempt")
 	}
-	cancel(core.ErrTimedOut)
-	check(t, <-alone, outcome{core.StatusRetry, policyDelay, core.ErrTimedOut.Error()})
+	cancel(jobrun.ErrTimedOut)
+	check(t, <-alone, outcome{core.StatusRetry, policyDelay, jobrun.ErrTimedOut.Error()})
 }
 
 func TestWorkerThatOutlastsTheEndOfItsInputIsLogged(t *testing.T) {
@@ -239,7 +240,7 @@ func TestWorkerWithoutAHandlerReportsAnUnregisteredType(t *testing.T) {
 		plain("FAIL", "the worker has no handler for job type other"): false,
 	} {
 		err := startPool(t, builtin.WorkerConfig{}, script).run(t.Context(), "{}")
-		if errors.Is(err, core.ErrUnregistered) != want {
+		if errors.Is(err, jobrun.ErrUnregistered) != want {
 			t.Errorf("got %v from %s", err, script)
 		}
 	}
@@ -356,8 +357,8 @@ func TestWorkerThatCannotCancelIsTerminated(t *testing.T) {
 	pid := p.pid("{}")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	done := p.hold(ctx, newJob("a", `["hold"]`))
-	cancel(core.ErrTimedOut)
-	check(t, <-done, outcome{core.StatusRetry, policyDelay, core.ErrTimedOut.Error()})
+	cancel(jobrun.ErrTimedOut)
+	check(t, <-done, outcome{core.StatusRetry, policyDelay, jobrun.ErrTimedOut.Error()})
 	if p.pid("{}") == pid || p.log.count("worker.killed") > 0 {
 		t.Error("want a new worker, without a grace period")
 	}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
@@ -85,7 +87,7 @@ func (l *line) set(key, value []byte, truncated bool) {
 	case `"skip"`:
 		l.setSkip(value, truncated)
 	case `"progress"`:
-		l.progress = core.Members(bytes.Clone(value))
+		l.progress = rawjson.MemberMap(bytes.Clone(value))
 	case `"log"`:
 		l.log = stringOf(value, truncated)
 	default:
@@ -131,10 +133,10 @@ func (l *line) report(ctx context.Context) bool {
 	}
 	if p := l.progress; p != nil {
 		count := func(key string) int64 { return int64(min(max(numberOf(p[key]), 0), math.MaxInt64/2)) }
-		core.ReportProgress(ctx, count("done"), count("total"), p["data"])
+		jobrun.ReportProgress(ctx, count("done"), count("total"), p["data"])
 	}
 	if l.log != "" {
-		core.ReportLog(ctx, l.log)
+		jobrun.ReportLog(ctx, l.log)
 	}
 	return true
 }
@@ -154,12 +156,12 @@ func (l *line) reportResult(ctx context.Context) {
 	switch {
 	case l.badResult:
 		const cause = resultDropped + "it must be valid JSON of less than 1 MiB"
-		core.ReportLog(ctx, cause)
-		core.ReportResultError(ctx, cause)
+		jobrun.ReportLog(ctx, cause)
+		jobrun.ReportResultError(ctx, cause)
 	case l.result != nil:
-		core.ReportResult(ctx, l.result)
+		jobrun.ReportResult(ctx, l.result)
 	case strings.HasPrefix(l.log, resultDropped):
-		core.ReportResultError(ctx, l.log)
+		jobrun.ReportResultError(ctx, l.log)
 	}
 	if !l.badResult && !l.badSteps && l.steps == nil && l.skip == nil {
 		return
@@ -192,7 +194,7 @@ func (l *line) outcome(source string) error {
 	case l.status == core.StatusSuccess:
 		return nil
 	case l.unregistered:
-		return core.Fail(fmt.Errorf("%w: %s", core.ErrUnregistered, cmp.Or(l.errorText, "replied UNREGISTERED ("+source+")")))
+		return core.Fail(fmt.Errorf("%w: %s", jobrun.ErrUnregistered, cmp.Or(l.errorText, "replied UNREGISTERED ("+source+")")))
 	}
 	cause := errors.New(cmp.Or(l.errorText, fmt.Sprintf("replied %s (%s)", l.status, source)))
 	if l.holds && l.status == core.StatusDefer {

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
@@ -53,7 +53,7 @@ func (l *line) reportSkip(ctx context.Context, step stepctx.Step) {
 		return
 	}
 	if !l.hasStatus {
-		core.ReportLog(ctx, `"skip" is ignored: it needs the status SUCCESS beside it`)
+		jobrun.ReportLog(ctx, `"skip" is ignored: it needs the status SUCCESS beside it`)
 		return
 	}
 	names, err := l.skippedNames()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
@@ -82,7 +83,7 @@ func TestHTTPResultModes(t *testing.T) {
 	}
 }
 
-// reports is a core.Reporter that records its calls.
+// reports is a jobrun.Reporter that records its calls.
 type reports []string
 
 func (r *reports) Progress(done, total int64, data json.RawMessage) {
@@ -100,7 +101,7 @@ noise
 	pool := startPool(t, builtin.WorkerConfig{}, `while read -r job; do echo '`+output+`'; done`)
 	for _, handler := range append(printing(t, output), pool.Handle) {
 		var got reports
-		err := handler(core.WithReporter(t.Context(), &got), decode(t, envelope))
+		err := handler(jobrun.WithReporter(t.Context(), &got), decode(t, envelope))
 		if want := (reports{"1/4 [1]", "half way", `result {"n":9007199254740993}`}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %q, %v", got, err)
 		}

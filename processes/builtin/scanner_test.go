@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 // FuzzReply checks that a reply on the last line is found after any output, with any error text.
@@ -15,7 +16,7 @@ func FuzzReply(f *testing.F) {
 		f.Add(seed, seed)
 	}
 	f.Fuzz(func(t *testing.T, noise, text string) {
-		text = core.CutText(text, maxError)
+		text = errtext.CutEnd(text, maxError)
 		quoted, _ := json.Marshal(text)
 		o := newOutput(t.Context())
 		_, _ = fmt.Fprintf(o, "%s\n{\"error\":%s,\"status\":\"FAIL\"}\n", noise, quoted)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // call is a task that has been sent to a worker.
@@ -38,7 +39,7 @@ const (
 // run sends a task and waits for the reply or the worker's exit.
 func (w *worker) run(ctx context.Context, t task) callEnd {
 	if w.isAttached {
-		core.KeepSlot(ctx)
+		jobrun.KeepSlot(ctx)
 	}
 	c := w.begin(ctx, t)
 	stop := context.AfterFunc(ctx, func() { w.cancel(c) })
@@ -121,9 +122,9 @@ func (w *worker) cancel(c *call) {
 
 func cancelReason(ctx context.Context) string {
 	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, core.ErrTimedOut), errors.Is(cause, context.DeadlineExceeded):
+	case errors.Is(cause, jobrun.ErrTimedOut), errors.Is(cause, context.DeadlineExceeded):
 		return "timeout"
-	case errors.Is(cause, core.ErrStopping), errors.Is(cause, core.ErrLost): // the job runs again elsewhere
+	case errors.Is(cause, core.ErrStopping), errors.Is(cause, jobrun.ErrLost): // the job runs again elsewhere
 		return "shutdown"
 	}
 	return "cancelled"

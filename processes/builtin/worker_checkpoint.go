@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
@@ -36,7 +37,7 @@ func (w *worker) answerRequestLocked(c *call, l *line) {
 		return
 	}
 	if isClosed(c.replaced) {
-		core.RequestYield(job.ctx)
+		jobrun.RequestYield(job.ctx)
 	}
 	if l.steps != nil {
 		request := *l // the reader reuses its line

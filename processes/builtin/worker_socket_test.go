@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
@@ -116,7 +117,7 @@ func TestAttachedWorkerIsToldOfATimeoutAndNotKilled(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	result := app.begin(ctx)
 	w.expect(`{"run":1,"job":`)
-	cancel(core.ErrTimedOut)
+	cancel(jobrun.ErrTimedOut)
 	w.expect(`{"run":1,"cancel":"timeout"}`)
 	time.Sleep(builtin.KillAfter + time.Second)
 	w.succeed(result)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
@@ -121,7 +122,7 @@ func jobOf(m *amqp091.Delivery, queue string) *core.Job {
 		return nil
 	}
 	if job.ID == "" {
-		job.ID = cmp.Or(m.MessageId, core.DeriveID(queue, m.Body))
+		job.ID = cmp.Or(m.MessageId, jobid.Derive(queue, m.Body))
 	}
 	return job
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
@@ -59,7 +60,7 @@ func (w *fixture) engine(h core.Handler, listeners ...core.Listener) {
 	ready := make(chan struct{})
 	isReady := sync.OnceFunc(func() { close(ready) })
 	listeners = append(listeners, func(e *core.Event) {
-		if e.Kind == core.EventStatus && e.Status.Ready {
+		if e.Kind == eventkind.Status && e.Status.Ready {
 			isReady()
 		}
 	})
@@ -155,7 +156,7 @@ func TestUnroutableRetryLeavesTheOriginalUnacked(t *testing.T) {
 			}
 			return nil
 		}, func(e *core.Event) {
-			if e.Kind == core.EventSettleError {
+			if e.Kind == eventkind.SettleError {
 				mu.Lock()
 				failures = append(failures, e.Err)
 				mu.Unlock()

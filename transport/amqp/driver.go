@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
@@ -81,7 +82,7 @@ func Open(url string, options Options) (*Driver, error) {
 		calls:         broker.NewShared(dialer, onThisHost("statistics and declarations"), broker.IdleTime),
 		keepAlives:    broker.NewShared(dialer, onThisHost("keep-alive of delay tiers"), 0),
 		declaring:     make(chan struct{}, maxDeclaring),
-		isolationLock: make(chan struct{}, 1), management: api, riskInterval: core.RiskCheckInterval,
+		isolationLock: make(chan struct{}, 1), management: api, riskInterval: riskcheck.Interval,
 	}, nil
 }
 

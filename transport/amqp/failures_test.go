@@ -16,6 +16,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
@@ -153,7 +154,7 @@ func TestStaleDeliveryTagNeverReachesTheNewChannel(t *testing.T) {
 		}
 		before := acks.Load() // isolating a job acks its original
 		close(letA)
-		eventually(t, "the stale result is dropped", func() bool { return k.saw(core.EventStale) >= 1 })
+		eventually(t, "the stale result is dropped", func() bool { return k.saw(eventkind.Stale) >= 1 })
 		if acks.Load() != before {
 			t.Error("an ack was sent on the new channel before B returned")
 		}
@@ -203,7 +204,7 @@ func TestConfirmTimeoutLeavesTheOriginalUnacked(t *testing.T) {
 				if cut {
 					w.proxy.Cut()
 				} else {
-					eventually(t, "the wait ends", func() bool { return k.saw(core.EventSettleError) > 0 })
+					eventually(t, "the wait ends", func() bool { return k.saw(eventkind.SettleError) > 0 })
 					if took := time.Since(start); took > 6*time.Second {
 						t.Errorf("the wait took %s, want about the confirm's limit of 1s", took)
 					}
@@ -241,7 +242,7 @@ func TestClosedChannelIsReplacedAndFenced(t *testing.T) {
 		}
 		eventually(t, "the gap is reported", k.wasUnready)
 		close(release4)
-		eventually(t, "the old results are fenced", func() bool { return k.saw(core.EventStale) >= 4 })
+		eventually(t, "the old results are fenced", func() bool { return k.saw(eventkind.Stale) >= 4 })
 		eventually(t, "four distinct jobs succeed", func() bool { return k.finished(core.OutcomeSuccess) == 4 })
 		eventually(t, "it is ready again", func() bool { return k.engine.Status().Ready })
 		if n := w.proxy.Connections(); n != connections {
@@ -289,7 +290,7 @@ func TestUnroutableDeadLetterLeavesTheOriginalUnacked(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.push(raws(1)...)
-		eventually(t, "the error is reported", func() bool { return k.saw(core.EventSettleError) > 1 })
+		eventually(t, "the error is reported", func() bool { return k.saw(eventkind.SettleError) > 1 })
 		if s := k.engine.Status(); s.Ready || !strings.Contains(s.Reason, "graves") {
 			t.Errorf("status is %+v, want not ready and the exchange's name", s)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport"
@@ -407,7 +408,7 @@ func TestDecoderOutageUsesNoDeliveryLimit(t *testing.T) {
 				t.Fatalf("run %d is %s", i, j.Append(nil))
 			}
 		}
-		if n := k.saw(core.EventRedelivered) + k.saw(core.EventSuspect); n > 0 {
+		if n := k.saw(core.EventRedelivered) + k.saw(eventkind.Suspect); n > 0 {
 			t.Errorf("%d redeliveries and suspects", n)
 		}
 	})

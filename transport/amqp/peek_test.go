@@ -9,6 +9,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
@@ -96,7 +97,7 @@ func TestRedeliveriesOfASharedQueueMakeNoSuspects(t *testing.T) {
 		}
 		k := w.work(w.driver(), binding(), func(context.Context, *core.Job) error { return nil }, decodeWith(byRoute))
 		eventually(t, "all jobs", func() bool { return k.succeeded() == 20 })
-		if suspects, jobs := k.saw(core.EventSuspect), len(k.runs()); suspects > 0 || jobs != 20 {
+		if suspects, jobs := k.saw(eventkind.Suspect), len(k.runs()); suspects > 0 || jobs != 20 {
 			t.Errorf("%d of %d jobs ran alone", suspects, jobs)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
@@ -55,7 +56,7 @@ func (e *recorder) risks() string {
 	defer e.mu.Unlock()
 	var text strings.Builder
 	for _, ev := range e.events {
-		if ev.Kind == core.EventRisks {
+		if ev.Kind == eventkind.Risks {
 			text.Reset()
 			for _, r := range ev.Risks {
 				fmt.Fprintf(&text, "%s: %s; %s\n", r.Object, r.Problem, r.Fix)
@@ -111,7 +112,7 @@ func TestPolicyAddedLaterIsReportedByWorkersAndPublishers(t *testing.T) {
 		d := w.driver()
 		d.riskInterval = 200 * time.Millisecond
 		_, n := w.openOn(d)
-		if n.count(core.EventRisks) == 0 || n.risks() != "" {
+		if n.count(eventkind.Risks) == 0 || n.risks() != "" {
 			t.Fatalf("want an empty report at start, got %q", n.risks())
 		}
 		w.policy(`^orders\.delay`, `{"message-ttl":3000}`)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
@@ -46,7 +47,7 @@ func (s *source) watchBindings(ctx context.Context) {
 				risks = append(risks, b.risk())
 			}
 		}
-		core.ReportRisks(s.health.notices, bindingCheck, risks)
+		riskcheck.Report(s.health.notices, bindingCheck, risks)
 	}
 }
 

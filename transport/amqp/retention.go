@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
@@ -92,7 +93,7 @@ func (s *source) reportRisks(report retention.Report) {
 		}
 	}
 	s.expires.Store(int64(shortest))
-	core.ReportRisks(s.health.notices, riskCheck, s.driver.risksOf(report, s.topology, s.binding))
+	riskcheck.Report(s.health.notices, riskCheck, s.driver.risksOf(report, s.topology, s.binding))
 }
 
 // watchPolicies repeats the check until ctx ends. A failed check leaves the last result.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // worker is an engine that records its runs and events.
@@ -83,11 +84,11 @@ func (k *worker) listen(ev *core.Event) {
 	defer k.mu.Unlock()
 	k.events[ev.Kind]++
 	switch ev.Kind {
-	case core.EventFinished:
+	case eventkind.Finished:
 		if ev.Job != nil {
 			k.outcomes[ev.Job.ID] = append(k.outcomes[ev.Job.ID], ev.Outcome)
 		}
-	case core.EventStatus:
+	case eventkind.Status:
 		k.states = append(k.states, ev.Status)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 )
@@ -69,7 +70,7 @@ func newDriver(config cluster.Config, options Options) (*Driver, error) {
 	}
 	return &Driver{
 		credentialsHolder: secret.Hold(options.Credentials),
-		options:           options, cluster: config, tokens: cluster.Tokens{Owner: options.Credentials}, riskInterval: core.RiskCheckInterval,
+		options:           options, cluster: config, tokens: cluster.Tokens{Owner: options.Credentials}, riskInterval: riskcheck.Interval,
 	}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -29,7 +30,7 @@ func (d *Driver) addKeyStats(ctx context.Context, queue string, stats *core.Queu
 		var b core.BlockedKey
 		var restSeconds int64
 		err := row.Scan(&b.Key, &b.JobID, &b.Behind, &b.Seconds, &restSeconds)
-		b.Held = core.IsHold(time.Duration(restSeconds) * time.Second)
+		b.Held = jobrun.IsHold(time.Duration(restSeconds) * time.Second)
 		b.JobID = pgsql.FromText(b.JobID)
 		blocked = append(blocked, b)
 		return err

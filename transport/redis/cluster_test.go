@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -296,7 +297,7 @@ func TestClusterFailoverUnderLoad(t *testing.T) {
 	w := newClusterFixture(t, true)
 	var ran runCounter
 	worker := w.work(quick, func(context.Context, *core.Job) error { return nil }, func(e *core.Event) {
-		if e.Kind == core.EventFinished {
+		if e.Kind == eventkind.Finished {
 			ran.note(e.Job.ID)
 		}
 	})

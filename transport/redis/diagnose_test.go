@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -70,7 +71,7 @@ func TestRisksFollowChangesWhileRunning(t *testing.T) {
 	await := func(check string, words ...string) {
 		w.eventually(fmt.Sprint(check, words), func() bool {
 			latest := map[string]string{}
-			for _, event := range notices.of(core.EventRisks) {
+			for _, event := range notices.of(eventkind.Risks) {
 				latest[event.Cause] = fmt.Sprint(event.Risks)
 			}
 			return contains(latest[check], words...)

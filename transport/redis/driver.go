@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/doctor"
@@ -68,7 +69,7 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	d := &Driver{
 		credentialsHolder: secret.Hold(options.Credentials),
 		options:           options, pool: pool,
-		idle: &idleQueues{countsByIdentity: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
+		idle: &idleQueues{countsByIdentity: map[string]*idleCounts{}}, riskInterval: riskcheck.Interval,
 		finders: new(sync.Map),
 	}
 	d.connectionGauge = connlimit.NewGauge(connectionMeter{d})

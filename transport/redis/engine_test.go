@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
@@ -299,7 +300,7 @@ func TestLostLeaseCancelsTheHandler(t *testing.T) {
 	// Revoke the lease, as a recovery would.
 	id := w.raw.ZRange(t.Context(), w.keys.Leases, 0, 0).Val()[0]
 	w.raw.ZRem(t.Context(), w.keys.Leases, id)
-	if err := <-cause; !errors.Is(err, core.ErrLost) {
+	if err := <-cause; !errors.Is(err, jobrun.ErrLost) {
 		t.Fatalf("cause: %v", err)
 	}
 	w.eventually("it runs again and is done", func() bool { return runs.most() == 2 && len(w.processing()) == 0 })

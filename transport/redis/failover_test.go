@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -41,7 +42,7 @@ func failover(t *testing.T, waitReplicas int) failoverResult {
 		<-time.After(2 * time.Millisecond)
 		return nil
 	}, func(e *core.Event) {
-		if e.Kind == core.EventFinished {
+		if e.Kind == eventkind.Finished {
 			mu.Lock()
 			settled[e.Job.ID] = true
 			mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
@@ -88,7 +89,7 @@ func (c *counts) addFiled(ctx context.Context, q *broker.Queue) error {
 	for row := reply[4].([]any); len(row) > 0; row = row[5:] {
 		rest := time.Duration(row[4].(int64)) * time.Millisecond
 		blocked = append(blocked, core.BlockedKey{
-			Key: row[0].(string), JobID: row[1].(string), Behind: row[2].(int64), Seconds: secondsOf(row[3]), Held: core.IsHold(rest),
+			Key: row[0].(string), JobID: row[1].(string), Behind: row[2].(int64), Seconds: secondsOf(row[3]), Held: jobrun.IsHold(rest),
 		})
 	}
 	c.keys.Blocked = keyqueue.ListBlocked(blocked)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
@@ -349,9 +350,9 @@ func TestBlockingCommandsDoNotExhaustThePool(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		switch e.Kind {
-		case core.EventFinished:
+		case eventkind.Finished:
 			costs = append(costs, time.Since(finished[e.Job.ID]))
-		case core.EventSettleError:
+		case eventkind.SettleError:
 			failed = append(failed, e.Err)
 		}
 	})

@@ -7,7 +7,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/transport/redis"
 	embeddedredis "github.com/goconsumer/consumer/transport/redis/embedded"
 )
@@ -47,7 +47,7 @@ func TestDeadLetterCannotControlTheTerminal(t *testing.T) {
 func TestUnreadableDeadLetterIsShownRaw(t *testing.T) {
 	t.Parallel()
 	for _, entry := range []string{"garbage", `{"job":{"jobId":"a","jobType":"t","payload":7},"error":"x","at":1}`} {
-		got := dlqWith(t, entry, "show", core.DeriveID("", []byte(entry)))
+		got := dlqWith(t, entry, "show", jobid.Derive("", []byte(entry)))
 		if got.code != 0 || !strings.Contains(got.stdout, fmt.Sprintf("\n%q\n", entry)) {
 			t.Errorf("show ended with %d: %s%s, want %q", got.code, got.stdout, got.stderr, entry)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 const jobsPerType = 20
@@ -122,7 +123,7 @@ func consume(t *testing.T, d Driver, b core.Binding) map[string]int {
 	engine, err := core.NewEngine(core.EngineConfig{
 		Transport: "dev", Driver: d, Binding: b, Handlers: view, Retry: core.DefaultRetryPolicy(), ShutdownTimeout: 5 * time.Second,
 		Listeners: []core.Listener{func(e *core.Event) {
-			if e.Kind != core.EventFinished {
+			if e.Kind != eventkind.Finished {
 				return
 			}
 			mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -28,7 +29,7 @@ func (d ageless) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 // keepBusy starts a host, and keeps a backlog of jobs in p that take 4 s each.
 func (s *simulation) keepBusy(driver core.Driver, backlog int) {
 	publish := func(ctx context.Context) error {
-		job := &core.Job{ID: core.NewID(), Type: "busy", Attempt: 1}
+		job := &core.Job{ID: jobid.New(), Type: "busy", Attempt: 1}
 		job.SetCreated(time.Now())
 		return errors.Join(s.client.Publish(ctx, "p", []core.Outgoing{{Job: job}})...)
 	}

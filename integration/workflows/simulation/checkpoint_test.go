@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -25,7 +26,7 @@ func TestASkipHoldsThroughACheckpoint(t *testing.T) {
 				// No save follows the second skip, so that one ends with its attempt.
 				return errors.Join(consumer.SkipSteps(ctx, "large"), consumer.SaveCheckpoint(ctx, 1), consumer.SkipSteps(ctx, "small"), errInjected)
 			case row == 1:
-				core.RequestYield(ctx)
+				jobrun.RequestYield(ctx)
 				return consumer.SaveCheckpoint(ctx, 2)
 			}
 			return consumer.SaveCheckpoint(ctx, nil)

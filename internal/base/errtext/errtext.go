@@ -1,4 +1,4 @@
-// Package errtext shortens error messages. It keeps both ends, because PHP and JavaScript
+// Package errtext shortens error messages. Except in CutEnd it keeps both ends, because PHP and JavaScript
 // put the cause first, while Python tracebacks and wrapped Go errors put it last.
 package errtext
 
@@ -63,4 +63,17 @@ func Summary(text string, maxRunes int) string {
 func OneLine(text string) string {
 	lines := slices.Compact(strings.Split(text, "\n"))
 	return strings.Join(lines, "; ")
+}
+
+// CutEnd truncates s to at most maxBytes at a rune boundary and replaces invalid UTF-8 with
+// question marks.
+func CutEnd(s string, maxBytes int) string {
+	if len(s) > maxBytes {
+		cut := max(maxBytes, 0)
+		for cut > 0 && !utf8.RuneStart(s[cut]) {
+			cut--
+		}
+		s = s[:cut]
+	}
+	return strings.ToValidUTF8(s, "?")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 // Reason is the core.Wait.Reason of a job that a breaker holds back.
@@ -40,7 +41,7 @@ func shorten(value string) string {
 	if len(value) <= maxKeyBytes {
 		return value
 	}
-	return core.CutText(value, maxKeyBytes-digestBytes-1) + "#" + digest(value)[:digestBytes]
+	return errtext.CutEnd(value, maxKeyBytes-digestBytes-1) + "#" + digest(value)[:digestBytes]
 }
 
 func digest(text string) string {

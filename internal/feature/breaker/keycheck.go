@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -37,7 +37,7 @@ func (b *Breakers) keyWarning(ctx context.Context, p *config.Process, key string
 
 // typeWarning accepts a job type that a record or a pattern other than * shows to be one.
 func (b *Breakers) typeWarning(ctx context.Context, p *config.Process, key string) string {
-	names := func(pattern string) bool { return pattern != "*" && core.MatchType(pattern, key) }
+	names := func(pattern string) bool { return pattern != "*" && glob.Match(pattern, key) }
 	if slices.ContainsFunc(b.patternsOf(p), names) || b.hasRecords(ctx, p, key) {
 		return ""
 	}

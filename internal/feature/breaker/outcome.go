@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 const (
@@ -108,7 +109,7 @@ func (b *board) probeEndedLocked(p *probe, run core.Run, text string) {
 	switch {
 	case d.Outcome == core.OutcomeSuccess:
 		b.applyLocked(p.key, func(r record, now instant) record { return r.probeSucceeded(b.id, p.opened, now, settings) })
-	case d.Outcome == core.OutcomeReleased, d.Reason == core.ReasonCancelled, d.Hold, d.Throttled:
+	case d.Outcome == core.OutcomeReleased, d.Reason == jobrun.ReasonCancelled, d.Hold, d.Throttled:
 		// The probe says nothing about the outage, or its result sets its own time for the next attempt.
 		b.applyLocked(p.key, func(r record, _ instant) record { return r.unleased(b.id) })
 	default:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -88,7 +89,7 @@ func TestCancelledProbeIsFollowedAtOnce(t *testing.T) {
 		var cancelled atomic.Bool
 		l.handle = func(ctx context.Context, _ *core.Job) error {
 			if time.Now().After(probing) && !cancelled.Swap(true) {
-				core.Cancel(ctx)
+				jobrun.Cancel(ctx)
 			}
 			return errDown
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -59,7 +60,7 @@ func (s *sharedStore) passToTarget(ctx context.Context, c *host.Change) error {
 		kept := record{StoredCheckpoint: core.StoredCheckpoint{Checkpoint: job.Checkpoint()}, created: createdOf(job)}
 		writes[i] = write{record: kept, key: keyOf(c.Target, job), owner: state.NewOwner(), mayTake: true}
 	}
-	for part := range slices.Chunk(writes, maxCallBytes/core.MaxCheckpointSize) {
+	for part := range slices.Chunk(writes, maxCallBytes/bounds.MaxCheckpointSize) {
 		_, err = st.write(ctx, part)
 		if err != nil {
 			return fmt.Errorf("store the checkpoints for %s: %w", c.Target, err)

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 var (
-	errRefused = fmt.Errorf("a later run has written it: %w", core.ErrLost)
+	errRefused = fmt.Errorf("a later run has written it: %w", jobrun.ErrLost)
 	errMissing = fmt.Errorf("the state store has lost it: %w", core.ErrUnavailable)
 )
 
@@ -70,16 +71,16 @@ func (e *entry) Flush(ctx context.Context) error {
 }
 
 // Close implements core.CheckpointEntry.
-func (e *entry) Close(end core.CheckpointEnd) {
+func (e *entry) Close(end jobrun.CheckpointEnd) {
 	w := e.saver
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e.closed = true
-	if end == core.CheckpointNeeded {
+	if end == jobrun.CheckpointNeeded {
 		return
 	}
 	e.latest = core.StoredCheckpoint{}
-	e.jobEnded = end == core.CheckpointObsolete
+	e.jobEnded = end == jobrun.CheckpointObsolete
 	if e.jobEnded && e.mayExist {
 		w.queueLocked(e)
 	} else {

@@ -9,8 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -60,7 +61,7 @@ func (l *limiter) busiest() (listed []listedKey) {
 	}
 	keys := slices.SortedFunc(maps.Values(l.keys), func(a, b *key) int { return cmp.Compare(b.load(), a.load()) })
 	for _, k := range keys[:min(len(keys), maxListed)] {
-		listed = append(listed, listedKey{name: k.name, value: core.CutText(k.value, maxValueBytes), load: k.load()})
+		listed = append(listed, listedKey{name: k.name, value: errtext.CutEnd(k.value, maxValueBytes), load: k.load()})
 	}
 	return listed
 }
@@ -146,20 +147,20 @@ func countPostponed(ctx context.Context, s *host.Service, p *config.Process, key
 }
 
 // reasonIn returns the part of held, which may be nil, that waits for a concurrency limit.
-func reasonIn(held *core.Waiting) core.WaitingReason {
-	for _, reason := range cmp.Or(held, &core.Waiting{}).Reasons {
+func reasonIn(held *snapshot.Waiting) snapshot.WaitingReason {
+	for _, reason := range cmp.Or(held, &snapshot.Waiting{}).Reasons {
 		if reason.Reason == Reason {
 			return reason
 		}
 	}
-	return core.WaitingReason{}
+	return snapshot.WaitingReason{}
 }
 
 // withPostponed gives each key that held names its count. The estimates of the others share what is left.
-func withPostponed(keys []KeyUsage, held core.WaitingReason, by string) []KeyUsage {
+func withPostponed(keys []KeyUsage, held snapshot.WaitingReason, by string) []KeyUsage {
 	named := held.Keys
 	if by == "" {
-		named = []core.WaitingKey{{Jobs: held.Jobs, Postponed: held.Postponed}}
+		named = []snapshot.WaitingKey{{Jobs: held.Jobs, Postponed: held.Postponed}}
 	}
 	left := held.Postponed
 	isNamed := map[string]bool{}

@@ -12,6 +12,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -87,7 +89,7 @@ func (f *fleet) start(hosts int, settings string) (n *node) {
 
 func (f *fleet) countPostponed(*config.Process) core.Extension {
 	return core.Extension{Listener: func(ev *core.Event) {
-		if ev.Kind == core.EventFinished && ev.Reason == core.ReasonPostponed {
+		if ev.Kind == eventkind.Finished && ev.Reason == jobrun.ReasonPostponed {
 			f.postponed.Add(1)
 		}
 	}}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -205,7 +206,7 @@ func (l *limiter) complete(_ context.Context, tickets []*core.Ticket) {
 
 // listen frees the permit of an abandoned handler once it has returned.
 func (l *limiter) listen(ev *core.Event) {
-	if ev.Kind != core.EventStuckReturned {
+	if ev.Kind != eventkind.StuckReturned {
 		return
 	}
 	l.mu.Lock()

@@ -22,6 +22,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -53,7 +54,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	return host.Attachment{Name: "witness", Changes: answerChange, Extend: extend}, nil
 }
 
-// crashCounter counts the real crashes of messages. It is the core.CrashWitness of one engine.
+// crashCounter counts the real crashes of messages. It is the jobrun.CrashWitness of one engine.
 // It sets Custody.Value to the message's claims, indexed by the number of their key.
 type crashCounter struct {
 	store   *state.Store
@@ -80,11 +81,11 @@ func (cc *crashCounter) claims(message string, last int) []state.Claim {
 	return claims
 }
 
-func claimsOf(c *core.Custody) []state.Claim { return c.Value.([]state.Claim) }
+func claimsOf(c *jobrun.Custody) []state.Claim { return c.Value.([]state.Claim) }
 
-// Take implements core.CrashWitness. If the store fails, the broker's counts apply.
+// Take implements jobrun.CrashWitness. If the store fails, the broker's counts apply.
 // If a count would affect its job, Take counts again after reportTime, because a live host may not have reported yet.
-func (cc *crashCounter) Take(ctx context.Context, messages []*core.Custody) {
+func (cc *crashCounter) Take(ctx context.Context, messages []*jobrun.Custody) {
 	for _, c := range messages {
 		c.Value = cc.claims(c.Message, min(c.Crashes, maxCounted))
 	}
@@ -107,7 +108,7 @@ func (cc *crashCounter) Take(ctx context.Context, messages []*core.Custody) {
 
 // count lowers the Crashes of each message to the number that its keys show. It tries to acquire all keys, which
 // reveals the held ones. It keeps one key from 1 on for each message, and releases the surplus.
-func (cc *crashCounter) count(ctx context.Context, messages []*core.Custody) error {
+func (cc *crashCounter) count(ctx context.Context, messages []*jobrun.Custody) error {
 	var all []state.Claim
 	for _, c := range messages {
 		all = append(all, claimsOf(c)...)
@@ -149,13 +150,13 @@ func readKeys(claims []state.Claim, statuses []state.Status) (crashes int, acqui
 }
 
 // isFinal reports whether a message needs no second count: its crashes are harmless, or were confirmed before.
-func (cc *crashCounter) isFinal(c *core.Custody) bool {
+func (cc *crashCounter) isFinal(c *jobrun.Custody) bool {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	return c.Crashes <= max(c.Tolerated, cc.confirmed[c.Message])
 }
 
-func (cc *crashCounter) confirm(messages []*core.Custody) {
+func (cc *crashCounter) confirm(messages []*jobrun.Custody) {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	if len(cc.confirmed) >= maxConfirmed {
@@ -166,8 +167,8 @@ func (cc *crashCounter) confirm(messages []*core.Custody) {
 	}
 }
 
-// GiveUp implements core.CrashWitness.
-func (cc *crashCounter) GiveUp(c *core.Custody, isGone bool) {
+// GiveUp implements jobrun.CrashWitness.
+func (cc *crashCounter) GiveUp(c *jobrun.Custody, isGone bool) {
 	if c.Value == nil { // A first delivery was lost. A claim with a TTL marks its key as done.
 		survived := cc.claims(c.Message, 0)[0]
 		survived.TTL = retention

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -196,8 +197,8 @@ func (s *site) timeTakes(backend *sim.Store) func(message string, tolerated int)
 	w := newCrashCounter(store, "p")
 	return func(message string, tolerated int) time.Duration {
 		began := time.Now()
-		custody := &core.Custody{Message: message, Crashes: 1, Tolerated: tolerated}
-		w.Take(s.T.Context(), []*core.Custody{custody})
+		custody := &jobrun.Custody{Message: message, Crashes: 1, Tolerated: tolerated}
+		w.Take(s.T.Context(), []*jobrun.Custody{custody})
 		w.GiveUp(custody, false)
 		return time.Since(began)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -47,7 +48,7 @@ func (all *blockWatches) of(process string) *blockWatch {
 
 // listen is a core.Listener.
 func (w *blockWatch) listen(e *core.Event) {
-	if e.Kind != core.EventFinished || w.progressed.Load() {
+	if e.Kind != eventkind.Finished || w.progressed.Load() {
 		return
 	}
 	hasRun := e.Cost > 0 || e.Outcome == core.OutcomeSuccess

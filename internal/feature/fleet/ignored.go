@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // ignoredOptionTime is how long heartbeats list an ignored option after its latest job. A reload that corrects
@@ -21,7 +22,7 @@ type IgnoredOption struct {
 	Type    string `json:"type" doc:"The type of a recent such job. With isolation: os, the pattern of its handler."`
 }
 
-// ignoredOptions keeps the latest core.EventOptionIgnored of each process and cause. It is safe for concurrent use.
+// ignoredOptions keeps the latest eventkind.OptionIgnored of each process and cause. It is safe for concurrent use.
 type ignoredOptions struct {
 	mu   sync.Mutex
 	seen []sighting
@@ -34,7 +35,7 @@ type sighting struct {
 
 // noteIgnoredOption takes the events of this OS process and those of its children.
 func (a *agent) noteIgnoredOption(e *core.Event) {
-	if e.Kind != core.EventOptionIgnored {
+	if e.Kind != eventkind.OptionIgnored {
 		return
 	}
 	option := IgnoredOption{Process: e.Process, Cause: errtext.Cut(e.Cause, maxReasonBytes), Remedy: e.Reason, Type: e.Type}

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/procfs"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -90,7 +91,7 @@ func (a *agent) listenerOf(process string) core.Listener {
 	return func(e *core.Event) {
 		block.listen(e)
 		a.noteIgnoredOption(e)
-		if e.Kind == core.EventSuspect {
+		if e.Kind == eventkind.Suspect {
 			job := HostJob{ID: errtext.Cut(e.Job.ID, maxTextBytes), Type: errtext.Cut(e.Job.Type, maxTextBytes), Process: process}
 			a.suspect.Store(&suspect{HostJob: job, at: time.Now()})
 		}

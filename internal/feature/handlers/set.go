@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -157,7 +158,7 @@ func (d definition) arrivesAt(p *config.Process) bool { return d.queue == p.Name
 
 func (d definition) runsOn(p *config.Process) bool {
 	matches := func(pattern string) bool {
-		return core.MatchType(pattern, d.jobType) || core.MatchType(d.jobType, pattern)
+		return glob.Match(pattern, d.jobType) || glob.Match(d.jobType, pattern)
 	}
 	return d.arrivesAt(p) && (len(p.Types) == 0 || slices.ContainsFunc(p.Types, matches))
 }

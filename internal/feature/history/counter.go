@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 const (
@@ -28,7 +30,7 @@ type counter struct {
 
 // listen is a core.Listener. It allocates only for a job type that is new to the counter.
 func (c *counter) listen(e *core.Event) {
-	if e.Kind == core.EventFinished {
+	if e.Kind == eventkind.Finished {
 		jobType := OtherType
 		if e.Job != nil {
 			jobType = e.Job.Type
@@ -52,7 +54,7 @@ func (c *counter) count(jobType string, e *core.Event) {
 		}
 	default:
 		// Among the other outcomes, only a handler's own deferral has times that count.
-		if e.Outcome != core.OutcomeDeferred || e.Reason == core.ReasonPostponed {
+		if e.Outcome != core.OutcomeDeferred || e.Reason == jobrun.ReasonPostponed {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -31,7 +32,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return core.Extension{Listener: r.counter(p.Name).listen}
 		},
 		Relayed: func(e *core.Event) {
-			if e.Kind != core.EventFinished {
+			if e.Kind != eventkind.Finished {
 				return
 			}
 			if _, shared, err := s.FleetStore(); err == nil && !shared { // otherwise the child writes to the store

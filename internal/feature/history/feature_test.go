@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -70,8 +71,8 @@ func TestWrongQueriesAreRefused(t *testing.T) {
 func TestHostWithoutAStateStoreKeepsItsOwnHistoryAndThatOfItsChildren(t *testing.T) {
 	withHost(t, strings.Replace(hostConfig, "state: {store: memory}", "", 1), func(t *testing.T, _ *sim.World, service *host.Service) {
 		parent, _ := Feature(service)
-		parent.Relayed(&core.Event{Kind: core.EventFinished, Process: "p", Outcome: core.OutcomeSuccess})
-		parent.Relayed(&core.Event{Kind: core.EventStuckReturned, Process: "p", Outcome: core.OutcomeSuccess})
+		parent.Relayed(&core.Event{Kind: eventkind.Finished, Process: "p", Outcome: core.OutcomeSuccess})
+		parent.Relayed(&core.Event{Kind: eventkind.StuckReturned, Process: "p", Outcome: core.OutcomeSuccess})
 		sim.Advance(flushInterval)
 		got, err := Read(t.Context(), service, Query{})
 		if err != nil || got.Scope != ScopeHost || got.Total.Completed != 4 {

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func newCounter() *counter { return &counter{types: map[string]*tally{}, onNewType: func() {}} }
 
 func finished(jobType string, outcome core.Outcome) *core.Event {
-	return &core.Event{Kind: core.EventFinished, Job: &core.Job{Type: jobType}, Outcome: outcome, Cost: 10 * time.Millisecond, Wait: time.Second}
+	return &core.Event{Kind: eventkind.Finished, Job: &core.Job{Type: jobType}, Outcome: outcome, Cost: 10 * time.Millisecond, Wait: time.Second}
 }
 
 func decoded(text string) *tally {
@@ -59,10 +61,10 @@ func TestOnlyAttemptsCount(t *testing.T) {
 		c.listen(finished("a", outcome))
 	}
 	postponed, started := finished("a", core.OutcomeDeferred), finished("a", core.OutcomeSuccess)
-	postponed.Reason, started.Kind = core.ReasonPostponed, core.EventStarted
+	postponed.Reason, started.Kind = jobrun.ReasonPostponed, eventkind.Started
 	c.listen(postponed)
 	c.listen(started)
-	c.listen(&core.Event{Kind: core.EventFinished, Outcome: core.OutcomeDead}) // malformed
+	c.listen(&core.Event{Kind: eventkind.Finished, Outcome: core.OutcomeDead}) // malformed
 	taken := c.take()
 	a := decoded(taken["a"])
 	if f := a.figures(2); f.Completed != 2 || f.Discarded != 1 || f.Dead != 1 || f.Failed != 2 || f.Rate != 2 || f.FailureRate != 1 ||

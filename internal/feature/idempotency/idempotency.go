@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
@@ -280,7 +281,7 @@ func hasEnded(end core.Completion) bool {
 
 // listen marks the key of an abandoned handler that succeeded after all, so its retry is skipped.
 func (k *keys) listen(ev *core.Event) {
-	isLateSuccess := ev.Kind == core.EventStuckReturned && ev.Outcome == core.OutcomeSuccess
+	isLateSuccess := ev.Kind == eventkind.StuckReturned && ev.Outcome == core.OutcomeSuccess
 	if isLateSuccess && k.counts(ev.Job) && !k.marking.isDelegated(ev.Job) {
 		claim := k.claim(ev.Job)
 		claim.TTL = k.ttl

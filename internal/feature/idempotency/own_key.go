@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // outageDelay is how often a job checks whether the store is back.
@@ -28,7 +29,7 @@ func isEventID(job *core.Job, key string) bool {
 
 // warnOfIgnoredKey listens in a child process, which cannot reach a store in the memory of its host.
 func (k *keys) warnOfIgnoredKey(ev *core.Event) {
-	if ev.Kind == core.EventFinished && ev.Job != nil && hasOwnKey(ev.Job) {
+	if ev.Kind == eventkind.Finished && ev.Job != nil && hasOwnKey(ev.Job) {
 		k.warnings.Warn("option.ignored", "meta.idempotencyKey has no effect with isolation: os and a state store in memory: use Redis or PostgreSQL",
 			"jobId", ev.Job.ID, "jobType", ev.Job.Type)
 	}

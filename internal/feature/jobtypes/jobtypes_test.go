@@ -13,6 +13,8 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	fleetfeature "github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/jobtypes"
 	"github.com/goconsumer/consumer/internal/host"
@@ -131,7 +133,7 @@ func TestOnlyAHostThatNamesTheTypeIsEvidence(t *testing.T) {
 }
 
 func TestAJobThatAResidentWorkerRefusesWaitsOnlyForOtherHandlers(t *testing.T) {
-	refusal := core.Fail(core.ErrUnregistered)
+	refusal := core.Fail(jobrun.ErrUnregistered)
 	for pattern, isKept := range map[string]bool{"*": true, "order.*": false} {
 		run(t, "skip", func(t *testing.T, f fleet) {
 			f.start(sim.Program{}, refusal, pattern)
@@ -410,12 +412,12 @@ func TestAnOutageUsesNoDeferralOfAJobThatWouldBeSkipped(t *testing.T) {
 		run(t, "skip", func(t *testing.T, f fleet) {
 			var returns atomic.Int64
 			count := func(e *core.Event) {
-				if e.Kind == core.EventFinished && strings.Contains(e.ErrText, "outage of the state store") {
+				if e.Kind == eventkind.Finished && strings.Contains(e.ErrText, "outage of the state store") {
 					returns.Add(1)
 				}
 			}
 			f.Features = append(f.Features, sim.Extending(func(*config.Process) core.Extension { return core.Extension{Listener: count} }))
-			isDown := f.idleThroughOutage(core.Fail(core.ErrUnregistered), pattern)
+			isDown := f.idleThroughOutage(core.Fail(jobrun.ErrUnregistered), pattern)
 			f.isKept("order.viewed")
 			sim.Advance(3 * time.Hour) // Deferrals would have ended after one.
 			if f.broker.Held("billing").Waiting() != 1 || f.Log.Count("job.dead") > 0 {

@@ -3,7 +3,7 @@ package jobtypes
 import (
 	"slices"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -60,7 +60,7 @@ func (t types) equal(other types) bool {
 // names reports whether a job type would run, and a pattern other than * says so. The handler * takes any job, and
 // may well refuse it.
 func (t types) names(jobType string) bool {
-	matches := func(pattern string) bool { return core.MatchType(pattern, jobType) }
+	matches := func(pattern string) bool { return glob.Match(pattern, jobType) }
 	isSpecific := func(pattern string) bool { return pattern != "*" && matches(pattern) }
 	isAdmitted := len(t.Filters) == 0 || slices.ContainsFunc(t.Filters, matches)
 	isNamed := slices.ContainsFunc(t.Handlers, isSpecific) || slices.ContainsFunc(t.Filters, isSpecific)

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 )
@@ -31,7 +32,7 @@ type checker struct {
 }
 
 func (c *checker) listen(e *core.Event) {
-	if e.Kind != core.EventFinished || e.Job == nil || c.checks.Load() >= checksPerSecond {
+	if e.Kind != eventkind.Finished || e.Job == nil || c.checks.Load() >= checksPerSecond {
 		return
 	}
 	job := e.Job

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -25,10 +26,10 @@ func TestKeysThatDoNothingAreLogged(t *testing.T) {
 	} {
 		var lines strings.Builder
 		check := &checker{log: warn.New(slog.New(slog.NewTextHandler(&lines, nil)))}
-		check.listen(&core.Event{Kind: core.EventFinished}) // A malformed message has no job.
+		check.listen(&core.Event{Kind: eventkind.Finished}) // A malformed message has no job.
 		job, err := core.Decode(fmt.Appendf(nil, `{"jobType":"a","meta":{%s}}`, c.meta))
 		testenv.Must(t, err)
-		check.listen(&core.Event{Kind: core.EventFinished, Job: job})
+		check.listen(&core.Event{Kind: eventkind.Finished, Job: job})
 		got := lines.String()
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
@@ -43,7 +44,7 @@ func TestABacklogIsOnlySampled(t *testing.T) {
 		finish := func(meta string) {
 			job, err := core.Decode(fmt.Appendf(nil, `{"jobType":"a","meta":{%s}}`, meta))
 			testenv.Must(t, err)
-			check.listen(&core.Event{Kind: core.EventFinished, Job: job})
+			check.listen(&core.Event{Kind: eventkind.Finished, Job: job})
 		}
 		for range checksPerSecond {
 			finish(`"uniqueKey":7`)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"database/sql"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
@@ -82,7 +82,7 @@ func (s *rowSearch) readPage(ctx context.Context) (map[string][]int64, error) {
 			var body []byte
 			err := rows.Scan(&s.lastID, &process, &body)
 			// A rejected row can have a payload without being a valid job.
-			members := core.Members(body)
+			members := rawjson.MemberMap(body)
 			if err == nil && jobmatch.AllHold(s.Conditions, members["payload"], members["meta"]) {
 				matches[process] = append(matches[process], s.lastID)
 			}

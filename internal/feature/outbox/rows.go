@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
@@ -48,7 +49,7 @@ func (r *row) decode(delayMs int64) error {
 		return fmt.Errorf("delay_ms %d is out of range", delayMs)
 	}
 	if job.ID == "" { // a derived id stays the same if the row is relayed again
-		job.ID = core.DeriveID(fmt.Sprintf("outbox/%d/%d", r.id, r.created), r.body)
+		job.ID = jobid.Derive(fmt.Sprintf("outbox/%d/%d", r.id, r.created), r.body)
 	}
 	r.out = core.Outgoing{Job: job, Delay: max(time.Duration(delayMs)*time.Millisecond-r.age, 0)}
 	return nil

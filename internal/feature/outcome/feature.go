@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -56,7 +57,7 @@ func (all *reporters) of(process string) *reporter {
 // listenToChild records the failures of a child process that has no shared store to write to. Its
 // events have the handler's pattern, but no job.
 func (all *reporters) listenToChild(e *core.Event) {
-	hasExpired := e.Kind == core.EventFinished && e.Reason == reasonExpired
+	hasExpired := e.Kind == eventkind.Finished && e.Reason == reasonExpired
 	if !e.Failed() && !hasExpired {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
@@ -69,7 +70,7 @@ func newReporter(s *host.Service, process string) *reporter {
 // listen is a core.Listener.
 func (r *reporter) listen(e *core.Event) {
 	switch e.Kind {
-	case core.EventFinished:
+	case eventkind.Finished:
 		if e.Job != nil {
 			r.followEnd(e)
 			r.followYield(e)
@@ -79,11 +80,11 @@ func (r *reporter) listen(e *core.Event) {
 		if e.Failed() {
 			r.followFailure(e)
 		}
-	case core.EventNoProgress:
+	case eventkind.NoProgress:
 		r.followProgress(e, e.Wait)
 	case core.EventDataLost:
 		r.service.WriteErrors().Note(writeerr.Keep, r.process, writeerr.Mark(writeerr.Lost, e.Err))
-	case core.EventSettleError:
+	case eventkind.SettleError:
 		// Any other cause keeps the process from being ready. So does a database of dead letters, which is not the broker.
 		process := r.service.Config().Process(r.process)
 		if process != nil && process.DeadDatabase.URL == "" && writeerr.CauseOf(e.Err) == writeerr.DiskFull {

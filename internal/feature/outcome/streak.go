@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 const (
@@ -32,7 +33,7 @@ type Streak struct {
 // extendsStreak expects the EventFinished of a job.
 func (r *reporter) extendsStreak(e *core.Event) bool {
 	switch {
-	case e.Reason == core.ReasonReleased:
+	case e.Reason == jobrun.ReasonReleased:
 		return r.isDeferredTooLong(e, e.Job.Attempt)
 	case e.Reason != "": // A stage has decided, not the handler.
 		return false

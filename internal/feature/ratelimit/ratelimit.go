@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/state"
@@ -178,7 +179,7 @@ func (l *limiter) complete(ctx context.Context, tickets []*core.Ticket) {
 		_, waited := ticket.Value.(refusal)
 		end := ticket.Completion()
 		switch {
-		case waited && end.Reason == core.ReasonCancelled:
+		case waited && end.Reason == jobrun.ReasonCancelled:
 			cancelled = append(cancelled, ticket)
 		case !waited && !end.Started:
 			unstarted = append(unstarted, ticket)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 func TestEvidenceNeedsEveryPlaceOfAJobToBeSeen(t *testing.T) {
@@ -42,7 +43,7 @@ func TestEvidenceNeedsEveryPlaceOfAJobToBeSeen(t *testing.T) {
 func TestTheLatestStartStandsInForTheAgeOfTheCurrentQueue(t *testing.T) {
 	var r Reconciler
 	now := time.Now().Truncate(time.Second)
-	r.starts.listener("")(&core.Event{Kind: core.EventStarted, Time: now, Wait: time.Minute})
+	r.starts.listener("")(&core.Event{Kind: eventkind.Started, Time: now, Wait: time.Minute})
 	backlog := core.QueueStats{Ready: new(int64(1))}
 	current := r.headDue(&config.Process{}, backlog, workers{fetching: true}, now)
 	previous := r.headDue(&config.Process{}, backlog, workers{fetching: true, isPrevious: true}, now)

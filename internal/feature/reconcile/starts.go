@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // starts remembers, for each process, the due time of the latest job that this program has started. The zero
@@ -24,7 +25,7 @@ func (s *starts) of(process string) *atomic.Int64 {
 func (s *starts) listener(process string) core.Listener {
 	due := s.of(process)
 	return func(ev *core.Event) {
-		if ev.Kind == core.EventStarted && ev.Wait > 0 {
+		if ev.Kind == eventkind.Started && ev.Wait > 0 {
 			due.Store(ev.Time.Add(-ev.Wait).UnixMilli())
 		}
 	}

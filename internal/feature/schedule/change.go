@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -226,7 +227,7 @@ func Run(ctx context.Context, s *host.Service, name string) (jobID string, err e
 	if err != nil {
 		return "", err
 	}
-	job.ID = core.NewID()
+	job.ID = jobid.New()
 	return job.ID, errors.Join(publish(ctx, entry.Process, []core.Outgoing{{Job: job}})...)
 }
 

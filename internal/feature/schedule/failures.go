@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
@@ -51,7 +52,7 @@ func newFailureWriter(s *host.Service, list failureList) *failureWriter {
 
 // listen is a core.Listener that notes how the jobs of schedules end, including those of Run and replays.
 func (w *failureWriter) listen(e *core.Event) {
-	if e.Kind != core.EventFinished || e.Job == nil || (e.Outcome != core.OutcomeSuccess && e.Outcome != core.OutcomeDead) {
+	if e.Kind != eventkind.Finished || e.Job == nil || (e.Outcome != core.OutcomeSuccess && e.Outcome != core.OutcomeDead) {
 		return
 	}
 	name := e.Job.Meta.String("schedule")

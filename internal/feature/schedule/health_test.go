@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -120,7 +121,7 @@ func TestScheduleFailsFromADeadJobUntilASuccessOrItsDeletion(t *testing.T) {
 		job, err := entry.Job(time.Now())
 		testenv.Must(t, err)
 		finish := func(outcome core.Outcome) {
-			writer.listen(&core.Event{Kind: core.EventFinished, Job: job, Outcome: outcome, ErrText: "no such table"})
+			writer.listen(&core.Event{Kind: eventkind.Finished, Job: job, Outcome: outcome, ErrText: "no such table"})
 			sim.Advance(time.Second)
 		}
 		finish(core.OutcomeRequeued)

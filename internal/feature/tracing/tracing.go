@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/messaging"
 )
 
@@ -118,9 +119,9 @@ func end(ctx context.Context, span trace.Span, err error) {
 		switch {
 		case errors.Is(err, errPanic):
 			result = "panic"
-		case errors.Is(cause, core.ErrTimedOut):
+		case errors.Is(cause, jobrun.ErrTimedOut):
 			result = "timeout"
-		case errors.Is(cause, core.ErrCancelled), errors.Is(cause, core.ErrStopping):
+		case errors.Is(cause, jobrun.ErrCancelled), errors.Is(cause, core.ErrStopping):
 			result, failed = "cancelled", false
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -63,7 +64,7 @@ func outcomes(tickets []*core.Ticket, p *config.Process, subscribers []string, t
 			continue
 		case slices.Contains(subscribers, origin):
 			continue // The key follows the copy in the process that the job was published to.
-		case tracked && end.Reason == core.ReasonCancelled:
+		case tracked && end.Reason == jobrun.ReasonCancelled:
 			continue // Tracker.Cancel has freed the key, or a replacement of this copy still needs it
 		case end.Next != nil, end.Verdict == core.VerdictRelease:
 			claim.TTL = expiryOf(ticket.Job(), p.UniqueWindow, end.Delay)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
@@ -54,7 +55,7 @@ func (s *site) work() {
 // publish sends a job with a key to p, and checks the result. until is finished or window.
 func (s *site) publish(key, until string, want error) *core.Job {
 	s.T.Helper()
-	job := jobWith(core.NewID(), "uniqueKey", key)
+	job := jobWith(jobid.New(), "uniqueKey", key)
 	if until == "finished" {
 		s.want(job.Meta.Set("uniqueUntil", until), nil)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -93,7 +94,7 @@ func (r *removal) countBatch(_ context.Context, c *host.Change) error {
 		due, isPostponed := postponedSince(job)
 		staysPostponed := c.Target == c.Process && job.Delay > 0
 		if isPostponed && !staysPostponed {
-			r.tally.add(core.Waiter{Due: due}, job.Due)
+			r.tally.add(snapshot.Waiter{Due: due}, job.Due)
 		}
 	}
 	return nil

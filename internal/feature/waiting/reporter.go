@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
@@ -26,7 +28,7 @@ type reporter struct {
 
 	mu       sync.Mutex
 	tally    tally
-	waiters  []core.Waiter
+	waiters  []snapshot.Waiter
 	listedAt time.Time
 }
 
@@ -37,7 +39,7 @@ func (r *reporter) listen(ev *core.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stream.Wake()
-	if ev.Kind == core.EventWaiters {
+	if ev.Kind == eventkind.Waiters {
 		r.waiters = ev.Waiters
 		r.listedAt = ev.Time
 		return

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 const (
@@ -24,7 +25,7 @@ type tally map[groupID]*slots
 
 type groupID struct{ reason, key string }
 
-func idOf(w core.Waiter) groupID { return groupID{w.Reason, core.CutText(w.Label, maxKeyBytes)} }
+func idOf(w snapshot.Waiter) groupID { return groupID{w.Reason, errtext.CutEnd(w.Label, maxKeyBytes)} }
 
 func (id groupID) unnamed() groupID { return groupID{reason: id.reason} }
 
@@ -47,7 +48,7 @@ func (a jobs) plus(b jobs) jobs {
 func slotOf(t time.Time) int64 { return t.UnixMilli() / slotLength.Milliseconds() }
 
 // add counts a job that returns at the given time.
-func (t tally) add(w core.Waiter, returns time.Time) {
+func (t tally) add(w snapshot.Waiter, returns time.Time) {
 	id := idOf(w)
 	if t[id] == nil && len(t) >= maxKeys {
 		id = id.unnamed()
@@ -104,7 +105,7 @@ func (t tally) keepBusiest(n int) {
 const inWorker = -1
 
 // report describes the tally together with the jobs that wait in memory.
-func (t tally) report(waiters []core.Waiter, now time.Time) (r report) {
+func (t tally) report(waiters []snapshot.Waiter, now time.Time) (r report) {
 	t.trim(now)
 	all := make(tally, len(t))
 	for id, s := range t {

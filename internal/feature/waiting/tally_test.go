@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
@@ -14,9 +16,9 @@ func TestTallyCountsFurtherKeysWithoutTheirNames(t *testing.T) {
 	const surplus = 7
 	now, all := time.Now(), tally{}
 	for i := range maxKeys + surplus {
-		all.add(core.Waiter{Reason: "limit", Label: strconv.Itoa(i), Due: now}, now)
+		all.add(snapshot.Waiter{Reason: "limit", Label: strconv.Itoa(i), Due: now}, now)
 	}
-	all.add(core.Waiter{Reason: "limit", Label: "0", Due: now}, now)
+	all.add(snapshot.Waiter{Reason: "limit", Label: "0", Due: now}, now)
 	if len(all) != maxKeys+1 {
 		t.Fatalf("the tally has %d groups, want %d", len(all), maxKeys+1)
 	}
@@ -28,13 +30,13 @@ func TestTallyCountsFurtherKeysWithoutTheirNames(t *testing.T) {
 
 func TestReporterTellsJobsInAWorkerFromPostponedOnes(t *testing.T) {
 	now := time.Now()
-	waiter := core.Waiter{Reason: "limit", Label: "a", Due: now}
+	waiter := snapshot.Waiter{Reason: "limit", Label: "a", Due: now}
 	r := &reporter{tally: tally{}, stream: writer.New().Stream(writer.Policy{}, func(context.Context) error { return nil })}
-	r.listen(&core.Event{Kind: core.EventWaiters, Time: now, Waiters: []core.Waiter{waiter, waiter}})
+	r.listen(&core.Event{Kind: eventkind.Waiters, Time: now, Waiters: []snapshot.Waiter{waiter, waiter}})
 	if len(r.tally.report(r.waiters, now).Groups) == 0 {
 		t.Fatal("the reports may end although jobs wait")
 	}
-	r.listen(&core.Event{Kind: core.EventFinished, Time: now, Delay: time.Hour, Waiters: []core.Waiter{waiter}})
+	r.listen(&core.Event{Kind: eventkind.Finished, Time: now, Delay: time.Hour, Waiters: []snapshot.Waiter{waiter}})
 	got := merge([]report{r.tally.report(r.waiters, now)}, 1)
 	if got.Jobs != 3 || postponedJobs(got) != 1 {
 		t.Errorf("got %+v, want 3 jobs, of which 1 is postponed", got)
@@ -43,7 +45,7 @@ func TestReporterTellsJobsInAWorkerFromPostponedOnes(t *testing.T) {
 
 func TestReasonWhoseJobsAreGoneIsNotListed(t *testing.T) {
 	now, all := time.Now(), tally{}
-	all.add(core.Waiter{Reason: "limit", Due: now}, now.Add(time.Hour))
+	all.add(snapshot.Waiter{Reason: "limit", Due: now}, now.Add(time.Hour))
 	got := merge([]report{all.report(nil, now)}, 0)
 	if len(got.Reasons) != 0 {
 		t.Errorf("the reasons are %+v", got.Reasons)

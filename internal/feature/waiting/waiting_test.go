@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
@@ -68,7 +69,7 @@ func (l *lab) publish(tenant string, n int, delay time.Duration) {
 }
 
 // want checks the figures for the given numbers of published jobs.
-func (l *lab) want(due, delayed int64) *core.Waiting {
+func (l *lab) want(due, delayed int64) *snapshot.Waiting {
 	l.t.Helper()
 	stats, err := l.client.Stats(l.t.Context(), "p")
 	testenv.Must(l.t, err)
@@ -152,12 +153,12 @@ func TestReportIsBoundedAndKeepsTotalsAndBusyKeys(t *testing.T) {
 			if i < busy {
 				key = "busy"
 			}
-			all.add(core.Waiter{Reason: "r", Label: key, Due: now}, now.Add(time.Duration(random.Int64N(int64(time.Hour)))))
+			all.add(snapshot.Waiter{Reason: "r", Label: key, Due: now}, now.Add(time.Duration(random.Int64N(int64(time.Hour)))))
 		}
-		r = all.report([]core.Waiter{{Reason: "r", Label: "busy", Due: now.Add(-time.Minute)}}, now)
+		r = all.report([]snapshot.Waiter{{Reason: "r", Label: "busy", Due: now.Add(-time.Minute)}}, now)
 	}
 	w := merge([]report{r}, 1)
-	if top := w.Reasons[0].Keys[0]; w.Jobs != rounds*(rare+busy)+1 || top != (core.WaitingKey{Key: "busy", Jobs: 901, OldestSeconds: 60, Postponed: 900}) {
+	if top := w.Reasons[0].Keys[0]; w.Jobs != rounds*(rare+busy)+1 || top != (snapshot.WaitingKey{Key: "busy", Jobs: 901, OldestSeconds: 60, Postponed: 900}) {
 		t.Errorf("%d jobs, the busiest key is %+v", w.Jobs, top)
 	}
 	if len(r.Groups) != listedKeys+1 || len(all) != keptKeys+1 {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -46,7 +47,7 @@ func (w *Workflows) failCancelled(ctx context.Context, c *host.Change) error {
 	for _, job := range c.Jobs {
 		r, ok := refOf(job.Old.ID)
 		if ok && !job.MayBeRunning {
-			events = append(events, failure(model.JobRef{Ref: r}, model.EventCancelled, core.ReasonCancelled, core.ErrCancelled.Error()))
+			events = append(events, failure(model.JobRef{Ref: r}, model.EventCancelled, jobrun.ReasonCancelled, jobrun.ErrCancelled.Error()))
 		}
 	}
 	return w.record(ctx, "", events)
@@ -106,7 +107,7 @@ func (w *Workflows) failErased(ctx context.Context, c *host.Change) error {
 	if c.Place != host.InQueue {
 		return nil
 	}
-	return w.record(ctx, c.Process, droppedEvents(c, core.ReasonCancelled, core.ErrCancelled.Error()))
+	return w.record(ctx, c.Process, droppedEvents(c, jobrun.ReasonCancelled, jobrun.ErrCancelled.Error()))
 }
 
 // emptying fails the steps of jobs that are deleted from one queue. That releases cleanup steps, of

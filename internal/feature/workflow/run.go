@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
@@ -89,7 +90,7 @@ func (w *Workflows) middleware(next core.Handler) core.Handler {
 		r.replySkips = nil
 		r.savedSkips = nil
 		r.mu.Unlock()
-		if err := next(core.WithReporter(context.WithValue(ctx, stepctx.Key{}, r), reporter{r, ctx}), job); err != nil {
+		if err := next(jobrun.WithReporter(context.WithValue(ctx, stepctx.Key{}, r), reporter{r, ctx}), job); err != nil {
 			return err
 		}
 		err := r.afterSuccess(ctx)
@@ -148,7 +149,7 @@ func untilAvailable(ctx context.Context, call func() error) error {
 		if !errors.Is(err, core.ErrUnavailable) {
 			return err
 		}
-		core.RestartTimeout(ctx)
+		jobrun.RestartTimeout(ctx)
 		if !wait.Sleep(ctx, outageDelay) {
 			return ctx.Err()
 		}
@@ -162,13 +163,13 @@ type reporter struct {
 }
 
 func (r reporter) Progress(done, total int64, data json.RawMessage) {
-	core.ReportProgress(r.outer, done, total, data)
+	jobrun.ReportProgress(r.outer, done, total, data)
 }
 
-func (r reporter) Log(line string) { core.ReportLog(r.outer, line) }
+func (r reporter) Log(line string) { jobrun.ReportLog(r.outer, line) }
 
 func (r reporter) Result(value json.RawMessage) {
-	core.ReportResult(r.outer, value)
+	jobrun.ReportResult(r.outer, value)
 	err := checkResult(value)
 	r.run.mu.Lock()
 	defer r.run.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/keeper"
@@ -144,6 +145,6 @@ func (r *Run) cancel() {
 	ctx := r.ctx
 	r.mu.Unlock()
 	if ctx != nil {
-		core.Cancel(ctx)
+		jobrun.Cancel(ctx)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
 	"github.com/goconsumer/consumer/internal/host"
@@ -222,7 +223,7 @@ func testAddedSignalStep(f *flow) {
 	f.signal("late", Signal{Sender: "a\nb"})
 	described, err := f.start("done").Describe(f.Context(), f.job("done"))
 	testenv.Must(f.T, err)
-	equal(f.T, "need", string(core.Members(described.Meta.Get(needsMember))["late"]), "{\"state\":\"succeeded\",\"sender\":\"a\ufffdb\"}")
+	equal(f.T, "need", string(rawjson.MemberMap(described.Meta.Get(needsMember))["late"]), "{\"state\":\"succeeded\",\"sender\":\"a\ufffdb\"}")
 }
 
 func testSignalAsCleanup(f *flow) {

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
@@ -115,7 +116,7 @@ func (r *Run) refuse(refused model.Refusal) {
 		r.ticket.Wait(core.Wait{Reason: "workflow cleanup runs", Key: r.Run, Retry: ownerDelay})
 		return
 	case model.RefusedStopped:
-		r.ticket.Reject(core.ErrCancelled)
+		r.ticket.Reject(jobrun.ErrCancelled)
 	case model.RefusedMissing:
 		r.ticket.Reject(core.Fail(fmt.Errorf("workflow %s is not in the state store: it was removed, its retention has passed, or the store has lost it or is another one", id)))
 	case model.RefusedSucceeded:
@@ -231,7 +232,7 @@ func finalEvent(end core.Completion) model.EventKind {
 		return model.EventDead
 	case end.Outcome != core.OutcomeDiscarded:
 		return ""
-	case end.Reason == core.ReasonCancelled:
+	case end.Reason == jobrun.ReasonCancelled:
 		return model.EventCancelled
 	case doneBefore: // idempotency has found its work done
 		return model.EventSucceeded

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
@@ -79,7 +80,7 @@ func playLargeWorkflow(t *testing.T, backend state.Backend, stored func() int) {
 	testenv.Must(t, err)
 	described, err := (&Run{workflows: w, JobRef: jobRefOf(last), job: last}).Describe(t.Context(), last)
 	testenv.Must(t, err)
-	inline := core.Members(described.Meta.Get(needsMember))
+	inline := rawjson.MemberMap(described.Meta.Get(needsMember))
 	count, size := len(inline), len(inline)*MaxResultSize
 	for cursor := described.Meta.String(needsNextMember); cursor != ""; {
 		page, err := w.Steps(t.Context(), id, model.StepQuery{NeededBy: "last", Results: true, Limit: maxPage, Cursor: cursor})

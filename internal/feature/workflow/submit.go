@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
@@ -38,7 +39,7 @@ func (w *Workflows) Submit(ctx context.Context, d Definition) (id string, create
 
 func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id string, created bool, err error) {
 	defaults := w.service.Config().Workflows
-	id = cmp.Or(d.ID, "workflow"+strings.TrimPrefix(core.NewID(), "job"))
+	id = cmp.Or(d.ID, "workflow"+strings.TrimPrefix(jobid.New(), "job"))
 	h := &model.Header{Status: model.Status{ID: id}, Run: newRun(), Timeout: cmp.Or(d.Timeout, defaults.Timeout, config.DefaultWorkflowTimeout)}
 	retention := cmp.Or(d.Retention, defaults.Retention, config.DefaultWorkflowRetention)
 	if err := cmp.Or(checkName("the id", id), jobrequest.CheckID(id), checkName("the name", cmp.Or(d.Name, id))); err != nil {

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -88,7 +89,7 @@ func Priority(text string) (core.Priority, error) {
 
 // ProcessFor returns the only enabled process that takes a job type.
 func ProcessFor(cfg *config.Config, jobType string) (*config.Process, error) {
-	matches := func(pattern string) bool { return core.MatchType(pattern, jobType) }
+	matches := func(pattern string) bool { return glob.Match(pattern, jobType) }
 	var found []*config.Process
 	for _, process := range cfg.Processes {
 		if process.Enabled && (len(process.Types) == 0 || slices.ContainsFunc(process.Types, matches)) {

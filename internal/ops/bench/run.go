@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -40,7 +41,7 @@ func (b *bench) handle(context.Context, *core.Job) error {
 }
 
 func (b *bench) listen(event *core.Event) {
-	if event.Kind == core.EventFinished && event.Outcome == core.OutcomeSuccess {
+	if event.Kind == eventkind.Finished && event.Outcome == core.OutcomeSuccess {
 		b.lastEnd.Store(event.Time.UnixNano())
 		b.finished.Add(1)
 	}

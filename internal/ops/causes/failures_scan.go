@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
@@ -199,7 +199,7 @@ func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budg
 }
 
 // wasReleased reports whether a job's last run has stepped back without a failure. Its record is that of a retry.
-func wasReleased(job tracking.Job) bool { return job.Error == core.ReasonReleased }
+func wasReleased(job tracking.Job) bool { return job.Error == jobrun.ReasonReleased }
 
 func (s *failureScan) isInPeriod(job tracking.Job) bool {
 	isBeforeEnd := s.query.Until.IsZero() || job.FailedAt.Before(s.query.Until)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking"
@@ -123,7 +124,7 @@ func (c *contentSearch) isUnused(ctx context.Context, name string) bool {
 func (c *contentSearch) matches(job *core.Job) bool {
 	s := c.selection
 	isOtherType := s.Type != "" && s.Type != job.Type
-	missesPattern := s.TypePattern != "" && !core.MatchType(s.TypePattern, job.Type)
+	missesPattern := s.TypePattern != "" && !glob.Match(s.TypePattern, job.Type)
 	return !isOtherType && !missesPattern && !c.owned[job.ID] && c.Matches(job)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/processes"
@@ -111,7 +112,7 @@ func (f *facts) sharedWorkers(q queue) bottleneck {
 		}
 		for _, pool := range f.poolsOf(q.Process) {
 			i := slices.IndexFunc(h.Longest, func(job fleet.HostJob) bool {
-				return job.Process != q.Process && f.usesSharedWorkers(job.Process) && core.MatchType(pool.Pattern, job.Type)
+				return job.Process != q.Process && f.usesSharedWorkers(job.Process) && glob.Match(pool.Pattern, job.Type)
 			})
 			if i < 0 || busy < capacityOf(pool) {
 				continue

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
@@ -67,7 +67,7 @@ func (g Grant) LimitsTypes() bool { return g.Types != nil }
 
 // CoversType reports whether the grant applies to a job type.
 func (g Grant) CoversType(jobType string) bool {
-	return !g.LimitsTypes() || slices.ContainsFunc(g.Types, func(pattern string) bool { return core.MatchType(pattern, jobType) })
+	return !g.LimitsTypes() || slices.ContainsFunc(g.Types, func(pattern string) bool { return glob.Match(pattern, jobType) })
 }
 
 // IsFull reports whether the grant has every right.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Error is the cause for discarding a job whose work another job has done.
@@ -22,7 +23,7 @@ func (e *Error) Error() string { return "duplicate of job " + e.JobID + ", which
 // DoneBy returns the id of the job that has done the work of a discarded one.
 func DoneBy(end core.Completion) (jobID string, ok bool) {
 	cause, ok := errors.AsType[*Error](end.Rejection)
-	if !ok || end.Outcome != core.OutcomeDiscarded || end.Reason == core.ReasonCancelled {
+	if !ok || end.Outcome != core.OutcomeDiscarded || end.Reason == jobrun.ReasonCancelled {
 		return "", false
 	}
 	return cause.JobID, true

@@ -3,7 +3,7 @@ package jobrecord
 import (
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // A job that blocks its ordering key must not be replaced, because the replacement would follow the jobs that wait
@@ -28,7 +28,7 @@ func (u *Update) blockingReason() string {
 	switch {
 	case !u.BlocksKey:
 		return ""
-	case u.Reason == core.ReasonHeld:
+	case u.Reason == jobrun.ReasonHeld:
 		return ReasonHeld
 	}
 	return ReasonBlocking

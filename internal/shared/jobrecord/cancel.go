@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Unfinished reports whether a cancellation would have something to stop.
@@ -19,7 +20,7 @@ func (e *Edit) MarkCancelled(now time.Time) {
 	}
 	e.Cancelled = true
 	if e.State != StateActive {
-		e.Conclude(core.OutcomeDiscarded, core.ReasonCancelled, core.ErrCancelled.Error(), now)
+		e.Conclude(core.OutcomeDiscarded, jobrun.ReasonCancelled, jobrun.ErrCancelled.Error(), now)
 	}
 }
 
@@ -27,7 +28,7 @@ func (e *Edit) MarkCancelled(now time.Time) {
 func (e *Edit) MayOwnKey(p Publish) bool {
 	if p.Tag == UnknownTag {
 		// The base layout stores neither the key nor the flag.
-		return p.Cancelled || (p.Current && e.Reason == core.ReasonCancelled)
+		return p.Cancelled || (p.Current && e.Reason == jobrun.ReasonCancelled)
 	}
 	return p.Cancelled && p.UniqueKey != ""
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Transition returns the state and event that follow the outcome of a run.
@@ -33,7 +34,7 @@ func (e *Edit) Conclude(outcome core.Outcome, reason, errText string, at time.Ti
 	state, event := Transition(outcome)
 	if e.Cancelled && state != StateComplete {
 		state, event = StateDiscarded, eventDiscard
-		reason, errText = core.ReasonCancelled, core.ErrCancelled.Error()
+		reason, errText = jobrun.ReasonCancelled, jobrun.ErrCancelled.Error()
 	}
 	e.State = state
 	e.Reason = reason
@@ -169,7 +170,7 @@ func (e *Edit) ReopenIfLost() {
 
 // Erase is remove that also drops what callers of Wait could still read.
 func (e *Edit) Erase(now time.Time) {
-	if e.Reason != core.ReasonCancelled {
+	if e.Reason != jobrun.ReasonCancelled {
 		e.Error = ""
 	}
 	if e.State == StateComplete && e.Result != nil {

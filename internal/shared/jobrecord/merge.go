@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Apply merges an update into an entry. Updates arrive late, twice and out of order.
@@ -251,7 +253,7 @@ func (e *Edit) makeCurrent(p *Publish, u *Update) {
 	earlier := e.Summary
 	e.Summary = Summary{
 		ID: e.ID, Seq: e.Seq, CreatedAt: e.CreatedAt, Attempts: e.Attempts,
-		Process: u.Process, Type: core.CutText(u.Job.Type, MaxTypeBytes), State: StateInactive,
+		Process: u.Process, Type: errtext.CutEnd(u.Job.Type, MaxTypeBytes), State: StateInactive,
 		Attempt: u.Job.Attempt - 1, MaxAttempts: u.Job.MaxAttempts,
 	}
 	e.Priority, _ = u.Job.Meta.Priority()
@@ -376,7 +378,7 @@ func (e *Edit) applyTransition(u *Update, now time.Time) {
 	case u.WaitReason != "":
 		// No handler has run, so the error of the last attempt stays.
 		e.Conclude(core.OutcomeReleased, u.WaitReason, e.Error, u.Attempt.FinishedAt)
-	case !u.Ran && u.Reason == core.ReasonPostponed:
+	case !u.Ran && u.Reason == jobrun.ReasonPostponed:
 		// No handler has run here either. The update's error text says why the job waits, and becomes the reason.
 		e.Conclude(u.Attempt.Outcome, u.Attempt.Error, e.Error, u.Attempt.FinishedAt)
 	default:

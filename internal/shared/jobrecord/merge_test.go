@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 var (
@@ -38,7 +39,7 @@ func TestAFailureThatUsesNoAttemptHasItsTime(t *testing.T) {
 
 func TestEraseKeepsOnlyTheErrorOfACancellation(t *testing.T) {
 	t.Parallel()
-	for reason, want := range map[string]string{core.ReasonCancelled: "the error", "expired": ""} {
+	for reason, want := range map[string]string{jobrun.ReasonCancelled: "the error", "expired": ""} {
 		e := entryAfter(func(u *Update) {
 			u.Attempt.Outcome = core.OutcomeDiscarded
 			u.Attempt.Error = "the error"

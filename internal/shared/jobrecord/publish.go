@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 )
 
@@ -222,7 +222,7 @@ func (p *Publish) trackForeignRun(u *Update, state State) {
 		return
 	}
 	p.Owner = -u.RunID
-	isRetryOrDeferral := !u.RunAt.IsZero() && u.Reason != core.ReasonPostponed
+	isRetryOrDeferral := !u.RunAt.IsZero() && u.Reason != jobrun.ReasonPostponed
 	if isRetryOrDeferral {
 		p.Step++
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // HeldPage is the most jobs that one call of core.RetryHolder.HeldRetries returns. The next call continues
@@ -45,7 +46,7 @@ func JobID(envelope []byte) string {
 // DelayOutsideKey returns the delay of a retry that does not stay first in its key. A job that was filed before its
 // queue had an ordering cannot be held there, so it is filed again at once.
 func DelayOutsideKey(item *core.Settlement) time.Duration {
-	if item.BlocksKey && core.IsHold(item.Delay) {
+	if item.BlocksKey && jobrun.IsHold(item.Delay) {
 		return 0
 	}
 	return item.Delay

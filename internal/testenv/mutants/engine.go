@@ -121,7 +121,7 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "the handler of a lost delivery is not cancelled", file: "core/engine_ownership.go", pkg: pkg, test: "TestResultOfALostDeliveryIsDroppedAndCounted",
-			old: "l.cancel(ErrLost)\n\t\treportLosses()", new: "reportLosses()",
+			old: "l.cancel(jobrun.ErrLost)\n\t\treportLosses()", new: "reportLosses()",
 		},
 		{
 			bug: "every second job of an ordering key is dropped", file: "core/engine_sequencer.go", pkg: "./core/drivertest", test: "TestTheBrokerInMemoryKeepsTheContractInEveryShape/lanes/jobs_of_one_key_run_one_after_the_other_and_in_order",

@@ -5,12 +5,12 @@ func outageMutants() []mutant {
 		{
 			bug: "outage: a lapse cancels no handler", file: "core/engine_ownership.go",
 			pkg: "./core", test: "TestLapsedLeaseStopsAJobAtNoCostAndKeepsAResult",
-			old: "case <-l.lapsed:\n\t\tl.cancel(ErrLost)", new: "case <-l.lapsed:",
+			old: "case <-l.lapsed:\n\t\tl.cancel(jobrun.ErrLost)", new: "case <-l.lapsed:",
 		},
 		{
 			bug: "outage: a lapse uses an attempt", file: "core/engine_runner.go",
 			pkg: "./core", test: "TestLapsedLeaseStopsAJobAtNoCostAndKeepsAResult",
-			old: " errors.Is(cause, ErrLost),", new: "",
+			old: " errors.Is(cause, jobrun.ErrLost),", new: "",
 		},
 		{
 			bug: "outage: the gate never rests", file: "core/engine_gate.go",

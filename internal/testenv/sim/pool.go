@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Pool stands in for resident workers. They are interchangeable, so it is its own reservation.
@@ -12,7 +13,7 @@ type Pool struct {
 	handler core.Handler
 }
 
-var _ core.Reserver = Pool{}
+var _ jobrun.Reserver = Pool{}
 
 // NewPool returns size workers that run handler.
 func NewPool(size int, handler core.Handler) Pool {
@@ -33,15 +34,15 @@ func (p Pool) Attach(report func(error)) (detach func()) {
 
 // Handle runs a job on its reserved worker, or waits for one.
 func (p Pool) Handle(ctx context.Context, job *core.Job) error {
-	if core.TakeReservation(ctx) == nil && p.Reserve(ctx) == nil {
+	if jobrun.TakeReservation(ctx) == nil && p.Reserve(ctx) == nil {
 		return ctx.Err()
 	}
 	defer p.Release()
 	return p.handler(ctx, job)
 }
 
-// Reserve implements core.Reserver.
-func (p Pool) Reserve(ctx context.Context) core.Reservation {
+// Reserve implements jobrun.Reserver.
+func (p Pool) Reserve(ctx context.Context) jobrun.Reservation {
 	select {
 	case p.busy <- struct{}{}:
 		return p
@@ -50,8 +51,8 @@ func (p Pool) Reserve(ctx context.Context) core.Reservation {
 	}
 }
 
-// TryReserve implements core.Reserver.
-func (p Pool) TryReserve() core.Reservation {
+// TryReserve implements jobrun.Reserver.
+func (p Pool) TryReserve() jobrun.Reservation {
 	select {
 	case p.busy <- struct{}{}:
 		return p
@@ -60,5 +61,5 @@ func (p Pool) TryReserve() core.Reservation {
 	}
 }
 
-// Release implements core.Reservation.
+// Release implements jobrun.Reservation.
 func (p Pool) Release() { <-p.busy }

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/access"
@@ -20,7 +20,7 @@ import (
 // This file decides which of the jobs in its processes a token reaches by their id. The others are 404.
 
 var (
-	// randomID matches the ids of core.NewID and the libraries, and the UUID versions 4 and 7, to which Laravel may add an attempt.
+	// randomID matches the ids of jobid.New and the libraries, and the UUID versions 4 and 7, to which Laravel may add an attempt.
 	randomID = regexp.MustCompile(`^(job_\d{14}_[0-9a-f]{12}|(?i:[0-9a-f]{8}-[0-9a-f]{4}-[47][0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12})(_\d+)?)$`)
 	// tickID matches the ids of schedule.Schedule.JobID.
 	tickID = regexp.MustCompile(`^sched_.+_\d{8}T\d{6}Z$`)
@@ -34,7 +34,7 @@ func isSecretID(id string) bool { return randomID.MatchString(id) || workflow.Is
 
 // publisherOf returns the name of the token that has chosen a job's id, or "".
 func publisherOf(job tracking.Job) (name string) {
-	_ = json.Unmarshal(core.Members(job.Meta)[jobmeta.PublishedBy], &name) // It stays empty.
+	_ = json.Unmarshal(rawjson.MemberMap(job.Meta)[jobmeta.PublishedBy], &name) // It stays empty.
 	return name
 }
 

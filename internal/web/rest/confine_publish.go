@@ -11,6 +11,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/glob"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops/manage"
@@ -30,7 +32,7 @@ const (
 // dropTrustedMeta removes the members of meta that consumer would take for its own, and returns their
 // names. They are no error, because a handler may copy the meta of its job to the jobs that it publishes.
 func dropTrustedMeta(job *core.Job) (dropped []string) {
-	members := core.Members(job.Meta.JSON())
+	members := rawjson.MemberMap(job.Meta.JSON())
 	isTick := members["schedule"] != nil && members["scheduledAt"] != nil
 	isStep := members["workflowRev"] != nil
 	for name := range members {
@@ -88,7 +90,7 @@ func (a *API) checkType(grant access.Grant, process, jobType string) error {
 
 // listsType ignores the pattern *, which means the same as no list.
 func listsType(p *config.Process, jobType string) bool {
-	return slices.ContainsFunc(p.Types, func(pattern string) bool { return pattern != "*" && core.MatchType(pattern, jobType) })
+	return slices.ContainsFunc(p.Types, func(pattern string) bool { return pattern != "*" && glob.Match(pattern, jobType) })
 }
 
 // checkSteps is dropTrustedMeta and checkNewJob for the steps of a workflow, whose processes the token must have.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -72,7 +72,7 @@ type kueJob struct {
 }
 
 func newKueJob(job tracking.Job) kueJob {
-	meta := core.Members(job.Meta)
+	meta := rawjson.MemberMap(job.Meta)
 	k := kueJob{
 		ID: job.Seq, JobID: job.ID, Process: job.Process, Type: job.Type, Data: job.Payload,
 		Priority: strings.ToUpper(job.Priority.String()), State: strings.ToUpper(string(kueState(job.State))),

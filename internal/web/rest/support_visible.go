@@ -2,6 +2,7 @@ package rest
 
 import (
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
@@ -70,7 +71,7 @@ var alwaysShown = []string{"meta.workflowId", "meta.workflowStep"}
 // reasonShape lists our own words, because a handler that postpones a job writes the reason itself.
 var reasonShape = oneOf(
 	core.ReasonFailed, core.ReasonExhausted, core.ReasonUnregistered, core.ReasonMalformed, core.ReasonCrashed, core.ReasonTooLarge,
-	core.ReasonCancelled, core.ReasonReleased, core.ReasonPostponed, core.ReasonSpared, "expired", "discarded", "duplicate",
+	jobrun.ReasonCancelled, jobrun.ReasonReleased, jobrun.ReasonPostponed, jobrun.ReasonSpared, "expired", "discarded", "duplicate",
 	tracking.ReasonBlocking, tracking.ReasonHeld, tracking.ReasonEmptied, tracking.ReasonLost, tracking.ReasonResultNotStored,
 	model.ReasonRejected, model.ReasonTimedOut, "not_published", breaker.Reason, concurrency.Reason, ratelimit.Reason,
 	"store unavailable", "debounce key in use", "idempotency key in use",

@@ -18,8 +18,10 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/base/textfile"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/web/rest"
 )
 
@@ -60,14 +62,14 @@ func Read(r io.Reader, limit int, process *config.Process) iter.Seq2[Entry, erro
 
 // decode reads an envelope, a REST body, or the job of a dead-letter record as a replay would send it.
 func decode(text []byte, process *config.Process) (out core.Outgoing, err error) {
-	members := core.Members(text)
+	members := rawjson.MemberMap(text)
 	out.Job, err = core.DecodeAny(text)
 	switch {
 	case err == nil && (members["delay_ms"] != nil || members["max_attempts"] != nil):
 		return decodeMixed(out.Job.Type, members, process)
 	case err == nil:
 		if out.Job.ID == "" {
-			out.Job.ID = core.NewID()
+			out.Job.ID = jobid.New()
 		}
 		return out, nil
 	case members["job"] != nil:
@@ -114,7 +116,7 @@ var (
 // withHint adds the likely cause to the error of a common mistake.
 func withHint(err error, text []byte) error {
 	hint := ""
-	members := core.Members(text)
+	members := rawjson.MemberMap(text)
 	switch {
 	case bytes.HasPrefix(text, []byte("\x1f\x8b")):
 		hint = "decompress the file first"

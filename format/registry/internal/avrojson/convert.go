@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 var (
@@ -104,7 +104,7 @@ func (c *converter) value(n *node, depth int) {
 
 func (c *converter) container(n *node, depth int) {
 	switch {
-	case depth > core.MaxNesting:
+	case depth > bounds.MaxNesting:
 		c.fail(plain.ErrTooDeep)
 	case n.kind == kindRecord:
 		c.record(n, depth)

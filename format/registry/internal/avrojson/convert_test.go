@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 func long(n int64) string { return string(binary.AppendVarint(nil, n)) }
@@ -131,8 +131,8 @@ func TestBadDataIsRefused(t *testing.T) {
 		{nulls, long(math.MinInt64) + long(0), plain.ErrTooLarge},
 		{doubling, "", plain.ErrTooLarge},
 		{`{"type":"record","name":"R","fields":[{"name":"r","type":"R"}]}`, "", plain.ErrTooDeep},
-		{linkedList, strings.Repeat(long(1), core.MaxNesting) + long(0), plain.ErrTooDeep},
-		{linkedList, strings.Repeat(long(1), core.MaxNesting-1) + long(0), nil},
+		{linkedList, strings.Repeat(long(1), bounds.MaxNesting) + long(0), plain.ErrTooDeep},
+		{linkedList, strings.Repeat(long(1), bounds.MaxNesting-1) + long(0), nil},
 		{variableDecimal, long(math.MaxInt32) + sized("\x01"), decimal.ErrTooLong},
 	} {
 		_, err := mustCompile(t, c.schema).Convert([]byte(c.data))
@@ -241,7 +241,7 @@ func FuzzConvert(f *testing.F) {
 		}
 		converted, err := s.Convert(data)
 		got := converted.JSON
-		if err == nil && (!rawjson.Valid(got) || len(got) > plain.Limit(len(data)) || rawjson.DeeperThan(got, core.MaxNesting)) {
+		if err == nil && (!rawjson.Valid(got) || len(got) > plain.Limit(len(data)) || rawjson.DeeperThan(got, bounds.MaxNesting)) {
 			t.Fatalf("got %.200s", got)
 		}
 	})

@@ -11,12 +11,12 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 var (
-	// ErrTooDeep reports JSON of more than [core.MaxNesting] levels.
-	ErrTooDeep = fmt.Errorf("the data is nested more than %d levels deep", core.MaxNesting)
+	// ErrTooDeep reports JSON of more than [bounds.MaxNesting] levels.
+	ErrTooDeep = fmt.Errorf("the data is nested more than %d levels deep", bounds.MaxNesting)
 	// ErrTooLarge reports JSON of more than [Limit] bytes.
 	ErrTooLarge = errors.New("the data expands to too much JSON")
 )

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 // Convert returns data, an encoded message of one of the file's types, as a JSON object. Errors do not
@@ -84,7 +84,7 @@ func unmarshalInto(m proto.Message, data []byte) (err error) {
 
 // open starts an object or array. It reports false if the conversion must end.
 func (c *converter) open(bracket byte, depth int) bool {
-	if depth >= core.MaxNesting {
+	if depth >= bounds.MaxNesting {
 		c.fail(plain.ErrTooDeep)
 	}
 	c.out = append(c.out, bracket)

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 const everything = `syntax = "proto3";
@@ -207,8 +207,8 @@ func TestBadDataIsRefused(t *testing.T) {
 		{[]byte("\x32\xff\xff\xff\xff\x07"), "truncated or malformed"},
 		{nest([]byte("\x08\x01\x0a\x00"), 9, 1), "truncated or malformed"},
 		{[]byte("\x62\x01\xff"), "not UTF-8"},
-		{nest(nil, 14, core.MaxNesting-2), "<nil>"},
-		{nest(nil, 14, core.MaxNesting-1), plain.ErrTooDeep.Error()}, // its empty map is one more level
+		{nest(nil, 14, bounds.MaxNesting-2), "<nil>"},
+		{nest(nil, 14, bounds.MaxNesting-1), plain.ErrTooDeep.Error()}, // its empty map is one more level
 		{nest(nil, 14, 5000), plain.ErrTooDeep.Error()},
 		{slices.Repeat(nest(nil, 22, 1), 50000), plain.ErrTooLarge.Error()},
 		{nestedAny, errTooManyValues.Error()},
@@ -332,7 +332,7 @@ func checkConversion(t *testing.T, file *File, data []byte) {
 		return
 	}
 	got, err := file.Convert(message, data)
-	if err == nil && (!rawjson.Valid(got) || rawjson.DeeperThan(got, core.MaxNesting)) {
+	if err == nil && (!rawjson.Valid(got) || rawjson.DeeperThan(got, bounds.MaxNesting)) {
 		t.Fatalf("got %.200s", got)
 	}
 }

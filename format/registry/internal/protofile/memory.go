@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 )
 
 // Two bytes of data can be a message, which takes a hundred times as much memory once it is unmarshalled.
@@ -15,7 +15,7 @@ const (
 	messageMemory = 256
 	valueMemory   = 32
 
-	maxMessageDepth = 3 * core.MaxNesting // a level of a Struct takes three messages
+	maxMessageDepth = 3 * bounds.MaxNesting // a level of a Struct takes three messages
 )
 
 var errTooManyValues = errors.New("the data has too many values")

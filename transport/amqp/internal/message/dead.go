@@ -119,8 +119,8 @@ func withRecord(p amqp091.Publishing, r *core.DeadRecord) amqp091.Publishing {
 	room := MaxRecordBytes - len("-9223372036854775808")
 	for _, n := range fields {
 		if n.value != "" {
-			p.Headers[n.name] = core.CutText(n.value, room)
-			room -= len(core.CutText(n.value, room))
+			p.Headers[n.name] = errtext.CutEnd(n.value, room)
+			room -= len(errtext.CutEnd(n.value, room))
 		}
 	}
 	p.Headers[HeaderError] = errtext.Cut(r.Error, room)

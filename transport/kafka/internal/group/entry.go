@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
@@ -94,8 +95,8 @@ func (e *entry) due() time.Time {
 	return message.Due(e.record)
 }
 
-// isHeld reports whether the job waits for an operator; see core.ReasonHeld.
-func (e *entry) isHeld() bool { return e.retry != nil && core.IsHold(time.Until(e.due())) }
+// isHeld reports whether the job waits for an operator; see jobrun.ReasonHeld.
+func (e *entry) isHeld() bool { return e.retry != nil && jobrun.IsHold(time.Until(e.due())) }
 
 // JobID implements core.Identifier. A copy in the due topic has the id of its original.
 func (e *entry) JobID() string { return message.ID(e.record) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -49,7 +50,7 @@ func reportRisks(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, n c
 		}
 	}
 	for _, check := range topicChecks() {
-		core.ReportRisks(n, check, risks[check])
+		riskcheck.Report(n, check, risks[check])
 	}
 	return nil
 }

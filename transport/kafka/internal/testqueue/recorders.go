@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // Notices records a source's notices. Revoked lanes drain at once unless NeverDrain is set.
 type Notices struct {
 	NeverDrain  bool
-	Risks       sync.Map // the latest []core.Risk by check
+	Risks       sync.Map // the latest []risk.Risk by check
 	mu          sync.Mutex
 	status      core.Status
 	revoking    []core.Lane
@@ -35,7 +36,7 @@ func (n *Notices) Event(event *core.Event) {
 	switch event.Kind {
 	case core.EventDelayLate:
 		n.late = append(n.late, event.Wait)
-	case core.EventRisks:
+	case eventkind.Risks:
 		n.Risks.Store(event.Cause, event.Risks)
 	case core.EventRedelivered:
 		n.Redelivered += event.N

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 )
@@ -84,5 +85,5 @@ func (r *Row) Fill(d *core.Delivery, b *core.Binding) {
 // MessageID identifies a job that has no jobId. The time tells rows apart whose ids are from different
 // databases.
 func (p Position) MessageID(queue string) string {
-	return core.DeriveID(queue, []byte(strconv.FormatInt(p.ID, 10)+" "+p.DueTime().UTC().Format(time.RFC3339Nano)))
+	return jobid.Derive(queue, []byte(strconv.FormatInt(p.ID, 10)+" "+p.DueTime().UTC().Format(time.RFC3339Nano)))
 }

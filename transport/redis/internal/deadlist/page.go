@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/publish"
@@ -81,7 +82,7 @@ var _ deadletter.Mover = (*page)(nil)
 func (p *page) Entries() []*deadletter.Entry { return p.entries }
 
 func (p *page) Remove(ctx context.Context, entries []*deadletter.Entry) (int, error) {
-	err := library.Forget(ctx, p.q, entries, func(e *deadletter.Entry) []byte { return core.Members(e.Stored)["job"] })
+	err := library.Forget(ctx, p.q, entries, func(e *deadletter.Entry) []byte { return rawjson.MemberMap(e.Stored)["job"] })
 	if err != nil {
 		return 0, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 )
@@ -29,7 +30,7 @@ func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, log
 				q.Binding.Logger.Warn("redis.eviction", "server", server, "policy", policy, "loses", "crash counts", "fix", evictionFix)
 			})
 		}
-		core.ReportRisks(notices, "eviction", risks)
+		riskcheck.Report(notices, "eviction", risks)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // WithListPriority sets a missing meta.priority to that of the job's ready list, so that
@@ -48,7 +49,7 @@ func (k *Keys) WithPHPFields(body []byte, retries int) []byte {
 	if !k.swoolefy {
 		return body
 	}
-	members := core.Members(body)
+	members := rawjson.MemberMap(body)
 	if len(members) == 0 {
 		return body // the body is not an envelope
 	}

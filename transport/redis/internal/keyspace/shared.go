@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Workers of other programs may read the lists that their producers write, and cannot read an envelope.
@@ -95,7 +96,7 @@ func (k *Keys) DelaySets() []string {
 // OwnsShared reports whether a member of SharedDelay is for this queue. Sidekiq keeps the delayed jobs
 // of all queues in one set, and names the queue in each. promote_shared.lua has the same rule.
 func (k *Keys) OwnsShared(body []byte) bool {
-	members := core.Members(body)
+	members := rawjson.MemberMap(body)
 	var queue string
 	if members["jid"] == nil || json.Unmarshal(members["queue"], &queue) != nil {
 		return true

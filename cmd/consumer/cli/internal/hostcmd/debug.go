@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
@@ -100,7 +101,7 @@ func debug(p *app.Program, cmd *cobra.Command, flags debugFlags, command []strin
 	}
 	report := &debugReport{out: cmd.OutOrStdout()}
 	ctx = core.WithForegroundCheckpoint(ctx, job.Checkpoint())
-	result := core.ResultOf(handler(core.WithReporter(ctx, report), job.WithCheckpoint(core.Checkpoint{})))
+	result := core.ResultOf(handler(jobrun.WithReporter(ctx, report), job.WithCheckpoint(core.Checkpoint{})))
 	if cmd.Context().Err() != nil {
 		return cmd.Context().Err()
 	}
@@ -166,7 +167,7 @@ type debugReport struct {
 	out io.Writer
 }
 
-var _ core.Reporter = (*debugReport)(nil)
+var _ jobrun.Reporter = (*debugReport)(nil)
 
 func (r *debugReport) Progress(done, total int64, data json.RawMessage) {
 	r.print("progress", fmt.Sprintf("%d/%d %s", done, total, string(data)))

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
 // demoTally counts job outcomes. A final outcome counts once per job ID, even after a
@@ -28,7 +29,7 @@ func newDemoTally() *demoTally {
 
 // listen is a core.Listener.
 func (d *demoTally) listen(e *core.Event) {
-	if e.Kind != core.EventFinished {
+	if e.Kind != eventkind.Finished {
 		return
 	}
 	d.mu.Lock()

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
@@ -196,7 +197,7 @@ func copies(template *core.Job, n int) iter.Seq2[core.Outgoing, error] {
 	return func(yield func(core.Outgoing, error) bool) {
 		for range n {
 			job := *template
-			job.ID = core.NewID()
+			job.ID = jobid.New()
 			if !yield(core.Outgoing{Job: &job}, nil) {
 				return
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes/schedule"
@@ -83,7 +83,7 @@ func collectSchedules(ctx context.Context, service *host.Service, q schedule.Que
 		q.Limit = min(limit-len(all), schedule.MaxPageSize)
 		page, err := scheduling.List(ctx, service, q)
 		for _, status := range page.Schedules {
-			if core.MatchType(pattern, status.Type) {
+			if glob.Match(pattern, status.Type) {
 				all = append(all, status)
 			}
 		}

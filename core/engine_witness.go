@@ -3,34 +3,12 @@ package core
 import (
 	"context"
 	"fmt"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
-// CrashWitness tells crashes from lost connections, for a source whose Delivery.Found counts both. Hosts leave
-// word in a shared store when they take a message and when they give it up, which a crashed host never does.
-// It must be safe for concurrent use.
-type CrashWitness interface {
-	// Take records that this OS process holds redelivered messages, and lowers their Crashes to the number of
-	// earlier holders that did not give them up. It limits its own run time.
-	Take(context.Context, []*Custody)
-	// GiveUp records that this OS process has survived a message: one that Take has seen, or a first delivery
-	// that was lost. isGone means that the message will not be delivered again. It must not block.
-	GiveUp(c *Custody, isGone bool)
-}
-
-// Custody is one OS process's hold on a message.
-type Custody struct {
-	// Message is equal for all deliveries of the message.
-	Message string
-	// Crashes starts as Delivery.Found.
-	Crashes int
-	// Tolerated is the highest value of Crashes that has no consequence for the job.
-	Tolerated int
-	// Value belongs to the witness. It is nil if Take has not seen the message.
-	Value any
-}
-
 // witness returns nil if there is none, or if the source's counts need none.
-func (e *Engine) witness() CrashWitness {
+func (e *Engine) witness() jobrun.CrashWitness {
 	if e.subscription.Load().caps.CrashCount != SupportWeaker {
 		return nil
 	}
@@ -40,7 +18,7 @@ func (e *Engine) witness() CrashWitness {
 // countCrashes sets the crash counts of decoded tasks.
 func (e *Engine) countCrashes(ctx context.Context, tasks []*task) {
 	witness := e.witness()
-	var redelivered []*Custody
+	var redelivered []*jobrun.Custody
 	for _, t := range tasks {
 		if t.job == nil {
 			continue
@@ -62,9 +40,9 @@ func (e *Engine) countCrashes(ctx context.Context, tasks []*task) {
 	}
 }
 
-func (t *task) newCustody() *Custody {
+func (t *task) newCustody() *jobrun.Custody {
 	job := t.job
-	c := &Custody{
+	c := &jobrun.Custody{
 		Message: fmt.Sprintln(job.Attempt, job.Meta.Deferred(), t.deliveredCrashes, t.recoveries, job.Type, job.ID),
 		Crashes: t.found,
 	}
@@ -107,7 +85,7 @@ func (t *task) hasLeftBroker() bool {
 	return isSettled && (t.replaced || t.decision.Verdict != VerdictRelease || t.isYielding())
 }
 
-func (t *task) giveUp(witness CrashWitness, isGone bool) {
+func (t *task) giveUp(witness jobrun.CrashWitness, isGone bool) {
 	if t.job == nil || t.givenUp.Swap(true) {
 		return
 	}

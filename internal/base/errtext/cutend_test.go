@@ -1,8 +1,8 @@
-package core
+package errtext
 
 import "testing"
 
-func TestCutTextCutsBetweenCharacters(t *testing.T) {
+func TestCutEndCutsBetweenCharacters(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		text string
@@ -20,7 +20,7 @@ func TestCutTextCutsBetweenCharacters(t *testing.T) {
 		{"bad\xff\xfebytes", 20, "bad?bytes"},
 		{"cut\xe2\x82", 4, "cut"},
 	} {
-		if got := CutText(c.text, c.max); got != c.want {
+		if got := CutEnd(c.text, c.max); got != c.want {
 			t.Errorf("CutText(%q, %d) = %q, want %q", c.text, c.max, got, c.want)
 		}
 	}

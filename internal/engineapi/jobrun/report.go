@@ -1,4 +1,4 @@
-package core
+package jobrun
 
 import (
 	"context"
@@ -27,9 +27,9 @@ func WithReporter(ctx context.Context, r Reporter) context.Context {
 // ReportProgress restarts the handler's time limit and passes the progress to the
 // context's Reporter, if it has one.
 func ReportProgress(ctx context.Context, done, total int64, data json.RawMessage) {
-	RestartTimeout(ctx)
-	if t := taskFrom(ctx); t != nil {
-		t.noteSteps(done)
+	if c, ok := controlOf(ctx); ok {
+		c.RestartTimeout()
+		c.NoteSteps(done)
 	}
 	if r, ok := ctx.Value(reporterKey{}).(Reporter); ok {
 		r.Progress(done, total, data)
@@ -56,4 +56,12 @@ func ReportResultError(ctx context.Context, cause string) {
 	if r, ok := ctx.Value(reporterKey{}).(interface{ ResultError(cause string) }); ok {
 		r.ResultError(cause)
 	}
+}
+
+// ConfirmRun asks the context's Reporter whether the run may still finish its job, if it has the method ConfirmRun(context.Context) error.
+func ConfirmRun(ctx context.Context) error {
+	if r, ok := ctx.Value(reporterKey{}).(interface{ ConfirmRun(context.Context) error }); ok {
+		return r.ConfirmRun(ctx)
+	}
+	return nil
 }

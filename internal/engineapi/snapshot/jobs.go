@@ -1,4 +1,13 @@
-package core
+// Package snapshot describes the jobs that run or wait at one moment, for heartbeats and statistics.
+package snapshot
+
+import "time"
+
+// Waiter is a job that is due and cannot start yet.
+type Waiter struct {
+	Reason, Label string    // see Wait
+	Due           time.Time // see Job.DueAt
+}
 
 // Waiting describes the due jobs of a process that a limit or circuit breaker holds back, on all hosts.
 type Waiting struct {
@@ -22,4 +31,12 @@ type WaitingKey struct {
 	Jobs          int64   `json:"jobs"`
 	OldestSeconds float64 `json:"oldest_seconds"`
 	Postponed     int64   `json:"postponed"`
+}
+
+// RunningJob describes a busy slot. A bulk call is represented by its first job.
+type RunningJob struct {
+	ID, Type string
+	Started  time.Time
+	// Progressed is when its checkpoint or its number of finished steps last changed. It is zero before that.
+	Progressed time.Time
 }

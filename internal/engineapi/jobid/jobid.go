@@ -1,4 +1,5 @@
-package core
+// Package jobid makes the ids of jobs.
+package jobid
 
 import (
 	"crypto/rand"
@@ -8,8 +9,8 @@ import (
 	"time"
 )
 
-// NewID returns a random job ID: job_, the UTC time as YYYYMMDDhhmmss, _ and 12 hex digits.
-func NewID() string {
+// New returns a random job ID: job_, the UTC time as YYYYMMDDhhmmss, _ and 12 hex digits.
+func New() string {
 	var random [6]byte
 	_, _ = rand.Read(random[:]) // never fails
 	now := time.Now().UTC()
@@ -25,9 +26,9 @@ func NewID() string {
 	return string(hex.AppendEncode(id, random[:]))
 }
 
-// DeriveID returns an ID for a job that has none. It hashes queue and body, so redeliveries
+// Derive returns an ID for a job that has none. It hashes queue and body, so redeliveries
 // get the same ID, and so do distinct jobs with identical bodies.
-func DeriveID(queue string, body []byte) string {
+func Derive(queue string, body []byte) string {
 	h := sha256.New()
 	h.Write([]byte(queue))
 	h.Write([]byte{0})
