@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/tracking"
@@ -44,7 +45,7 @@ func (c *Client) EmptyQueue(ctx context.Context, queue string, options tracking.
 
 func applyToJobs(ctx context.Context, c *Client, action manage.Action, s tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
 	// The queue of In would make an empty selection valid, so this check comes first.
-	if _, err := s.Query(); err != nil {
+	if _, err := track.QueryOf(s); err != nil {
 		return tracking.ActionReport{}, err
 	}
 	if s.Process == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -87,10 +88,9 @@ func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-
 	return events, err
 }
 
-// Tracker returns the client's tracker, which has further reads. Do not close it. That of a worker is
-// valid until Run returns.
+// Tracker returns the client's tracker, which has further reads.
 func (c *Client) Tracker() (*tracking.Tracker, error) {
-	return readJobs(c, func(j *manage.Jobs) (*tracking.Tracker, error) { return j.Tracker, nil })
+	return readJobs(c, func(j *manage.Jobs) (*tracking.Tracker, error) { return &tracking.Tracker{Reader: j.Tracker}, nil })
 }
 
 // Wait blocks until a job has finished, and decodes its result into result unless that is
@@ -107,7 +107,7 @@ func (c *Client) Wait(ctx context.Context, id string, result any) error {
 	if err != nil || result == nil {
 		return err
 	}
-	if job.Reason == tracking.ReasonResultNotStored {
+	if job.Reason == jobrecord.ReasonResultNotStored {
 		return fmt.Errorf("job %q completed without a stored result: %s", id, job.Error)
 	}
 	if job.Result == nil {

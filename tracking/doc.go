@@ -1,9 +1,9 @@
 // Package tracking, for applications, records what happens to jobs on any transport: state, attempts,
 // progress, logs and result. It also cancels jobs.
 //
-// Handlers report with [Progress], [Log] and consumer.SetResult. A [Tracker] writes to a [Store] and
-// answers queries. It records a publish before that returns, and an outcome before the broker's
-// acknowledgement. [Options.OnOutage] says what happens while the store is down.
+// Handlers report with [Progress], [Log] and consumer.SetResult. The job methods of consumer.Client read and change
+// the records, and its [Tracker] has further reads. A publish is in the [Store] before it returns, and an outcome before
+// the broker's acknowledgement. [Options.OnOutage] says what happens while the store is down.
 //
 // A job moves between these states:
 //

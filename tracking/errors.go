@@ -1,11 +1,6 @@
 package tracking
 
-import (
-	"errors"
-	"fmt"
-
-	"github.com/goconsumer/consumer/internal/shared/jobrecord"
-)
+import "errors"
 
 var (
 	// ErrDisabled is returned by job operations when tracking is not configured.
@@ -14,7 +9,7 @@ var (
 	ErrNotFound = errors.New("job not found")
 	// ErrWrongState means that the job's current state does not allow the operation.
 	ErrWrongState = errors.New("operation not allowed")
-	// ErrAmbiguous means that several processes have a job with the id; see Tracker.In.
+	// ErrAmbiguous means that several processes have a job with the id; see consumer.Client.In.
 	ErrAmbiguous = errors.New("ambiguous job id")
 	// ErrInvalid means that an argument, such as a cursor, state or report, is not valid.
 	ErrInvalid = errors.New("invalid argument")
@@ -23,20 +18,3 @@ var (
 	// ErrOutcomeUnknown comes with ErrFailed for a job that is lost, and so may have succeeded.
 	ErrOutcomeUnknown = errors.New("its outcome is unknown")
 )
-
-func notFound(id string) error { return fmt.Errorf("%w: %q", ErrNotFound, id) }
-
-func wrongState(r *jobrecord.Record) error {
-	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, State(r.State).Label())
-}
-
-func publishedAgain(id string) error {
-	return fmt.Errorf("%w: job %q has just been published again", ErrWrongState, id)
-}
-
-func storeError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("tracking store: %w", err)
-}

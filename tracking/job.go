@@ -2,8 +2,6 @@ package tracking
 
 import (
 	"encoding/json"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -23,22 +21,6 @@ const (
 	StateDead      = State(jobrecord.StateDead)      // failed for good and became a dead letter
 	StateDiscarded = State(jobrecord.StateDiscarded) // cancelled, expired or discarded by its handler
 )
-
-// Values of Job.Reason.
-const (
-	// ReasonResultNotStored marks a complete job whose handler gave a result that could not be stored. Its Error has the cause.
-	ReasonResultNotStored = jobrecord.ReasonResultNotStored
-	// ReasonLost marks a discarded job that has left its queue without a recorded outcome. It may have
-	// succeeded. If a worker reports the job after all, the record follows that.
-	ReasonLost = jobrecord.ReasonLost
-	// ReasonBlocking marks a job whose retry or deferral the later jobs of its key wait for.
-	ReasonBlocking = jobrecord.ReasonBlocking
-	// ReasonHeld marks a job that would be a dead letter without retry_order: hold.
-	ReasonHeld = jobrecord.ReasonHeld
-)
-
-// OutcomeLost is the outcome of an attempt whose worker crashed or lost the job.
-const OutcomeLost core.Outcome = jobrecord.OutcomeLost
 
 // States lists all states in life-cycle order.
 func States() []State {
@@ -63,19 +45,6 @@ func (s State) Label() string {
 
 // Finished reports whether s is complete, dead or discarded.
 func (s State) Finished() bool { return jobrecord.State(s).Finished() }
-
-// ParseState reads a state's name or its label, in any case.
-func ParseState(name string) (State, error) {
-	word := strings.ToLower(name)
-	var labels []string
-	for _, state := range States() {
-		if word == string(state) || word == state.Label() {
-			return state, nil
-		}
-		labels = append(labels, state.Label())
-	}
-	return "", fmt.Errorf("%w: state %q is not one of %s", ErrInvalid, name, strings.Join(labels, ", "))
-}
 
 // Job is the tracked state of one job.
 type Job struct {
@@ -111,13 +80,12 @@ type Job struct {
 	FailedAt   time.Time `json:"failed_at,omitzero"`
 	FinishedAt time.Time `json:"finished_at,omitzero"`
 
-	identity jobrecord.Identity
-	address  string
+	// Address is the broker and queue at which the job was last seen, or "" if that is unknown. Its form may change.
+	Address string `json:"-"`
 }
 
-// Address returns the broker and queue at which the job was last seen, or "" if that is unknown. Hosts compare it with
-// their config, and its form may change.
-func (j Job) Address() string { return j.address }
+// BlocksKey reports whether the later jobs of its ordering key wait for the job's next run.
+func (j Job) BlocksKey() bool { return jobrecord.BlocksKey(j.Reason) }
 
 // JobProgress is the latest progress report of a job.
 type JobProgress struct {
@@ -146,13 +114,3 @@ type LogLine struct {
 	Attempt int       `json:"attempt"`
 	Text    string    `json:"text"`
 }
-
-// Describes reports whether an envelope, such as that of a dead letter, comes from the publish
-// that j shows. j must have been read from a Tracker.
-func (j Job) Describes(envelope *core.Job) bool {
-	id, _ := jobrecord.IdentityOf(envelope)
-	return envelope.ID == j.ID && j.identity.Matches(&id)
-}
-
-// ResetIdentity makes an envelope that was published before, such as an exported one, a new publish.
-func ResetIdentity(job *core.Job) { job.Meta.Delete(jobrecord.RevisionKey, jobrecord.PublishIDKey) }

@@ -1,14 +1,13 @@
 package tracking
 
 import (
-	"cmp"
 	"log/slog"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/internal/recordstore"
 )
 
-// Options configure a Tracker. The zero value is valid.
+// Options configure tracking. The zero value is valid.
 type Options struct {
 	// Retention is how long finished jobs are kept. Default 24h.
 	Retention time.Duration
@@ -17,7 +16,7 @@ type Options struct {
 	// and cancel marker expire; the default is 30 days.
 	StateRetention map[State]time.Duration
 	// MaxComplete limits the complete jobs that are kept of each process. Its workers delete those that were
-	// recorded first, but none within 10 s of its end. Up to a tenth more stay if they ended late. The default is [DefaultMaxComplete].
+	// recorded first, but none within 10 s of its end. Up to a tenth more stay if they ended late. The default is 100,000.
 	MaxComplete int
 	// OmitPayloads keeps payloads out of the store. Such jobs cannot be republished.
 	OmitPayloads bool
@@ -25,16 +24,13 @@ type Options struct {
 	// in bytes. Default 64 KiB.
 	MaxValueSize int
 	// Index names up to 8 fields, such as "payload.orderId", on which Query.Where needs no scan.
-	// Give all publishers and workers the same. New logs and ignores a list that CheckIndex refuses.
+	// Give all publishers and workers the same.
 	Index []string
 	// OnOutage says what workers do while the store is down. The default is OutageWait.
 	OnOutage OutagePolicy
 	// Logger receives store outages. Default slog.Default().
 	Logger *slog.Logger
 }
-
-// DefaultMaxComplete is the default of Options.MaxComplete.
-const DefaultMaxComplete = 100_000
 
 // OutagePolicy is the value of Options.OnOutage.
 type OutagePolicy string
@@ -45,20 +41,8 @@ const (
 	OutageWait OutagePolicy = "wait" // no job starts or is acknowledged, and the process is not ready
 )
 
-const (
-	// maxTextBytes limits a log line or an error.
-	maxTextBytes = 2048
-
-	heartbeatInterval = jobrecord.ActiveLease / 3
-)
-
-func (o Options) withDefaults() Options {
-	o.Retention = cmp.Or(max(o.Retention, 0), 24*time.Hour)
-	o.MaxComplete = cmp.Or(max(o.MaxComplete, 0), DefaultMaxComplete)
-	o.MaxValueSize = cmp.Or(max(o.MaxValueSize, 0), 64<<10)
-	o.Logger = cmp.Or(o.Logger, slog.Default())
-	return o
+// CheckIndex returns what is wrong with o.Index, or nil.
+func (o Options) CheckIndex() error {
+	_, err := recordstore.IndexedFields(o.Index, o.OmitPayloads)
+	return err
 }
-
-// loadBatch is how many records one call reads, so that their payloads total at most 4 MiB.
-func (o *Options) loadBatch() int { return min(max(4<<20/o.MaxValueSize, 4), 256) }

@@ -47,7 +47,7 @@ func run(ctx context.Context, url string, timeout time.Duration, out io.Writer) 
 	}
 	rdb := driver.NewClient()
 	worker := consumer.NewWorker(driver, closeOrder.Queue(),
-		consumer.WithTracking(tracking.NewRedisStore(rdb, ""), tracking.Options{}))
+		consumer.WithTracking(redis.NewTrackingStore(rdb, ""), tracking.Options{}))
 	s := &shop{jobs: worker.Client(), timeout: timeout, log: log.New(out, "", 0)}
 	closeOrder.Handle(worker, s.closeUnpaid)
 

@@ -48,7 +48,7 @@ func (f featureSet) open(addr string, w worker) (core.Driver, []consumer.Option,
 	}
 	rdb := store.NewClient()
 	if f.tracked {
-		options = append(options, consumer.WithTracking(tracking.NewRedisStore(rdb, ""), tracking.Options{}))
+		options = append(options, consumer.WithTracking(redis.NewTrackingStore(rdb, ""), tracking.Options{}))
 	}
 	return broker, options, func() error {
 		return errors.Join(rdb.Close(), store.Close(context.Background()), broker.Close(context.Background()))

@@ -9,9 +9,11 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/amqp"
 	"github.com/goconsumer/consumer/transport/kafka"
+	"github.com/goconsumer/consumer/transport/redis"
 )
 
 // Rows of the families that measure the README's sample.
@@ -118,7 +120,7 @@ func (f *family) addRedisStore() {
 func unrecordedInStore(ctx context.Context, _ probe) (int64, error) {
 	rdb := dial(os.Getenv(storeVariable))
 	defer rdb.Close()
-	tracker := tracking.New(tracking.NewRedisStore(rdb, ""), tracking.Options{})
+	tracker := track.New(redis.NewTrackingStore(rdb, ""), tracking.Options{})
 	counts, err := tracker.Counts(ctx, "", "")
 	var unfinished int64
 	for state, count := range counts {

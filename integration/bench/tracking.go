@@ -16,7 +16,9 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport/redis"
 )
 
 // feature returns the option that turns a feature on, and a function that frees it.
@@ -40,7 +42,7 @@ func noFeature(string) (consumer.Option, func() error) {
 
 func withTracking(addr string) (consumer.Option, func() error) {
 	rdb := dial(addr)
-	return consumer.WithTracking(tracking.NewRedisStore(rdb, ""), tracking.Options{}), rdb.Close
+	return consumer.WithTracking(redis.NewTrackingStore(rdb, ""), tracking.Options{}), rdb.Close
 }
 
 func withTracing(string) (consumer.Option, func() error) {
@@ -100,7 +102,7 @@ func page(ctx context.Context, env environment, t trial, c contender) (values, e
 		return nil, err
 	}
 	rdb := env.probe.(*redisProbe).rdb
-	tracker := tracking.New(tracking.NewRedisStore(rdb, ""), tracking.Options{})
+	tracker := track.New(redis.NewTrackingStore(rdb, ""), tracking.Options{})
 	defer func() { _ = tracker.Close(ctx) }() // it has nothing to write
 	const size = 50
 	millis := make([]float64, 500)

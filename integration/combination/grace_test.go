@@ -14,8 +14,11 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/all"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/recordstore"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -107,7 +110,7 @@ func (r *rivals) start() *rival {
 		wait.Sleep(ctx, time.Hour)
 		return ctx.Err()
 	}))
-	records := tracking.Intercept(r.Records, func(_ context.Context, call func() error) error {
+	records := recordstore.Intercept(r.Records, func(_ context.Context, call func() error) error {
 		if h.store.Down.Load() {
 			return errNetwork
 		}
@@ -126,11 +129,11 @@ func (r *rivals) losses() (hosts, runs int) {
 			hosts++
 		}
 	}
-	reader := tracking.New(r.Records, tracking.Options{})
+	reader := track.New(r.Records, tracking.Options{})
 	defer reader.Close(r.T.Context())
 	job, err := reader.Get(r.T.Context(), r.broker.Held("p").IDs()[0])
 	testenv.Must(r.T, err)
-	return hosts, len(filter(job.Attempts, func(a tracking.Attempt) bool { return a.Outcome == tracking.OutcomeLost }))
+	return hosts, len(filter(job.Attempts, func(a tracking.Attempt) bool { return a.Outcome == jobrecord.OutcomeLost }))
 }
 
 func TestAHostThatReturnsLateFromAnOutageKeepsItsLeases(t *testing.T) {

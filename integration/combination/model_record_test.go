@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -44,7 +45,7 @@ func (m model) recordMatchesRuns(publishes []*publish) {
 		reason := firstExcuse(publishes, func(p *publish) excuse { return m.mayMissStore(trackingStore, p.cause.begin, p.cause.end) })
 		m.expectUnless(reason, latest, shown == latest, "%s is the latest publish, but the record shows %s", latest, shown)
 	}
-	lost := excuseIf(record.Reason == tracking.ReasonLost, cmp.Or(m.mayLoseOutcome(shown), m.mayBeDeleted(shown)))
+	lost := excuseIf(record.Reason == jobrecord.ReasonLost, cmp.Or(m.mayLoseOutcome(shown), m.mayBeDeleted(shown)))
 	m.expectUnless(lost, latest, m.mayEndAs(shown, record.State), "%s is recorded as %s (%s: %s)", shown, record.State, record.Reason, record.Error)
 	if shown.reached(tracking.StateComplete) {
 		// A record without its outcome looks unfinished, so an operator can cancel it before it is marked as lost.
@@ -89,7 +90,7 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 	}
 	for _, attempt := range record.Attempts {
 		// A resident worker can be killed before it has read its job.
-		if m.isReal && slices.Contains([]core.Outcome{"", tracking.OutcomeLost, core.OutcomeReleased, core.OutcomeDiscarded}, attempt.Outcome) {
+		if m.isReal && slices.Contains([]core.Outcome{"", jobrecord.OutcomeLost, core.OutcomeReleased, core.OutcomeDiscarded}, attempt.Outcome) {
 			most++
 		}
 		// A run that the store cannot confirm in time is postponed before its handler starts.

@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
+	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -205,7 +206,7 @@ func (s *simulation) program(l *link, driver core.Driver) sim.Program {
 	return sim.Program{
 		Drivers:  map[string]core.Driver{"redis": driver},
 		State:    l.connect(s.State),
-		Records:  tracking.Intercept(s.Records, func(ctx context.Context, call func() error) error { return l.call(ctx, trackingStore, call) }),
+		Records:  recordstore.Intercept(s.Records, func(ctx context.Context, call func() error) error { return l.call(ctx, trackingStore, call) }),
 		Features: features(func(*host.Service) (host.Attachment, error) { return host.Attachment{DeadLetters: deadLetters}, nil }),
 		Edit: func(cfg *config.Config) {
 			if !s.hasWorkflows { // idle hosts need not poll the store

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking"
@@ -44,7 +45,7 @@ func TestEmpty(t *testing.T) {
 				}
 				if sections == tracked {
 					l.AwaitCount("play", tracking.StateDiscarded, 34)
-					if job := l.Job("delayed0"); job.Reason != tracking.ReasonEmptied {
+					if job := l.Job("delayed0"); job.Reason != jobrecord.ReasonEmptied {
 						t.Errorf("job = %+v", job)
 					}
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -94,7 +95,7 @@ func TestEveryBulkActionTakesTheSameNumberOfIDs(t *testing.T) {
 	t.Parallel()
 	l := newBulkLab(e2e.NewRedisPlay(t, "1"), tracked+adminSection)
 	a := api{t, l.StartPlay().AdminAddr()}
-	ids := make([]string, tracking.MaxSelectedIDs+1)
+	ids := make([]string, track.MaxSelectedIDs+1)
 	for i := range ids {
 		ids[i] = fmt.Sprintf("%0255d", i)
 	}

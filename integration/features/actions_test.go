@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -236,7 +237,7 @@ func TestYieldedJobThatIsPurgedHoldsUpNothing(t *testing.T) {
 		l.publishDuplicate()
 		l.work()
 		e2e.Eventually(l.T, 3*time.Minute, "the duplicate runs, and the record of the import ends", func() bool {
-			return l.Job("duplicate").State == tracking.StateComplete && l.Job("import").Reason == tracking.ReasonLost
+			return l.Job("duplicate").State == tracking.StateComplete && l.Job("import").Reason == jobrecord.ReasonLost
 		})
 	})
 }

@@ -8,9 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/goconsumer/consumer/transport/redis"
+
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
@@ -46,10 +50,10 @@ func TestLaterJobsStillWaitForABlockingJobThatIsRetriedAndFailsAgain(t *testing.
 		l.Publish("failing", `{"do":["RETRY","RETRY","SUCCESS"]}`, consumer.Key("k"))
 		later := l.PublishMany("later", 3, consumer.Key("k"))
 		l.work()
-		l.awaitBlocking("failing", 1, tracking.ReasonBlocking)
+		l.awaitBlocking("failing", 1, jobrecord.ReasonBlocking)
 		l.awaitOutput("cannot be rescheduled, because the later jobs of its key wait", "jobs", "reschedule", "failing", "--in=1h")
 		l.command("jobs", "retry", "failing")
-		l.awaitBlocking("failing", 2, tracking.ReasonBlocking)
+		l.awaitBlocking("failing", 2, jobrecord.ReasonBlocking)
 		l.awaitOutput("with 3 behind it", "stats")
 		l.command("jobs", "reschedule", "failing", "--in=0s")
 		wantRuns(t, l.awaitRuns(6), slices.Concat([]string{"failing", "failing", "failing"}, later)...)
@@ -110,9 +114,9 @@ func TestAJobThatFailsForGoodHoldsItsKeyUntilItIsRetriedOrCancelled(t *testing.T
 		l.Edit("types: [play.old]", "types: [play.old, play.job]")
 		l.work()
 		l.command("jobs", "retry", "--state=retrying", "--yes")
-		l.awaitBlocking("bad", 1, tracking.ReasonHeld)
+		l.awaitBlocking("bad", 1, jobrecord.ReasonHeld)
 		l.command("jobs", "retry", "bad")
-		l.awaitBlocking("bad", 2, tracking.ReasonHeld)
+		l.awaitBlocking("bad", 2, jobrecord.ReasonHeld)
 		l.command("jobs", "rm", "bad")
 		wantRuns(t, l.awaitRuns(5), "keyless", "new", "bad", "bad", "last")
 		l.AwaitEmpty("play", limit)
@@ -122,8 +126,8 @@ func TestAJobThatFailsForGoodHoldsItsKeyUntilItIsRetriedOrCancelled(t *testing.T
 	})
 }
 
-func (l *lab) openTracker() *tracking.Tracker {
-	tracker := tracking.New(tracking.NewRedisStore(l.Store.Client(), ""), tracking.Options{})
+func (l *lab) openTracker() *track.Tracker {
+	tracker := track.New(redis.NewTrackingStore(l.Store.Client(), ""), tracking.Options{})
 	l.T.Cleanup(func() { tracker.Close(context.Background()) })
 	return tracker
 }
@@ -147,7 +151,7 @@ func TestAHeldJobCanBeRetriedWhateverHasBecomeOfItsRecord(t *testing.T) {
 			l.OpenProducer(all.Transports())
 			l.Publish("bad", `{"do":["FAIL"]}`, consumer.Key("k"))
 			l.work()
-			l.awaitBlocking("bad", 1, tracking.ReasonHeld)
+			l.awaitBlocking("bad", 1, jobrecord.ReasonHeld)
 			spoil(l)
 			tracker := l.openTracker()
 			e2e.Eventually(t, limit, "the record says that the job blocks its key", func() bool {
@@ -156,7 +160,7 @@ func TestAHeldJobCanBeRetriedWhateverHasBecomeOfItsRecord(t *testing.T) {
 			})
 			l.command("jobs", "retry", "bad")
 			l.awaitRuns(2)
-			l.awaitOutput(tracking.ReasonHeld, "jobs", "show", "bad")
+			l.awaitOutput(jobrecord.ReasonHeld, "jobs", "show", "bad")
 			l.Cancel("bad")
 			l.AwaitEmpty("play", limit)
 			wantRuns(t, l.ReadLedger(), "bad", "bad")

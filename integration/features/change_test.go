@@ -12,9 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/transport/redis"
+
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
@@ -22,7 +25,7 @@ import (
 
 // runWithStoreCut runs a worker whose calls to the tracking store are lost while isCut is set.
 func (l *lab) runWithStoreCut(isCut *atomic.Bool, handler core.Handler) {
-	store := tracking.Intercept(tracking.NewRedisStore(l.Store.Client(), ""), func(_ context.Context, call func() error) error {
+	store := recordstore.Intercept(redis.NewTrackingStore(l.Store.Client(), ""), func(_ context.Context, call func() error) error {
 		if isCut.Load() {
 			return core.ErrUnavailable
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
@@ -63,9 +64,9 @@ func changeSettings(t *testing.T, b e2e.Broker, tour []string) {
 		switch {
 		case strings.HasSuffix(setting, "strict"):
 			backlog = append(backlog, publish("blocker", `"RETRY","SUCCESS"`))
-			l.awaitBlocking(backlog[0], 1, tracking.ReasonBlocking)
+			l.awaitBlocking(backlog[0], 1, jobrecord.ReasonBlocking)
 		case strings.HasSuffix(setting, "hold"):
-			l.awaitBlocking(publish("held", `"FAIL"`), 1, tracking.ReasonHeld)
+			l.awaitBlocking(publish("held", `"FAIL"`), 1, jobrecord.ReasonHeld)
 		}
 		worker.Stop(limit)
 		for _, priority := range []core.Priority{core.PriorityHigh, core.PriorityNormal, core.PriorityLow} {

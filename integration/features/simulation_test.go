@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
@@ -44,7 +45,7 @@ func simulate(t *testing.T, queue consumer.QueueConfig, test func(*testing.T, *s
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		s := &simulation{World: w, broker: w.AddBroker("broker", drivertest.Republishing()), registry: core.NewRegistry()}
 		s.handle = func(*core.Job) error { return nil }
-		s.store = tracking.Intercept(w.Records, func(_ context.Context, call func() error) error {
+		s.store = recordstore.Intercept(w.Records, func(_ context.Context, call func() error) error {
 			if s.trackingDown.Load() {
 				return sim.ErrInjected
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -100,7 +101,7 @@ func TestDeadLetterDatabaseOutageIsNotShownAsACrash(t *testing.T) {
 	e2e.AwaitLog(l.T, limit, l.work(), "store dead letters")
 	for range 18 {
 		time.Sleep(time.Second)
-		if job := l.Job("A"); !strings.Contains(job.Error, "the script says FAIL") || job.Attempts[0].Outcome == tracking.OutcomeLost {
+		if job := l.Job("A"); !strings.Contains(job.Error, "the script says FAIL") || job.Attempts[0].Outcome == jobrecord.OutcomeLost {
 			t.Fatalf("the job is %s with error %q and attempts %+v", job.State, job.Error, job.Attempts)
 		}
 	}

@@ -24,10 +24,10 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
+	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -173,7 +173,7 @@ func (s *site) program(store *sim.Store) sim.Program {
 	for jobType, handler := range s.handlers {
 		testenv.Must(s.t, p.Registry.Handle(jobType, handler))
 	}
-	p.Records = tracking.Intercept(s.Records, func(_ context.Context, call func() error) error {
+	p.Records = recordstore.Intercept(s.Records, func(_ context.Context, call func() error) error {
 		if s.recordsDown.Load() {
 			return errRefused
 		}

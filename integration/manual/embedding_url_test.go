@@ -230,7 +230,7 @@ func TestAGoServiceChangesItsBrokerWithTwoURLs(t *testing.T) {
 			id := mustPublish(t, before.Client(), closeOrder)
 			client := store.(*redis.Driver).NewClient()
 			t.Cleanup(func() { client.Close() })
-			records := consumer.WithTracking(tracking.NewRedisStore(client, ""), tracking.Options{Retention: time.Hour})
+			records := consumer.WithTracking(redis.NewTrackingStore(client, ""), tracking.Options{Retention: time.Hour})
 			after := consumer.NewWorker(openDriver(t, newURL), "orders", consumer.Recommended(), consumer.WithState(store, ""), records, quiet)
 			failUntilFixed(after, closeOrder).Store(true)
 			startWorker(t, after)
@@ -282,7 +282,7 @@ func TestAURLRefusesWhatOnlyTheProgramCanDo(t *testing.T) {
 			func(t *testing.T, store core.Driver) (core.Driver, consumer.Option) {
 				client := store.(*redis.Driver).NewClient()
 				t.Cleanup(func() { client.Close() })
-				return store, consumer.WithTracking(tracking.NewRedisStore(client, "shop"), tracking.Options{})
+				return store, consumer.WithTracking(redis.NewTrackingStore(client, "shop"), tracking.Options{})
 			},
 			"keeps its job records in a store", []string{"jobs ls", "failures", "dlq replay --process=orders", "dlq purge --process=orders --yes"},
 		},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/tracking"
@@ -56,7 +57,7 @@ func TestNoJobStaysActiveAfterAKill(t *testing.T) {
 		l.StartPlay()
 		l.AwaitCount("play", tracking.StateComplete, len(ids))
 		job, err := l.API.Job(t.Context(), ids[0])
-		if err != nil || job.Attempts[0].Outcome != tracking.OutcomeLost {
+		if err != nil || job.Attempts[0].Outcome != jobrecord.OutcomeLost {
 			t.Errorf("attempts = %+v, %v; want the first one lost", job.Attempts, err)
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	sqlpostgres "github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking"
@@ -74,7 +75,7 @@ func TestAJobThatIsRescheduledAsItStartsCommitsOnce(t *testing.T) {
 		driver, err := postgres.Open(l.URL(), postgres.Options{})
 		testenv.Must(t, err)
 		defer driver.Close(t.Context())
-		tracker := tracking.New(tracking.NewPostgresStore(driver), tracking.Options{})
+		tracker := track.New(tracking.NewPostgresStore(driver), tracking.Options{})
 		defer tracker.Close(t.Context())
 		id := l.Publish(`--payload={"commit":true}`, "--delay=1h")
 		l.work()
@@ -97,7 +98,7 @@ func TestARetriedJobThatStartsAtOnceIsNotPostponed(t *testing.T) {
 		driver, err := postgres.Open(l.URL(), postgres.Options{})
 		testenv.Must(t, err)
 		defer driver.Close(t.Context())
-		tracker := tracking.New(tracking.NewPostgresStore(driver), tracking.Options{})
+		tracker := track.New(tracking.NewPostgresStore(driver), tracking.Options{})
 		defer tracker.Close(t.Context())
 		l.work()
 		first := l.Publish(`--payload={"commit":true}`) // from then on, the process confirms its runs

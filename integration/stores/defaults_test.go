@@ -173,7 +173,7 @@ func TestRecordsThatNoWorkerFinishesAreBoundedButABacklogKeepsItsOwn(t *testing.
 	p := newProgram(t, e2e.NewRedis(testredis.Start(t)))
 	records := p.driver.(*redis.Driver).NewClient()
 	t.Cleanup(func() { _ = records.Close() })
-	p.client = consumer.NewClient(p.driver, consumer.WithTracking(tracking.NewRedisStore(records, ""), tracking.Options{MaxComplete: maxComplete}))
+	p.client = consumer.NewClient(p.driver, consumer.WithTracking(redis.NewTrackingStore(records, ""), tracking.Options{MaxComplete: maxComplete}))
 	t.Cleanup(p.client.Close)
 	ready := func() int64 {
 		counts, err := p.client.Counts(t.Context(), p.queue, "")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -109,7 +110,7 @@ func (a *app) testUnstoredResults(t *testing.T) {
 		{"circular", `{}`, "result dropped"},
 	} {
 		job := a.run(t, c.jobType, c.payload)
-		if job.State != tracking.StateComplete || job.Reason != tracking.ReasonResultNotStored {
+		if job.State != tracking.StateComplete || job.Reason != jobrecord.ReasonResultNotStored {
 			t.Errorf("%s: the job is %s with the reason %q", c.cause, job.State, job.Reason)
 		}
 		contains(t, job.Error, c.cause)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -37,7 +38,7 @@ func trackingKey() schema.Key {
 			{Name: "discarded", Type: retention, Doc: "Replaces `retention` for discarded and cancelled jobs."},
 			{Name: "inactive", Type: retention, Default: 30 * 24 * time.Hour, Doc: "How long the record of a waiting job is kept after the job is due. A cancellation lasts as long, so a cancelled job that is delivered later than that runs."},
 		}},
-		{Name: "max_complete", Type: schema.Int(1, math.MaxInt32), Default: tracking.DefaultMaxComplete, Doc: "How many complete jobs are kept of each process."},
+		{Name: "max_complete", Type: schema.Int(1, math.MaxInt32), Default: recordstore.DefaultMaxComplete, Doc: "How many complete jobs are kept of each process."},
 		{Name: "on_outage", Type: schema.Enum("wait", "run"), Default: "wait", Doc: "What jobs do while the tracking store is down. With `run` they go on after 10 s, so cancelled jobs run and outcomes can be lost."},
 		{Name: "payloads", Type: schema.Bool(), Default: true, Doc: "Store job payloads."},
 		{Name: "index", List: schema.NonEmpty(), Doc: "Up to 8 fields, such as `payload.orderId` or `meta.tenantId`, by which `--where` finds jobs without a scan."},

@@ -51,9 +51,9 @@ while read -r script; do
 		cat "$(dirname "$script")"/{lib,keys}.lua "$script" | check "$script" KEYS ARGV cjson || failed=1
 		;;
 	transport/redis/*) cat "$(dirname "$script")/lib.lua" "$script" | check "$script" KEYS ARGV cjson || failed=1 ;;
-	tracking/*) is_included "$script" || expand "$script" | check "$script" KEYS ARGV || failed=1 ;;
+	internal/recordstore/*) is_included "$script" || expand "$script" | check "$script" KEYS ARGV || failed=1 ;;
 	*/frame.lua | */redisacl/*) check "$script" KEYS ARGV <"$script" || failed=1 ;;
 	*) is_included "$script" || expand "$script" | check "$script" key now set write declared lacksKeys shared || failed=1 ;;
 	esac
-done < <(find internal tracking transport -name '*.lua' | sort)
+done < <(find internal transport -name '*.lua' | sort)
 exit $failed

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -103,7 +104,7 @@ func TestEmptyingKeepsTheCleanupThatItReleases(t *testing.T) {
 		}
 		s.work()
 		s.after(soon, model.Failed, "clean0 clean1 clean2 clean3 clean4 clean5 clean6 clean7 clean8 clean9")
-		if step := s.step("work1499"); step.Reason != tracking.ReasonEmptied {
+		if step := s.step("work1499"); step.Reason != jobrecord.ReasonEmptied {
 			t.Errorf("got %+v", step)
 		}
 	})

@@ -9,8 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 // keyCheckTimeout bounds how long a slow tracking store delays the reply to a change.
@@ -58,7 +58,7 @@ func (b *Breakers) patternsOf(p *config.Process) []string {
 
 // hasRecords reports whether tracking knows a job of a type in a process.
 func (b *Breakers) hasRecords(ctx context.Context, p *config.Process, jobType string) bool {
-	tracker, tracked := host.Lookup[*tracking.Tracker](b.service)
+	tracker, tracked := host.Lookup[*track.Tracker](b.service)
 	if !tracked || jobType == "" {
 		return false
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -27,7 +27,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	}
 	a := host.FollowConfig(s, "inserts", hasTables, func(ctx context.Context, needed bool) error {
 		if needed {
-			tracker, _ := host.Lookup[*tracking.Tracker](s)
+			tracker, _ := host.Lookup[*track.Tracker](s)
 			f := &follower{service: s, tracker: tracker, retries: newRetries(s.Logger())}
 			f.run(ctx)
 		}
@@ -40,7 +40,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 // follower is owned by the goroutine of run.
 type follower struct {
 	service *host.Service
-	tracker *tracking.Tracker // nil without tracking
+	tracker *track.Tracker // nil without tracking
 	retries *retries
 }
 

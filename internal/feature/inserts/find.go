@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -16,7 +16,7 @@ const findTimeout = 3 * time.Second
 // ReviewJobs does now what a host would do later for the inserted jobs with some ids, of one process or of all.
 // So they have their records even if no host runs. It reports whether there was such a job. An error leaves
 // the job to the hosts.
-func ReviewJobs(ctx context.Context, s *host.Service, tracker *tracking.Tracker, only string, ids ...string) (found bool) {
+func ReviewJobs(ctx context.Context, s *host.Service, tracker *track.Tracker, only string, ids ...string) (found bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	for _, process := range s.Config().Processes {
@@ -40,7 +40,7 @@ func ReviewJobs(ctx context.Context, s *host.Service, tracker *tracking.Tracker,
 const reviewAllTimeout = time.Minute
 
 // ReviewAll is ReviewJobs for every inserted job, so that a filter finds them.
-func ReviewAll(ctx context.Context, s *host.Service, tracker *tracking.Tracker, only string) {
+func ReviewAll(ctx context.Context, s *host.Service, tracker *track.Tracker, only string) {
 	ctx, cancel := context.WithTimeout(ctx, reviewAllTimeout)
 	defer cancel()
 	for _, process := range s.Config().Processes {
@@ -54,7 +54,7 @@ func ReviewAll(ctx context.Context, s *host.Service, tracker *tracking.Tracker, 
 	}
 }
 
-func reviewUntilFound(ctx context.Context, s *host.Service, tracker *tracking.Tracker, process *config.Process, selection transport.Selection) (found bool) {
+func reviewUntilFound(ctx context.Context, s *host.Service, tracker *track.Tracker, process *config.Process, selection transport.Selection) (found bool) {
 	for hasMore := true; hasMore && !found; {
 		hasMore = false
 		err := s.InserterOf(process).Review(ctx, selection, func(batch transport.Review) error {

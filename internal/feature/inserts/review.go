@@ -8,16 +8,16 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // review is one batch of a process's inserted jobs.
 type review struct {
 	service *host.Service
-	tracker *tracking.Tracker // nil without tracking
+	tracker *track.Tracker // nil without tracking
 	process *config.Process
 	batch   transport.Review
 	held    bool

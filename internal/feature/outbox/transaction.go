@@ -10,9 +10,9 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/copublish"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -55,7 +55,7 @@ func publisherIn(ctx context.Context, s *host.Service, tx database.Tx, name stri
 		return nil, err
 	}
 	var extensions []core.Extension
-	tracker, tracked := host.Lookup[*tracking.Tracker](s)
+	tracker, tracked := host.Lookup[*track.Tracker](s)
 	if tracked {
 		if err := s.VerifyProducer(ctx); err != nil {
 			return nil, err

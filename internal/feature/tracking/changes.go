@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 // moveWait is how long a move waits through an outage to update the records of a batch.
 const moveWait = 10 * time.Second
 
 type changes struct {
-	tracker *tracking.Tracker
+	tracker *track.Tracker
 }
 
 func (c changes) answer(kind host.ChangeKind) host.Answer {

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -27,7 +27,7 @@ func diagnoseIndexes(ctx context.Context, s *host.Service, c *host.Checkup) {
 }
 
 // diagnoseRetention warns however few records there are yet. tracker is nil for a store inside another program.
-func diagnoseRetention(ctx context.Context, tracker *tracking.Tracker, c *host.Checkup) {
+func diagnoseRetention(ctx context.Context, tracker *track.Tracker, c *host.Checkup) {
 	if tracker == nil {
 		return
 	}

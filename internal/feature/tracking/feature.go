@@ -10,7 +10,10 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/recordstore"
+	"github.com/goconsumer/consumer/internal/recordstore/redisstore"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -23,7 +26,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	if cfg == nil {
 		return a, nil
 	}
-	var tracker *tracking.Tracker
+	var tracker *track.Tracker
 	a.Diagnose = func(ctx context.Context, c *host.Checkup) {
 		s.DiagnoseStore(ctx, c, host.StoreCheck{
 			Name: "tracking", Config: startup, Transport: cfg.Transport, Check: tracker.Check,
@@ -42,13 +45,13 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	options := cfg.Options
 	options.Logger = cmp.Or(options.Logger, s.Logger())
 	program := &trackerHost{service: s, worked: map[string]bool{}}
-	tracker = tracking.New(store, options).WithHost(program)
+	tracker = track.New(store, options).WithHost(program)
 	a.Value = tracker
 	a.Changes = changes{tracker: tracker}.answer
 	a.Verify = tracker.Check
 	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.participant())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
-	unfinished := &trimmer{service: s, tracker: tracker, limit: cmp.Or(max(options.MaxComplete, 0), tracking.DefaultMaxComplete)}
+	unfinished := &trimmer{service: s, tracker: tracker, limit: cmp.Or(max(options.MaxComplete, 0), recordstore.DefaultMaxComplete)}
 	a.Extend = func(p *config.Process) core.Extension {
 		x := program.viewFor(tracker, p).Extension(p.Name)
 		record := x.Publish
@@ -83,12 +86,12 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 		return tracking.NewPostgresStore(database), keepOpen, nil
 	}
 	client, release := state.RedisClientOf(server.(state.RedisDriver))
-	return tracking.NewRedisStore(client, cfg.Prefix), release, nil
+	return redisstore.New(client, cfg.Prefix), release, nil
 }
 
 // IsOn reports whether a program keeps its records on a transport, with the default prefix.
 func IsOn(s *host.Service, transport string) bool {
-	tracker, isTracked := host.Lookup[*tracking.Tracker](s)
+	tracker, isTracked := host.Lookup[*track.Tracker](s)
 	store, closeStore, err := openStore(s, &config.Tracking{Transport: transport, Prefix: config.DefaultTrackingPrefix})
 	if err != nil {
 		return false
@@ -97,7 +100,7 @@ func IsOn(s *host.Service, transport string) bool {
 	return isTracked && tracker.Uses(store)
 }
 
-func metrics(tracker *tracking.Tracker) []host.Metric {
+func metrics(tracker *track.Tracker) []host.Metric {
 	up := host.Metric{Name: "consumer_tracking_up", Help: "Whether the latest calls to the tracking store succeeded in time."}
 	dropped := host.Metric{Name: "consumer_tracking_dropped_total", Help: "Tracking updates dropped because the write buffer or the store was full.", IsCounter: true}
 	return []host.Metric{up.IsTrue(tracker.Healthy()), dropped.Is(float64(tracker.Dropped()))}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 const (
@@ -93,7 +93,7 @@ func (h *trackerHost) hasWorker(process string) bool {
 }
 
 // viewFor returns the tracker of an engine or a publisher. Those keep their address while a reload changes the config.
-func (h *trackerHost) viewFor(tracker *tracking.Tracker, process *config.Process) *tracking.Tracker {
+func (h *trackerHost) viewFor(tracker *track.Tracker, process *config.Process) *track.Tracker {
 	return tracker.WithHost(pinnedHost{trackerHost: h, place: h.placeOf(process)})
 }
 

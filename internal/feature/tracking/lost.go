@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
@@ -26,7 +27,7 @@ const (
 // readyRecords hands the records that stay ready to the reconciler, and ends those whose jobs are gone.
 type readyRecords struct {
 	service *host.Service
-	tracker *tracking.Tracker
+	tracker *track.Tracker
 }
 
 func (r readyRecords) participant() reconcile.Participant {
@@ -53,7 +54,7 @@ func (r readyRecords) processes(ctx context.Context) (names []string) {
 func (r readyRecords) overdue(ctx context.Context, process string, before time.Time, limit int) (jobs []reconcile.Job) {
 	query := tracking.Query{Process: process, State: tracking.StateInactive, Ascending: true, MaxBytes: maxPageBytes}
 	for limit > 0 {
-		query.Limit = min(limit, tracking.MaxPageSize)
+		query.Limit = min(limit, track.MaxPageSize)
 		page, err := r.tracker.List(ctx, query)
 		for _, record := range page.Jobs {
 			job := jobOf(record)
@@ -74,7 +75,7 @@ func (r readyRecords) overdue(ctx context.Context, process string, before time.T
 func jobOf(record tracking.Job) reconcile.Job {
 	return reconcile.Job{
 		ID:      record.ID,
-		Address: new(address.Parse(record.Address())),
+		Address: new(address.Parse(record.Address)),
 		Due:     slices.MaxFunc([]time.Time{record.UpdatedAt, record.RunAt}, time.Time.Compare),
 		Value:   tracking.Job{ID: record.ID, Seq: record.Seq, Process: record.Process, UpdatedAt: record.UpdatedAt},
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -21,7 +22,7 @@ const (
 // the publishers know such records. A queue's real backlog keeps its own.
 type trimmer struct {
 	service *host.Service
-	tracker *tracking.Tracker
+	tracker *track.Tracker
 	limit   int // max_complete
 
 	// running is held by the one trim under way.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
@@ -42,7 +43,7 @@ type workerReport struct {
 
 // WorkersFeature follows Feature. It is on wherever there is a state store.
 func WorkersFeature(s *host.Service) (host.Attachment, error) {
-	tracker, isTracked := host.Lookup[*tracking.Tracker](s)
+	tracker, isTracked := host.Lookup[*track.Tracker](s)
 	loadedAt := func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }
 	a := host.FollowConfig(s, "tracking workers", loadedAt, func(ctx context.Context, _ time.Time) error {
 		reportWorkers(ctx, s, tracker)
@@ -69,7 +70,7 @@ func sharedState(s *host.Service) *state.Store {
 }
 
 // reportWorkers runs until ctx ends. tracker is nil without tracking.
-func reportWorkers(ctx context.Context, s *host.Service, tracker *tracking.Tracker) {
+func reportWorkers(ctx context.Context, s *host.Service, tracker *track.Tracker) {
 	store := sharedState(s)
 	if store == nil {
 		return
@@ -95,7 +96,7 @@ func reportWorkers(ctx context.Context, s *host.Service, tracker *tracking.Track
 // workerCheck finds the processes whose workers would not see a cancellation.
 type workerCheck struct {
 	service *host.Service
-	tracker *tracking.Tracker
+	tracker *track.Tracker
 	// passedAt has the time of each process's latest good result.
 	passedAt sync.Map
 }

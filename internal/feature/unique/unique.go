@@ -11,15 +11,15 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 // Feature implements unique jobs. List it after tracking.
 func Feature(s *host.Service) (host.Attachment, error) {
-	_, tracked := host.Lookup[*tracking.Tracker](s)
+	_, tracked := host.Lookup[*track.Tracker](s)
 	var warn sync.Once
 	w := newWatcher(s)
 	reconcile.Join(s, w.participant())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
@@ -95,7 +96,7 @@ func addPassedOver(w *snapshot.Waiting, backlogs []core.KeyBacklog) {
 // allowedByRecords returns how many postponed jobs the tracking records leave room for. Such a job is
 // recorded as due, and the broker holds it as delayed.
 func allowedByRecords(ctx context.Context, s *host.Service, process string, stats *core.QueueStats, counts host.DelayedCounts) int64 {
-	tracker, tracked := host.Lookup[*tracking.Tracker](s)
+	tracker, tracked := host.Lookup[*track.Tracker](s)
 	if !tracked || !tracker.Healthy() {
 		return math.MaxInt64
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -100,7 +101,7 @@ func TestPostponedJobsKeepTheirAgeAndCount(t *testing.T) {
 		if waited := time.Duration(l.longestWait.Load()); waited < 43*time.Second {
 			t.Errorf("the latest job has waited %s", waited)
 		}
-		if tracker, ok := host.Lookup[*tracking.Tracker](l.client); ok {
+		if tracker, ok := host.Lookup[*track.Tracker](l.client); ok {
 			counts, err := tracker.Counts(t.Context(), "p", "")
 			if err != nil || counts[tracking.StateDelayed] != 50 {
 				t.Errorf("the records are %v, %v", counts, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 func (w *Workflows) answerChange(kind host.ChangeKind) host.Answer {
@@ -137,7 +137,7 @@ func (e *emptying) fail(ctx context.Context, c *host.Change) error {
 		}
 		delete(next.Released, c.Process)
 	}
-	events := droppedEvents(c, tracking.ReasonEmptied, "its queue was emptied")
+	events := droppedEvents(c, jobrecord.ReasonEmptied, "its queue was emptied")
 	err := e.recordWith(ctx, c.Process, events, func(first model.Effects) { e.driveWith(ctx, first, hold) })
 	if err != nil {
 		return fmt.Errorf("fail workflow steps: %w", err)

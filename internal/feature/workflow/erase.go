@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -44,7 +45,7 @@ func (w *Workflows) EraseMatching(ctx context.Context, e *host.Erasure, state mo
 	if err != nil || unchecked == 0 {
 		return err
 	}
-	return host.Errorf(tracking.ErrUnchecked, "%d of the workflows cannot be compared with the filter, because the jobs of their finished steps are not stored", unchecked)
+	return host.Errorf(track.ErrUnchecked, "%d of the workflows cannot be compared with the filter, because the jobs of their finished steps are not stored", unchecked)
 }
 
 func (w *Workflows) cancelAndErase(ctx context.Context, e *host.Erasure, ids []string) error {

@@ -15,13 +15,13 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/feature/workflow/redisstore"
 	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 // closeWait is how long Close waits for publishes. Other hosts repeat the rest.
@@ -30,9 +30,9 @@ const closeWait = time.Second
 // Workflows has the operations on the workflows of one Service.
 type Workflows struct {
 	service *host.Service
-	tracker *tracking.Tracker // nil if tracking is off
-	changed chan struct{}     // wakes an idle poller
-	inUse   atomic.Bool       // A workflow may be stored, so the poller needs no waking.
+	tracker *track.Tracker // nil if tracking is off
+	changed chan struct{}  // wakes an idle poller
+	inUse   atomic.Bool    // A workflow may be stored, so the poller needs no waking.
 	metrics metrics
 	// confirmed has the published steps that the store has not been told of.
 	confirmed *writer.Queue[publishedSteps]
@@ -74,7 +74,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	w.earlyReports = s.Writer().Stream(writer.Policy{Delay: earlyWait}, w.reportEarly)
 	w.watched.Store(new([]string))
 	w.reconciler = reconcile.Join(s, w.participant())
-	w.tracker, _ = host.Lookup[*tracking.Tracker](s)
+	w.tracker, _ = host.Lookup[*track.Tracker](s)
 	marking, hasIdempotency := host.Lookup[*idempotency.Marking](s)
 	if hasIdempotency {
 		marking.Delegate(isStep)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/tracking"
@@ -33,7 +34,7 @@ func (w *Workflows) listWhere(ctx context.Context, q model.Query) (model.Page, e
 		switch {
 		case meets:
 			found = append(found, status)
-		case errors.Is(err, tracking.ErrUnchecked):
+		case errors.Is(err, track.ErrUnchecked):
 			page.Unchecked++
 		case err != nil && !errors.Is(err, tracking.ErrNotFound):
 			return model.Page{}, err
@@ -65,15 +66,15 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 		}
 		return !meets
 	})
-	for ids := range slices.Chunk(dropped, tracking.MaxSelectedIDs) {
+	for ids := range slices.Chunk(dropped, track.MaxSelectedIDs) {
 		if meets || err != nil || w.tracker == nil {
 			break
 		}
-		err = w.tracker.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]tracking.Ref) error {
+		err = w.tracker.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]track.Ref) error {
 			meets = true
 			return nil
 		}, func(reason error) {
-			isUnknown := errors.Is(reason, tracking.ErrNotFound) || errors.Is(reason, tracking.ErrUnchecked)
+			isUnknown := errors.Is(reason, tracking.ErrNotFound) || errors.Is(reason, track.ErrUnchecked)
 			hasCompared = hasCompared || !isUnknown
 			lacksRecord = lacksRecord || isUnknown
 		})
@@ -81,7 +82,7 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 	mayGoOn := h.State == model.Running && lacksOrdinaryJob && (lacksRecord || w.tracker == nil)
 	mayKeepData := !hasCompared && hasResults && len(dropped) > 0
 	if err == nil && !meets && (mayGoOn || mayKeepData) {
-		return false, tracking.ErrUnchecked
+		return false, track.ErrUnchecked
 	}
 	return meets, err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/processes"
@@ -221,7 +222,7 @@ func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget
 	query.TypePattern = s.query.Type
 	query.Text = s.query.Text
 	query.Where = s.query.Where
-	query.Limit = tracking.MaxPageSize
+	query.Limit = track.MaxPageSize
 	query.MaxBytes = failingPageBytes
 	for {
 		page, err := s.jobs.List(ctx, query)

@@ -15,6 +15,8 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/recordstore"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
@@ -69,7 +71,7 @@ func (s *site) startImporter() (first *atomic.Int64, kill func()) {
 }
 
 func (s *site) recordsUnless(isDown *atomic.Bool) tracking.Store {
-	return tracking.Intercept(s.Records, func(_ context.Context, call func() error) error {
+	return recordstore.Intercept(s.Records, func(_ context.Context, call func() error) error {
 		if isDown.Load() {
 			return core.ErrUnavailable
 		}
@@ -203,7 +205,7 @@ func TestLostRecordFollowsAJobThatTurnsUp(t *testing.T) {
 		s.broker.Push("q", body)
 		sim.Advance(time.Second)
 		found, _ := s.jobs.Get(t.Context(), "j")
-		if lost.Reason != tracking.ReasonLost || found.State != tracking.StateFailed {
+		if lost.Reason != jobrecord.ReasonLost || found.State != tracking.StateFailed {
 			t.Errorf("the record was %+v, and then %+v", lost, found)
 		}
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -67,9 +68,9 @@ type bulk struct {
 	opts     tracking.ActionOptions
 	report   tracking.ActionReport
 	selected int
-	dead     []tracking.Ref // collected for one pass over the dead letters
+	dead     []track.Ref // collected for one pass over the dead letters
 	// pending has the other jobs that are selected and not changed yet.
-	pending []tracking.Ref
+	pending []track.Ref
 	erasure *erasure
 	// search is set for a removal by content.
 	search *contentSearch
@@ -80,7 +81,7 @@ type bulk struct {
 // Apply retries, cancels or removes the selected jobs, oldest first. If ctx ends, it finishes its
 // current batch and returns the context's error. A job that refuses the action does not stop it.
 func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, opts tracking.ActionOptions) (tracking.ActionReport, error) {
-	q, err := s.Query()
+	q, err := track.QueryOf(s)
 	err = cmp.Or(err, checkActionLimit(opts.Limit))
 	if err != nil {
 		return tracking.ActionReport{}, err
@@ -154,7 +155,7 @@ func (b *bulk) countEach(ctx context.Context, s tracking.Selection) error {
 	if b.report.States == nil {
 		b.report.States = map[tracking.State]int{}
 	}
-	return b.each(ctx, s, func(refs []tracking.Ref) error {
+	return b.each(ctx, s, func(refs []track.Ref) error {
 		for _, ref := range refs {
 			b.report.States[ref.State]++
 		}
@@ -167,8 +168,8 @@ func (b *bulk) countEach(ctx context.Context, s tracking.Selection) error {
 func (b *bulk) room() int { return max(cmp.Or(b.opts.Limit, math.MaxInt)-b.selected, 0) }
 
 // each visits the selected jobs up to the limit.
-func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]tracking.Ref) error) (err error) {
-	limited := func(refs []tracking.Ref) error {
+func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]track.Ref) error) (err error) {
+	limited := func(refs []track.Ref) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -193,8 +194,8 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
 	b.withdrawn = newLibraryJobs(b.service, b.Tracker)
 	defer b.withdrawn.eraseStale(ctx)
-	err := b.each(ctx, s, func(refs []tracking.Ref) error {
-		var blocking []tracking.Ref
+	err := b.each(ctx, s, func(refs []track.Ref) error {
+		var blocking []track.Ref
 		for _, ref := range refs {
 			switch {
 			case ref.State == tracking.StateDead:
@@ -234,7 +235,7 @@ func (b *bulk) changePending(ctx context.Context) error {
 }
 
 // change acts on the records of one batch, even if ctx ends meanwhile.
-func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
+func (b *bulk) change(ctx context.Context, refs []track.Ref) (err error) {
 	if len(refs) == 0 {
 		return nil
 	}
@@ -247,7 +248,7 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 	switch b.action {
 	case ActionRetry:
 		var brokerErr error
-		errs, err = b.RepublishAll(ctx, refs, func(ctx context.Context, batch []tracking.Replacement) []error {
+		errs, err = b.RepublishAll(ctx, refs, func(ctx context.Context, batch []track.Replacement) []error {
 			errs, stepErr := b.publishAll(ctx, host.Retry, batch, 0)
 			if isBrokerError(stepErr) {
 				brokerErr = stepErr
@@ -269,7 +270,7 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 	return b.tally(refs, errs, err)
 }
 
-func (b *bulk) noteWithdrawn(ctx context.Context, refs []tracking.Ref, errs []error) {
+func (b *bulk) noteWithdrawn(ctx context.Context, refs []track.Ref, errs []error) {
 	for i, ref := range refs {
 		if errs[i] == nil && !ref.State.Finished() {
 			b.withdrawn.add(ref)
@@ -281,7 +282,7 @@ func (b *bulk) noteWithdrawn(ctx context.Context, refs []tracking.Ref, errs []er
 }
 
 // tally adds the result of each job to the report. It returns err, which is the error of the whole batch.
-func (b *bulk) tally(refs []tracking.Ref, errs []error, err error) error {
+func (b *bulk) tally(refs []track.Ref, errs []error, err error) error {
 	for i, err := range errs {
 		switch {
 		case err == nil && b.search != nil:
@@ -312,7 +313,7 @@ const maxDetailBytes = 512
 
 func (b *bulk) skip(reason error) {
 	// A removal must not pass for complete while it may have left some of the jobs that it was meant for.
-	if b.action == ActionRemove && errors.Is(reason, tracking.ErrUnchecked) {
+	if b.action == ActionRemove && errors.Is(reason, track.ErrUnchecked) {
 		b.fail(1, fmt.Errorf("%w: select it by its id or another field, or narrow the filter by process or type", reason))
 		return
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 func (b *bulk) changeDead(ctx context.Context) error {
 	refs := b.dead
 	b.dead = nil
-	slices.SortFunc(refs, func(x, y tracking.Ref) int { return cmp.Or(cmp.Compare(x.Process, y.Process), cmp.Compare(x.ID, y.ID)) })
+	slices.SortFunc(refs, func(x, y track.Ref) int { return cmp.Or(cmp.Compare(x.Process, y.Process), cmp.Compare(x.ID, y.ID)) })
 	for len(refs) > 0 {
 		n := 1
 		for n < len(refs) && refs[n].Process == refs[0].Process {
@@ -45,7 +45,7 @@ func (b *bulk) changeDead(ctx context.Context) error {
 
 // changeLetters replays or purges the dead letters of jobs of one process. It returns the jobs
 // that have none.
-func (b *bulk) changeLetters(ctx context.Context, refs []tracking.Ref) ([]tracking.Ref, error) {
+func (b *bulk) changeLetters(ctx context.Context, refs []track.Ref) ([]track.Ref, error) {
 	pass := b.purgeLetters
 	if b.action == ActionRetry {
 		pass = b.replayLetters
@@ -96,7 +96,7 @@ func (b *bulk) purgeLetters(ctx context.Context, letters *DeadLetters, wanted *w
 	defer stop()
 	var storeErr error
 	_, err := letters.purgeRecorded(purge, wanted.filter(), deadletter.PurgeOptions{Purged: func(entries []*deadletter.Entry) {
-		refs := make([]tracking.Ref, len(entries))
+		refs := make([]track.Ref, len(entries))
 		for i, e := range entries {
 			refs[i] = wanted.refs[wanted.position(e)]
 		}
@@ -111,7 +111,7 @@ func (b *bulk) purgeLetters(ctx context.Context, letters *DeadLetters, wanted *w
 
 // wantedLetters matches the first dead letter of each job.
 type wantedLetters struct {
-	refs  []tracking.Ref // sorted by id
+	refs  []track.Ref // sorted by id
 	found []bool
 }
 
@@ -129,7 +129,7 @@ func (w *wantedLetters) position(e *deadletter.Entry) int {
 	if job == nil {
 		return -1
 	}
-	i, _ := slices.BinarySearchFunc(w.refs, job.ID, func(r tracking.Ref, id string) int { return strings.Compare(r.ID, id) })
+	i, _ := slices.BinarySearchFunc(w.refs, job.ID, func(r track.Ref, id string) int { return strings.Compare(r.ID, id) })
 	for ; i < len(w.refs) && w.refs[i].ID == job.ID; i++ {
 		if w.refs[i].Describes(job) {
 			return i
@@ -147,7 +147,7 @@ func (w *wantedLetters) Match(e *deadletter.Entry) bool {
 	return true
 }
 
-func (w *wantedLetters) missing() (refs []tracking.Ref) {
+func (w *wantedLetters) missing() (refs []track.Ref) {
 	for i, ref := range w.refs {
 		if !w.found[i] {
 			refs = append(refs, ref)

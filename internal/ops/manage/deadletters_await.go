@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
@@ -31,15 +32,15 @@ func (d *DeadLetters) awaitNamed(ctx context.Context, filter deadletter.Filter) 
 	if filter.ID != "" {
 		ids = []string{filter.ID}
 	}
-	tracker, tracked := host.Lookup[*tracking.Tracker](d.service)
+	tracker, tracked := host.Lookup[*track.Tracker](d.service)
 	if len(ids) == 0 || !tracked || !tracker.Healthy() {
 		return nil
 	}
 	lookup, cancel := context.WithTimeout(ctx, ops.CountTimeout)
 	defer cancel()
-	var dead []tracking.Ref
+	var dead []track.Ref
 	selection := tracking.Selection{Process: d.Process.Name, IDs: ids}
-	_ = tracker.Select(lookup, selection, []tracking.State{tracking.StateDead}, func(refs []tracking.Ref) error {
+	_ = tracker.Select(lookup, selection, []tracking.State{tracking.StateDead}, func(refs []track.Ref) error {
 		dead = append(dead, refs...)
 		return nil
 	}, nil)
@@ -47,9 +48,9 @@ func (d *DeadLetters) awaitNamed(ctx context.Context, filter deadletter.Filter) 
 }
 
 // awaitLetters returns when each of the dead jobs has its letter, or cannot be expected to get one any more.
-func (d *DeadLetters) awaitLetters(ctx context.Context, dead []tracking.Ref) error {
+func (d *DeadLetters) awaitLetters(ctx context.Context, dead []track.Ref) error {
 	missing := endedWithin(dead, slowSettlement, time.Now())
-	slices.SortFunc(missing, func(a, b tracking.Ref) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(missing, func(a, b track.Ref) int { return strings.Compare(a.ID, b.ID) })
 	pause := backoff.Policy{First: 50 * time.Millisecond, Limit: time.Second}
 	for round, patience := 1, slowSettlement; len(missing) > 0; round++ {
 		begin := time.Now()
@@ -74,7 +75,7 @@ func (d *DeadLetters) awaitLetters(ctx context.Context, dead []tracking.Ref) err
 }
 
 // endedWithin allows for a worker whose clock is ahead.
-func endedWithin(refs []tracking.Ref, span time.Duration, now time.Time) (recent []tracking.Ref) {
+func endedWithin(refs []track.Ref, span time.Duration, now time.Time) (recent []track.Ref) {
 	for _, ref := range refs {
 		if now.Sub(ref.FinishedAt).Abs() < span {
 			recent = append(recent, ref)

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -17,7 +18,7 @@ import (
 type emptying struct {
 	service *host.Service
 	process *config.Process
-	tracker *tracking.Tracker // nil if tracking is off
+	tracker *track.Tracker // nil if tracking is off
 	path    *host.Path
 	opts    tracking.ActionOptions
 	report  tracking.ActionReport

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -48,7 +49,7 @@ func (e *erasure) recordedChange(place host.Place, process string) host.Change {
 
 // remove erases tracked jobs, apart from their dead letters. The records go last, because a repeat finds
 // the jobs by them. It returns one error per job, and the error of a store or broker.
-func (e *erasure) remove(ctx context.Context, tracker *tracking.Tracker, refs []tracking.Ref) ([]error, error) {
+func (e *erasure) remove(ctx context.Context, tracker *track.Tracker, refs []track.Ref) ([]error, error) {
 	failAll := func(err error) ([]error, error) { return slices.Repeat([]error{err}, len(refs)), err }
 	removal, err := tracker.BeginRemoval(ctx, refs)
 	if err == nil {
@@ -134,7 +135,7 @@ func (s sweep) untilDropped(ctx context.Context) (held bool, err error) {
 
 // eraseTraces lets the features delete what they have for some records. Only the jobs that have started are read in
 // full. That includes those that have succeeded, because a worker may have crashed before it had cleaned up.
-func (e *erasure) eraseTraces(ctx context.Context, removal *tracking.Removal, refs []tracking.Ref) error {
+func (e *erasure) eraseTraces(ctx context.Context, removal *track.Removal, refs []track.Ref) error {
 	byProcess := map[string][]*host.ChangedJob{}
 	for _, ref := range refs {
 		byProcess[ref.Process] = append(byProcess[ref.Process], &host.ChangedJob{Old: &core.Job{ID: ref.ID}})

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -17,7 +17,7 @@ func (e *erasure) noteHeld(process string) {
 	e.NoteKept("a worker of %s still holds a message, which stays until its handler returns or another worker takes over", process)
 }
 
-func (e *erasure) noteRemoved(ref tracking.Ref) {
+func (e *erasure) noteRemoved(ref track.Ref) {
 	e.processes[ref.Process] = true
 	process := e.service.Config().Process(ref.Process)
 	if process != nil && process.CancelNotices && !ref.State.Finished() {

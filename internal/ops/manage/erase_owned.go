@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -51,7 +52,7 @@ func (e *erasure) eraseOwnedRecords(ctx context.Context, owned host.OwnedJobs) e
 	if untracked != nil {
 		return nil
 	}
-	for ids := range slices.Chunk(slices.Sorted(maps.Keys(owned.IDs)), tracking.MaxSelectedIDs) {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(owned.IDs)), track.MaxSelectedIDs) {
 		// A step that has changed its process has a record in each, and its id alone selects neither.
 		for _, process := range append(slices.Sorted(maps.Keys(owned.MayWait)), "") {
 			b := &bulk{Jobs: jobs, action: ActionRemove, erasure: e}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -34,7 +35,7 @@ func (c *contentSearch) removeNotices(ctx context.Context) error {
 		inPayload = append(inPayload, "payload."+condition.String())
 	}
 	notices := tracking.Selection{Process: c.selection.Process, Type: jobmeta.NoticeType, Where: strings.Join(inPayload, " ")}
-	return c.bulk.Select(ctx, notices, tracking.States(), func(refs []tracking.Ref) error {
+	return c.bulk.Select(ctx, notices, tracking.States(), func(refs []track.Ref) error {
 		var handled []string
 		for _, ref := range refs {
 			if ref.State.Finished() {
@@ -53,13 +54,13 @@ func (c *contentSearch) removeNotices(ctx context.Context) error {
 // uncheckedJob is the error with which a tracker skips a record that it cannot compare.
 type uncheckedJob interface {
 	error
-	Ref() tracking.Ref
+	Ref() track.Ref
 }
 
 // selectRecords is Tracker.Select that compares the message or dead letter of a job whose record lacks the payload.
-func (c *contentSearch) selectRecords(ctx context.Context, s tracking.Selection, visit func([]tracking.Ref) error) error {
-	choose := func(refs []tracking.Ref) error {
-		refs = slices.DeleteFunc(refs, func(ref tracking.Ref) bool { return c.owned[ref.ID] })
+func (c *contentSearch) selectRecords(ctx context.Context, s tracking.Selection, visit func([]track.Ref) error) error {
+	choose := func(refs []track.Ref) error {
+		refs = slices.DeleteFunc(refs, func(ref track.Ref) bool { return c.owned[ref.ID] })
 		for _, ref := range refs[:min(len(refs), c.bulk.room())] {
 			// The removal may skip a job, so only a dry run counts it at once.
 			key := c.keyOf(ref.Process, ref.ID)
@@ -105,7 +106,7 @@ func (c *contentSearch) noteIncomparable(job uncheckedJob) {
 }
 
 // compareUnchecked passes the collected jobs that match to choose.
-func (c *contentSearch) compareUnchecked(ctx context.Context, choose func([]tracking.Ref) error) error {
+func (c *contentSearch) compareUnchecked(ctx context.Context, choose func([]track.Ref) error) error {
 	type place struct {
 		process string
 		isDead  bool
@@ -130,7 +131,7 @@ func (c *contentSearch) compareUnchecked(ctx context.Context, choose func([]trac
 }
 
 // compareAt reads the queues or the dead letters of a process, and returns those of the jobs that match.
-func (c *contentSearch) compareAt(ctx context.Context, process string, isDead bool, unseen map[string][]uncheckedJob) (matches []tracking.Ref) {
+func (c *contentSearch) compareAt(ctx context.Context, process string, isDead bool, unseen map[string][]uncheckedJob) (matches []track.Ref) {
 	compare := func(job *core.Job) {
 		sameID := unseen[job.ID]
 		i := slices.IndexFunc(sameID, func(u uncheckedJob) bool { return u.Ref().Describes(job) })

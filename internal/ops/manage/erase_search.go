@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/glob"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking"
@@ -75,7 +76,7 @@ func (c *contentSearch) run(ctx context.Context) error {
 
 // appliesToMessages is false if the selection asks for something that only a record has.
 func (c *contentSearch) appliesToMessages() bool {
-	q, _ := c.selection.Query()
+	q, _ := track.QueryOf(c.selection)
 	return c.selection.IDs == nil && q == tracking.Query{Process: q.Process, Type: q.Type, TypePattern: q.TypePattern, Where: q.Where, Limit: q.Limit}
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 func TestErasureCountsAJobThatDiesMeanwhileOnce(t *testing.T) {
@@ -26,7 +26,7 @@ func TestErasureCountsAJobThatDiesMeanwhileOnce(t *testing.T) {
 				return core.Fail(errors.New("no"))
 			}))
 			s.Start(sim.Program{Registry: registry})
-			slow := tracking.Intercept(s.Records, func(_ context.Context, call func() error) error {
+			slow := recordstore.Intercept(s.Records, func(_ context.Context, call func() error) error {
 				time.Sleep(200 * time.Millisecond)
 				return call()
 			})

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -43,8 +44,8 @@ func CheckDeadFilter(f deadletter.Filter) error {
 	}
 	ids, _ := f.Where.(deadletter.IDs)
 	switch {
-	case len(ids) > tracking.MaxSelectedIDs:
-		return host.Errorf(host.ErrInvalid, "%d ids are more than %d", len(ids), tracking.MaxSelectedIDs)
+	case len(ids) > track.MaxSelectedIDs:
+		return host.Errorf(host.ErrInvalid, "%d ids are more than %d", len(ids), track.MaxSelectedIDs)
 	case f.Cause != "" && !errtext.IsCauseID(f.Cause):
 		return host.Errorf(host.ErrInvalid, "cause %q is not the id of a group of failures, which has 12 hexadecimal digits", f.Cause)
 	case f.Limit < 0:

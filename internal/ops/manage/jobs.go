@@ -9,14 +9,16 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // Jobs adds to a Tracker the job operations that also need a broker.
 type Jobs struct {
-	*tracking.Tracker
+	*track.Tracker
 	service *host.Service
 	process string // It is empty for any.
 	// dropsCheckpoint makes a retried job start from the beginning.
@@ -25,7 +27,7 @@ type Jobs struct {
 
 // JobsOf returns the job operations. The error wraps tracking.ErrDisabled.
 func JobsOf(s *host.Service) (*Jobs, error) {
-	if jobs, ok := host.Lookup[*tracking.Tracker](s); ok {
+	if jobs, ok := host.Lookup[*track.Tracker](s); ok {
 		return &Jobs{Tracker: jobs, service: s}, nil
 	}
 	if s.Config().Tracking != nil && s.Role() == host.RoleClient {
@@ -70,7 +72,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 		return j.resume(ctx, id, 0)
 	}
 	// A broker can dead-letter a waiting job by itself, for example after a TTL.
-	if job.State == tracking.StateDead || job.State == tracking.StateInactive || job.Reason == tracking.ReasonLost {
+	if job.State == tracking.StateDead || job.State == tracking.StateInactive || job.Reason == jobrecord.ReasonLost {
 		found, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			report, err := letters.Replay(ctx, "", filter, deadletter.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
 			return report.Replayed, cmp.Or(err, report.Refusal)
@@ -80,7 +82,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 		}
 	}
 	if job.State == tracking.StateInactive {
-		return alreadyIn(job)
+		return alreadyIn(job.Job)
 	}
 	return j.replace(ctx, host.Retry, id, func(current tracking.Job, next *core.Job) (time.Duration, error) {
 		if current.State != job.State {
@@ -212,7 +214,7 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 		return err
 	}
 	job, err := j.Tracker.Resolve(ctx, id)
-	if job.State == tracking.StateDead || job.Reason == tracking.ReasonLost {
+	if job.State == tracking.StateDead || job.Reason == jobrecord.ReasonLost {
 		_, err = j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			if err := letters.awaitNamed(ctx, filter); err != nil {
 				return 0, err
@@ -223,13 +225,13 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 	if err != nil {
 		return err
 	}
-	errs, _ := e.remove(ctx, j.Tracker, []tracking.Ref{ref}) // The job has the error of a store too.
+	errs, _ := e.remove(ctx, j.Tracker, []track.Ref{ref}) // The job has the error of a store too.
 	return errs[0]
 }
 
 // withDeadLetter calls use, which returns the number of matches, with a filter for the job's dead
 // letter. It reports false if there is none, or if the dead letters cannot be read.
-func (j *Jobs) withDeadLetter(ctx context.Context, job tracking.Job, use func(*DeadLetters, deadletter.Filter) (int, error)) (bool, error) {
+func (j *Jobs) withDeadLetter(ctx context.Context, job track.Resolved, use func(*DeadLetters, deadletter.Filter) (int, error)) (bool, error) {
 	all, unreachable := allDeadLetters(ctx, j.service, job.Process)
 	for _, letters := range all {
 		n, err := use(letters, deadletter.Filter{ID: job.ID, Where: samePublish{job}, Limit: 1})
@@ -241,7 +243,7 @@ func (j *Jobs) withDeadLetter(ctx context.Context, job tracking.Job, use func(*D
 }
 
 // samePublish skips the dead letters of other jobs with the same id.
-type samePublish struct{ job tracking.Job }
+type samePublish struct{ job track.Resolved }
 
 func (s samePublish) Match(e *deadletter.Entry) bool {
 	return e.Record.Job != nil && s.job.Describes(e.Record.Job)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -36,7 +37,7 @@ func (j *Jobs) resume(ctx context.Context, id string, delay time.Duration) error
 }
 
 // resumeAll is resume for a batch.
-func (b *bulk) resumeAll(ctx context.Context, refs []tracking.Ref) error {
+func (b *bulk) resumeAll(ctx context.Context, refs []track.Ref) error {
 	if b.dropsCheckpoint || len(refs) == 0 {
 		for _, ref := range refs {
 			b.skip(b.checkResume(ref.ID, 0))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -16,7 +17,7 @@ func mayLackCheckpoint(job tracking.Job) bool {
 		return false
 	}
 	outcome := job.Attempts[len(job.Attempts)-1].Outcome
-	return outcome == "" || outcome == tracking.OutcomeLost
+	return outcome == "" || outcome == jobrecord.OutcomeLost
 }
 
 // envelopeWithMeta returns an envelope that has only the meta of a record.

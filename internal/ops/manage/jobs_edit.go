@@ -31,7 +31,7 @@ func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
 	}
 	record.Payload = bytes.TrimSpace(payload)
 	err = j.service.Change(ctx, host.Change{Kind: host.Edit, Process: record.Process}, func(path *host.Path) error {
-		return j.rewrite(ctx, path, record)
+		return j.rewrite(ctx, path, record.Job)
 	})
 	if err != nil {
 		return err

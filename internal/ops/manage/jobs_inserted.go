@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/inserts"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -24,7 +25,7 @@ func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
 }
 
 // Resolve is Tracker.Resolve.
-func (j *Jobs) Resolve(ctx context.Context, id string) (tracking.Job, error) {
+func (j *Jobs) Resolve(ctx context.Context, id string) (track.Resolved, error) {
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
 	return j.Tracker.Resolve(ctx, id)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -23,13 +24,13 @@ func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adj
 			return err
 		}
 		if !current.State.Finished() {
-			if err := j.checkWorkers(ctx, tracking.Ref{Process: current.Process, State: current.State}); err != nil {
+			if err := j.checkWorkers(ctx, track.Ref{Process: current.Process, State: current.State}); err != nil {
 				return err
 			}
-			replaced.add(tracking.Ref{ID: id, Process: current.Process})
+			replaced.add(track.Ref{ID: id, Process: current.Process})
 		}
 		var errs []error
-		errs, commitErr = j.publishAll(ctx, kind, []tracking.Replacement{{Current: current, Next: next}}, delay)
+		errs, commitErr = j.publishAll(ctx, kind, []track.Replacement{{Current: current, Next: next}}, delay)
 		return errs[0]
 	})
 	if err == nil {
@@ -40,7 +41,7 @@ func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adj
 
 // publishAll sends replacements. It returns one error for each, and that of a step. After an error of the commit alone,
 // the jobs are replaced.
-func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []tracking.Replacement, delay time.Duration) (errs []error, stepErr error) {
+func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []track.Replacement, delay time.Duration) (errs []error, stepErr error) {
 	jobs := make([]*host.ChangedJob, len(batch))
 	byProcess := map[string][]*host.ChangedJob{}
 	for i, r := range batch {
@@ -63,7 +64,7 @@ func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []tra
 	return errs, stepErr
 }
 
-func (j *Jobs) replacementOf(ctx context.Context, r tracking.Replacement, delay time.Duration) *host.ChangedJob {
+func (j *Jobs) replacementOf(ctx context.Context, r track.Replacement, delay time.Duration) *host.ChangedJob {
 	job := &host.ChangedJob{New: r.Next, Delay: delay, HasLostRun: mayLackCheckpoint(r.Current)}
 	job.Err = j.resumeInPlace(ctx, r.Current, r.Next, delay)
 	if job.Err == nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -71,7 +72,7 @@ func (r *Results) Start(ctx context.Context) (stop func()) {
 	var loop sync.WaitGroup
 	loop.Go(func() {
 		for wait.Sleep(ctx, collectInterval) {
-			for ids := range slices.Chunk(r.openIDs(), tracking.MaxSelectedIDs) {
+			for ids := range slices.Chunk(r.openIDs(), track.MaxSelectedIDs) {
 				r.collect(ctx, ids)
 			}
 		}
@@ -93,7 +94,7 @@ func (r *Results) openIDs() []string {
 // After an error the next round tries again.
 func (r *Results) collect(ctx context.Context, ids []string) {
 	unfinished := map[string]bool{}
-	err := r.jobs.Select(ctx, tracking.Selection{IDs: ids, Process: r.jobs.process}, ActionCancel.states(), func(refs []tracking.Ref) error {
+	err := r.jobs.Select(ctx, tracking.Selection{IDs: ids, Process: r.jobs.process}, ActionCancel.states(), func(refs []track.Ref) error {
 		for _, ref := range refs {
 			unfinished[ref.ID] = true
 		}

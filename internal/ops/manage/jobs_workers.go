@@ -4,11 +4,11 @@ import (
 	"context"
 
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
-	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 )
 
 // checkWorkers refuses to cancel or replace jobs whose workers would run them all the same.
-func (j *Jobs) checkWorkers(ctx context.Context, refs ...tracking.Ref) error {
+func (j *Jobs) checkWorkers(ctx context.Context, refs ...track.Ref) error {
 	for _, ref := range refs {
 		if ref.State.Finished() {
 			continue
@@ -26,5 +26,5 @@ func (j *Jobs) checkWorkersOf(ctx context.Context, id string) error {
 	if job.Process == "" {
 		return nil
 	}
-	return j.checkWorkers(ctx, tracking.Ref{Process: job.Process, State: job.State})
+	return j.checkWorkers(ctx, track.Ref{Process: job.Process, State: job.State})
 }

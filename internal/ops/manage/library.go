@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -25,14 +26,14 @@ type recordKeeper interface {
 // tracking store, so a cancellation or removal has to show at the broker.
 type libraryJobs struct {
 	service *host.Service
-	tracker *tracking.Tracker
+	tracker *track.Tracker
 	// refs has the jobs by process and id.
-	refs map[string]map[string]tracking.Ref
+	refs map[string]map[string]track.Ref
 	size int
 }
 
-func newLibraryJobs(s *host.Service, tracker *tracking.Tracker, refs ...tracking.Ref) *libraryJobs {
-	l := &libraryJobs{service: s, tracker: tracker, refs: map[string]map[string]tracking.Ref{}}
+func newLibraryJobs(s *host.Service, tracker *track.Tracker, refs ...track.Ref) *libraryJobs {
+	l := &libraryJobs{service: s, tracker: tracker, refs: map[string]map[string]track.Ref{}}
 	for _, ref := range refs {
 		l.add(ref)
 	}
@@ -40,13 +41,13 @@ func newLibraryJobs(s *host.Service, tracker *tracking.Tracker, refs ...tracking
 }
 
 // add ignores the job of any other process.
-func (l *libraryJobs) add(ref tracking.Ref) {
+func (l *libraryJobs) add(ref track.Ref) {
 	process := l.service.Config().Process(ref.Process)
 	if process == nil || process.Library == "" {
 		return
 	}
 	if l.refs[ref.Process] == nil {
-		l.refs[ref.Process] = map[string]tracking.Ref{}
+		l.refs[ref.Process] = map[string]track.Ref{}
 	}
 	l.refs[ref.Process][ref.ID] = ref
 	l.size++
@@ -138,7 +139,7 @@ func (j *Jobs) showCancellation(ctx context.Context, id string) error {
 		}
 		_, err := j.Tracker.In(process.Name).Get(ctx, id)
 		if !errors.Is(err, tracking.ErrNotFound) {
-			cancelled.add(tracking.Ref{ID: id, Process: process.Name})
+			cancelled.add(track.Ref{ID: id, Process: process.Name})
 		}
 	}
 	err := cancelled.cancelRecords(ctx)

@@ -11,8 +11,8 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -128,7 +128,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		}
 	}
 	m.cycle = m.newCycleDetector(ctx)
-	tracker, isTracked := host.Lookup[*tracking.Tracker](m.service)
+	tracker, isTracked := host.Lookup[*track.Tracker](m.service)
 	if isTracked {
 		err = tracker.Check(ctx)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
@@ -135,7 +136,7 @@ func (f *facts) areDeadLettersOfOtherTypes(ctx context.Context, record *outcome.
 	if !gone || letters == nil || time.Since(latest.At) < countLag || !f.keepsDeadLetters(record.Process) {
 		return false
 	}
-	tracker, _ := host.Lookup[*tracking.Tracker](f.service)
+	tracker, _ := host.Lookup[*track.Tracker](f.service)
 	own, err := tracker.Counts(ctx, record.Process, record.Type)
 	if err != nil || own[tracking.StateDead] > 0 {
 		return false
@@ -146,7 +147,7 @@ func (f *facts) areDeadLettersOfOtherTypes(ctx context.Context, record *outcome.
 
 // trackedState returns "" if tracking does not tell the state of a job. gone is true if it has no such job.
 func (f *facts) trackedState(ctx context.Context, process, id string) (state tracking.State, gone bool) {
-	tracker, tracked := host.Lookup[*tracking.Tracker](f.service)
+	tracker, tracked := host.Lookup[*track.Tracker](f.service)
 	if !tracked || id == "" || f.trackingStore().down != nil {
 		return "", false
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 const (
@@ -73,7 +73,7 @@ func TestRemovedDeadJobsEndBesideThoseOfAnotherType(t *testing.T) {
 		other := &core.Job{V: 1, ID: "b", Type: "other", Payload: []byte("{}"), Attempt: 1}
 		testenv.Must(s.t, errors.Join(s.operator.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
 		sim.Advance(2 * countLag)
-		tracker, _ := host.Lookup[*tracking.Tracker](s.operator)
+		tracker, _ := host.Lookup[*track.Tracker](s.operator)
 		testenv.Must(s.t, tracker.Remove(t.Context(), "a"))
 		s.expect("warning jobs_dead report", "warning jobs_dead report") // Its dead letter is still there.
 		s.broker.inspect = func(_ context.Context, _ core.Binding, stats *core.QueueStats) error {
@@ -112,7 +112,7 @@ func TestJobThatKeepsFailingStaysListedBetweenItsRetries(t *testing.T) {
 		sim.Advance(30 * time.Minute)
 		problem := s.expect("warning jobs_failing report").Problems[0]
 		s.contains(problem.Message+" "+problem.Command, "11 times so far: NameError: x consumer jobs show a")
-		tracker, _ := host.Lookup[*tracking.Tracker](s.operator)
+		tracker, _ := host.Lookup[*track.Tracker](s.operator)
 		testenv.Must(s.t, tracker.Cancel(t.Context(), "a"))
 		s.expect()
 	})

@@ -9,14 +9,16 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // lostJobs has one problem for each process with a job that the hosts' reconciler has not found.
 func lostJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
-	tracker, tracked := host.Lookup[*tracking.Tracker](f.service)
+	tracker, tracked := host.Lookup[*track.Tracker](f.service)
 	// The problem of a store that is down says that its records are out of date.
 	if !tracked || f.trackingStore().down != nil {
 		return nil, nil
@@ -32,7 +34,7 @@ func lostJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 }
 
 // missingJobs leaves out the jobs whose records have changed since the verdict.
-func missingJobs(ctx context.Context, f *facts, tracker *tracking.Tracker) (jobs []tracking.Job, _ error) {
+func missingJobs(ctx context.Context, f *facts, tracker *track.Tracker) (jobs []tracking.Job, _ error) {
 	if f.needState() != nil {
 		return recentlyLost(ctx, tracker)
 	}
@@ -57,13 +59,13 @@ func missingJobs(ctx context.Context, f *facts, tracker *tracking.Tracker) (jobs
 }
 
 // recentlyLost reads the verdicts from the newest discarded records, where no state store has them.
-func recentlyLost(ctx context.Context, tracker *tracking.Tracker) ([]tracking.Job, error) {
+func recentlyLost(ctx context.Context, tracker *track.Tracker) ([]tracking.Job, error) {
 	newest, err := tracker.List(ctx, tracking.Query{State: tracking.StateDiscarded})
 	return slices.DeleteFunc(newest.Jobs, func(job tracking.Job) bool { return !isRecentlyLost(job) }), err
 }
 
 func isRecentlyLost(job tracking.Job) bool {
-	return job.Reason == tracking.ReasonLost && time.Since(job.FinishedAt) < trackingfeature.LostShownFor
+	return job.Reason == jobrecord.ReasonLost && time.Since(job.FinishedAt) < trackingfeature.LostShownFor
 }
 
 func describeLost(job tracking.Job) Problem {

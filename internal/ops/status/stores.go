@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -92,7 +93,7 @@ func probeTracking(ctx context.Context, s *host.Service) storeHealth {
 	health.server = serverOf(s.StartupConfig(), health.transport)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	tracker, ok := host.Lookup[*tracking.Tracker](s)
+	tracker, ok := host.Lookup[*track.Tracker](s)
 	if !ok {
 		return health.judge(host.ErrEmbedded)
 	}

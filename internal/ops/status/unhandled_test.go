@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 func TestOneJobThatWaitsForAHandlerIsReportedAfterTheBacklogWarning(t *testing.T) {
@@ -27,7 +27,7 @@ func TestOneJobThatWaitsForAHandlerIsReportedAfterTheBacklogWarning(t *testing.T
 				s.contains(s.expect("warning jobs_failing report").Problems[0].Message, "for a handler")
 				sim.Advance(3 * time.Hour)
 				s.expect("warning jobs_failing report")
-				tracker, _ := host.Lookup[*tracking.Tracker](s.operator)
+				tracker, _ := host.Lookup[*track.Tracker](s.operator)
 				testenv.Must(t, tracker.Cancel(t.Context(), "a"))
 				s.expect()
 			})

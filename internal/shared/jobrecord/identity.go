@@ -101,3 +101,6 @@ func SetRevision(job *core.Job, revision int64) {
 	base := revision - int64(job.Meta.Replayed())
 	_ = job.Meta.Set(RevisionKey, strconv.AppendInt(nil, base, 10)) // a number is valid JSON
 }
+
+// ResetIdentity makes an envelope that was published before, such as an exported one, a new publish.
+func ResetIdentity(job *core.Job) { job.Meta.Delete(RevisionKey, PublishIDKey) }

@@ -41,3 +41,6 @@ const ReasonResultNotStored = "result_not_stored"
 
 // OutcomeLost is the outcome of an attempt whose worker crashed or lost the job.
 const OutcomeLost core.Outcome = "lost"
+
+// ReasonEmptied is the Reason of a job that was discarded because its queue was emptied.
+const ReasonEmptied = "emptied"

@@ -44,8 +44,8 @@ func costMutants() []mutant {
 		{"a later wait", "stored.step_at <= run.started_at"},
 	} {
 		all = append(all, mutant{
-			bug: "short path: it ignores " + guard.ignored, file: "tracking/internal/pgstore/sql/first_runs.sql",
-			pkg: "./tracking", test: "TestPostgresStore/^postgres$/ShortPathsFollowTheRules", old: guard.condition, new: "true",
+			bug: "short path: it ignores " + guard.ignored, file: "internal/recordstore/pgstore/sql/first_runs.sql",
+			pkg: "./internal/feature/tracking/track", test: "TestPostgresStore/^postgres$/ShortPathsFollowTheRules", old: guard.condition, new: "true",
 		})
 	}
 	return all

@@ -10,7 +10,7 @@ func guaranteeMutants() []mutant {
 			old: "to store) error {\n", new: "to store) error {\n\tif a.failing.Load() {\n\t\treturn nil\n\t}\n",
 		},
 		{
-			bug: "guarantees: a slow store counts as down", file: "tracking/stage.go", pkg: combination, test: "TestVirtualClock/slow", says: violation,
+			bug: "guarantees: a slow store counts as down", file: "internal/feature/tracking/track/stage.go", pkg: combination, test: "TestVirtualClock/slow", says: violation,
 			old: "!h.required && h.lookups.Outage() >= outageWait }", new: "!h.required && (h.isSlow() || h.lookups.Outage() >= outageWait) }",
 		},
 		{

@@ -26,7 +26,7 @@ func postgresMutants() []mutant {
 			old:  " AND NOT finished RETURNING", new: " RETURNING",
 		},
 		{
-			bug: "PostgreSQL: a job commits while it is rescheduled", file: "tracking/confirm.go", pkg: pkg, test: "TestAJobThatIsRescheduledAsItStartsCommitsOnce",
+			bug: "PostgreSQL: a job commits while it is rescheduled", file: "internal/feature/tracking/track/confirm.go", pkg: pkg, test: "TestAJobThatIsRescheduledAsItStartsCommitsOnce",
 			old: "if n.IsLocked(time.Now())", new: "if n.IsLocked(time.Now().Add(time.Hour))",
 		},
 		{

@@ -13,7 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
-	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 )
 
 // These limits bound the memory of validation, which may create an error for each value.
@@ -81,8 +81,8 @@ func (n *normalizer) value(name string) error {
 func (n *normalizer) container(name string, opening json.Delim) error {
 	start, empty := n.offset()-1, !n.decoder.More()
 	for i := 0; n.decoder.More(); i++ {
-		if name == "ids" && i == tracking.MaxSelectedIDs {
-			return fmt.Errorf("there are more than %d ids", tracking.MaxSelectedIDs)
+		if name == "ids" && i == track.MaxSelectedIDs {
+			return fmt.Errorf("there are more than %d ids", track.MaxSelectedIDs)
 		}
 		if name != "ids" && i == maxElements {
 			return fmt.Errorf("an array or object outside the payloads has more than %d elements", maxElements)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops/manage"
@@ -110,7 +111,7 @@ func (a *API) confineSelection(ctx context.Context, s *jobSelection) error {
 	if err != nil {
 		return err
 	}
-	if _, err := selection.Query(); err != nil {
+	if _, err := track.QueryOf(selection); err != nil {
 		return err
 	}
 	s.Process, err = oneProcess(grantOf(ctx), s.Process)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/internal/feature/audit"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/tracking"
@@ -137,7 +138,7 @@ func kueSearch(r *http.Request, jobs *manage.Jobs) (any, error) {
 		return nil, badRequest("the query parameter q is required")
 	}
 	return func(ctx context.Context, out *listWriter) error {
-		reader := jobReader{jobs: jobs, query: tracking.Query{Text: text, Limit: tracking.MaxPageSize}, toTheEnd: true} // the reply has no cursor
+		reader := jobReader{jobs: jobs, query: tracking.Query{Text: text, Limit: track.MaxPageSize}, toTheEnd: true} // the reply has no cursor
 		return reader.each(ctx, func(job tracking.Job) error { return out.add(job.Seq) })
 	}, nil
 }

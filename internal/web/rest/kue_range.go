@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -85,8 +86,8 @@ func (r kueRange) each(ctx context.Context, jobs *manage.Jobs, visit func(tracki
 	switch {
 	case err != nil || start == end:
 		return err
-	case query.Limit > tracking.MaxPageSize:
-		return badRequest("the range holds %d jobs; the limit is %d", query.Limit, tracking.MaxPageSize)
+	case query.Limit > track.MaxPageSize:
+		return badRequest("the range holds %d jobs; the limit is %d", query.Limit, track.MaxPageSize)
 	case len(r.states) > 1:
 		return r.merge(ctx, jobs, start, end, visit)
 	case len(r.states) == 1:

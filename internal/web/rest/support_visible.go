@@ -7,7 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // This file declares all that the scope support may ask and see. Any other route or query parameter is
@@ -72,7 +72,7 @@ var alwaysShown = []string{"meta.workflowId", "meta.workflowStep"}
 var reasonShape = oneOf(
 	core.ReasonFailed, core.ReasonExhausted, core.ReasonUnregistered, core.ReasonMalformed, core.ReasonCrashed, core.ReasonTooLarge,
 	jobrun.ReasonCancelled, jobrun.ReasonReleased, jobrun.ReasonPostponed, jobrun.ReasonSpared, "expired", "discarded", "duplicate",
-	tracking.ReasonBlocking, tracking.ReasonHeld, tracking.ReasonEmptied, tracking.ReasonLost, tracking.ReasonResultNotStored,
+	jobrecord.ReasonBlocking, jobrecord.ReasonHeld, jobrecord.ReasonEmptied, jobrecord.ReasonLost, jobrecord.ReasonResultNotStored,
 	model.ReasonRejected, model.ReasonTimedOut, "not_published", breaker.Reason, concurrency.Reason, ratelimit.Reason,
 	"store unavailable", "debounce key in use", "idempotency key in use",
 )

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/tracking"
@@ -66,7 +67,7 @@ func jobsListCommand(p *app.Program) *cobra.Command {
 func collectJobs(ctx context.Context, jobs *manage.Jobs, q tracking.Query, limit int) (tracking.Page, error) {
 	all, unchecked := []tracking.Job{}, 0
 	for {
-		q.Limit = min(limit-len(all), tracking.MaxPageSize)
+		q.Limit = min(limit-len(all), track.MaxPageSize)
 		page, err := jobs.List(ctx, q)
 		all = append(all, page.Jobs...)
 		q.Cursor = page.Next

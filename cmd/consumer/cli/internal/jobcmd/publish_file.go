@@ -15,7 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
 // maxReported is how many invalid entries of a job file are reported.
@@ -94,7 +94,7 @@ func (f *jobFile) jobs() iter.Seq2[core.Outgoing, error] {
 		for entry, err := range jobfile.Read(io.NewSectionReader(f.content, 0, math.MaxInt64), app.InputLimit(f.process), f.process) {
 			f.nextLine = entry.NextLine
 			if err == nil {
-				tracking.ResetIdentity(entry.Job) // an import is a new publish
+				jobrecord.ResetIdentity(entry.Job) // an import is a new publish
 			}
 			if !yield(entry.Outgoing, err) {
 				return

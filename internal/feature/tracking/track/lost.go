@@ -1,0 +1,87 @@
+package track
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// Under OutageRun, a job is acknowledged even while the store is down, so its outcome can end with its host. A job can also leave
+// its queue without a worker. Its record would then wait for ever, and so would Wait.
+
+const lostText = "the job has left its queue, but no outcome was recorded: it may have run"
+
+// FlushOutcomes is Flush for a worker that is about to exit. It waits through an outage until ctx ends, but only for
+// the outcomes of finished jobs, which no other worker will report.
+func (t *Tracker) FlushOutcomes(ctx context.Context) error {
+	t.mu.Lock()
+	hasOutcome := slices.ContainsFunc(t.buffer.updates, func(u *update) bool {
+		next, _ := jobrecord.Transition(u.Attempt.Outcome)
+		return next.Finished()
+	})
+	t.mu.Unlock()
+	if !hasOutcome || t.options.OnOutage != tracking.OutageRun { // Otherwise their jobs have been requeued.
+		return nil
+	}
+	t.options.Logger.Warn("tracking.awaited", "detail", "the shutdown waits for the tracking store, to record finished jobs")
+	return storehealth.Retry(ctx, func() error { return t.Flush(ctx) }, nil)
+}
+
+// MarkLost ends the records of ready jobs that have left their queue, and returns their ids. It skips a record that has
+// changed since it was read. Hosts call it themselves.
+func (t *Tracker) MarkLost(ctx context.Context, jobs []tracking.Job) (lost []string, _ error) {
+	// After an outage, the other hosts need time to write what they have kept.
+	if t.contact.Unbroken(heartbeatInterval) < jobrecord.ActiveLease {
+		return nil, nil
+	}
+	for batch := range slices.Chunk(jobs, dueBatch) {
+		var ids []string
+		bySeq := map[int64]tracking.Job{}
+		for _, job := range batch {
+			ids = append(ids, job.ID)
+			bySeq[job.Seq] = job
+		}
+		now := time.Now()
+		err := t.store.modify(ctx, distinct(ids), func(n *jobrecord.Entry) {
+			for _, e := range n.VisibleIn("") {
+				read := bySeq[e.Seq]
+				if e.State == jobrecord.StateInactive && e.Process == read.Process && e.UpdatedAt.Equal(read.UpdatedAt) {
+					e.Conclude(core.OutcomeDiscarded, jobrecord.ReasonLost, lostText, now)
+					t.rules.Touch(e, now)
+					lost = append(lost, e.ID)
+				}
+			}
+		})
+		if err != nil {
+			return nil, storeError(err)
+		}
+	}
+	return distinct(lost), nil
+}
+
+// ForgetReady deletes the oldest n records of a process's ready jobs. Publishers call it themselves, once those
+// records far outnumber the jobs in the queue.
+func (t *Tracker) ForgetReady(ctx context.Context, process string, n int64) error {
+	for after := int64(0); n > 0; {
+		oldest, err := t.store.scan(ctx, tracking.Query{Process: process, State: tracking.StateInactive, Ascending: true, Limit: int(min(n, dueBatch))}, after)
+		if err != nil || len(oldest) == 0 {
+			return storeError(err)
+		}
+		now := time.Now()
+		err = t.modifyListed(ctx, oldest, tracking.StateInactive, func(e *jobrecord.Edit) {
+			e.Due = now
+			t.rules.Expire(e, now, 0)
+		})
+		if err != nil {
+			return storeError(err)
+		}
+		after = oldest[len(oldest)-1].Seq
+		n -= int64(len(oldest))
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package track
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+)
+
+// publish records jobs before their publish returns. The records of new ids may travel with their jobs; see
+// publishRecords. The others follow the broker's confirmation.
+func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
+	return func(ctx context.Context, jobs []core.Outgoing) []error {
+		if copublish.IsInTransaction(ctx) {
+			return h.publishInTransaction(ctx, jobs, next)
+		}
+		records := newPublishRecords(h, jobs)
+		h.publishing.Add(1)
+		defer h.publishing.Add(-1)
+		errs := next(records.attachTo(ctx), jobs)
+		var updates []*update
+		for i, out := range jobs {
+			hasFailed := errs != nil && errs[i] != nil
+			switch {
+			case records.states[i].isRefused:
+				updates = append(updates, h.queuePublish(ctx, h.process, out, jobrecord.PublishRefused))
+			case hasFailed || records.states[i].isStored || out.Job.Type == core.TypeUndecoded:
+				// The worker of an undecoded job gives it an id, and records it.
+				continue
+			case h.space.full.Load(): // Its worker records it.
+				h.dropped.Add(1)
+			default:
+				updates = append(updates, h.queuePublish(ctx, h.process, out, jobrecord.PublishConfirmed))
+			}
+		}
+		if records.carriedBytes > 0 {
+			h.wrote.Store(true)
+			h.useSpace(ctx, records.carriedBytes)
+		}
+		if len(updates) > 0 && h.flushIfHealthy(ctx) {
+			h.freeRepeatedKeys(ctx, updates)
+		}
+		return errs
+	}
+}
+
+// freeRepeatedKeys frees the unique keys that repeats of cancelled publishes have taken again.
+func (h *hooks) freeRepeatedKeys(ctx context.Context, updates []*update) {
+	for _, u := range updates {
+		key := jobrecord.UniqueKey{Process: h.process, Key: duplicate.TypedUniqueKey(u.Job)}
+		if !u.FoundCancelled || key.Key == "" {
+			continue
+		}
+		job := &jobrecord.Cancellation{Process: h.process, ID: u.Job.ID, Keys: []jobrecord.UniqueKey{key}}
+		h.passOn(ctx, []*jobrecord.Cancellation{job})
+		if job.KeyErr != nil {
+			h.options.Logger.Warn("unique.not_freed", "jobId", job.ID, "error", job.KeyErr.Error())
+		}
+	}
+}
+
+// Published records a job that reached a queue without passing the Extension, such as a
+// replayed dead letter. Flush waits for the record.
+func (t *Tracker) Published(ctx context.Context, process string, out core.Outgoing) {
+	t.queuePublish(ctx, process, out, jobrecord.PublishConfirmed)
+}
+
+// publishUpdate shares the payload with out.
+func (t *Tracker) publishUpdate(process string, out core.Outgoing) jobrecord.Update {
+	job := *out.Job
+	u := jobrecord.Update{Subject: t.subjectOf(process, &job), At: time.Now()}
+	if out.Delay > 0 {
+		u.RunAt = u.At.Add(out.Delay)
+	}
+	return u
+}
+
+func (t *Tracker) queuePublish(ctx context.Context, process string, out core.Outgoing, status jobrecord.PublishStatus) *update {
+	u := &update{Update: t.publishUpdate(process, out)}
+	u.Status = status
+	u.Job.Payload = bytes.Clone(u.Job.Payload) // the caller may reuse its buffer
+	t.awaitRoom(ctx)
+	t.queue(u)
+	return u
+}
