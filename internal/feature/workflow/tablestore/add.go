@@ -59,7 +59,7 @@ func (c *change) addToStep(a model.Addition) {
 	case slices.ContainsFunc(a.Steps, isTaken): // this call may be resent, or another delivery may be adding them too
 		c.refuse(model.RefusedNameTaken, 0)
 	default:
-		w.addSteps(parent, a.Steps)
+		addSteps(w, parent, a.Steps)
 		if slices.ContainsFunc(a.Steps, func(step model.AddedStep) bool { return len(step.StoredNeeds) > 0 }) { // Those may be complete.
 			w.countNeeds(w.effects.Base+1, w.Steps)
 		}
@@ -101,7 +101,7 @@ func (c *change) submit(a model.Addition) {
 		if w == nil {
 			w = c.create(a.Run, sub)
 		}
-		w.addSteps(w.step(0), a.Steps)
+		addSteps(w, w.step(0), a.Steps)
 		w.DueAt = c.now().Add(submissionTimeout)
 		if sub.IsLast {
 			w.CreatedAt = created
@@ -133,7 +133,7 @@ func (c *change) create(run string, sub *model.Submission) *openWorkflow {
 	return w
 }
 
-func (w *openWorkflow) addSteps(parent *node, steps []model.AddedStep) {
+func addSteps(w *openWorkflow, parent *node, steps []model.AddedStep) {
 	base := w.Steps
 	var needs, dependants []int
 	for i, step := range steps {

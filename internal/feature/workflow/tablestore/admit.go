@@ -21,8 +21,8 @@ func (t *tables) Admit(ctx context.Context, process string, deliveries []model.D
 			switch {
 			case s == nil:
 				withdrawnRows.Load(c.tx, withdrawnKey(d.JobRef, process))
-			case d.Replayed && w.mayRevive(s) && d.Revision != s.Revision:
-				w.revive(s, d.Revision)
+			case d.Replayed && d.Revision != s.Revision && deliveredStep{s, w}.mayRevive():
+				deliveredStep{s, w}.revive(d.Revision)
 			}
 		}
 		c.advanceAll()
@@ -36,19 +36,25 @@ func (t *tables) Admit(ctx context.Context, process string, deliveries []model.D
 	})
 }
 
+// deliveredStep is a step whose job a worker has received.
+type deliveredStep struct {
+	*node
+	w *openWorkflow
+}
+
 // mayRevive leaves a failure to its fallback, which may be running already.
-func (w *openWorkflow) mayRevive(s *node) bool {
-	return s.State.hasFailed() && w.StopLevel == 0 && !s.isSignal() && s.Fallback == noFallback
+func (s deliveredStep) mayRevive() bool {
+	return s.State.hasFailed() && s.w.StopLevel == 0 && !s.isSignal() && s.Fallback == noFallback
 }
 
 // revive makes a replayed job the current one of its failed step.
-func (w *openWorkflow) revive(s *node, revision int64) {
-	w.setRevision(s, revision)
-	w.setStepState(s, jobReleased)
+func (s deliveredStep) revive(revision int64) {
+	s.w.setRevision(s.node, revision)
+	s.w.setStepState(s.node, jobReleased)
 	s.Phase = phaseOpen
-	w.replayed[s.Step] = true
-	if w.RescanStep == 0 || w.ResumeLevel == 0 || w.FailedStep == s.Step || s.isCleanup() {
-		w.resume(withdrawCleanup)
+	s.w.replayed[s.Step] = true
+	if s.w.RescanStep == 0 || s.w.ResumeLevel == 0 || s.w.FailedStep == s.Step || s.isCleanup() {
+		s.w.resume(withdrawCleanup)
 	}
 }
 
@@ -65,7 +71,7 @@ func (c *change) admit(process string, d model.Delivery, position int) {
 		return
 	}
 	delete(w.replayed, s.Step)
-	why := w.leaseStep(s, process, d)
+	why := deliveredStep{s, w}.admit(process, d)
 	switch why {
 	case "":
 	case model.RefusedDead:
@@ -75,14 +81,14 @@ func (c *change) admit(process string, d model.Delivery, position int) {
 	}
 }
 
-// leaseStep gives a delivery the lease of its step, or returns why not.
-func (w *openWorkflow) leaseStep(s *node, process string, d model.Delivery) model.RefusalKind {
+// admit gives a delivery the lease of its step, or returns why not.
+func (s deliveredStep) admit(process string, d model.Delivery) model.RefusalKind {
 	switch {
 	case s.State == jobSucceeded:
 		return model.RefusedSucceeded
 	case s.State == jobDead && d.Revision == s.Revision:
 		return model.RefusedDead
-	case s.State.hasFailed() && w.StopLevel > 0:
+	case s.State.hasFailed() && s.w.StopLevel > 0:
 		return model.RefusedStopped
 	case s.State.hasFailed() && s.State != jobCancelled && s.Fallback != noFallback:
 		return model.RefusedHandled
@@ -90,41 +96,41 @@ func (w *openWorkflow) leaseStep(s *node, process string, d model.Delivery) mode
 		return model.RefusedEnded
 	case !s.State.isActive():
 		return model.RefusedSuperseded
-	case w.isOwnedByAnother(s, process, d): // even an older job waits, because the running one may make it a duplicate
+	case s.isOwnedByAnother(process, d): // even an older job waits, because the running one may make it a duplicate
 		return model.RefusedOwned
 	case d.Revision < s.Revision:
 		return model.RefusedSuperseded
-	case w.stops(s):
-		w.finish(s, jobCancelled)
+	case s.w.stops(s.node):
+		s.w.finish(s.node, jobCancelled)
 		return model.RefusedStopped
-	case w.wasCleaning(s): // it has not started, or its worker has crashed
-		w.requeue(s, jobReturned)
+	case s.w.wasCleaning(s.node): // it has not started, or its worker has crashed
+		s.w.requeue(s.node, jobReturned)
 		return model.RefusedResuming
-	case w.ResumeLevel > 0 && w.RescanStep > 0 && (d.Revision > 1 || s.isCleanup()), d.Revision > 1 && w.isCleaningUp():
+	case s.w.ResumeLevel > 0 && s.w.RescanStep > 0 && (d.Revision > 1 || s.isCleanup()), d.Revision > 1 && s.w.isCleaningUp():
 		return model.RefusedResuming
 	}
 	if d.Revision != s.Revision {
-		w.setRevision(s, d.Revision)
+		s.w.setRevision(s.node, d.Revision)
 	}
 	// The delivery shows that the process gets its steps again.
-	if w.StalledProcess == s.Process {
-		w.setStalled("")
+	if s.w.StalledProcess == s.Process {
+		s.w.setStalled("")
 	}
-	w.setStepState(s, jobRunning)
-	s.lease(d.Owner, w.now())
+	s.w.setStepState(s.node, jobRunning)
+	s.lease(d.Owner, s.w.now())
 	return ""
 }
 
 // isOwnedByAnother lets the first delivery of a step overtake its early admission on another host.
-func (w *openWorkflow) isOwnedByAnother(s *node, process string, d model.Delivery) bool {
+func (s deliveredStep) isOwnedByAnother(process string, d model.Delivery) bool {
 	if s.State == jobReleased && s.Revision == 1 { // it has never had a lease that still holds
 		return false
 	}
 	isFirst := d.Revision == s.Revision && !d.Replayed && !d.Redelivered && process == s.Process
-	if s.State == jobAdmitted && isFirst && !w.wasCleaning(s) {
+	if s.State == jobAdmitted && isFirst && !s.w.wasCleaning(s.node) {
 		return false
 	}
-	owner := s.currentOwner(w.now())
+	owner := s.currentOwner(s.w.now())
 	return owner != "" && owner != d.Owner
 }
 
@@ -183,7 +189,7 @@ func (c *change) renew(d model.Delivery, position int) {
 		return
 	}
 	if d.Owner != "" {
-		w.renewLease(s, d)
+		deliveredStep{s, w}.renewLease(d)
 	}
 	if s.State == jobCancelled || w.stops(s) {
 		c.refuse(model.RefusedStopped, position)
@@ -192,19 +198,19 @@ func (c *change) renew(d model.Delivery, position int) {
 
 // renewLease also takes a lease back that has expired or that the store has lost, unless its owner
 // has returned the job since: a renewal can arrive late.
-func (w *openWorkflow) renewLease(s *node, d model.Delivery) {
-	owner, isCurrent := s.currentOwner(w.now()), s.State.isActive() && d.Revision >= s.Revision
+func (s deliveredStep) renewLease(d model.Delivery) {
+	owner, isCurrent := s.currentOwner(s.w.now()), s.State.isActive() && d.Revision >= s.Revision
 	job, _ := s.atBroker()
 	mayTakeBack := owner == "" && isCurrent && job.returnedBy != d.Owner
 	if owner != d.Owner && !mayTakeBack {
 		return
 	}
-	s.lease(d.Owner, w.now())
+	s.lease(d.Owner, s.w.now())
 	if !isCurrent {
 		return
 	}
 	if d.Revision > s.Revision {
-		w.setRevision(s, d.Revision)
+		s.w.setRevision(s.node, d.Revision)
 	}
-	w.setStepState(s, jobRunning)
+	s.w.setStepState(s.node, jobRunning)
 }

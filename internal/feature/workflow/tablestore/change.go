@@ -28,7 +28,7 @@ type change struct {
 	earlyProcess, earlyOwner string
 }
 
-// openWorkflow is a workflow in a change.
+// openWorkflow is a workflow in a change. Its methods are the transitions that the store's operations share.
 type openWorkflow struct {
 	WorkflowRow
 	*change

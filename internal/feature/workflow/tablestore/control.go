@@ -38,7 +38,7 @@ func (t *tables) Control(ctx context.Context, run string, cmd model.Command) (mo
 		c.lock(run)
 		w, why := c.open(run), model.RefusedMissing
 		if w != nil {
-			why = w.obey(cmd, commandID)
+			why = obey(w, cmd, commandID)
 		}
 		if why != "" {
 			c.refuse(why, 0)
@@ -50,18 +50,18 @@ func (t *tables) Control(ctx context.Context, run string, cmd model.Command) (mo
 }
 
 // obey changes nothing if it refuses the command.
-func (w *openWorkflow) obey(cmd model.Command, commandID string) model.RefusalKind {
+func obey(w *openWorkflow, cmd model.Command, commandID string) model.RefusalKind {
 	switch {
 	case w.CommandID == commandID:
 		w.ownsWork = true
 	case cmd.Action == model.ActionRetry || cmd.Action == model.ActionRepeat:
-		return w.retry(cmd)
+		return retry(w, cmd)
 	case w.State == model.Cancelled:
 		return ""
 	case w.State != model.Running:
 		return model.RefusalKind(w.State)
 	case cmd.Action == model.ActionReassign:
-		w.reassignSteps(cmd.From, cmd.To)
+		reassignSteps(w, cmd.From, cmd.To)
 	case cmd.Action == model.ActionForce && w.StopLevel < stopAll:
 		w.stop(stopAll, model.StoppedByCancel)
 	case w.StopLevel == 0:
@@ -70,7 +70,7 @@ func (w *openWorkflow) obey(cmd model.Command, commandID string) model.RefusalKi
 	return ""
 }
 
-func (w *openWorkflow) retry(cmd model.Command) model.RefusalKind {
+func retry(w *openWorkflow, cmd model.Command) model.RefusalKind {
 	if cmd.From == "" {
 		cmd.From = w.StalledProcess
 		cmd.To = w.StalledProcess
@@ -96,12 +96,12 @@ func (w *openWorkflow) retry(cmd model.Command) model.RefusalKind {
 		w.resume(level)
 	}
 	if cmd.From != "" {
-		w.reassignSteps(cmd.From, cmd.To)
+		reassignSteps(w, cmd.From, cmd.To)
 	}
 	return ""
 }
 
-func (w *openWorkflow) reassignSteps(from, to string) {
+func reassignSteps(w *openWorkflow, from, to string) {
 	if w.StalledProcess == from && from != to {
 		w.setStalled("")
 	}
@@ -117,7 +117,7 @@ func (t *tables) Maintain(ctx context.Context, runs []string) (model.Effects, er
 			return
 		}
 		if w.State != model.Running {
-			w.delete()
+			deleteWorkflow(w)
 			return
 		}
 		w.stop(min(w.StopLevel+1, stopAll), model.StoppedByTimeout)
@@ -130,7 +130,7 @@ func (t *tables) Remove(ctx context.Context, runs []string) (model.Effects, erro
 		if w.State == model.Running {
 			w.refuse(model.RefusalKind(model.Running), 0)
 		} else {
-			w.delete()
+			deleteWorkflow(w)
 		}
 	})
 }
@@ -157,8 +157,8 @@ func (t *tables) visit(ctx context.Context, runs []string, rule func(*openWorkfl
 	})
 }
 
-// delete removes a workflow's steps within the budget, and then the workflow.
-func (w *openWorkflow) delete() {
+// deleteWorkflow removes a workflow's steps within the budget, and then the workflow.
+func deleteWorkflow(w *openWorkflow) {
 	if w.State != deleting {
 		w.State = deleting
 		w.DueAt = w.now()
@@ -171,7 +171,7 @@ func (w *openWorkflow) delete() {
 		s := w.step(w.Steps)
 		hasEdges = hasEdges || s.NeedCount > 0
 		w.budget -= deletionCost + edgeCost*float64(s.NeedCount)
-		w.deleteStep(s)
+		deleteStep(w, s)
 	}
 	if hasEdges {
 		w.sets.unlink(w.Run, w.Steps)
@@ -180,11 +180,11 @@ func (w *openWorkflow) delete() {
 		w.effects.Deleting = append(w.effects.Deleting, w.Run)
 		return
 	}
-	w.deleteStep(w.step(0))
+	deleteStep(w, w.step(0))
 	w.isDeleted = true
 }
 
-func (w *openWorkflow) deleteStep(s *node) {
+func deleteStep(w *openWorkflow, s *node) {
 	w.dropUnpublished(s)
 	delete(w.nodes, s.Step)
 	stepRows.Delete(w.tx, s.stepRow)

@@ -30,10 +30,10 @@ func (t *tables) Record(ctx context.Context, process string, events []model.Even
 			case e.Kind == model.EventDropped:
 				withdrawnRows.Delete(c.tx, withdrawnKey(e.JobRef, process))
 			case s != nil && e.Kind == model.EventTimedOut:
-				w.applyTimeout(s, e)
+				signalStep{s, w}.applyTimeout(e)
 			case s != nil:
 				e.Revision = cmp.Or(e.Revision, s.Revision)
-				w.apply(s, e)
+				applyEvent(w, s, e)
 			case e.Kind == model.EventSucceeded:
 				c.notify(model.NoticeMissing, e.Run, "")
 			}
@@ -42,13 +42,13 @@ func (t *tables) Record(ctx context.Context, process string, events []model.Even
 	})
 }
 
-func (w *openWorkflow) apply(s *node, e model.Event) {
+func applyEvent(w *openWorkflow, s *node, e model.Event) {
 	if e.Kind == model.EventSucceeded && s.State.isActive() { // the success of any copy counts
-		w.succeed(s, e)
+		succeed(w, s, e)
 		return
 	}
 	if e.Kind == model.EventStarted || e.Kind == model.EventUnstarted {
-		w.endEarlyAdmission(s, e)
+		endEarlyAdmission(w, s, e)
 		return
 	}
 	owner := s.currentOwner(w.now())
@@ -63,11 +63,11 @@ func (w *openWorkflow) apply(s *node, e model.Event) {
 	case e.Kind == model.EventResult:
 		s.setResult(w.tx, e.Value)
 	case !isOvertaken || e.Kind == model.EventReplaced || e.Kind == model.EventCrashed:
-		w.applyToCurrentJob(s, e)
+		applyToCurrentJob(w, s, e)
 	}
 }
 
-func (w *openWorkflow) succeed(s *node, e model.Event) {
+func succeed(w *openWorkflow, s *node, e model.Event) {
 	s.setAttempt(e.Ended)
 	if e.Value != "" {
 		s.setResult(w.tx, e.Value)
@@ -85,7 +85,7 @@ func (w *openWorkflow) succeed(s *node, e model.Event) {
 	w.finish(s, jobSucceeded)
 }
 
-func (w *openWorkflow) endEarlyAdmission(s *node, e model.Event) {
+func endEarlyAdmission(w *openWorkflow, s *node, e model.Event) {
 	hasOtherOwner := s.LeaseOwner != "" && s.LeaseOwner != e.Owner
 	if s.State != jobAdmitted || hasOtherOwner {
 		return
@@ -98,7 +98,7 @@ func (w *openWorkflow) endEarlyAdmission(s *node, e model.Event) {
 	w.requeue(s, jobReleased)
 }
 
-func (w *openWorkflow) applyToCurrentJob(s *node, e model.Event) {
+func applyToCurrentJob(w *openWorkflow, s *node, e model.Event) {
 	if e.Revision > s.Revision {
 		w.setRevision(s, e.Revision)
 	}

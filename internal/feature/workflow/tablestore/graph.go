@@ -95,7 +95,7 @@ func (w *openWorkflow) completeIfDone(s *node) {
 
 // mayFallBack is false after a cancellation, with which an operator has stopped the work. A step does not know
 // how its added steps have failed, so there any cancelled step counts. The workflow fails then in any case.
-func (w *openWorkflow) mayFallBack(s *node) bool {
+func (w *WorkflowRow) mayFallBack(s *node) bool {
 	if w.StopLevel > 0 || s.State == jobCancelled {
 		return false
 	}
@@ -138,7 +138,7 @@ func (w *openWorkflow) finish(s *node, state jobState) {
 }
 
 // noteFailure makes the first failure that no fallback handles the cause of the workflow's failure.
-func (w *openWorkflow) noteFailure(s *node) {
+func (w *WorkflowRow) noteFailure(s *node) {
 	isUnhandled := s.Fallback == noFallback || s.State == jobCancelled
 	if s.State.hasFailed() && w.FailedStep == 0 && isUnhandled {
 		w.FailedStep = s.Step
@@ -169,7 +169,7 @@ func (w *openWorkflow) evaluate(s *node) {
 	if !s.isReady() {
 		return
 	}
-	if w.walksBranches(s) && !w.resolveJoin(s) {
+	if w.walksBranches(s) && !(joinStep{s, w}).resolve() {
 		return
 	}
 	switch {
@@ -182,7 +182,7 @@ func (w *openWorkflow) evaluate(s *node) {
 	case w.stops(s):
 		w.finish(s, jobCancelled)
 	case s.isSignal():
-		w.beginWait(s)
+		signalStep{s, w}.beginWait()
 	case w.replayed[s.Step]:
 		w.setStepState(s, jobReleased)
 	default:

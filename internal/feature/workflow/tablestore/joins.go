@@ -7,42 +7,48 @@ import (
 
 // This file has the rules of the conditions any and first.
 
+// joinStep is a ready step with one of these conditions.
+type joinStep struct {
+	*node
+	w *openWorkflow
+}
+
 // walksBranches reports whether a ready step may have to follow its branches back.
-func (w *openWorkflow) walksBranches(s *node) bool {
+func (w *WorkflowRow) walksBranches(s *node) bool {
 	if s.Condition == model.WhenAny {
 		return s.WorstNeed == needSucceeded && w.Failed+w.Cancelled > 0
 	}
 	return s.Condition == model.WhenFirst
 }
 
-// resolveJoin sets the outcome that counts for a join. It reports false if the join must go on waiting.
-func (w *openWorkflow) resolveJoin(join *node) bool {
+// resolve sets the outcome that counts for a join. It reports false if the join must go on waiting.
+func (join joinStep) resolve() bool {
 	// A walk is not split between calls, so one that may be long is left to a call with more time.
-	if w.Steps > CallBudget && !w.hasExtraTime {
-		w.addTask(taskRow{Step: join.Step, Kind: taskStart})
-		w.budget = 0
+	if join.w.Steps > CallBudget && !join.w.hasExtraTime {
+		join.w.addTask(taskRow{Step: join.Step, Kind: taskStart})
+		join.w.budget = 0
 		return false
 	}
 	if join.Condition == model.WhenFirst {
-		return w.resolveFirst(join)
+		return join.resolveFirst()
 	}
-	if w.vetoOf(join, w.branchesOf(join)) != noVeto {
+	if join.veto(join.branches()) != noVeto {
 		join.WorstNeed = NeedHandled
 	}
 	return true
 }
 
-func (w *openWorkflow) resolveFirst(join *node) bool {
-	winners := w.winnersOf(join)
+func (join joinStep) resolveFirst() bool {
+	winners := join.winners()
 	if len(winners) == 0 {
 		return join.OpenNeeds == 0
 	}
-	if w.deciding != join.Step {
-		w.addTask(taskRow{Step: join.Step, Kind: taskStart, Outcome: needSucceeded})
+	if join.w.deciding != join.Step {
+		join.w.addTask(taskRow{Step: join.Step, Kind: taskStart, Outcome: needSucceeded})
 		return false
 	}
-	branches := w.branchesOf(join)
-	switch w.vetoOf(join, branches) {
+	branches := join.branches()
+	switch join.veto(branches) {
 	case pendingVeto:
 		if join.OpenNeeds > 0 {
 			return false
@@ -55,17 +61,17 @@ func (w *openWorkflow) resolveFirst(join *node) bool {
 	case noVeto:
 		join.WorstNeed = needSucceeded
 	}
-	if w.StopLevel == 0 {
-		w.endLostWaits(join, winners, branches)
+	if join.w.StopLevel == 0 {
+		join.endLostWaits(winners, branches)
 	}
 	return true
 }
 
-func (w *openWorkflow) branchesOf(join *node) []*node {
-	w.putSteps()
-	found, visited := w.sets.branchesOf(w.Run, join.Step)
-	w.budget -= float64(visited)
-	return w.stepsAt(found)
+func (join joinStep) branches() []*node {
+	join.w.putSteps()
+	found, visited := join.w.sets.branchesOf(join.w.Run, join.Step)
+	join.w.budget -= float64(visited)
+	return join.w.stepsAt(found)
 }
 
 // stepsAt reads steps in one round trip.
@@ -81,11 +87,11 @@ func (w *openWorkflow) stepsAt(indexes []int) []*node {
 	return steps
 }
 
-// winnersOf returns the successful needs of a first step that may run.
-func (w *openWorkflow) winnersOf(join *node) (winners []int) {
-	w.prefetchSteps(w.Run, join.Parent, join.Parent)
-	needs := w.stepsAt(w.sets.needsOf(w.Run, []int{join.Step})[0])
-	if join.SkipRequested || w.step(join.Parent).State != jobSucceeded {
+// winners returns the successful needs of a first step that may run.
+func (join joinStep) winners() (winners []int) {
+	join.w.prefetchSteps(join.w.Run, join.Parent, join.Parent)
+	needs := join.w.stepsAt(join.w.sets.needsOf(join.w.Run, []int{join.Step})[0])
+	if join.SkipRequested || join.w.step(join.Parent).State != jobSucceeded {
 		return nil
 	}
 	for _, need := range needs {
@@ -105,11 +111,11 @@ const (
 	finalVeto
 )
 
-func (w *openWorkflow) vetoOf(join *node, branches []*node) (strongest veto) {
+func (join joinStep) veto(branches []*node) (strongest veto) {
 	failures := map[int]*node{}
 	lowest := join.Step
 	for _, s := range branches {
-		if w.mayVeto(join, s) {
+		if join.mayBeVetoedBy(s) {
 			failures[s.Step] = s
 			lowest = min(lowest, s.Step)
 		}
@@ -118,8 +124,8 @@ func (w *openWorkflow) vetoOf(join *node, branches []*node) (strongest veto) {
 		return noVeto
 	}
 	// A fallback has a higher index than the steps that it replaces.
-	replaced, visited := w.sets.replacedFor(w.Run, join.Step, lowest)
-	w.budget -= float64(visited)
+	replaced, visited := join.w.sets.replacedFor(join.w.Run, join.Step, lowest)
+	join.w.budget -= float64(visited)
 	for _, index := range replaced {
 		delete(failures, index)
 	}
@@ -132,12 +138,12 @@ func (w *openWorkflow) vetoOf(join *node, branches []*node) (strongest veto) {
 	return strongest
 }
 
-func (w *openWorkflow) mayVeto(join, s *node) bool {
+func (join joinStep) mayBeVetoedBy(s *node) bool {
 	if s.Phase == phaseHandled {
 		// Without a fallback it is a wait that was outrun, and its failure has never stopped a first step.
 		return join.Condition == model.WhenAny || s.Fallback == ownFallback
 	}
-	return s.Fallback == ownFallback && w.isFailing(s)
+	return s.Fallback == ownFallback && join.w.isFailing(s)
 }
 
 // isFailing reports whether a step that is not final has a failure or a rejection, of its own or among its added steps.

@@ -44,7 +44,7 @@ type race struct {
 	earlier map[int][]int
 }
 
-func (w *openWorkflow) endLostWaits(join *node, winners []int, branches []*node) {
+func (join joinStep) endLostWaits(winners []int, branches []*node) {
 	var waits []int
 	for _, s := range branches {
 		if s.isOpenWait() {
@@ -54,14 +54,14 @@ func (w *openWorkflow) endLostWaits(join *node, winners []int, branches []*node)
 	if len(waits) == 0 {
 		return
 	}
-	r := race{w: w, winners: winners, chains: map[int]int{}, earlier: map[int][]int{}}
+	r := race{w: join.w, winners: winners, chains: map[int]int{}, earlier: map[int][]int{}}
 	for _, wait := range waits {
 		r.chains[wait] = wait
 	}
-	isKept := r.neededOutside(w.sets.stepsAtStake(w.Run, join.Step, waits), branches)
+	isKept := r.neededOutside(join.w.sets.stepsAtStake(join.w.Run, join.Step, waits), branches)
 	for _, wait := range waits {
 		if !isKept[wait] {
-			w.outrun(w.step(wait))
+			r.outrun(join.w.step(wait))
 		}
 	}
 }
@@ -134,20 +134,20 @@ func (r race) comesAfter(step, other int) bool {
 }
 
 // outrun ends an open wait.
-func (w *openWorkflow) outrun(s *node) {
+func (r race) outrun(s *node) {
 	switch {
 	case s.State == jobAwaiting:
-		w.closeWait(s)
-		w.finish(s, jobUnneeded)
+		s.closeWait(r.w.nowInMillis())
+		r.w.finish(s, jobUnneeded)
 	case s.State == jobReleased:
-		w.withdraw(s)
-		w.finish(s, jobUnneeded)
+		r.w.withdraw(s)
+		r.w.finish(s, jobUnneeded)
 	case s.isPending():
 		s.SkipRequested = true
-		w.needsRescan = w.needsRescan || s.State == jobSkipped
+		r.w.needsRescan = r.w.needsRescan || s.State == jobSkipped
 	case s.State == jobFailed:
 		s.Phase = phaseHandled
-		w.needsRescan = true // Its dependants and its parent have counted the failure.
+		r.w.needsRescan = true // Its dependants and its parent have counted the failure.
 	}
 }
 

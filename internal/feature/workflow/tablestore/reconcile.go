@@ -178,13 +178,13 @@ func (r *reconciler) check(w *openWorkflow, s *node) *queueRow {
 	if s.State.isRunning() && s.LeaseOwner != "" {
 		// The broker usually delivers the job of a crashed worker again by itself. After an outage, its lease starts again too.
 		if r.now().Sub(model.Later(s.leaseEnd(r.now()), r.GaplessSince.Add(LeaseTime))) > LeaseTime {
-			w.sendAgain(s, 1)
+			sendAgain(w, s, 1)
 		}
 		return nil
 	}
 	job, known := s.atBroker()
 	if !known {
-		if w.isUnpublished(s) {
+		if isUnpublished(w, s) {
 			return r.watch(s.Process)
 		}
 		job.due = r.now()
@@ -200,14 +200,14 @@ func (r *reconciler) check(w *openWorkflow, s *node) *queueRow {
 	wasIdle := queue.IdleAt.After(job.due.Add(idleGrace))
 	wasEmpty := queue.EmptyAt.After(job.due.Add(emptyGrace)) && !s.State.isRunning()
 	switch {
-	case (!wasIdle && !wasEmpty) || w.isUnpublished(s):
+	case (!wasIdle && !wasEmpty) || isUnpublished(w, s):
 		return queue
 	case !wasIdle:
-		w.sendAgain(s, max(job.timesLost, 1))
+		sendAgain(w, s, max(job.timesLost, 1))
 	case job.timesLost < maxResends:
-		w.sendAgain(s, job.timesLost+1)
+		sendAgain(w, s, job.timesLost+1)
 	default:
-		w.giveUp(s)
+		giveUp(w, s)
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func (r *reconciler) watch(process string) *queueRow {
 	return queue
 }
 
-func (w *openWorkflow) isUnpublished(s *node) bool {
+func isUnpublished(w *openWorkflow, s *node) bool {
 	if s.State != jobReleased {
 		return false
 	}
@@ -238,7 +238,7 @@ func (w *openWorkflow) isUnpublished(s *node) bool {
 }
 
 // sendAgain lists a step as unpublished, so any host that has its process publishes it.
-func (w *openWorkflow) sendAgain(s *node, timesLost int) {
+func sendAgain(w *openWorkflow, s *node, timesLost int) {
 	job, _ := s.atBroker()
 	s.setAtBroker(brokerJob{due: w.now(), timesLost: timesLost, attempt: job.attempt})
 	s.endLease()
@@ -249,7 +249,7 @@ func (w *openWorkflow) sendAgain(s *node, timesLost int) {
 	}
 }
 
-func (w *openWorkflow) giveUp(s *node) {
+func giveUp(w *openWorkflow, s *node) {
 	cause := fmt.Sprintf("its job was published %d times and left the queue of %s without an outcome: "+
 		"the broker drops it, or a program other than a current host consumes it", maxResends+1, s.Process)
 	s.setAttempt(&model.Attempt{Ended: w.now(), Reason: "lost", Err: cause})

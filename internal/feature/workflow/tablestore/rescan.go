@@ -111,7 +111,7 @@ func (w *openWorkflow) rescanWithinBudget() {
 			break
 		}
 		w.RescanStep++
-		w.rescan(s)
+		rescannedStep{s, w}.reset()
 		w.budget--
 		if s.State == jobWaiting && s.NeedCount > 0 {
 			hasNeeds = true
@@ -131,16 +131,22 @@ func (w *openWorkflow) rescanWithinBudget() {
 	}
 }
 
-func (w *openWorkflow) rescan(s *node) {
-	if w.ResumeLevel == repeatCleanup && s.State == jobSucceeded && w.mayRepeat(s) {
+// rescannedStep is the step that a rescan has reached.
+type rescannedStep struct {
+	*node
+	w *openWorkflow
+}
+
+func (s rescannedStep) reset() {
+	if s.w.ResumeLevel == repeatCleanup && s.State == jobSucceeded && s.mayRepeat() {
 		s.Phase = phaseOpen
-		w.setStepState(s, jobWaiting)
+		s.w.setStepState(s.node, jobWaiting)
 	}
 	if s.isFinal() {
 		return
 	}
 	// The steps that a step has added stay as they are once a fallback has taken its place.
-	if s.Fallback != noFallback && w.hasFinalParent(s) {
+	if s.Fallback != noFallback && s.hasFinalParent() {
 		s.Phase = phaseComplete
 		return
 	}
@@ -148,84 +154,94 @@ func (w *openWorkflow) rescan(s *node) {
 	s.Activated = false
 	switch {
 	case s.State == jobSkipped:
-		w.setStepState(s, jobWaiting)
-	case w.Retrying && s.State.hasFailed():
+		s.w.setStepState(s.node, jobWaiting)
+	case s.w.Retrying && s.State.hasFailed():
 		if s.isSignal() && !s.owesFallback() {
 			s.forgetWait()
 		}
-		w.setStepState(s, jobWaiting)
+		s.w.setStepState(s.node, jobWaiting)
 	case s.State == jobAwaiting:
-		w.rescanAwaiting(s)
+		s.resetAwaiting()
 	case s.State.isActive():
-		w.rescanActive(s)
+		s.resetActive()
 	}
 	if s.State == jobWaiting {
 		s.WorstNeed = NeedFine
 	}
-	w.reassign(s)
-	w.noteFailure(s)
+	s.reassign()
+	s.w.noteFailure(s.node)
 }
 
 // mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
 // release it again under a parent that is final, and its fallback has been skipped.
-func (w *openWorkflow) mayRepeat(s *node) bool {
-	return model.CleansUp(s.Condition) && s.JobBytes > 0 && s.Fallback != ownFallback && !w.hasFinalParent(s)
+func (s rescannedStep) mayRepeat() bool {
+	return model.CleansUp(s.Condition) && s.JobBytes > 0 && s.Fallback != ownFallback && !s.hasFinalParent()
 }
 
-func (w *openWorkflow) hasFinalParent(s *node) bool {
+func (s rescannedStep) hasFinalParent() bool {
 	if s.Parent == 0 {
 		return false
 	}
 	// A parent that an earlier call has rescanned takes a round trip.
-	if w.nodes[s.Parent] == nil {
-		w.budget -= roundCost
+	if s.w.nodes[s.Parent] == nil {
+		s.w.budget -= roundCost
 	}
-	return w.step(s.Parent).isFinal()
+	return s.w.step(s.Parent).isFinal()
 }
 
-func (w *openWorkflow) rescanActive(s *node) {
-	if w.stops(s) && (!s.State.isRunning() || w.StopLevel == stopAll) {
-		w.withdraw(s)
-		w.setStepState(s, jobCancelled)
+func (s rescannedStep) resetActive() {
+	if s.w.stops(s.node) && (!s.State.isRunning() || s.w.StopLevel == stopAll) {
+		s.w.withdraw(s.node)
+		s.w.setStepState(s.node, jobCancelled)
 		return
 	}
-	if w.ResumeLevel == 0 || !s.isCleanup() {
+	if s.w.ResumeLevel == 0 || !s.isCleanup() {
 		return
 	}
 	if s.State.isRunning() {
-		if !w.wasCleaning(s) {
-			w.CleaningSteps += strconv.Itoa(s.Step) + ","
+		if !s.w.wasCleaning(s.node) {
+			s.w.CleaningSteps += strconv.Itoa(s.Step) + ","
 		}
 		return
 	}
-	if !w.replayed[s.Step] {
-		w.withdraw(s)
+	if !s.w.replayed[s.Step] {
+		s.w.withdraw(s.node)
 	}
-	w.setStepState(s, jobWaiting)
+	s.w.setStepState(s.node, jobWaiting)
 }
 
-func (w *openWorkflow) reassign(s *node) {
-	if s.Process != w.ReassignFrom || s.State == jobSucceeded {
+func (s rescannedStep) reassign() {
+	if s.Process != s.w.ReassignFrom || s.State == jobSucceeded {
 		return
 	}
-	if w.ReassignTo != w.ReassignFrom {
+	if s.w.ReassignTo != s.w.ReassignFrom {
 		if s.State.isQueued() {
-			w.replace(s)
+			s.replace()
 		}
-		w.setProcess(s, w.ReassignTo)
-		w.effects.Reassigned++
+		s.w.setProcess(s.node, s.w.ReassignTo)
+		s.w.effects.Reassigned++
 	}
 	if s.State.isQueued() {
-		w.resend(s)
+		s.w.resend(s.node)
 	}
 }
 
 // replace withdraws the job of a queued step, and keeps its attempt and due time for the next one.
-func (w *openWorkflow) replace(s *node) {
+func (s rescannedStep) replace() {
 	job, known := s.atBroker()
-	w.withdraw(s)
-	w.setRevision(s, w.laterRevision(s))
+	s.w.withdraw(s.node)
+	s.w.setRevision(s.node, s.w.laterRevision(s.node))
 	if known {
 		s.setAtBroker(job)
+	}
+}
+
+func (s rescannedStep) resetAwaiting() {
+	if s.w.stops(s.node) {
+		s.closeWait(s.w.nowInMillis())
+		s.w.setStepState(s.node, jobCancelled)
+	} else if s.w.ResumeLevel > 0 && s.isCleanup() {
+		s.forgetWait()
+		s.w.setStepState(s.node, jobWaiting)
 	}
 }

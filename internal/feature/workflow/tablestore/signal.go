@@ -7,7 +7,11 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 )
 
-// This file has the wait of a signal step, whose Delay is its timeout.
+// signalStep is a step that waits for a signal. Its Delay is its timeout.
+type signalStep struct {
+	*node
+	w *openWorkflow
+}
 
 func (t *tables) Signal(ctx context.Context, step model.Ref, sig model.Signal) (model.Effects, error) {
 	return t.change(ctx, func(c *change) {
@@ -21,45 +25,45 @@ func (t *tables) Signal(ctx context.Context, step model.Ref, sig model.Signal) (
 		case !s.isSignal():
 			c.refuse(model.RefusedNotSignal, 0)
 		default:
-			w.receive(s, sig)
+			signalStep{s, w}.receive(sig)
 			c.advanceAll()
 		}
 	})
 }
 
 // receive ends the wait of a step, or keeps the signal until its needs are complete.
-func (w *openWorkflow) receive(s *node, sig model.Signal) {
+func (s signalStep) receive(sig model.Signal) {
 	// No host may have been running at the time of the timeout.
-	if hasPassed(s.SignalDueAt, w.now()) {
-		w.timeOut(s)
+	if hasPassed(s.SignalDueAt, s.w.now()) {
+		s.timeOut()
 	}
-	why := w.refusalOfSignal(s, sig)
+	why := s.refusalOf(sig)
 	if why != "" {
-		w.refuse(why, 0)
+		s.w.refuse(why, 0)
 		return
 	}
-	s.SignalledAt = w.nowInMillis()
+	s.SignalledAt = s.w.nowInMillis()
 	s.Sender = sig.Sender
 	s.Error = sig.Rejection
 	if sig.Rejection != "" {
 		s.Reason = model.ReasonRejected
 	}
-	s.setResult(w.tx, sig.Result)
+	s.setResult(s.w.tx, sig.Result)
 	if s.State == jobAwaiting {
-		w.endWait(s)
+		s.endWait()
 	}
 }
 
-// refusalOfSignal returns what has come before a signal, or "".
-func (w *openWorkflow) refusalOfSignal(s *node, sig model.Signal) model.RefusalKind {
+// refusalOf returns what has come before a signal, or "".
+func (s signalStep) refusalOf(sig model.Signal) model.RefusalKind {
 	hasSignal := !s.SignalledAt.IsZero()
-	stored, _ := resultRows.Get(w.tx, s.resultKey())
+	stored, _ := resultRows.Get(s.w.tx, s.resultKey())
 	isOpen := s.State == jobWaiting || s.State == jobAwaiting
-	isStopped := s.State == jobCancelled || ((isOpen || s.State == jobSkipped) && w.stops(s))
+	isStopped := s.State == jobCancelled || ((isOpen || s.State == jobSkipped) && s.w.stops(s.node))
 	switch {
 	case hasSignal && s.Error == sig.Rejection && stored.Result == sig.Result:
 		return model.RefusedRepeated
-	case isStopped && w.StoppedBy == model.StoppedByTimeout:
+	case isStopped && s.w.StoppedBy == model.StoppedByTimeout:
 		return model.RefusalKind(model.EndedByTimeout)
 	case isStopped:
 		return model.RefusalKind(model.EndedByCancellation)
@@ -79,32 +83,32 @@ func (w *openWorkflow) refusalOfSignal(s *node, sig model.Signal) model.RefusalK
 func (c *change) nowInMillis() time.Time { return c.now().Truncate(time.Millisecond) }
 
 // beginWait is for a step whose needs are complete. A signal that has come early ends it at once.
-func (w *openWorkflow) beginWait(s *node) {
-	s.StartedAt = w.nowInMillis()
+func (s signalStep) beginWait() {
+	s.StartedAt = s.w.nowInMillis()
 	if !s.SignalledAt.IsZero() {
-		w.endWait(s)
+		s.endWait()
 		return
 	}
 	if s.Delay > 0 {
-		s.SignalDueAt = w.now().Add(s.Delay).Truncate(time.Millisecond)
+		s.SignalDueAt = s.w.now().Add(s.Delay).Truncate(time.Millisecond)
 	}
-	w.setStepState(s, jobAwaiting)
+	s.w.setStepState(s.node, jobAwaiting)
 }
 
 // endWait gives a step the outcome of its signal or of its timeout.
-func (w *openWorkflow) endWait(s *node) {
-	w.closeWait(s)
+func (s signalStep) endWait() {
+	s.closeWait(s.w.nowInMillis())
 	if s.Reason == "" {
-		w.finish(s, jobSucceeded)
+		s.w.finish(s.node, jobSucceeded)
 		return
 	}
-	w.finish(s, jobFailed)
+	s.w.finish(s.node, jobFailed)
 }
 
 // closeWait stores the end of a wait, and leaves the state of the step to its caller.
-func (w *openWorkflow) closeWait(s *node) {
+func (s *stepRow) closeWait(now time.Time) {
 	s.SignalDueAt = time.Time{}
-	s.EndedAt = w.nowInMillis()
+	s.EndedAt = now
 }
 
 // keepsRejection reports whether a step has accepted a rejection, which will fail it when its wait begins.
@@ -123,33 +127,23 @@ func (s *stepRow) forgetWait() {
 	s.Sender = ""
 }
 
-func (w *openWorkflow) applyTimeout(s *node, e model.Event) {
+func (s signalStep) applyTimeout(e model.Event) {
 	isEarly := e.Value != "" && !s.SignalDueAt.IsZero()
-	if isEarly || hasPassed(s.SignalDueAt, w.now()) {
-		w.timeOut(s)
+	if isEarly || hasPassed(s.SignalDueAt, s.w.now()) {
+		s.timeOut()
 	}
 }
 
-func (w *openWorkflow) timeOut(s *node) {
+func (s signalStep) timeOut() {
 	// A cancellation may have come first, whose rescan has not reached the step.
-	if w.stops(s) {
-		w.closeWait(s)
-		w.finish(s, jobCancelled)
+	if s.w.stops(s.node) {
+		s.closeWait(s.w.nowInMillis())
+		s.w.finish(s.node, jobCancelled)
 		return
 	}
 	s.Reason = model.ReasonTimedOut
 	s.Error = "no signal came in time"
-	w.endWait(s)
-}
-
-func (w *openWorkflow) rescanAwaiting(s *node) {
-	if w.stops(s) {
-		w.closeWait(s)
-		w.setStepState(s, jobCancelled)
-	} else if w.ResumeLevel > 0 && s.isCleanup() {
-		s.forgetWait()
-		w.setStepState(s, jobWaiting)
-	}
+	s.endWait()
 }
 
 // isParked reports whether only a signal or a timeout can make a workflow go on.
