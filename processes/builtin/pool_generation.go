@@ -116,7 +116,7 @@ func (g *generation) boot() (*worker, error) {
 // join adds a worker in place of its predecessor, which may be nil.
 func (g *generation) join(w *worker, predecessor *member) *member {
 	p, now := g.pool, time.Now()
-	m := &member{worker: w, generation: g, outgoing: make(chan struct{}), health: health{readyAt: now, provenAt: now}}
+	m := &member{worker: w, pool: p, generation: g, outgoing: make(chan struct{}), health: health{readyAt: now, provenAt: now}}
 	p.goroutines.Go(func() { g.watch(m) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,17 +153,17 @@ func (g *generation) bootFailed(predecessor *member, err error) {
 // watch tells the pool of changes in a worker, until it has exited.
 func (g *generation) watch(m *member) {
 	p, w := g.pool, m.worker
-	ticks := w.heartbeatTicks()
+	ticks := w.hello.Load().heartbeatTicks()
 	for exited := false; !exited; {
 		select {
 		case <-w.changed:
 		case <-ticks:
-			p.countTick(m)
-			p.countStuckTick(m)
+			m.countTick()
+			m.countStuckTick()
 		case <-w.exited:
 			exited = true
 		}
-		p.updateSilence(m)
+		m.updateSilence()
 		if w.helloWasLate.Load() {
 			p.lateHello.Store(true)
 		}

@@ -72,9 +72,9 @@ func (p *WorkerPool) cautionLocked(t task) caution {
 	return c
 }
 
-func (p *WorkerPool) satisfies(m *member, c caution) bool {
+func (m *member) satisfies(c caution) bool {
 	switch {
-	case c.alone && m.calls > 0, p.isFailing(m):
+	case c.alone && m.calls > 0, m.isFailing():
 		return false
 	case c.provenSince.IsZero():
 		return true
@@ -82,8 +82,8 @@ func (p *WorkerPool) satisfies(m *member, c caution) bool {
 	return len(m.health.failed) == 0 && !m.health.provenAt.Before(c.provenSince)
 }
 
-func (p *WorkerPool) isFailing(m *member) bool {
-	return p.cfg.MaxFailures > 0 && len(m.health.failed) >= p.cfg.MaxFailures
+func (m *member) isFailing() bool {
+	return m.pool.cfg.MaxFailures > 0 && len(m.health.failed) >= m.pool.cfg.MaxFailures
 }
 
 // chooseLocked returns the worker for a call. Without a worker or an error, the call has to wait.
@@ -92,7 +92,7 @@ func (p *WorkerPool) chooseLocked(c caution) (*member, error) {
 	if fallback == nil || !c.last {
 		return fallback, nil
 	}
-	if m := p.bestLocked(func(m *member) bool { return p.satisfies(m, c) }); m != nil {
+	if m := p.bestLocked(func(m *member) bool { return m.satisfies(c) }); m != nil {
 		return m, nil
 	}
 	for _, m := range p.membersLocked() {
@@ -100,7 +100,7 @@ func (p *WorkerPool) chooseLocked(c caution) (*member, error) {
 			return nil, m.successorErr
 		}
 	}
-	if p.replaceSuspectLocked(fallback, slog.LevelInfo, "a job has one attempt left", time.Now()) {
+	if fallback.replaceSuspectLocked(slog.LevelInfo, "a job has one attempt left", time.Now()) {
 		return nil, nil
 	}
 	if !c.alone {
@@ -132,11 +132,11 @@ func (p *WorkerPool) recordLocked(m *member, t task, result error, now time.Time
 		}
 	case slices.ContainsFunc(results, isUnexpected):
 		p.history.failedAt = now
-		if id := t.jobs[0].ID; !p.isFailing(m) && !slices.Contains(h.failed, id) {
+		if id := t.jobs[0].ID; !m.isFailing() && !slices.Contains(h.failed, id) {
 			h.failed = append(h.failed, id)
 		}
-		if p.isFailing(m) {
-			p.replaceSuspectLocked(m, slog.LevelWarn, "max_failures different jobs have failed in a row", now)
+		if m.isFailing() {
+			m.replaceSuspectLocked(slog.LevelWarn, "max_failures different jobs have failed in a row", now)
 		}
 	}
 }
@@ -149,7 +149,7 @@ func isUnexpected(result error) bool {
 
 // replaceSuspectLocked starts the replacement of a worker that may be broken, unless one is
 // starting or the backoff forbids it.
-func (p *WorkerPool) replaceSuspectLocked(m *member, level slog.Level, reason string, now time.Time) bool {
+func (m *member) replaceSuspectLocked(level slog.Level, reason string, now time.Time) bool {
 	h := &m.health
 	age := now.Sub(h.readyAt)
 	if isClosed(m.outgoing) || age < replacementDelay(h.futile) {
@@ -159,7 +159,7 @@ func (p *WorkerPool) replaceSuspectLocked(m *member, level slog.Level, reason st
 		h.futile = 0
 	}
 	h.futile++
-	p.cfg.Logger.Log(context.Background(), level, "worker.suspect", "pid", m.worker.pid.Load(), "reason", reason, "replacements", h.futile)
+	m.pool.cfg.Logger.Log(context.Background(), level, "worker.suspect", "pid", m.worker.pid.Load(), "reason", reason, "replacements", h.futile)
 	m.replaceLocked()
 	return true
 }

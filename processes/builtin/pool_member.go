@@ -14,6 +14,7 @@ import (
 //	   └───────────── retire, max_memory, cancellation, reload ────────▲
 type member struct {
 	worker     *worker
+	pool       *WorkerPool
 	generation *generation
 
 	calls int // number of running calls
@@ -67,15 +68,15 @@ func (p *WorkerPool) beginLocked(m *member, r *request) {
 	if p.cfg.MaxJobs == 0 || m.jobs < p.cfg.MaxJobs {
 		return
 	}
-	p.recycleLocked(m, "max_jobs")
+	m.recycleLocked("max_jobs")
 	if p.cfg.MaxJobs == 1 { // asks for a new process per job
 		m.drainLocked()
 	}
 }
 
-func (p *WorkerPool) recycleLocked(m *member, limit string) {
+func (m *member) recycleLocked(limit string) {
 	if !isClosed(m.outgoing) {
-		p.cfg.Logger.Info("worker.recycled", "pid", m.worker.pid.Load(), "limit", limit, "jobs", m.jobs)
+		m.pool.cfg.Logger.Info("worker.recycled", "pid", m.worker.pid.Load(), "limit", limit, "jobs", m.jobs)
 	}
 	m.replaceLocked()
 }
@@ -90,7 +91,7 @@ func (p *WorkerPool) release(m *member, t task, end callEnd) error {
 	m.calls--
 	m.alone = false
 	if tooLarge {
-		p.recycleLocked(m, "max_memory")
+		m.recycleLocked("max_memory")
 	}
 	if tooLarge || m.draining || !m.worker.isUsable() {
 		m.drainLocked()

@@ -191,16 +191,16 @@ func (p *WorkerPool) serveLocked(r *request) bool {
 // bestLocked returns the worker with room that should get the next call, or nil.
 func (p *WorkerPool) bestLocked(accept func(*member) bool) (best *member) {
 	for _, m := range p.membersLocked() {
-		if m.room() > 0 && accept(m) && (best == nil || p.prefers(m, best)) {
+		if m.room() > 0 && accept(m) && (best == nil || m.isBetterThan(best)) {
 			best = m
 		}
 	}
 	return best
 }
 
-func (p *WorkerPool) prefers(a, b *member) bool {
-	if p.isFailing(a) != p.isFailing(b) {
-		return p.isFailing(b)
+func (m *member) isBetterThan(other *member) bool {
+	if m.isFailing() != other.isFailing() {
+		return other.isFailing()
 	}
-	return cmp.Or(cmp.Compare(a.calls, b.calls), cmp.Compare(a.lastCallNumber, b.lastCallNumber)) < 0
+	return cmp.Or(cmp.Compare(m.calls, other.calls), cmp.Compare(m.lastCallNumber, other.lastCallNumber)) < 0
 }

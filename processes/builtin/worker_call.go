@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -13,6 +14,7 @@ import (
 // call is a task that has been sent to a worker.
 type call struct {
 	task
+	worker  *worker
 	ctx     context.Context
 	run     int64
 	input   *inputPipe
@@ -42,7 +44,7 @@ func (w *worker) run(ctx context.Context, t task) callEnd {
 		jobrun.KeepSlot(ctx)
 	}
 	c := w.begin(ctx, t)
-	stop := context.AfterFunc(ctx, func() { w.cancel(c) })
+	stop := context.AfterFunc(ctx, c.cancel)
 	defer stop()
 	if w.capacity() == 1 {
 		c.input.flush()
@@ -59,7 +61,9 @@ func (w *worker) run(ctx context.Context, t task) callEnd {
 			return end
 		case <-stopping:
 			stopping = nil
-			w.sendStopSignal()
+			// Only the worker gets the signal, because the processes that its job has started must go on.
+			// An error means that the worker has exited, or that the platform has no such signal.
+			_ = w.process.Signal(syscall.SIGTERM)
 		case <-w.exited:
 			exited = true
 		}
@@ -67,11 +71,11 @@ func (w *worker) run(ctx context.Context, t task) callEnd {
 	if len(c.ended) > 0 {
 		return <-c.ended
 	}
-	return w.endAfterExit(c)
+	return c.endAfterExit()
 }
 
 func (w *worker) begin(ctx context.Context, t task) *call {
-	c := &call{task: t, ctx: ctx, started: time.Now(), ended: make(chan callEnd, 1)}
+	c := &call{worker: w, task: t, ctx: ctx, started: time.Now(), ended: make(chan callEnd, 1)}
 	w.jobs.Add(int64(len(t.jobs)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -99,24 +103,24 @@ func (w *worker) endLocked(c *call, end callEnd) {
 
 // cancel ends a call whose context has ended. A worker that cannot cancel one call is terminated.
 // An attached worker is only told.
-func (w *worker) cancel(c *call) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.calls[c.run] != c {
+func (c *call) cancel() {
+	c.worker.mu.Lock()
+	defer c.worker.mu.Unlock()
+	if c.worker.calls[c.run] != c {
 		return
 	}
-	h := w.hello.Load()
+	h := c.worker.hello.Load()
 	canCancel := h != nil && h.cancels
-	if !canCancel && !w.isAttached {
-		w.killed = true
-		w.withdraw()
-		w.terminate()
+	if !canCancel && !c.worker.isAttached {
+		c.worker.killed = true
+		c.worker.withdraw()
+		c.worker.terminate()
 		return
 	}
 	c.input.add(fmt.Appendf(nil, "{\"run\":%d,\"cancel\":%q}\n", c.run, cancelReason(c.ctx)))
 	c.input.flushSoon()
-	if !w.isAttached {
-		time.AfterFunc(KillAfter, func() { w.killIfRunning(c) })
+	if !c.worker.isAttached {
+		time.AfterFunc(KillAfter, c.killIfRunning)
 	}
 }
 
@@ -130,32 +134,32 @@ func cancelReason(ctx context.Context) string {
 	return "cancelled"
 }
 
-func (w *worker) killIfRunning(c *call) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.calls[c.run] != c || w.killed || isClosed(w.exited) {
+func (c *call) killIfRunning() {
+	c.worker.mu.Lock()
+	defer c.worker.mu.Unlock()
+	if c.worker.calls[c.run] != c || c.worker.killed || isClosed(c.worker.exited) {
 		return
 	}
-	w.logger.Warn("worker.killed", "pid", w.pid.Load(), "jobId", c.jobs[0].ID, "otherCalls", len(w.calls)-1,
+	c.worker.logger.Warn("worker.killed", "pid", c.worker.pid.Load(), "jobId", c.jobs[0].ID, "otherCalls", len(c.worker.calls)-1,
 		"fix", "make the handler return when its job is cancelled or times out; if it does, another job has blocked the worker's event loop")
-	w.killed = true
-	w.withdraw()
-	killGroup(w.process)
+	c.worker.killed = true
+	c.worker.withdraw()
+	killGroup(c.worker.process)
 }
 
 // endAfterExit is the end of a call that got no reply.
-func (w *worker) endAfterExit(c *call) callEnd {
+func (c *call) endAfterExit() callEnd {
 	if c.wasUnread() {
 		return callEnd{kind: endUnread}
 	}
-	w.mu.Lock()
-	killed, running := w.killed, 0
-	for _, other := range w.calls {
+	c.worker.mu.Lock()
+	killed, running := c.worker.killed, 0
+	for _, other := range c.worker.calls {
 		if !other.wasUnread() {
 			running++
 		}
 	}
-	w.mu.Unlock()
+	c.worker.mu.Unlock()
 	if c.ctx.Err() != nil {
 		end := callEnd{kind: endInterrupted, result: core.Retry(context.Cause(c.ctx))}
 		if running > 1 && cancelReason(c.ctx) == "timeout" { // another job may have blocked the event loop
@@ -166,24 +170,24 @@ func (w *worker) endAfterExit(c *call) callEnd {
 	if killed {
 		return callEnd{kind: endInterrupted, result: core.Postpone(0, errors.New("the worker was killed to stop another job"))}
 	}
-	result := w.resultOfExit(c)
+	result := c.resultOfExit()
 	if errors.Is(result, core.ErrStopping) {
 		return callEnd{kind: endInterrupted, result: result}
 	}
 	switch {
 	case len(c.jobs) > 1:
 		result = core.Split(result)
-	case running > 1 && !isClosed(w.applicationEnded): // The next host would not know that the job must run alone.
+	case running > 1 && !isClosed(c.worker.applicationEnded): // The next host would not know that the job must run alone.
 		return callEnd{kind: endSharedCrash, result: result}
 	}
 	return callEnd{kind: endInterrupted, result: result}
 }
 
-func (w *worker) resultOfExit(c *call) error {
-	if w.isAttached {
-		return w.disconnectResult(c.ctx)
+func (c *call) resultOfExit() error {
+	if c.worker.isAttached {
+		return c.worker.disconnectResult(c.ctx)
 	}
-	return crashResult(c.ctx, w.state, time.Since(c.started), fmt.Errorf("worker exited: %w", w.err))
+	return crashResult(c.ctx, c.worker.state, time.Since(c.started), fmt.Errorf("worker exited: %w", c.worker.err))
 }
 
 // wasUnread is valid once the worker has exited.

@@ -11,12 +11,12 @@ const frozenTicks = 60
 
 // countStuckTick spares a worker that runs all the calls that it has offered. That owes no heartbeat, so a job in
 // a Celery worker has only its time limit, as under Celery.
-func (p *WorkerPool) countStuckTick(m *member) {
+func (m *member) countStuckTick() {
 	w := m.worker
 	h := w.hello.Load()
-	p.mu.Lock()
+	m.pool.mu.Lock()
 	calls := m.calls
-	p.mu.Unlock()
+	m.pool.mu.Unlock()
 	isStuck := calls > 0 && calls < h.offered
 	if isStuck && h.lease <= 0 {
 		isStuck = w.staysStopped()
@@ -26,7 +26,7 @@ func (p *WorkerPool) countStuckTick(m *member) {
 		return
 	}
 	if w.stuckTicks.Add(1) == h.ticksUntilFrozen() {
-		p.cfg.Logger.Warn("worker.frozen", "pid", w.pid.Load(), "calls", calls,
+		m.pool.cfg.Logger.Warn("worker.frozen", "pid", w.pid.Load(), "calls", calls,
 			"fix", "restart the application, send it SIGCONT if it is stopped, or move long computations off its event loop; its jobs are retried")
 		w.withdraw()
 		w.terminate()

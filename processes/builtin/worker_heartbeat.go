@@ -32,8 +32,7 @@ func (w *worker) noteMessage() {
 }
 
 // heartbeatTicks returns nil unless the worker has offered heartbeats.
-func (w *worker) heartbeatTicks() <-chan time.Time {
-	h := w.hello.Load()
+func (h *hello) heartbeatTicks() <-chan time.Time {
 	if h == nil || h.heartbeat <= 0 {
 		return nil
 	}
@@ -41,27 +40,27 @@ func (w *worker) heartbeatTicks() <-chan time.Time {
 }
 
 // countTick spares a worker without room. That gets no job anyway, and its only thread may be running one.
-func (p *WorkerPool) countTick(m *member) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (m *member) countTick() {
+	m.pool.mu.Lock()
+	defer m.pool.mu.Unlock()
 	if m.room() > 0 {
 		m.worker.quietTicks.Add(1)
 	}
 }
 
 // updateSilence takes a silent worker out of service, or puts one back that has sent a message.
-func (p *WorkerPool) updateSilence(m *member) {
+func (m *member) updateSilence() {
 	// A worker without room has no quiet ticks. If it is frozen, its host must not fetch its jobs again.
 	silent := max(m.worker.quietTicks.Load(), m.worker.stuckTicks.Load()) >= silentTicks
-	p.mu.Lock()
+	m.pool.mu.Lock()
 	changed := silent != m.silent
 	if changed {
 		m.silent = silent
-		p.updateLocked()
+		m.pool.updateLocked()
 	}
-	p.mu.Unlock()
+	m.pool.mu.Unlock()
 	if changed && silent {
-		p.cfg.Logger.Warn("worker.silent", "pid", m.worker.pid.Load(), "fix", "restart the application if it is frozen, or move long computations off its event loop")
+		m.pool.cfg.Logger.Warn("worker.silent", "pid", m.worker.pid.Load(), "fix", "restart the application if it is frozen, or move long computations off its event loop")
 	}
 }
 

@@ -1,9 +1,6 @@
 package builtin
 
-import (
-	"syscall"
-	"time"
-)
+import "time"
 
 // Requests receives what the workers of a pool ask of their host. Its methods are called concurrently,
 // and must not block.
@@ -36,10 +33,4 @@ func (w *worker) passOnRequests(l *line) {
 func (w *worker) wantsStopSignal() bool {
 	h := w.hello.Load()
 	return h != nil && h.stopSignal
-}
-
-// sendStopSignal signals only the worker, because the processes that its job has started must go on.
-func (w *worker) sendStopSignal() {
-	// An error means that the worker has exited, or that the platform has no such signal.
-	_ = w.process.Signal(syscall.SIGTERM)
 }
