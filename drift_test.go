@@ -129,11 +129,12 @@ func TestGoAndYAMLSettingsGiveTheSameProcess(t *testing.T) {
 	options := config.Options{Transports: all.Transports(), LookupEnv: func(string) (string, bool) { return "", false }}
 	for keys, queue := range sameSettings {
 		cfg, err := config.Parse("consumer.yaml", fmt.Appendf(nil, file, keys), options)
-		if err != nil || queue.validate() != nil {
-			t.Errorf("%s: YAML gives %v, Go gives %v", keys, err, queue.validate())
+		got := newProcess(queue, "q", drivertest.NewMemory(drivertest.Shape{}).Open(), nil)
+		if err != nil || queue.validate(got) != nil {
+			t.Errorf("%s: YAML gives %v, Go gives %v", keys, err, queue.validate(got))
 			continue
 		}
-		want, got := cfg.Process("q"), newProcess(queue, "q", drivertest.NewMemory(drivertest.Shape{}).Open(), nil)
+		want := cfg.Process("q")
 		got.Traits = want.Traits
 		got.Retry, got.Family, got.Options = got.Retry.WithDefaults(), want.Family, want.Options
 		got.DeadLetter.Transport = strings.Replace(got.DeadLetter.Transport, deadLetterTransport("q"), "default", 1)

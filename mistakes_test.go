@@ -10,10 +10,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
+
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/consumertest"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/transport/redis"
 )
 
 // runBriefly returns the log and the result of a worker for the queue orders.
@@ -83,6 +87,7 @@ func TestAHandlerOfAPayloadWithoutExportedFieldsIsWarnedOf(t *testing.T) {
 
 func TestASetupErrorNamesTheGoFormOfItsKeys(t *testing.T) {
 	for want, queue := range map[string]consumer.QueueConfig{
+		"consumer.WithState":     {Ordering: consumer.OrderingKey, RetryOrder: consumer.RetryHold},
 		"QueueConfig.FairBy":     {FairBy: "type"},
 		"QueueConfig.OrderBy":    {OrderBy: "type"},
 		"QueueConfig.RetryOrder": {RetryOrder: consumer.RetryStrict},
@@ -91,5 +96,18 @@ func TestASetupErrorNamesTheGoFormOfItsKeys(t *testing.T) {
 		if _, isSetup := errors.AsType[*core.SetupError](err); !isSetup || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want a setup error with %s", err, want)
 		}
+	}
+}
+
+func TestADriversSetupErrorNamesItsOptions(t *testing.T) {
+	driver, err := redis.Open("redis://"+miniredis.RunT(t).Addr(), redis.Options{})
+	testenv.Must(t, err)
+	defer driver.Close(t.Context())
+	queue := consumer.QueueConfig{DriverOptions: redis.Options{Lease: time.Millisecond}}
+	client := consumer.NewClient(driver, consumer.WithoutStores(), consumer.WithQueue("orders", queue))
+	defer client.Close()
+	_, err = client.Publish(t.Context(), "orders", "a", nil)
+	if !core.IsSetup(err) || !strings.Contains(err.Error(), "(in Go, see redis.Options)") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -33,10 +33,11 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 	names := slices.AppendSeq(slices.Clone(s.consume), maps.Keys(s.queues))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if err := s.queues[name].validate(); err != nil {
+		process := newProcess(s.queues[name], name, driver, s.logger)
+		if err := s.queues[name].validate(process); err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)
 		}
-		cfg.Processes = append(cfg.Processes, newProcess(s.queues[name], name, driver, s.logger))
+		cfg.Processes = append(cfg.Processes, process)
 		if redis := s.queues[name].DeadLetter.Redis; redis != nil {
 			drivers[deadLetterTransport(name)] = redis
 			cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: deadLetterTransport(name)})

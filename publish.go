@@ -38,7 +38,7 @@ func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any
 		if isBatch {
 			err = batch.Errors[0]
 		}
-		return ids[0], inGoTerms(service, err)
+		return ids[0], withGoFields(service.Config(), err)
 	})
 	if err != nil {
 		err = fmt.Errorf("publish %s to %s: %w", jobType, queue, err)

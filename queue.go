@@ -176,7 +176,7 @@ type QueueConfig struct {
 	Recycle Recycle
 }
 
-// process translates the settings into a process on the given driver.
+// newProcess translates the settings into a process on the given driver.
 func newProcess(q QueueConfig, name string, driver core.Driver, logger *slog.Logger) *config.Process {
 	spec := q.spec(name)
 	probe := core.Binding{Process: name, Queue: name, Concurrency: spec.Concurrency, Ordering: spec.Ordering, Options: spec.Options, Logger: logger}
@@ -189,7 +189,8 @@ func newProcess(q QueueConfig, name string, driver core.Driver, logger *slog.Log
 	return &config.Process{
 		Spec: spec, Enabled: true, IdempotencyTTL: q.IdempotencyTTL, RateLimit: q.rateLimit(),
 		UniqueWindow: cmp.Or(q.UniqueWindow, config.DefaultUniqueWindow), UniqueUntilFinished: q.UniqueUntilFinished,
-		Debounce: q.debounce(), ConcurrencyLimit: config.ConcurrencyLimit(q.ConcurrencyLimit), CircuitBreaker: q.CircuitBreaker.settings(),
+		Debounce:         config.Debounce{Wait: q.DebounceWait, MaxWait: q.DebounceMaxWait},
+		ConcurrencyLimit: config.ConcurrencyLimit(q.ConcurrencyLimit), CircuitBreaker: q.CircuitBreaker.settings(),
 		BacklogWarning: max(cmp.Or(q.BacklogWarning, config.DefaultBacklogWarning), 0),
 	}
 }
@@ -220,7 +221,7 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.RetryUnregistered = q.RetryUnregistered
 	spec.SkipUnregistered = q.SkipUnregistered
 	spec.FailUnregistered = q.FailUnregistered
-	spec.Decoder, _ = q.decoder() // validate has checked it
+	spec.Decoder, _ = q.decoder() // validate reports the error
 	spec.Accept = q.Accept
 	spec.Options = q.DriverOptions
 	spec.LogSuccess = q.LogSuccess
@@ -248,8 +249,4 @@ func (q QueueConfig) rateLimit() config.RateLimit {
 		limit.Burst = cmp.Or(limit.Burst, 1)
 	}
 	return limit
-}
-
-func (q QueueConfig) debounce() config.Debounce {
-	return config.Debounce{Wait: q.DebounceWait, MaxWait: q.DebounceMaxWait}
 }

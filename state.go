@@ -167,22 +167,12 @@ func (s *settings) configureState(cfg *config.Config, options *host.Options) err
 	if options.Role == host.RoleClient {
 		return nil
 	}
-	return cmp.Or(checkQueueState(cfg), checkSchedules(cfg, options.Undeclared != nil))
-}
-
-func checkQueueState(cfg *config.Config) error {
 	for _, p := range cfg.Processes {
-		limited := p.RateLimit != config.RateLimit{}
-		switch {
-		case limited && p.RateLimit.Validate() != nil:
-			return core.Setupf("queue %s: RateLimit %s", p.Name, p.RateLimit.Validate())
-		case p.IdempotencyTTL != 0 && p.IdempotencyTTL < time.Millisecond:
-			return core.Setupf("queue %s: IdempotencyTTL must be at least 1ms, not %s", p.Name, p.IdempotencyTTL)
-		case cfg.State == nil && p.NeedsState():
+		if cfg.State == nil && p.NeedsState() {
 			return core.Setupf("queue %s: RateLimit, ConcurrencyLimit and IdempotencyTTL need a state store: %s", p.Name, stateHint)
 		}
 	}
-	return nil
+	return checkSchedules(cfg, options.Undeclared != nil)
 }
 
 func checkSchedules(cfg *config.Config, anyQueue bool) error {

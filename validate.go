@@ -3,15 +3,73 @@ package consumer
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/transport/schema"
 )
 
-func (q QueueConfig) validate() error {
+// Package config, the engine and the drivers check the settings, and report them by their config keys. This file
+// names their Go fields, and checks only what a config file cannot express.
+
+// queueField is a field of QueueConfig with the key of the same setting. Without a value, the key's bounds do not apply.
+type queueField struct {
+	key, name string
+	value     any
+}
+
+func (q QueueConfig) fields() []queueField {
+	breaker := q.CircuitBreaker.settings()
+	return []queueField{
+		{"replicas", "Replicas", q.Replicas},
+		{"ordering", "Ordering", q.Ordering},
+		{"retry_order", "RetryOrder", q.RetryOrder},
+		{"order_by", "OrderBy", q.OrderBy},
+		{"fair_by", "FairBy", q.FairBy},
+		{"rate_limit.by", "RateLimit.By", q.RateLimit.By},
+		{"concurrency_limit.by", "ConcurrencyLimit.By", q.ConcurrencyLimit.By},
+		{"circuit_breaker.by", "CircuitBreaker.By", breaker.By},
+		{"max_crashes", "MaxCrashes", q.MaxCrashes},
+		{"max_defers", "MaxDefers", q.MaxDefers},
+		{"max_stuck", "MaxStuck", q.MaxStuck},
+		{"unique.window", "UniqueWindow", q.UniqueWindow},
+		{"debounce.wait", "DebounceWait", q.DebounceWait},
+		{"debounce.max_wait", "DebounceMaxWait", q.DebounceMaxWait},
+		{"concurrency_limit.limit", "ConcurrencyLimit.Limit", q.ConcurrencyLimit.Limit},
+		{"circuit_breaker.failures", "CircuitBreaker.Failures", breaker.Failures},
+		{"circuit_breaker.probe_interval", "CircuitBreaker.ProbeInterval", breaker.ProbeInterval},
+		{"circuit_breaker.grace", "CircuitBreaker.Grace", breaker.Grace},
+		{"dead_letter.max_len", "DeadLetter.MaxLen", q.DeadLetter.MaxLen},
+		{"dead_letter.prefix", "DeadLetter.Prefix", q.DeadLetter.Prefix},
+		{"restart.initial", "Restart.Initial", q.Restart.Initial},
+		{"restart.max", "Restart.Max", q.Restart.Max},
+		{"recycle.jobs", "Recycle.Jobs", q.Recycle.Jobs},
+		{"recycle.after", "Recycle.After", q.Recycle.After},
+		{"idempotency.ttl", "IdempotencyTTL", q.IdempotencyTTL},
+		{"accept", "Accept", nil},
+		{"priority", "Priorities", nil},
+		{"default_job_type", "DefaultJobType", nil},
+		{"debounce", "DebounceMaxWait", nil},
+		{"rate_limit", "RateLimit", nil},
+		{"concurrency_limit", "ConcurrencyLimit", nil},
+		{"dead_letter.driver", "DeadLetter", nil},
+	}
+}
+
+// fieldOf returns the field of QueueConfig for a key, or "".
+func fieldOf(key string) string {
+	for _, field := range (QueueConfig{}).fields() {
+		if field.key == key {
+			return field.name
+		}
+	}
+	return ""
+}
+
+// validate checks q and the process that was made of it.
+func (q QueueConfig) validate(process *config.Process) error {
 	decoder, err := q.decoder()
 	switch {
 	case err != nil:
@@ -24,41 +82,15 @@ func (q QueueConfig) validate() error {
 		return errors.New("only one of RetryUnregistered, FailUnregistered and SkipUnregistered can be set")
 	case q.Concurrency < 0 || q.MaxSize < 0 || q.ShutdownTimeout < 0:
 		return errors.New("the fields Concurrency, MaxSize and ShutdownTimeout must not be negative")
-	case q.DefaultJobType != "" && q.Format == FormatDelayQueue:
-		return errors.New("DefaultJobType cannot be combined with FormatDelayQueue")
-	case q.ConcurrencyLimit.Limit == 0 && q.ConcurrencyLimit.By != "":
-		return errors.New("ConcurrencyLimit needs a Limit")
-	case q.debounce().Validate() != nil:
-		return fmt.Errorf("the debounce %w", q.debounce().Validate())
 	}
-	return errors.Join(
-		q.validateRetries(),
-		q.DeadLetter.validate(),
-		checkValue("Replicas", "defaults.replicas", q.Replicas),
-		checkValue("Ordering", "defaults.ordering", q.Ordering),
-		checkValue("RetryOrder", "defaults.retry_order", q.RetryOrder),
-		checkValue("OrderBy", "defaults.order_by", q.OrderBy),
-		checkValue("FairBy", "defaults.fair_by", q.FairBy),
-		checkValue("RateLimit.By", "defaults.rate_limit.by", q.RateLimit.By),
-		checkValue("ConcurrencyLimit.By", "defaults.concurrency_limit.by", q.ConcurrencyLimit.By),
-		checkValue("CircuitBreaker.By", "defaults.circuit_breaker.by", q.CircuitBreaker.settings().By),
-		checkValue("MaxCrashes", "defaults.max_crashes", q.MaxCrashes),
-		checkValue("MaxDefers", "defaults.max_defers", q.MaxDefers),
-		checkValue("MaxStuck", "defaults.max_stuck", q.MaxStuck),
-		checkValue("UniqueWindow", "defaults.unique.window", q.UniqueWindow),
-		checkValue("DebounceWait", "defaults.debounce.wait", q.DebounceWait),
-		checkValue("DebounceMaxWait", "defaults.debounce.max_wait", q.DebounceMaxWait),
-		checkValue("ConcurrencyLimit.Limit", "defaults.concurrency_limit.limit", q.ConcurrencyLimit.Limit),
-		checkValue("CircuitBreaker.Failures", "defaults.circuit_breaker.failures", q.CircuitBreaker.settings().Failures),
-		checkValue("CircuitBreaker.ProbeInterval", "defaults.circuit_breaker.probe_interval", q.CircuitBreaker.settings().ProbeInterval),
-		checkValue("CircuitBreaker.Grace", "defaults.circuit_breaker.grace", q.CircuitBreaker.settings().Grace),
-		checkValue("DeadLetter.MaxLen", "defaults.dead_letter.max_len", q.DeadLetter.MaxLen),
-		checkValue("DeadLetter.Prefix", "defaults.dead_letter.prefix", q.DeadLetter.Prefix),
-		checkValue("Restart.Initial", "defaults.restart.initial", q.Restart.Initial),
-		checkValue("Restart.Max", "defaults.restart.max", q.Restart.Max),
-		checkValue("Recycle.Jobs", "defaults.recycle.jobs", q.Recycle.Jobs),
-		checkValue("Recycle.After", "defaults.recycle.after", q.Recycle.After),
-	)
+	errs := []error{q.validateRetries(), q.DeadLetter.validate()}
+	for _, field := range q.fields() {
+		errs = append(errs, checkValue(field.name, field.key, field.value))
+	}
+	for _, mistake := range process.Check() {
+		errs = append(errs, fmt.Errorf("%s %w", fieldOf(mistake.Key), mistake.Err))
+	}
+	return errors.Join(errs...)
 }
 
 func (q QueueConfig) validateRetries() error {
@@ -81,19 +113,46 @@ func validateRetry(p RetryPolicy) error {
 	return p.Validate()
 }
 
-// checkValue applies the bounds of a config key to the Go field for the same setting.
-// The zero value selects the default and is always valid.
-func checkValue[T comparable](field, path string, value T) error {
-	var zero T
-	if value == zero {
+// checkValue accepts the zero value, which selects the default.
+func checkValue(field, key string, value any) error {
+	if value == nil || reflect.ValueOf(value).IsZero() {
 		return nil
 	}
-	key := schema.Key{Keys: config.KeysSharedWithGo()}
-	for name := range strings.SplitSeq(path, ".") {
-		key = key.Keys[slices.IndexFunc(key.Keys, func(k schema.Key) bool { return k.Name == name })]
-	}
-	if _, err := key.Type.Parse(fmt.Sprint(value)); err != nil {
+	if err := config.CheckValue(key, value); err != nil {
 		return fmt.Errorf("%s is %v: it %w", field, value, err)
 	}
 	return nil
+}
+
+// withGoFields tells a program without a config file where it finds the keys of a setup error.
+func withGoFields(cfg *config.Config, err error) error {
+	places := goPlaces(err)
+	if places == nil || cfg.Path != "" {
+		return err
+	}
+	slices.Sort(places)
+	return &core.SetupError{Sentence: fmt.Sprintf("%s (in Go, see %s)", err, strings.Join(slices.Compact(places), " and ")), Err: err}
+}
+
+// goPlaces returns the Go form of each SetupError.Key in the tree of err.
+func goPlaces(err error) (places []string) {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, each := range joined.Unwrap() {
+			places = append(places, goPlaces(each)...)
+		}
+		return places
+	}
+	setup, isSetup := err.(*core.SetupError) //nolint:errorlint // This function walks the tree.
+	switch {
+	case err == nil:
+		return nil
+	case !isSetup || setup.Key == "":
+		return goPlaces(errors.Unwrap(err))
+	case setup.Key == "tracking":
+		return []string{"consumer.WithState"}
+	case fieldOf(setup.Key) != "":
+		return []string{"QueueConfig." + fieldOf(setup.Key)}
+	}
+	driver, _, _ := strings.Cut(setup.Key, ".")
+	return []string{driver + ".Options"}
 }

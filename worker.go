@@ -108,7 +108,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	s.warnOfMistypedQueues()
 	host, err := s.newHost(service, picked, host.RunOptions{Hooks: s.hooks, Values: ctx, Listeners: set.Listeners})
 	if err != nil {
-		return inGoTerms(service, err)
+		return withGoFields(service.Config(), err)
 	}
 	if s.exportMetrics != nil {
 		stop, err := s.exportMetrics(service)
@@ -117,7 +117,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		}
 		defer stop()
 	}
-	return inGoTerms(service, host.Run(ctx))
+	return withGoFields(service.Config(), host.Run(ctx))
 }
 
 // Ready returns nil while every queue is subscribed, and otherwise the reason. It does not

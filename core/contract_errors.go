@@ -45,7 +45,10 @@ func isNotStored(err error) bool {
 // sentence that names the fix. It stops only the affected process.
 type SetupError struct {
 	Sentence string
-	Err      error // may be nil
+	// Key is the config key to change, such as "fair_by" or "kafka.group", if there is one. With it, a
+	// program without a config file names the Go field.
+	Key string
+	Err error // may be nil
 }
 
 func (e *SetupError) Error() string { return e.Sentence }
@@ -55,6 +58,11 @@ func (e *SetupError) Unwrap() error { return e.Err }
 // Setupf returns a *SetupError with a formatted message.
 func Setupf(format string, args ...any) error {
 	return &SetupError{Sentence: fmt.Sprintf(format, args...)}
+}
+
+// SetupKeyf is [Setupf] for an error that a change of one config key resolves.
+func SetupKeyf(key, format string, args ...any) error {
+	return &SetupError{Sentence: fmt.Sprintf(format, args...), Key: key}
 }
 
 // IsSetup reports whether err is or wraps a *SetupError.

@@ -113,15 +113,15 @@ func storedKey(key string) string {
 func checkKeys(b Binding, c Capabilities, transport string) error {
 	switch {
 	case b.FairBy != "" && !c.Keyed:
-		return Setupf("process %s: transport %s does not support fair_by; use one that does, a concurrency_limit with by, or a process of its own for a busy tenant", b.Process, transport)
+		return SetupKeyf("fair_by", "process %s: transport %s does not support fair_by; use one that does, a concurrency_limit with by, or a process of its own for a busy tenant", b.Process, transport)
 	case b.FairBy != "" && b.Ordering != "" && b.Ordering != OrderingNone:
-		return Setupf("process %s: fair_by cannot be combined with an ordering, whose keys take turns already; remove one of them", b.Process)
+		return SetupKeyf("fair_by", "process %s: fair_by cannot be combined with an ordering, whose keys take turns already; remove one of them", b.Process)
 	case b.OrderBy != "" && !c.Keyed:
-		return Setupf("process %s: transport %s does not support order_by; use one that does, or publish each job with its key", b.Process, transport)
+		return SetupKeyf("order_by", "process %s: transport %s does not support order_by; use one that does, or publish each job with its key", b.Process, transport)
 	case b.OrderBy != "" && b.Ordering != OrderingKey:
-		return Setupf("process %s: order_by needs ordering: key; add that, or remove order_by", b.Process)
+		return SetupKeyf("order_by", "process %s: order_by needs ordering: key; add that, or remove order_by", b.Process)
 	case b.Ordering == OrderingKey && c.Keyed && b.Priority == PriorityLevels:
-		return Setupf("process %s: ordering: key cannot be combined with priority: levels, because an urgent job would overtake the earlier jobs of its key; remove one of them", b.Process)
+		return SetupKeyf("priority", "process %s: ordering: key cannot be combined with priority: levels, because an urgent job would overtake the earlier jobs of its key; remove one of them", b.Process)
 	}
 	return nil
 }
@@ -133,14 +133,14 @@ func checkRetryOrder(b Binding, c Capabilities, transport string) error {
 	losesOrder := b.Ordering == OrderingQueue || (isStrict && !canBlock)
 	switch {
 	case b.RetryOrderIsAssumed && losesOrder && !slices.Contains(b.Accept, "order"):
-		return Setupf("process %s: on transport %s, later jobs overtake a retry under ordering: %s; set retry_order: relaxed if they may, or choose another transport",
+		return SetupKeyf("retry_order", "process %s: on transport %s, later jobs overtake a retry under ordering: %s; set retry_order: relaxed if they may, or choose another transport",
 			b.Process, transport, b.Ordering)
 	case b.RetryOrderIsAssumed || !isStrict:
 		return nil
 	case b.Ordering != OrderingKey && b.Ordering != OrderingPartition:
-		return Setupf("process %s: retry_order: strict needs ordering: key; add that, or remove retry_order", b.Process)
+		return SetupKeyf("retry_order", "process %s: retry_order: strict needs ordering: key; add that, or remove retry_order", b.Process)
 	case !canBlock:
-		return Setupf("process %s: transport %s does not support retry_order: strict; use relaxed, or choose another transport", b.Process, transport)
+		return SetupKeyf("retry_order", "process %s: transport %s does not support retry_order: strict; use relaxed, or choose another transport", b.Process, transport)
 	}
 	return nil
 }

@@ -128,7 +128,7 @@ func (cfg *EngineConfig) validate() error {
 	case cfg.RetryUnregistered && cfg.SkipUnregistered, cfg.FailUnregistered && (cfg.RetryUnregistered || cfg.SkipUnregistered):
 		return errors.New("unregistered jobs can be only one of retried, failed and skipped")
 	case cfg.HoldFailed && !slices.ContainsFunc(cfg.Extensions, resumesJobs):
-		return Setupf("process %s: retry_order: hold needs tracking, through which a held job is retried or cancelled; turn that on, or use strict", cfg.Binding.Process)
+		return SetupKeyf("tracking", "process %s: retry_order: hold needs tracking, through which a held job is retried or cancelled; turn that on, or use strict", cfg.Binding.Process)
 	}
 	return cfg.Format.check()
 }

@@ -33,7 +33,7 @@ func (p *process) makeDeadSink() (core.DeadSink, error) {
 	case p.deadEndpoint == Endpoint{}:
 		return nil, nil
 	case p.host.opts.DeadSink == nil:
-		return nil, core.Setupf("this program cannot keep dead letters on another transport; set dead_letter.driver: auto")
+		return nil, core.SetupKeyf("dead_letter.driver", "this program cannot keep dead letters on another transport; set dead_letter.driver: auto")
 	}
 	driver, err := p.host.drivers.open(p.deadEndpoint)
 	if err != nil {

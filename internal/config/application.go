@@ -10,11 +10,11 @@ import (
 const applicationSource = "application"
 
 // readApplication returns the settings that an application has derived from its own config.
-func (l *loader) readApplication(body []byte, keys []schema.Key) *entry {
-	application := reader{file: applicationSource, inputs: l.inputs}
+func (r *reader) readApplication(body []byte, keys []schema.Key) *entry {
+	application := reader{file: applicationSource, inputs: r.inputs}
 	root := application.read(body, keys)
 	for _, err := range application.errs {
-		l.errs = append(l.errs, Error{File: applicationSource, Text: err.Text})
+		r.errs = append(r.errs, Error{File: applicationSource, Text: err.Text})
 	}
 	root.markDerived()
 	return root
@@ -33,7 +33,7 @@ func (e *entry) markDerived() {
 
 // addFile adds a section of the file to the same section of the application. Another value for one of the
 // application's keys is an error, because its publishers would not follow it.
-func (l *loader) addFile(application, file *entry, path string) {
+func (r *reader) addFile(application, file *entry, path string) {
 	if file.line > 0 {
 		application.position = file.position
 		application.source = file.source
@@ -49,9 +49,9 @@ func (l *loader) addFile(application, file *entry, path string) {
 		case derived == nil:
 			application.set(name, written)
 		case derived.data == nil && written.data == nil:
-			l.addFile(derived, written, join(path, name))
+			r.addFile(derived, written, join(path, name))
 		case !reflect.DeepEqual(derived.data, written.data):
-			l.errorf(written.position, "%s is set by the application, and this file can only add to that; remove it", join(path, name))
+			r.errorf(written.position, "%s is set by the application, and this file can only add to that; remove it", join(path, name))
 		}
 	}
 }

@@ -34,7 +34,7 @@ func circuitBreakerKey() schema.Key {
 	}}
 }
 
-func loadCircuitBreaker(p *Process) {
+func (p *Process) loadCircuitBreaker() {
 	s := p.section.at("circuit_breaker")
 	if !s.exists() {
 		return

@@ -142,14 +142,14 @@ func (l *loader) loadFormat(p *Process) {
 }
 
 // copyFilesTo passes the content of each file that the loader reads to a hash, until stop is called.
-func (l *loader) copyFilesTo(h hash.Hash) (stop func()) {
-	read := l.readFile
-	l.readFile = func(path string) ([]byte, error) {
+func (r *reader) copyFilesTo(h hash.Hash) (stop func()) {
+	read := r.readFile
+	r.readFile = func(path string) ([]byte, error) {
 		body, err := read(path)
 		h.Write(body)
 		return body, err
 	}
-	return func() { l.readFile = read }
+	return func() { r.readFile = read }
 }
 
 // findFormat returns the last format of a name.

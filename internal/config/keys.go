@@ -15,12 +15,6 @@ func Keys(transports transport.Set, formats ...format.Format) []schema.Key {
 	return fileKeys(Options{Transports: transports, Formats: formats})
 }
 
-// KeysSharedWithGo returns the sections whose bounds also apply to options in Go. Unlike Keys, it does not link
-// the checks of the other sections, such as that of a template.
-func KeysSharedWithGo() []schema.Key {
-	return []schema.Key{{Name: "defaults", Keys: slices.Concat(queueKeys(), policyKeys())}, outboxKey()}
-}
-
 func fileKeys(opts Options) []schema.Key {
 	process := append(processKeys(opts), transportKeys(opts.Transports)...)
 	return []schema.Key{

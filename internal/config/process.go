@@ -69,6 +69,8 @@ func (l *loader) loadProcess(s section) *Process {
 	p.loadSpec(s)
 	l.loadFormat(p)
 	p.loadRetry(s)
+	p.loadStateFeatures()
+	p.loadCircuitBreaker()
 	if configured {
 		l.loadDeadLetter(p, t)
 	}
@@ -139,13 +141,13 @@ func (p *Process) loadSpec(s section) {
 }
 
 func (p *Process) checkCombinations(s section) {
-	for _, key := range []string{"memory_limit", "recycle.memory"} {
-		if s.at(key).exists() && p.Isolation != processes.IsolationOS {
-			s.errorf(key, "needs isolation: os, since the memory of goroutines can't be told apart")
+	for _, mistake := range p.Check() {
+		at := s.at(mistake.Key)
+		// A missing or invalid limit has its own error already.
+		lacksLimit := hasKey(at.key.Keys, "limit") && !at.at("limit").exists()
+		if !lacksLimit {
+			at.errorf("", "%s", mistake.Err)
 		}
-	}
-	if p.DefaultJobType != "" && p.Format == core.FormatDelayQueue {
-		s.errorf("default_job_type", "does not go with format: delayqueue; leave one of them out")
 	}
 	if slots := p.Replicas * p.Concurrency; slots > manySlots {
 		s.warnf("replicas", "× concurrency is %d × %d = %d jobs at once, which can overload this host and time out its broker connections; lower one of them",

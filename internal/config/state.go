@@ -32,9 +32,10 @@ type RateLimit struct {
 	FixedWindow bool
 }
 
-// Validate checks a limit that is not the zero value.
-func (r RateLimit) Validate() error {
+func (r RateLimit) check() error {
 	switch {
+	case r == RateLimit{}:
+		return nil
 	case r.Limit < 1 || r.Per <= 0 || r.Per > 366*24*time.Hour:
 		return errors.New("needs a limit of at least 1 and a period of at most a year")
 	case r.Per/time.Duration(r.Limit) < time.Microsecond:
@@ -61,8 +62,7 @@ type Debounce struct {
 	Wait, MaxWait time.Duration
 }
 
-// Validate checks that the two times fit together.
-func (d Debounce) Validate() error {
+func (d Debounce) check() error {
 	if d.MaxWait > 0 && d.MaxWait < d.Wait {
 		return fmt.Errorf("has a maximum wait of %s, which is less than the wait of %s", d.MaxWait, d.Wait)
 	}
@@ -135,20 +135,13 @@ func (l *loader) loadState() {
 		}
 		s.storeEndpoint()
 	}
-	for _, p := range l.config.Processes {
-		l.loadStateFeatures(p)
-		loadCircuitBreaker(p)
-	}
 }
 
-func (l *loader) loadStateFeatures(p *Process) {
+func (p *Process) loadStateFeatures() {
 	p.UniqueWindow = get[time.Duration](p.section, "unique.window")
 	p.UniqueUntilFinished = get[string](p.section, "unique.until") == "finished"
 	if s := p.section.at("debounce"); s.exists() {
 		p.Debounce = Debounce{get[time.Duration](s, "wait"), get[time.Duration](s, "max_wait")}
-		if err := p.Debounce.Validate(); err != nil {
-			s.errorf("", "%s", err)
-		}
 	}
 	if s := p.section.at("concurrency_limit"); s.exists() {
 		s.require("limit")
@@ -163,19 +156,17 @@ func (l *loader) loadStateFeatures(p *Process) {
 			Limit: get[int](s, "limit"), Per: get[time.Duration](s, "per"), Burst: get[int](s, "burst"),
 			By: get[string](s, "by"), FixedWindow: get[bool](s, "fixed_window"),
 		}
-		if err := p.RateLimit.Validate(); err != nil && s.at("limit").exists() {
-			s.errorf("", "%s", err)
-		}
 	}
+	root := p.section.loader.root
 	for _, key := range []string{"idempotency", "unique", "debounce", "rate_limit", "concurrency_limit"} {
 		s := p.section.at(key)
 		if !s.exists() {
 			continue
 		}
 		switch {
-		case !l.root.has("state"):
+		case !root.has("state"):
 			s.errorf("", needsState)
-		case p.Isolation == processes.IsolationOS && get[string](l.root, "state.store") == "memory":
+		case p.Isolation == processes.IsolationOS && get[string](root, "state.store") == "memory":
 			s.errorf("", "cannot use state.store: memory with isolation: os, because child processes share no memory; set state.transport, which may be an embedded://redis")
 		}
 	}

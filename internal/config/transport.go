@@ -88,9 +88,9 @@ func (l *loader) useEndpoint(p *Process, e *processes.Endpoint) {
 
 // ignoreUnknownKeys withdraws the errors about keys that may belong to a transport
 // which the program does not link.
-func (l *loader) ignoreUnknownKeys(entries ...*entry) {
+func (r *reader) ignoreUnknownKeys(entries ...*entry) {
 	for _, e := range entries {
-		l.errs = slices.DeleteFunc(l.errs, func(err Error) bool { return e != nil && slices.Contains(e.unknown, err) })
+		r.errs = slices.DeleteFunc(r.errs, func(err Error) bool { return e != nil && slices.Contains(e.unknown, err) })
 	}
 }
 

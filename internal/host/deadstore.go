@@ -70,7 +70,7 @@ func (s *Service) ExternalDeadStore(process *config.Process) (DeadLetterStore, e
 		}
 		return s.hostedDeadStore(process)
 	default:
-		return nil, core.Setupf("process %s: this program does not support dead_letter.driver: %s", process.Name, dead.Driver)
+		return nil, core.SetupKeyf("dead_letter.driver", "process %s: this program does not support dead_letter.driver: %s", process.Name, dead.Driver)
 	}
 }
 

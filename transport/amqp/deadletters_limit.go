@@ -47,7 +47,7 @@ func (l *DeadLetters) readable(ctx context.Context, c *broker.Conn) (limit deliv
 	case s.Unknown != nil && acceptsLoss(l.binding):
 		return 0, "", nil
 	case s.Unknown != nil:
-		return 0, "", core.Setupf("reading queue %q counts against its x-delivery-limit, and %v; set the transport's management URL, or agree to the risk with accept: [retention]", s.Queue, s.Unknown)
+		return 0, "", core.SetupKeyf("accept", "reading queue %q counts against its x-delivery-limit, and %v; set the transport's management URL, or agree to the risk with accept: [retention]", s.Queue, s.Unknown)
 	case s.Arguments["x-single-active-consumer"] == true:
 		return 0, "", core.Setupf("queue %q has x-single-active-consumer, so dead letters cannot be read in order: use a dead-letter queue without it", s.Queue)
 	case s.Arguments["auto_delete"] == true && !acceptsLoss(l.binding):
@@ -66,5 +66,5 @@ func (l *DeadLetters) readable(ctx context.Context, c *broker.Conn) (limit deliv
 	if s.Arguments["x-delivery-limit"] == nil {
 		why = fmt.Sprintf("without x-delivery-limit RabbitMQ's default is %d", n)
 	}
-	return 0, "", core.Setupf("queue %q drops dead letters that are read too often (%s): use a dead-letter queue with x-delivery-limit: %d and no policy that lowers it, or agree to the loss with accept: [retention]", s.Queue, why, topology.DeliveryLimit)
+	return 0, "", core.SetupKeyf("accept", "queue %q drops dead letters that are read too often (%s): use a dead-letter queue with x-delivery-limit: %d and no policy that lowers it, or agree to the loss with accept: [retention]", s.Queue, why, topology.DeliveryLimit)
 }

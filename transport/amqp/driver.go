@@ -115,7 +115,7 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 	}
 	o = o.withDefaults()
 	if b.Content == core.ContentForeign && o.Delay == DelayTTL {
-		return o, core.Setupf("process %s: amqp.delay: ttl would return retries to queue %q, which holds other programs' messages: use amqp.delay: tiers", b.Process, b.Queue)
+		return o, core.SetupKeyf("amqp.delay", "process %s: amqp.delay: ttl would return retries to queue %q, which holds other programs' messages: use amqp.delay: tiers", b.Process, b.Queue)
 	}
 	if o.OwnPrefix != "" && len(transport.OwnName(o.OwnPrefix, b.Queue)) > maxQueueName {
 		return o, core.Setupf("process %s: own_prefix and the queue's name have more than %d bytes together: shorten them", b.Process, maxQueueName-len(".from."))

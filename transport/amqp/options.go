@@ -112,19 +112,19 @@ const maxHeld = 10 * time.Minute
 func (o Options) check() error {
 	switch {
 	case !slices.Contains([]QueueType{"", QueueQuorum, QueueClassic}, o.QueueType):
-		return core.Setupf("amqp.queue_type %q is unknown: use quorum or classic", o.QueueType)
+		return core.SetupKeyf("amqp.queue_type", "amqp.queue_type %q is unknown: use quorum or classic", o.QueueType)
 	case !slices.Contains([]Declare{"", DeclareAuto, DeclareMissing, DeclarePassive, DeclareNone}, o.Declare):
-		return core.Setupf("amqp.declare %q is unknown: use auto, missing, passive or none", o.Declare)
+		return core.SetupKeyf("amqp.declare", "amqp.declare %q is unknown: use auto, missing, passive or none", o.Declare)
 	case o.Delay != DelayTiers && o.Delay != DelayPlugin && o.Delay != DelayTTL:
-		return core.Setupf("amqp.delay %q is unknown: use tiers, plugin or ttl", o.Delay)
+		return core.SetupKeyf("amqp.delay", "amqp.delay %q is unknown: use tiers, plugin or ttl", o.Delay)
 	case o.Prefetch < 0 || o.Prefetch > 65535:
-		return core.Setupf("amqp.prefetch is %d: set 1 to 65535, or 0 for the default", o.Prefetch)
+		return core.SetupKeyf("amqp.prefetch", "amqp.prefetch is %d: set 1 to 65535, or 0 for the default", o.Prefetch)
 	case o.RoutingKey != "" && o.Exchange == "":
-		return core.Setupf("amqp.routing_key needs amqp.exchange")
+		return core.SetupKeyf("amqp.routing_key", "amqp.routing_key needs amqp.exchange")
 	case o.DeadRoutingKey != "" && o.DeadExchange == "":
-		return core.Setupf("amqp.dead_routing_key needs amqp.dead_exchange")
+		return core.SetupKeyf("amqp.dead_routing_key", "amqp.dead_routing_key needs amqp.dead_exchange")
 	case o.Delay == DelayTTL && o.DelayQueue == "":
-		return core.Setupf("amqp.delay: ttl needs amqp.delay_queue, the existing queue that holds retries")
+		return core.SetupKeyf("amqp.delay", "amqp.delay: ttl needs amqp.delay_queue, the existing queue that holds retries")
 	case o.ConfirmTimeout < 0:
 		return core.Setupf("the confirm timeout is %s: set a positive one", o.ConfirmTimeout)
 	}
@@ -134,11 +134,11 @@ func (o Options) check() error {
 		return core.Setupf("the smallest of delay_tiers is %s: jobs with a shorter delay stay unacknowledged, and consumer_timeout defaults to 30m; add a tier of at most %s", tier.Name(smallest), tier.Name(maxHeld))
 	}
 	if i, err := checkBindings(o.Bindings); err != nil {
-		return core.Setupf("amqp.bindings[%d] %v", i, err)
+		return core.SetupKeyf("amqp.bindings", "amqp.bindings[%d] %v", i, err)
 	}
 	for name, value := range o.Arguments {
 		if _, err := argument(value); err != nil {
-			return core.Setupf("amqp.arguments: %s: %v", name, err)
+			return core.SetupKeyf("amqp.arguments", "amqp.arguments: %s: %v", name, err)
 		}
 	}
 	return nil
@@ -179,9 +179,9 @@ func (o Options) checkBulk(b core.Binding) error {
 	case b.BulkSize <= o.prefetch(b):
 		return nil
 	case b.Ordering == core.OrderingQueue:
-		return core.Setupf("process %s: a bulk handler cannot be combined with ordering: queue, for which RabbitMQ delivers one job at a time", b.Process)
+		return core.SetupKeyf("ordering", "process %s: a bulk handler cannot be combined with ordering: queue, for which RabbitMQ delivers one job at a time", b.Process)
 	}
-	return core.Setupf("process %s: the bulk size %d is larger than amqp.prefetch %d: raise amqp.prefetch or remove it", b.Process, b.BulkSize, o.Prefetch)
+	return core.SetupKeyf("amqp.prefetch", "process %s: the bulk size %d is larger than amqp.prefetch %d: raise amqp.prefetch or remove it", b.Process, b.BulkSize, o.Prefetch)
 }
 
 // ladder returns the delay tiers.

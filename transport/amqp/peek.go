@@ -21,7 +21,7 @@ var _ transport.Peeker = (*Driver)(nil)
 // them alone once, which counts no crash. Peek refuses a queue that could lose or reorder jobs.
 func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) (jobs []transport.StoredJob, err error) {
 	if b.Ordering == core.OrderingQueue {
-		return nil, core.Setupf("process %s: peek redelivers jobs on RabbitMQ, which could change the order that ordering: queue promises", b.Process)
+		return nil, core.SetupKeyf("ordering", "process %s: peek redelivers jobs on RabbitMQ, which could change the order that ordering: queue promises", b.Process)
 	}
 	err = d.connected(ctx, b, "peek", func(c *broker.Conn, t topology.Topology) error {
 		if err := t.CheckOwnership(c); err != nil {

@@ -57,7 +57,7 @@ func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (ready []re
 		case acceptsLoss(s.binding):
 			s.log.Warn("the broker may delete dead letters", "queue", t.Dead, "why", loss.Problem)
 		case loss.Retention:
-			return nil, core.Setupf("process %s: queue %q loses dead letters, since %s: agree to it with accept: [retention], or %s", t.Process, t.Dead, loss.Problem, loss.Fix)
+			return nil, core.SetupKeyf("accept", "process %s: queue %q loses dead letters, since %s: agree to it with accept: [retention], or %s", t.Process, t.Dead, loss.Problem, loss.Fix)
 		}
 	}
 	for _, queue := range t.ReadyQueues() {

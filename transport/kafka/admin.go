@@ -58,7 +58,7 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 		return err
 	}
 	if cfg.Share {
-		return core.Setupf("jobs cannot be moved out of process %s: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
+		return core.SetupKeyf("kafka.mode", "jobs cannot be moved out of process %s: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
 	}
 	return group.Drain(ctx, cfg, limit, store)
 }

@@ -41,10 +41,10 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 		cfg.InstanceID = fmt.Sprintf("%s-%d", o.StaticID, b.Replica)
 	}
 	if key, problem, found := namesProblem(cfg.Set); found {
-		return cfg, core.Setupf("process %s: %s %s", b.Process, key, problem)
+		return cfg, core.SetupKeyf(key, "process %s: %s %s", b.Process, key, problem)
 	}
 	if cfg.Share && b.Ordering != "" && b.Ordering != core.OrderingNone {
-		return cfg, core.Setupf("process %s: ordering cannot be %s with kafka.mode: share, which keeps no order: set ordering: none, or use kafka.mode: group", b.Process, b.Ordering)
+		return cfg, core.SetupKeyf("kafka.mode", "process %s: ordering cannot be %s with kafka.mode: share, which keeps no order: set ordering: none, or use kafka.mode: group", b.Process, b.Ordering)
 	}
 	return cfg, nil
 }
@@ -90,7 +90,7 @@ func subscriptionOf(cfg *queue.Config, o Options) subscription {
 func (d *Driver) consumerConfigOf(b core.Binding) (*queue.Config, error) {
 	cfg, err := d.configOf(b)
 	if err == nil && cfg.Strict == queue.StrictAll && b.Ordering != core.OrderingKey && b.Ordering != core.OrderingPartition {
-		err = core.Setupf("process %s: kafka.retry_order: strict requires an ordering: set ordering to key or partition, or remove retry_order", b.Process)
+		err = core.SetupKeyf("kafka.retry_order", "process %s: kafka.retry_order: strict requires an ordering: set ordering to key or partition, or remove retry_order", b.Process)
 	}
 	return cfg, err
 }

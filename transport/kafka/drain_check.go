@@ -19,7 +19,7 @@ var _ transport.DrainChecker = (*Driver)(nil)
 func (d *Driver) CheckDrain(ctx context.Context, b core.Binding) error {
 	return d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
 		if cfg.Share {
-			return core.Setupf("the jobs of process %s cannot be read: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
+			return core.SetupKeyf("kafka.mode", "the jobs of process %s cannot be read: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
 		}
 		err := group.RequireUnread(ctx, cfg, adm)
 		if errors.Is(err, transport.ErrQueueInUse) {

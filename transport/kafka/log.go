@@ -42,7 +42,7 @@ func (d *Driver) Rewind(ctx context.Context, b core.Binding, to time.Time, prepa
 func (d *Driver) rewindable(b core.Binding) (*queue.Config, error) {
 	cfg, err := d.configOf(b)
 	if err == nil && cfg.Share {
-		err = core.Setupf("process %s cannot be rewound: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
+		err = core.SetupKeyf("kafka.mode", "process %s cannot be rewound: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
 	}
 	return cfg, err
 }

@@ -176,35 +176,35 @@ var (
 func (o Options) validate() error {
 	switch _, knownCodec := codecOf(o.Compression); {
 	case o.Compression != "" && !knownCodec:
-		return core.Setupf("kafka.compression %q is unknown: use none, gzip, snappy, lz4 or zstd", o.Compression)
+		return core.SetupKeyf("kafka.compression", "kafka.compression %q is unknown: use none, gzip, snappy, lz4 or zstd", o.Compression)
 	case o.OAuth.TokenFile != "" && len(o.OAuth.TokenCommand) > 0:
-		return core.Setupf("kafka.oauth has both token_file and token_command: remove one")
+		return core.SetupKeyf("kafka.oauth", "kafka.oauth has both token_file and token_command: remove one")
 	case len(o.Group) > math.MaxInt16 || !utf8.ValidString(o.Group):
-		return core.Setupf("kafka.group is not a valid group id: use up to %d bytes of UTF-8", math.MaxInt16)
+		return core.SetupKeyf("kafka.group", "kafka.group is not a valid group id: use up to %d bytes of UTF-8", math.MaxInt16)
 	case !ownPrefix.MatchString(o.OwnPrefix):
 		return core.Setupf("own_prefix %q cannot start a topic's name: use up to 120 letters, digits, dots, _ and -", o.OwnPrefix)
 	case !o.Start.isValid():
-		return core.Setupf("kafka.start %q is unknown: use %s", o.Start, startChoices)
+		return core.SetupKeyf("kafka.start", "kafka.start %q is unknown: use %s", o.Start, startChoices)
 	case o.Declare != DeclareAuto && o.Declare != DeclarePassive && o.Declare != DeclareNone:
-		return core.Setupf("kafka.declare %q is unknown: use auto, passive or none", o.Declare)
+		return core.SetupKeyf("kafka.declare", "kafka.declare %q is unknown: use auto, passive or none", o.Declare)
 	case o.Partitions < 0 || o.Partitions > 10_000:
-		return core.Setupf("kafka.partitions is %d: set 1 to 10000, or 0 for the broker's default", o.Partitions)
+		return core.SetupKeyf("kafka.partitions", "kafka.partitions is %d: set 1 to 10000, or 0 for the broker's default", o.Partitions)
 	case o.Replication < 0 || o.Replication > 100:
-		return core.Setupf("kafka.replication is %d: set 1 to 100, or 0 for the default", o.Replication)
+		return core.SetupKeyf("kafka.replication", "kafka.replication is %d: set 1 to 100, or 0 for the default", o.Replication)
 	case o.RetryOrder != "" && o.RetryOrder != RetryRelaxed && o.RetryOrder != RetryStrict:
-		return core.Setupf("kafka.retry_order %q is unknown: use relaxed or strict", o.RetryOrder)
+		return core.SetupKeyf("kafka.retry_order", "kafka.retry_order %q is unknown: use relaxed or strict", o.RetryOrder)
 	case o.Window < 1 || o.Window > group.MaxWindow:
-		return core.Setupf("kafka.window is %d: set 1 to %d", o.Window, group.MaxWindow)
+		return core.SetupKeyf("kafka.window", "kafka.window is %d: set 1 to %d", o.Window, group.MaxWindow)
 	case o.Protocol != ProtocolClassic && o.Protocol != ProtocolNext:
-		return core.Setupf("kafka.protocol %q is unknown: use classic or next", o.Protocol)
+		return core.SetupKeyf("kafka.protocol", "kafka.protocol %q is unknown: use classic or next", o.Protocol)
 	case o.Mode != ModeGroup && o.Mode != ModeShare:
-		return core.Setupf("kafka.mode %q is unknown: use group or share", o.Mode)
+		return core.SetupKeyf("kafka.mode", "kafka.mode %q is unknown: use group or share", o.Mode)
 	case o.StaticID != "" && !staticID.MatchString(o.StaticID):
-		return core.Setupf("kafka.static_id %q is not a valid instance id: use 1 to 200 letters, digits, dots, _ and -", o.StaticID)
+		return core.SetupKeyf("kafka.static_id", "kafka.static_id %q is not a valid instance id: use 1 to 200 letters, digits, dots, _ and -", o.StaticID)
 	case o.SessionTimeout < time.Millisecond:
-		return core.Setupf("kafka.session_timeout is %s: set a positive duration, for example 45s", o.SessionTimeout)
+		return core.SetupKeyf("kafka.session_timeout", "kafka.session_timeout is %s: set a positive duration, for example 45s", o.SessionTimeout)
 	case o.RebalanceTimeout < time.Millisecond:
-		return core.Setupf("kafka.rebalance_timeout is %s: set a positive duration, for example 60s", o.RebalanceTimeout)
+		return core.SetupKeyf("kafka.rebalance_timeout", "kafka.rebalance_timeout is %s: set a positive duration, for example 60s", o.RebalanceTimeout)
 	}
 	if ladder, err := o.ladder(); err != nil {
 		return core.Setupf("%v: write delay_tiers as a list like [10s, 1m, 10m]", err)
@@ -212,7 +212,7 @@ func (o Options) validate() error {
 		return core.Setupf("the smallest of delay_tiers is %s: shorter delays wait in memory; add a tier of at most %s", tier.Name(smallest), tier.Name(maxSmallestTier))
 	}
 	if key, problem, ok := o.topicsProblem(); ok {
-		return core.Setupf("%s %s", key, problem)
+		return core.SetupKeyf(key, "%s %s", key, problem)
 	}
 	return o.validateShare()
 }
@@ -224,13 +224,13 @@ func (o Options) validateShare() error {
 	}
 	switch {
 	case o.RetryOrder == RetryStrict:
-		return core.Setupf("kafka.retry_order cannot be strict with mode: share, which keeps no order: leave it out, or use mode: group")
+		return core.SetupKeyf("kafka.retry_order", "kafka.retry_order cannot be strict with mode: share, which keeps no order: leave it out, or use mode: group")
 	case o.Start.time() != nil:
-		return core.Setupf("kafka.start cannot be a time with mode: share: use earliest or latest, or use mode: group")
+		return core.SetupKeyf("kafka.start", "kafka.start cannot be a time with mode: share: use earliest or latest, or use mode: group")
 	case o.Protocol == ProtocolNext:
-		return core.Setupf("kafka.protocol applies only to consumer groups: leave it out with mode: share, or use mode: group")
+		return core.SetupKeyf("kafka.protocol", "kafka.protocol applies only to consumer groups: leave it out with mode: share, or use mode: group")
 	case o.StaticID != "":
-		return core.Setupf("kafka.static_id applies only to consumer groups: leave it out with mode: share, or use mode: group")
+		return core.SetupKeyf("kafka.static_id", "kafka.static_id applies only to consumer groups: leave it out with mode: share, or use mode: group")
 	}
 	return nil
 }

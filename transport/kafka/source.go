@@ -64,7 +64,7 @@ func checkProtocol(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) e
 	}
 	broker, err := cluster.FindOlderBroker(ctx, adm, cluster.NextGroups())
 	if broker != nil {
-		return core.Setupf("broker %d does not support protocol next: use Kafka 4.0 or newer, or kafka.protocol: classic", broker.NodeID)
+		return core.SetupKeyf("kafka.protocol", "broker %d does not support protocol next: use Kafka 4.0 or newer, or kafka.protocol: classic", broker.NodeID)
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func (o Options) withDefaults() Options {
 
 func (o Options) check() error {
 	if o.Lease < time.Second {
-		return core.Setupf("postgres.lease is %s: set at least 1s", o.Lease)
+		return core.SetupKeyf("postgres.lease", "postgres.lease is %s: set at least 1s", o.Lease)
 	}
 	return nil
 }

@@ -155,7 +155,7 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 func (d *Driver) resolve(b core.Binding) (*broker.Queue, Options, error) {
 	o, err := d.optionsOf(b)
 	if err == nil && b.Content == core.ContentForeign && o.KeyStyle == KeyStyleSwoolefy {
-		err = core.Setupf("redis.key_style is swoolefy, whose workers read only envelopes: leave it out, and name the list in redis.keys.ready")
+		err = core.SetupKeyf("redis.key_style", "redis.key_style is swoolefy, whose workers read only envelopes: leave it out, and name the list in redis.keys.ready")
 	}
 	naming := namingOf(b, o)
 	naming.Cluster = d.pool.Endpoint.Mode == broker.Cluster
@@ -168,13 +168,13 @@ func (d *Driver) resolve(b core.Binding) (*broker.Queue, Options, error) {
 
 func (d *Driver) checkKeys(queue string, style KeyStyle, k *keyspace.Keys) error {
 	if key := k.Clash(); key != "" {
-		return core.Setupf("the redis key %s has two uses in queue %s: give each of redis.keys, and dead_letter.prefix, a name of its own", key, queue)
+		return core.SetupKeyf("redis.keys", "the redis key %s has two uses in queue %s: give each of redis.keys, and dead_letter.prefix, a name of its own", key, queue)
 	}
 	if d.pool.Endpoint.Mode != broker.Cluster {
 		return nil
 	}
 	if style != KeyStyleHashtag {
-		return core.Setupf("redis.key_style is %s: use hashtag on a Cluster, so that all keys of the queue are in one slot", style)
+		return core.SetupKeyf("redis.key_style", "redis.key_style is %s: use hashtag on a Cluster, so that all keys of the queue are in one slot", style)
 	}
 	for _, key := range k.All() {
 		if keyspace.Slot(key) != k.Slot {

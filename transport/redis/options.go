@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"crypto/tls"
-	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -84,13 +83,13 @@ func (o Options) withDefaults() Options {
 func (o Options) check() error {
 	switch {
 	case o.KeyStyle != KeyStyleHashtag && o.KeyStyle != KeyStylePlain && o.KeyStyle != KeyStyleSwoolefy:
-		return &core.SetupError{Sentence: fmt.Sprintf("redis.key_style %q is unknown: use hashtag, plain or swoolefy", o.KeyStyle)}
+		return core.SetupKeyf("redis.key_style", "redis.key_style %q is unknown: use hashtag, plain or swoolefy", o.KeyStyle)
 	case o.Records && (o.KeyStyle != KeyStyleHashtag || o.Keys != Keys{}):
-		return core.Setupf("library is nestjs, which uses the default key names: remove redis.key_style and redis.keys")
+		return core.SetupKeyf("redis.key_style", "library is nestjs, which uses the default key names: remove redis.key_style and redis.keys")
 	case o.WaitReplicas < 0:
-		return &core.SetupError{Sentence: fmt.Sprintf("redis.wait_replicas is %d: set 0 or how many replicas must confirm", o.WaitReplicas)}
+		return core.SetupKeyf("redis.wait_replicas", "redis.wait_replicas is %d: set 0 or how many replicas must confirm", o.WaitReplicas)
 	case o.Lease < time.Second:
-		return &core.SetupError{Sentence: fmt.Sprintf("redis.lease is %s: set at least 1s", o.Lease)}
+		return core.SetupKeyf("redis.lease", "redis.lease is %s: set at least 1s", o.Lease)
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (s Split) Remedy() string {
 }
 
 // Err is the refusal of a config that has the split.
-func (s Split) Err() error { return core.Setupf("%s: %s", s.Message(), s.Remedy()) }
+func (s Split) Err() error { return core.SetupKeyf("accept", "%s: %s", s.Message(), s.Remedy()) }
 
 // IsRefused is false for a deployment that already runs this way.
 func (s Split) IsRefused() bool { return s.WereSubscribers && !s.IsRunning && !s.IsAccepted() }

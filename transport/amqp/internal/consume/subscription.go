@@ -127,7 +127,7 @@ func Error(queue string, err error) error {
 		return &core.SetupError{Sentence: sentence, Err: broker.MarkDenial(err)}
 	}
 	if broker.IsNotFound(err) {
-		return &core.SetupError{Sentence: fmt.Sprintf("queue %q does not exist: declare it, or let this process do it with amqp.declare: auto", queue), Err: err}
+		return &core.SetupError{Key: "amqp.declare", Sentence: fmt.Sprintf("queue %q does not exist: declare it, or let this process do it with amqp.declare: auto", queue), Err: err}
 	}
 	return fmt.Errorf("consume queue %q: %w", queue, broker.Cause(err))
 }

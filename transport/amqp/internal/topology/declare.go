@@ -94,7 +94,7 @@ func (t Topology) declareAll(c *broker.Conn, objects []Object) error {
 			}
 		}
 		if o.External && o.Kind == KindQueue {
-			return core.Setupf("process %s: amqp.delay_queue %q does not exist: create it with x-dead-letter-exchange and x-dead-letter-routing-key that lead to queue %q, or use amqp.delay: tiers", t.Process, o.Name, t.Queue)
+			return core.SetupKeyf("amqp.delay_queue", "process %s: amqp.delay_queue %q does not exist: create it with x-dead-letter-exchange and x-dead-letter-routing-key that lead to queue %q, or use amqp.delay: tiers", t.Process, o.Name, t.Queue)
 		}
 		if o.Awaited() {
 			return errAwaited(o.Name)
@@ -149,7 +149,7 @@ func (t Topology) declareError(c *broker.Conn, o Object, err error) error {
 		return t.Explain(KindExchange, o.Route.Exchange, err)
 	}
 	if o.Type == PluginExchangeType && strings.Contains(err.Error(), "unknown exchange type") {
-		return core.Setupf("process %s: amqp.delay is plugin, but rabbitmq at %s has no exchange type %s: use amqp.delay: tiers; the delayed-message plugin is archived", t.Process, c.Host, o.Type)
+		return core.SetupKeyf("amqp.delay", "process %s: amqp.delay is plugin, but rabbitmq at %s has no exchange type %s: use amqp.delay: tiers; the delayed-message plugin is archived", t.Process, c.Host, o.Type)
 	}
 	m, differs := parseMismatch(err)
 	if !differs {
@@ -168,14 +168,14 @@ func (t Topology) declareError(c *broker.Conn, o Object, err error) error {
 			text += fmt.Sprintf(" (its x-queue-type differs, too: it is a %s queue)", args.Type())
 		}
 	}
-	return &core.SetupError{Sentence: text, Err: err}
+	return &core.SetupError{Key: "amqp.declare", Sentence: text, Err: err}
 }
 
 // Explain wraps the error of a call on a queue or exchange. A permanent failure becomes a
 // *core.SetupError.
 func (t Topology) Explain(kind, name string, err error) error {
 	setup := func(format string, args ...any) error {
-		return &core.SetupError{Sentence: fmt.Sprintf("process %s: %s %q", t.Process, kind, name) + fmt.Sprintf(format, args...), Err: broker.MarkDenial(err)}
+		return &core.SetupError{Key: "amqp.declare", Sentence: fmt.Sprintf("process %s: %s %q", t.Process, kind, name) + fmt.Sprintf(format, args...), Err: broker.MarkDenial(err)}
 	}
 	switch broker.Code(err) {
 	case amqp091.PreconditionFailed:

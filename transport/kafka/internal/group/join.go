@@ -157,7 +157,7 @@ func explainJoinError(ctx context.Context, cfg *queue.Config, err error) error {
 		return err
 	})
 	if groupType == "share" {
-		return core.Setupf("group %s is a share group, not a consumer group: set another kafka.group, or use kafka.mode: share", cfg.Group)
+		return core.SetupKeyf("kafka.group", "group %s is a share group, not a consumer group: set another kafka.group, or use kafka.mode: share", cfg.Group)
 	}
 	return err
 }

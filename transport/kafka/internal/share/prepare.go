@@ -37,7 +37,7 @@ func Prepare(ctx context.Context, cfg *queue.Config) error {
 	case err != nil:
 		return err
 	case groupType != "" && groupType != "share":
-		return core.Setupf("group %s is a %s group, not a share group: set another kafka.group, or use kafka.mode: group", cfg.Group, groupType)
+		return core.SetupKeyf("kafka.group", "group %s is a %s group, not a share group: set another kafka.group, or use kafka.mode: group", cfg.Group, groupType)
 	}
 	if cfg.Declare != topics.DeclareNone {
 		if err := configure(ctx, adm, cfg); err != nil {
@@ -63,7 +63,7 @@ func CheckSupport(ctx context.Context, adm *cluster.Admin) error {
 	case err != nil:
 		return err
 	case broker != nil:
-		return core.Setupf("broker %d does not support share groups with lock renewal: use Kafka 4.2 or newer, or kafka.mode: group", broker.NodeID)
+		return core.SetupKeyf("kafka.mode", "broker %d does not support share groups with lock renewal: use Kafka 4.2 or newer, or kafka.mode: group", broker.NodeID)
 	}
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, adm.Raw)
 	if err != nil {
@@ -74,7 +74,7 @@ func CheckSupport(ctx context.Context, adm *cluster.Admin) error {
 			return nil
 		}
 	}
-	return core.Setupf("share groups are disabled on this cluster: run kafka-features.sh upgrade --feature share.version=1, or use kafka.mode: group")
+	return core.SetupKeyf("kafka.mode", "share groups are disabled on this cluster: run kafka-features.sh upgrade --feature share.version=1, or use kafka.mode: group")
 }
 
 // configure sets or checks the group's start offsets, isolation level and lock renewal.
@@ -97,7 +97,7 @@ func configure(ctx context.Context, adm *cluster.Admin, cfg *queue.Config) error
 			continue
 		}
 		if cfg.Declare == topics.DeclarePassive {
-			return core.Setupf("share group %s has %s %s: set it to %s (kafka-configs.sh --alter --group %[1]s), or set kafka.declare: auto", cfg.Group, want.name, current[want.name], want.value)
+			return core.SetupKeyf("kafka.declare", "share group %s has %s %s: set it to %s (kafka-configs.sh --alter --group %[1]s), or set kafka.declare: auto", cfg.Group, want.name, current[want.name], want.value)
 		}
 		err = cluster.SetGroupConfig(ctx, adm.Raw, cfg.Group, want.name, want.value)
 		if err != nil {
@@ -110,7 +110,7 @@ func configure(ctx context.Context, adm *cluster.Admin, cfg *queue.Config) error
 // wrapConfigError is cluster.Wrap with the permissions that group configs need.
 func wrapConfigError(op string, err error) error {
 	if cluster.IsAny(err, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed) {
-		return &core.SetupError{Err: cluster.MarkDenial(err), Sentence: op + ": the user lacks a permission on the group: grant the share ACLs listed in docs/reference/kafka.md, " +
+		return &core.SetupError{Key: "kafka.declare", Err: cluster.MarkDenial(err), Sentence: op + ": the user lacks a permission on the group: grant the share ACLs listed in docs/reference/kafka.md, " +
 			"or set share.auto.offset.reset and share.isolation.level=read_committed yourself and use kafka.declare: none"}
 	}
 	return cluster.Wrap(op, err)

@@ -69,7 +69,7 @@ func (s startOffsets) initLatest(ctx context.Context, reset string) (string, err
 		return reset, nil
 	case passive:
 		first := missing.Sorted()[0]
-		return "", core.Setupf("share group %s has no offset for partitions %v of topic %s, so every start with kafka.start: latest could skip jobs: "+
+		return "", core.SetupKeyf("kafka.start", "share group %s has no offset for partitions %v of topic %s, so every start with kafka.start: latest could skip jobs: "+
 			"run kafka-share-groups.sh --group %[1]s --topic %[3]s --reset-offsets --to-latest --execute while the group has no members, or set kafka.declare: auto", s.Group, first.Partitions, first.Topic)
 	case initialized:
 		return resetEarliest, nil

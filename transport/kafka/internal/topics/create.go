@@ -160,9 +160,9 @@ func (t Set) createEach(ctx context.Context, adm *cluster.Admin, existing kadm.T
 		case errors.Is(err, kerr.InvalidTopicException): // its message names the colliding topic
 			return 0, core.Setupf("topic %s cannot be created: %s; names that differ only in . and _ collide: choose another queue, or create the topic yourself", name, created[name].ErrMessage)
 		case errors.Is(err, kerr.InvalidReplicationFactor), errors.Is(err, kerr.InvalidPartitions):
-			return 0, core.Setupf("topic %s cannot be created with %d partitions and a replication factor of %d: change kafka.partitions or kafka.replication, or create it yourself (%s)", name, partitions, replication, created[name].ErrMessage)
+			return 0, core.SetupKeyf("kafka.partitions", "topic %s cannot be created with %d partitions and a replication factor of %d: change kafka.partitions or kafka.replication, or create it yourself (%s)", name, partitions, replication, created[name].ErrMessage)
 		case isRejectedConfig(err):
-			return 0, &core.SetupError{Err: err, Sentence: fmt.Sprintf("the cluster rejects the settings of topic %s (%s): create it yourself; if it must have a retention limit, add retention to accept", name, created[name].ErrMessage)}
+			return 0, &core.SetupError{Key: "accept", Err: err, Sentence: fmt.Sprintf("the cluster rejects the settings of topic %s (%s): create it yourself; if it must have a retention limit, add retention to accept", name, created[name].ErrMessage)}
 		default:
 			return 0, cluster.WrapNeeding("CREATE", "create topic "+name, err)
 		}

@@ -91,7 +91,7 @@ func (t Set) requireTopics(existing kadm.TopicDetails, consumer bool) error {
 	}
 	for _, name := range needed {
 		if !existing.Has(name) {
-			return core.Setupf("topic %s does not exist: create it, or set kafka.declare: auto", name)
+			return core.SetupKeyf("kafka.declare", "topic %s does not exist: create it, or set kafka.declare: auto", name)
 		}
 	}
 	return nil
@@ -129,7 +129,7 @@ func (t Set) checkConfigs(ctx context.Context, adm *cluster.Admin, info Info) (m
 		}
 		for _, setting := range []string{ConfigRetentionTime, ConfigRetentionBytes} {
 			if value := configs[setting]; value != "" && value != "-1" && !slices.Contains(t.Accept, "retention") {
-				return nil, core.Setupf("topic %s has %s %s, so the broker can delete waiting jobs: set it to -1, or add retention to accept", name, setting, value)
+				return nil, core.SetupKeyf("accept", "topic %s has %s %s, so the broker can delete waiting jobs: set it to -1, or add retention to accept", name, setting, value)
 			}
 		}
 	}
