@@ -105,8 +105,8 @@ func TestTheSmallestWorkersLinkOnlyWhatTheyUse(t *testing.T) {
 		"templates":          "text/template.(*state).walk",
 		"the YAML parser":    "github.com/goccy/go-yaml/parser.Parse",
 		"Prometheus metrics": module + "/core/telemetry.NewMetrics",
-		"the HTTP handler":   module + "/processes/builtin.HTTP",
-		"resident workers":   module + "/processes/builtin.(*WorkerPool).Attach",
+		"the HTTP handler":   module + "/internal/builtin.HTTP",
+		"resident workers":   module + "/internal/builtin.(*WorkerPool).Attach",
 		"posts to a webhook": module + "/internal/ops/webhook.Run",
 	}
 	_, all := link(t, "everything")

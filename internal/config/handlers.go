@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/processes/builtin"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 

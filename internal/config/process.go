@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/processes/builtin"
 	"github.com/goconsumer/consumer/transport"
 )
 

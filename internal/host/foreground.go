@@ -6,8 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // ForegroundHandler returns a process's handler for a job type, for a single call outside an

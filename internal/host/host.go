@@ -12,9 +12,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // RunOptions configure a Host.

@@ -7,9 +7,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // workerPools are the resident workers of one config.

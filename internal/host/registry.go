@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // registry combines the program's Go handlers with those that cfg has for a process, which register adds.

@@ -3,9 +3,9 @@
 package all
 
 import (
+	"github.com/goconsumer/consumer/internal/embeddedkafka"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp"
-	embeddedkafka "github.com/goconsumer/consumer/transport/kafka/embedded"
 	"github.com/goconsumer/consumer/transport/postgres"
 	embeddedredis "github.com/goconsumer/consumer/transport/redis/embedded"
 )

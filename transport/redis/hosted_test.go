@@ -13,7 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest/everyoutcome"
+	"github.com/goconsumer/consumer/internal/testenv/everyoutcome"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/transport"

@@ -94,11 +94,11 @@ func TestImportsPointDownTheLayers(t *testing.T) {
 
 func TestOnlyTheDefaultListAndTheShimImportTransports(t *testing.T) {
 	t.Parallel()
-	allowed := regexp.MustCompile(`_test\.go$|^cmd/consumer/(main\.go|cli/internal/app/transports\.go)|^(transport|integration|examples|internal/testenv|internal/config/reference)/`)
+	allowed := regexp.MustCompile(`_test\.go$|^cmd/consumer/(main\.go|cli/internal/app/transports\.go)|^(transport|integration|examples|internal/embeddedkafka|internal/testenv|internal/config/reference)/`)
 	eachGoFile(t, func(file string) {
 		for _, imported := range importsOf(t, file) {
 			_, isDriver := driverOf(strings.TrimPrefix(imported, module+"/") + "/")
-			if (isDriver || imported == module+"/transport/all") && !allowed.MatchString(file) {
+			if (isDriver || imported == module+"/transport/all" || imported == module+"/internal/embeddedkafka") && !allowed.MatchString(file) {
 				t.Errorf("%s imports %s: take a transport.Set instead", file, imported)
 			}
 		}

@@ -21,7 +21,7 @@ func processMutants() []mutant {
 			old: "	created, err := m.newProcesses(setup)\n	if err != nil {\n", new: "	created, err := m.newProcesses(setup)\n	if err != nil && len(created) == 0 {\n",
 		},
 		{
-			bug: "a worker whose event loop is blocked loses its jobs", file: "processes/builtin/worker_frozen.go", pkg: pkg + "/builtin",
+			bug: "a worker whose event loop is blocked loses its jobs", file: "internal/builtin/worker_frozen.go", pkg: "./internal/builtin",
 			test: "TestWorkerKeepsItsCallUnlessItIsStoppedAndOwesHeartbeats",
 			old:  "	return w.activity.Stopped && w.activity == previous\n", new: "	return w.activity == previous\n",
 		},

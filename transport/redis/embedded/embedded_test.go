@@ -8,8 +8,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest/everyoutcome"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv/everyoutcome"
 	"github.com/goconsumer/consumer/transport/redis"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"github.com/goconsumer/consumer/format"
 	formats "github.com/goconsumer/consumer/format/all"
+	"github.com/goconsumer/consumer/internal/embeddedkafka"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp"
-	embeddedkafka "github.com/goconsumer/consumer/transport/kafka/embedded"
 	"github.com/goconsumer/consumer/transport/redis"
 	embeddedredis "github.com/goconsumer/consumer/transport/redis/embedded"
 )

@@ -15,13 +15,13 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/jobcmd"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops/manage"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 type debugFlags struct {

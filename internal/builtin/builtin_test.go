@@ -11,7 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/processes/builtin"
+	"github.com/goconsumer/consumer/internal/builtin"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

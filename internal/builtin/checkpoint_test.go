@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // resumed returns the context of a run that starts from the checkpoint "old".

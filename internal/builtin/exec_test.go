@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/processes/builtin"
+	"github.com/goconsumer/consumer/internal/builtin"
 )
 
 func shell(script string) core.Handler { return new(builtin.Commands).Exec("/bin/sh", "-c", script) }

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // application has the socket of a pool.

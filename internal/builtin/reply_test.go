@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // printing returns an exec and an HTTP handler that print output and signal success.

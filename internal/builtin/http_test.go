@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // serve makes an HTTP handler that posts to endpoint.

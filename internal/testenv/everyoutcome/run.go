@@ -1,4 +1,4 @@
-// Package everyoutcome, only for this project, is a smoke test for embedded brokers that runs jobs of every
+// Package everyoutcome is a smoke test for embedded brokers that runs jobs of every
 // outcome.
 package everyoutcome
 

@@ -1,4 +1,4 @@
-// Package builtin, only for this project, holds the handlers of the stock binary: an HTTP endpoint, a command
+// Package builtin holds the handlers of the stock binary: an HTTP endpoint, a command
 // per job, a pool of resident workers, and a log line.
 package builtin
 

@@ -1,6 +1,6 @@
-// Package embedded, for applications, runs the Kafka transport on an in-process broker, for demos and
+// Package embeddedkafka runs the Kafka transport on an in-process broker, for demos and
 // examples. Its data is lost when the program exits.
-package embedded
+package embeddedkafka
 
 import (
 	"context"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/processes/builtin"
+	"github.com/goconsumer/consumer/internal/builtin"
 )
 
 // beatUntil sends heartbeats until a condition holds.

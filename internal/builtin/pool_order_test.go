@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 func TestFreeWorkerGoesToTheHighestPrecedence(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // multiplexed returns a shell worker of protocol 3 that runs cases on each line of its input.

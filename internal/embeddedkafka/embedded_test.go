@@ -1,4 +1,4 @@
-package embedded
+package embeddedkafka
 
 import (
 	"log/slog"
@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest/everyoutcome"
+	"github.com/goconsumer/consumer/internal/testenv/everyoutcome"
 	"github.com/goconsumer/consumer/transport/kafka"
 )
 

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // replyPID is a shell command that fails job_1 with the worker's pid as the error.

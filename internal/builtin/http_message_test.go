@@ -10,7 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
-	"github.com/goconsumer/consumer/processes/builtin"
+	"github.com/goconsumer/consumer/internal/builtin"
 )
 
 // errorBodies have the forms of common frameworks. MESSAGE tells failures apart, while NUMBER and NAME differ from job to job.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/processes/builtin"
+	"github.com/goconsumer/consumer/internal/builtin"
 )
 
 // gate controls the start of workers.
