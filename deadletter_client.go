@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
@@ -75,7 +76,7 @@ func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadlette
 func (c *Client) ReplayDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, options ReplayOptions) (deadletter.Report, error) {
 	var report deadletter.Report
 	err := useDeadLetters(ctx, c, queue, filter, options.Rate, func(letters *manage.DeadLetters) (err error) {
-		report, err = letters.Replay(ctx, options.To, filter, deadletter.ReplayOptions{
+		report, err = letters.Replay(ctx, options.To, filter, deadops.ReplayOptions{
 			DryRun: options.DryRun, Rate: options.Rate, DropCheckpoint: options.DropCheckpoint, Progress: options.Progress,
 		})
 		return err
@@ -89,7 +90,7 @@ func (c *Client) PurgeDeadLetters(ctx context.Context, queue string, filter dead
 	if filter.IsEmpty() && !options.All && !options.DryRun {
 		return 0, host.Errorf(ErrInvalid, "the filter is empty: set PurgeOptions.All to delete every dead letter of %s", queue)
 	}
-	purge := deadletter.PurgeOptions{DryRun: options.DryRun, Rate: options.Rate}
+	purge := deadops.PurgeOptions{DryRun: options.DryRun, Rate: options.Rate}
 	if options.Progress != nil {
 		purge.Progress = func(_, purged int) { options.Progress(purged) }
 	}

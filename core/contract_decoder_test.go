@@ -11,7 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
@@ -35,7 +35,7 @@ func decoding(decode core.DecoderFunc) func(*core.EngineConfig) {
 // replay publishes a dead letter's job as a replay does.
 func (s *fixture) replay(job *core.Job) {
 	s.Helper()
-	revived, err := deadletter.Revive(job, time.Now())
+	revived, err := deadops.Revive(job, time.Now())
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestAReplayDecodesAgainUnlessThePayloadWasEdited(t *testing.T) {
 		if c.retype { // as a handler does that publishes its job again
 			stored.Type = "next"
 		}
-		revived, _ := deadletter.Revive(stored, time.Now())
+		revived, _ := deadops.Revive(stored, time.Now())
 		var parser core.Parser
 		if c.decode != nil {
 			parser.Decoder = c.decode

@@ -117,25 +117,3 @@ func (f Filter) fold(text string) string {
 	}
 	return text
 }
-
-// choose returns up to most entries that match and are usable, and the entries not yet examined.
-func (f Filter) choose(entries []*Entry, most int, usable func(*Entry) bool) (chosen, rest []*Entry) {
-	for i, e := range entries {
-		if !f.Match(e) || !usable(e) {
-			continue
-		}
-		chosen = append(chosen, e)
-		if len(chosen) == most {
-			return chosen, entries[i+1:]
-		}
-	}
-	return chosen, nil
-}
-
-// room caps a batch size at the part of Limit that remains after done entries.
-func (f Filter) room(batch, done int) int {
-	if f.Limit <= 0 {
-		return batch
-	}
-	return min(batch, f.Limit-done)
-}

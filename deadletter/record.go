@@ -1,5 +1,5 @@
-// Package deadletter, for applications and plug-in authors, defines the dead-letter record format and store
-// interfaces, and implements filtering, purging and lossless replay.
+// Package deadletter, for applications and plug-in authors, defines the dead-letter record format, the
+// interfaces of a store, and the filter that selects dead letters.
 package deadletter
 
 import (
@@ -18,8 +18,8 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 )
 
-// MaxError is the longest error text in a record, in bytes.
-const MaxError = 4 << 10
+// maxError is the longest error text in a record, in bytes.
+const maxError = 4 << 10
 
 // Entry is one dead letter as a store holds it.
 type Entry struct {
@@ -59,12 +59,12 @@ func Append(dst []byte, r *core.DeadRecord) []byte {
 	return append(dst, '}')
 }
 
-// CutError shortens text to MaxError bytes of valid UTF-8, keeping its start and end.
+// CutError shortens text to maxError bytes of valid UTF-8, keeping its start and end.
 func CutError(text string) string {
 	if !utf8.ValidString(text) {
 		text = string([]rune(text))
 	}
-	return errtext.Cut(text, MaxError)
+	return errtext.Cut(text, maxError)
 }
 
 // Read parses a stored record or a bare job. It always returns an entry with the readable fields,

@@ -75,9 +75,9 @@ func TestReadToleratesInvalidRecords(t *testing.T) {
 
 func TestErrorsAreCutBetweenCharacters(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{strings.Repeat("ä", 4000), "x" + strings.Repeat("€", 4000), strings.Repeat("x", MaxError), strings.Repeat("\xff", 5000)} {
+	for _, text := range []string{strings.Repeat("ä", 4000), "x" + strings.Repeat("€", 4000), strings.Repeat("x", maxError), strings.Repeat("\xff", 5000)} {
 		got := CutError(text)
-		if len(got) > MaxError || len(got) < min(len(text), MaxError)-3 || !utf8.ValidString(got) {
+		if len(got) > maxError || len(got) < min(len(text), maxError)-3 || !utf8.ValidString(got) {
 			t.Errorf("%q…: %d bytes", text[:4], len(got))
 		}
 	}
@@ -105,8 +105,5 @@ func TestADeadLetterIsReadHoweverDeeplyItsPayloadIsNested(t *testing.T) {
 	e := Read(stored)
 	if e.Err != nil || e.ID != "deep" || string(e.Record.Job.Payload) != string(job.Payload) {
 		t.Fatalf("read %s: %v", e.ID, e.Err)
-	}
-	if line := AppendLine(nil, e); string(line) != string(stored) {
-		t.Errorf("exported as %.80s…", line)
 	}
 }

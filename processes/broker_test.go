@@ -13,7 +13,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/processes"
@@ -446,9 +445,9 @@ func TestInspectorWithoutAConfigUsesTheBroker(t *testing.T) {
 	if err != nil || stats.Ready == nil || *stats.Ready != 3 || stats.Dead != nil {
 		t.Errorf("got %+v, %v", stats, err)
 	}
-	_, err = inspector.Replay(ctx, "p", "p", deadletter.Filter{}, deadletter.ReplayOptions{})
+	_, err = inspector.DeadLetters(ctx, "p")
 	if !errors.Is(err, errors.ErrUnsupported) {
-		t.Errorf("replay of dead letters that are only logged: %v", err)
+		t.Errorf("dead letters that are only logged: %v", err)
 	}
 	err = inspector.Pause(ctx, "none")
 	if _, ok := errors.AsType[*processes.UnknownProcessError](err); !ok {

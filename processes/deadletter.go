@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 )
 
 // deadSink returns the process's external dead-letter sink, creating it on first use. It
@@ -27,7 +27,7 @@ func (p *process) makeDeadSink() (core.DeadSink, error) {
 	dead := p.spec.DeadLetter
 	switch {
 	case dead.Driver == DeadLogOnly:
-		return deadletter.NewLogOnly(p.host.opts.Logger, p.spec.Name), nil
+		return deadops.NewLogOnly(p.host.opts.Logger, p.spec.Name), nil
 	case p.host.opts.Resources != nil:
 		return p.host.opts.Resources.DeadSink(p.spec)
 	case p.deadEndpoint == Endpoint{}:

@@ -7,11 +7,11 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 )
 
-// Inspector gives Go programs the queue operations of the CLI: statistics, pausing and dead
+// Inspector gives Go programs the queue operations of the CLI: statistics, pausing and reading dead
 // letters. It runs no jobs and is safe for concurrent use.
 //
 // An Inspector from cli.OpenInspector runs the same code as the commands: its statistics leave out
-// cancelled jobs, and a replay updates the jobs' records. One that is built from specs and drivers
+// cancelled jobs. One that is built from specs and drivers
 // knows only the broker.
 type Inspector struct{ m *Manager }
 
@@ -33,10 +33,6 @@ func NewInspector(specs []Spec, opts Options) (*Inspector, error) {
 	}
 	return &Inspector{m}, nil
 }
-
-// Inspector returns an Inspector that shares the manager's connections. It is unusable after
-// Run returns.
-func (m *Manager) Inspector() *Inspector { return &Inspector{m} }
 
 // Processes returns the specs with defaults applied.
 func (i *Inspector) Processes() []Spec {
@@ -75,7 +71,7 @@ func (i *Inspector) setPaused(ctx context.Context, process string, paused bool) 
 	return operations.SetPaused(ctx, process, paused)
 }
 
-// DeadLetters opens a process's dead-letter store. Use deadletter.Select to query it.
+// DeadLetters opens a process's dead-letter store.
 func (i *Inspector) DeadLetters(ctx context.Context, process string) (deadletter.Store, error) {
 	operations, err := i.operationsOn(process)
 	if err != nil {
@@ -84,23 +80,10 @@ func (i *Inspector) DeadLetters(ctx context.Context, process string) (deadletter
 	return operations.DeadLetters(ctx, process)
 }
 
-// Replay publishes the dead letters of process from to the queue of process to, and removes
-// each once it is confirmed; see deadletter.Replay. o.Format defaults to the format of the
-// target process.
-func (i *Inspector) Replay(ctx context.Context, from, to string, f deadletter.Filter, o deadletter.ReplayOptions) (deadletter.Report, error) {
-	operations, err := i.operationsOn(from, to)
-	if err != nil {
-		return deadletter.Report{}, err
-	}
-	return operations.Replay(ctx, from, to, f, o)
-}
-
-// operationsOn checks that the processes exist and returns the operations to use.
-func (i *Inspector) operationsOn(processes ...string) (QueueOperations, error) {
-	for _, name := range processes {
-		if _, err := i.m.find(name); err != nil {
-			return nil, err
-		}
+// operationsOn checks that the process exists and returns the operations to use.
+func (i *Inspector) operationsOn(process string) (QueueOperations, error) {
+	if _, err := i.m.find(process); err != nil {
+		return nil, err
 	}
 	if operations, ok := i.m.opts.Resources.(QueueOperations); ok {
 		return operations, nil
@@ -108,5 +91,5 @@ func (i *Inspector) operationsOn(processes ...string) (QueueOperations, error) {
 	return driverOperations{i.m}, nil
 }
 
-// Close closes the connections of an Inspector created by NewInspector.
+// Close closes the connections.
 func (i *Inspector) Close() { i.m.drivers.close(i.m.opts.Logger) }

@@ -55,32 +55,6 @@ func (d driverOperations) DeadLetters(ctx context.Context, process string) (dead
 	return opener.OpenDeadLetters(ctx, p.binding(0))
 }
 
-func (d driverOperations) Replay(ctx context.Context, from, to string, f deadletter.Filter, o deadletter.ReplayOptions) (deadletter.Report, error) {
-	store, err := d.DeadLetters(ctx, from)
-	if err != nil {
-		return deadletter.Report{}, err
-	}
-	p, err := d.m.find(to)
-	if err != nil {
-		return deadletter.Report{}, err
-	}
-	driver, err := d.m.drivers.open(p.endpoint)
-	if err != nil {
-		return deadletter.Report{}, err
-	}
-	port, err := driver.OpenPublisher(ctx, p.binding(0))
-	if err != nil {
-		return deadletter.Report{}, fmt.Errorf("open publisher: %w", err)
-	}
-	defer func() { _ = port.Close(context.WithoutCancel(ctx)) }() // no publish is in flight
-	o.Format = cmp.Or(o.Format, p.spec.Format)
-	o.Target = p.spec.Parser()
-	if source, err := d.m.find(from); err == nil && f.Without == "" {
-		f.Without = StrangersTo(source.spec, d.m.Inspector().Processes())
-	}
-	return deadletter.Replay(ctx, store, port, f, o)
-}
-
 // Inspect returns the statistics of a process's queue, or errors.ErrUnsupported if its driver
 // has none.
 func (m *Manager) Inspect(ctx context.Context, name string) (core.QueueStats, error) {

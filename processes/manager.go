@@ -18,23 +18,23 @@ import (
 // *core.SetupError stops the processes on that endpoint.
 type DriverFunc func(e Endpoint) (core.Driver, error)
 
-// DeadSinkFunc creates a dead-letter sink on the Redis endpoint e for a process on another
-// transport (dead_letter.driver: redis_list). d is e's driver.
-type DeadSinkFunc func(e Endpoint, d core.Driver, s Spec) (core.DeadSink, error)
-
 // Options holds the settings shared by all processes of a host.
 type Options struct {
 	Endpoints   []Endpoint
 	Drivers     map[string]DriverFunc // the keys are URL schemes: redis, rediss, embedded, …
-	DeadSink    DeadSinkFunc          // required for redis_list on another transport
 	Resources   Resources             // replaces Drivers and DeadSink if it is set
 	Registry    *core.Registry        // nil = an empty one
 	Listeners   []core.Listener
-	Extensions  []ExtensionFunc // optional features; the first is outermost
 	Hooks       Hooks
 	GiveUpAfter time.Duration // Run fails with a *GiveUpError if a process is not ready for this long; 0 = never
 	Logger      *slog.Logger  // default slog.Default()
 
+	// DeadSink creates a dead-letter sink on the Redis endpoint e, whose driver is d, for a process on another
+	// transport. It is required for dead_letter.driver: redis_list there.
+	DeadSink func(e Endpoint, d core.Driver, s Spec) (core.DeadSink, error)
+	// Extensions return the hooks of optional features for one process; the first is outermost. They are called
+	// whenever a replica starts, in the OS process that runs the handlers, and must not block.
+	Extensions []func(Spec) core.Extension
 	// Registries replace Registry for some processes, by name.
 	Registries map[string]*core.Registry
 

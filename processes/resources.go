@@ -26,5 +26,4 @@ type QueueOperations interface {
 	// SetPaused serves Inspector.Pause and Inspector.Resume.
 	SetPaused(ctx context.Context, process string, paused bool) error
 	DeadLetters(ctx context.Context, process string) (deadletter.Store, error)
-	Replay(ctx context.Context, from, to string, f deadletter.Filter, o deadletter.ReplayOptions) (deadletter.Report, error)
 }

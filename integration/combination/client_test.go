@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/checkpoint"
@@ -179,7 +180,7 @@ func (c *client) perform(ctx context.Context, e *event) {
 	case actWait:
 		_, e.err = c.jobsOf(process).Wait(ctx, id)
 	case actReplay:
-		_, e.err = c.deadLetters(process).Replay(ctx, "", deadletter.Filter{Limit: 2}, deadletter.ReplayOptions{})
+		_, e.err = c.deadLetters(process).Replay(ctx, "", deadletter.Filter{Limit: 2}, deadops.ReplayOptions{})
 	default:
 		e.err = c.publish(ctx, e)
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -74,7 +74,7 @@ func (p observedPort) Publish(ctx context.Context, msgs []core.Message) []error 
 }
 
 func (p observedPort) PublishRevived(ctx context.Context, msgs []core.Message) []error {
-	if reviver, ok := p.PublishPort.(deadletter.Reviver); ok {
+	if reviver, ok := p.PublishPort.(deadops.Reviver); ok {
 		return p.observe(msgs, reviver.PublishRevived(ctx, msgs))
 	}
 	return p.Publish(ctx, msgs)

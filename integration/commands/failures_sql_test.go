@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/sqldead"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -35,7 +36,7 @@ func TestSQLSelectsWhatTheFilterMatches(t *testing.T) {
 					want = append(want, entry.ID)
 				}
 			}
-			testenv.Must(t, deadletter.Select(t.Context(), store, filter, func(e *deadletter.Entry) error {
+			testenv.Must(t, deadops.Select(t.Context(), store, filter, func(e *deadletter.Entry) error {
 				got = append(got, e.ID)
 				return nil
 			}))

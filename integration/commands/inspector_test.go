@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 func TestTheInspectorShowsInGoWhatTheCommandLineShows(t *testing.T) {
@@ -43,10 +45,10 @@ func TestTheInspectorShowsInGoWhatTheCommandLineShows(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := 0
-	if err := deadletter.Select(ctx, store, deadletter.Filter{Reason: "failed"}, func(*deadletter.Entry) error { seen++; return nil }); err != nil || seen != 10 {
+	if err := deadops.Select(ctx, store, deadletter.Filter{Reason: "failed"}, func(*deadletter.Entry) error { seen++; return nil }); err != nil || seen != 10 {
 		t.Errorf("%d dead letters seen, %v", seen, err)
 	}
-	report, err := inspector.Replay(ctx, "play", "play", deadletter.Filter{Limit: 3}, deadletter.ReplayOptions{})
+	report, err := replayInGo(t, l.ConfigFile, deadletter.Filter{Limit: 3})
 	if err != nil || report.Replayed != 3 {
 		t.Errorf("replay: %+v, %v", report, err)
 	}
@@ -96,10 +98,9 @@ func TestTheInspectorKnowsTheRecordsOfJobs(t *testing.T) {
 	worker := l.Start(e2e.Worker, nil, "run", "--all")
 	l.AwaitEmpty("play", 10*time.Second)
 	worker.Stop(10 * time.Second)
-	replayed := 0
-	report, err := inspector.Replay(ctx, "play", "play", deadletter.Filter{}, deadletter.ReplayOptions{Replayed: func(*core.Job) { replayed++ }})
-	if err != nil || report.Replayed != 1 || replayed != 1 {
-		t.Fatalf("replay: %+v, %d calls of Replayed, %v", report, replayed, err)
+	report, err := replayInGo(t, l.ConfigFile, deadletter.Filter{})
+	if err != nil || report.Replayed != 1 {
+		t.Fatalf("replay: %+v, %v", report, err)
 	}
 	record := command("jobs", "show", ids[2], "-o", "json")
 	if !regexp.MustCompile(`"state": ?"inactive"`).MatchString(record) {
@@ -107,19 +108,23 @@ func TestTheInspectorKnowsTheRecordsOfJobs(t *testing.T) {
 	}
 }
 
-func TestTheInspectorReplaysJobsInTheFormOfTheirProcess(t *testing.T) {
+func TestAClientReplaysJobsInTheFormOfTheirProcess(t *testing.T) {
 	t.Parallel()
 	l := e2e.NewRedisLab(t, strings.NewReplacer("REPLICAS", "1", "queue: play", "queue: play\n    format: delayqueue").Replace(e2e.PlayConfig))
 	l.Client.LPush(t.Context(), "job:dead:{play}", `{"job":{"id":"d","topic":"play.job","payload":{},"attempt":3,"max_retry":5,"born_at":1},"error":"x","at":1}`)
-	inspector, err := cli.OpenInspector(l.ConfigFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer inspector.Close()
-	if report, err := inspector.Replay(t.Context(), "play", "play", deadletter.Filter{}, deadletter.ReplayOptions{}); err != nil || report.Replayed != 1 {
+	if report, err := replayInGo(t, l.ConfigFile, deadletter.Filter{}); err != nil || report.Replayed != 1 {
 		t.Fatalf("replay: %+v, %v", report, err)
 	}
 	if got := l.Client.LIndex(t.Context(), "dq:ready:{play}", 0).Val(); !strings.HasPrefix(got, `{"id":"d","topic":"play.job","payload":{},"attempt":0,`) {
 		t.Errorf("the job became %s", got)
 	}
+}
+
+func replayInGo(t *testing.T, configFile string, filter deadletter.Filter) (deadletter.Report, error) {
+	client, err := consumer.LoadClient(configFile, all.Transports())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	return client.ReplayDeadLetters(t.Context(), "play", filter, consumer.ReplayOptions{})
 }

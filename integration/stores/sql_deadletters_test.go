@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/sqldead"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -42,7 +43,7 @@ func testDeadLetterFilters(t *testing.T, server *testsql.Server) {
 	for _, filter := range filters {
 		want := slices.DeleteFunc(slices.Clone(entries), func(e *deadletter.Entry) bool { return !filter.Match(e) })
 		var got []*deadletter.Entry
-		testenv.Must(t, deadletter.Select(t.Context(), store, filter, func(e *deadletter.Entry) error {
+		testenv.Must(t, deadops.Select(t.Context(), store, filter, func(e *deadletter.Entry) error {
 			got = append(got, e)
 			return nil
 		}))
@@ -51,8 +52,8 @@ func testDeadLetterFilters(t *testing.T, server *testsql.Server) {
 		}
 	}
 	visited := 0
-	purged, err := deadletter.Purge(t.Context(), store, deadletter.Filter{Reason: core.ReasonMalformed},
-		deadletter.PurgeOptions{Progress: func(n, _ int) { visited = n }})
+	purged, err := deadops.Purge(t.Context(), store, deadletter.Filter{Reason: core.ReasonMalformed},
+		deadops.PurgeOptions{Progress: func(n, _ int) { visited = n }})
 	if left, _ := store.Count(t.Context()); err != nil || purged != 1 || visited != 1 || left != 600 {
 		t.Errorf("read %d rows, purged %d and left %d: %v", visited, purged, left, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/sqldead"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -130,7 +131,7 @@ func checkDeadLetters(t *testing.T, db, app testsql.DB) {
 	if got := db.Column("SELECT record FROM consumer_dead_letters"); !slices.Equal(got, []string{string(deadletter.Append(nil, record))}) {
 		t.Errorf("committed dead letters: %q", got)
 	}
-	purged, err := deadletter.Purge(t.Context(), store, deadletter.Filter{ID: awkward, Error: awkward}, deadletter.PurgeOptions{})
+	purged, err := deadops.Purge(t.Context(), store, deadletter.Filter{ID: awkward, Error: awkward}, deadops.PurgeOptions{})
 	if err != nil || purged != 1 || !db.IsEmpty("consumer_dead_letters") {
 		t.Errorf("purged %d: %v", purged, err)
 	}

@@ -202,7 +202,7 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 		GiveUpAfter: h.opts.GiveUpAfter,
 		Flush:       h.flush,
 		Logger:      s.Logger(),
-		Extensions:  []processes.ExtensionFunc{h.extension},
+		Extensions:  []func(processes.Spec) core.Extension{h.extension},
 	}
 	for _, a := range s.attachments {
 		if a.Extend != nil {

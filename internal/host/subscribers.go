@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -91,7 +91,7 @@ func (s *Service) directPublisher(ctx context.Context, name string) (*core.Publi
 
 // DirectPort returns a port whose jobs pass by the topic or exchange, and so reach no other subscriber.
 func DirectPort(port core.PublishPort) core.PublishPort {
-	if reviver, ok := port.(deadletter.Reviver); ok {
+	if reviver, ok := port.(deadops.Reviver); ok {
 		return directPort{port, reviver}
 	}
 	return port
@@ -99,7 +99,7 @@ func DirectPort(port core.PublishPort) core.PublishPort {
 
 type directPort struct {
 	core.PublishPort
-	deadletter.Reviver
+	deadops.Reviver
 }
 
 // Publish implements core.PublishPort.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
@@ -58,7 +59,7 @@ func (w *fixture) ids(s deadletter.Store) []string {
 }
 
 func idsOf(ctx context.Context, s deadletter.Store) (ids []string, err error) {
-	err = deadletter.Select(ctx, s, deadletter.Filter{}, func(e *deadletter.Entry) error {
+	err = deadops.Select(ctx, s, deadletter.Filter{}, func(e *deadletter.Entry) error {
 		ids = append(ids, e.ID)
 		return nil
 	})
@@ -112,7 +113,7 @@ func TestPartialVisitKeepsTheOrder(t *testing.T) {
 			}
 		}
 		for _, limit := range []int{1, 40} {
-			if err := deadletter.Select(t.Context(), s, deadletter.Filter{Limit: limit}, func(*deadletter.Entry) error { return nil }); err != nil {
+			if err := deadops.Select(t.Context(), s, deadletter.Filter{Limit: limit}, func(*deadletter.Entry) error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 			whole()
@@ -217,7 +218,7 @@ func TestDeadLettersKeepTheirReasons(t *testing.T) {
 			}
 		}
 		got := map[string]*deadletter.Entry{}
-		if err := deadletter.Select(t.Context(), w.deadLetters(), deadletter.Filter{}, func(e *deadletter.Entry) error {
+		if err := deadops.Select(t.Context(), w.deadLetters(), deadletter.Filter{}, func(e *deadletter.Entry) error {
 			got[e.ID] = e
 			return nil
 		}); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
@@ -81,7 +82,7 @@ func TestOriginalSurvivesRetriesDeadLetterAndReplay(t *testing.T) {
 				}
 
 				eventually(t, "the requeue", func() bool { return w.ready(deadQueue) == 1 })
-				_, err = deadletter.Replay(t.Context(), w.deadLetters(change), port, deadletter.Filter{}, deadletter.ReplayOptions{})
+				_, err = deadops.Replay(t.Context(), w.deadLetters(change), port, deadletter.Filter{}, deadops.ReplayOptions{})
 				testenv.Must(w.T, err)
 				eventually(t, "the replayed job", func() bool { return k.succeeded() == 1 })
 				if runs := k.runs(); len(runs) != 1 || !slices.Equal(runs[e.ID], []int{1, 2, 3, 1}) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport"
@@ -146,7 +147,7 @@ func TestStoredDeadLettersKeepTheirRecords(t *testing.T) {
 	for _, r := range records {
 		want = deadletter.Append(want, &deadletter.Read(deadletter.Append(nil, r)).Record)
 	}
-	testenv.Must(w.T, deadletter.Select(t.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
+	testenv.Must(w.T, deadops.Select(t.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
 		got = deadletter.Append(got, &e.Record)
 		return nil
 	}))

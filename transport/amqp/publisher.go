@@ -11,7 +11,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/shared/overdue"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
@@ -34,8 +34,8 @@ type jobPublisher struct {
 }
 
 var (
-	_ core.PublishPort   = (*jobPublisher)(nil)
-	_ deadletter.Reviver = (*jobPublisher)(nil)
+	_ core.PublishPort = (*jobPublisher)(nil)
+	_ deadops.Reviver  = (*jobPublisher)(nil)
 )
 
 // OpenPublisher implements core.Driver. It declares the queue, so that jobs can be
@@ -80,7 +80,7 @@ func (p *jobPublisher) Publish(ctx context.Context, msgs []core.Message) []error
 	return p.publish(ctx, route.Exchange, route.Key, msgs)
 }
 
-// PublishRevived implements deadletter.Reviver. It bypasses amqp.exchange, which may also route
+// PublishRevived implements deadops.Reviver. It bypasses amqp.exchange, which may also route
 // to queues where the job did not fail.
 func (p *jobPublisher) PublishRevived(ctx context.Context, msgs []core.Message) []error {
 	return p.publish(ctx, "", p.topology.Jobs(), msgs)

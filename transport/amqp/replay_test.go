@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
@@ -49,7 +50,7 @@ func TestReplayMovesOnlyMatchingEntries(t *testing.T) {
 		}
 		w.pushTo(deadQueue, msgs...)
 		s := w.deadLetters()
-		report, err := deadletter.Replay(t.Context(), s, p, deadletter.Filter{Reason: "exhausted"}, deadletter.ReplayOptions{Batch: 7})
+		report, err := deadops.Replay(t.Context(), s, p, deadletter.Filter{Reason: "exhausted"}, deadops.ReplayOptions{Batch: 7})
 		if err != nil || report.Replayed != len(chosen) || report.Doubled != 0 {
 			t.Fatalf("replay: %+v, %v; want %d", report, err, len(chosen))
 		}
@@ -89,7 +90,7 @@ func TestReplayBypassesTheExchange(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.pushDead(2)
-	if report, err := deadletter.Replay(t.Context(), w.deadLetters(), p, deadletter.Filter{}, deadletter.ReplayOptions{}); err != nil || report.Replayed != 2 {
+	if report, err := deadops.Replay(t.Context(), w.deadLetters(), p, deadletter.Filter{}, deadops.ReplayOptions{}); err != nil || report.Replayed != 2 {
 		t.Fatalf("replay: %+v, %v", report, err)
 	}
 	if errs := p.Publish(t.Context(), []core.Message{{Body: []byte(job("new"))}}); errs != nil {
@@ -121,7 +122,7 @@ func TestRejectedReplayKeepsTheEntryInPlace(t *testing.T) {
 		p := w.port()
 		w.pushDead(40)
 		s := w.deadLetters()
-		report, err := deadletter.Replay(t.Context(), s, refusing{p}, deadletter.Filter{}, deadletter.ReplayOptions{Batch: 10})
+		report, err := deadops.Replay(t.Context(), s, refusing{p}, deadletter.Filter{}, deadops.ReplayOptions{Batch: 10})
 		if err == nil || report.Replayed != 4 {
 			t.Errorf("replay: %+v, %v; want 4 of the first 8 and the error", report, err)
 		}
@@ -150,7 +151,7 @@ func TestInterruptedReplayDuplicatesAtMostOneBatch(t *testing.T) {
 		s := w.deadLetters()
 		for range 3 {
 			at := w.ready(queue) + 2*batch
-			_, err := deadletter.Replay(t.Context(), s, p, deadletter.Filter{}, deadletter.ReplayOptions{Batch: batch, Progress: func(r deadletter.Report) {
+			_, err := deadops.Replay(t.Context(), s, p, deadletter.Filter{}, deadops.ReplayOptions{Batch: batch, Progress: func(r deadletter.Report) {
 				if r.Visited > at-w.ready(queue) {
 					w.proxy.Cut()
 				}
@@ -159,7 +160,7 @@ func TestInterruptedReplayDuplicatesAtMostOneBatch(t *testing.T) {
 				t.Fatal("the replay says nothing of its cut connection")
 			}
 		}
-		report, err := deadletter.Replay(t.Context(), s, p, deadletter.Filter{}, deadletter.ReplayOptions{Batch: batch})
+		report, err := deadops.Replay(t.Context(), s, p, deadletter.Filter{}, deadops.ReplayOptions{Batch: batch})
 		if err != nil {
 			t.Fatalf("the last replay: %+v, %v", report, err)
 		}
@@ -239,7 +240,7 @@ func TestBrokerDeadLettersShowTheirXDeathReason(t *testing.T) {
 				eventually(t, "the broker has dead-lettered it", func() bool { return w.ready(deadQueue) == 1 })
 				s := w.deadLetters()
 				for range 2 {
-					if err := deadletter.Select(t.Context(), s, deadletter.Filter{Reason: c.reason}, func(e *deadletter.Entry) error {
+					if err := deadops.Select(t.Context(), s, deadletter.Filter{Reason: c.reason}, func(e *deadletter.Entry) error {
 						if r := e.Record; e.ID != "dies" || e.Err != nil || r.Queue != queue || r.At.Before(before) || !strings.Contains(r.Error, c.reason) {
 							t.Errorf("%s: %s %+v, %v", c.reason, e.ID, r, e.Err)
 						}
@@ -248,7 +249,7 @@ func TestBrokerDeadLettersShowTheirXDeathReason(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if purged, err := deadletter.Purge(t.Context(), s, deadletter.Filter{Reason: c.reason}, deadletter.PurgeOptions{}); purged != 1 || err != nil {
+				if purged, err := deadops.Purge(t.Context(), s, deadletter.Filter{Reason: c.reason}, deadops.PurgeOptions{}); purged != 1 || err != nil {
 					t.Fatalf("%s: %d purged, %v", c.reason, purged, err)
 				}
 				if _, err := ch.QueueDelete(queue, false, false, false); err != nil {

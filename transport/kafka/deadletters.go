@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
@@ -34,7 +35,7 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 	if err != nil {
 		return nil, err
 	}
-	local := func(to deadletter.Target) (topics.Set, bool) {
+	local := func(to deadops.Target) (topics.Set, bool) {
 		if p, ok := to.(*publisher); ok && d.cluster.SameAs(&p.driver.cluster) {
 			return p.cfg.Set, true
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -127,7 +128,7 @@ func numbered(first, n int) []string {
 // ids lists the live dead letters in order.
 func (c *dlqFixture) ids(s deadletter.Store) (ids []string) {
 	c.Helper()
-	if err := deadletter.Select(c.Context(), s, deadletter.Filter{}, func(e *deadletter.Entry) error {
+	if err := deadops.Select(c.Context(), s, deadletter.Filter{}, func(e *deadletter.Entry) error {
 		ids = append(ids, e.ID)
 		return nil
 	}); err != nil {
@@ -204,7 +205,7 @@ func TestPurgeKeepsTheOrderOfTheRest(t *testing.T) {
 			c.addDeadLetters(0, n, partitions)
 			s, want := c.store(c.driver()), numbered(0, n)
 			for _, kind := range []string{"t1", "t3", "t0"} {
-				purged, err := deadletter.Purge(t.Context(), s, deadletter.Filter{Type: kind}, deadletter.PurgeOptions{})
+				purged, err := deadops.Purge(t.Context(), s, deadletter.Filter{Type: kind}, deadops.PurgeOptions{})
 				if purged != n/4 || err != nil {
 					t.Fatalf("%d purged, %v", purged, err)
 				}
@@ -217,7 +218,7 @@ func TestPurgeKeepsTheOrderOfTheRest(t *testing.T) {
 					t.Errorf("count: %d, %v, want %d", live, err, len(want))
 				}
 			}
-			purged, err := deadletter.Purge(t.Context(), s, deadletter.Filter{}, deadletter.PurgeOptions{})
+			purged, err := deadops.Purge(t.Context(), s, deadletter.Filter{}, deadops.PurgeOptions{})
 			if purged != len(want) || err != nil || len(c.ids(s)) > 0 {
 				t.Errorf("the last purge: %d, %v", purged, err)
 			}
@@ -255,11 +256,11 @@ func TestReplayGoesOnlyToItsOwnGroup(t *testing.T) {
 	}
 	d := c.driver()
 	s := c.store(d)
-	dry, err := deadletter.Replay(t.Context(), s, c.port(d), deadletter.Filter{Type: "t2"}, deadletter.ReplayOptions{DryRun: true})
+	dry, err := deadops.Replay(t.Context(), s, c.port(d), deadletter.Filter{Type: "t2"}, deadops.ReplayOptions{DryRun: true})
 	if err != nil || dry.Replayed != len(chosen) || len(c.replayed()) > 0 {
 		t.Fatalf("a dry run: %+v, %v", dry, err)
 	}
-	report, err := deadletter.Replay(t.Context(), s, c.port(d), deadletter.Filter{Type: "t2"}, deadletter.ReplayOptions{Batch: 7})
+	report, err := deadops.Replay(t.Context(), s, c.port(d), deadletter.Filter{Type: "t2"}, deadops.ReplayOptions{Batch: 7})
 	if err != nil || report.Replayed != len(chosen) || report.Doubled != 0 {
 		t.Fatalf("replay: %+v, %v; want %d", report, err, len(chosen))
 	}
@@ -300,7 +301,7 @@ func TestReplayToAnotherGroupOfTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer to.Close(context.Background())
-	report, err := deadletter.Replay(t.Context(), c.store(d), to, deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), c.store(d), to, deadletter.Filter{}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed != 50 {
 		t.Fatalf("replay: %+v, %v", report, err)
 	}
@@ -333,7 +334,7 @@ func TestRejectedExternalReplayKeepsTheDeadLetter(t *testing.T) {
 	c.addDeadLetters(0, 40, 1)
 	s := c.store(c.driver())
 	to := &externalTarget{refuse: 2}
-	report, err := deadletter.Replay(t.Context(), s, to, deadletter.Filter{}, deadletter.ReplayOptions{Batch: 10})
+	report, err := deadops.Replay(t.Context(), s, to, deadletter.Filter{}, deadops.ReplayOptions{Batch: 10})
 	if err == nil || report.Replayed != 5 {
 		t.Errorf("replay: %+v, %v; want 5 of the first 10 and the error", report, err)
 	}
@@ -364,7 +365,7 @@ func TestImportedDeadLettersKeepTheirDetails(t *testing.T) {
 		t.Fatal(errs)
 	}
 	var got []byte
-	err = deadletter.Select(t.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
+	err = deadops.Select(t.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
 		got = append(got, e.Stored...)
 		return nil
 	})
@@ -386,7 +387,7 @@ func TestInspectAndReplayWorkBeforeTheOffsetsTopicExists(t *testing.T) {
 		t.Errorf("%d are ready and %d dead", *stats.Ready, *stats.Dead)
 	}
 	c.addDeadLetters(0, n, 1)
-	report, err := deadletter.Replay(t.Context(), c.store(d), c.port(d), deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), c.store(d), c.port(d), deadletter.Filter{}, deadops.ReplayOptions{})
 	if report.Replayed != n || err != nil {
 		t.Errorf("%+v, %v", report, err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
@@ -139,7 +140,7 @@ func awaitDeadLetters(q *testqueue.Queue, d *kafka.Driver, n int) (store deadlet
 		count, _ := store.Count(q.Context())
 		return count >= int64(n)
 	})
-	err = deadletter.Select(q.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
+	err = deadops.Select(q.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
 		entries = append(entries, e)
 		return nil
 	})
@@ -159,7 +160,7 @@ func replayAll(q *testqueue.Queue, n int) []*deadletter.Entry {
 		q.Fatal(err)
 	}
 	defer port.Close(q.Context())
-	report, err := deadletter.Replay(q.Context(), store, port, deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(q.Context(), store, port, deadletter.Filter{}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed != n {
 		q.Fatalf("replay: %+v, %v", report, err)
 	}

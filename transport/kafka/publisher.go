@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
@@ -30,8 +30,8 @@ type publisher struct {
 }
 
 var (
-	_ core.PublishPort   = (*publisher)(nil)
-	_ deadletter.Reviver = (*publisher)(nil)
+	_ core.PublishPort = (*publisher)(nil)
+	_ deadops.Reviver  = (*publisher)(nil)
 )
 
 // OpenPublisher implements core.Driver. It creates the topics, so that jobs can be
@@ -86,7 +86,7 @@ func refuseDelayed(msgs []core.Message, refusal error) []error {
 	return errs
 }
 
-// PublishRevived implements deadletter.Reviver. Replayed jobs go to the group's due topic,
+// PublishRevived implements deadops.Reviver. Replayed jobs go to the group's due topic,
 // because other groups read the job topic too.
 func (p *publisher) PublishRevived(ctx context.Context, msgs []core.Message) []error {
 	if p.guard.check(ctx) != nil { // Only the job topic leads to the workers.

@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -90,12 +91,12 @@ func TestReplayIsExactlyOnceAcrossDisconnects(t *testing.T) {
 						}
 						return testproxy.Pass
 					})
-					report, err := deadletter.Replay(t.Context(), c.store(d), port, deadletter.Filter{Limit: 60}, deadletter.ReplayOptions{Batch: batch})
+					report, err := deadops.Replay(t.Context(), c.store(d), port, deadletter.Filter{Limit: 60}, deadops.ReplayOptions{Batch: batch})
 					got := c.checkExactlyOnce(n)
 					t.Logf("round %d: %d replayed, %v; %d in all", round, report.Replayed, err, got)
 				}
 				proxy.FilterMessages(nil)
-				if _, err := deadletter.Replay(t.Context(), c.store(d), port, deadletter.Filter{}, deadletter.ReplayOptions{}); err != nil {
+				if _, err := deadops.Replay(t.Context(), c.store(d), port, deadletter.Filter{}, deadops.ReplayOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				if got := c.checkExactlyOnce(n); got != n {
@@ -125,7 +126,7 @@ func TestReplayAbortsTheTransactionOfAKilledOne(t *testing.T) {
 	if c.checkExactlyOnce(n) != 0 {
 		t.Error("an uncommitted replay is visible")
 	}
-	report, err := deadletter.Replay(t.Context(), s, port, deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), s, port, deadletter.Filter{}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed != n || c.checkExactlyOnce(n) != n {
 		t.Errorf("the next replay: %+v, %v", report, err)
 	}
@@ -154,7 +155,7 @@ func TestAbortedMarksAndDeadLettersAreIgnored(t *testing.T) {
 	produce(kgo.TryAbort, c.deadLetter(0, 1000, deadJob(1000)))
 	produce(kgo.TryCommit, c.deadLetter(0, n, deadJob(n)))
 	c.sameIDs("shown", c.ids(l), numbered(0, n+1))
-	purged, err := deadletter.Purge(t.Context(), l, deadletter.Filter{}, deadletter.PurgeOptions{})
+	purged, err := deadops.Purge(t.Context(), l, deadletter.Filter{}, deadops.PurgeOptions{})
 	if purged != n+1 || err != nil || len(c.ids(l)) != 0 {
 		t.Errorf("%d purged, %v", purged, err)
 	}
@@ -170,7 +171,7 @@ func TestConcurrentReplaysDuplicateNothing(t *testing.T) {
 		d := c.driver()
 		port := c.port(d)
 		go func() {
-			_, err := deadletter.Replay(context.Background(), c.store(d), port, deadletter.Filter{}, deadletter.ReplayOptions{Batch: 10})
+			_, err := deadops.Replay(context.Background(), c.store(d), port, deadletter.Filter{}, deadops.ReplayOptions{Batch: 10})
 			errs <- err
 		}()
 	}
@@ -201,19 +202,19 @@ func TestNewWriterFencesEarlierOnesAndSeesTheirMarks(t *testing.T) {
 	err := c.firstPage(c.store(first), func(p deadletter.Page) error {
 		purge := func(want, limit int) {
 			t.Helper()
-			purged, err := deadletter.Purge(t.Context(), c.store(second), deadletter.Filter{Limit: limit}, deadletter.PurgeOptions{})
+			purged, err := deadops.Purge(t.Context(), c.store(second), deadletter.Filter{Limit: limit}, deadops.PurgeOptions{})
 			if purged != want || err != nil {
 				t.Errorf("%d purged, %v, want %d", purged, err, want)
 			}
 		}
 		purge(10, 10)
 		es := p.Entries()
-		moved, err := p.(deadletter.Mover).Move(t.Context(), port, es[:20], bodiesOf(es[:20]))
+		moved, err := p.(deadops.Mover).Move(t.Context(), port, es[:20], bodiesOf(es[:20]))
 		if moved != 10 || err != nil {
 			t.Errorf("%d of 20 were moved, 10 of which were purged before: %v", moved, err)
 		}
 		purge(5, 5)
-		moved, err = p.(deadletter.Mover).Move(t.Context(), port, es[20:], bodiesOf(es[20:]))
+		moved, err = p.(deadops.Mover).Move(t.Context(), port, es[20:], bodiesOf(es[20:]))
 		if moved != 0 || err == nil || !strings.Contains(err.Error(), "another dlq command has taken") {
 			t.Errorf("a fenced writer moved %d: %v", moved, err)
 		}
@@ -246,15 +247,15 @@ func TestExternalReplayIsExclusive(t *testing.T) {
 	to := &blockingTarget{begun: make(chan struct{}), open: make(chan struct{})}
 	done := make(chan error, 1)
 	go func() {
-		_, err := deadletter.Replay(context.Background(), c.store(c.driver()), to, deadletter.Filter{}, deadletter.ReplayOptions{})
+		_, err := deadops.Replay(context.Background(), c.store(c.driver()), to, deadletter.Filter{}, deadops.ReplayOptions{})
 		done <- err
 	}()
 	<-to.begun
 	d := c.driver()
 	refused := make(chan error, 2)
-	for _, target := range []deadletter.Target{&externalTarget{}, c.port(d)} {
+	for _, target := range []deadops.Target{&externalTarget{}, c.port(d)} {
 		go func() {
-			_, err := deadletter.Replay(context.Background(), c.store(d), target, deadletter.Filter{}, deadletter.ReplayOptions{})
+			_, err := deadops.Replay(context.Background(), c.store(d), target, deadletter.Filter{}, deadops.ReplayOptions{})
 			refused <- err
 		}()
 	}
@@ -277,7 +278,7 @@ func TestOldMarksDoNotApplyToARecreatedTopic(t *testing.T) {
 	c := newDLQFixture(t, 1)
 	c.addDeadLetters(0, 20, 1)
 	s := c.store(c.driver())
-	if purged, err := deadletter.Purge(t.Context(), s, deadletter.Filter{}, deadletter.PurgeOptions{}); purged != 20 || err != nil {
+	if purged, err := deadops.Purge(t.Context(), s, deadletter.Filter{}, deadops.PurgeOptions{}); purged != 20 || err != nil {
 		t.Fatalf("%d purged, %v", purged, err)
 	}
 	if _, err := c.admin.DeleteTopic(t.Context(), c.dead()); err != nil {
@@ -287,7 +288,7 @@ func TestOldMarksDoNotApplyToARecreatedTopic(t *testing.T) {
 	c.raw.PurgeTopicsFromClient(c.dead())
 	c.addDeadLetters(20, 30, 1)
 	c.sameIDs("shown", c.ids(s), numbered(20, 30))
-	if purged, err := deadletter.Purge(t.Context(), s, deadletter.Filter{Type: "t1"}, deadletter.PurgeOptions{}); purged == 0 || err != nil || len(c.ids(s)) != 30-purged {
+	if purged, err := deadops.Purge(t.Context(), s, deadletter.Filter{Type: "t1"}, deadops.PurgeOptions{}); purged == 0 || err != nil || len(c.ids(s)) != 30-purged {
 		t.Errorf("%d purged, %v", purged, err)
 	}
 }
@@ -339,7 +340,7 @@ func TestOversizedReplayFailsAndMarksNothing(t *testing.T) {
 	}
 	defer to.Close(context.Background())
 	c.server.SetTopicConfig(t, small+".g.retry.due", topics.ConfigMaxBytes, "2000")
-	report, err := deadletter.Replay(t.Context(), c.store(d), to, deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), c.store(d), to, deadletter.Filter{}, deadops.ReplayOptions{})
 	if err == nil || report.Replayed != 0 || !strings.Contains(err.Error(), "max.message.bytes") {
 		t.Errorf("replay: %+v, %v", report, err)
 	}
@@ -366,7 +367,7 @@ func TestLargeDeadLettersAreReplayedTogetherWithSmallOnes(t *testing.T) {
 		}
 	}
 	d := c.driver()
-	report, err := deadletter.Replay(t.Context(), c.store(d), c.port(d), deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), c.store(d), c.port(d), deadletter.Filter{}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed != 6 {
 		t.Errorf("replay: %+v, %v", report, err)
 	}
@@ -388,14 +389,14 @@ func TestStateTopicStaysSmall(t *testing.T) {
 		}
 		return live
 	}
-	if _, err := deadletter.Purge(t.Context(), s, deadletter.Filter{Type: "t2"}, deadletter.PurgeOptions{}); err != nil {
+	if _, err := deadops.Purge(t.Context(), s, deadletter.Filter{Type: "t2"}, deadops.PurgeOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	scattered := keys()
 	if len(scattered) != 2 {
 		t.Errorf("after every fourth was purged the state is %v", scattered)
 	}
-	if _, err := deadletter.Purge(t.Context(), s, deadletter.Filter{}, deadletter.PurgeOptions{}); err != nil {
+	if _, err := deadops.Purge(t.Context(), s, deadletter.Filter{}, deadops.PurgeOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if all := keys(); len(all) != 2 || all["0"] == 0 || all["0/1"] == 0 {
@@ -470,7 +471,7 @@ func TestReplayFromAnotherTransportGoesOnlyToItsGroup(t *testing.T) {
 	for i := range 10 {
 		store.entries = append(store.entries, deadletter.Read([]byte(`{"job":`+deadJob(i)+`,"error":"no","at":1}`)))
 	}
-	report, err := deadletter.Replay(t.Context(), store, c.port(c.driver()), deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), store, c.port(c.driver()), deadletter.Filter{}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed != 10 {
 		t.Fatalf("replay: %+v, %v", report, err)
 	}

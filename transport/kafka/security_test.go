@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
@@ -279,7 +280,7 @@ func roles(super *kafka.Driver) map[string]func(ctx context.Context, d *kafka.Dr
 			if err != nil {
 				return err
 			}
-			return deadletter.Select(ctx, store, deadletter.Filter{}, func(*deadletter.Entry) error { return nil })
+			return deadops.Select(ctx, store, deadletter.Filter{}, func(*deadletter.Entry) error { return nil })
 		},
 		"replayer": func(ctx context.Context, d *kafka.Driver, b core.Binding) error {
 			if err := errors.Join(publish(ctx, super, b, 0), consume(ctx, super, b)); err != nil {
@@ -289,7 +290,7 @@ func roles(super *kafka.Driver) map[string]func(ctx context.Context, d *kafka.Dr
 			if err != nil {
 				return err
 			}
-			_, err = deadletter.Purge(ctx, store, deadletter.Filter{}, deadletter.PurgeOptions{})
+			_, err = deadops.Purge(ctx, store, deadletter.Filter{}, deadops.PurgeOptions{})
 			return err
 		},
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -183,7 +184,7 @@ func TestStatisticsCostTheSameOnALargeCluster(t *testing.T) {
 	if errs := store.(core.DeadSink).Store(t.Context(), []*core.DeadRecord{{Raw: []byte("{}")}}); errs != nil {
 		t.Fatal(errs)
 	}
-	if _, err := deadletter.Purge(t.Context(), store, deadletter.Filter{}, deadletter.PurgeOptions{}); err != nil {
+	if _, err := deadops.Purge(t.Context(), store, deadletter.Filter{}, deadops.PurgeOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	sample := func() (bytes int64) {

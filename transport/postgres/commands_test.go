@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -237,7 +238,7 @@ func TestAReplayKeepsThePriorityOfTheRow(t *testing.T) {
 		for name, target := range map[string]*Driver{"atomically": d, "through another driver": f.open(steady)} {
 			f.insert("now()", envelope("a", ""), envelope("b", `"priority":"low"`))
 			f.exec(`UPDATE {schema}.consumer_jobs SET priority = 3`)
-			report, err := deadletter.Replay(t.Context(), f.bury(d, 2, "failed"), openPort(t, target, f.binding), deadletter.Filter{}, deadletter.ReplayOptions{})
+			report, err := deadops.Replay(t.Context(), f.bury(d, 2, "failed"), openPort(t, target, f.binding), deadletter.Filter{}, deadops.ReplayOptions{})
 			if report.Replayed != 2 || err != nil || f.countJobs("NOT direct AND priority = 3") != 1 || f.countJobs("priority = -1") != 1 {
 				t.Errorf("replayed %s: %+v, %v; or the priorities are wrong", name, report, err)
 			}
@@ -255,11 +256,11 @@ func TestAMoveSkipsRemovedDeadLettersAndOtherDrivers(t *testing.T) {
 			_, err := page.Remove(t.Context(), page.Entries()[:1])
 			testenv.Must(t, err)
 			msgs := []core.Message{{Body: []byte("purged")}, {Body: []byte("kept")}}
-			_, err = page.(deadletter.Mover).Move(t.Context(), openPort(t, f.open(steady), f.binding), page.Entries(), msgs)
+			_, err = page.(deadops.Mover).Move(t.Context(), openPort(t, f.open(steady), f.binding), page.Entries(), msgs)
 			if !errors.Is(err, errors.ErrUnsupported) {
 				t.Errorf("a move to another driver returned %v", err)
 			}
-			_, err = page.(deadletter.Mover).Move(t.Context(), openPort(t, d, f.binding), page.Entries(), msgs)
+			_, err = page.(deadops.Mover).Move(t.Context(), openPort(t, d, f.binding), page.Entries(), msgs)
 			return err
 		}))
 		checkPeek(t, d, f.binding, 5, "kept")

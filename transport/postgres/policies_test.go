@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -32,7 +33,7 @@ func TestRowLevelSecurityIsAnErrorAndNoEmptyQueue(t *testing.T) {
 		f.insert("now()", "waiting")
 		_, countErr := d.Inspect(t.Context(), f.binding)
 		_, peekErr := d.Peek(t.Context(), f.binding, 1)
-		listErr := deadletter.Select(t.Context(), store, deadletter.Filter{}, func(*deadletter.Entry) error { return nil })
+		listErr := deadops.Select(t.Context(), store, deadletter.Filter{}, func(*deadletter.Entry) error { return nil })
 		for call, err := range map[string]error{"count": countErr, "peek": peekErr, "list": listErr, "settle": w.results(done(running...)...)[0]} {
 			if err == nil || !strings.Contains(err.Error(), "BYPASSRLS") {
 				t.Errorf("%s: %v, want the remedy for row-level security", call, err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
@@ -231,11 +232,11 @@ func TestDocumentedOperatorACL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	report, err := deadletter.Replay(ctx, store, port, deadletter.Filter{ID: "j1"}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(ctx, store, port, deadletter.Filter{ID: "j1"}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed != 1 {
 		t.Errorf("replay: %+v, %v", report, err)
 	}
-	purged, err := deadletter.Purge(ctx, store, deadletter.Filter{ID: "j0"}, deadletter.PurgeOptions{})
+	purged, err := deadops.Purge(ctx, store, deadletter.Filter{ID: "j0"}, deadops.PurgeOptions{})
 	if err != nil {
 		t.Errorf("purge: %+v, %v", purged, err)
 	}

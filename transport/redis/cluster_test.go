@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
@@ -158,7 +159,7 @@ func TestNoCrossSlotCallsOnACluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r, err := deadletter.Replay(ctx, store, port, deadletter.Filter{}, deadletter.ReplayOptions{}); err != nil || r.Replayed != 1 {
+		if r, err := deadops.Replay(ctx, store, port, deadletter.Filter{}, deadops.ReplayOptions{}); err != nil || r.Replayed != 1 {
 			t.Errorf("%s: replayed %+v, %v", queue, r, err)
 		}
 		w.settleAll(s, core.VerdictDone, w.receive(s, 1)...)
@@ -202,7 +203,7 @@ func TestDeadLettersMoveToAQueueOfAnotherSlot(t *testing.T) {
 	if SameSlot("{orders}", "{mails}") {
 		t.Fatal("the queues are in one slot")
 	}
-	r, err := deadletter.Replay(t.Context(), store, port, deadletter.Filter{}, deadletter.ReplayOptions{})
+	r, err := deadops.Replay(t.Context(), store, port, deadletter.Filter{}, deadops.ReplayOptions{})
 	if err != nil || r.Replayed != 20 {
 		t.Fatalf("replayed %+v, %v", r, err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/deadlist"
 	"github.com/goconsumer/consumer/transport/redis/internal/library"
@@ -22,8 +23,8 @@ type DeadLetters struct {
 }
 
 var (
-	_ deadletter.Opener   = (*Driver)(nil)
-	_ deadletter.Excluder = (*DeadLetters)(nil)
+	_ deadletter.Opener = (*Driver)(nil)
+	_ deadops.Excluder  = (*DeadLetters)(nil)
 )
 
 // OpenDeadLetters implements deadletter.Opener.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -31,7 +32,7 @@ func replayAll(ctx context.Context, d *Driver, progress func(deadletter.Report))
 	if err != nil {
 		return deadletter.Report{}, err
 	}
-	return deadletter.Replay(ctx, store, port, deadletter.Filter{}, deadletter.ReplayOptions{Batch: 20, Progress: progress})
+	return deadops.Replay(ctx, store, port, deadletter.Filter{}, deadops.ReplayOptions{Batch: 20, Progress: progress})
 }
 
 // TestReplayProcess is the child process that the next test kills.
@@ -188,7 +189,7 @@ func TestReplayLosesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	none, err := deadletter.Replay(t.Context(), store, nil, deadletter.Filter{ID: "unknown"}, deadletter.ReplayOptions{})
+	none, err := deadops.Replay(t.Context(), store, nil, deadletter.Filter{ID: "unknown"}, deadops.ReplayOptions{})
 	if err != nil || none.Replayed != 0 {
 		t.Fatalf("an unknown id: %+v, %v", none, err)
 	}
@@ -262,7 +263,7 @@ func TestReplayFindsShiftedEntriesAndSkipsRemovedOnes(t *testing.T) {
 		t.Fatal(err)
 	}
 	popped := false
-	report, err := deadletter.Replay(t.Context(), store, port, deadletter.Filter{Type: "t1"}, deadletter.ReplayOptions{Batch: 2, Progress: func(deadletter.Report) {
+	report, err := deadops.Replay(t.Context(), store, port, deadletter.Filter{Type: "t1"}, deadops.ReplayOptions{Batch: 2, Progress: func(deadletter.Report) {
 		if !popped { // j00 and j02 are still there, j01 and j03 have moved
 			popped = true
 			w.raw.RPopCount(t.Context(), w.keys.Dead, 4)
@@ -272,7 +273,7 @@ func TestReplayFindsShiftedEntriesAndSkipsRemovedOnes(t *testing.T) {
 		t.Fatalf("%+v, %v", report, err)
 	}
 	// The second replay finds the entries that shifted past the first one's offset.
-	again, err := deadletter.Replay(t.Context(), store, port, deadletter.Filter{Type: "t1"}, deadletter.ReplayOptions{})
+	again, err := deadops.Replay(t.Context(), store, port, deadletter.Filter{Type: "t1"}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed+again.Replayed != 29 || again.Replayed > 2 {
 		t.Fatalf("%+v, then %+v, %v", report, again, err)
 	}
@@ -312,7 +313,7 @@ func TestReplayToAnotherServerDuplicatesAtMostOneBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken := &breakingPort{PublishPort: port, after: 3, then: w.server.Kill}
-	report, err := deadletter.Replay(t.Context(), store, broken, deadletter.Filter{}, deadletter.ReplayOptions{Batch: 20})
+	report, err := deadops.Replay(t.Context(), store, broken, deadletter.Filter{}, deadops.ReplayOptions{Batch: 20})
 	if err == nil || report.Replayed+report.Doubled != 36 || report.Doubled == 0 || report.Doubled > 20 {
 		t.Fatalf("%+v, %v", report, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 )
 
 func TestOOMIsTransientAndNamesTheFix(t *testing.T) {
@@ -53,7 +54,7 @@ func TestPurgeWorksAboveMaxmemory(t *testing.T) {
 	if err := w.raw.ConfigSet(t.Context(), "maxmemory", "1").Err(); err != nil {
 		t.Fatal(err)
 	}
-	purged, err := deadletter.Purge(t.Context(), store, deadletter.Filter{}, deadletter.PurgeOptions{})
+	purged, err := deadops.Purge(t.Context(), store, deadletter.Filter{}, deadops.PurgeOptions{})
 	if err != nil || purged != 3 || len(w.list(w.keys.Dead)) != 0 {
 		t.Errorf("purged %d of 3, %d are left: %v", purged, len(w.list(w.keys.Dead)), err)
 	}

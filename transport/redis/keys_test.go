@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -92,7 +93,7 @@ func TestPlainStyleStoresMalformedInputSeparately(t *testing.T) {
 		t.Fatalf("%d dead jobs, %d raw inputs, want 2 and 2", jobs, raw)
 	}
 	var reasons []string
-	if err := deadletter.Select(t.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
+	if err := deadops.Select(t.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
 		reasons = append(reasons, e.Record.Reason)
 		return nil
 	}); err != nil {
@@ -109,7 +110,7 @@ func TestPlainStyleStoresMalformedInputSeparately(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	report, err := deadletter.Replay(t.Context(), store, port, deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), store, port, deadletter.Filter{}, deadops.ReplayOptions{})
 	if err != nil || report.Replayed != 2 || report.Unreadable != 2 {
 		t.Errorf("replay: %+v, %v", report, err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 )
 
 func TestRejectedReplayChangesNothing(t *testing.T) {
@@ -49,7 +50,7 @@ func TestAtomicReplayKeepsPriorities(t *testing.T) {
 		t.Fatal(err)
 	}
 	target := &movesOnly{t, port}
-	report, err := deadletter.Replay(t.Context(), &unwrapping{store, target}, target, deadletter.Filter{}, deadletter.ReplayOptions{Batch: 7})
+	report, err := deadops.Replay(t.Context(), &unwrapping{store, target}, target, deadletter.Filter{}, deadops.ReplayOptions{Batch: 7})
 	if err != nil || report.Replayed != 20 || len(w.list(w.keys.Dead)) > 0 {
 		t.Fatalf("%+v, %v", report, err)
 	}
@@ -79,7 +80,7 @@ func TestAtomicReplayConvertsTheFormatOfBothLists(t *testing.T) {
 			t.Fatal(err)
 		}
 		target := &movesOnly{t, port}
-		report, err := deadletter.Replay(t.Context(), &unwrapping{store, target}, target, deadletter.Filter{}, deadletter.ReplayOptions{Format: format})
+		report, err := deadops.Replay(t.Context(), &unwrapping{store, target}, target, deadletter.Filter{}, deadops.ReplayOptions{Format: format})
 		if err != nil || report.Replayed != 3 || report.Unreadable != 1 {
 			t.Fatalf("%s: %+v, %v", format, report, err)
 		}
@@ -96,7 +97,7 @@ func TestAtomicReplayConvertsTheFormatOfBothLists(t *testing.T) {
 				t.Errorf("%s: job %d is %s", format, i, body)
 			}
 		}
-		if n, err := deadletter.Purge(t.Context(), store, deadletter.Filter{}, deadletter.PurgeOptions{}); n != 1 || err != nil || len(w.list(w.keys.DeadRaw)) > 0 {
+		if n, err := deadops.Purge(t.Context(), store, deadletter.Filter{}, deadops.PurgeOptions{}); n != 1 || err != nil || len(w.list(w.keys.DeadRaw)) > 0 {
 			t.Errorf("%s: purged %d, %v", format, n, err)
 		}
 	}
@@ -128,6 +129,6 @@ type unwrappingPage struct {
 	target *movesOnly
 }
 
-func (p *unwrappingPage) Move(ctx context.Context, _ deadletter.Target, entries []*deadletter.Entry, msgs []core.Message) (int, error) {
-	return p.Page.(deadletter.Mover).Move(ctx, p.target.PublishPort, entries, msgs)
+func (p *unwrappingPage) Move(ctx context.Context, _ deadops.Target, entries []*deadletter.Entry, msgs []core.Message) (int, error) {
+	return p.Page.(deadops.Mover).Move(ctx, p.target.PublishPort, entries, msgs)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -51,7 +52,7 @@ func TestTwoReplaysAtOnceReplayEachJobOnce(t *testing.T) {
 	replay := func() error {
 		store, err := w.driver(quick).OpenDeadLetters(t.Context(), binding())
 		if err == nil {
-			_, err = deadletter.Replay(t.Context(), store, target, deadletter.Filter{}, deadletter.ReplayOptions{})
+			_, err = deadops.Replay(t.Context(), store, target, deadletter.Filter{}, deadops.ReplayOptions{})
 		}
 		return err
 	}
@@ -89,7 +90,7 @@ func TestAReplayGivesUpWhileAnotherRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = deadletter.Replay(t.Context(), store, &slowTarget{}, deadletter.Filter{}, deadletter.ReplayOptions{})
+	_, err = deadops.Replay(t.Context(), store, &slowTarget{}, deadletter.Filter{}, deadops.ReplayOptions{})
 	if err == nil || !contains(err.Error(), "another replay") {
 		t.Fatalf("replay: %v", err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -26,7 +26,7 @@ import (
 // replay publishes the latest dead letter of p again.
 func (s *simulation) replay() {
 	dead := s.p.Held("p").Dead
-	job, err := deadletter.Revive(dead[len(dead)-1].Job, time.Now())
+	job, err := deadops.Revive(dead[len(dead)-1].Job, time.Now())
 	testenv.Must(s.T, err)
 	s.p.Push("p", job.Append(nil))
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/ops/manage"
@@ -41,7 +41,7 @@ func TestAStepHasOneOwner(t *testing.T) {
 		s.fixed.Store(true)
 		var replays []core.Outgoing
 		for _, dead := range s.p.Held("p").Dead {
-			job, err := deadletter.Revive(dead.Job, time.Now())
+			job, err := deadops.Revive(dead.Job, time.Now())
 			testenv.Must(t, err)
 			replays = append(replays, core.Outgoing{Job: job})
 		}

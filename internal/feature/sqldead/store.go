@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -30,10 +31,10 @@ type Store struct {
 }
 
 var (
-	_ core.DeadSink       = (*Store)(nil)
-	_ deadletter.Store    = (*Store)(nil)
-	_ deadletter.Searcher = (*Store)(nil)
-	_ deadletter.Excluder = (*Store)(nil)
+	_ core.DeadSink    = (*Store)(nil)
+	_ deadletter.Store = (*Store)(nil)
+	_ deadops.Searcher = (*Store)(nil)
+	_ deadops.Excluder = (*Store)(nil)
 )
 
 // New returns the store of a process.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -48,7 +49,7 @@ func (w *Workflows) readCheckpoints(ctx context.Context, h *model.Header) (check
 	for process := range processes {
 		for _, letters := range w.service.AllDeadStores(ctx, process) {
 			// The letters come oldest first, so that of the latest failure wins.
-			err := deadletter.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
+			err := deadops.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
 				if unrecorded[e.ID] && e.Record.Job != nil {
 					found[e.ID] = bytes.Clone(e.Record.Job.Checkpoint().Value)
 				}

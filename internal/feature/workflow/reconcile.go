@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -104,7 +105,7 @@ func (w *Workflows) searchDeadLetters(process string) map[model.JobRef]model.Att
 	defer cancel()
 	causes := map[model.JobRef]model.Attempt{}
 	for _, letters := range w.service.AllDeadStores(ctx, process) {
-		_ = deadletter.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
+		_ = deadops.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
 			if r := e.Record; r.Job != nil && isStep(r.Job) {
 				causes[jobRefOf(r.Job)] = model.Attempt{Number: r.Job.Attempt, Ended: r.At, Reason: r.Reason, Err: errtext.Cut(r.Error, maxErrorBytes)}
 			}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -41,7 +41,7 @@ func (r *rerunCheck) checkJob(ctx context.Context, place host.Place, job *host.C
 		raiseRevision(&replacement)
 		return checkRerun(ctx, r.service, &replacement)
 	}
-	revived, err := deadletter.Revive(job.Old, time.Now())
+	revived, err := deadops.Revive(job.Old, time.Now())
 	if err != nil {
 		return err
 	}

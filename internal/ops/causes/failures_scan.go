@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
@@ -150,7 +151,7 @@ func (s *failureScan) readDead(ctx context.Context, tally *failureTally, budget 
 		}
 		return nil
 	}
-	if searcher, ok := letters.Store.(deadletter.Searcher); ok {
+	if searcher, ok := letters.Store.(deadops.Searcher); ok {
 		return searcher.Search(ctx, filter, visit)
 	}
 	return letters.Store.Visit(ctx, visit)

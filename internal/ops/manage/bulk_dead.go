@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 )
 
@@ -72,7 +73,7 @@ func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *
 	replay, stop := finishing(ctx)
 	defer stop()
 	before := b.report.Done
-	report, err := letters.Replay(replay, "", wanted.filter(), deadletter.ReplayOptions{DropCheckpoint: b.dropsCheckpoint, Progress: func(r deadletter.Report) {
+	report, err := letters.Replay(replay, "", wanted.filter(), deadops.ReplayOptions{DropCheckpoint: b.dropsCheckpoint, Progress: func(r deadletter.Report) {
 		b.report.Done = before + r.Replayed
 		b.progress()
 		if ctx.Err() != nil {
@@ -95,7 +96,7 @@ func (b *bulk) purgeLetters(ctx context.Context, letters *DeadLetters, wanted *w
 	purge, stop := context.WithCancel(ctx)
 	defer stop()
 	var storeErr error
-	_, err := letters.purgeRecorded(purge, wanted.filter(), deadletter.PurgeOptions{Purged: func(entries []*deadletter.Entry) {
+	_, err := letters.purgeRecorded(purge, wanted.filter(), deadops.PurgeOptions{Purged: func(entries []*deadletter.Entry) {
 		refs := make([]track.Ref, len(entries))
 		for i, e := range entries {
 			refs[i] = wanted.refs[wanted.position(e)]

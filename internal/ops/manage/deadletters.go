@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -64,11 +65,11 @@ func (d *DeadLetters) Select(ctx context.Context, filter deadletter.Filter, visi
 	if err := d.awaitNamed(ctx, filter); err != nil {
 		return err
 	}
-	return deadletter.Select(ctx, d.Store, d.Own(filter), visit)
+	return deadops.Select(ctx, d.Store, d.Own(filter), visit)
 }
 
 // Purge deletes the dead letters that match filter and returns their number.
-func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts deadletter.PurgeOptions) (int, error) {
+func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts deadops.PurgeOptions) (int, error) {
 	if err := d.awaitNamed(ctx, filter); err != nil {
 		return 0, err
 	}
@@ -80,7 +81,7 @@ func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts 
 
 // Replay publishes the dead letters that match filter to the process named to, or to
 // their own if to is empty. Each is removed once the broker has confirmed it.
-func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.Filter, opts deadletter.ReplayOptions) (deadletter.Report, error) {
+func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.Filter, opts deadops.ReplayOptions) (deadletter.Report, error) {
 	target, err := d.openTarget(ctx, to)
 	if err != nil {
 		return deadletter.Report{}, err
@@ -110,7 +111,7 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 	if edit.ID == "" {
 		return host.Errorf(host.ErrInvalid, "the id of the dead letter is empty")
 	}
-	if err := deadletter.CheckPayload(edit.Payload); err != nil {
+	if err := deadops.CheckPayload(edit.Payload); err != nil {
 		return host.Errorf(host.ErrInvalid, "%w", err)
 	}
 	filter := deadletter.Filter{ID: edit.ID}
@@ -118,7 +119,7 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 		filter.Since = edit.At.Truncate(time.Second)
 		filter.Until = filter.Since.Add(time.Second)
 	}
-	opts := deadletter.ReplayOptions{DropCheckpoint: edit.DropCheckpoint}
+	opts := deadops.ReplayOptions{DropCheckpoint: edit.DropCheckpoint}
 	target, err := d.openTarget(ctx, edit.To)
 	if err != nil {
 		return err

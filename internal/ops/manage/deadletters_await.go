@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -55,7 +56,7 @@ func (d *DeadLetters) awaitLetters(ctx context.Context, dead []track.Ref) error 
 	for round, patience := 1, slowSettlement; len(missing) > 0; round++ {
 		begin := time.Now()
 		wanted := &wantedLetters{refs: missing, found: make([]bool, len(missing))}
-		err := deadletter.Select(ctx, d.Store, d.Own(wanted.filter()), func(*deadletter.Entry) error { return nil })
+		err := deadops.Select(ctx, d.Store, d.Own(wanted.filter()), func(*deadletter.Entry) error { return nil })
 		if err != nil {
 			return err
 		}

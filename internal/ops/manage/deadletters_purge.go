@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -18,27 +19,27 @@ type purging struct {
 	isLenient, hasGivenUp bool
 }
 
-func (d *DeadLetters) purge(ctx context.Context, p purging, filter deadletter.Filter, opts deadletter.PurgeOptions) (purged int, err error) {
+func (d *DeadLetters) purge(ctx context.Context, p purging, filter deadletter.Filter, opts deadops.PurgeOptions) (purged int, err error) {
 	p.Store = d.Store
 	p.service = d.service
 	change := host.Change{Kind: host.Erase, Place: host.InDeadLetters, Process: d.Process.Name, KeepsRecords: p.keepsRecords}
 	err = d.service.Change(ctx, change, func(path *host.Path) (err error) {
 		p.path = path
-		purged, err = deadletter.Purge(ctx, &p, d.Own(filter), opts)
+		purged, err = deadops.Purge(ctx, &p, d.Own(filter), opts)
 		return err
 	})
 	return purged, err
 }
 
 // purgeRecorded is for jobs whose records the caller erases next, which tells the features again.
-func (d *DeadLetters) purgeRecorded(ctx context.Context, filter deadletter.Filter, opts deadletter.PurgeOptions) (int, error) {
+func (d *DeadLetters) purgeRecorded(ctx context.Context, filter deadletter.Filter, opts deadops.PurgeOptions) (int, error) {
 	return d.purge(ctx, purging{keepsRecords: true, isLenient: true}, filter, opts)
 }
 
-// Search implements deadletter.Searcher.
+// Search implements deadops.Searcher.
 func (p *purging) Search(ctx context.Context, filter deadletter.Filter, visit func(deadletter.Page) error) error {
 	onPath := func(page deadletter.Page) error { return visit(purgingPage{page, p}) }
-	searcher, canSearch := p.Store.(deadletter.Searcher)
+	searcher, canSearch := p.Store.(deadops.Searcher)
 	if canSearch {
 		return searcher.Search(ctx, filter, onPath)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -18,7 +19,7 @@ var errNotReplayed = errors.New("the job is not confirmed")
 type replayTarget struct {
 	source  *DeadLetters
 	process *config.Process
-	port    deadletter.Target
+	port    deadops.Target
 	// unconfirmed has the jobs of the current batch by id.
 	unconfirmed map[string][]*host.ChangedJob
 }
@@ -33,7 +34,7 @@ func (d *DeadLetters) openTarget(ctx context.Context, to string) (*replayTarget,
 }
 
 // replay is an edit unless payload is nil.
-func (t *replayTarget) replay(ctx context.Context, filter deadletter.Filter, payload []byte, opts deadletter.ReplayOptions) (report deadletter.Report, err error) {
+func (t *replayTarget) replay(ctx context.Context, filter deadletter.Filter, payload []byte, opts deadops.ReplayOptions) (report deadletter.Report, err error) {
 	opts.Format = cmp.Or(opts.Format, t.process.Format)
 	opts.Target = t.process.Parser()
 	opts.MaxSize = cmp.Or(opts.MaxSize, t.process.MaxSize)
@@ -59,9 +60,9 @@ func (t *replayTarget) replay(ctx context.Context, filter deadletter.Filter, pay
 			}
 		}
 		if payload == nil {
-			report, err = deadletter.Replay(ctx, t.source.Store, t.port, filter, onPath)
+			report, err = deadops.Replay(ctx, t.source.Store, t.port, filter, onPath)
 		} else {
-			report, err = deadletter.ReplayEdited(ctx, t.source.Store, t.port, filter, payload, onPath)
+			report, err = deadops.ReplayEdited(ctx, t.source.Store, t.port, filter, payload, onPath)
 		}
 		return err
 	})

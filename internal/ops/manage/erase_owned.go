@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -87,7 +88,7 @@ func (e *erasure) eraseLetters(ctx context.Context, name string, covers matching
 		}
 	}
 	for _, letters := range all {
-		_, err := letters.purge(ctx, purging{}, deadletter.Filter{Where: covers}, deadletter.PurgeOptions{Purged: purged})
+		_, err := letters.purge(ctx, purging{}, deadletter.Filter{Where: covers}, deadops.PurgeOptions{Purged: purged})
 		failures = errors.Join(failures, err)
 	}
 	return failures

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
@@ -74,7 +75,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	// A broker can dead-letter a waiting job by itself, for example after a TTL.
 	if job.State == tracking.StateDead || job.State == tracking.StateInactive || job.Reason == jobrecord.ReasonLost {
 		found, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
-			report, err := letters.Replay(ctx, "", filter, deadletter.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
+			report, err := letters.Replay(ctx, "", filter, deadops.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
 			return report.Replayed, cmp.Or(err, report.Refusal)
 		})
 		if found || err != nil {
@@ -219,7 +220,7 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 			if err := letters.awaitNamed(ctx, filter); err != nil {
 				return 0, err
 			}
-			return letters.purgeRecorded(ctx, filter, deadletter.PurgeOptions{})
+			return letters.purgeRecorded(ctx, filter, deadops.PurgeOptions{})
 		})
 	}
 	if err != nil {

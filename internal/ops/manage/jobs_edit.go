@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -18,7 +18,7 @@ type rewriter interface {
 
 // Edit gives a job that blocks its key another payload, and runs it now, before the later jobs of that key.
 func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
-	err := deadletter.CheckPayload(payload)
+	err := deadops.CheckPayload(payload)
 	if err != nil {
 		return host.Errorf(tracking.ErrInvalid, "%w", err)
 	}

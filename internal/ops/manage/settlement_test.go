@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
@@ -57,11 +58,11 @@ func TestOperationOnADeadJobWaitsForItsLetter(t *testing.T) {
 			return one(found, err)
 		}},
 		"replay": {runs: 2, do: func(ctx context.Context, _ *Jobs, letters *DeadLetters) error {
-			report, err := letters.Replay(ctx, "", deadletter.Filter{Where: deadletter.IDs{"j", "unknown"}}, deadletter.ReplayOptions{})
+			report, err := letters.Replay(ctx, "", deadletter.Filter{Where: deadletter.IDs{"j", "unknown"}}, deadops.ReplayOptions{})
 			return one(report.Replayed, err)
 		}},
 		"purge": {runs: 1, do: func(ctx context.Context, _ *Jobs, letters *DeadLetters) error {
-			return one(letters.Purge(ctx, byID, deadletter.PurgeOptions{}))
+			return one(letters.Purge(ctx, byID, deadops.PurgeOptions{}))
 		}},
 		"edit": {runs: 2, do: func(ctx context.Context, _ *Jobs, letters *DeadLetters) error {
 			return letters.ReplayEdited(ctx, DeadEdit{ID: "j", Payload: []byte("{}")})

@@ -31,8 +31,6 @@ type inspected struct {
 	service *host.Service
 }
 
-var _ processes.QueueOperations = inspected{}
-
 func (i inspected) Release() { i.service.Close() }
 
 func (i inspected) Stats(ctx context.Context, process string) (core.QueueStats, error) {
@@ -54,12 +52,4 @@ func (i inspected) DeadLetters(ctx context.Context, process string) (deadletter.
 		return nil, err
 	}
 	return dead.Store, nil
-}
-
-func (i inspected) Replay(ctx context.Context, from, to string, filter deadletter.Filter, opts deadletter.ReplayOptions) (deadletter.Report, error) {
-	dead, err := manage.OpenDeadLetters(ctx, i.service, from)
-	if err != nil {
-		return deadletter.Report{}, err
-	}
-	return dead.Replay(ctx, to, filter, opts)
 }

@@ -10,7 +10,7 @@ func deadLetterMutants() []mutant {
 	)
 	return []mutant{
 		{
-			bug: "dead letters: removed although the publish was refused", file: "deadletter/replay.go", pkg: pkg, test: "TestRejectedReplayKeepsTheEntryInPlace",
+			bug: "dead letters: removed although the publish was refused", file: "internal/deadops/replay.go", pkg: pkg, test: "TestRejectedReplayKeepsTheEntryInPlace",
 			old: "		if errs == nil || errs[i] == nil {\n			stored", new: "		if stored = append(stored, e); true {\n		} else if errs == nil {\n			stored",
 		},
 		{
@@ -82,7 +82,7 @@ func deadLetterMutants() []mutant {
 			old: "		target.RouteDue(jobs[i], now)\n", new: "		jobs[i].Topic, _ = target.Topic, now\n",
 		},
 		{
-			bug: "Kafka dead letters: a replay from another transport goes to the job topic", file: "deadletter/replay.go", pkg: kafka, test: "TestReplayFromAnotherTransportGoesOnlyToItsGroup",
+			bug: "Kafka dead letters: a replay from another transport goes to the job topic", file: "internal/deadops/replay.go", pkg: kafka, test: "TestReplayFromAnotherTransportGoesOnlyToItsGroup",
 			old: "		publish = to.PublishRevived\n", new: "		_ = to\n",
 		},
 		{

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
@@ -194,7 +195,7 @@ func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]
 			return deadReport{}, err
 		}
 	}
-	report, err := dead.Replay(ctx, target.Name, filter, deadletter.ReplayOptions{
+	report, err := dead.Replay(ctx, target.Name, filter, deadops.ReplayOptions{
 		DryRun: in.Body.DryRun, Rate: in.Body.Rate, DropCheckpoint: in.Body.DropCheckpoint,
 		Progress: func(r deadletter.Report) { progress(replayReport(r)) },
 	})
@@ -248,7 +249,7 @@ func (a *API) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection],
 	if err != nil {
 		return deadReport{}, err
 	}
-	purged, err := dead.Purge(ctx, filter, deadletter.PurgeOptions{
+	purged, err := dead.Purge(ctx, filter, deadops.PurgeOptions{
 		DryRun: in.Body.DryRun, Rate: in.Body.Rate, Progress: func(_, purged int) { progress(deadReport{Count: purged}) },
 	})
 	if err != nil && !in.Body.DryRun {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv/everyoutcome"
 	"github.com/goconsumer/consumer/transport/redis"
 )
@@ -48,7 +49,7 @@ func TestEmbeddedReplaysDeadLetters(t *testing.T) {
 	if err := errors.Join(pushErr, storeErr, portErr); err != nil {
 		t.Fatal(err)
 	}
-	report, err := deadletter.Replay(t.Context(), store, port, deadletter.Filter{}, deadletter.ReplayOptions{})
+	report, err := deadops.Replay(t.Context(), store, port, deadletter.Filter{}, deadops.ReplayOptions{})
 	if keys := d.server.Keys(); err != nil || !slices.Equal(keys, []string{"dq:ready:{q}"}) {
 		t.Errorf("%+v, %v, keys %v", report, err, keys)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/base/textfile"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/web/rest"
 )
@@ -77,7 +78,7 @@ func decode(text []byte, process *config.Process) (out core.Outgoing, err error)
 		if entry.Err != nil {
 			return out, entry.Err
 		}
-		out.Job, err = deadletter.Revive(entry.Record.Job, time.Now())
+		out.Job, err = deadops.Revive(entry.Record.Job, time.Now())
 		return out, err
 	case members["type"] != nil && members["jobType"] == nil && utf8.Valid(text):
 		return rest.DecodeJob(text, process)

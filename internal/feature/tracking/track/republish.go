@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 	"github.com/goconsumer/consumer/tracking"
@@ -139,7 +139,7 @@ func (t *Tracker) nextRevision(old *jobrecord.Record, job *core.Job) (_ *core.Jo
 		job = job.WithCheckpoint(core.Checkpoint{})
 	}
 	if old.State.Finished() {
-		job, err = deadletter.Revive(job, time.Now())
+		job, err = deadops.Revive(job, time.Now())
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
@@ -21,8 +22,8 @@ type entryPage struct {
 }
 
 var (
-	_ deadletter.Page  = (*entryPage)(nil)
-	_ deadletter.Mover = (*entryPage)(nil)
+	_ deadletter.Page = (*entryPage)(nil)
+	_ deadops.Mover   = (*entryPage)(nil)
 )
 
 // Entries returns the page's entries, oldest first.
@@ -35,7 +36,7 @@ func (p *entryPage) Remove(ctx context.Context, entries []*deadletter.Entry) (in
 
 // Move marks the entries and puts the messages into the target's due topic in one
 // transaction, where the target is on the same cluster.
-func (p *entryPage) Move(ctx context.Context, to deadletter.Target, entries []*deadletter.Entry, msgs []core.Message) (int, error) {
+func (p *entryPage) Move(ctx context.Context, to deadops.Target, entries []*deadletter.Entry, msgs []core.Message) (int, error) {
 	target, ok := p.writer.store.Local(to)
 	if !ok {
 		return 0, cmp.Or(p.writer.acquireLock(ctx), errors.ErrUnsupported)

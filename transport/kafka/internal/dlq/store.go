@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
@@ -16,7 +17,7 @@ import (
 type Store struct {
 	*queue.Config
 	// Local returns the topics of a replay target if one transaction can reach them.
-	Local func(deadletter.Target) (topics.Set, bool)
+	Local func(deadops.Target) (topics.Set, bool)
 }
 
 // Count implements deadletter.Store from the log bounds and the marks, without reading a dead

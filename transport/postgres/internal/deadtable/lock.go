@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/postgres/internal/lease"
 )
 
 // replayLease is how long a crashed replay blocks other replays.
 const replayLease = 4 * time.Second
 
-var _ deadletter.Excluder = (*Store)(nil)
+var _ deadops.Excluder = (*Store)(nil)
 
 // Exclude acquires the replay lock. It waits long enough for a crashed replay's lock to expire.
 func (l *Store) Exclude(ctx context.Context) (context.Context, func(), error) {

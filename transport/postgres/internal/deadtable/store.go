@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
@@ -42,7 +43,7 @@ func New(db *broker.Database, b core.Binding) *Store {
 }
 
 var (
-	_ deadletter.Mover = (*deadLetterPage)(nil)
+	_ deadops.Mover = (*deadLetterPage)(nil)
 )
 
 func (l *Store) wrap(verb string, err error) error {
@@ -118,8 +119,8 @@ func (p *deadLetterPage) Remove(ctx context.Context, entries []*deadletter.Entry
 	return len(deleted), nil
 }
 
-// Move implements deadletter.Mover for the publishers of the same driver.
-func (p *deadLetterPage) Move(ctx context.Context, to deadletter.Target, entries []*deadletter.Entry, msgs []core.Message) (int, error) {
+// Move implements deadops.Mover for the publishers of the same driver.
+func (p *deadLetterPage) Move(ctx context.Context, to deadops.Target, entries []*deadletter.Entry, msgs []core.Message) (int, error) {
 	db := p.store.db
 	target, ok := to.(*publish.Publisher)
 	if !ok || target.DB != db {

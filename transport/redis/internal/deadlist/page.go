@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/publish"
@@ -77,7 +78,7 @@ type page struct {
 	removedByIndex map[int]bool
 }
 
-var _ deadletter.Mover = (*page)(nil)
+var _ deadops.Mover = (*page)(nil)
 
 func (p *page) Entries() []*deadletter.Entry { return p.entries }
 
@@ -90,7 +91,7 @@ func (p *page) Remove(ctx context.Context, entries []*deadletter.Entry) (int, er
 }
 
 // Move replaces entries with jobs in a colocated queue. Jobs of one priority keep their order.
-func (p *page) Move(ctx context.Context, to deadletter.Target, entries []*deadletter.Entry, msgs []core.Message) (moved int, err error) {
+func (p *page) Move(ctx context.Context, to deadops.Target, entries []*deadletter.Entry, msgs []core.Message) (moved int, err error) {
 	target, ok := to.(*publish.Publisher)
 	if !ok || !target.Queue.Colocated(p.q) {
 		return 0, errors.ErrUnsupported

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
@@ -108,7 +109,7 @@ func debug(p *app.Program, cmd *cobra.Command, flags debugFlags, command []strin
 	// Outside an engine, a load cannot fail.
 	checkpoint, _ := core.LoadCheckpoint(ctx)
 	if checkpoint != nil {
-		report.print("checkpoint", string(app.SafeJSON(deadletter.OneLine(checkpoint))))
+		report.print("checkpoint", string(app.SafeJSON(deadops.OneLine(checkpoint))))
 	}
 	return report.finish(job, result)
 }
@@ -150,7 +151,7 @@ func readDeadLetter(ctx context.Context, service *host.Service, process *config.
 	case found.Err != nil:
 		return nil, fmt.Errorf("dead letter %q is not a job: %w", id, found.Err)
 	}
-	revived, err := deadletter.Revive(found.Record.Job, time.Now())
+	revived, err := deadops.Revive(found.Record.Job, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +177,7 @@ func (r *debugReport) Progress(done, total int64, data json.RawMessage) {
 func (r *debugReport) Log(line string) { r.print("log", line) }
 
 func (r *debugReport) Result(value json.RawMessage) {
-	r.print("result", string(app.SafeJSON(deadletter.OneLine(value))))
+	r.print("result", string(app.SafeJSON(deadops.OneLine(value))))
 }
 
 func (r *debugReport) print(label, text string) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
 
@@ -66,7 +67,7 @@ func (r *recordPrinter) add(e *deadletter.Entry) error {
 		}
 		r.line = append(r.line, separator...)
 	}
-	r.line = deadletter.AppendLine(r.line, e)
+	r.line = deadops.AppendLine(r.line, e)
 	if !r.array {
 		r.line = append(r.line, '\n')
 	}

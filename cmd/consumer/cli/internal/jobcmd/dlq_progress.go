@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 )
 
 // showProgress starts a bar over the dead letters of all stores. done returns how many were printed.
@@ -35,14 +36,14 @@ type progressStore struct {
 	onPage func(entries int)
 }
 
-// Search implements deadletter.Searcher, so that a store with indexes still uses them.
+// Search implements deadops.Searcher, so that a store with indexes still uses them.
 func (v progressStore) Search(ctx context.Context, f deadletter.Filter, visit func(deadletter.Page) error) error {
 	counting := func(page deadletter.Page) error {
 		err := visit(page)
 		v.onPage(len(page.Entries()))
 		return err
 	}
-	if searcher, ok := v.Store.(deadletter.Searcher); ok {
+	if searcher, ok := v.Store.(deadops.Searcher); ok {
 		return searcher.Search(ctx, f, counting)
 	}
 	return v.Visit(ctx, counting)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -48,7 +49,7 @@ In a script, it purges without asking if it has a filter. Without a filter, it n
 
 func (d *dlqChange) confirmAndPurge() error {
 	found, err := d.confirm("Remove", "permanently", func() (int, error) {
-		return d.Purge(d.cmd.Context(), d.filter, deadletter.PurgeOptions{DryRun: true})
+		return d.Purge(d.cmd.Context(), d.filter, deadops.PurgeOptions{DryRun: true})
 	})
 	if err != nil {
 		return err
@@ -61,7 +62,7 @@ func (d *dlqChange) confirmAndPurge() error {
 
 func (d *dlqChange) purge() error {
 	bar := d.progress("purged")
-	purged, err := d.Purge(d.cmd.Context(), d.filter, deadletter.PurgeOptions{DryRun: d.flags.dryRun, Rate: d.flags.rate, Progress: bar.At})
+	purged, err := d.Purge(d.cmd.Context(), d.filter, deadops.PurgeOptions{DryRun: d.flags.dryRun, Rate: d.flags.rate, Progress: bar.At})
 	bar.End()
 	return d.reportPurge(purged, err)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -77,7 +78,7 @@ func (d *dlqChange) openTarget(to string) (string, error) {
 func (d *dlqChange) confirmAndReplay(target string) error {
 	var expected deadletter.Report
 	found, err := d.confirm("Replay", "to "+target, func() (_ int, err error) {
-		expected, err = d.Replay(d.cmd.Context(), target, d.filter, deadletter.ReplayOptions{DryRun: true})
+		expected, err = d.Replay(d.cmd.Context(), target, d.filter, deadops.ReplayOptions{DryRun: true})
 		return expected.Replayed, err
 	})
 	if err != nil {
@@ -98,7 +99,7 @@ func (d *dlqChange) confirmAndReplay(target string) error {
 func (d *dlqChange) replay(target string) (deadletter.Report, error) {
 	bar := d.progress("replayed")
 	defer bar.End()
-	return d.Replay(d.cmd.Context(), target, d.filter, deadletter.ReplayOptions{
+	return d.Replay(d.cmd.Context(), target, d.filter, deadops.ReplayOptions{
 		DryRun: d.flags.dryRun, Rate: d.flags.rate, DropCheckpoint: d.flags.dropCheckpoint,
 		Progress: func(r deadletter.Report) { bar.At(r.Visited, r.Replayed) },
 	})
@@ -157,7 +158,7 @@ func (d *dlqChange) printJobs() error {
 	out := bufio.NewWriterSize(d.cmd.OutOrStdout(), exportBuffer)
 	var report deadletter.Report
 	now := time.Now()
-	options := deadletter.ReplayOptions{DropCheckpoint: d.flags.dropCheckpoint}
+	options := deadops.ReplayOptions{DropCheckpoint: d.flags.dropCheckpoint}
 	all := d.filter
 	// As in a replay, the limit counts only readable entries. The visitor applies it.
 	all.Limit = 0
@@ -171,7 +172,7 @@ func (d *dlqChange) printJobs() error {
 		if err != nil {
 			return err
 		}
-		line := deadletter.OneLine(job.As(d.Process.Format).Append(nil))
+		line := deadops.OneLine(job.As(d.Process.Format).Append(nil))
 		_, err = fmt.Fprintf(out, "%s\n", app.SafeJSON(line))
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-package deadletter
+package deadops
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
 )
 
 // memoryStore is a store in memory with pages of three.
@@ -22,13 +23,13 @@ type memoryStore struct {
 
 func (s *memoryStore) Count(context.Context) (int64, error) { return int64(len(s.entries)), nil }
 
-func (s *memoryStore) Visit(_ context.Context, visit func(Page) error) error {
+func (s *memoryStore) Visit(_ context.Context, visit func(deadletter.Page) error) error {
 	for kept := 0; kept < len(s.entries); {
 		page := &shelfPage{memoryStore: s}
 		for _, stored := range s.entries[kept:min(kept+3, len(s.entries))] {
-			page.entries = append(page.entries, Read([]byte(stored)))
+			page.entries = append(page.entries, deadletter.Read([]byte(stored)))
 		}
-		if err := visit(page); errors.Is(err, ErrEnough) {
+		if err := visit(page); errors.Is(err, deadletter.ErrEnough) {
 			return nil
 		} else if err != nil {
 			return err
@@ -40,13 +41,13 @@ func (s *memoryStore) Visit(_ context.Context, visit func(Page) error) error {
 
 type shelfPage struct {
 	memoryStore *memoryStore
-	entries     []*Entry
+	entries     []*deadletter.Entry
 	removed     int
 }
 
-func (p *shelfPage) Entries() []*Entry { return p.entries }
+func (p *shelfPage) Entries() []*deadletter.Entry { return p.entries }
 
-func (p *shelfPage) Remove(_ context.Context, entries []*Entry) (int, error) {
+func (p *shelfPage) Remove(_ context.Context, entries []*deadletter.Entry) (int, error) {
 	s := p.memoryStore
 	if len(entries) == 0 {
 		return 0, errors.New("asked to remove nothing")
@@ -74,8 +75,8 @@ type movingStore struct {
 	own *queue
 }
 
-func (d *movingStore) Visit(ctx context.Context, visit func(Page) error) error {
-	return d.memoryStore.Visit(ctx, func(p Page) error { return visit(&deskPage{p.(*shelfPage), d}) })
+func (d *movingStore) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+	return d.memoryStore.Visit(ctx, func(p deadletter.Page) error { return visit(&deskPage{p.(*shelfPage), d}) })
 }
 
 type deskPage struct {
@@ -83,7 +84,7 @@ type deskPage struct {
 	movingStore *movingStore
 }
 
-func (p *deskPage) Move(ctx context.Context, to Target, entries []*Entry, msgs []core.Message) (int, error) {
+func (p *deskPage) Move(ctx context.Context, to Target, entries []*deadletter.Entry, msgs []core.Message) (int, error) {
 	if to != Target(p.movingStore.own) {
 		return 0, errors.ErrUnsupported
 	}
@@ -142,8 +143,8 @@ func TestReplayResetsTheJobAndNothingElse(t *testing.T) {
 	for deadline, kept := range map[string]string{fmt.Sprint(now - 1000): "", fmt.Sprint(now + 3_600_000): fmt.Sprintf(`"deadline":%d,`, now+3_600_000)} {
 		s := &memoryStore{failAfter: -1, entries: []string{`{"job":` + strings.Replace(body, "DUE", deadline, 1) + `,"error":"e","at":1}`}}
 		q := &queue{}
-		report, err := Replay(t.Context(), s, q, Filter{}, ReplayOptions{})
-		if err != nil || report != (Report{Visited: 1, Replayed: 1}) || len(s.entries) != 0 || len(q.got) != 1 {
+		report, err := Replay(t.Context(), s, q, deadletter.Filter{}, ReplayOptions{})
+		if err != nil || report != (deadletter.Report{Visited: 1, Replayed: 1}) || len(s.entries) != 0 || len(q.got) != 1 {
 			t.Fatalf("report %+v, %v; left %q", report, err, s.entries)
 		}
 		want := `{"v":2,"jobId":"j1","jobType":"t","payload":{"n":9007199254740993,"e":{}},"meta":{"tenantId":"a","replayed":5,` + kept + `"priority":"high","partitionKey":"k"},"attempt":1,"maxAttempts":7,"createdAt":12,"extra":[1.0]}`
@@ -158,21 +159,21 @@ func TestReplayChoosesByEveryFilter(t *testing.T) {
 	t.Parallel()
 	all := []string{"j0", "j1", "j2", "j3", "j4", "j5", "j6", "j7", "j8", "j9"}
 	for name, c := range map[string]struct {
-		filter     Filter
+		filter     deadletter.Filter
 		want       []string
 		unreadable int
 	}{
-		"none":       {Filter{}, all, 1},
-		"type":       {Filter{Type: "order.*"}, []string{"j0", "j2", "j4", "j6", "j8"}, 0},
-		"middle":     {Filter{Type: "*i*.s*d"}, []string{"j1", "j3", "j5", "j7", "j9"}, 0},
-		"reason":     {Filter{Reason: "exhausted"}, all[5:], 0},
-		"error":      {Filter{Error: "of j7"}, []string{"j7"}, 0},
-		"since":      {Filter{Since: time.Unix(1007, 0)}, all[7:], 0},
-		"until":      {Filter{Until: time.Unix(1002, 0), Type: "*"}, all[:2], 0},
-		"id":         {Filter{ID: "j3"}, []string{"j3"}, 0},
-		"unknown id": {Filter{ID: "j33"}, nil, 0},
-		"limit":      {Filter{Type: "*", Limit: 4}, all[:4], 0},
-		"together":   {Filter{Type: "mail.send", Reason: "exhausted", Limit: 2}, []string{"j5", "j7"}, 0},
+		"none":       {deadletter.Filter{}, all, 1},
+		"type":       {deadletter.Filter{Type: "order.*"}, []string{"j0", "j2", "j4", "j6", "j8"}, 0},
+		"middle":     {deadletter.Filter{Type: "*i*.s*d"}, []string{"j1", "j3", "j5", "j7", "j9"}, 0},
+		"reason":     {deadletter.Filter{Reason: "exhausted"}, all[5:], 0},
+		"error":      {deadletter.Filter{Error: "of j7"}, []string{"j7"}, 0},
+		"since":      {deadletter.Filter{Since: time.Unix(1007, 0)}, all[7:], 0},
+		"until":      {deadletter.Filter{Until: time.Unix(1002, 0), Type: "*"}, all[:2], 0},
+		"id":         {deadletter.Filter{ID: "j3"}, []string{"j3"}, 0},
+		"unknown id": {deadletter.Filter{ID: "j33"}, nil, 0},
+		"limit":      {deadletter.Filter{Type: "*", Limit: 4}, all[:4], 0},
+		"together":   {deadletter.Filter{Type: "mail.send", Reason: "exhausted", Limit: 2}, []string{"j5", "j7"}, 0},
 	} {
 		s, q := stock(), &queue{}
 		report, err := Replay(t.Context(), s, q, c.filter, ReplayOptions{Batch: 2})
@@ -188,7 +189,7 @@ func TestReplayChoosesByEveryFilter(t *testing.T) {
 func TestReplayKeepsUnconfirmedEntries(t *testing.T) {
 	t.Parallel()
 	s, q := stock(), &queue{refuses: func(m core.Message) bool { return m.ID == "j4" }}
-	report, err := Replay(t.Context(), s, q, Filter{}, ReplayOptions{})
+	report, err := Replay(t.Context(), s, q, deadletter.Filter{}, ReplayOptions{})
 	if err == nil || !strings.Contains(err.Error(), "j4") || report.Replayed != len(q.got) {
 		t.Fatalf("%+v, %v", report, err)
 	}
@@ -204,7 +205,7 @@ func TestReplayReportsPossibleDuplicates(t *testing.T) {
 	t.Parallel()
 	s, q := stock(), &queue{}
 	s.failAfter = 3
-	report, err := Replay(t.Context(), s, q, Filter{}, ReplayOptions{})
+	report, err := Replay(t.Context(), s, q, deadletter.Filter{}, ReplayOptions{})
 	if err == nil || report.Doubled == 0 || report.Replayed+report.Doubled != len(q.got) {
 		t.Fatalf("%+v, %v, published %d", report, err, len(q.got))
 	}
@@ -220,7 +221,7 @@ func TestReplayRemovesEachBatchBeforeItPublishesTheNext(t *testing.T) {
 		}
 		return false
 	}
-	if _, err := Replay(t.Context(), s, q, Filter{}, ReplayOptions{Batch: 2}); err != nil || len(q.got) != 10 {
+	if _, err := Replay(t.Context(), s, q, deadletter.Filter{}, ReplayOptions{Batch: 2}); err != nil || len(q.got) != 10 {
 		t.Fatalf("%v, %d published", err, len(q.got))
 	}
 }
@@ -228,8 +229,8 @@ func TestReplayRemovesEachBatchBeforeItPublishesTheNext(t *testing.T) {
 func TestReplayMovesWhereTheStoreCan(t *testing.T) {
 	t.Parallel()
 	d := &movingStore{stock(), &queue{}}
-	report, err := Replay(t.Context(), d, d.own, Filter{}, ReplayOptions{Batch: 2})
-	if err != nil || report != (Report{Visited: 11, Replayed: 10, Unreadable: 1}) || len(d.entries) != 1 {
+	report, err := Replay(t.Context(), d, d.own, deadletter.Filter{}, ReplayOptions{Batch: 2})
+	if err != nil || report != (deadletter.Report{Visited: 11, Replayed: 10, Unreadable: 1}) || len(d.entries) != 1 {
 		t.Fatalf("%+v, %v, left %q", report, err, d.entries)
 	}
 	if !slices.IsSorted(d.own.ids()) || slices.Max(d.own.sizes) != 2 {
@@ -237,13 +238,13 @@ func TestReplayMovesWhereTheStoreCan(t *testing.T) {
 	}
 	other := &queue{}
 	d = &movingStore{stock(), &queue{}}
-	report, err = Replay(t.Context(), d, other, Filter{}, ReplayOptions{})
+	report, err = Replay(t.Context(), d, other, deadletter.Filter{}, ReplayOptions{})
 	if err != nil || report.Replayed != 10 || len(d.own.got) != 0 || !slices.IsSorted(other.ids()) || len(d.entries) != 1 {
 		t.Fatalf("to another target: %+v, %v, %q", report, err, other.ids())
 	}
 	d = &movingStore{stock(), &queue{}}
 	d.failAfter = 3
-	report, err = Replay(t.Context(), d, d.own, Filter{}, ReplayOptions{Batch: 2})
+	report, err = Replay(t.Context(), d, d.own, deadletter.Filter{}, ReplayOptions{Batch: 2})
 	if err == nil || report.Replayed != 3 || report.Doubled != 0 {
 		t.Fatalf("a move that fails: %+v, %v", report, err)
 	}
@@ -253,13 +254,15 @@ func TestReplayMovesWhereTheStoreCan(t *testing.T) {
 func TestLimitExcludesEntriesRemovedByOthers(t *testing.T) {
 	for command, take := range map[string]func(*movingStore) (int, error){
 		"replay": func(d *movingStore) (int, error) {
-			report, err := Replay(t.Context(), d, d.own, Filter{Limit: 2}, ReplayOptions{})
+			report, err := Replay(t.Context(), d, d.own, deadletter.Filter{Limit: 2}, ReplayOptions{})
 			return report.Replayed, err
 		},
-		"purge": func(d *movingStore) (int, error) { return Purge(t.Context(), d, Filter{Limit: 2}, PurgeOptions{}) },
+		"purge": func(d *movingStore) (int, error) {
+			return Purge(t.Context(), d, deadletter.Filter{Limit: 2}, PurgeOptions{})
+		},
 	} {
 		d := &movingStore{memoryStore: stock(), own: &queue{}}
-		d.taken = []string{Read([]byte(d.entries[0])).ID, Read([]byte(d.entries[1])).ID}
+		d.taken = []string{deadletter.Read([]byte(d.entries[0])).ID, deadletter.Read([]byte(d.entries[1])).ID}
 		all := len(d.entries)
 		if n, err := take(d); n != 2 || err != nil || len(d.entries) != all-2 {
 			t.Errorf("%s: %d, %v, and %d of %d are left", command, n, err, len(d.entries), all)
@@ -282,7 +285,7 @@ func (c *contested) Exclude(ctx context.Context) (context.Context, func(), error
 func TestReplayReturnsTheCauseOfALostLock(t *testing.T) {
 	t.Parallel()
 	s := &contested{stock(), errors.New("another replay has it")}
-	if report, err := Replay(t.Context(), s, &queue{}, Filter{}, ReplayOptions{}); err != s.cause || report.Replayed != 0 {
+	if report, err := Replay(t.Context(), s, &queue{}, deadletter.Filter{}, ReplayOptions{}); err != s.cause || report.Replayed != 0 {
 		t.Errorf("%d replayed, error %v", report.Replayed, err)
 	}
 }
@@ -290,8 +293,8 @@ func TestReplayReturnsTheCauseOfALostLock(t *testing.T) {
 func TestReplayDryRunChangesNothing(t *testing.T) {
 	t.Parallel()
 	s, q := stock(), &queue{}
-	report, err := Replay(t.Context(), s, q, Filter{}, ReplayOptions{DryRun: true})
-	if err != nil || report != (Report{Visited: 11, Replayed: 10, Unreadable: 1}) || len(s.entries) != 11 || len(q.got) != 0 {
+	report, err := Replay(t.Context(), s, q, deadletter.Filter{}, ReplayOptions{DryRun: true})
+	if err != nil || report != (deadletter.Report{Visited: 11, Replayed: 10, Unreadable: 1}) || len(s.entries) != 11 || len(q.got) != 0 {
 		t.Fatalf("%+v, %v", report, err)
 	}
 }
@@ -301,7 +304,7 @@ func TestReplayKeepsTheRateAndReportsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var progress []int
 		start := time.Now()
-		_, err := Replay(t.Context(), stock(), &queue{}, Filter{}, ReplayOptions{Rate: 5, Batch: 1, Progress: func(r Report) { progress = append(progress, r.Replayed) }})
+		_, err := Replay(t.Context(), stock(), &queue{}, deadletter.Filter{}, ReplayOptions{Rate: 5, Batch: 1, Progress: func(r deadletter.Report) { progress = append(progress, r.Replayed) }})
 		if took := time.Since(start); err != nil || took != 2*time.Second {
 			t.Fatalf("10 jobs at 5/s took %s, %v", took, err)
 		}
@@ -311,7 +314,7 @@ func TestReplayKeepsTheRateAndReportsProgress(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		q := &queue{}
-		_, err = Replay(ctx, stock(), q, Filter{}, ReplayOptions{Rate: 5, Batch: 1, Progress: func(Report) { cancel() }})
+		_, err = Replay(ctx, stock(), q, deadletter.Filter{}, ReplayOptions{Rate: 5, Batch: 1, Progress: func(deadletter.Report) { cancel() }})
 		if !errors.Is(err, context.Canceled) || len(q.got) != 1 {
 			t.Fatalf("cancelled after the first: %v, %d published", err, len(q.got))
 		}
@@ -321,7 +324,7 @@ func TestReplayKeepsTheRateAndReportsProgress(t *testing.T) {
 func TestSelectStopsAtTheLimit(t *testing.T) {
 	t.Parallel()
 	var ids []string
-	err := Select(t.Context(), stock(), Filter{Type: "mail.*", Limit: 2}, func(e *Entry) error {
+	err := Select(t.Context(), stock(), deadletter.Filter{Type: "mail.*", Limit: 2}, func(e *deadletter.Entry) error {
 		ids = append(ids, e.ID)
 		return nil
 	})

@@ -1,4 +1,4 @@
-package deadletter
+package deadops
 
 import (
 	"bytes"
@@ -6,22 +6,23 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // AppendLine appends e to dst as one NDJSON line, without the newline. A stored record is copied
 // with its line breaks removed. A bare job, or an entry that is not a JSON object, is wrapped in a
 // record.
-func AppendLine(dst []byte, e *Entry) []byte {
+func AppendLine(dst []byte, e *deadletter.Entry) []byte {
 	members := rawjson.MemberMap(e.Stored)
 	// A bare job is wrapped, because an import gives fresh attempts only to a record.
 	if members["job"] == nil && e.Record.Job != nil {
-		return append(dst, OneLine(Append(nil, &e.Record))...)
+		return append(dst, OneLine(deadletter.Append(nil, &e.Record))...)
 	}
 	if members != nil {
 		return append(dst, OneLine(e.Stored)...)
 	}
-	return Append(dst, &core.DeadRecord{
+	return deadletter.Append(dst, &core.DeadRecord{
 		Raw: e.Stored, Error: "the entry is not a dead-letter record", At: time.Unix(0, 0), Reason: core.ReasonMalformed,
 	})
 }

@@ -1,4 +1,4 @@
-package deadletter
+package deadops
 
 import (
 	"context"
@@ -10,25 +10,26 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
 )
 
 func TestReplayEditedTakesOneEntryOrNone(t *testing.T) {
 	t.Parallel()
 	first, second := record("a", "t", "failed", 1), record("a", "t", "failed", 2)
 	for name, c := range map[string]struct {
-		filter  Filter
+		filter  deadletter.Filter
 		options ReplayOptions
 		refuses bool
 		want    string // in the error
 		left    []string
 	}{
-		"the oldest":   {filter: Filter{ID: "a"}, left: []string{"garbage", second}},
-		"by time":      {filter: Filter{ID: "a", Since: time.Unix(2, 0)}, left: []string{"garbage", first}},
-		"dry run":      {filter: Filter{ID: "a"}, options: ReplayOptions{DryRun: true}},
-		"unknown":      {filter: Filter{ID: "b"}, want: "not found"},
+		"the oldest":   {filter: deadletter.Filter{ID: "a"}, left: []string{"garbage", second}},
+		"by time":      {filter: deadletter.Filter{ID: "a", Since: time.Unix(2, 0)}, left: []string{"garbage", first}},
+		"dry run":      {filter: deadletter.Filter{ID: "a"}, options: ReplayOptions{DryRun: true}},
+		"unknown":      {filter: deadletter.Filter{ID: "b"}, want: "not found"},
 		"unreadable":   {want: "cannot be edited"},
-		"too large":    {filter: Filter{ID: "a"}, options: ReplayOptions{MaxSize: 50}, want: "max_size is 50"},
-		"not accepted": {filter: Filter{ID: "a"}, refuses: true, want: "refused"},
+		"too large":    {filter: deadletter.Filter{ID: "a"}, options: ReplayOptions{MaxSize: 50}, want: "max_size is 50"},
+		"not accepted": {filter: deadletter.Filter{ID: "a"}, refuses: true, want: "refused"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -72,7 +73,7 @@ func TestAnInterruptedReplayWaitsBrieflyForItsLastBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for delay, want := range map[time.Duration]int{time.Second: 3, time.Hour: 0} {
 			ctx, cancel := context.WithCancel(t.Context())
-			report, err := Replay(ctx, stock(), slowTarget{delay, cancel}, Filter{}, ReplayOptions{})
+			report, err := Replay(ctx, stock(), slowTarget{delay, cancel}, deadletter.Filter{}, ReplayOptions{})
 			if report.Replayed != want || !errors.Is(err, context.Canceled) {
 				t.Errorf("with a confirmation after %s: got %+v, %v", delay, report, err)
 			}

@@ -1,4 +1,4 @@
-package deadletter
+package deadops
 
 import (
 	"context"
@@ -7,24 +7,26 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/goconsumer/consumer/deadletter"
 )
 
 func TestPurgeRemovesOnlyMatchingEntries(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		filter Filter
+		filter deadletter.Filter
 		purged int
 	}{
-		"all":     {Filter{}, 11}, // readable or not
-		"type":    {Filter{Type: "mail.*"}, 5},
-		"limited": {Filter{Reason: "exhausted", Limit: 2}, 2},
-		"nothing": {Filter{ID: "nobody"}, 0},
+		"all":     {deadletter.Filter{}, 11}, // readable or not
+		"type":    {deadletter.Filter{Type: "mail.*"}, 5},
+		"limited": {deadletter.Filter{Reason: "exhausted", Limit: 2}, 2},
+		"nothing": {deadletter.Filter{ID: "nobody"}, 0},
 	} {
 		s := stock()
 		var want []string
 		left := c.filter.Limit
 		for _, stored := range s.entries {
-			if e := Read([]byte(stored)); c.filter.Match(e) && (c.filter.Limit == 0 || left > 0) {
+			if e := deadletter.Read([]byte(stored)); c.filter.Match(e) && (c.filter.Limit == 0 || left > 0) {
 				left--
 			} else {
 				want = append(want, stored)
@@ -44,7 +46,7 @@ func TestPurgeKeepsTheRateReportsProgressAndStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var progress [][2]int
 		start := time.Now()
-		n, err := Purge(t.Context(), stock(), Filter{Type: "mail.send"}, PurgeOptions{Rate: 5, Progress: func(visited, purged int) {
+		n, err := Purge(t.Context(), stock(), deadletter.Filter{Type: "mail.send"}, PurgeOptions{Rate: 5, Progress: func(visited, purged int) {
 			progress = append(progress, [2]int{visited, purged})
 		}})
 		if took := time.Since(start); n != 5 || err != nil || took != time.Second {
@@ -55,12 +57,12 @@ func TestPurgeKeepsTheRateReportsProgressAndStops(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		s := stock()
-		n, err = Purge(ctx, s, Filter{}, PurgeOptions{Rate: 5, Progress: func(int, int) { cancel() }})
+		n, err = Purge(ctx, s, deadletter.Filter{}, PurgeOptions{Rate: 5, Progress: func(int, int) { cancel() }})
 		if n != 1 || !errors.Is(err, context.Canceled) || len(s.entries) != 10 {
 			t.Fatalf("cancelled after the first: %d, %v, %d are left", n, err, len(s.entries))
 		}
 		s.failAfter = 2
-		n, err = Purge(t.Context(), s, Filter{}, PurgeOptions{})
+		n, err = Purge(t.Context(), s, deadletter.Filter{}, PurgeOptions{})
 		if n != 2 || err == nil {
 			t.Fatalf("a store that breaks: %d, %v", n, err)
 		}

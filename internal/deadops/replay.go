@@ -1,4 +1,4 @@
-package deadletter
+package deadops
 
 import (
 	"cmp"
@@ -9,8 +9,33 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
 )
+
+// edit replaces the payload of e's job. The stored entry does not change.
+func (r *replay) edit(e *deadletter.Entry, payload []byte) error {
+	if e.Err != nil {
+		return fmt.Errorf("%w: %w", deadletter.ErrUnreadable, e.Err)
+	}
+	if e.Record.Job.Type == core.TypeUndecoded {
+		return fmt.Errorf("%w: its message was not decoded, so it has no type and no payload", deadletter.ErrUnreadable)
+	}
+	if r.isRefused(e) {
+		return r.report.Refusal
+	}
+	edited := *e.Record.Job
+	edited.Payload = payload
+	revived, err := r.options.Revive(&edited, time.Now())
+	if err != nil {
+		return err
+	}
+	if size, limit := core.Size(revived.As(r.options.Format).Append(nil)), r.options.MaxSize; limit > 0 && size > limit {
+		return tooLargeError{size, limit}
+	}
+	e.Record.Job = &edited
+	return nil
+}
 
 // Target receives replayed jobs. Every core.PublishPort is a Target.
 type Target interface {
@@ -26,10 +51,10 @@ type ReplayOptions struct {
 	// Batch is the number of jobs published before their entries are removed, and so the most that an
 	// interruption can duplicate. A Mover duplicates none. The default is 100, or 500 with a Mover.
 	Batch    int
-	Format   core.Format     // the target's wire format; default core.FormatJob
-	Progress func(Report)    // called after each step; may be nil
-	Replayed func(*core.Job) // called with each job that is known to be at the target; may be nil
-	MaxSize  int             // larger jobs are skipped, since the target would reject them; 0 = no limit
+	Format   core.Format             // the target's wire format; default core.FormatJob
+	Progress func(deadletter.Report) // called after each step; may be nil
+	Replayed func(*core.Job)         // called with each job that is known to be at the target; may be nil
+	MaxSize  int                     // larger jobs are skipped, since the target would reject them; 0 = no limit
 	// Target is the parser of the target's process. With a decoder or a default job type, it also gets the
 	// messages that were not jobs.
 	Target core.Parser
@@ -53,28 +78,13 @@ const (
 	moveBatch    = 500
 )
 
-// Report holds the counts of a replay. After [ErrUnconfirmed], Replayed is a lower bound.
-type Report struct {
-	Visited    int // entries examined, matching or not
-	Replayed   int // stored at the target and removed (dry run: would be)
-	Unreadable int // matched, but kept because they contain no readable job
-	Doubled    int // published, but perhaps not removed: they may run twice
-	TooLarge   int // matched, but kept because they exceed ReplayOptions.MaxSize
-	Refused    int // matched, but kept because of ReplayOptions.Check
-	// Refusal is the first error of ReplayOptions.Check.
-	Refusal error
-}
-
-// Skipped returns the number of entries that have matched and are kept.
-func (r Report) Skipped() int { return r.Unreadable + r.TooLarge + r.Refused }
-
 // Replay republishes the jobs that match f, oldest first, with their attempts reset. If the
 // store's pages implement Mover, each job moves atomically. Otherwise its entry is removed after
 // the publish is confirmed. An interruption loses no job and duplicates at most one batch.
 //
 // Unreadable entries are counted and kept, and the remaining entries keep their order. If the
 // store is an Excluder, only one replay runs at a time.
-func Replay(ctx context.Context, s Store, to Target, f Filter, o ReplayOptions) (Report, error) {
+func Replay(ctx context.Context, s deadletter.Store, to Target, f deadletter.Filter, o ReplayOptions) (deadletter.Report, error) {
 	r := replay{to: to, filter: f, options: o, direct: true}
 	err := r.run(ctx, s, r.page)
 	return r.report, err
@@ -82,14 +92,14 @@ func Replay(ctx context.Context, s Store, to Target, f Filter, o ReplayOptions) 
 
 type replay struct {
 	to      Target
-	filter  Filter
+	filter  deadletter.Filter
 	options ReplayOptions
-	report  Report
+	report  deadletter.Report
 	direct  bool // Move has not returned ErrUnsupported
 }
 
 // run visits the store's pages while it holds the replay lock.
-func (r *replay) run(ctx context.Context, s Store, visit func(context.Context, Page) error) error {
+func (r *replay) run(ctx context.Context, s deadletter.Store, visit func(context.Context, deadletter.Page) error) error {
 	if x, ok := s.(Excluder); ok && !r.options.DryRun {
 		held, release, err := x.Exclude(ctx)
 		if err != nil {
@@ -98,10 +108,10 @@ func (r *replay) run(ctx context.Context, s Store, visit func(context.Context, P
 		defer release()
 		ctx = held
 	}
-	err := search(ctx, s, r.filter, func(page Page) error { return visit(ctx, page) })
+	err := search(ctx, s, r.filter, func(page deadletter.Page) error { return visit(ctx, page) })
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
 		// Another replay may have taken the store over.
-		if errors.Is(err, ErrUnconfirmed) {
+		if errors.Is(err, deadletter.ErrUnconfirmed) {
 			return unconfirmed(cause)
 		}
 		return cause
@@ -111,15 +121,15 @@ func (r *replay) run(ctx context.Context, s Store, visit func(context.Context, P
 
 // page replays the matching entries of one page. Entries that Move finds already removed by
 // another command do not count towards the limit.
-func (r *replay) page(ctx context.Context, page Page) error {
+func (r *replay) page(ctx context.Context, page deadletter.Page) error {
 	rest := page.Entries()
 	visited := r.report.Visited + len(rest)
 	for len(rest) > 0 && r.room(page) > 0 {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		var batch []*Entry
-		batch, rest = r.filter.choose(rest, r.room(page), r.isReadable)
+		var batch []*deadletter.Entry
+		batch, rest = choose(r.filter, rest, r.room(page), r.isReadable)
 		if len(batch) == 0 {
 			break
 		}
@@ -136,17 +146,19 @@ func (r *replay) page(ctx context.Context, page Page) error {
 	}
 	r.progress(visited)
 	if r.room(page) == 0 {
-		return ErrEnough
+		return deadletter.ErrEnough
 	}
 	return ctx.Err()
 }
 
 // room returns the size of the next batch, or 0 at the limit.
-func (r *replay) room(page Page) int { return r.filter.room(r.batch(page), r.report.Replayed) }
+func (r *replay) room(page deadletter.Page) int {
+	return room(r.filter, r.batch(page), r.report.Replayed)
+}
 
 // isReadable reports whether e can be replayed, and counts it if not. Skipped entries do not count
 // towards the limit, or a few of them would block every limited replay.
-func (r *replay) isReadable(e *Entry) bool {
+func (r *replay) isReadable(e *deadletter.Entry) bool {
 	*e = *e.For(r.options.Target) // the page knows its entries by their addresses
 	if e.Err != nil {
 		r.report.Unreadable++
@@ -160,7 +172,7 @@ func (r *replay) isReadable(e *Entry) bool {
 }
 
 // isRefused also counts the refusal.
-func (r *replay) isRefused(e *Entry) bool {
+func (r *replay) isRefused(e *deadletter.Entry) bool {
 	if r.options.Check == nil {
 		return false
 	}
@@ -172,7 +184,7 @@ func (r *replay) isRefused(e *Entry) bool {
 	return err != nil
 }
 
-func (r *replay) tooLarge(e *Entry) bool {
+func (r *replay) tooLarge(e *deadletter.Entry) bool {
 	const growth = 1 << 10 // more than encoding and Revive add to a stored job
 	if limit := r.options.MaxSize; limit <= 0 || len(e.Stored)+growth <= limit {
 		return false
@@ -189,7 +201,7 @@ func (r *replay) progress(visited int) {
 }
 
 // batch returns the batch size for page.
-func (r *replay) batch(page Page) int {
+func (r *replay) batch(page deadletter.Page) int {
 	batch := r.options.Batch
 	if _, moves := page.(Mover); batch <= 0 && moves && r.direct {
 		batch = moveBatch
@@ -200,7 +212,7 @@ func (r *replay) batch(page Page) int {
 }
 
 // replay moves one batch, or publishes it and then removes the confirmed entries.
-func (r *replay) replay(ctx context.Context, page Page, batch []*Entry) error {
+func (r *replay) replay(ctx context.Context, page deadletter.Page, batch []*deadletter.Entry) error {
 	msgs := make([]core.Message, len(batch))
 	for i, e := range batch {
 		job, err := r.options.Revive(e.Record.Job, time.Now())
@@ -234,8 +246,8 @@ func (r *replay) replay(ctx context.Context, page Page, batch []*Entry) error {
 	return nil
 }
 
-func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []core.Message) error {
-	var stored []*Entry
+func (r *replay) publish(ctx context.Context, page deadletter.Page, batch []*deadletter.Entry, msgs []core.Message) error {
+	var stored []*deadletter.Entry
 	var failed error
 	publish := r.to.Publish
 	if to, ok := r.to.(Reviver); ok {

@@ -1,8 +1,11 @@
-package deadletter
+package deadops
 
 import (
 	"strings"
 	"testing"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
 )
 
 func TestAnEntryIsExportedAsOneLineWithItsValuesAsTheyAre(t *testing.T) {
@@ -15,12 +18,21 @@ func TestAnEntryIsExportedAsOneLineWithItsValuesAsTheyAre(t *testing.T) {
 		"no object":     {`[1]`, `{"job":null,"raw":"WzFd","error":"the entry is not a dead-letter record","at":0,"reason":"malformed","queue":"","process":"","transport":""}`},
 		"nested deeply": {deep, ""},
 	} {
-		got := string(AppendLine(nil, Read([]byte(c.stored))))
+		got := string(AppendLine(nil, deadletter.Read([]byte(c.stored))))
 		if strings.ContainsAny(got, "\r\n") || (c.want != "" && got != c.want) {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, c.want)
 		}
 	}
 	if got := string(OneLine([]byte(deep))); got != strings.ReplaceAll(deep, "\n", " ") {
 		t.Errorf("a text that is nested too deeply: %d bytes of %d", len(got), len(deep))
+	}
+}
+
+func TestAnEntryIsExportedHoweverDeeplyItsPayloadIsNested(t *testing.T) {
+	t.Parallel()
+	payload := strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000)
+	stored := deadletter.Append(nil, &core.DeadRecord{Job: &core.Job{ID: "j", Type: "t", Payload: []byte(payload)}})
+	if line := AppendLine(nil, deadletter.Read(stored)); string(line) != string(stored) {
+		t.Error("the export has changed the record")
 	}
 }

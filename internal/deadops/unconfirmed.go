@@ -1,0 +1,18 @@
+package deadops
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+)
+
+// unconfirmed adds deadletter.ErrUnconfirmed to the error of a write, unless that is nil or a clear refusal.
+func unconfirmed(err error) error {
+	refused := core.IsSetup(err) || errors.Is(err, core.ErrTooLarge) || errors.Is(err, core.ErrNotSent) || errors.Is(err, core.ErrNotStored)
+	if err == nil || refused || errors.Is(err, deadletter.ErrUnconfirmed) {
+		return err
+	}
+	return fmt.Errorf("%w (%w)", err, deadletter.ErrUnconfirmed)
+}
