@@ -84,6 +84,9 @@ type Message struct {
 	// Native is transport-specific data from the dead-letter store on a replay, or nil. A
 	// driver that recognizes it restores the producer's message headers and properties.
 	Native any
+	// Records are the tracking records of the whole publish, or nil. A driver that supplies the tracking store
+	// may write them together with the jobs. Any other driver ignores them.
+	Records any
 }
 
 // Binding holds the queue and process settings of a source or publisher.

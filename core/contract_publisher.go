@@ -49,6 +49,8 @@ func NewPublisher(port PublishPort, options ...PublisherOption) *Publisher {
 type Outgoing struct {
 	Job   *Job
 	Delay time.Duration // 0 or less = now
+	// Records becomes Message.Records. Tracking sets it.
+	Records any
 }
 
 // Publish sends a job and waits for the broker's confirmation. The job needs a Type and a payload
@@ -65,7 +67,7 @@ func (p *Publisher) Publish(ctx context.Context, job *Job) error {
 // PublishAfter is Publish for a job that is due after delay. The stored envelope
 // gets meta.dueAt.
 func (p *Publisher) PublishAfter(ctx context.Context, job *Job, delay time.Duration) error {
-	if errs := p.PublishBatch(ctx, []Outgoing{{job, delay}}); errs != nil {
+	if errs := p.PublishBatch(ctx, []Outgoing{{Job: job, Delay: delay}}); errs != nil {
 		return errs[0]
 	}
 	return nil
@@ -150,6 +152,7 @@ func (p *Publisher) message(out Outgoing) Message {
 	priority, _ := j.Meta.Priority() // normal when unset
 	return Message{
 		Body:     j.Append(nil),
+		Records:  out.Records,
 		ID:       j.ID,
 		Type:     j.Type,
 		Key:      j.OrderingKey(),

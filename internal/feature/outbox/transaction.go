@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -29,7 +28,7 @@ func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, 
 	if attached && s.Config().Tracking != nil {
 		jobs = w.remember(name, jobs)
 	}
-	return publisher.PublishBatch(copublish.InTransaction(ctx), jobs)
+	return publisher.PublishBatch(ctx, jobs)
 }
 
 func publisherIn(ctx context.Context, s *host.Service, tx database.Tx, name string) (*core.Publisher, error) {
@@ -60,7 +59,7 @@ func publisherIn(ctx context.Context, s *host.Service, tx database.Tx, name stri
 		if err := s.VerifyProducer(ctx); err != nil {
 			return nil, err
 		}
-		extensions = append(extensions, tracker.Extension(process.Name))
+		extensions = append(extensions, tracker.TxExtension(process.Name))
 	}
 	return s.PublisherThrough(process, port, extensions), nil
 }

@@ -5,18 +5,41 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/internal/recordstore"
 )
 
-// Uses reports whether the store is on this very pool.
-func (s *Store) Uses(db pgsql.DB) bool { return s.db == db }
+// CarriedTo returns the records that travel with messages if their store is on this very pool, and otherwise nil.
+func CarriedTo(db pgsql.DB, msgs []core.Message) recordstore.Carried {
+	records := recordstore.CarriedBy(msgs)
+	if records == nil {
+		return nil
+	}
+	store, isPostgres := records.Store().(*Store)
+	if !isPostgres || store.db != db {
+		return nil
+	}
+	return records
+}
 
-// Insert returns the statements that store new entries in a publisher's transaction. After its commit,
-// conflicts returns the ids that were not new.
-func Insert(changes []recordstore.Change) (statements []pgsql.Statement, conflicts func() []string) {
-	return statementsFor(changes, make([]version, len(changes)))
+// Insert returns the statements that store the records of messages in a publisher's transaction. The driver limits their
+// wait for locks, and calls committed after it has committed them.
+func Insert(records recordstore.Carried, msgs []core.Message) (statements []pgsql.Statement, committed func()) {
+	changes := records.Changes(msgs)
+	if len(changes) == 0 {
+		return nil, func() {}
+	}
+	statements, conflicts := statementsFor(changes, make([]version, len(changes)))
+	return statements, func() {
+		for i := range changes {
+			records.Mark(changes[i].ID, recordstore.StoredWithJob)
+		}
+		for _, id := range conflicts() {
+			records.Mark(id, recordstore.NotStored)
+		}
+	}
 }
 
 //go:embed sql/insert_one.sql
@@ -63,15 +86,19 @@ type newRecord struct {
 	Events    []byte     `json:"events"`
 }
 
-// InsertJSON is Insert for an application's transaction; see pgsql.JobRecords.
-func InsertJSON(changes []recordstore.Change) ([]byte, error) {
+// InsertJSON is Insert for an application's transaction. It returns the argument of the SQL function consumer_add_records, or nil.
+func InsertJSON(changes []recordstore.Change) []byte {
+	if len(changes) == 0 {
+		return nil
+	}
 	records := make([]newRecord, len(changes))
 	for i := range changes {
 		rows := appendRows(nil, &changes[i])
 		records[i] = newRecordOf(&rows[0])
 		records[i].Events = encodeEvents(changes[i].Rows)
 	}
-	return json.Marshal(records)
+	encoded, _ := json.Marshal(records) // Without them, a review records the jobs.
+	return encoded
 }
 
 func newRecordOf(row *pgrecord.Row) newRecord {

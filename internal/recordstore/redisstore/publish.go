@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/recordstore"
 )
@@ -13,8 +14,31 @@ import (
 // sentinelAddress is what go-redis shows for every client of a Sentinel.
 const sentinelAddress = "FailoverClient"
 
-// SharesServerWith reports whether a client's commands certainly reach the store's database.
-func (s *Store) SharesServerWith(client redis.Cmdable) bool {
+// Carry queues the records of messages behind their jobs, if their store is on the server of client. The driver calls
+// sent once it knows whether the jobs are stored.
+func Carry(ctx context.Context, client redis.Cmdable, pipe redis.Pipeliner, records recordstore.Carried, msgs []core.Message) (sent func(isPublished bool)) {
+	s, isRedis := records.Store().(*Store)
+	if !isRedis || !s.sharesServerWith(client) {
+		return func(bool) {}
+	}
+	if !records.MayPipeline() {
+		return records.NotePipeline
+	}
+	inserted := s.insert(ctx, pipe, records.Changes(msgs))
+	return func(isPublished bool) {
+		records.NotePipeline(isPublished)
+		result := recordstore.StoredWithoutJob
+		if isPublished {
+			result = recordstore.StoredWithJob
+		}
+		for _, id := range inserted() {
+			records.Mark(id, result)
+		}
+	}
+}
+
+// sharesServerWith reports whether a client's commands certainly reach the store's database.
+func (s *Store) sharesServerWith(client redis.Cmdable) bool {
 	ours, isOursSingle := s.direct.client.(*redis.Client)
 	theirs, isTheirsSingle := client.(*redis.Client)
 	if !isOursSingle || !isTheirsSingle {
@@ -25,9 +49,9 @@ func (s *Store) SharesServerWith(client redis.Cmdable) bool {
 	return a.Addr == b.Addr && a.Addr != sentinelAddress && a.DB == b.DB && a.Username == b.Username
 }
 
-// Insert queues the writes of new entries in a publisher's pipeline. After that has run, inserted returns
+// insert queues the writes of new entries in a publisher's pipeline. After that has run, inserted returns
 // the ids that are stored. It leaves out a whole script's if one of them was not new.
-func (s *Store) Insert(ctx context.Context, pipe redis.Pipeliner, changes []recordstore.Change) (inserted func() []string) {
+func (s *Store) insert(ctx context.Context, pipe redis.Pipeliner, changes []recordstore.Change) (inserted func() []string) {
 	stamps := slices.Repeat([]string{noStamp}, len(changes))
 	var calls []commitCall
 	for batch := range slices.Chunk(changes, commitBatch) {

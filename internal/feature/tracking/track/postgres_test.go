@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/recordstore"
+	"github.com/goconsumer/consumer/internal/recordstore/pgstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -283,7 +284,7 @@ func testLateCommitIsNotMissed(t *testing.T, db database) {
 	events := f.subscribe(tracking.EventFilter{})
 	late := f.order("late", "1")
 	records := newPublishRecords(&hooks{Tracker: f.Tracker, process: "p"}, []core.Outgoing{{Job: late}})
-	statements, _ := records.Insert([]core.Message{{ID: late.ID}})
+	statements, _ := pgstore.Insert(records, []core.Message{{ID: late.ID}})
 	tx := pgsql.Begin(db.connect(t))
 	defer tx.Close()
 	tx.AllowSilence(time.Minute)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -15,20 +15,22 @@ import (
 // publishRecords. The others follow the broker's confirmation.
 func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 	return func(ctx context.Context, jobs []core.Outgoing) []error {
-		if copublish.IsInTransaction(ctx) {
-			return h.publishInTransaction(ctx, jobs, next)
-		}
 		records := newPublishRecords(h, jobs)
 		h.publishing.Add(1)
 		defer h.publishing.Add(-1)
-		errs := next(records.attachTo(ctx), jobs)
+		var errs []error
+		if h.Healthy() && !h.space.full.Load() {
+			errs = records.sendWith(ctx, next)
+		} else {
+			errs = next(ctx, jobs)
+		}
 		var updates []*update
 		for i, out := range jobs {
 			hasFailed := errs != nil && errs[i] != nil
 			switch {
-			case records.states[i].isRefused:
+			case records.results[i] == recordstore.StoredWithoutJob:
 				updates = append(updates, h.queuePublish(ctx, h.process, out, jobrecord.PublishRefused))
-			case hasFailed || records.states[i].isStored || out.Job.Type == core.TypeUndecoded:
+			case hasFailed || records.results[i] == recordstore.StoredWithJob || out.Job.Type == core.TypeUndecoded:
 				// The worker of an undecoded job gives it an id, and records it.
 				continue
 			case h.space.full.Load(): // Its worker records it.

@@ -4,42 +4,27 @@ import (
 	"context"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/recordstore"
-	"github.com/goconsumer/consumer/internal/recordstore/pgstore"
-	"github.com/goconsumer/consumer/internal/recordstore/redisstore"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
-// publishRecords are the records of one publish, which a driver on the store's server carries in its own request; see
-// package copublish. That changes no known id.
+// publishRecords are the records of one publish, which a driver may carry in its own request.
 type publishRecords struct {
 	*hooks
-	jobs   []core.Outgoing
-	states []publishState
+	jobs    []core.Outgoing
+	results []recordstore.CarryResult
 	// positions has the index of each id in jobs, or -1 if the batch repeats the id. A single job needs none.
 	positions map[string]int
 
 	carriedBytes int
 }
 
-// publishState describes one job of a publish.
-type publishState struct {
-	isStored bool
-	// isRefused means that the job may have a record, although the broker has not confirmed it.
-	isRefused bool
-}
+var _ recordstore.Carried = (*publishRecords)(nil)
 
-var _ pgsql.JobRecords = (*publishRecords)(nil)
-
-// newPublishRecords gives each job that has none a revision. As a method of hooks, it would bring the types of go-redis
-// into every package that names a Tracker.
+// newPublishRecords gives each job that has none a revision.
 func newPublishRecords(h *hooks, jobs []core.Outgoing) *publishRecords {
-	r := &publishRecords{hooks: h, jobs: jobs, states: make([]publishState, len(jobs))}
+	r := &publishRecords{hooks: h, jobs: jobs, results: make([]recordstore.CarryResult, len(jobs))}
 	if len(jobs) > 1 {
 		r.positions = make(map[string]int, len(jobs))
 	}
@@ -56,11 +41,22 @@ func newPublishRecords(h *hooks, jobs []core.Outgoing) *publishRecords {
 	return r
 }
 
-func (r *publishRecords) attachTo(ctx context.Context) context.Context {
-	if !r.Healthy() || r.space.full.Load() {
-		return ctx
+// sendWith passes the jobs on with their records attached. The caller may reuse its slice, so it leaves none there.
+func (r *publishRecords) sendWith(ctx context.Context, next core.PublishFunc) []error {
+	for i := range r.jobs {
+		r.jobs[i].Records = r
 	}
-	return copublish.With(ctx, r)
+	errs := next(ctx, r.jobs)
+	for i := range r.jobs {
+		r.jobs[i].Records = nil
+	}
+	return errs
+}
+
+func (r *publishRecords) Store() recordstore.Backend { return r.backend }
+
+func (r *publishRecords) Mark(id string, result recordstore.CarryResult) {
+	r.results[r.positions[id]] = result
 }
 
 // find returns the index of a message in jobs, and whether its record can be written early.
@@ -69,8 +65,7 @@ func (r *publishRecords) find(m *core.Message) (position int, ok bool) {
 	return position, position >= 0 && r.jobs[position].Job.ID == m.ID && m.Type != core.TypeUndecoded
 }
 
-// changesFor returns the new entries for some of the publish's messages.
-func (r *publishRecords) changesFor(msgs []core.Message) []recordstore.Change {
+func (r *publishRecords) Changes(msgs []core.Message) []recordstore.Change {
 	ids := make([]string, 0, len(msgs))
 	for i := range msgs {
 		if _, ok := r.find(&msgs[i]); ok {
@@ -89,59 +84,13 @@ func (r *publishRecords) changesFor(msgs []core.Message) []recordstore.Change {
 	return changes
 }
 
-// AreIn implements pgsql.JobRecords.
-func (r *publishRecords) AreIn(db pgsql.DB) bool {
-	store, isPostgres := r.backend.(*pgstore.Store)
-	return isPostgres && store.Uses(db)
-}
-
-// Insert implements pgsql.JobRecords.
-func (r *publishRecords) Insert(msgs []core.Message) (statements []pgsql.Statement, committed func()) {
-	changes := r.changesFor(msgs)
-	if len(changes) == 0 {
-		return nil, func() {}
-	}
-	statements, conflicts := pgstore.Insert(changes)
-	return statements, func() {
-		for i := range changes {
-			r.states[r.positions[changes[i].ID]].isStored = true
-		}
-		for _, id := range conflicts() {
-			r.states[r.positions[id]].isStored = false
-		}
-	}
-}
-
-// JSON implements pgsql.JobRecords.
-func (r *publishRecords) JSON(msgs []core.Message) []byte {
-	changes := r.changesFor(msgs)
-	if len(changes) == 0 {
-		return nil
-	}
-	records, _ := pgstore.InsertJSON(changes) // Without them, a review records the jobs.
-	return records
-}
-
 // fewPublishes is the most concurrent publishes that carry their records to Redis. More of them are faster
 // with a second round trip, because they share its script.
 const fewPublishes = 4
 
-// AddTo queues the records behind their jobs, if the store is on the server of client. The driver calls
-// sent once it knows whether the jobs are stored.
-func (r *publishRecords) AddTo(ctx context.Context, client redis.Cmdable, pipe redis.Pipeliner, msgs []core.Message) (sent func(published bool)) {
-	store, isRedis := r.backend.(*redisstore.Store)
-	if !isRedis || !store.SharesServerWith(client) || r.publishing.Load() > fewPublishes {
-		return func(bool) {}
-	}
-	// A pipeline is no transaction, so the server could refuse the jobs and take their records.
-	if !r.takesJobs.Load() {
-		return r.takesJobs.Store
-	}
-	inserted := store.Insert(ctx, pipe, r.changesFor(msgs))
-	return func(published bool) {
-		r.takesJobs.Store(published)
-		for _, id := range inserted() {
-			r.states[r.positions[id]] = publishState{isStored: true, isRefused: !published}
-		}
-	}
+// MayPipeline is false after a failed publish, because the server could refuse the jobs and take their records.
+func (r *publishRecords) MayPipeline() bool {
+	return r.hooks.takesJobs.Load() && r.hooks.publishing.Load() <= fewPublishes
 }
+
+func (r *publishRecords) NotePipeline(isPublished bool) { r.hooks.takesJobs.Store(isPublished) }

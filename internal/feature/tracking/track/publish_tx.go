@@ -6,17 +6,22 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/recordstore/pgstore"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
 )
 
-// publishInTransaction writes no record by itself, because the application may roll the jobs back.
-func (h *hooks) publishInTransaction(ctx context.Context, jobs []core.Outgoing, next core.PublishFunc) []error {
-	_, isPostgres := h.backend.(*pgstore.Store)
-	if !isPostgres || !h.tables.pass(ctx, h.store.Check) {
-		return next(ctx, jobs)
+// TxExtension is Extension for a publisher in an application's transaction. Its jobs may be rolled back, so they get
+// only the records that the driver writes in that transaction.
+func (t *Tracker) TxExtension(process string) core.Extension {
+	h := &hooks{Tracker: t, process: process}
+	return core.Extension{Publish: h.publishInTransaction}
+}
+
+func (h *hooks) publishInTransaction(next core.PublishFunc) core.PublishFunc {
+	return func(ctx context.Context, jobs []core.Outgoing) []error {
+		if h.store.Database() == nil || !h.tables.pass(ctx, h.store.Check) {
+			return next(ctx, jobs)
+		}
+		return newPublishRecords(h, jobs).sendWith(ctx, next)
 	}
-	return next(copublish.With(ctx, newPublishRecords(h, jobs)), jobs)
 }
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/recordstore/pgstore"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
 )
@@ -60,7 +60,7 @@ func (p insertPort) insert(ctx context.Context, msgs []core.Message) error {
 		args = append(args, m.Body, int64(jobtable.LevelOf(m.Priority)), broker.Microseconds(m.Delay))
 	}
 	recorded := "false"
-	records := p.recordsOf(ctx, msgs)
+	records := p.recordsOf(msgs)
 	if records != nil {
 		recorded = fmt.Sprintf(addRecords, len(args)+1, len(args)+2, len(args)+3)
 		args = append(args, []byte(pgsql.Qualify(p.db.Schema, "consumer_tracking_records")), records, int64(len(msgs)))
@@ -70,12 +70,12 @@ func (p insertPort) insert(ctx context.Context, msgs []core.Message) error {
 }
 
 // recordsOf returns nil if no record travels with the jobs.
-func (p insertPort) recordsOf(ctx context.Context, msgs []core.Message) []byte {
-	records, tracked := copublish.From[pgsql.JobRecords](ctx)
-	if !tracked || !records.AreIn(p.db.Stores) {
+func (p insertPort) recordsOf(msgs []core.Message) []byte {
+	records := pgstore.CarriedTo(p.db.Stores, msgs)
+	if records == nil {
 		return nil
 	}
-	return records.JSON(slices.DeleteFunc(slices.Clone(msgs), mayBeHeld))
+	return pgstore.InsertJSON(records.Changes(slices.DeleteFunc(slices.Clone(msgs), mayBeHeld)))
 }
 
 // mayBeHeld follows the trigger consumer_jobs_hold. The review of such a job may drop it as a duplicate.

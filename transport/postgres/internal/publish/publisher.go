@@ -10,7 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/recordstore/pgstore"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
 	"github.com/goconsumer/consumer/transport/postgres/internal/keytable"
@@ -141,10 +141,10 @@ func (p *Publisher) storeWithRecords(ctx context.Context, jobs pgsql.Statement, 
 	statements := []pgsql.Statement{jobs}
 	committed := func() {}
 	var lockWait time.Duration
-	records, tracked := copublish.From[pgsql.JobRecords](ctx)
-	if tracked && records.AreIn(p.DB.Stores) {
+	records := pgstore.CarriedTo(p.DB.Stores, msgs)
+	if records != nil {
 		var inserts []pgsql.Statement
-		inserts, committed = records.Insert(msgs)
+		inserts, committed = pgstore.Insert(records, msgs)
 		statements = append(statements, inserts...)
 		lockWait = recordLockWait
 	}
