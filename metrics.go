@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -17,7 +17,7 @@ import (
 //go:noinline
 func WithMetrics(r prometheus.Registerer) Option {
 	return newOption(func(s *settings) {
-		s.exporter = host.PrometheusFeature
+		s.exporter = metrics.Feature
 		s.exportMetrics = func(service *host.Service) (func(), error) { return exportMetrics(service, r) }
 	})
 }
@@ -27,8 +27,8 @@ func exportMetrics(service *host.Service, target prometheus.Registerer) (stop fu
 	if target == nil {
 		return func() {}, nil
 	}
-	metrics, _ := host.Lookup[*telemetry.Metrics](service)
-	own := metrics.Registry()
+	exporter, _ := host.Lookup[*metrics.Metrics](service)
+	own := exporter.Registry()
 	// Runtime metrics are the caller's business, and would collide with theirs.
 	own.Unregister(collectors.NewGoCollector())
 	own.Unregister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
+	"github.com/goconsumer/consumer/internal/shared/eventlog"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport/redis"
 )
@@ -92,7 +93,7 @@ func consumeManaged(ctx context.Context, addr string, w worker) (func() error, e
 		return nil, err
 	}
 	logger := slog.New(slog.NewJSONHandler(io.Discard, nil))
-	metrics := telemetry.NewMetrics()
+	exporter := metrics.New()
 	manager, err := processes.New(
 		[]processes.Spec{{
 			Name: "bench", Transport: "redis", Queue: queue, Concurrency: w.concurrency,
@@ -104,7 +105,7 @@ func consumeManaged(ctx context.Context, addr string, w worker) (func() error, e
 				"redis": func(processes.Endpoint) (core.Driver, error) { return redisDriver(addr) },
 			},
 			Registry:  registry,
-			Listeners: []core.Listener{metrics.Listener(), telemetry.LogListener(logger, func(string) bool { return false })},
+			Listeners: []core.Listener{exporter.Listener(), eventlog.Listener(logger, func(string) bool { return false })},
 			Logger:    logger,
 		})
 	if err != nil {

@@ -104,9 +104,9 @@ func TestTheSmallestWorkersLinkOnlyWhatTheyUse(t *testing.T) {
 	optional := map[string]string{
 		"templates":          "text/template.(*state).walk",
 		"the YAML parser":    "github.com/goccy/go-yaml/parser.Parse",
-		"Prometheus metrics": module + "/core/telemetry.NewMetrics",
 		"the HTTP handler":   module + "/internal/builtin.HTTP",
 		"resident workers":   module + "/internal/builtin.(*WorkerPool).Attach",
+		"Prometheus metrics": module + "/internal/feature/metrics.New",
 		"posts to a webhook": module + "/internal/ops/webhook.Run",
 	}
 	_, all := link(t, "everything")

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/eventlog"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -42,7 +42,7 @@ type Host struct {
 	opts      RunOptions
 	picked    []*config.Process // the processes that Run starts
 	manager   *processes.Manager
-	exporter  Exporter // nil without PrometheusFeature
+	exporter  Exporter // nil without the metrics feature
 	totals    processTotals
 	listeners []core.Listener
 	commands  builtin.Commands
@@ -80,7 +80,7 @@ func (h *Host) prepare(picked []*config.Process) (*Host, error) {
 	if h.exporter != nil {
 		counters = append(counters, h.exporter.Listener())
 	}
-	h.listeners = slices.Concat(counters, []core.Listener{telemetry.LogListener(s.Logger(), h.logsSuccess)}, h.opts.Listeners)
+	h.listeners = slices.Concat(counters, []core.Listener{eventlog.Listener(s.Logger(), h.logsSuccess)}, h.opts.Listeners)
 	setup, err := h.setup(s.Config(), picked, h.pools)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
 )
 
 // Metric is a gauge or a counter of a feature, with its current value.
@@ -62,11 +61,20 @@ func (s *Service) hostedProcesses() string {
 	return strings.Join(hosted, ",")
 }
 
-// Exporter is the Value of PrometheusFeature. As an interface, it keeps that code out of programs without the feature.
+// ProcessSample holds the gauge values of one process.
+type ProcessSample struct {
+	Process  string
+	Up       bool
+	Inflight int
+	Stuck    int
+	Restarts int64
+}
+
+// Exporter is the Value of the metrics feature.
 type Exporter interface {
 	Listener() core.Listener
 	ExpectTypes(process string, types ...string)
-	WatchProcesses(func() []telemetry.ProcessSample)
+	WatchProcesses(func() []ProcessSample)
 	WatchQueueSamples(process string, inspect func(context.Context) (core.QueueStats, time.Time, error))
 	UnwatchQueue(process string)
 }
@@ -84,12 +92,22 @@ func (h *Host) exportProcesses(started, stopped []string) {
 	}
 }
 
-func (h *Host) samples() []telemetry.ProcessSample {
-	var out []telemetry.ProcessSample
+func (h *Host) samples() []ProcessSample {
+	var out []ProcessSample
 	for _, s := range h.manager.Status() {
-		out = append(out, telemetry.ProcessSample{
+		out = append(out, ProcessSample{
 			Process: s.Name, Up: s.Ready, Inflight: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
 		})
 	}
 	return out
+}
+
+// MetricReaders returns the Attachment.Metrics of the features that have any.
+func (s *Service) MetricReaders() (readers []func() []Metric) {
+	for _, a := range s.attachments {
+		if a.Metrics != nil {
+			readers = append(readers, a.Metrics)
+		}
+	}
+	return readers
 }

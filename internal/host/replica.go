@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/eventlog"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -120,7 +120,7 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 	}
 	h := &Host{service: s, opts: RunOptions{Hooks: hooks}, pools: workerPools{}}
 	h.addHandler = h.register
-	h.listeners = []core.Listener{link.Listener(), telemetry.LogListener(s.Logger().With("replica", replica.Replica), h.logsSuccess)}
+	h.listeners = []core.Listener{link.Listener(), eventlog.Listener(s.Logger().With("replica", replica.Replica), h.logsSuccess)}
 	// The parent decides how many replicas run and when one is replaced.
 	single := *process
 	single.Isolation = processes.IsolationGoroutine

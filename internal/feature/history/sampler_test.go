@@ -14,10 +14,10 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -60,7 +60,7 @@ func (m *member) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 func inFleet(t *testing.T, test func(*testing.T, *fleet)) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		w.Config = hostConfig
-		w.Features = []host.Feature{Feature, host.PrometheusFeature}
+		w.Features = []host.Feature{Feature, metrics.Feature}
 		f := &fleet{World: w, t: t, broker: w.AddBroker("broker", drivertest.Republishing())}
 		f.ready.Store(1_000_000)
 		test(t, f)
@@ -88,8 +88,8 @@ func (f *fleet) start(hosts int, p sim.Program) (all []*member) {
 
 // scrape returns the gauges of p.
 func (m *member) scrape() map[string]float64 {
-	metrics, _ := host.Lookup[*telemetry.Metrics](m.host.Service)
-	families, err := metrics.Registry().Gather()
+	exporter, _ := host.Lookup[*metrics.Metrics](m.host.Service)
+	families, err := exporter.Registry().Gather()
 	testenv.Must(m.fleet.t, err)
 	gauges := map[string]float64{}
 	for _, family := range families {

@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/processes/admin"
@@ -74,8 +74,8 @@ func listenAdmin(service *host.Service, cfg config.Admin) (*admin.Server, error)
 		Listen: cfg.Listen, ReadOnly: cfg.ReadOnly, Logger: service.Logger(),
 		Client: host.NewHandle(func() (*host.Service, error) { return service, nil }),
 	}
-	if metrics, isHost := host.Lookup[*telemetry.Metrics](service); isHost {
-		settings.Metrics = metrics.Handler()
+	if exporter, isHost := host.Lookup[*metrics.Metrics](service); isHost {
+		settings.Metrics = exporter.Handler()
 	} else {
 		settings.Metrics = queueMetrics(service)
 	}

@@ -9,21 +9,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
 // queueMetrics serves the queue gauges of the enabled processes, for a program that is no host. It leaves
 // out a host's counters, whose zeros would look like those of an idle worker.
 func queueMetrics(service *host.Service) http.Handler {
-	metrics := telemetry.NewMetrics()
+	exporter := metrics.New()
 	for _, process := range service.Config().Processes {
 		if process.Enabled {
-			service.WatchQueue(metrics, process.Name)
+			service.WatchQueue(exporter, process.Name)
 		}
 	}
 	gauges := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
-		families, err := metrics.Registry().Gather()
+		families, err := exporter.Registry().Gather()
 		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
 			return !strings.HasPrefix(f.GetName(), "consumer_queue_") && f.GetName() != "consumer_kafka_lag"
 		}), err

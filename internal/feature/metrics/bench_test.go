@@ -1,4 +1,4 @@
-package telemetry_test
+package metrics_test
 
 import (
 	"log/slog"
@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
+	"github.com/goconsumer/consumer/internal/shared/eventlog"
 )
 
 // BenchmarkListeners measures the cost of metrics and logging per successful job.
 func BenchmarkListeners(b *testing.B) {
-	metrics := telemetry.NewMetrics().Listener()
-	logs := telemetry.LogListener(slog.New(slog.DiscardHandler), nil)
+	counts := metrics.New().Listener()
+	logs := eventlog.Listener(slog.New(slog.DiscardHandler), nil)
 	job := &core.Job{ID: "job_1", Type: "order.paid", Attempt: 1}
 	started := &core.Event{Kind: eventkind.Started, Process: "p", Job: job, Type: "order.*", Wait: time.Second}
 	finished := &core.Event{Kind: eventkind.Finished, Process: "p", Job: job, Type: "order.*", Outcome: core.OutcomeSuccess, Cost: time.Millisecond}
@@ -21,7 +22,7 @@ func BenchmarkListeners(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			for _, e := range []*core.Event{started, finished} {
-				metrics(e)
+				counts(e)
 				logs(e)
 			}
 		}

@@ -1,9 +1,8 @@
-// Package telemetry, only for this project, turns engine events into Prometheus metrics and log lines.
+// Package metrics turns the engine's events and the values of the other features into Prometheus metrics.
 //
 // Labels never contain text from messages: type is the registered type or pattern that
-// matched, or "other". Log lines contain a job's ID and type but never its payload, and URLs
-// in them are masked.
-package telemetry
+// matched, or "other".
+package metrics
 
 import (
 	"net/http"
@@ -55,8 +54,8 @@ type series struct {
 	duration prometheus.Observer
 }
 
-// NewMetrics creates and registers the metrics.
-func NewMetrics() *Metrics {
+// New creates and registers the metrics.
+func New() *Metrics {
 	m := &Metrics{registry: prometheus.NewRegistry(), gauges: newGauges(), series: map[seriesKey]*series{}}
 	m.jobs = m.counter("jobs_total", "Job outcomes confirmed by the broker.", "type", "outcome")
 	m.duration = m.histogram("job_duration_seconds", "Run time of handlers.", prometheus.ExponentialBuckets(0.001, 2.5, 14), "type")
@@ -136,7 +135,7 @@ func (m *Metrics) count(e *core.Event) {
 	case eventkind.Finished:
 		s := m.seriesOf(seriesKey{e.Process, e.Type, e.Outcome})
 		s.jobs.Inc()
-		if isSkipped(e) {
+		if e.Outcome == core.OutcomeDiscarded && e.Reason == core.ReasonUnregistered {
 			m.skipped.WithLabelValues(e.Process).Inc()
 		}
 		if e.Cost > 0 && e.Reason != jobrun.ReasonPostponed { // otherwise no handler ran

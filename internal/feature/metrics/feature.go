@@ -1,37 +1,34 @@
-package host
+package metrics
 
 import (
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
-// PrometheusFeature exports the metrics of a Host and of the other features. Its Value is a *telemetry.Metrics.
-func PrometheusFeature(s *Service) (Attachment, error) {
-	if s.Role() != RoleHost {
-		return Attachment{}, nil
+// Feature exports the metrics of a Host and of the other features. Its Value is a *Metrics.
+func Feature(s *host.Service) (host.Attachment, error) {
+	if s.Role() != host.RoleHost {
+		return host.Attachment{}, nil
 	}
-	metrics := telemetry.NewMetrics()
+	metrics := New()
 	err := metrics.Registry().Register(featureCollector{s})
-	return Attachment{Name: "metrics", Value: metrics}, err
+	return host.Attachment{Name: "metrics", Value: metrics}, err
 }
 
 // featureCollector is unchecked, because a reload may change the labels.
-type featureCollector struct{ service *Service }
+type featureCollector struct{ service *host.Service }
 
 func (featureCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect reads the features side by side, because some wait for a store.
 func (c featureCollector) Collect(out chan<- prometheus.Metric) {
 	var reading sync.WaitGroup
-	for _, a := range c.service.attachments {
-		if a.Metrics == nil {
-			continue
-		}
+	for _, read := range c.service.MetricReaders() {
 		reading.Go(func() {
-			for _, metric := range a.Metrics() {
+			for _, metric := range read() {
 				out <- toPrometheus(metric)
 			}
 		})
@@ -39,7 +36,7 @@ func (c featureCollector) Collect(out chan<- prometheus.Metric) {
 	reading.Wait()
 }
 
-func toPrometheus(m Metric) prometheus.Metric {
+func toPrometheus(m host.Metric) prometheus.Metric {
 	kind := prometheus.GaugeValue
 	if m.IsCounter {
 		kind = prometheus.CounterValue

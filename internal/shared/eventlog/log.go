@@ -1,4 +1,6 @@
-package telemetry
+// Package eventlog turns the engine's events into log lines. They contain a job's ID and type but never its payload,
+// and URLs in them are masked.
+package eventlog
 
 import (
 	"context"
@@ -11,9 +13,9 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
-// LogListener logs finished jobs and operational events. job.done is logged at debug level, or
+// Listener logs finished jobs and operational events. job.done is logged at debug level, or
 // at info level if logSuccess, which may be nil, returns true for the process.
-func LogListener(logger *slog.Logger, logSuccess func(process string) bool) core.Listener {
+func Listener(logger *slog.Logger, logSuccess func(process string) bool) core.Listener {
 	if logSuccess == nil {
 		logSuccess = func(string) bool { return false }
 	}

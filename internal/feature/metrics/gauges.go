@@ -1,4 +1,4 @@
-package telemetry
+package metrics
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 const (
@@ -20,36 +21,18 @@ const (
 	staleAfter      = 30 * time.Second // older statistics are not exported
 )
 
-// ProcessSample holds the gauge values of one process.
-type ProcessSample struct {
-	Process  string
-	Up       bool
-	Inflight int
-	Stuck    int
-	Restarts int64
-}
-
 // WatchProcesses sets the source of the process gauges. fn is called on every scrape and must
 // not block.
-func (m *Metrics) WatchProcesses(fn func() []ProcessSample) {
+func (m *Metrics) WatchProcesses(fn func() []host.ProcessSample) {
 	m.gauges.mu.Lock()
 	defer m.gauges.mu.Unlock()
 	m.gauges.processes = fn
 }
 
-// WatchQueue exports a process's queue gauges and initializes its counters to zero. Scrapes
-// call inspect at most once a second and wait up to a second for it. They then export the
-// latest result, unless it is older than 30 s.
-func (m *Metrics) WatchQueue(process string, inspect func(ctx context.Context) (core.QueueStats, error)) {
-	m.WatchQueueSamples(process, func(ctx context.Context) (core.QueueStats, time.Time, error) {
-		stats, err := inspect(ctx)
-		return stats, time.Now(), err
-	})
-}
-
-// WatchQueueSamples is like WatchQueue, for a caller whose statistics may be older than the call. A host uses it, because
-// the hosts of a fleet share their counts. inspect also returns when the statistics were taken, and their exported age
-// counts from that time. The zero time means now.
+// WatchQueueSamples exports a process's queue gauges and initializes its counters to zero. Scrapes call inspect at most
+// once a second and wait up to a second for it. They then export the latest result, unless it is older than 30 s.
+//
+// inspect also returns when the statistics were taken, because the hosts of a fleet share their counts. The zero time means now.
 func (m *Metrics) WatchQueueSamples(process string, inspect func(ctx context.Context) (core.QueueStats, time.Time, error)) {
 	m.startAtZero(process)
 	m.gauges.mu.Lock()
@@ -57,7 +40,7 @@ func (m *Metrics) WatchQueueSamples(process string, inspect func(ctx context.Con
 	m.gauges.queues = append(m.gauges.queues, &queue{process: process, inspect: inspect})
 }
 
-// UnwatchQueue undoes WatchQueue or WatchQueueSamples.
+// UnwatchQueue undoes WatchQueueSamples.
 func (m *Metrics) UnwatchQueue(process string) {
 	m.risks.DeletePartialMatch(prometheus.Labels{"process": process})
 	m.gauges.mu.Lock()
@@ -73,7 +56,7 @@ type gauges struct {
 	waiting, waitingOldest, age               *prometheus.Desc
 
 	mu        sync.Mutex
-	processes func() []ProcessSample
+	processes func() []host.ProcessSample
 	queues    []*queue
 }
 
@@ -115,7 +98,7 @@ func (g *gauges) Collect(out chan<- prometheus.Metric) {
 	g.collectQueues(queues, out)
 }
 
-func (g *gauges) collectProcesses(processes func() []ProcessSample, out chan<- prometheus.Metric) {
+func (g *gauges) collectProcesses(processes func() []host.ProcessSample, out chan<- prometheus.Metric) {
 	defer func() { _ = recover() }()
 	if processes == nil {
 		return

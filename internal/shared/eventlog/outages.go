@@ -1,4 +1,4 @@
-package telemetry
+package eventlog
 
 import (
 	"log/slog"

@@ -1,4 +1,4 @@
-package telemetry_test
+package metrics_test
 
 import (
 	"context"
@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
 )
 
 func TestSeriesAreZeroBeforeTheFirstJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := telemetry.NewMetrics()
-		m.WatchQueue("p", func(context.Context) (core.QueueStats, error) { return core.QueueStats{Ready: new(int64)}, nil })
+		m := metrics.New()
+		watchQueue(m, "p", func(context.Context) (core.QueueStats, error) { return core.QueueStats{Ready: new(int64)}, nil })
 		m.ExpectTypes("p", "order.*")
 		got := scrape(t, m)
 		for _, series := range []string{
@@ -30,9 +30,9 @@ func TestSeriesAreZeroBeforeTheFirstJob(t *testing.T) {
 
 func TestFrozenBrokersShareOneScrapeDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := telemetry.NewMetrics()
+		m := metrics.New()
 		for _, process := range []string{"a", "b", "c"} {
-			m.WatchQueue(process, func(ctx context.Context) (core.QueueStats, error) {
+			watchQueue(m, process, func(ctx context.Context) (core.QueueStats, error) {
 				<-ctx.Done()
 				return core.QueueStats{}, ctx.Err()
 			})
@@ -48,7 +48,7 @@ func TestFrozenBrokersShareOneScrapeDeadline(t *testing.T) {
 
 func TestTheAgeOfASampleCountsFromWhenItWasTaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := telemetry.NewMetrics()
+		m := metrics.New()
 		takenAt := map[string]time.Time{"shared": time.Now().Add(-7 * time.Second), "undated": {}}
 		for process, at := range takenAt {
 			m.WatchQueueSamples(process, func(context.Context) (core.QueueStats, time.Time, error) { return core.QueueStats{}, at, nil })
@@ -59,5 +59,13 @@ func TestTheAgeOfASampleCountsFromWhenItWasTaken(t *testing.T) {
 				t.Errorf("%s is missing", series)
 			}
 		}
+	})
+}
+
+// watchQueue watches a queue whose statistics are taken at each call.
+func watchQueue(m *metrics.Metrics, process string, inspect func(context.Context) (core.QueueStats, error)) {
+	m.WatchQueueSamples(process, func(ctx context.Context) (core.QueueStats, time.Time, error) {
+		stats, err := inspect(ctx)
+		return stats, time.Now(), err
 	})
 }

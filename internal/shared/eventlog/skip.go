@@ -1,4 +1,4 @@
-package telemetry
+package eventlog
 
 import (
 	"log/slog"
@@ -19,19 +19,21 @@ const maxSkippedTypes = 200
 // flood the log.
 type skipLog struct {
 	mu   sync.Mutex
-	seen map[seriesKey]bool
+	seen map[skippedType]bool
 }
+
+type skippedType struct{ process, jobType string }
 
 // level returns the log level of a skipped job.
 func (l *skipLog) level(e *core.Event) slog.Level {
-	key := seriesKey{process: e.Process, jobType: e.Job.Type}
+	key := skippedType{process: e.Process, jobType: e.Job.Type}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.seen[key] || len(l.seen) == maxSkippedTypes {
 		return slog.LevelDebug
 	}
 	if l.seen == nil {
-		l.seen = map[seriesKey]bool{}
+		l.seen = map[skippedType]bool{}
 	}
 	l.seen[key] = true
 	return slog.LevelInfo
