@@ -32,7 +32,7 @@ type serviceHandle = host.Handle
 // It is for workers from [NewWorker], and takes their options. If the workers run from a config file,
 // use [LoadClient]: a process and its queue may have different names.
 func NewClient(driver core.Driver, options ...Option) *Client {
-	client := borrow(newSettings(options).openDriver(driver, host.RoleClient))
+	client := borrow(newOpener(options).openDriver(driver, host.RoleClient))
 	client.owned = true
 	return client
 }
@@ -41,7 +41,7 @@ func NewClient(driver core.Driver, options ...Option) *Client {
 // process name as their queue argument. An empty path means $CONSUMER_CONFIG or
 // ./consumer.yaml. Pass all.Transports(), or only the transports that you need.
 func LoadClient(path string, transports []transport.Transport, options ...Option) (*Client, error) {
-	service, err := newSettings(options).openFile(path, transports, host.RoleClient)
+	service, err := newOpener(options).openFile(path, transports, host.RoleClient)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func ClientFrom(ctx context.Context) *Client {
 		return borrow(service, nil)
 	}
 	if driver := testdriver.FromContext(ctx); driver != nil {
-		return borrow(newSettings(nil).openDriver(driver, host.RoleClient))
+		return borrow(newOpener(nil).openDriver(driver, host.RoleClient))
 	}
 	return borrow(nil, errors.New("the context has no client: call ClientFrom in a handler, or use Client.Context"))
 }

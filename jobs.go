@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
@@ -17,24 +16,8 @@ import (
 // WithTracking records jobs in store. Pass it to both clients and workers. It replaces the
 // tracking section of a config file, and the default of [NewWorker] and [NewClient], which is on the driver's
 // Redis or PostgreSQL or on that of [WithState]. Without any, the job methods of [Client] return [tracking.ErrDisabled].
-//
-//go:noinline
 func WithTracking(store tracking.Store, options tracking.Options) Option {
-	return newOption(func(s *settings) {
-		s.configure = append(s.configure, func(cfg *config.Config) error {
-			if store == nil {
-				return core.Setupf("WithTracking: the store is nil")
-			}
-			if p := options.OnOutage; p != "" && p != tracking.OutageRun && p != tracking.OutageWait {
-				return core.Setupf("WithTracking: OnOutage must be run or wait, not %q", p)
-			}
-			if err := options.CheckIndex(); err != nil {
-				return core.Setupf("WithTracking: Index: %s", err)
-			}
-			cfg.Tracking = &config.Tracking{Options: options, Store: store}
-			return nil
-		})
-	})
+	return func(s *settings) { s.tracking = &trackingSettings{store, options} }
 }
 
 // RemoveOnComplete removes the job's tracking record as soon as the job succeeds.

@@ -1,12 +1,16 @@
 package consumer
 
 import (
+	"cmp"
+	"log/slog"
 	"maps"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/all"
+	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
@@ -17,40 +21,66 @@ import (
 // driverTransport names the driver of NewClient and NewWorker in logs and dead letters.
 const driverTransport = "default"
 
+// opener opens the service that settings describe.
+type opener struct {
+	*settings
+	// features are attached outside those that every program has.
+	features []host.Feature
+
+	// Extensions set these. Each may be nil.
+	notifier     host.Feature
+	exporter     host.Feature
+	openTestFile func(core.Driver, host.Role) (*host.Service, error)
+	// newHost is replaced by a config file, which may have handlers.
+	newHost func(*host.Service, []*config.Process, host.RunOptions) (*host.Host, error)
+}
+
+func newOpener(options []Option) *opener {
+	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}}
+	s.sql.databases = map[string]*database.DB{}
+	for _, apply := range options {
+		apply(s)
+	}
+	o := &opener{settings: s, newHost: (*host.Service).NewHostOfGoHandlers}
+	for _, extension := range s.extensions {
+		extension.(func(*opener))(o)
+	}
+	return o
+}
+
 // openDriver opens a service on one driver, where every queue name is a process.
-func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service, error) {
+func (o *opener) openDriver(driver core.Driver, role host.Role) (*host.Service, error) {
 	if driver == nil {
 		return nil, core.Setupf("the driver is nil")
 	}
 	if recorder, ok := driver.(testdriver.TxRecorder); ok {
-		s.features = append(s.features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: recorder}, nil })
-		if s.openTestFile != nil {
-			return s.openTestFile(driver, role)
+		o.features = append(o.features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: recorder}, nil })
+		if o.openTestFile != nil {
+			return o.openTestFile(driver, role)
 		}
 	}
 	cfg := &config.Config{Transports: []processes.Endpoint{{Name: driverTransport}}}
 	drivers := map[string]core.Driver{driverTransport: driver}
-	names := slices.AppendSeq(slices.Clone(s.consume), maps.Keys(s.queues))
+	names := slices.AppendSeq(slices.Clone(o.consume), maps.Keys(o.queues))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		process := newProcess(s.queues[name], name, driver, s.logger)
-		if err := s.queues[name].validate(process); err != nil {
+		process := newProcess(o.queues[name], name, driver, o.logger)
+		if err := o.queues[name].validate(process); err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)
 		}
 		cfg.Processes = append(cfg.Processes, process)
-		if redis := s.queues[name].DeadLetter.Redis; redis != nil {
+		if redis := o.queues[name].DeadLetter.Redis; redis != nil {
 			drivers[deadLetterTransport(name)] = redis
 			cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: deadLetterTransport(name)})
 		}
 	}
-	return s.open(cfg, host.Options{
+	return o.open(cfg, host.Options{
 		Role:    role,
 		Drivers: drivers,
 		Undeclared: func(name string) *config.Process {
-			process := newProcess(s.queues[name], name, driver, s.logger)
-			if db := s.databases.Given[sqlDeadLettersOption]; db != nil && role == host.RoleClient {
-				process.DeadLetter.Driver = config.DeadSQL
-				process.DeadDatabase = config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
+			process := newProcess(o.queues[name], name, driver, o.logger)
+			if role == host.RoleClient {
+				o.useSQLDeadLetters(process)
 			}
 			return process
 		},
@@ -58,48 +88,43 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 }
 
 // openFile opens a service on the processes of a config file.
-func (s *settings) openFile(path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
+func (o *opener) openFile(path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
 	// A worker that runs every process must not skip one silently.
-	partial := role == host.RoleClient || len(s.consume) > 0
-	cfg, err := s.loadFile(path, transports, partial)
+	partial := role == host.RoleClient || len(o.consume) > 0
+	cfg, err := o.loadFile(path, transports, partial)
 	if err != nil {
 		return nil, err
 	}
-	return s.open(cfg, host.Options{Role: role, Transports: transports, Formats: s.formats})
+	return o.open(cfg, host.Options{Role: role, Transports: transports, Formats: o.formats})
 }
 
-func (s *settings) loadFile(path string, transports []transport.Transport, partial bool) (*config.Config, error) {
+func (o *opener) loadFile(path string, transports []transport.Transport, partial bool) (*config.Config, error) {
 	path = config.FindPath(path, nil)
 	switch {
 	case len(transports) == 0:
 		return nil, core.Setupf("load %s: no transports given; pass all.Transports(), or a list with redis.Transport() or another one", path)
-	case len(s.queues) > 0:
+	case len(o.queues) > 0:
 		return nil, core.Setupf("WithQueue cannot be combined with a config file: put the settings into %s", path)
 	}
-	s.notifier = webhook.Feature(nil)
-	s.newHost = (*host.Service).NewHost
-	return config.Load(path, config.Options{Transports: transports, Formats: s.formats, Partial: partial, Databases: s.databases.Drivers})
+	o.notifier = webhook.Feature(nil)
+	o.newHost = (*host.Service).NewHost
+	return config.Load(path, config.Options{Transports: transports, Formats: o.formats, Partial: partial, Databases: o.sql.drivers})
 }
 
-func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service, error) {
-	for _, configure := range s.configure {
-		if err := configure(cfg); err != nil {
-			return nil, err
-		}
-	}
-	if err := s.configureSQL(cfg, options.Role); err != nil {
+func (o *opener) open(cfg *config.Config, options host.Options) (*host.Service, error) {
+	if err := cmp.Or(o.configureSchedules(cfg), o.configureNotify(cfg), o.configureSQL(cfg, options.Role)); err != nil {
 		return nil, err
 	}
-	if err := s.configureState(cfg, &options); err != nil {
+	if err := o.configureState(cfg, &options); err != nil {
 		return nil, err
 	}
-	if err := s.configureTracking(cfg, options); err != nil {
+	if err := o.configureTracking(cfg, options); err != nil {
 		return nil, err
 	}
-	options.Logger = s.logger
-	options.Registry = s.registry
-	options.Features = slices.Concat(s.features, all.Features(s.databases))
-	for _, optional := range []host.Feature{s.notifier, s.exporter} {
+	options.Logger = o.logger
+	options.Registry = o.registry
+	options.Features = slices.Concat(o.features, all.Features(databases.Options{Drivers: o.sql.drivers, Given: o.sql.databases}))
+	for _, optional := range []host.Feature{o.notifier, o.exporter} {
 		if optional != nil {
 			options.Features = append(options.Features, optional)
 		}

@@ -13,18 +13,19 @@ import (
 )
 
 // UseTestFile is called by consumertest.Config, which cannot name this type.
-func (target *optionTarget) UseTestFile(path string, transports []transport.Transport) {
-	s := target.settings.(*settings)
-	s.openTestFile = func(driver core.Driver, role host.Role) (*host.Service, error) {
-		return s.openFileOn(driver, path, transports, role)
-	}
+func (s *settings) UseTestFile(path string, transports []transport.Transport) {
+	extend(s, func(o *opener) {
+		o.openTestFile = func(driver core.Driver, role host.Role) (*host.Service, error) {
+			return o.openFileOn(driver, path, transports, role)
+		}
+	})
 	// The kit's default store would allow what a file without a state section refuses.
 	s.state = nil
 }
 
 // openFileOn is openFile with the kit's driver in place of every broker. Nothing else of the file may reach outside the test.
-func (s *settings) openFileOn(driver core.Driver, path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
-	cfg, err := s.loadFile(path, transports, true)
+func (o *opener) openFileOn(driver core.Driver, path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
+	cfg, err := o.loadFile(path, transports, true)
 	if err != nil {
 		return nil, err
 	}
@@ -55,10 +56,10 @@ func (s *settings) openFileOn(driver core.Driver, path string, transports []tran
 	cfg.NotifyURL = ""
 	cfg.Databases = nil
 	cfg.Outbox = config.Outbox{}
-	if slices.Contains(s.consume, testdriver.Queue) {
-		cfg.Processes = append(cfg.Processes, newProcess(QueueConfig{}, testdriver.Queue, driver, s.logger))
+	if slices.Contains(o.consume, testdriver.Queue) {
+		cfg.Processes = append(cfg.Processes, newProcess(QueueConfig{}, testdriver.Queue, driver, o.logger))
 		cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: driverTransport})
 		drivers[driverTransport] = driver
 	}
-	return s.open(cfg, host.Options{Role: role, Drivers: drivers})
+	return o.open(cfg, host.Options{Role: role, Drivers: drivers})
 }

@@ -3,108 +3,77 @@ package consumer
 import (
 	"cmp"
 	"log/slog"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
-	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
 
 // Option configures a [Client] or a [Worker]. One list of options can serve both: a Client
 // skips those that only concern running jobs.
-type Option func(*optionTarget)
+type Option func(*settings)
 
-// optionTarget hides the *settings; see "Weight" in DESIGN.md.
-type optionTarget struct{ settings any }
-
-func newOption(apply func(*settings)) Option {
-	return func(target *optionTarget) { apply(target.settings.(*settings)) }
-}
-
-// settings collects the options of a Client or Worker.
+// settings collects the options of a Client or Worker. It is plain data that does not lead to the host or the
+// config; see "Weight" in DESIGN.md. An opener checks and applies it.
 type settings struct {
-	logger   *slog.Logger
-	registry *core.Registry
-	hooks    processes.Hooks
-	queues   map[string]QueueConfig
-	consume  []string
-	formats  []format.Format
-	// features are attached outside those that every program has.
-	features []host.Feature
-	// configure adjusts the config before the features read it.
-	configure []func(*config.Config) error
-
-	// The options that need these set them, so that other programs do not link their code. Each may be nil.
-	notifier      host.Feature
-	exporter      host.Feature
-	exportMetrics func(*host.Service) (stop func(), err error)
-	openTestFile  func(core.Driver, host.Role) (*host.Service, error)
-	// newHost is replaced by a config file, which may have handlers.
-	newHost func(*host.Service, []*config.Process, host.RunOptions) (*host.Host, error)
+	logger    *slog.Logger
+	registry  *core.Registry
+	hooks     processes.Hooks
+	queues    map[string]QueueConfig
+	consume   []string
+	formats   []format.Format
+	schedules []Schedule
 
 	needsStores bool // set by Recommended
 	noStores    bool
-	state       *config.State // nil = the default
-	stateDriver core.Driver
 	noFleet     bool
-	databases   databases.Options
-	// pollInterval replaces that of the outbox, unless it is zero.
-	pollInterval time.Duration
+	state       *stateSettings    // nil = the default
+	tracking    *trackingSettings // nil = the default
+	sql         sqlSettings
+	notify      notifySettings
+
+	// extensions bring code that programs without their option do not link. Each hides a func(*opener).
+	extensions []any
 }
 
-func newSettings(options []Option) *settings {
-	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}}
-	s.newHost = (*host.Service).NewHostOfGoHandlers
-	for _, apply := range options {
-		apply(&optionTarget{s})
-	}
-	return s
+// extend adds an extension. An option that calls it needs //go:noinline.
+func extend(s *settings, extension func(*opener)) { s.extensions = append(s.extensions, extension) }
+
+// UseExporter is called by metrics.WithMetrics with a host.Feature.
+func (s *settings) UseExporter(feature any) {
+	extend(s, func(o *opener) { o.exporter = feature.(host.Feature) })
 }
 
 // WithLogger sets the logger. The default is slog.Default().
-//
-//go:noinline
 func WithLogger(logger *slog.Logger) Option {
-	return newOption(func(s *settings) { s.logger = cmp.Or(logger, s.logger) })
+	return func(s *settings) { s.logger = cmp.Or(logger, s.logger) }
 }
 
 // WithHandlers starts a Worker with a copy of the handlers and middleware in r. It is for
 // programs that already have a registry. Others use [Definition.Handle].
-//
-//go:noinline
 func WithHandlers(r *core.Registry) Option {
-	return newOption(func(s *settings) { s.registry = r.Clone() })
+	return func(s *settings) { s.registry = r.Clone() }
 }
 
 // WithHooks sets the functions that a Worker calls when a queue starts, drains and stops.
-//
-//go:noinline
 func WithHooks(hooks processes.Hooks) Option {
-	return newOption(func(s *settings) { s.hooks = hooks })
+	return func(s *settings) { s.hooks = hooks }
 }
 
 // WithQueue replaces the default settings of a queue. Pass the same settings to its clients
 // and its workers. With a config file, the file holds these settings instead.
-//
-//go:noinline
 func WithQueue(name string, queue QueueConfig) Option {
-	return newOption(func(s *settings) { s.queues[name] = queue })
+	return func(s *settings) { s.queues[name] = queue }
 }
 
 // WithFormats adds formats for the processes of a config file, such as celery.Format(), or all.Formats()
 // of package format/all. format: raw needs none.
-//
-//go:noinline
 func WithFormats(formats ...format.Format) Option {
-	return newOption(func(s *settings) { s.formats = append(s.formats, formats...) })
+	return func(s *settings) { s.formats = append(s.formats, formats...) }
 }
 
 // Consume adds queues to a Worker. For [LoadWorker] it selects processes of the file.
-//
-//go:noinline
 func Consume(queues ...string) Option {
-	return newOption(func(s *settings) { s.consume = append(s.consume, queues...) })
+	return func(s *settings) { s.consume = append(s.consume, queues...) }
 }

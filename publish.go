@@ -124,11 +124,13 @@ func buildJob(r Request, service *host.Service, process *config.Process) (core.O
 	if err != nil || len(r.Options) == 0 {
 		return core.Outgoing{Job: job}, err
 	}
-	d := &draft{Outgoing: core.Outgoing{Job: job}, service: service, process: process}
+	d := &draft{Outgoing: core.Outgoing{Job: job}, isOrdered: process.Ordering != core.OrderingNone}
+	d.hasState = service.Config().State != nil
+	d.hasIdempotencyTTL = process.IdempotencyTTL != 0
 	for _, apply := range r.Options {
 		if err := apply(d); err != nil {
 			return d.Outgoing, err
 		}
 	}
-	return d.Outgoing, checkDraft(d)
+	return d.Outgoing, checkDraft(d, service, process)
 }

@@ -20,12 +20,10 @@ type PublishOption func(*draft) error
 // draft is a job while its options are applied.
 type draft struct {
 	core.Outgoing
-	// These hide their types; see "Weight" in DESIGN.md.
-	service, process any
+	// What options need to know of the queue.
+	isOrdered, hasState, hasIdempotencyTTL bool
+	limitsAttempts                         bool // set by Attempts
 }
-
-func serviceOf(d *draft) *host.Service   { return d.service.(*host.Service) }
-func processOf(d *draft) *config.Process { return d.process.(*config.Process) }
 
 // The priority levels, in the order in which they run.
 const (
@@ -55,14 +53,12 @@ func Priority(level core.Priority) PublishOption { return Meta("priority", level
 
 // Key runs jobs with the same key in the order in which they were published. The queue
 // needs an ordering, which Kafka has by default; see QueueConfig.Ordering.
-//
-//go:noinline
 func Key(key string) PublishOption {
 	return func(d *draft) error {
 		switch {
 		case key == "":
 			return errors.New("the key is empty")
-		case processOf(d).Ordering == core.OrderingNone:
+		case !d.isOrdered:
 			return errors.New("the queue keeps no order, so the key would be ignored: set QueueConfig.Ordering, or ordering in the config file")
 		}
 		return d.Job.Meta.Set("partitionKey", key)
@@ -83,17 +79,9 @@ func ID(id string) PublishOption {
 
 // Attempts limits how often the job runs, including the first run. It can only lower the
 // limit of the queue's retry policy.
-//
-//go:noinline
 func Attempts(n int) PublishOption {
 	return func(d *draft) error {
-		policy, err := host.RetryPolicy(processOf(d))
-		if err != nil {
-			return err
-		}
-		if limit := policy.MaxAttempts(d.Job.Type); n < 1 || n > limit {
-			return fmt.Errorf("attempts must be between 1 and %d, not %d: the limit is QueueConfig.Retry.MaxAttempts, or retry.max_attempts in the config file", limit, n)
-		}
+		d.limitsAttempts = true
 		d.Job.MaxAttempts = n
 		return nil
 	}
@@ -127,12 +115,21 @@ func keyText(key string) string {
 }
 
 // checkDraft validates the combination of all options.
-func checkDraft(d *draft) error {
-	if host.CheckPriority(processOf(d), d.Job) != nil {
+func checkDraft(d *draft, service *host.Service, process *config.Process) error {
+	if d.limitsAttempts {
+		policy, err := host.RetryPolicy(process)
+		if err != nil {
+			return err
+		}
+		if n, limit := d.Job.MaxAttempts, policy.MaxAttempts(d.Job.Type); n < 1 || n > limit {
+			return fmt.Errorf("attempts must be between 1 and %d, not %d: the limit is QueueConfig.Retry.MaxAttempts, or retry.max_attempts in the config file", limit, n)
+		}
+	}
+	if host.CheckPriority(process, d.Job) != nil {
 		return errors.New("the queue ignores priorities: set QueueConfig.Priorities, or priority: levels in the config file")
 	}
 	if deadline, set := d.Job.Meta.Deadline(); set && time.Until(deadline) <= d.Delay {
 		return fmt.Errorf("the deadline %s is before the job is due, so it would never run", deadline.UTC().Format(time.RFC3339))
 	}
-	return serviceOf(d).CheckOptions(processOf(d), d.Outgoing)
+	return service.CheckOptions(process, d.Outgoing)
 }

@@ -56,82 +56,79 @@ func isUnderTest(ctx context.Context) bool {
 	return recorded
 }
 
+// The options that pass a pool. They name it in the config.
+const (
+	outboxOption         = "WithOutbox"
+	sqlDeadLettersOption = "WithSQLDeadLetters"
+)
+
+type sqlSettings struct {
+	databases map[string]*database.DB // by option
+	drivers   []database.Driver
+	// pollInterval replaces that of the outbox, unless it is zero.
+	pollInterval time.Duration
+}
+
 // WithOutbox makes a Worker relay the outbox table of db, for all queues. The pool stays yours.
-//
-//go:noinline
 func WithOutbox(db *database.DB) Option {
-	return withDatabase("WithOutbox", db, func(cfg *config.Config, entry config.Database) {
-		cfg.Outbox = config.Outbox{Database: entry, PollInterval: config.DefaultPollInterval}
-	})
+	return func(s *settings) { s.sql.databases[outboxOption] = db }
 }
 
 // WithOutboxPollInterval sets the longest time between two reads of an idle outbox. The
 // default is 100 ms.
-//
-//go:noinline
 func WithOutboxPollInterval(interval time.Duration) Option {
-	return newOption(func(s *settings) { s.pollInterval = interval })
+	return func(s *settings) { s.sql.pollInterval = interval }
 }
-
-const sqlDeadLettersOption = "WithSQLDeadLetters"
 
 // WithSQLDeadLetters keeps the dead letters of a Worker's queues in db instead of at the
 // broker, and makes a Client read them there. The pool stays yours.
-//
-//go:noinline
 func WithSQLDeadLetters(db *database.DB) Option {
-	return withDatabase(sqlDeadLettersOption, db, func(cfg *config.Config, entry config.Database) {
-		for _, process := range cfg.Processes {
-			process.DeadLetter.Driver = config.DeadSQL
-			process.DeadDatabase = entry
-		}
-	})
+	return func(s *settings) { s.sql.databases[sqlDeadLettersOption] = db }
 }
 
 // WithDatabaseDrivers lets [LoadWorker] and [LoadClient] open the databases of the config
 // file. Pass postgres.Driver(), mysql.Driver() or both.
-//
-//go:noinline
 func WithDatabaseDrivers(drivers ...database.Driver) Option {
-	return newOption(func(s *settings) { s.databases.Drivers = append(s.databases.Drivers, drivers...) })
+	return func(s *settings) { s.sql.drivers = append(s.sql.drivers, drivers...) }
 }
 
-// withDatabase adds a ready-made pool under the name of its option.
-func withDatabase(option string, db *database.DB, use func(*config.Config, config.Database)) Option {
-	return newOption(func(s *settings) {
-		s.configure = append(s.configure, func(cfg *config.Config) error {
-			if db == nil || db.Pool == nil {
-				return core.Setupf("%s: the database is nil", option)
-			}
-			if s.databases.Given == nil {
-				s.databases.Given = map[string]*database.DB{}
-			}
-			s.databases.Given[option] = db
-			use(cfg, config.Database{Name: option, Dialect: db.Dialect})
-			return nil
-		})
-	})
-}
-
-// configureSQL applies and checks the settings of a worker that depend on several options.
-func (s *settings) configureSQL(cfg *config.Config, role host.Role) error {
+// configureSQL applies and checks the options of this file.
+func (o *opener) configureSQL(cfg *config.Config, role host.Role) error {
+	for option, db := range o.sql.databases {
+		if db == nil || db.Pool == nil {
+			return core.Setupf("%s: the database is nil", option)
+		}
+	}
+	if db := o.sql.databases[outboxOption]; db != nil {
+		cfg.Outbox = config.Outbox{Database: config.Database{Name: outboxOption, Dialect: db.Dialect}, PollInterval: config.DefaultPollInterval}
+	}
+	for _, process := range cfg.Processes {
+		o.useSQLDeadLetters(process)
+	}
 	if role == host.RoleClient {
 		return nil
 	}
-	for name, queue := range s.queues {
+	for name, queue := range o.queues {
 		if queue.DeadLetter != (DeadLetterConfig{}) && cfg.Process(name).DeadLetter.Driver == config.DeadSQL {
 			return core.Setupf("queue %s: DeadLetter cannot be combined with WithSQLDeadLetters", name)
 		}
 	}
-	if s.pollInterval == 0 {
+	if o.sql.pollInterval == 0 {
 		return nil
 	}
-	if err := checkValue("WithOutboxPollInterval", "outbox.poll_interval", s.pollInterval); err != nil {
+	if err := checkValue("WithOutboxPollInterval", "outbox.poll_interval", o.sql.pollInterval); err != nil {
 		return core.Setupf("%s", err)
 	}
 	if cfg.Outbox == (config.Outbox{}) {
 		return core.Setupf("WithOutboxPollInterval requires WithOutbox, or an outbox in the config file")
 	}
-	cfg.Outbox.PollInterval = s.pollInterval
+	cfg.Outbox.PollInterval = o.sql.pollInterval
 	return nil
+}
+
+func (o *opener) useSQLDeadLetters(process *config.Process) {
+	if db := o.sql.databases[sqlDeadLettersOption]; db != nil {
+		process.DeadLetter.Driver = config.DeadSQL
+		process.DeadDatabase = config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
+	}
 }

@@ -59,6 +59,13 @@ type Schedule = schedule.Schedule
 // stateTransport names the driver of WithState. No config file can use this name.
 const stateTransport = "(state)"
 
+// stateSettings come from WithState or WithMemoryState.
+type stateSettings struct {
+	inMemory bool
+	driver   core.Driver
+	prefix   string
+}
+
 const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state section in the config file"
 
 // WithState keeps the keys, limits, schedules and fleet data that workers share in the Redis or
@@ -67,58 +74,33 @@ const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state s
 //
 // [NewClient] and [NewWorker] use their own driver by default, if it is one of these. With a driver for
 // another broker, they keep the job records on this server too.
-//
-//go:noinline
 func WithState(driver core.Driver, prefix string) Option {
-	return newOption(func(s *settings) {
-		s.state = &config.State{Transport: stateTransport, Prefix: cmp.Or(prefix, config.DefaultStatePrefix)}
-		s.stateDriver = driver
-	})
+	return func(s *settings) { s.state = &stateSettings{driver: driver, prefix: prefix} }
 }
 
 // WithMemoryState is [WithState] in the memory of one Client or Worker.
-//
-//go:noinline
 func WithMemoryState() Option {
-	return newOption(func(s *settings) { s.state = &config.State{} })
+	return func(s *settings) { s.state = &stateSettings{inMemory: true} }
 }
 
 // WithoutFleet keeps a Worker from reporting its status and history to the state store, and from
 // following instructions for all hosts.
-//
-//go:noinline
-func WithoutFleet() Option { return newOption(func(s *settings) { s.noFleet = true }) }
+func WithoutFleet() Option { return func(s *settings) { s.noFleet = true } }
 
 // WithSchedule makes a Worker publish a job periodically. Workers that share a state store
 // publish each tick once between them. Process defaults to the queue of a Worker that has only one.
-//
-//go:noinline
 func WithSchedule(entry Schedule) Option {
-	return newOption(func(s *settings) {
-		s.configure = append(s.configure, func(cfg *config.Config) error {
-			entry := entry
-			if len(s.consume) == 1 {
-				entry.Process = cmp.Or(entry.Process, s.consume[0])
-			}
-			if entry.Process == "" && len(s.consume) > 1 {
-				return core.Setupf("schedule %s: set Schedule.Process to one of the worker's queues: %s", entry.Name, strings.Join(s.consume, ", "))
-			}
-			cfg.Schedules = append(cfg.Schedules, entry)
-			return nil
-		})
-	})
+	return func(s *settings) { s.schedules = append(s.schedules, entry) }
 }
 
 // Unique rejects the job with [ErrDuplicate] if the queue got one of its type with the same key
 // less than that job's window ago. In a transaction, the publish succeeds and a host drops the duplicate later.
-//
-//go:noinline
 func Unique(key string, window time.Duration) PublishOption {
 	return func(d *draft) error {
 		switch {
 		case key == "" || window < time.Millisecond:
 			return fmt.Errorf("a unique job needs a key and a window of at least 1ms, not %q and %s", key, window)
-		case serviceOf(d).Config().State == nil:
+		case !d.hasState:
 			return errors.New("unique jobs need a state store: " + stateHint)
 		}
 		return errors.Join(d.Job.Meta.Set("uniqueKey", keyText(key)), d.Job.Meta.Set("uniqueForMs", window.Milliseconds()))
@@ -127,14 +109,12 @@ func Unique(key string, window time.Duration) PublishOption {
 
 // IdempotencyKey discards the job if one of its type with the same key has succeeded within 24 hours, or
 // within the workers' QueueConfig.IdempotencyTTL. It needs a state store.
-//
-//go:noinline
 func IdempotencyKey(key string) PublishOption {
 	return func(d *draft) error {
 		switch {
 		case key == "":
 			return errors.New("the idempotency key is empty")
-		case serviceOf(d).Config().State == nil && processOf(d).IdempotencyTTL == 0:
+		case !d.hasState && !d.hasIdempotencyTTL:
 			return errors.New("idempotency keys need a state store: " + stateHint)
 		}
 		return d.Job.Meta.Set("idempotencyKey", keyText(key))
@@ -142,27 +122,21 @@ func IdempotencyKey(key string) PublishOption {
 }
 
 // configureState selects the state store and, for a worker, checks the features that use it.
-func (s *settings) configureState(cfg *config.Config, options *host.Options) error {
-	if !s.noStores && host.HostsStores(options.Drivers[driverTransport]) {
+func (o *opener) configureState(cfg *config.Config, options *host.Options) error {
+	if !o.noStores && host.HostsStores(options.Drivers[driverTransport]) {
 		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
 	}
-	cfg.State = cmp.Or(s.state, cfg.State)
-	if cfg.State != nil && s.noFleet {
-		cfg.State.NoFleet = true
+	switch {
+	case o.state == nil:
+	case o.state.inMemory:
+		cfg.State = &config.State{}
+	default:
+		if err := useStateDriver(o.state, cfg, options); err != nil {
+			return err
+		}
 	}
-	if s.state != nil && s.state.Transport == stateTransport {
-		if !host.HostsStores(s.stateDriver) {
-			return core.Setupf("WithState needs a Redis or PostgreSQL driver, not %T", s.stateDriver)
-		}
-		_, hasTables := s.stateDriver.(host.SQLDriver)
-		if hasTables && s.state.Prefix != config.DefaultStatePrefix {
-			return core.Setupf("WithState: a prefix applies only to Redis: on PostgreSQL, give each application a schema of its own")
-		}
-		if options.Drivers == nil {
-			options.Drivers = map[string]core.Driver{}
-		}
-		options.Drivers[stateTransport] = s.stateDriver
-		cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: stateTransport})
+	if cfg.State != nil && o.noFleet {
+		cfg.State.NoFleet = true
 	}
 	if options.Role == host.RoleClient {
 		return nil
@@ -173,6 +147,37 @@ func (s *settings) configureState(cfg *config.Config, options *host.Options) err
 		}
 	}
 	return checkSchedules(cfg, options.Undeclared != nil)
+}
+
+func useStateDriver(state *stateSettings, cfg *config.Config, options *host.Options) error {
+	cfg.State = &config.State{Transport: stateTransport, Prefix: cmp.Or(state.prefix, config.DefaultStatePrefix)}
+	if !host.HostsStores(state.driver) {
+		return core.Setupf("WithState needs a Redis or PostgreSQL driver, not %T", state.driver)
+	}
+	_, hasTables := state.driver.(host.SQLDriver)
+	if hasTables && cfg.State.Prefix != config.DefaultStatePrefix {
+		return core.Setupf("WithState: a prefix applies only to Redis: on PostgreSQL, give each application a schema of its own")
+	}
+	if options.Drivers == nil {
+		options.Drivers = map[string]core.Driver{}
+	}
+	options.Drivers[stateTransport] = state.driver
+	cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: stateTransport})
+	return nil
+}
+
+// configureSchedules adds those of WithSchedule.
+func (o *opener) configureSchedules(cfg *config.Config) error {
+	for _, entry := range o.schedules {
+		if len(o.consume) == 1 {
+			entry.Process = cmp.Or(entry.Process, o.consume[0])
+		}
+		if entry.Process == "" && len(o.consume) > 1 {
+			return core.Setupf("schedule %s: set Schedule.Process to one of the worker's queues: %s", entry.Name, strings.Join(o.consume, ", "))
+		}
+		cfg.Schedules = append(cfg.Schedules, entry)
+	}
+	return nil
 }
 
 func checkSchedules(cfg *config.Config, anyQueue bool) error {

@@ -71,36 +71,21 @@ func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 //
 //go:noinline
 func WithNotify(url string) Option {
-	return newOption(func(s *settings) {
-		s.notifier = webhook.Feature(nil)
-		s.configure = append(s.configure, func(cfg *config.Config) error {
-			if err := config.CheckNotifyURL(url); err != nil {
-				return core.Setupf("the URL of WithNotify %s", err)
-			}
-			cfg.NotifyURL = url
-			return nil
-		})
-	})
+	return func(s *settings) {
+		s.notify.url = &url
+		extend(s, func(o *opener) { o.notifier = webhook.Feature(nil) })
+	}
 }
 
 // WithNotifyDetails lets the posts of [WithNotify] quote errors, keys and job ids, which may name your customers.
-//
-//go:noinline
-func WithNotifyDetails() Option { return notifyDetails(true) }
+func WithNotifyDetails() Option {
+	return func(s *settings) { s.notify.details = new(true) }
+}
 
 // WithoutNotifyDetails keeps errors, keys and job ids out of the posts of [WithNotify]. That is the default,
 // so it only overrides an earlier option or a config file.
-//
-//go:noinline
-func WithoutNotifyDetails() Option { return notifyDetails(false) }
-
-func notifyDetails(wanted bool) Option {
-	return newOption(func(s *settings) {
-		s.configure = append(s.configure, func(cfg *config.Config) error {
-			cfg.NotifyDetails = wanted
-			return nil
-		})
-	})
+func WithoutNotifyDetails() Option {
+	return func(s *settings) { s.notify.details = new(false) }
 }
 
 // NotifyFormat describes the posts of [WithNotify]. Every field is optional.
@@ -117,24 +102,50 @@ type NotifyFormat struct {
 
 // WithNotifyFormat sets what the config keys notify.name, notify.dashboard, notify.body and notify.severity set.
 // It links text/template, which makes a program much larger.
-//
-//go:noinline
 func WithNotifyFormat(format NotifyFormat) Option {
-	return newOption(func(s *settings) {
-		s.configure = append(s.configure, func(cfg *config.Config) error {
-			if err := config.CheckNotifyURL(format.Dashboard); err != nil {
-				return core.Setupf("NotifyFormat.Dashboard %s", err)
-			}
-			if err := config.CheckNotifyBody(format.Body); err != nil {
-				return core.Setupf("NotifyFormat.Body %s", err)
-			}
-			if format.Severity != "" && format.Severity != status.Warning && format.Severity != status.Critical {
-				return core.Setupf("NotifyFormat.Severity must be warning or critical, not %q", format.Severity)
-			}
-			cfg.NotifyFormat = config.NotifyFormat{
-				Name: format.Name, Dashboard: format.Dashboard, Body: config.NewNotifyBody(format.Body), Severity: format.Severity,
-			}
-			return nil
-		})
-	})
+	return func(s *settings) {
+		s.notify.format = &format
+		s.notify.parseBody = parseNotifyBody
+	}
+}
+
+// notifySettings replace those of a config file, unless they are nil.
+type notifySettings struct {
+	url     *string
+	details *bool
+	format  *NotifyFormat
+	// parseBody is set with format, so that other programs do not link text/template.
+	parseBody func(text string) (config.NotifyBody, error)
+}
+
+func parseNotifyBody(text string) (config.NotifyBody, error) {
+	return config.NewNotifyBody(text), config.CheckNotifyBody(text)
+}
+
+func (o *opener) configureNotify(cfg *config.Config) error {
+	if url := o.notify.url; url != nil {
+		if err := config.CheckNotifyURL(*url); err != nil {
+			return core.Setupf("the URL of WithNotify %s", err)
+		}
+		cfg.NotifyURL = *url
+	}
+	if o.notify.details != nil {
+		cfg.NotifyDetails = *o.notify.details
+	}
+	format := o.notify.format
+	if format == nil {
+		return nil
+	}
+	if err := config.CheckNotifyURL(format.Dashboard); err != nil {
+		return core.Setupf("NotifyFormat.Dashboard %s", err)
+	}
+	body, err := o.notify.parseBody(format.Body)
+	if err != nil {
+		return core.Setupf("NotifyFormat.Body %s", err)
+	}
+	if format.Severity != "" && format.Severity != status.Warning && format.Severity != status.Critical {
+		return core.Setupf("NotifyFormat.Severity must be warning or critical, not %q", format.Severity)
+	}
+	cfg.NotifyFormat = config.NotifyFormat{Name: format.Name, Dashboard: format.Dashboard, Body: body, Severity: format.Severity}
+	return nil
 }

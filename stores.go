@@ -5,27 +5,49 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // Recommended makes a Worker or Client refuse to start without a state store and job records. It guards
 // against a move to RabbitMQ or Kafka that forgets [WithState].
-//
-//go:noinline
 func Recommended() Option {
-	return newOption(func(s *settings) { s.needsStores = true })
+	return func(s *settings) { s.needsStores = true }
 }
 
 // WithoutStores makes [NewWorker] and [NewClient] use only the queue. Jobs then have no records and cannot be
 // cancelled, and keys, limits, schedules and workflows are refused. A store that [WithState], [WithMemoryState]
 // or [WithTracking] names is still used, but brings no other.
-//
-//go:noinline
 func WithoutStores() Option {
-	return newOption(func(s *settings) { s.noStores = true })
+	return func(s *settings) { s.noStores = true }
 }
 
-// configureTracking keeps the records on the driver's server, or else on that of WithState. It follows configureState.
-func (s *settings) configureTracking(cfg *config.Config, options host.Options) error {
+// trackingSettings come from WithTracking.
+type trackingSettings struct {
+	store   tracking.Store
+	options tracking.Options
+}
+
+func useTrackingStore(cfg *config.Config, store tracking.Store, options tracking.Options) error {
+	if store == nil {
+		return core.Setupf("WithTracking: the store is nil")
+	}
+	if p := options.OnOutage; p != "" && p != tracking.OutageRun && p != tracking.OutageWait {
+		return core.Setupf("WithTracking: OnOutage must be run or wait, not %q", p)
+	}
+	if err := options.CheckIndex(); err != nil {
+		return core.Setupf("WithTracking: Index: %s", err)
+	}
+	cfg.Tracking = &config.Tracking{Options: options, Store: store}
+	return nil
+}
+
+// configureTracking keeps the records in the store of WithTracking, or on the driver's server, or else on that of WithState. It follows configureState.
+func (o *opener) configureTracking(cfg *config.Config, options host.Options) error {
+	if o.tracking != nil {
+		if err := useTrackingStore(cfg, o.tracking.store, o.tracking.options); err != nil {
+			return err
+		}
+	}
 	driver, hasDriver := options.Drivers[driverTransport], cfg.Path == ""
 	if _, underTest := driver.(testdriver.TxRecorder); underTest { // Package consumertest has no server.
 		return nil
@@ -34,17 +56,17 @@ func (s *settings) configureTracking(cfg *config.Config, options host.Options) e
 	if !host.HostsStores(driver) {
 		server = stateTransport
 	}
-	if hasDriver && !s.noStores && cfg.Tracking == nil && host.HostsStores(options.Drivers[server]) {
+	if hasDriver && !o.noStores && cfg.Tracking == nil && host.HostsStores(options.Drivers[server]) {
 		cfg.Tracking = &config.Tracking{Transport: server, Prefix: config.DefaultTrackingPrefix}
 	}
 	switch {
-	case s.noStores && !hasDriver:
+	case o.noStores && !hasDriver:
 		return core.Setupf("consumer.WithoutStores cannot be combined with a config file: leave state and tracking out of %s", cfg.Path)
-	case !s.needsStores || (cfg.State != nil && cfg.Tracking != nil):
+	case !o.needsStores || (cfg.State != nil && cfg.Tracking != nil):
 		return nil
 	case !hasDriver:
 		return core.Setupf("consumer.Recommended needs both stores: put state and tracking into %s, as consumer init does", cfg.Path)
-	case s.noStores:
+	case o.noStores:
 		return core.Setupf("consumer.Recommended needs both stores, which consumer.WithoutStores turns off: remove one of the options")
 	}
 	return core.Setupf(`consumer.Recommended keeps state and job records in Redis or PostgreSQL, and %T is neither: `+

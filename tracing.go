@@ -15,12 +15,13 @@ import (
 //
 //go:noinline
 func WithTracing(provider trace.TracerProvider) Option {
-	return newOption(func(s *settings) {
-		s.features = slices.Insert(s.features, 0, func(service *host.Service) (host.Attachment, error) {
-			if provider == nil {
-				return host.Attachment{}, core.Setupf("WithTracing: the provider is nil")
-			}
-			return tracing.Attach(service, provider), nil
-		})
-	})
+	feature := func(service *host.Service) (host.Attachment, error) {
+		if provider == nil {
+			return host.Attachment{}, core.Setupf("WithTracing: the provider is nil")
+		}
+		return tracing.Attach(service, provider), nil
+	}
+	return func(s *settings) {
+		extend(s, func(o *opener) { o.features = slices.Insert(o.features, 0, feature) })
+	}
 }

@@ -21,15 +21,16 @@ import (
 type Worker struct {
 	handlersRef //nolint:unused // handlers.Of reads it through a promoted method
 	// Both are nil in a worker that the command line runs.
-	settings any // a *settings; see "Weight" in DESIGN.md
-	client   *Client
+	run    func(context.Context) error
+	client *Client
 }
 
 type handlersRef = handlers.Ref //nolint:unused // keeps the embedded field unexported
 
-func newWorker(s *settings, client *Client) *Worker {
-	w := &Worker{settings: s, client: client}
-	handlers.Attach(w, s.registry)
+func newWorker(o *opener, client *Client) *Worker {
+	w := &Worker{client: client}
+	w.run = func(ctx context.Context) error { return o.run(ctx, w) }
+	handlers.Attach(w, o.registry)
 	return w
 }
 
@@ -37,8 +38,8 @@ func newWorker(s *settings, client *Client) *Worker {
 // job records on the driver's server; with another broker, pass [WithState]. An invalid option is reported by [Worker.Run].
 // The driver stays yours: close it after Run has returned.
 func NewWorker(driver core.Driver, queue string, options ...Option) *Worker {
-	s := newSettings(append([]Option{Consume(queue)}, options...))
-	return newWorker(s, borrow(s.openDriver(driver, host.RoleHost)))
+	o := newOpener(append([]Option{Consume(queue)}, options...))
+	return newWorker(o, borrow(o.openDriver(driver, host.RoleHost)))
 }
 
 // LoadWorker returns a worker for the enabled processes of a config file, or for those
@@ -48,12 +49,12 @@ func NewWorker(driver core.Driver, queue string, options ...Option) *Worker {
 // It is needed only if a program reads a config file, but must keep its own main and flags. Otherwise use
 // [NewWorker] or cli.Main.
 func LoadWorker(path string, transports []transport.Transport, options ...Option) (*Worker, error) {
-	s := newSettings(options)
-	service, err := s.openFile(path, transports, host.RoleHost)
+	o := newOpener(options)
+	service, err := o.openFile(path, transports, host.RoleHost)
 	if err != nil {
 		return nil, err
 	}
-	return newWorker(s, borrow(service, nil)), nil
+	return newWorker(o, borrow(service, nil)), nil
 }
 
 // Use wraps every handler in middleware. The first is outermost. It panics after Run.
@@ -80,10 +81,13 @@ func (w *Worker) Client() *Client {
 //
 // Handlers see the values of ctx, but not its deadline or cancellation.
 func (w *Worker) Run(ctx context.Context) error {
-	s, canRun := w.settings.(*settings)
-	if !canRun {
+	if w.run == nil {
 		return errors.New("only a worker from NewWorker or LoadWorker can be run; cli.Main runs its own")
 	}
+	return w.run(ctx)
+}
+
+func (o *opener) run(ctx context.Context, w *Worker) error {
 	service, err := host.ServiceOf(w.client)
 	if err != nil {
 		return err
@@ -97,7 +101,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		return err
 	}
 	service.Hooks().RegistryOf = set.Hooks.RegistryOf
-	picked, err := host.Pick(service.Config(), s.consume, service.Logger())
+	picked, err := host.Pick(service.Config(), o.consume, service.Logger())
 	if err != nil {
 		return err
 	}
@@ -105,17 +109,10 @@ func (w *Worker) Run(ctx context.Context) error {
 		return core.Setupf("no process is enabled in %s", service.Config().Path)
 	}
 	set.Warn(service, picked, consumeHint)
-	s.warnOfMistypedQueues()
-	host, err := s.newHost(service, picked, host.RunOptions{Hooks: s.hooks, Values: ctx, Listeners: set.Listeners})
+	o.warnOfMistypedQueues()
+	host, err := o.newHost(service, picked, host.RunOptions{Hooks: o.hooks, Values: ctx, Listeners: set.Listeners})
 	if err != nil {
 		return withGoFields(service.Config(), err)
-	}
-	if s.exportMetrics != nil {
-		stop, err := s.exportMetrics(service)
-		if err != nil {
-			return err
-		}
-		defer stop()
 	}
 	return withGoFields(service.Config(), host.Run(ctx))
 }
@@ -140,16 +137,16 @@ func (w *Worker) Ready() error {
 
 // warnOfMistypedQueues looks for settings that miss the consumed queue for which they are meant. Those of any other
 // queue apply to publishing.
-func (s *settings) warnOfMistypedQueues() {
-	withoutSettings := slices.DeleteFunc(slices.Clone(s.consume), func(name string) bool {
-		_, hasSettings := s.queues[name]
+func (o *opener) warnOfMistypedQueues() {
+	withoutSettings := slices.DeleteFunc(slices.Clone(o.consume), func(name string) bool {
+		_, hasSettings := o.queues[name]
 		return hasSettings
 	})
-	for name := range s.queues {
+	for name := range o.queues {
 		near, isNear := nearest.Of(name, withoutSettings)
-		if isNear && !slices.Contains(s.consume, name) {
+		if isNear && !slices.Contains(o.consume, name) {
 			detail := fmt.Sprintf("WithQueue names %q, which this worker does not consume; did you mean %q?", name, near)
-			s.logger.Warn("config.warning", "fault", detail)
+			o.logger.Warn("config.warning", "fault", detail)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/metrics"
 )
 
 func closeNothing(context.Context, Order) error { return nil }
@@ -23,9 +24,9 @@ func closeNothing(context.Context, Order) error { return nil }
 func TestWorkersUseTheCallersLoggerAndRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logs bytes.Buffer
-		metrics := prometheus.NewPedanticRegistry()
-		metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-		options := []consumer.Option{consumer.WithLogger(slog.New(slog.NewTextHandler(&logs, nil))), consumer.WithMetrics(metrics)}
+		registry := prometheus.NewPedanticRegistry()
+		registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+		options := []consumer.Option{consumer.WithLogger(slog.New(slog.NewTextHandler(&logs, nil))), metrics.WithMetrics(registry)}
 		driver := drivertest.NewMemory(drivertest.Shape{}).Open()
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
@@ -45,13 +46,13 @@ func TestWorkersUseTheCallersLoggerAndRegistry(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if runs := finishedRuns(t, metrics); runs != 2*4 {
+		if runs := finishedRuns(t, registry); runs != 2*4 {
 			t.Errorf("%v runs, want 4 of each job", runs)
 		}
 		stop()
 		running.Wait()
-		if strings.Count(logs.String(), "job.dead") != 2 || finishedRuns(t, metrics) != 0 {
-			t.Errorf("stopped workers export %v runs; logs:\n%s", finishedRuns(t, metrics), &logs)
+		if strings.Count(logs.String(), "job.dead") != 2 || finishedRuns(t, registry) != 0 {
+			t.Errorf("stopped workers export %v runs; logs:\n%s", finishedRuns(t, registry), &logs)
 		}
 	})
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
+	"github.com/goconsumer/consumer/metrics"
 	"github.com/goconsumer/consumer/transport/all"
 )
 
@@ -144,7 +145,7 @@ func testSharedRegistry(t *testing.T, server *testsql.Server) {
 	t.Cleanup(workers.Wait)
 	for _, queue := range []string{"a", "b"} {
 		worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), queue,
-			consumer.WithOutbox(db.DB), consumer.WithMetrics(registry), consumer.WithLogger(slog.New(slog.DiscardHandler)))
+			consumer.WithOutbox(db.DB), metrics.WithMetrics(registry), consumer.WithLogger(slog.New(slog.DiscardHandler)))
 		consumer.Handle(worker, "t", func(context.Context, struct{}) error { return nil })
 		workers.Go(func() { worker.Run(t.Context()) })
 	}

@@ -8,10 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/metrics"
 )
 
 func main() {
-	worker, err := consumer.LoadWorker("", nil, consumer.WithMetrics(prometheus.DefaultRegisterer))
+	worker, err := consumer.LoadWorker("", nil, metrics.WithMetrics(prometheus.DefaultRegisterer))
 	if err != nil {
 		log.Fatal(err)
 	}
