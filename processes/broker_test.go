@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -209,8 +210,8 @@ func TestLongBrokerOutageEndsTheHostAtGiveUpAfter(t *testing.T) {
 				}
 				begin := time.Now()
 				err := <-done
-				if code := processes.ExitCode(err); code != processes.ExitUnreachable {
-					t.Errorf("exit code %d (%v), want %d", code, err, processes.ExitUnreachable)
+				if code := procerr.ExitCode(err); code != procerr.ExitUnreachable {
+					t.Errorf("exit code %d (%v), want %d", code, err, procerr.ExitUnreachable)
 				}
 				if d := time.Since(begin); d < 9*time.Second || d > 12*time.Second {
 					t.Errorf("gave up after %v", d)
@@ -319,7 +320,7 @@ func TestUnsupportedFeatureFailsTheProcess(t *testing.T) {
 		b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
 		m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q", Ordering: core.OrderingKey})
 		err := m.Run(t.Context())
-		if processes.ExitCode(err) != processes.ExitConfig || !strings.Contains(err.Error(), "order") || strings.Count(err.Error(), "process p") != 1 {
+		if procerr.ExitCode(err) != procerr.ExitConfig || !strings.Contains(err.Error(), "order") || strings.Count(err.Error(), "process p") != 1 {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -330,7 +331,7 @@ func TestInvalidRetryPolicyFailsPermanently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
 		m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q", Retry: core.RetryPolicy{Multiplier: -1}})
-		if err := m.Run(t.Context()); processes.ExitCode(err) != processes.ExitConfig {
+		if err := m.Run(t.Context()); procerr.ExitCode(err) != procerr.ExitConfig {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -362,7 +363,7 @@ func TestTooManyStuckHandlersStopTheirProcessAndAskForARestart(t *testing.T) {
 		if s := m.Status()[1]; !s.Ready || s.NeedsRestart {
 			t.Errorf("the other is %+v", s)
 		}
-		if err := stop(); processes.ExitCode(err) != processes.ExitFailed || !errors.Is(err, jobrun.ErrTooManyStuck) {
+		if err := stop(); procerr.ExitCode(err) != procerr.ExitFailed || !errors.Is(err, jobrun.ErrTooManyStuck) {
 			t.Errorf("stop: %v", err)
 		}
 		close(let)
@@ -450,7 +451,7 @@ func TestInspectorWithoutAConfigUsesTheBroker(t *testing.T) {
 		t.Errorf("dead letters that are only logged: %v", err)
 	}
 	err = inspector.Pause(ctx, "none")
-	if _, ok := errors.AsType[*processes.UnknownProcessError](err); !ok {
+	if _, ok := errors.AsType[*procerr.UnknownProcessError](err); !ok {
 		t.Errorf("unknown process: %v", err)
 	}
 }
@@ -465,7 +466,7 @@ func TestInspectUsesTheBrokerOfTheProcess(t *testing.T) {
 		t.Errorf("got %+v, %v", stats, err)
 	}
 	_, err = m.Inspect(t.Context(), "none")
-	if _, unknown := errors.AsType[*processes.UnknownProcessError](err); !unknown {
+	if _, unknown := errors.AsType[*procerr.UnknownProcessError](err); !unknown {
 		t.Errorf("unknown process: %v", err)
 	}
 	m.Abort()

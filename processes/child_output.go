@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+
+	"github.com/goconsumer/consumer/internal/base/mask"
 )
 
 // maxLine bounds one line of a child's output in the log; longer ones are split.
@@ -60,7 +62,7 @@ func (o *outputLog) line(stream, text string) {
 		level = slog.LevelWarn
 	}
 	if text != "" {
-		o.logger.Log(context.Background(), level, "child.output", "stream", stream, "line", MaskURL(text))
+		o.logger.Log(context.Background(), level, "child.output", "stream", stream, "line", mask.URL(text))
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
 // childMark makes the test binary a child OS process.
@@ -214,7 +215,7 @@ func TestChildRelaysTheErrorOfAFailure(t *testing.T) {
 func TestIdleChildCrashesAreACrashLoop(t *testing.T) {
 	t.Parallel()
 	err := newParent(t, "idle exit").Run(t.Context())
-	if loop, ok := errors.AsType[*CrashLoopError](err); !ok || loop.Crashes != 3 || !strings.Contains(err.Error(), "exit status 3") {
+	if loop, ok := errors.AsType[*procerr.CrashLoopError](err); !ok || loop.Crashes != 3 || !strings.Contains(err.Error(), "exit status 3") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -252,7 +253,7 @@ func TestChildCrashDuringAJobIsNotACrashLoop(t *testing.T) {
 func TestChildSetupErrorIsPermanent(t *testing.T) {
 	t.Parallel()
 	err := newParent(t, "refuse").Run(t.Context())
-	if ExitCode(err) != ExitConfig || !strings.Contains(err.Error(), "this child is not set up") {
+	if procerr.ExitCode(err) != procerr.ExitConfig || !strings.Contains(err.Error(), "this child is not set up") {
 		t.Errorf("got %v", err)
 	}
 }

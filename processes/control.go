@@ -1,12 +1,10 @@
 package processes
 
 import (
-	"errors"
 	"slices"
-)
 
-// ErrStopping is returned when the host is shutting down or has not started.
-var ErrStopping = errors.New("the host is stopping or has not started")
+	"github.com/goconsumer/consumer/internal/shared/procerr"
+)
 
 // Start starts a stopped or failed process. It does nothing to a running one.
 func (m *Manager) Start(name string) error { return m.control(name, m.startSlot) }
@@ -32,7 +30,7 @@ func (m *Manager) control(name string, change func(*slot) error) error {
 	i := slices.IndexFunc(m.slots, func(s *slot) bool { return s.process.spec.Name == name })
 	if i < 0 {
 		m.mu.Unlock()
-		return &UnknownProcessError{name}
+		return &procerr.UnknownProcessError{name}
 	}
 	s := m.slots[i]
 	if err := m.begin(); err != nil {
@@ -49,7 +47,7 @@ func (m *Manager) control(name string, change func(*slot) error) error {
 // begin registers a control operation, which must end with done. The caller holds mu.
 func (m *Manager) begin() error {
 	if m.running == nil || m.running.Err() != nil || m.closed {
-		return ErrStopping
+		return procerr.ErrStopping
 	}
 	m.live++
 	return nil
@@ -88,9 +86,9 @@ func (m *Manager) replace(s *slot, next *process) error {
 	old := s.process
 	switch {
 	case m.running.Err() != nil || m.closed:
-		return ErrStopping
+		return procerr.ErrStopping
 	case s.removed:
-		return &UnknownProcessError{old.spec.Name}
+		return &procerr.UnknownProcessError{old.spec.Name}
 	}
 	m.unsettled = append(m.unsettled, old.unsettledErrors()...)
 	next.inherit(old)

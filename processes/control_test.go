@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
 // setup returns h's Setup with different specs.
@@ -65,7 +66,7 @@ func TestInvalidReloadChangesNothing(t *testing.T) {
 		synctest.Wait()
 		bad := h.setup(Spec{Name: "a", Concurrency: 9}, Spec{Name: "b"})
 		bad.Specs[1].Transport = "none"
-		if _, err := h.Reload(bad); ExitCode(err) != ExitConfig {
+		if _, err := h.Reload(bad); procerr.ExitCode(err) != procerr.ExitConfig {
 			t.Errorf("a faulty setup gave %v", err)
 		}
 		if n := len(h.started("a")); n != 1 || h.state("a").State != StateRunning {
@@ -129,13 +130,13 @@ func TestStoppedProcessStaysStoppedUntilStart(t *testing.T) {
 		if s := h.state("p"); s.State != StateRunning || len(h.started("p")) != 3 || s.Finished != 30 {
 			t.Errorf("restarted: %+v", s)
 		}
-		if _, unknown := errors.AsType[*UnknownProcessError](h.Restart("q")); !unknown {
+		if _, unknown := errors.AsType[*procerr.UnknownProcessError](h.Restart("q")); !unknown {
 			t.Error("q is not known and was restarted")
 		}
 		if err := stop(); err != nil {
 			t.Errorf("stop: %v", err)
 		}
-		if err := h.Start("p"); !errors.Is(err, ErrStopping) {
+		if err := h.Start("p"); !errors.Is(err, procerr.ErrStopping) {
 			t.Errorf("a start after the end gave %v", err)
 		}
 	})
@@ -271,15 +272,15 @@ func TestPersistentInitErrorFailsTheProcess(t *testing.T) {
 		err  error
 		code int
 	}{
-		"an error":      {errors.New("no database"), ExitFailed},
-		"a setup error": {&core.SetupError{Sentence: "set DATABASE_URL"}, ExitConfig},
+		"an error":      {errors.New("no database"), procerr.ExitFailed},
+		"a setup error": {&core.SetupError{Sentence: "set DATABASE_URL"}, procerr.ExitConfig},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				hooks := Hooks{Init: func(context.Context, string) error { return c.err }}
 				h := newHost(t, Options{Hooks: hooks}, map[string]script{"p": works}, Spec{Name: "p"})
-				if err := h.Run(t.Context()); ExitCode(err) != c.code {
+				if err := h.Run(t.Context()); procerr.ExitCode(err) != c.code {
 					t.Errorf("got %v", err)
 				}
 				if len(h.started("p")) != 0 {
@@ -315,7 +316,7 @@ func TestGiveUpAfterCountsFromTheReloadThatAddedTheProcess(t *testing.T) {
 				}
 				added := time.Now()
 				err := <-done
-				if d := time.Since(added); ExitCode(err) != ExitUnreachable || d < time.Minute || d > time.Minute+time.Second {
+				if d := time.Since(added); procerr.ExitCode(err) != procerr.ExitUnreachable || d < time.Minute || d > time.Minute+time.Second {
 					t.Errorf("Run returned %v after %v, want it to give up after a minute", err, d)
 				}
 			})

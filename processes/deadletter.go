@@ -2,7 +2,6 @@ package processes
 
 import (
 	"context"
-	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/deadops"
@@ -60,23 +59,4 @@ func (p *process) countDead(ctx context.Context, own *int64) (*int64, error) {
 		return nil, err
 	}
 	return &n, nil
-}
-
-// StrangersTo returns the comma-separated names of the processes that share a Redis
-// dead-letter list with s but consume a queue of the same name on another transport. A replay
-// of s must skip their dead letters.
-func StrangersTo(s Spec, all []Spec) string {
-	deadTransport := func(s Spec) string {
-		if s.DeadLetter.Driver == DeadRedisList && s.DeadLetter.Transport != "" {
-			return s.DeadLetter.Transport
-		}
-		return s.Transport
-	}
-	var names []string
-	for _, other := range all {
-		if other.Transport != s.Transport && other.Queue == s.Queue && deadTransport(other) == deadTransport(s) && other.DeadLetter.Prefix == s.DeadLetter.Prefix {
-			names = append(names, other.Name)
-		}
-	}
-	return strings.Join(names, ",")
 }

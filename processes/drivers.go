@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 )
 
 // closeTimeout bounds how long a publisher or driver may take to close.
@@ -72,7 +73,7 @@ func (d *drivers) closeUnused(used map[Endpoint]bool, logger *slog.Logger) {
 		}
 		delete(d.cache, e)
 		if err := driver.Close(ctx); err != nil {
-			logger.Warn("driver.close_failed", "transport", e.Name, "error", MaskURL(err.Error()))
+			logger.Warn("driver.close_failed", "transport", e.Name, "error", mask.URL(err.Error()))
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
 )
@@ -70,7 +71,7 @@ func (r *replica) closePublisher(publisher *core.Publisher) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := publisher.Close(ctx); err != nil {
-		r.logger.Warn("publisher.close_failed", "error", MaskURL(err.Error()))
+		r.logger.Warn("publisher.close_failed", "error", mask.URL(err.Error()))
 	}
 }
 

@@ -2,104 +2,11 @@ package processes
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
-
-// Exit codes of a program that hosts processes.
-const (
-	ExitOK          = 0
-	ExitFailed      = 1
-	ExitUnreachable = 69 // a broker cannot be reached
-	ExitConfig      = 78 // the configuration or a broker's topology is wrong
-)
-
-// StopError is the error that Manager.Run returns.
-type StopError struct {
-	Code      int // exit code
-	Processes []*ProcessError
-}
-
-// Error joins the errors of all processes.
-func (e *StopError) Error() string {
-	messages := make([]string, len(e.Processes))
-	for i, p := range e.Processes {
-		messages[i] = p.Error()
-	}
-	return strings.Join(messages, "; ")
-}
-
-func (e *StopError) Unwrap() []error {
-	errs := make([]error, len(e.Processes))
-	for i, p := range e.Processes {
-		errs[i] = p
-	}
-	return errs
-}
-
-// ProcessError reports why a process failed, or that its shutdown left jobs unsettled. Its
-// text has passwords masked.
-type ProcessError struct {
-	Process string
-	Err     error
-}
-
-// Error prefixes the process name unless the wrapped error already starts with it.
-func (e *ProcessError) Error() string {
-	name, text := "process "+e.Process, MaskURL(e.Err.Error())
-	if strings.HasPrefix(text, name+": ") || strings.HasPrefix(text, name+" ") {
-		return text
-	}
-	return name + ": " + text
-}
-
-func (e *ProcessError) Unwrap() error { return e.Err }
-
-// CrashLoopError reports that consecutive crashes exceeded Restart.Limit.
-type CrashLoopError struct {
-	Crashes int
-	Err     error // the error of the last crash
-}
-
-func (e *CrashLoopError) Error() string {
-	return fmt.Sprintf("stopped after %d crashes in a row: %v", e.Crashes, e.Err)
-}
-
-func (e *CrashLoopError) Unwrap() error { return e.Err }
-
-// GiveUpError reports that a process was not ready for Options.GiveUpAfter.
-type GiveUpError struct {
-	After  time.Duration
-	Reason string
-}
-
-func (e *GiveUpError) Error() string {
-	return fmt.Sprintf("gave up after %v: %s", e.After, errtext.OneLine(e.Reason))
-}
-
-// ExitCode maps an error from New or Manager.Run to an exit code.
-func ExitCode(err error) int {
-	if err == nil {
-		return ExitOK
-	}
-	if stop, ok := errors.AsType[*StopError](err); ok {
-		return stop.Code
-	}
-	if core.IsSetup(err) {
-		return ExitConfig
-	}
-	return ExitFailed
-}
-
-// UnknownProcessError reports that the host has no process with that name.
-type UnknownProcessError struct{ Name string }
-
-func (e *UnknownProcessError) Error() string { return "this host has no process named " + e.Name }
 
 // exitError combines the processes' errors into Run's result. requested is false if Run ended
 // because no process was left running.
@@ -107,14 +14,14 @@ func (m *Manager) exitError(requested bool) error {
 	ended := slices.Clone(m.unsettled)
 	gaveUp, onlySetup := false, len(ended) == 0
 	for _, p := range m.current() {
-		_, give := errors.AsType[*GiveUpError](p.err)
+		_, give := errors.AsType[*procerr.GiveUpError](p.err)
 		setup := core.IsSetup(p.err)
 		gaveUp = gaveUp || give
 		onlySetup = onlySetup && setup
 		// A setup error does not fail a requested shutdown: it is already logged, and its
 		// process held no jobs.
 		if p.err != nil && !(requested && setup) {
-			ended = append(ended, &ProcessError{p.spec.Name, p.err})
+			ended = append(ended, &procerr.ProcessError{p.spec.Name, p.err})
 		}
 		ended = append(ended, p.unsettledErrors()...)
 	}
@@ -122,9 +29,9 @@ func (m *Manager) exitError(requested bool) error {
 	case len(ended) == 0:
 		return nil
 	case gaveUp:
-		return &StopError{ExitUnreachable, ended}
+		return &procerr.StopError{procerr.ExitUnreachable, ended}
 	case !requested && onlySetup:
-		return &StopError{ExitConfig, ended}
+		return &procerr.StopError{procerr.ExitConfig, ended}
 	}
-	return &StopError{ExitFailed, ended}
+	return &procerr.StopError{procerr.ExitFailed, ended}
 }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"runtime/debug"
 
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
 // Hooks are optional lifecycle callbacks. They run in the OS process that runs the handlers;
@@ -31,7 +33,7 @@ func (p *process) hook(name string, fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = &panicError{v}
-			p.logger.Error("hook.panicked", "hook", name, "error", MaskURL(fmt.Sprint(v)), "stack", string(debug.Stack()))
+			p.logger.Error("hook.panicked", "hook", name, "error", mask.URL(fmt.Sprint(v)), "stack", string(debug.Stack()))
 		}
 	}()
 	return fn()
@@ -70,11 +72,11 @@ func (p *process) hookInit(ctx context.Context) bool {
 			p.fail(err)
 			return false
 		case p.spec.Restart.Limit > 0 && crashes > p.spec.Restart.Limit:
-			p.fail(&CrashLoopError{Crashes: crashes, Err: err})
+			p.fail(&procerr.CrashLoopError{Crashes: crashes, Err: err})
 			return false
 		}
 		delay := p.spec.Restart.delay(crashes)
-		p.logger.Error("process.init_failed", "error", MaskURL(err.Error()), "tries", crashes, "delay_ms", delay.Milliseconds())
+		p.logger.Error("process.init_failed", "error", mask.URL(err.Error()), "tries", crashes, "delay_ms", delay.Milliseconds())
 		p.hookException(err)
 		wait.Sleep(ctx, delay)
 	}

@@ -81,11 +81,11 @@ func (i *Inspector) DeadLetters(ctx context.Context, process string) (deadletter
 }
 
 // operationsOn checks that the process exists and returns the operations to use.
-func (i *Inspector) operationsOn(process string) (QueueOperations, error) {
+func (i *Inspector) operationsOn(process string) (queueOperations, error) {
 	if _, err := i.m.find(process); err != nil {
 		return nil, err
 	}
-	if operations, ok := i.m.opts.Resources.(QueueOperations); ok {
+	if operations, ok := i.m.opts.Resources.(queueOperations); ok {
 		return operations, nil
 	}
 	return driverOperations{i.m}, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/procfs"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
 // DriverFunc creates the driver for an endpoint. It must not wait for the broker. A
@@ -26,7 +27,7 @@ type Options struct {
 	Registry    *core.Registry        // nil = an empty one
 	Listeners   []core.Listener
 	Hooks       Hooks
-	GiveUpAfter time.Duration // Run fails with a *GiveUpError if a process is not ready for this long; 0 = never
+	GiveUpAfter time.Duration // Run fails with a *procerr.GiveUpError if a process is not ready for this long; 0 = never
 	Logger      *slog.Logger  // default slog.Default()
 
 	// DeadSink creates a dead-letter sink on the Redis endpoint e, whose driver is d, for a process on another
@@ -70,13 +71,13 @@ type Manager struct {
 
 	reloading sync.Mutex // serializes Reload; lock order: reloading, slot.controlMu, mu
 	mu        sync.Mutex
-	setup     Setup           // Reload replaces it
-	slots     []*slot         // sorted like the specs
-	running   context.Context // nil before Run
-	closed    bool            // Run is returning; no process may start
-	live      int             // running processes plus control operations in progress
-	changed   chan struct{}   // signals a decrease of live; capacity 1
-	unsettled []*ProcessError // unsettled jobs of replaced or removed processes
+	setup     Setup                   // Reload replaces it
+	slots     []*slot                 // sorted like the specs
+	running   context.Context         // nil before Run
+	closed    bool                    // Run is returning; no process may start
+	live      int                     // running processes plus control operations in progress
+	changed   chan struct{}           // signals a decrease of live; capacity 1
+	unsettled []*procerr.ProcessError // unsettled jobs of replaced or removed processes
 }
 
 // slot holds the current instance of a named process across restarts and reloads.
@@ -137,7 +138,7 @@ func (m *Manager) newProcesses(setup Setup) ([]*process, error) {
 // Run starts all processes and blocks until they have stopped. Cancelling ctx starts a
 // graceful shutdown: fetching stops, and running jobs have shutdown_timeout to finish. Run
 // also returns after Abort, and when no process is running unless one was stopped by Stop. Its
-// error is nil or a *StopError. It installs no signal handlers.
+// error is nil or a *procerr.StopError. It installs no signal handlers.
 func (m *Manager) Run(ctx context.Context) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
@@ -171,7 +172,7 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // Started returns a channel that is closed once Run has launched the processes. Until then, Reload,
-// Start, Stop and Restart return ErrStopping.
+// Start, Stop and Restart return procerr.ErrStopping.
 func (m *Manager) Started() <-chan struct{} { return m.started }
 
 // flush gives Options.Flush what is left of the longest ShutdownTimeout.
@@ -284,7 +285,7 @@ func (m *Manager) watchReadiness(running context.Context) {
 			}
 			lastReady[s.Name] = since
 			if time.Since(since) >= limit {
-				p.giveUp(&GiveUpError{After: limit, Reason: s.Reason})
+				p.giveUp(&procerr.GiveUpError{After: limit, Reason: s.Reason})
 				m.stop()
 				return
 			}
@@ -298,5 +299,5 @@ func (m *Manager) find(name string) (*process, error) {
 			return p, nil
 		}
 	}
-	return nil, &UnknownProcessError{name}
+	return nil, &procerr.UnknownProcessError{name}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
 func TestMain(m *testing.M) {
@@ -118,15 +119,15 @@ func TestRunErrorMapsToExitCode(t *testing.T) {
 		code      int
 		states    [2]State
 	}{
-		"all stopped as asked":                {works, works, true, ExitOK, [2]State{StateStopped, StateStopped}},
-		"a job stayed unsettled":              {unsettled, works, true, ExitFailed, [2]State{StateStopped, StateStopped}},
-		"a crash loop beside a good process":  {crashes, works, true, ExitFailed, [2]State{StateFailed, StateStopped}},
-		"a setup error beside a good process": {ends(setup), works, true, ExitOK, [2]State{StateFailed, StateStopped}},
-		"setup errors everywhere":             {ends(setup), ends(setup), false, ExitConfig, [2]State{StateFailed, StateFailed}},
-		"a setup error and a crash loop":      {ends(setup), crashes, false, ExitFailed, [2]State{StateFailed, StateFailed}},
-		"too many stuck handlers":             {ends(jobrun.ErrTooManyStuck), ends(jobrun.ErrTooManyStuck), false, ExitFailed, [2]State{StateFailed, StateFailed}},
-		"a broker that is down":               {ends(errDown), works, true, ExitOK, [2]State{StateStopped, StateStopped}},
-		"panics":                              {func(context.Context, *fakeEngine) error { panic("boom") }, works, true, ExitFailed, [2]State{StateFailed, StateStopped}},
+		"all stopped as asked":                {works, works, true, procerr.ExitOK, [2]State{StateStopped, StateStopped}},
+		"a job stayed unsettled":              {unsettled, works, true, procerr.ExitFailed, [2]State{StateStopped, StateStopped}},
+		"a crash loop beside a good process":  {crashes, works, true, procerr.ExitFailed, [2]State{StateFailed, StateStopped}},
+		"a setup error beside a good process": {ends(setup), works, true, procerr.ExitOK, [2]State{StateFailed, StateStopped}},
+		"setup errors everywhere":             {ends(setup), ends(setup), false, procerr.ExitConfig, [2]State{StateFailed, StateFailed}},
+		"a setup error and a crash loop":      {ends(setup), crashes, false, procerr.ExitFailed, [2]State{StateFailed, StateFailed}},
+		"too many stuck handlers":             {ends(jobrun.ErrTooManyStuck), ends(jobrun.ErrTooManyStuck), false, procerr.ExitFailed, [2]State{StateFailed, StateFailed}},
+		"a broker that is down":               {ends(errDown), works, true, procerr.ExitOK, [2]State{StateStopped, StateStopped}},
+		"panics":                              {func(context.Context, *fakeEngine) error { panic("boom") }, works, true, procerr.ExitFailed, [2]State{StateFailed, StateStopped}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -139,7 +140,7 @@ func TestRunErrorMapsToExitCode(t *testing.T) {
 					t.Errorf("ended by itself: %v", ended)
 				}
 				err := stop()
-				if got := ExitCode(err); got != c.code {
+				if got := procerr.ExitCode(err); got != c.code {
 					t.Errorf("exit code %d (%v), want %d", got, err, c.code)
 				}
 				if got := [2]State{h.state("a").State, h.state("b").State}; got != c.states {
@@ -221,7 +222,7 @@ func TestPauseReachesRunningAndLaterEngines(t *testing.T) {
 		h := newHost(t, Options{}, map[string]script{"p": life}, Spec{Name: "p"})
 		stop := h.start(t)
 		synctest.Wait()
-		if _, unknown := errors.AsType[*UnknownProcessError](h.Pause(t.Context(), "q")); !unknown {
+		if _, unknown := errors.AsType[*procerr.UnknownProcessError](h.Pause(t.Context(), "q")); !unknown {
 			t.Error("Pause must not know q")
 		}
 		if err := h.Pause(t.Context(), "p"); err != nil {
@@ -260,7 +261,7 @@ func TestGivingUpAbortsOnlyUnreadyProcesses(t *testing.T) {
 		h := newHost(t, Options{GiveUpAfter: 10 * time.Second}, map[string]script{"lost": lost, "good": works}, Spec{Name: "lost"}, Spec{Name: "good"})
 		begin := time.Now()
 		err := h.Run(t.Context())
-		if ExitCode(err) != ExitUnreachable || err.Error() != "process lost: gave up after 10s: fetching from q does not work: EOF" {
+		if procerr.ExitCode(err) != procerr.ExitUnreachable || err.Error() != "process lost: gave up after 10s: fetching from q does not work: EOF" {
 			t.Errorf("got %v", err)
 		}
 		if d := time.Since(begin); d < 69*time.Second || d > 71*time.Second {
@@ -360,7 +361,7 @@ func TestAStopIsNeverIgnored(t *testing.T) {
 			h.Abort()
 			h.Abort()
 			err := <-done
-			if time.Since(begin) > 0 || ExitCode(err) != ExitFailed {
+			if time.Since(begin) > 0 || procerr.ExitCode(err) != procerr.ExitFailed {
 				t.Errorf("abort took %v and gave %v", time.Since(begin), err)
 			}
 			if u, ok := errors.AsType[*jobrun.UnsettledError](err); !ok || u.IDs[0] != "job_1" {
@@ -406,8 +407,8 @@ func TestNewReportsAllErrors(t *testing.T) {
 		Endpoints: []Endpoint{{Name: "t", URL: "fake://h"}, {Name: "odd", URL: "odd://:hush-hush@h"}},
 		Drivers:   map[string]DriverFunc{"fake": func(Endpoint) (core.Driver, error) { return &fakeDriver{}, nil }},
 	})
-	if ExitCode(err) != ExitConfig {
-		t.Errorf("exit code %d, want %d", ExitCode(err), ExitConfig)
+	if procerr.ExitCode(err) != procerr.ExitConfig {
+		t.Errorf("exit code %d, want %d", procerr.ExitCode(err), procerr.ExitConfig)
 	}
 	for _, want := range []string{"duplicate process name a", `no transport named "none"`, "no driver for odd://", `no transport named "nowhere"`, "isolation: goroutine", "need isolation: os"} {
 		if !strings.Contains(err.Error(), want) {
@@ -427,7 +428,7 @@ func TestAnErrorNamesItsProcessOnce(t *testing.T) {
 		"process p stopped with 2 jobs":   "process p stopped with 2 jobs",
 		"process pump: it is another one": "process p: process pump: it is another one",
 	} {
-		if got := (&ProcessError{"p", errors.New(text)}).Error(); got != want {
+		if got := (&procerr.ProcessError{"p", errors.New(text)}).Error(); got != want {
 			t.Errorf("%s became %s", text, got)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
 // process is one run of a Spec, with its replicas and state. A restart creates a new process.
@@ -52,10 +54,10 @@ func newProcess(m *Manager, setup Setup, spec Spec) (*process, error) {
 	}
 	view, err := setup.RegistryOf(spec.Name).View(spec.Types)
 	if err != nil {
-		return nil, &ProcessError{spec.Name, &core.SetupError{Sentence: err.Error(), Err: err}}
+		return nil, &procerr.ProcessError{spec.Name, &core.SetupError{Sentence: err.Error(), Err: err}}
 	}
 	if err := errors.Join(p.findEndpoints(setup.Endpoints), p.checkIsolation()); err != nil {
-		return nil, &ProcessError{spec.Name, err}
+		return nil, &procerr.ProcessError{spec.Name, err}
 	}
 	p.view = view
 	p.stopped, p.stop = context.WithCancel(context.Background())
@@ -195,10 +197,10 @@ func (p *process) fail(err error) {
 	p.state = StateFailed
 	p.err = err
 	p.stop()
-	p.logger.Error("process.failed", "error", MaskURL(err.Error()))
+	p.logger.Error("process.failed", "error", mask.URL(err.Error()))
 }
 
-func (p *process) giveUp(err *GiveUpError) {
+func (p *process) giveUp(err *procerr.GiveUpError) {
 	p.fail(err)
 	p.abort()
 }
@@ -235,12 +237,12 @@ func (p *process) recordUnsettled(err error) {
 	p.unsettled = append(p.unsettled, err)
 }
 
-func (p *process) unsettledErrors() []*ProcessError {
+func (p *process) unsettledErrors() []*procerr.ProcessError {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var errs []*ProcessError
+	var errs []*procerr.ProcessError
 	for _, err := range p.unsettled {
-		errs = append(errs, &ProcessError{p.spec.Name, err})
+		errs = append(errs, &procerr.ProcessError{p.spec.Name, err})
 	}
 	return errs
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
@@ -54,7 +55,7 @@ func (r *replica) runOnce(ctx context.Context) (up time.Duration, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = &panicError{v}
-			r.logger.Error("process.panicked", "error", MaskURL(err.Error()), "stack", string(debug.Stack()))
+			r.logger.Error("process.panicked", "error", mask.URL(err.Error()), "stack", string(debug.Stack()))
 		}
 	}()
 	defer r.subscription.releaseUnused()

@@ -19,9 +19,9 @@ type Resources interface {
 	Release()
 }
 
-// QueueOperations may be implemented by Resources that know more about jobs than the broker does.
+// queueOperations may be implemented by Resources that know more about jobs than the broker does.
 // An Inspector then delegates its methods of the same names to them.
-type QueueOperations interface {
+type queueOperations interface {
 	Stats(ctx context.Context, process string) (core.QueueStats, error)
 	// SetPaused serves Inspector.Pause and Inspector.Resume.
 	SetPaused(ctx context.Context, process string, paused bool) error

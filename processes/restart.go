@@ -8,9 +8,11 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
 // minStable is the minimum uptime that resets a replica's failure counts.
@@ -50,7 +52,7 @@ func (r *replica) supervise(ctx context.Context) {
 		}
 		failures.add(up >= max(spec.Restart.Max, minStable), up > 0, err)
 		if failures.crashes > spec.Restart.Limit && spec.Restart.Limit > 0 {
-			err = &CrashLoopError{Crashes: failures.crashes, Err: err}
+			err = &procerr.CrashLoopError{Crashes: failures.crashes, Err: err}
 			r.process.hookException(err)
 			r.process.fail(err)
 			return
@@ -89,7 +91,7 @@ func (s *failureCounts) add(stable, up bool, err error) {
 // backOff logs a failure and sleeps until the next attempt.
 func (r *replica) backOff(ctx context.Context, err error, failures failureCounts) {
 	delay := r.process.spec.Restart.delay(max(failures.unreachable, failures.exits))
-	text := MaskURL(err.Error())
+	text := mask.URL(err.Error())
 	if failures.unreachable > 0 {
 		r.unreachable.FailedWith(text, r.logger).Warn("process.unreachable", "error", text, "tries", failures.unreachable, "delay_ms", delay.Milliseconds())
 	} else {
@@ -133,9 +135,9 @@ func (r *replica) recycled(err *recycledError) {
 func (r *replica) stopped(err error) {
 	if u, ok := errors.AsType[*jobrun.UnsettledError](err); ok {
 		r.process.recordUnsettled(u)
-		r.logger.Error("process.unsettled", "jobs", len(u.IDs), "error", MaskURL(err.Error()))
+		r.logger.Error("process.unsettled", "jobs", len(u.IDs), "error", mask.URL(err.Error()))
 	} else if v, ok := errors.AsType[*childCrashError](err); ok {
 		r.process.recordUnsettled(v)
-		r.logger.Error("process.unsettled", "error", MaskURL(err.Error()))
+		r.logger.Error("process.unsettled", "error", mask.URL(err.Error()))
 	}
 }

@@ -112,7 +112,7 @@ type Restart struct {
 }
 
 // Endpoint is a named broker address. It is comparable. It contains secrets: never print it,
-// and print its URLs only through MaskURL.
+// and print its URLs only through mask.URL.
 type Endpoint struct {
 	Name string
 	URL  string

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -92,6 +93,6 @@ func (p *process) status() ProcessStatus {
 	default:
 		s.Reason = "it is " + string(state)
 	}
-	s.Reason = MaskURL(s.Reason)
+	s.Reason = mask.URL(s.Reason)
 	return s
 }

@@ -22,12 +22,6 @@ type Erasure struct {
 	Prepare func([]StoredJob) error
 }
 
-// Trimmer is implemented by drivers whose workers delete finished messages some time later.
-type Trimmer interface {
-	// CheckTrimming finds the messages that should be gone by now, and says why they stay.
-	CheckTrimming(ctx context.Context, b core.Binding) ([]Finding, error)
-}
-
 // Retainer is implemented by drivers whose broker keeps a message after its job has ended.
 type Retainer interface {
 	// DescribeRetention tells an operator, in a sentence, until when the messages that b has now will stay.

@@ -43,12 +43,12 @@ const (
 func Run(t *testing.T, reg *core.Registry, job *core.Job, cfg Config) *Trace {
 	t.Helper()
 	var trace *Trace
-	synctest.Test(t, func(t *testing.T) { trace = Play(t, reg, job, cfg) })
+	synctest.Test(t, func(t *testing.T) { trace = playJob(t, reg, job, cfg) })
 	return trace
 }
 
-// Play is Run for use in an existing synctest bubble. Outside a bubble it uses real time.
-func Play(t testing.TB, reg *core.Registry, job *core.Job, cfg Config) *Trace {
+// playJob is Run inside the synctest bubble.
+func playJob(t testing.TB, reg *core.Registry, job *core.Job, cfg Config) *Trace {
 	t.Helper()
 	p := newPlay(t, reg, cfg)
 	p.publish(job)

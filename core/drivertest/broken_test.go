@@ -21,7 +21,7 @@ func TestTheKitFailsBrokenDrivers(t *testing.T) {
 			if b.shape.Name == "" {
 				b.shape = Republishing()
 			}
-			at := slices.IndexFunc(Cases(), func(c Case) bool { return c.Name == b.caught })
+			at := slices.IndexFunc(allCases(), func(c testCase) bool { return c.Name == b.caught })
 			if at < 0 {
 				t.Fatalf("there is no case %q", b.caught)
 			}
@@ -29,7 +29,7 @@ func TestTheKitFailsBrokenDrivers(t *testing.T) {
 				h := newMemoryHarness(b.shape)
 				h.wrap = func(d *MemoryDriver) core.Driver { return &brokenDriver{d, b} }
 				r := newRecorder(t)
-				r.play(func() { Cases()[at].Run(r, h) })
+				r.play(func() { allCases()[at].Run(r, h) })
 				failures := r.finish()
 				if len(failures) == 0 {
 					t.Errorf("%q passes", b.caught)

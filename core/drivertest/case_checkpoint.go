@@ -13,8 +13,8 @@ import (
 
 // checkpointCases cover one rule: however a job comes back, its next run starts from its checkpoint. Either
 // the body has that, or Delivery.Found or Delivery.Returned makes the engine ask the store.
-func checkpointCases() []Case {
-	return []Case{
+func checkpointCases() []testCase {
+	return []testCase{
 		checkpointCase("a retry", nil, func(*kit, *worker) {}),
 		checkpointCase("a shutdown", nil, func(_ *kit, w *worker) { w.stop() }),
 		checkpointCase("a forced shutdown", nil, func(_ *kit, w *worker) { w.abort() }),
@@ -30,10 +30,10 @@ func checkpointCases() []Case {
 }
 
 // checkpointCase leaves out the drivers that do not know of redeliveries. needs may be nil.
-func checkpointCase(cause string, needs func(Powers) bool, interrupt func(*kit, *worker)) Case {
-	return Case{
+func checkpointCase(cause string, needs func(powers) bool, interrupt func(*kit, *worker)) testCase {
+	return testCase{
 		Name:  "a checkpoint survives " + cause,
-		needs: func(p Powers) bool { return countsCrashes(p) && (needs == nil || needs(p)) },
+		needs: func(p powers) bool { return countsCrashes(p) && (needs == nil || needs(p)) },
 		run:   func(k *kit) { checkpointSurvives(k, interrupt) },
 	}
 }

@@ -10,16 +10,16 @@ import (
 )
 
 // crashCases cover redelivery, crash counts and poison jobs after worker crashes and outages.
-func crashCases() []Case {
-	return []Case{
+func crashCases() []testCase {
+	return []testCase{
 		{Name: "what a vanished worker held is delivered again", run: crashRedelivers},
 		{Name: "a vanished worker raises the count of what it held and of nothing else", Exercises: []string{"CrashCount"},
 			needs: countsCrashes, run: crashIncrementsFound},
 		{Name: "a retried job starts with a clean count", Exercises: []string{"CrashCount"}, needs: countsCrashes, run: retryClearsCount},
 		{Name: "a job that kills its worker is stopped and takes no innocent along", Exercises: []string{"CrashCount", "Isolator"},
-			needs: func(p Powers) bool { return countsCrashes(p) && p.Isolator }, run: poisonJobIsIsolated},
+			needs: func(p powers) bool { return countsCrashes(p) && p.Isolator }, run: poisonJobIsIsolated},
 		{Name: "a suspect is found charged when it vanishes alone", Exercises: []string{"Isolator"},
-			needs: func(p Powers) bool { return p.Isolator }, run: isolateSurvivesCrash},
+			needs: func(p powers) bool { return p.Isolator }, run: isolateSurvivesCrash},
 		{Name: "crashes at random moments lose nothing", run: repeatedCrashes},
 		{Name: "a long job of a live worker is not taken away", run: longJobStays},
 		{Name: "cut connections lose nothing and condemn no job",
@@ -29,7 +29,7 @@ func crashCases() []Case {
 	}
 }
 
-func countsCrashes(p Powers) bool { return p.CrashCount != core.SupportNone }
+func countsCrashes(p powers) bool { return p.CrashCount != core.SupportNone }
 
 func crashRedelivers(k *kit) {
 	d := k.open()

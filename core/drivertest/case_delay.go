@@ -7,8 +7,8 @@ import (
 )
 
 // delayCases cover the accuracy and durability of delayed jobs.
-func delayCases() []Case {
-	return []Case{
+func delayCases() []testCase {
+	return []testCase{
 		{Name: "a delayed retry is never early and late by no more than stated", Exercises: []string{"Delay"},
 			needs: canDelay, run: retryDelays},
 		{Name: "a delayed publish is never early and late by no more than stated", Exercises: []string{"Delay"},
@@ -18,7 +18,7 @@ func delayCases() []Case {
 	}
 }
 
-func canDelay(p Powers) bool { return p.Delay != core.SupportNone }
+func canDelay(p powers) bool { return p.Delay != core.SupportNone }
 
 // mixedDelays, in milliseconds, puts short delays behind long ones to expose head-of-line
 // blocking.

@@ -13,19 +13,19 @@ import (
 )
 
 // fairCases cover the turns of a keyed queue.
-func fairCases() []Case {
+func fairCases() []testCase {
 	return forKeyedQueues(
-		Case{Name: "a job behind the flood of another key starts within one round", run: jobBehindAFlood},
-		Case{Name: "a key that is alone uses all slots and yields to another", run: loneKey},
-		Case{Name: "keys take turns within each priority", run: turnsWithinPriorities},
-		Case{Name: "jobs without a key share one turn", run: keylessTurn},
-		Case{Name: "a key that a limit holds back is passed over and not rewritten", run: heldKey},
-		Case{Name: "more held keys than fit into memory rest at the broker", run: manyHeldKeys},
-		Case{Name: "a bulk handler waits for a full batch", run: fairBatch},
-		Case{Name: "a backlog runs after keys are turned on", run: keysTurnedOn},
-		Case{Name: "a backlog runs after keys are turned off", run: keysTurnedOff},
-		Case{Name: "workers with and without keys share a queue", run: mixedWorkers},
-		Case{Name: "statistics name the largest and the oldest key", run: largestAndOldest},
+		testCase{Name: "a job behind the flood of another key starts within one round", run: jobBehindAFlood},
+		testCase{Name: "a key that is alone uses all slots and yields to another", run: loneKey},
+		testCase{Name: "keys take turns within each priority", run: turnsWithinPriorities},
+		testCase{Name: "jobs without a key share one turn", run: keylessTurn},
+		testCase{Name: "a key that a limit holds back is passed over and not rewritten", run: heldKey},
+		testCase{Name: "more held keys than fit into memory rest at the broker", run: manyHeldKeys},
+		testCase{Name: "a bulk handler waits for a full batch", run: fairBatch},
+		testCase{Name: "a backlog runs after keys are turned on", run: keysTurnedOn},
+		testCase{Name: "a backlog runs after keys are turned off", run: keysTurnedOff},
+		testCase{Name: "workers with and without keys share a queue", run: mixedWorkers},
+		testCase{Name: "statistics name the largest and the oldest key", run: largestAndOldest},
 	)
 }
 

@@ -10,24 +10,24 @@ import (
 )
 
 // flowCases cover concurrency, backpressure, pausing, ordering and priorities.
-func flowCases() []Case {
-	return []Case{
+func flowCases() []testCase {
+	return []testCase{
 		{Name: "no more jobs run than there are slots and all slots are used", run: slotsBound},
 		{Name: "a busy worker holds no more than its slots and prefetch", needs: withoutLanes, run: backpressure},
 		{Name: "a paused worker takes nothing and goes on when resumed", run: pauseResume},
 		{Name: "two workers share a queue and run each job once", run: twoWorkers},
 		{Name: "jobs of one key run one after the other and in order", Exercises: []string{"OrderKey"},
-			needs: func(p Powers) bool { return p.OrderKey != core.SupportNone }, run: orderKey},
+			needs: func(p powers) bool { return p.OrderKey != core.SupportNone }, run: orderKey},
 		{Name: "jobs of one partition run one after the other and in order", Exercises: []string{"OrderPartition"},
-			needs: func(p Powers) bool { return p.OrderPartition != core.SupportNone }, run: orderPartition},
+			needs: func(p powers) bool { return p.OrderPartition != core.SupportNone }, run: orderPartition},
 		{Name: "jobs of one queue run one after the other and in order", Exercises: []string{"OrderQueue"},
-			needs: func(p Powers) bool { return p.OrderQueue != core.SupportNone }, run: orderQueue},
+			needs: func(p powers) bool { return p.OrderQueue != core.SupportNone }, run: orderQueue},
 		{Name: "higher priorities run first, within a priority the older", Exercises: []string{"Priority"},
-			needs: func(p Powers) bool { return p.Priority > core.SupportWeaker }, run: priorities},
+			needs: func(p powers) bool { return p.Priority > core.SupportWeaker }, run: priorities},
 		{Name: "priorities that are not strict starve nothing", Exercises: []string{"Priority"},
-			needs: func(p Powers) bool { return p.Priority == core.SupportWeaker }, run: weakPriorities},
+			needs: func(p powers) bool { return p.Priority == core.SupportWeaker }, run: weakPriorities},
 		{Name: "a retried job keeps its priority", Exercises: []string{"Priority"},
-			needs: func(p Powers) bool { return p.Priority > core.SupportWeaker }, run: retryKeepsPriority},
+			needs: func(p powers) bool { return p.Priority > core.SupportWeaker }, run: retryKeepsPriority},
 	}
 }
 

@@ -13,31 +13,31 @@ import (
 )
 
 // keyCases cover the order per key.
-func keyCases() []Case {
-	strict := Case{Name: "later jobs of a key wait for a retry under a strict order", Exercises: []string{"StrictRetries"},
-		needs: func(p Powers) bool { return p.StrictRetries }, run: strictRetry}
+func keyCases() []testCase {
+	strict := testCase{Name: "later jobs of a key wait for a retry under a strict order", Exercises: []string{"StrictRetries"},
+		needs: func(p powers) bool { return p.StrictRetries }, run: strictRetry}
 	keyed := forKeyedQueues(
-		Case{Name: "three workers keep a strict order through retries while jobs arrive on two paths", run: strictOrderUnderLoad},
-		Case{Name: "a key from the payload orders the jobs that a publisher or a worker files", run: payloadKey},
-		Case{Name: "a claim takes one job of an ordering key", run: oneJobOfAKey},
-		Case{Name: "a failed job blocks only its key under a strict order", run: blockedKey},
-		Case{Name: "a dead job unblocks its key", run: deadJobUnblocks},
-		Case{Name: "later jobs overtake a retry under a relaxed order", run: relaxedRetry},
-		Case{Name: "a cancelled retry unblocks its key", run: cancelledRetry},
-		Case{Name: "the job of a crashed worker is the next of its key", run: crashKeepsOrder},
-		Case{Name: "a requeued job is the next of its key", run: releaseKeepsOrder},
-		Case{Name: "a delayed job does not block its key", run: delayedJobOfAKey},
-		Case{Name: "jobs without an ordering key run side by side", run: keylessJobs},
-		Case{Name: "long and binary keys stay apart", run: unusualKeys},
-		Case{Name: "an ordered job that a limit holds back keeps its position at the broker", run: orderedJobsWaitAtTheBroker},
+		testCase{Name: "three workers keep a strict order through retries while jobs arrive on two paths", run: strictOrderUnderLoad},
+		testCase{Name: "a key from the payload orders the jobs that a publisher or a worker files", run: payloadKey},
+		testCase{Name: "a claim takes one job of an ordering key", run: oneJobOfAKey},
+		testCase{Name: "a failed job blocks only its key under a strict order", run: blockedKey},
+		testCase{Name: "a dead job unblocks its key", run: deadJobUnblocks},
+		testCase{Name: "later jobs overtake a retry under a relaxed order", run: relaxedRetry},
+		testCase{Name: "a cancelled retry unblocks its key", run: cancelledRetry},
+		testCase{Name: "the job of a crashed worker is the next of its key", run: crashKeepsOrder},
+		testCase{Name: "a requeued job is the next of its key", run: releaseKeepsOrder},
+		testCase{Name: "a delayed job does not block its key", run: delayedJobOfAKey},
+		testCase{Name: "jobs without an ordering key run side by side", run: keylessJobs},
+		testCase{Name: "long and binary keys stay apart", run: unusualKeys},
+		testCase{Name: "an ordered job that a limit holds back keeps its position at the broker", run: orderedJobsWaitAtTheBroker},
 	)
 	return append(keyed, strict)
 }
 
-func forKeyedQueues(cases ...Case) []Case {
+func forKeyedQueues(cases ...testCase) []testCase {
 	for i := range cases {
 		cases[i].Exercises = []string{"Keyed"}
-		cases[i].needs = func(p Powers) bool { return p.Keyed }
+		cases[i].needs = func(p powers) bool { return p.Keyed }
 	}
 	return cases
 }

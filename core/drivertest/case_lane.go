@@ -12,8 +12,8 @@ import (
 )
 
 // laneCases cover partition ownership, offset commits, rebalancing and leases.
-func laneCases() []Case {
-	return []Case{
+func laneCases() []testCase {
+	return []testCase{
 		{Name: "every delivery names its lane", Exercises: []string{"Lanes"}, needs: hasLanes, run: lanesNamed},
 		{Name: "a finished job above a gap is not repeated and the gap is not skipped", Exercises: []string{"Lanes"},
 			needs: hasLanes, run: gapIsKept},
@@ -21,15 +21,15 @@ func laneCases() []Case {
 		{Name: "lanes that are not drained in time are lost to their old owner", Exercises: []string{"Lanes"},
 			needs: hasLanes, run: undrainedLanesAreRevoked},
 		{Name: "a paused lane holds up no other", Exercises: []string{"LanePauser"},
-			needs: func(p Powers) bool { return p.LanePauser }, run: lanePaused},
+			needs: func(p powers) bool { return p.LanePauser }, run: lanePaused},
 		{Name: "a lease is renewed as long as a handler runs", Exercises: []string{"Extender"},
-			needs: func(p Powers) bool { return p.Extender }, run: leaseRenewed},
+			needs: func(p powers) bool { return p.Extender }, run: leaseRenewed},
 		{Name: "a lease that is not renewed ends and says so", Exercises: []string{"Extender"},
-			needs: func(p Powers) bool { return p.Extender }, run: leaseEnds},
+			needs: func(p powers) bool { return p.Extender }, run: leaseEnds},
 	}
 }
 
-func hasLanes(p Powers) bool { return p.Lanes }
+func hasLanes(p powers) bool { return p.Lanes }
 
 // spread returns jobs with distinct keys, so that every lane gets some.
 func (k *kit) spread(n int) []*core.Job {

@@ -13,16 +13,16 @@ import (
 )
 
 // outcomeCases check the broker state that each handler result produces.
-func outcomeCases() []Case {
-	var cases []Case
+func outcomeCases() []testCase {
+	var cases []testCase
 	for _, o := range outcomes() {
-		cases = append(cases, Case{Name: "outcome: " + o.name, Exercises: o.exercises, run: o.run})
+		cases = append(cases, testCase{Name: "outcome: " + o.name, Exercises: o.exercises, run: o.run})
 	}
 	return append(cases,
-		Case{Name: "attempts are exactly 1, 2, 3", Exercises: []string{"InPlace"}, run: attemptsExact},
-		Case{Name: "payload bytes and unknown fields pass through every retry", run: bytesUnchanged},
-		Case{Name: "a poison message is delivered once and does not loop", run: noHotLoop},
-		Case{Name: "a job that always fails runs no more often than it may", run: alwaysFails},
+		testCase{Name: "attempts are exactly 1, 2, 3", Exercises: []string{"InPlace"}, run: attemptsExact},
+		testCase{Name: "payload bytes and unknown fields pass through every retry", run: bytesUnchanged},
+		testCase{Name: "a poison message is delivered once and does not loop", run: noHotLoop},
+		testCase{Name: "a job that always fails runs no more often than it may", run: alwaysFails},
 	)
 }
 

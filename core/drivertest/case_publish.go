@@ -8,8 +8,8 @@ import (
 )
 
 // publishCases cover the integrity, order and error reporting of publishes.
-func publishCases() []Case {
-	return []Case{
+func publishCases() []testCase {
+	return []testCase{
 		{Name: "a published batch arrives whole and byte for byte", run: batchArrives},
 		{Name: "a published batch keeps its order", needs: withoutLanes, run: batchKeepsOrder},
 		{Name: "a failed publish says which messages are not stored",

@@ -12,22 +12,22 @@ import (
 const quietPeriod = 50 * time.Millisecond
 
 // receiveCases cover Source.Receive, prefetch limits and queue statistics.
-func receiveCases() []Case {
-	return []Case{
+func receiveCases() []testCase {
+	return []testCase{
 		{Name: "a source says that it is ready once it is open", run: readyOnceOpen},
 		{Name: "Receive returns at most what it is asked for", run: receiveAtMost},
 		{Name: "a short Receive leaves no job behind", Exercises: []string{"FullReceives"},
-			needs: func(p Powers) bool { return p.FullReceives }, run: shortReceiveIsFull},
+			needs: func(p powers) bool { return p.FullReceives }, run: shortReceiveIsFull},
 		{Name: "Receive ends with its context and without an error", run: receiveEndsWithContext},
 		{Name: "what an ended Receive had taken is not lost", run: interruptedReceiveLosesNothing},
 		{Name: "byte-identical messages are all delivered, each settled by itself", run: identicalMessages},
 		{Name: "a source holds no more than it gave out and its stated prefetch", needs: withoutLanes, run: prefetchIsBounded},
 		{Name: "Inspect counts what is ready, in flight, delayed and dead", Exercises: []string{"Inspector"},
-			needs: func(p Powers) bool { return p.Inspector }, run: inspectCounts},
+			needs: func(p powers) bool { return p.Inspector }, run: inspectCounts},
 	}
 }
 
-func withoutLanes(p Powers) bool { return !p.Lanes }
+func withoutLanes(p powers) bool { return !p.Lanes }
 
 // statusRecorder is a Notices that records the latest status.
 type statusRecorder struct {

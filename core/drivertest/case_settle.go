@@ -9,13 +9,13 @@ import (
 )
 
 // settleCases cover Source.Settle: verdicts, durability, stale deliveries and failures.
-func settleCases() []Case {
-	return []Case{
+func settleCases() []testCase {
+	return []testCase{
 		{Name: "a batch of every verdict is settled item by item", run: mixedBatch},
 		{Name: "what was reported as settled outlives a crash", run: settledIsDurable},
 		{Name: "a released message comes back first", needs: withoutLanes, run: releasedComesFirst},
 		{Name: "batches that are open at once are all answered", Exercises: []string{"SettleBatches"},
-			needs: func(p Powers) bool { return p.SettleBatches > 1 }, run: openBatches},
+			needs: func(p powers) bool { return p.SettleBatches > 1 }, run: openBatches},
 		{Name: "one bad item does not spoil its batch", Exercises: []string{"DeadLetterCap"}, needs: capsDeadLetters, run: badItem},
 		{Name: "a dead letter beyond the cap is dropped only where the policy says so", Exercises: []string{"DeadLetterCap"},
 			needs: capsDeadLetters, run: deadOverflow},
@@ -23,13 +23,13 @@ func settleCases() []Case {
 		{Name: "a stale settlement changes nothing and says so",
 			needs: harnessIs[Expirer], run: staleSettlement},
 		{Name: "a settlement whose reply was lost is not applied twice", Exercises: []string{"AtomicSettle"},
-			needs: func(p Powers) bool { _, ok := p.Harness.(ReplyLoser); return ok && p.AtomicSettle > core.SupportWeaker }, run: lostReply},
+			needs: func(p powers) bool { _, ok := p.Harness.(ReplyLoser); return ok && p.AtomicSettle > core.SupportWeaker }, run: lostReply},
 		{Name: "a settlement that fails leaves the message with the broker and can be repeated",
 			needs: harnessIs[Outage], run: settleDuringOutage},
 	}
 }
 
-func capsDeadLetters(p Powers) bool { return p.DeadLetterCap != core.SupportNone }
+func capsDeadLetters(p powers) bool { return p.DeadLetterCap != core.SupportNone }
 
 func mixedBatch(k *kit) {
 	d := k.open()

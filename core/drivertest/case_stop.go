@@ -12,11 +12,11 @@ import (
 )
 
 // stopCases cover Source.Stop, Source.Close and engine shutdown.
-func stopCases() []Case {
-	return []Case{
+func stopCases() []testCase {
+	return []testCase{
 		{Name: "after Stop nothing more is delivered and what is held can be settled", run: stopEndsFetching},
 		{Name: "Close gives back what is unsettled, uncharged", run: closeRequeues},
-		{Name: "what Close gives back comes first and in order", needs: func(p Powers) bool { return withoutLanes(p) && !p.Limits.Unordered }, run: closeKeepsOrder},
+		{Name: "what Close gives back comes first and in order", needs: func(p powers) bool { return withoutLanes(p) && !p.Limits.Unordered }, run: closeKeepsOrder},
 		{Name: "a graceful stop waits for handlers", run: stopWaits},
 		{Name: "a stop that cannot wait any longer releases without an attempt", run: stopReleases},
 		{Name: "a worker that stopped can be started again", run: startAgain},

@@ -103,7 +103,7 @@ func TestTheBrokerInMemoryKeepsTheContractInEveryShape(t *testing.T) {
 func TestEveryCapabilityHasACase(t *testing.T) {
 	t.Parallel()
 	exercised := map[string]bool{"Notes": true, "NoPrefetch": true} // see Powers.Claims
-	for _, c := range Cases() {
+	for _, c := range allCases() {
 		for _, name := range c.Exercises {
 			exercised[name] = true
 		}
@@ -124,7 +124,7 @@ func TestEveryCapabilityHasACase(t *testing.T) {
 func TestCaseNamesAreUnique(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
-	for _, c := range Cases() {
+	for _, c := range allCases() {
 		if seen[c.Name] {
 			t.Errorf("two cases are called %q", c.Name)
 		}
@@ -134,7 +134,7 @@ func TestCaseNamesAreUnique(t *testing.T) {
 
 func TestClaimsListsDeclaredFeatures(t *testing.T) {
 	t.Parallel()
-	claims := Powers{Capabilities: core.Capabilities{Delay: core.SupportWeaker, Lanes: true}, Isolator: true}.Claims()
+	claims := powers{Capabilities: core.Capabilities{Delay: core.SupportWeaker, Lanes: true}, Isolator: true}.Claims()
 	if want := []string{"Delay", "Isolator", "Lanes"}; !slices.Equal(claims, want) {
 		t.Errorf("claims are %v, want %v", claims, want)
 	}

@@ -14,28 +14,28 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// Case is one conformance test. Names are stable across releases, so callers can select or
+// testCase is one conformance test. Names are stable across releases, so callers can select or
 // skip cases by Name.
-type Case struct {
+type testCase struct {
 	Name string
 	// Exercises lists the core.Capabilities fields and optional interfaces that the case
 	// covers.
 	Exercises []string
 	// needs reports whether the case applies; nil = always.
-	needs func(p Powers) bool
+	needs func(p powers) bool
 	run   func(k *kit)
 }
 
-// Powers describes the features of a driver and its harness.
-type Powers struct {
+// powers describes the features of a driver and its harness.
+type powers struct {
 	core.Capabilities
 	Isolator, Extender, LanePauser, Inspector bool
 	Harness                                   Harness
 	Limits                                    Limits
 }
 
-// Cases returns all conformance cases, grouped by topic.
-func Cases() []Case {
+// allCases returns all conformance cases, grouped by topic.
+func allCases() []testCase {
 	return slices.Concat(
 		receiveCases(), settleCases(), outcomeCases(), delayCases(),
 		crashCases(), stopCases(), flowCases(), laneCases(), publishCases(), keyCases(), fairCases(), checkpointCases(),
@@ -45,10 +45,10 @@ func Cases() []Case {
 // Run runs the applicable cases as parallel subtests. It fails if the driver declares a
 // feature that none of them covers.
 func Run(t *testing.T, h Harness) {
-	var powers Powers
-	bubble(t, h, func(t *testing.T, h Harness) { powers = Probe(t, h) })
+	var powers powers
+	bubble(t, h, func(t *testing.T, h Harness) { powers = probe(t, h) })
 	exercised := map[string]bool{}
-	for _, c := range Cases() {
+	for _, c := range allCases() {
 		if !c.Applies(powers) {
 			t.Logf("does not apply: %s", c.Name)
 			continue
@@ -77,20 +77,20 @@ func bubble(t *testing.T, h Harness, test func(t *testing.T, h Harness)) {
 }
 
 // Applies reports whether a driver with the features p must pass the case.
-func (c Case) Applies(p Powers) bool { return c.needs == nil || c.needs(p) }
+func (c testCase) Applies(p powers) bool { return c.needs == nil || c.needs(p) }
 
 // Run runs the case. It reports failures only through t, which may be a recording fake.
-func (c Case) Run(t testing.TB, h Harness) { c.run(newKit(t, h)) }
+func (c testCase) Run(t testing.TB, h Harness) { c.run(newKit(t, h)) }
 
-// Probe opens a source to detect the driver's features.
-func Probe(t testing.TB, h Harness) Powers {
+// probe opens a source to detect the driver's features.
+func probe(t testing.TB, h Harness) powers {
 	d := h.Open(t)
 	b := bindingOf(t, h)
 	s, err := d.OpenSource(t.Context(), b, nopNotices{})
 	if err != nil {
 		t.Fatalf("open source: %v", err)
 	}
-	p := Powers{Capabilities: s.Capabilities(), Harness: h, Limits: h.Limits()}
+	p := powers{Capabilities: s.Capabilities(), Harness: h, Limits: h.Limits()}
 	_, p.Isolator = s.(core.Isolator)
 	_, p.Extender = s.(core.Extender)
 	_, p.LanePauser = s.(core.LanePauser)
@@ -107,7 +107,7 @@ func Probe(t testing.TB, h Harness) Powers {
 // Claims returns the names of the implemented optional interfaces and the non-zero
 // core.Capabilities fields. It omits Notes, which is documentation, and NoPrefetch, which
 // constrains only the engine.
-func (p Powers) Claims() []string {
+func (p powers) Claims() []string {
 	claims := map[string]bool{
 		"Isolator": p.Isolator, "Extender": p.Extender, "LanePauser": p.LanePauser, "Inspector": p.Inspector,
 	}
@@ -152,7 +152,7 @@ func (nopNotices) Revoking([]core.Lane, time.Time) <-chan struct{} {
 }
 
 // harnessIs reports whether the harness implements the optional interface T.
-func harnessIs[T any](p Powers) bool {
+func harnessIs[T any](p powers) bool {
 	_, ok := p.Harness.(T)
 	return ok
 }

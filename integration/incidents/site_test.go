@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/all"
 	"github.com/goconsumer/consumer/internal/feature/databases"
@@ -28,7 +29,6 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/transport"
 )
 
 const (
@@ -90,9 +90,9 @@ func (d driver) Full(context.Context, []core.Binding) (string, error) {
 	return "", nil
 }
 
-func (d driver) UnservedQueues(context.Context, []core.Binding) ([]transport.UnservedQueue, bool, error) {
+func (d driver) UnservedQueues(context.Context, []core.Binding) ([]brokerops.UnservedQueue, bool, error) {
 	if d.broker.hasLost.Load() {
-		return []transport.UnservedQueue{{Queue: "mial", Jobs: 20}}, false, nil
+		return []brokerops.UnservedQueue{{Queue: "mial", Jobs: 20}}, false, nil
 	}
 	return nil, false, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -31,7 +32,7 @@ type Outbox struct {
 const DefaultPollInterval = 100 * time.Millisecond
 
 func databasesKey() schema.Key {
-	url := &schema.Type{Kind: schema.KindString, Parse: func(text string) (any, error) {
+	url := &schema.Type{Kind: valuekind.String, Parse: func(text string) (any, error) {
 		text = strings.TrimSpace(text)
 		if sqldb.DialectOf(text) == "" {
 			return nil, errors.New("must start with postgres://, postgresql://, mysql:// or mariadb://")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -129,7 +130,7 @@ func (l *loader) reportUnusedEndpoints() {
 // endpointURL is the type of a broker URL. It ignores surrounding space, which
 // copied URLs and mounted secrets often have, and the case of the scheme.
 func endpointURL(opts Options) *schema.Type {
-	return &schema.Type{Kind: schema.KindString, Parse: func(text string) (any, error) {
+	return &schema.Type{Kind: valuekind.String, Parse: func(text string) (any, error) {
 		scheme, rest, ok := strings.Cut(strings.TrimSpace(text), "://")
 		if !ok {
 			return nil, errors.New("has no scheme: write for example redis://127.0.0.1:6379/0")

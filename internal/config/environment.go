@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -41,8 +43,8 @@ func (l *loader) readEnvironment(keys []schema.Key) *entry {
 
 // wholeUnits is a duration written as a plain number of units, as in JOB_BASE_DELAY_MS.
 func wholeUnits(unit time.Duration, low int64) *schema.Type {
-	high := int64(schema.MaxDuration / unit)
-	return &schema.Type{Kind: schema.KindInt, Parse: func(text string) (any, error) {
+	high := int64(units.MaxDuration / unit)
+	return &schema.Type{Kind: valuekind.Int, Parse: func(text string) (any, error) {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < low || n > high {
 			return nil, fmt.Errorf("must be a whole number from %d to %d", low, high)

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -65,7 +66,7 @@ func hasKey(keys []schema.Key, name string) bool {
 
 // enumOrName also accepts the names of formats that another program links.
 func enumOrName(enum *schema.Type) *schema.Type {
-	return &schema.Type{Kind: schema.KindString, Parse: func(text string) (any, error) {
+	return &schema.Type{Kind: valuekind.String, Parse: func(text string) (any, error) {
 		if word, err := enum.Parse(text); err == nil {
 			return word, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/internal/base/yamldoc"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -68,18 +69,18 @@ func typeSchema(t *schema.Type) jsonObject {
 	switch {
 	case t.Enum != nil:
 		literal = jsonObject{"enum": t.Enum}
-	case t.Kind == schema.KindInt || t.Kind == schema.KindFloat:
+	case t.Kind == valuekind.Int || t.Kind == valuekind.Float:
 		literal = jsonObject{"type": t.Kind, "minimum": t.Min}
 		if t.Max > t.Min && t.Max < math.MaxInt32 {
 			literal["maximum"] = t.Max
 		}
-	case t.Kind == schema.KindBool:
+	case t.Kind == valuekind.Bool:
 		literal = jsonObject{"enum": []any{true, false, "yes", "no", "on", "off"}}
-	case t.Kind == schema.KindDuration:
+	case t.Kind == valuekind.Duration:
 		literal = jsonObject{"type": "string", "pattern": `^([0-9.]+ *[a-zµ]+ *)+$`}
-	case t.Kind == schema.KindSize:
+	case t.Kind == valuekind.Size:
 		literal = jsonObject{"type": []string{"integer", "string"}, "pattern": `^[0-9._]+ *([KMGTkmgt][Ii]?)?[Bb]?$`}
-	case t.Kind == schema.KindJSON:
+	case t.Kind == valuekind.JSON:
 		return jsonObject{}
 	default: // the loader reads any scalar as text
 		return jsonObject{"type": []string{"string", "number", "boolean"}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/internal/base/yamldoc"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -68,7 +69,7 @@ func (r *reader) value(key schema.Key, pair yamldoc.Pair, path string) *entry {
 		return r.sections(key, n.Node, keyAt, path)
 	case key.Type == nil:
 		return r.section(key, n.Node, keyAt, path)
-	case key.Type.Kind == schema.KindJSON:
+	case key.Type.Kind == valuekind.JSON:
 		return r.json(key.Type, pair.Value, keyAt, path)
 	}
 	return r.scalar(key.Type, n, keyAt, path)
@@ -206,7 +207,7 @@ func (r *reader) scalar(t *schema.Type, value yamldoc.Value, keyAt position, pat
 		r.errorf(at, "%s %s", path, err)
 		return nil
 	}
-	if t.Kind == schema.KindScalar && value.IsString {
+	if t.Kind == valuekind.Scalar && value.IsString {
 		t = schema.String()
 	}
 	return r.convert(t, written, text, at, path)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -78,7 +79,7 @@ func (s section) text() string {
 
 // isFreeForm reports whether a key takes any value, so that a variable in it may be a secret.
 func isFreeForm(key schema.Key) bool {
-	return key.Type != nil && (key.Type.Kind == schema.KindJSON || key.Type.Kind == schema.KindScalar)
+	return key.Type != nil && (key.Type.Kind == valuekind.JSON || key.Type.Kind == valuekind.Scalar)
 }
 
 func (s section) source() string {

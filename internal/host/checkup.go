@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -27,7 +27,7 @@ type Checkup struct {
 // Add records a finding.
 func (c *Checkup) Add(check string, severity transport.Severity, message, consequence, fix string) {
 	c.Findings = append(c.Findings, Finding{Process: c.Process.Name, Transport: c.Process.Transport, Finding: transport.Finding{
-		Check: check, Severity: severity, Message: processes.MaskURL(message), Consequence: consequence, Fix: processes.MaskURL(fix),
+		Check: check, Severity: severity, Message: mask.URL(message), Consequence: consequence, Fix: mask.URL(fix),
 	}})
 }
 

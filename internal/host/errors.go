@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/processes"
 )
 
 // Classes of errors that callers map to exit codes and HTTP statuses.
@@ -63,4 +63,4 @@ func names(all []*config.Process) []string {
 }
 
 // Masked returns the text of err without passwords.
-func Masked(err error) string { return processes.MaskURL(err.Error()) }
+func Masked(err error) string { return mask.URL(err.Error()) }

@@ -118,7 +118,7 @@ func (h *Host) Version() string {
 }
 
 // Run runs the processes and the features' background work until ctx ends, then shuts
-// down gracefully. processes.ExitCode classifies its error.
+// down gracefully. procerr.ExitCode classifies its error.
 func (h *Host) Run(ctx context.Context) error {
 	s := h.service
 	unverified, err := verifyStores(ctx, s.attachments, verifyInterval)

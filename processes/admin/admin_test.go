@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/usertoken"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/admin"
@@ -325,8 +326,8 @@ func TestProcessesAreControlledByName(t *testing.T) {
 func TestControlErrorsMapToStatusCodes(t *testing.T) {
 	t.Parallel()
 	for code, err := range map[int]error{
-		404: &processes.UnknownProcessError{Name: "p"},
-		409: processes.ErrStopping,
+		404: &procerr.UnknownProcessError{Name: "p"},
+		409: procerr.ErrStopping,
 		422: &core.SetupError{Sentence: "there is no transport named x"},
 		502: errors.New("pause q: redis://:hush-hush@h cannot be reached"),
 	} {

@@ -10,10 +10,10 @@ import (
 	"path"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/web/dashboard"
 	"github.com/goconsumer/consumer/internal/web/rest"
-	"github.com/goconsumer/consumer/processes"
 )
 
 // Client is a *consumer.Client. The client of a consumer.Worker also gives access to that
@@ -103,7 +103,7 @@ func guard(logger *slog.Logger, next http.Handler) http.Handler {
 				if err, _ := v.(error); errors.Is(err, http.ErrAbortHandler) {
 					panic(v)
 				}
-				logger.Error("admin.panicked", "path", r.URL.Path, "panic", processes.MaskURL(fmt.Sprint(v)))
+				logger.Error("admin.panicked", "path", r.URL.Path, "panic", mask.URL(fmt.Sprint(v)))
 				rest.WriteProblem(w, http.StatusInternalServerError, "the host could not answer")
 			}
 		}()

@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 )
 
-var _ transport.CapacityChecker = (*Driver)(nil)
+var _ brokerops.CapacityChecker = (*Driver)(nil)
 
-// Full implements transport.CapacityChecker. AMQP announces an alarm only to a connection that
+// Full implements brokerops.CapacityChecker. AMQP announces an alarm only to a connection that
 // publishes, and then blocks it, so this needs the management API.
 func (d *Driver) Full(ctx context.Context, _ []core.Binding) (cause string, err error) {
 	if d.management == nil {

@@ -16,10 +16,10 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
-// DeadLetters reads, replays and purges a dead-letter queue. Each Visit opens its own connection.
+// deadLetters reads, replays and purges a dead-letter queue. Each Visit opens its own connection.
 // Only one Visit runs at a time across all processes, because a reader's unacknowledged messages
 // are invisible to others. It is safe for concurrent use.
-type DeadLetters struct {
+type deadLetters struct {
 	driver   *Driver
 	binding  core.Binding
 	topology topology.Topology
@@ -29,7 +29,7 @@ type DeadLetters struct {
 
 var (
 	_ deadletter.Opener = (*Driver)(nil)
-	_ deadletter.Store  = (*DeadLetters)(nil)
+	_ deadletter.Store  = (*deadLetters)(nil)
 )
 
 // OpenDeadLetters returns the dead-letter store of b's queue without connecting. A missing queue
@@ -39,11 +39,11 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 	if err != nil {
 		return nil, err
 	}
-	return &DeadLetters{driver: d, binding: b, topology: newTopology(b, o), confirmTimeout: o.ConfirmTimeout}, nil
+	return &deadLetters{driver: d, binding: b, topology: newTopology(b, o), confirmTimeout: o.ConfirmTimeout}, nil
 }
 
 // Count returns the number of dead letters, excluding those that a Visit holds.
-func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
+func (l *deadLetters) Count(ctx context.Context) (n int64, err error) {
 	err = l.driver.calls.Do(ctx, nameOf(l.binding, "dead letters"), func(c *broker.Conn) error {
 		q, err := l.state(c)
 		n = int64(q.Messages)
@@ -54,7 +54,7 @@ func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
 
 // Visit reads the messages that are ready when it starts. It waits up to 10 seconds for another
 // Visit to finish. If the broker holds some back, it reads the others and then fails.
-func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+func (l *deadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
 	if l.isCertainlyEmpty(ctx) {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 
 // isCertainlyEmpty saves a Visit its own connection. The count lacks the messages that another reader
 // holds, so it is read under the readers' lock.
-func (l *DeadLetters) isCertainlyEmpty(ctx context.Context) (empty bool) {
+func (l *deadLetters) isCertainlyEmpty(ctx context.Context) (empty bool) {
 	lock := l.lockName()
 	// The broker's lock belongs to a connection, so it does not exclude others on the shared one.
 	if _, busy := l.driver.readerLocks.LoadOrStore(lock, true); busy {
@@ -120,10 +120,10 @@ func (l *DeadLetters) isCertainlyEmpty(ctx context.Context) (empty bool) {
 	return empty && err == nil
 }
 
-func (l *DeadLetters) lockName() string { return l.topology.Dead + ".reader" }
+func (l *deadLetters) lockName() string { return l.topology.Dead + ".reader" }
 
 // pages passes n entries to visit.
-func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit deliveryLimit, visit func(deadletter.Page) error) error {
+func (l *deadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit deliveryLimit, visit func(deadletter.Page) error) error {
 	for left := n; left > 0; {
 		messages, err := r.Next(ctx, left)
 		if err != nil {
@@ -152,7 +152,7 @@ func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit 
 }
 
 // state returns the dead-letter queue's counts, or the zero value if it does not exist.
-func (l *DeadLetters) state(c *broker.Conn) (amqp091.Queue, error) {
+func (l *deadLetters) state(c *broker.Conn) (amqp091.Queue, error) {
 	q, err := broker.QueueState(c, l.topology.Dead)
 	if err != nil {
 		err = l.topology.Explain(topology.KindQueue, l.topology.Dead, err)
@@ -166,7 +166,7 @@ const lockTimeout = 10 * time.Second
 // lock makes c the only reader and returns the queue's counts. The lock is an exclusive queue,
 // which the broker deletes with its connection. An exclusive consumer would be simpler, but
 // quorum queues admit several.
-func (l *DeadLetters) lock(ctx context.Context, c *broker.Conn) (q amqp091.Queue, err error) {
+func (l *deadLetters) lock(ctx context.Context, c *broker.Conn) (q amqp091.Queue, err error) {
 	lock, dead := l.lockName(), l.topology.Dead
 	for until := time.Now().Add(lockTimeout); ; {
 		err = broker.OnChannel(c, broker.LockQueue(lock))

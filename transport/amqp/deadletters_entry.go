@@ -17,7 +17,7 @@ import (
 
 // entry converts a message of the dead-letter queue. Its body is the original message. A worker
 // records the failure in x-job-* headers, and the broker in x-death.
-func (l *DeadLetters) entry(held *browse.Message) *deadletter.Entry {
+func (l *deadLetters) entry(held *browse.Message) *deadletter.Entry {
 	m := &held.Delivery.Delivery
 	r := deathOf(m)
 	// If the broker dead-lettered it from a ready queue, any record in the headers is the producer's.
@@ -46,7 +46,7 @@ func (l *DeadLetters) entry(held *browse.Message) *deadletter.Entry {
 
 // restoreArrival makes a message that the broker dead-lettered from queue look as a worker would have
 // received it there.
-func (l *DeadLetters) restoreArrival(m *amqp091.Delivery, queue string) {
+func (l *deadLetters) restoreArrival(m *amqp091.Delivery, queue string) {
 	death := latestDeath(m)
 	keys, _ := death["routing-keys"].([]any)
 	if len(keys) == 0 {

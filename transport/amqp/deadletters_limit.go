@@ -32,7 +32,7 @@ func (limit deliveryLimit) check(queue string, m *browse.Message, log *slog.Logg
 
 // readable fails if reading the dead-letter queue could lose entries. queueType is empty
 // if it is unknown.
-func (l *DeadLetters) readable(ctx context.Context, c *broker.Conn) (limit deliveryLimit, queueType string, err error) {
+func (l *deadLetters) readable(ctx context.Context, c *broker.Conn) (limit deliveryLimit, queueType string, err error) {
 	reader := retention.Reader{Conn: c, Management: l.driver.management, Wait: retention.StatisticsLag}
 	report, err := reader.Read(ctx, l.topology.DeadQueue())
 	if err != nil {

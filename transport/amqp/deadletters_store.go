@@ -13,11 +13,11 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
-var _ core.DeadSink = (*DeadLetters)(nil)
+var _ core.DeadSink = (*deadLetters)(nil)
 
 // Store implements core.DeadSink: it appends records to the dead-letter queue and waits for
 // the confirms. It bypasses amqp.dead_exchange, which may route to other queues too.
-func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
+func (l *deadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
 	errs := make([]error, len(records))
 	if err := l.publish(ctx, records, errs); err != nil {
 		return slices.Repeat([]error{err}, len(records))
@@ -29,7 +29,7 @@ func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []e
 }
 
 // publish writes each record's result to errs. An error means that nothing was sent.
-func (l *DeadLetters) publish(ctx context.Context, records []*core.DeadRecord, errs []error) error {
+func (l *deadLetters) publish(ctx context.Context, records []*core.DeadRecord, errs []error) error {
 	lease, err := l.driver.publishing.Lease(ctx, func(error) {})
 	if err != nil {
 		return err

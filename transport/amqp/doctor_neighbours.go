@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
 // checkNames reports whether the other checks may look at the process's own objects.
@@ -19,7 +20,7 @@ func (d *doctor) checkNames() bool {
 	}
 	// A queue with bindings is the process's own, although its messages are other programs'.
 	if t.Foreign && len(t.Bindings) == 0 && strings.HasPrefix(t.Jobs(), t.Queue+".") {
-		d.findings = append(d.findings, transport.UnderProducerFinding(t.Jobs(), "queue "+t.Queue))
+		d.findings = append(d.findings, ownprefix.UnderProducerFinding(t.Jobs(), "queue "+t.Queue))
 	}
 	return true
 }
@@ -47,7 +48,7 @@ func (d *doctor) checkStranded(context.Context) error {
 		}
 	}
 	if jobs > 0 {
-		d.findings = append(d.findings, transport.StrandedFinding(jobs, strings.Join(where, ", ")))
+		d.findings = append(d.findings, ownprefix.StrandedFinding(jobs, strings.Join(where, ", ")))
 	}
 	return nil
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/shared/riskcheck"
-	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
 // credentialsHolder keeps the embedded field unexported.
@@ -117,7 +117,7 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 	if b.Content == core.ContentForeign && o.Delay == DelayTTL {
 		return o, core.SetupKeyf("amqp.delay", "process %s: amqp.delay: ttl would return retries to queue %q, which holds other programs' messages: use amqp.delay: tiers", b.Process, b.Queue)
 	}
-	if o.OwnPrefix != "" && len(transport.OwnName(o.OwnPrefix, b.Queue)) > maxQueueName {
+	if o.OwnPrefix != "" && len(ownprefix.Name(o.OwnPrefix, b.Queue)) > maxQueueName {
 		return o, core.Setupf("process %s: own_prefix and the queue's name have more than %d bytes together: shorten them", b.Process, maxQueueName-len(".from."))
 	}
 	return o, o.check()
@@ -160,9 +160,9 @@ func onThisHost(what string) string {
 	return fmt.Sprintf("%s on %s, pid %d", what, host, os.Getpid())
 }
 
-// CheckURL validates a transport URL. The error completes a sentence that starts with the URL's
+// checkURL validates a transport URL. The error completes a sentence that starts with the URL's
 // name. It never contains the password.
-func CheckURL(text string) error {
+func checkURL(text string) error {
 	_, err := broker.ParseURL(text)
 	return err
 }

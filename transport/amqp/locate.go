@@ -7,7 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/address"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
 var _ address.Locator = (*Driver)(nil)
@@ -39,7 +39,7 @@ func (d *Driver) Locate(b core.Binding) address.Location {
 		DelayQueue: o.DelayQueue,
 		DelayTiers: o.DelayTiers,
 	}
-	dead := cmp.Or(o.DeadQueue, transport.OwnName(o.OwnPrefix, b.Queue)+".dead")
+	dead := cmp.Or(o.DeadQueue, ownprefix.Name(o.OwnPrefix, b.Queue)+".dead")
 	return address.Location{Server: d.dialer.Endpoint.Server(), DeadLetters: dead, Layout: layout}
 }
 

@@ -272,7 +272,7 @@ func TestVisitKeepsTheOrderAcrossChannels(t *testing.T) {
 			msgs[i].Headers = amqp091.Table{"fill": strings.Repeat("x", 100<<10)}
 		}
 		w.pushTo(deadQueue, msgs...)
-		l := w.deadLetters().(*DeadLetters)
+		l := w.deadLetters().(*deadLetters)
 		for range 3 {
 			if err := l.driver.dialer.Do(t.Context(), "test", func(c *broker.Conn) error {
 				r := &browse.Reader{Conn: c, Queue: deadQueue, Name: "test", MaxWindow: 1}
@@ -309,7 +309,7 @@ func TestRemoveKeepsTheOrderAcrossChannels(t *testing.T) {
 		w.declareDead(defaultDeadArgs(kind))
 		const n = 200
 		w.pushDead(n)
-		l, want := w.deadLetters().(*DeadLetters), numbered(n)
+		l, want := w.deadLetters().(*deadLetters), numbered(n)
 		for _, seen := range []int{n, n / 2, n / 3} { // a complete and a partial visit
 			if err := l.driver.dialer.Do(t.Context(), "test", func(c *broker.Conn) error {
 				r := &browse.Reader{Conn: c, Queue: deadQueue, Name: "test", MaxWindow: 1, Total: len(want), Quorum: kind == QueueQuorum}

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
 var (
@@ -25,7 +26,7 @@ var (
 
 // newTopology requires validated options.
 func newTopology(b core.Binding, o Options) topology.Topology {
-	prefix := transport.OwnName(o.OwnPrefix, b.Queue)
+	prefix := ownprefix.Name(o.OwnPrefix, b.Queue)
 	dead := cmp.Or(o.DeadQueue, prefix+".dead")
 	t := topology.Topology{
 		Process: b.Process, Mode: string(cmp.Or(o.Declare, DeclareAuto)), QueueType: string(cmp.Or(o.QueueType, QueueQuorum)),

@@ -13,6 +13,8 @@ import (
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -24,8 +26,8 @@ func Transport() transport.Transport {
 		Schemes:     []string{"amqp", "amqps"},
 		TLSSchemes:  map[string]string{"amqp": "amqps"},
 		Credentials: true,
-		CheckURL:    CheckURL,
-		Keys:        []schema.Key{transport.DelayTiersKey(), transport.OwnPrefixKey(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
+		CheckURL:    checkURL,
+		Keys:        []schema.Key{delaytiers.Key(), ownprefix.Key(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
 		Configure:   configure,
 		QueueName:   queueName(maxQueueName),
 		Management:  true,
@@ -79,7 +81,7 @@ func configure(p transport.Process) any {
 		Declare:        Declare(transport.Get[string](p, "amqp.declare")),
 		Delay:          DelayMode(transport.Get[string](p, "amqp.delay")),
 		DelayQueue:     transport.Get[string](p, "amqp.delay_queue"),
-		DelayTiers:     transport.DelayTiers(p),
+		DelayTiers:     delaytiers.Get(p),
 		Prefetch:       transport.Get[int](p, "amqp.prefetch"),
 		Exchange:       transport.Get[string](p, "amqp.exchange"),
 		RoutingKey:     transport.Get[string](p, "amqp.routing_key"),

@@ -51,9 +51,9 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 
 func strictnessOf(b core.Binding, o Options) queue.Strictness {
 	switch {
-	case o.RetryOrder == RetryRelaxed && b.RetryOrderIsAssumed:
+	case o.RetryOrder == core.RetryRelaxed && b.RetryOrderIsAssumed:
 		return queue.StrictNone
-	case o.RetryOrder == RetryStrict || b.RetryOrder == core.RetryStrict:
+	case o.RetryOrder == core.RetryStrict || b.RetryOrder == core.RetryStrict:
 		return queue.StrictAll
 	case b.RetryOrderIsAssumed && b.Ordering == core.OrderingKey:
 		return queue.StrictOwn

@@ -100,7 +100,7 @@ func (h *harness) Binding(t testing.TB) core.Binding {
 
 func (h *harness) Open(t testing.TB) core.Driver {
 	d, proxy := testqueue.NewDriver(t, h.server, kafka.Options{})
-	return &osProcess{Driver: d, proxy: proxy, keys: h.retryOrder == kafka.RetryStrict}
+	return &osProcess{Driver: d, proxy: proxy, keys: h.retryOrder == core.RetryStrict}
 }
 
 // Crash disconnects a driver. The group evicts its members after the session timeout.
@@ -225,22 +225,22 @@ type variant struct {
 	mode       kafka.Mode
 	protocol   kafka.Protocol
 	ordering   core.Ordering
-	retryOrder kafka.RetryOrder
+	retryOrder core.RetryOrder
 }
 
 // variants covers each protocol, retry order and mode once, or every combination for
 // CONSUMER_ACCEPTANCE=full. Strict order by partition is left out, because the kit needs more
 // than one job of a partition in flight.
 func variants() (all []variant) {
-	ofShare := variant{kafka.ModeShare, kafka.ProtocolClassic, core.OrderingNone, kafka.RetryRelaxed}
+	ofShare := variant{kafka.ModeShare, kafka.ProtocolClassic, core.OrderingNone, core.RetryRelaxed}
 	if os.Getenv("CONSUMER_ACCEPTANCE") != "full" {
-		return []variant{{kafka.ModeGroup, kafka.ProtocolClassic, core.OrderingKey, kafka.RetryRelaxed}, {kafka.ModeGroup, kafka.ProtocolNext, core.OrderingKey, kafka.RetryStrict}, ofShare}
+		return []variant{{kafka.ModeGroup, kafka.ProtocolClassic, core.OrderingKey, core.RetryRelaxed}, {kafka.ModeGroup, kafka.ProtocolNext, core.OrderingKey, core.RetryStrict}, ofShare}
 	}
 	for _, protocol := range []kafka.Protocol{kafka.ProtocolClassic, kafka.ProtocolNext} {
 		for _, ordering := range []core.Ordering{core.OrderingKey, core.OrderingPartition, core.OrderingNone} {
-			all = append(all, variant{kafka.ModeGroup, protocol, ordering, kafka.RetryRelaxed})
+			all = append(all, variant{kafka.ModeGroup, protocol, ordering, core.RetryRelaxed})
 		}
-		all = append(all, variant{kafka.ModeGroup, protocol, core.OrderingKey, kafka.RetryStrict})
+		all = append(all, variant{kafka.ModeGroup, protocol, core.OrderingKey, core.RetryStrict})
 	}
 	return append(all, ofShare)
 }

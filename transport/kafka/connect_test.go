@@ -111,7 +111,7 @@ func TestInvalidURLErrorsOmitThePassword(t *testing.T) {
 		"", "kafka:", "kafka://", "amqp://a", "kafka://a:0", "kafka://a:99999", "kafka://a,,b", "kafka://u:canary@a:x",
 		"kafka://u:canary%@a", "kafka://u:canary@a/topic", "kafka://u:canary@a?sasl=gssapi", "kafka://u:canary@a?tls=canary", "kafka://a?sasl=plain",
 	} {
-		err := kafka.CheckURL(text)
+		err := kafka.Transport().CheckURL(text)
 		if err == nil || strings.Contains(err.Error(), "canary") {
 			t.Errorf("%s: %v, want an error without the password", text, err)
 		}

@@ -14,18 +14,18 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-// DeadLetters lists, replays and purges the dead letters of one group on one topic. Records
+// deadLetters lists, replays and purges the dead letters of one group on one topic. Records
 // stay in the dead-letter topic, and a state topic marks those that were replayed or purged.
 // It is safe for concurrent use.
-type DeadLetters struct {
+type deadLetters struct {
 	driver *Driver
 	store  *dlq.Store
 }
 
 var (
 	_ deadletter.Opener = (*Driver)(nil)
-	_ deadletter.Store  = (*DeadLetters)(nil)
-	_ core.DeadSink     = (*DeadLetters)(nil)
+	_ deadletter.Store  = (*deadLetters)(nil)
+	_ core.DeadSink     = (*deadLetters)(nil)
 )
 
 // OpenDeadLetters returns the dead letters of b's group without connecting. A dead-letter
@@ -41,19 +41,19 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 		}
 		return topics.Set{}, false
 	}
-	return &DeadLetters{driver: d, store: &dlq.Store{Config: cfg, Local: local}}, nil
+	return &deadLetters{driver: d, store: &dlq.Store{Config: cfg, Local: local}}, nil
 }
 
 // Count implements deadletter.Store without reading a dead letter.
-func (l *DeadLetters) Count(ctx context.Context) (int64, error) { return l.store.Count(ctx) }
+func (l *deadLetters) Count(ctx context.Context) (int64, error) { return l.store.Count(ctx) }
 
 // Visit implements deadletter.Store. Entries come oldest first by record timestamp.
-func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+func (l *deadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
 	return l.store.Visit(ctx, visit)
 }
 
 // Store implements core.DeadSink, for dead letters that come from another queue.
-func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
+func (l *deadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
 	opened, err := l.driver.OpenPublisher(ctx, l.store.Binding)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(records))

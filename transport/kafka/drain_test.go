@@ -29,7 +29,7 @@ func drainJobs(q *testqueue.Queue, limit int) []transport.StoredJob {
 
 func TestDrainMovesExactlyTheUnfinishedJobs(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]kafka.Options{"relaxed": {}, "strict": {RetryOrder: kafka.RetryStrict, Protocol: kafka.ProtocolNext}} {
+	for name, o := range map[string]kafka.Options{"relaxed": {}, "strict": {RetryOrder: core.RetryStrict, Protocol: kafka.ProtocolNext}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			q := testqueue.New(t, 1, o)
@@ -52,7 +52,7 @@ func TestDrainMovesExactlyTheUnfinishedJobs(t *testing.T) {
 			}
 			got := drainJobs(q, 0)
 			// The later jobs of its key would overtake a strict retry that kept its delay.
-			isReady := o.RetryOrder == kafka.RetryStrict
+			isReady := o.RetryOrder == core.RetryStrict
 			if len(got) != 1 || got[0].Key != "c" || !strings.Contains(string(got[0].Body), `"attempt":2`) || got[0].Due.Before(due) != isReady {
 				t.Fatalf("the retry: %+v", got)
 			}

@@ -81,9 +81,9 @@ func (d *Driver) Close(context.Context) error {
 	return nil
 }
 
-// CheckURL validates a transport URL. The error text has no subject, as in "has no host", and
+// checkURL validates a transport URL. The error text has no subject, as in "has no host", and
 // never contains the password.
-func CheckURL(text string) error {
+func checkURL(text string) error {
 	_, err := cluster.ParseURL(text)
 	return err
 }

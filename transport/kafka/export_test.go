@@ -19,3 +19,6 @@ func (d *Driver) ConfigOf(t testing.TB, b core.Binding) *queue.Config {
 }
 
 func (d *Driver) SetRiskInterval(interval time.Duration) { d.riskInterval = interval }
+
+// DeadLetters is the store that OpenDeadLetters returns.
+type DeadLetters = deadLetters

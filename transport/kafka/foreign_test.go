@@ -48,7 +48,7 @@ func asForeign(q *testqueue.Queue) *testqueue.Queue {
 // inEveryMode runs a test for each way in which the driver retries.
 func inEveryMode(t *testing.T, test func(*testing.T, kafka.Options)) {
 	t.Parallel()
-	for name, o := range map[string]kafka.Options{"relaxed": {}, "strict": {RetryOrder: kafka.RetryStrict}, "share": {Mode: kafka.ModeShare}} {
+	for name, o := range map[string]kafka.Options{"relaxed": {}, "strict": {RetryOrder: core.RetryStrict}, "share": {Mode: kafka.ModeShare}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, o)
@@ -277,7 +277,7 @@ func TestForeignMessageIsUnchangedAfterACrashAndAShutdown(t *testing.T) {
 
 func TestStrictRetryOfAForeignMessageKeepsItsAttemptAndOrderAcrossOwners(t *testing.T) {
 	t.Parallel()
-	q := newForeignQueue(t, 1, kafka.Options{RetryOrder: kafka.RetryStrict})
+	q := newForeignQueue(t, 1, kafka.Options{RetryOrder: core.RetryStrict})
 	first, second := event(q.Topic, "k", nil), event(q.Topic, "k", []byte("2"))
 	q.Produce(first, second)
 	parse := func(d *core.Delivery) *core.Job {
@@ -462,7 +462,7 @@ func TestSettingsOfAForeignTopicAreNoWarning(t *testing.T) {
 
 func TestDrainDescribesMessagesAsAWorkerGetsThem(t *testing.T) {
 	t.Parallel()
-	q := newForeignQueue(t, 1, kafka.Options{RetryOrder: kafka.RetryStrict})
+	q := newForeignQueue(t, 1, kafka.Options{RetryOrder: core.RetryStrict})
 	r := event(q.Topic, "k", []byte(testqueue.Job("forged")), message.HeaderDue, "1")
 	q.Produce(r)
 	s, _, _ := q.Open()

@@ -31,7 +31,7 @@ type storedLayout struct {
 	TopicPattern string
 	Mode         Mode
 	Start        Start
-	RetryOrder   RetryOrder
+	RetryOrder   core.RetryOrder
 	DelayTiers   []time.Duration
 	// Remembered is added by Progress.
 	Remembered queue.Remembered `json:",omitempty"`

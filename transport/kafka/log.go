@@ -5,14 +5,15 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
-var _ transport.Log = (*Driver)(nil)
+var _ brokerops.Log = (*Driver)(nil)
 
-// PeekSince implements transport.Log for the job topics.
+// PeekSince implements brokerops.Log for the job topics.
 func (d *Driver) PeekSince(ctx context.Context, b core.Binding, since time.Time, limit int) ([]transport.StoredJob, error) {
 	cfg, err := d.configOf(b)
 	if err != nil {
@@ -21,7 +22,7 @@ func (d *Driver) PeekSince(ctx context.Context, b core.Binding, since time.Time,
 	return group.PeekSince(ctx, cfg, since, limit)
 }
 
-// CountFinished implements transport.Log. It counts offsets, which transaction markers and compacted records have too.
+// CountFinished implements brokerops.Log. It counts offsets, which transaction markers and compacted records have too.
 func (d *Driver) CountFinished(ctx context.Context, b core.Binding, since time.Time) (int64, error) {
 	cfg, err := d.rewindable(b)
 	if err != nil {
@@ -30,7 +31,7 @@ func (d *Driver) CountFinished(ctx context.Context, b core.Binding, since time.T
 	return group.CountFinished(ctx, cfg, since)
 }
 
-// Rewind implements transport.Log. Kafka accepts its offsets only while the group has no members.
+// Rewind implements brokerops.Log. Kafka accepts its offsets only while the group has no members.
 func (d *Driver) Rewind(ctx context.Context, b core.Binding, to time.Time, prepare func([]transport.StoredJob) error) (int64, error) {
 	cfg, err := d.rewindable(b)
 	if err != nil {

@@ -58,7 +58,7 @@ func TestPeekSinceShowsFinishedRecords(t *testing.T) {
 
 func TestARewindRunsFinishedRecordsAgainBeforeAStrictRetryOfTheirKey(t *testing.T) {
 	t.Parallel()
-	q := testqueue.NewInAnyTier(t, 1, kafka.Options{RetryOrder: kafka.RetryStrict})
+	q := testqueue.NewInAnyTier(t, 1, kafka.Options{RetryOrder: core.RetryStrict})
 	q.Ordering = core.OrderingKey
 	pushHourly(q, "old a1 a2 b")
 	s, _, _ := q.Open()

@@ -56,16 +56,6 @@ const startChoices = "earliest, latest, an age such as 24h or a time such as 202
 
 func (s Start) isValid() bool { return s == StartEarliest || s == StartLatest || s.time() != nil }
 
-// RetryOrder selects how a retry affects later records with the same key.
-type RetryOrder string
-
-const (
-	// RetryRelaxed lets later records overtake the retry.
-	RetryRelaxed RetryOrder = "relaxed"
-	// RetryStrict makes later records wait for the retry. It requires key or partition ordering.
-	RetryStrict RetryOrder = "strict"
-)
-
 // Protocol is the rebalance protocol of a consumer group.
 type Protocol string
 
@@ -108,8 +98,8 @@ type Options struct {
 	// Replication is the replication factor of the topics that are created. The default is 3, or the number of
 	// brokers if that is lower.
 	Replication int
-	// RetryOrder selects whether later records of a key wait for a retry. The default is that of the process.
-	RetryOrder RetryOrder
+	// core.RetryOrder selects whether later records of a key wait for a retry. The default is that of the process.
+	RetryOrder core.RetryOrder
 	// Window is the number of unfinished records buffered per partition; default 2000. Finished
 	// records above the committed offset do not count.
 	Window   int
@@ -191,7 +181,7 @@ func (o Options) validate() error {
 		return core.SetupKeyf("kafka.partitions", "kafka.partitions is %d: set 1 to 10000, or 0 for the broker's default", o.Partitions)
 	case o.Replication < 0 || o.Replication > 100:
 		return core.SetupKeyf("kafka.replication", "kafka.replication is %d: set 1 to 100, or 0 for the default", o.Replication)
-	case o.RetryOrder != "" && o.RetryOrder != RetryRelaxed && o.RetryOrder != RetryStrict:
+	case o.RetryOrder != "" && o.RetryOrder != core.RetryRelaxed && o.RetryOrder != core.RetryStrict:
 		return core.SetupKeyf("kafka.retry_order", "kafka.retry_order %q is unknown: use relaxed or strict", o.RetryOrder)
 	case o.Window < 1 || o.Window > group.MaxWindow:
 		return core.SetupKeyf("kafka.window", "kafka.window is %d: set 1 to %d", o.Window, group.MaxWindow)
@@ -223,7 +213,7 @@ func (o Options) validateShare() error {
 		return nil
 	}
 	switch {
-	case o.RetryOrder == RetryStrict:
+	case o.RetryOrder == core.RetryStrict:
 		return core.SetupKeyf("kafka.retry_order", "kafka.retry_order cannot be strict with mode: share, which keeps no order: leave it out, or use mode: group")
 	case o.Start.time() != nil:
 		return core.SetupKeyf("kafka.start", "kafka.start cannot be a time with mode: share: use earliest or latest, or use mode: group")

@@ -32,7 +32,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 		"kafka.static_id":              {StaticID: "a b"},
 		"kafka.session_timeout":        {SessionTimeout: -time.Second},
 		"kafka.rebalance_timeout":      {RebalanceTimeout: time.Nanosecond},
-		"kafka.retry_order cannot be strict with mode: share": {Mode: kafka.ModeShare, RetryOrder: kafka.RetryStrict},
+		"kafka.retry_order cannot be strict with mode: share": {Mode: kafka.ModeShare, RetryOrder: core.RetryStrict},
 		"kafka.protocol applies only to consumer groups":      {Mode: kafka.ModeShare, Protocol: kafka.ProtocolNext},
 		"kafka.static_id applies only to consumer groups":     {Mode: kafka.ModeShare, StaticID: "a"},
 		`kafka.topics has "a*"`:                               {Topics: []string{"a*"}},
@@ -138,7 +138,7 @@ func TestHostedSettingsFromYAML(t *testing.T) {
 
 func TestStrictOrderRequiresAnOrdering(t *testing.T) {
 	t.Parallel()
-	d, err := kafka.Open("kafka://127.0.0.1:1", kafka.Options{RetryOrder: kafka.RetryStrict})
+	d, err := kafka.Open("kafka://127.0.0.1:1", kafka.Options{RetryOrder: core.RetryStrict})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,7 +69,7 @@ func TestPeekSpreadsItsLimitAndCreatesNothing(t *testing.T) {
 
 func TestPeekShowsOnlyUnfinishedJobsThatAreDue(t *testing.T) {
 	t.Parallel()
-	for _, order := range []kafka.RetryOrder{kafka.RetryRelaxed, kafka.RetryStrict} {
+	for _, order := range []core.RetryOrder{core.RetryRelaxed, core.RetryStrict} {
 		t.Run(string(order), func(t *testing.T) {
 			t.Parallel()
 			q := testqueue.New(t, 1, kafka.Options{RetryOrder: order, DelayTiers: []time.Duration{10 * time.Minute}})

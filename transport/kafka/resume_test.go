@@ -16,7 +16,7 @@ func TestAGroupResumesAfterItsOffsetsHaveExpired(t *testing.T) {
 	for _, start := range []kafka.Start{kafka.StartEarliest, kafka.StartLatest} {
 		t.Run(string(start), func(t *testing.T) {
 			t.Parallel()
-			q := testqueue.New(t, 1, kafka.Options{Start: start, RetryOrder: kafka.RetryStrict})
+			q := testqueue.New(t, 1, kafka.Options{Start: start, RetryOrder: core.RetryStrict})
 			q.Ordering = core.OrderingKey
 			s, _, _ := q.Open()
 			q.PushKeyed("a1", "b1", "c1")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -15,10 +16,10 @@ import (
 
 var (
 	_ transport.Retainer = (*Driver)(nil)
-	_ transport.Trimmer  = (*Driver)(nil)
+	_ brokerops.Trimmer  = (*Driver)(nil)
 )
 
-// CheckTrimming implements transport.Trimmer.
+// CheckTrimming implements brokerops.Trimmer.
 func (d *Driver) CheckTrimming(ctx context.Context, b core.Binding) (findings []transport.Finding, err error) {
 	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (err error) {
 		findings, err = retention.Check(ctx, cfg, adm)

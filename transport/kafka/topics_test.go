@@ -102,7 +102,7 @@ func TestListedTopicsShareTheRetryAndDeadLetterTopics(t *testing.T) {
 
 func TestStrictRetryBlocksItsKeyOnlyInItsOwnTopic(t *testing.T) {
 	t.Parallel()
-	q := testqueue.New(t, 1, kafka.Options{RetryOrder: kafka.RetryStrict})
+	q := testqueue.New(t, 1, kafka.Options{RetryOrder: core.RetryStrict})
 	q.Ordering = core.OrderingKey
 	a, b := addTable(q, "a", 1), addTable(q, "b", 1)
 	q.Options.Topics = []string{a, b}

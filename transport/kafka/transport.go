@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -22,8 +25,8 @@ func Transport() transport.Transport {
 		QueueName:   topicNameType(),
 		TLSSchemes:  map[string]string{"kafka": "kafka+tls"},
 		Credentials: true,
-		CheckURL:    CheckURL,
-		Keys:        []schema.Key{transport.DelayTiersKey(), transport.OwnPrefixKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
+		CheckURL:    checkURL,
+		Keys:        []schema.Key{delaytiers.Key(), ownprefix.Key(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
 		Configure:   configure,
 		Traits:      transport.Traits{BacklogPerProcess: true, ReadyIncludesInFlight: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
@@ -39,7 +42,7 @@ func topicNameType() *schema.Type {
 // startType takes its two words in any case, as other keys do.
 func startType() *schema.Type {
 	words := schema.Enum(string(StartEarliest), string(StartLatest))
-	return &schema.Type{Kind: schema.KindString, Parse: func(text string) (any, error) {
+	return &schema.Type{Kind: valuekind.String, Parse: func(text string) (any, error) {
 		if word, err := words.Parse(text); err == nil {
 			return word, nil
 		}
@@ -89,14 +92,14 @@ func configure(p transport.Process) any {
 		Declare:          Declare(transport.Get[string](p, "kafka.declare")),
 		Partitions:       transport.Get[int](p, "kafka.partitions"),
 		Replication:      transport.Get[int](p, "kafka.replication"),
-		RetryOrder:       RetryOrder(transport.Get[string](p, "kafka.retry_order")),
+		RetryOrder:       core.RetryOrder(transport.Get[string](p, "kafka.retry_order")),
 		Window:           transport.Get[int](p, "kafka.window"),
 		Protocol:         Protocol(transport.Get[string](p, "kafka.protocol")),
 		Mode:             Mode(transport.Get[string](p, "kafka.mode")),
 		StaticID:         transport.Get[string](p, "kafka.static_id"),
 		SessionTimeout:   transport.Get[time.Duration](p, "kafka.session_timeout"),
 		RebalanceTimeout: transport.Get[time.Duration](p, "kafka.rebalance_timeout"),
-		DelayTiers:       transport.DelayTiers(p),
+		DelayTiers:       delaytiers.Get(p),
 		Compression:      transport.Get[string](p, "kafka.compression"),
 		OAuth:            configureOAuth(p),
 	}
@@ -156,13 +159,13 @@ func validateOrdering(p transport.Process, o Options) {
 		p.Errorf("ordering", "cannot be queue on Kafka: use partition with a topic of one partition, key or none")
 	case o.Mode == ModeShare && ordering != core.OrderingNone:
 		p.Errorf("ordering", "cannot be %s with kafka.mode: share, which keeps no order: leave it out or set none, or use mode: group", ordering)
-	case o.Mode != ModeShare && o.RetryOrder == RetryStrict && ordering == core.OrderingNone:
+	case o.Mode != ModeShare && o.RetryOrder == core.RetryStrict && ordering == core.OrderingNone:
 		p.Errorf("kafka.retry_order", "cannot be strict with ordering: none: set ordering to key or partition, or leave retry_order out")
 	}
 }
 
 func validateShareMode(p transport.Process, o Options) {
-	if o.RetryOrder == RetryStrict {
+	if o.RetryOrder == core.RetryStrict {
 		p.Errorf("kafka.retry_order", "cannot be strict with kafka.mode: share, which keeps no order: leave it out, or use mode: group")
 	}
 	if o.Start.time() != nil {

@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
-var _ transport.QueueFinder = (*Driver)(nil)
+var _ brokerops.QueueFinder = (*Driver)(nil)
 
-// UnservedQueues implements transport.QueueFinder. It finds the delayed jobs of the known queues that wait for a
+// UnservedQueues implements brokerops.QueueFinder. It finds the delayed jobs of the known queues that wait for a
 // group which does not exist or has no members.
-func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (found []transport.UnservedQueue, searching bool, _ error) {
+func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (found []brokerops.UnservedQueue, searching bool, _ error) {
 	var queues []*queue.Config
 	prefixes := map[string]bool{}
 	for _, b := range known {
@@ -42,7 +42,7 @@ func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (foun
 			return found, false, err
 		}
 	}
-	return found[:min(len(found), transport.MaxUnservedQueues)], false, nil
+	return found[:min(len(found), brokerops.MaxUnservedQueues)], false, nil
 }
 
 // refusalLifetime is short, because the group's first worker may be starting.

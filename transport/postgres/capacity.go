@@ -6,16 +6,16 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 )
 
-var _ transport.CapacityChecker = (*Driver)(nil)
+var _ brokerops.CapacityChecker = (*Driver)(nil)
 
 const selectWritable = `SELECT pg_is_in_recovery(), current_setting('default_transaction_read_only')::bool, ` + pgsql.LacksStandby
 
-// Full implements transport.CapacityChecker. Only a write shows a full disk, but hosting providers
+// Full implements brokerops.CapacityChecker. Only a write shows a full disk, but hosting providers
 // make a database read-only shortly before.
 func (d *Driver) Full(ctx context.Context, _ []core.Binding) (cause string, err error) {
 	var standby, readOnly, lacksStandby bool

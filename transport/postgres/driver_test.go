@@ -33,7 +33,7 @@ func TestInvalidSettingsAreRefusedWithoutTheirPassword(t *testing.T) {
 			t.Errorf("got %v, want a setup error without the password", err)
 		}
 	}
-	err := CheckURL(invalid)
+	err := checkURL(invalid)
 	if err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("CheckURL returned %v", err)
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/consume"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
@@ -71,7 +71,7 @@ func TestPlansForAnEmptyTableStayFastBesideManyJobs(t *testing.T) {
 			"count delayed":     pgsql.Exec(countDelayedJobs, f.binding.Queue, 100),
 			"peek":              pgsql.Exec(peekStatement("due_at, id"), f.binding.Queue, 4),
 			"drain":             pgsql.Exec(takeReady, f.binding.Queue, dues, starts, 4, broker.MaxBatchBytes),
-			"unserved queues":   pgsql.Exec(selectUnservedQueues, []string{"other"}, transport.MaxUnservedQueues),
+			"unserved queues":   pgsql.Exec(selectUnservedQueues, []string{"other"}, brokerops.MaxUnservedQueues),
 		}
 		f.exec(`ANALYZE {schema}.consumer_jobs`)
 		for _, statement := range statements {

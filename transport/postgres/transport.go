@@ -18,7 +18,7 @@ func Transport() transport.Transport {
 		Schemes:       []string{"postgres", "postgresql"},
 		QueueName:     schema.Pattern(`^\P{Cc}{1,255}$`, "must be 1 to 255 characters without control characters"),
 		Credentials:   true,
-		CheckURL:      CheckURL,
+		CheckURL:      checkURL,
 		Keys:          []schema.Key{{Name: "postgres", Keys: configKeys(), Doc: "Options of a process on PostgreSQL."}},
 		Configure:     configure,
 		DeadLetterCap: true,
@@ -29,9 +29,9 @@ func Transport() transport.Transport {
 	}
 }
 
-// CheckURL validates a transport URL. The error completes a sentence that starts with the URL's name.
+// checkURL validates a transport URL. The error completes a sentence that starts with the URL's name.
 // It never contains the password.
-func CheckURL(url string) error {
+func checkURL(url string) error {
 	_, _, err := pgxdb.ParseURL(url)
 	if err != nil {
 		return fmt.Errorf("is invalid: %w", err)

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
 )
 
@@ -24,17 +24,17 @@ const selectUnservedQueues = `WITH RECURSIVE known (name) AS (
 // exactUnservedCounts is lower than exactCounts, because one call counts several queues.
 const exactUnservedCounts = 10_000
 
-var _ transport.QueueFinder = (*Driver)(nil)
+var _ brokerops.QueueFinder = (*Driver)(nil)
 
-// UnservedQueues implements transport.QueueFinder. One call looks at the whole schema.
-func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (found []transport.UnservedQueue, searching bool, err error) {
+// UnservedQueues implements brokerops.QueueFinder. One call looks at the whole schema.
+func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (found []brokerops.UnservedQueue, searching bool, err error) {
 	const op = "look for queues without a worker"
 	own := []string{}
 	for _, b := range known {
 		own = append(own, b.Queue)
 	}
 	var queues []string
-	err = d.readCounts(ctx, pgsql.Column(&queues, selectUnservedQueues, own, transport.MaxUnservedQueues))
+	err = d.readCounts(ctx, pgsql.Column(&queues, selectUnservedQueues, own, brokerops.MaxUnservedQueues))
 	if err != nil {
 		return nil, false, dbOf(d).WrapSetup(op, err)
 	}
@@ -46,7 +46,7 @@ func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (foun
 		// Without a worker, the jobs in flight are those of one that has crashed.
 		jobs := *stats.Ready + *stats.InFlight
 		if jobs > 0 {
-			found = append(found, transport.UnservedQueue{Queue: queue, Jobs: jobs, OldestSeconds: stats.OldestSeconds})
+			found = append(found, brokerops.UnservedQueue{Queue: queue, Jobs: jobs, OldestSeconds: stats.OldestSeconds})
 		}
 	}
 	return found, false, nil

@@ -6,13 +6,13 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 )
 
-var _ transport.CapacityChecker = (*Driver)(nil)
+var _ brokerops.CapacityChecker = (*Driver)(nil)
 
-// Full implements transport.CapacityChecker. It sends a write that has no effect, because the ACLs
+// Full implements brokerops.CapacityChecker. It sends a write that has no effect, because the ACLs
 // in the manual do not include INFO.
 func (d *Driver) Full(ctx context.Context, bindings []core.Binding) (cause string, err error) {
 	for _, b := range bindings {

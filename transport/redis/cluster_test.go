@@ -79,7 +79,7 @@ func (s *slotSpy) note(cmd goredis.Cmder) {
 	defer s.mu.Unlock()
 	s.calls++
 	for _, key := range args[3 : 3+n] {
-		if !SameSlot(fmt.Sprint(key), fmt.Sprint(args[3])) {
+		if !sameSlot(fmt.Sprint(key), fmt.Sprint(args[3])) {
 			s.wrong = append(s.wrong, fmt.Sprint(args[3:3+n]))
 		}
 	}
@@ -200,7 +200,7 @@ func TestDeadLettersMoveToAQueueOfAnotherSlot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if SameSlot("{orders}", "{mails}") {
+	if sameSlot("{orders}", "{mails}") {
 		t.Fatal("the queues are in one slot")
 	}
 	r, err := deadops.Replay(t.Context(), store, port, deadletter.Filter{}, deadops.ReplayOptions{})

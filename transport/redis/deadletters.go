@@ -15,26 +15,26 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
-// DeadLetters is the dead-letter store of one queue. It also serves as a sink for
+// deadLetters is the dead-letter store of one queue. It also serves as a sink for
 // processes on other transports. It is safe for concurrent use.
-type DeadLetters struct {
+type deadLetters struct {
 	q       *broker.Queue
 	dropped func(n int, ids []string)
 }
 
 var (
 	_ deadletter.Opener = (*Driver)(nil)
-	_ deadops.Excluder  = (*DeadLetters)(nil)
+	_ deadops.Excluder  = (*deadLetters)(nil)
 )
 
 // OpenDeadLetters implements deadletter.Opener.
 func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.Store, error) {
-	return d.DeadLetters(b, nil)
+	return d.deadLettersOf(b, nil)
 }
 
-// DeadLetters returns the store of b's queue. dropped receives the entries that
+// deadLettersOf returns the store of b's queue. dropped receives the entries that
 // on_full: drop_oldest removes. If it is nil, they are logged.
-func (d *Driver) DeadLetters(b core.Binding, dropped func(n int, ids []string)) (*DeadLetters, error) {
+func (d *Driver) deadLettersOf(b core.Binding, dropped func(n int, ids []string)) (*deadLetters, error) {
 	q, _, err := d.resolve(b)
 	if err != nil {
 		return nil, err
@@ -44,11 +44,11 @@ func (d *Driver) DeadLetters(b core.Binding, dropped func(n int, ids []string)) 
 			b.Logger.Warn("dead letters dropped, the list is full (on_full: drop_oldest)", "queue", b.Queue, "dropped", n, "ids", ids)
 		}
 	}
-	return &DeadLetters{q: q, dropped: dropped}, nil
+	return &deadLetters{q: q, dropped: dropped}, nil
 }
 
 // Count returns the number of dead letters.
-func (l *DeadLetters) Count(ctx context.Context) (sum int64, err error) {
+func (l *deadLetters) Count(ctx context.Context) (sum int64, err error) {
 	lengths, err := l.lengths(ctx)
 	for _, n := range lengths {
 		sum += n
@@ -56,7 +56,7 @@ func (l *DeadLetters) Count(ctx context.Context) (sum int64, err error) {
 	return sum, err
 }
 
-func (l *DeadLetters) lengths(ctx context.Context) (lengths []int64, err error) {
+func (l *deadLetters) lengths(ctx context.Context) (lengths []int64, err error) {
 	for _, key := range l.q.Keys.DeadLists() {
 		n, err := l.q.Client().LLen(ctx, key).Result()
 		if err != nil {
@@ -69,7 +69,7 @@ func (l *DeadLetters) lengths(ctx context.Context) (lengths []int64, err error) 
 
 // Visit reads the dead letters, oldest first, and then any separate list of malformed input.
 // It skips entries added after the call, so a replay ends even if its jobs fail again.
-func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+func (l *deadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
 	lengths, err := l.lengths(ctx)
 	for i := 0; err == nil && i < len(lengths); i++ {
 		err = deadlist.Visit(ctx, l.q, l.q.Keys.DeadLists()[i], lengths[i], visit)
@@ -81,13 +81,13 @@ func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 }
 
 // Exclude acquires the replay lock. It waits long enough for a crashed replay's lock to expire.
-func (l *DeadLetters) Exclude(ctx context.Context) (context.Context, func(), error) {
+func (l *deadLetters) Exclude(ctx context.Context) (context.Context, func(), error) {
 	return deadlist.Lock(ctx, l.q)
 }
 
 // Store adds dead letters from another transport, subject to max_len and on_full. It
 // returns nil if all were stored, and otherwise one result per record.
-func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
+func (l *deadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
 	var errs []error
 	for chunk := range slices.Chunk(records, script.MaxBatch) {
 		errs = append(errs, l.storeChunk(ctx, chunk)...)
@@ -98,7 +98,7 @@ func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []e
 	return errs
 }
 
-func (l *DeadLetters) storeChunk(ctx context.Context, records []*core.DeadRecord) []error {
+func (l *deadLetters) storeChunk(ctx context.Context, records []*core.DeadRecord) []error {
 	k, policy := l.q.Keys, l.q.Binding.DeadLetters
 	args := []any{policy.MaxLen, policy.OnFull == core.OnFullDropOldest}
 	for _, r := range records {

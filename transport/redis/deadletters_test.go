@@ -348,8 +348,8 @@ func TestDeadLettersOfOtherTransportsKeepTheCap(t *testing.T) {
 		}
 		return out
 	}
-	open := func(onFull core.OnFull, dropped func(int, []string)) *DeadLetters {
-		l, err := w.driver(Options{}).DeadLetters(binding(func(b *core.Binding) {
+	open := func(onFull core.OnFull, dropped func(int, []string)) *deadLetters {
+		l, err := w.driver(Options{}).deadLettersOf(binding(func(b *core.Binding) {
 			b.DeadLetters = core.DeadLetterPolicy{MaxLen: 10, OnFull: onFull}
 		}), dropped)
 		if err != nil {

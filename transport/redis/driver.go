@@ -76,9 +76,9 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	return d, nil
 }
 
-// CheckURL validates a transport URL. The error, such as "has no host", completes a
+// checkURL validates a transport URL. The error, such as "has no host", completes a
 // sentence that starts with the URL's name. It never contains the password.
-func CheckURL(text string) error {
+func checkURL(text string) error {
 	_, err := broker.ParseURL(text)
 	return err
 }

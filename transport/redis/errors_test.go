@@ -30,7 +30,7 @@ func TestOOMIsTransientAndNamesTheFix(t *testing.T) {
 	if errs == nil || core.IsSetup(errs[0]) || !strings.HasSuffix(errs[0].Error(), "; raise its maxmemory, or delete keys") {
 		t.Errorf("a full memory: %v", errs)
 	}
-	letters, err := d.DeadLetters(binding(), nil)
+	letters, err := d.deadLettersOf(binding(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

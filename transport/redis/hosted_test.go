@@ -176,7 +176,7 @@ func FuzzCheckURLHidesThePassword(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, rest string) {
 		for _, scheme := range Transport().Schemes {
-			err := CheckURL(scheme + "://u:canary@" + rest)
+			err := checkURL(scheme + "://u:canary@" + rest)
 			if err != nil && strings.Contains(err.Error(), "canary") && !strings.Contains(rest, "canary") {
 				t.Errorf("%s: %v", scheme, err)
 			}

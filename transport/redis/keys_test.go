@@ -81,7 +81,7 @@ func TestPlainStyleStoresMalformedInputSeparately(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	store, err := w.driver(o).DeadLetters(binding(), nil)
+	store, err := w.driver(o).deadLettersOf(binding(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

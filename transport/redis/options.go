@@ -105,9 +105,9 @@ func namingOf(b core.Binding, o Options) keyspace.Naming {
 	}
 }
 
-// Clash returns a key that has two uses in b's queue, or "". For example, a list that held
+// clashOf returns a key that has two uses in b's queue, or "". For example, a list that held
 // both jobs and dead letters would never empty.
-func Clash(b core.Binding, o Options) string { return newKeys(b, o.withDefaults()).Clash() }
+func clashOf(b core.Binding, o Options) string { return newKeys(b, o.withDefaults()).Clash() }
 
-// SameSlot reports whether two keys have the same Cluster hash slot.
-func SameSlot(a, b string) bool { return keyspace.Slot(a) == keyspace.Slot(b) }
+// sameSlot reports whether two keys have the same Cluster hash slot.
+func sameSlot(a, b string) bool { return keyspace.Slot(a) == keyspace.Slot(b) }

@@ -70,7 +70,7 @@ func TestCancelledAndDeletedJobsLeaveNoRecord(t *testing.T) {
 
 func TestAMovedDeadLetterGetsAFailedRecord(t *testing.T) {
 	w := newRecordsFixture(t)
-	letters, err := w.d.DeadLetters(binding(), nil)
+	letters, err := w.d.deadLettersOf(binding(), nil)
 	testenv.Must(w.T, err)
 	testenv.Must(w.T, errors.Join(letters.Store(w.Context(), []*core.DeadRecord{
 		{Raw: []byte("not a job"), Error: "unreadable", At: time.Now()},

@@ -30,7 +30,7 @@ func Transport() transport.Transport {
 		TLSSchemes:    tlsSchemes,
 		QueueName:     schema.Pattern(`^\P{Cc}{1,1000}$`, "must be 1 to 1000 characters without control characters"),
 		Credentials:   true,
-		CheckURL:      CheckURL,
+		CheckURL:      checkURL,
 		Keys:          []schema.Key{{Name: "redis", Keys: configKeys(), Doc: "Options of a process on Redis."}},
 		Configure:     configure,
 		PoolKey:       "redis.pool",
@@ -109,7 +109,7 @@ func validateKeyNames(p transport.Process, o Options) {
 	queue := transport.Get[string](p, "queue")
 	scheme, _, _ := strings.Cut(p.URL(), "://")
 	onCluster := strings.HasSuffix(scheme, "+cluster")
-	clash := Clash(core.Binding{Queue: queue, Priority: core.PriorityMode(transport.Get[string](p, "priority"))}, o)
+	clash := clashOf(core.Binding{Queue: queue, Priority: core.PriorityMode(transport.Get[string](p, "priority"))}, o)
 	roles := map[string]string{}
 	for _, role := range []string{"ready", "priority", "delay", "dead"} {
 		key := transport.Get[string](p, "redis.keys."+role)
@@ -121,7 +121,7 @@ func validateKeyNames(p transport.Process, o Options) {
 			clash = ""
 		}
 		roles[key] = role
-		if onCluster && !SameSlot(key, "{"+queue+"}") {
+		if onCluster && !sameSlot(key, "{"+queue+"}") {
 			p.Errorf("redis.keys."+role, "must have {%s} in it on a Cluster, so that all keys of the queue are in one slot", queue)
 		}
 	}
@@ -138,5 +138,5 @@ var _ transport.DeadLetterHost = (*Driver)(nil)
 // HostDeadLetters implements transport.DeadLetterHost.
 func (d *Driver) HostDeadLetters(b core.Binding, prefix string, dropped func(n int, ids []string)) (core.DeadSink, error) {
 	b.Options = Options{DeadPrefix: prefix}
-	return d.DeadLetters(b, dropped)
+	return d.deadLettersOf(b, dropped)
 }

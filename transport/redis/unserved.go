@@ -11,7 +11,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/doctor"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
@@ -29,11 +29,11 @@ const (
 
 var errNoScan = fmt.Errorf("%w: the server does not allow SCAN", errors.ErrUnsupported)
 
-var _ transport.QueueFinder = (*Driver)(nil)
+var _ brokerops.QueueFinder = (*Driver)(nil)
 
-// UnservedQueues implements transport.QueueFinder. It looks only at keys that have the prefix of a known
+// UnservedQueues implements brokerops.QueueFinder. It looks only at keys that have the prefix of a known
 // binding and that the ACL admits. On a server with many keys, the search takes several calls.
-func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (found []transport.UnservedQueue, searching bool, err error) {
+func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (found []brokerops.UnservedQueue, searching bool, err error) {
 	scope := searchScope{ownKeys: map[string]bool{}, plain: map[string]bool{}}
 	for _, b := range known {
 		o, _ := d.optionsOf(b) // invalid options still name keys
@@ -81,7 +81,7 @@ type queueFinder struct {
 	passed   bool // a whole pass has been examined
 }
 
-func (f *queueFinder) step(ctx context.Context, scope searchScope) (found []transport.UnservedQueue, searching bool, err error) {
+func (f *queueFinder) step(ctx context.Context, scope searchScope) (found []brokerops.UnservedQueue, searching bool, err error) {
 	select {
 	case f.lock <- struct{}{}:
 		defer func() { <-f.lock }()
@@ -100,7 +100,7 @@ func (f *queueFinder) step(ctx context.Context, scope searchScope) (found []tran
 	examined := min(len(f.pending), maxExamined)
 	var unserved []keyspace.Naming
 	for _, naming := range slices.Concat(f.unserved, f.pending[:examined]) {
-		if len(found) == transport.MaxUnservedQueues || containsQueue(unserved, naming) {
+		if len(found) == brokerops.MaxUnservedQueues || containsQueue(unserved, naming) {
 			continue
 		}
 		queue, err := examine(ctx, f.queue(naming), scope)
@@ -202,7 +202,7 @@ func (f *queueFinder) addQueues(keys []string, scope searchScope) {
 
 // examine counts the due jobs of a queue. It finds none in a queue that is known or has a worker, and none in
 // keys that the ACL denies or that are not a queue's.
-func examine(ctx context.Context, q *broker.Queue, scope searchScope) (found transport.UnservedQueue, err error) {
+func examine(ctx context.Context, q *broker.Queue, scope searchScope) (found brokerops.UnservedQueue, err error) {
 	k := q.Keys
 	if scope.ownKeys[k.Ready] || !doctor.Permits(ctx, q, "ZCOUNT", k.Leases, "0", "0") {
 		return found, nil
@@ -219,7 +219,7 @@ func examine(ctx context.Context, q *broker.Queue, scope searchScope) (found tra
 		return found, nil
 	}
 	// Without a worker, the jobs in flight are those of one that has crashed.
-	return transport.UnservedQueue{Queue: q.Binding.Queue, Jobs: c.ready + c.inFlight, OldestSeconds: c.oldest}, err
+	return brokerops.UnservedQueue{Queue: q.Binding.Queue, Jobs: c.ready + c.inFlight, OldestSeconds: c.oldest}, err
 }
 
 // isForeignKey reports whether a command failed because the ACL denies a key, or the key has another type.

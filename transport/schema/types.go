@@ -10,38 +10,24 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 )
 
-// Type parses and describes a value.
+// Type parses and describes a value. Get one from the functions of this package. For a form of your own, replace the Parse of [String].
 type Type struct {
 	// Parse converts the value after ${VAR} expansion. Its error continues the sentence
 	// "KEY ..." and must not quote the text, which may be a secret.
 	Parse func(text string) (any, error)
-	Kind  Kind
+	Kind  valuekind.Kind
 	// Enum lists the allowed words, if the set is closed.
 	Enum []string
 	// Min and Max are the bounds of an integer or number.
 	Min, Max float64
 }
 
-// Kind is the form of a value as the documentation names it.
-type Kind string
-
-// The kinds of values.
-const (
-	KindString   Kind = "string"
-	KindBool     Kind = "boolean"
-	KindInt      Kind = "integer"
-	KindFloat    Kind = "number"
-	KindDuration Kind = "duration"
-	KindSize     Kind = "size"
-	KindScalar   Kind = "scalar" // a quoted value is a string and is not parsed
-	KindJSON     Kind = "any"    // any YAML value; Parse receives it as JSON
-)
-
 // Checked is a string that check accepts.
 func Checked(check func(text string) error) *Type {
-	return &Type{Kind: KindString, Parse: func(text string) (any, error) { return text, check(text) }}
+	return &Type{Kind: valuekind.String, Parse: func(text string) (any, error) { return text, check(text) }}
 }
 
 // String is any string.
@@ -75,7 +61,7 @@ func Pattern(expression, message string) *Type {
 
 // Enum is one of the given words in any case. It produces the word as given here.
 func Enum(words ...string) *Type {
-	return &Type{Kind: KindString, Enum: words, Parse: func(text string) (any, error) {
+	return &Type{Kind: valuekind.String, Enum: words, Parse: func(text string) (any, error) {
 		for _, word := range words {
 			if strings.EqualFold(word, text) {
 				return word, nil
@@ -87,7 +73,7 @@ func Enum(words ...string) *Type {
 
 // Bool is a bool, written as true or false, yes or no, on or off, 1 or 0.
 func Bool() *Type {
-	return &Type{Kind: KindBool, Parse: func(text string) (any, error) {
+	return &Type{Kind: valuekind.Bool, Parse: func(text string) (any, error) {
 		switch strings.ToLower(text) {
 		case "true", "yes", "on", "1":
 			return true, nil
@@ -100,7 +86,7 @@ func Bool() *Type {
 
 // Int is an int from low to high. Digits may be grouped with underscores.
 func Int(low, high int) *Type {
-	return &Type{Kind: KindInt, Min: float64(low), Max: float64(high), Parse: func(text string) (any, error) {
+	return &Type{Kind: valuekind.Int, Min: float64(low), Max: float64(high), Parse: func(text string) (any, error) {
 		n, err := strconv.Atoi(strings.ReplaceAll(text, "_", ""))
 		switch {
 		case err == nil && low <= n && n <= high:
@@ -114,7 +100,7 @@ func Int(low, high int) *Type {
 
 // Float is a float64 from low to high.
 func Float(low, high float64) *Type {
-	return &Type{Kind: KindFloat, Min: low, Max: high, Parse: func(text string) (any, error) {
+	return &Type{Kind: valuekind.Float, Min: low, Max: high, Parse: func(text string) (any, error) {
 		f, err := strconv.ParseFloat(text, 64)
 		if err != nil || math.IsNaN(f) || f < low || f > high {
 			return nil, fmt.Errorf("must be a number from %v to %v", low, high)
@@ -123,12 +109,9 @@ func Float(low, high float64) *Type {
 	}}
 }
 
-// MaxDuration keeps sums and products of durations far from overflow.
-const MaxDuration = 10 * 365 * 24 * time.Hour
-
 // Duration is a time.Duration of at least low, such as 500ms, 1h30m or 7d.
 func Duration(low time.Duration) *Type {
-	return &Type{Kind: KindDuration, Parse: func(text string) (any, error) {
+	return &Type{Kind: valuekind.Duration, Parse: func(text string) (any, error) {
 		if _, err := strconv.ParseFloat(text, 64); err == nil {
 			return nil, errors.New("needs a unit: 500ms, 30s, 5m or 1h")
 		}
@@ -140,7 +123,7 @@ func Duration(low time.Duration) *Type {
 			return nil, errors.New("must not be negative")
 		case d < low:
 			return nil, fmt.Errorf("must be at least %v", low)
-		case d > MaxDuration:
+		case d > units.MaxDuration:
 			return nil, errors.New("must be at most ten years (87600h)")
 		}
 		return d, nil
@@ -149,7 +132,7 @@ func Duration(low time.Duration) *Type {
 
 // Size is an int of at least low bytes, such as 4096, 512M or 1.5GiB.
 func Size(low int) *Type {
-	return &Type{Kind: KindSize, Parse: func(text string) (any, error) {
+	return &Type{Kind: valuekind.Size, Parse: func(text string) (any, error) {
 		n, err := units.ParseSize(text)
 		if err != nil || n < low {
 			return nil, fmt.Errorf("must be a number of bytes, at least %d, plain or with KiB, MiB or GiB", low)
@@ -160,7 +143,7 @@ func Size(low int) *Type {
 
 // Scalar keeps its YAML type and produces an int64, a bool or a string.
 func Scalar() *Type {
-	return &Type{Kind: KindScalar, Parse: func(text string) (any, error) {
+	return &Type{Kind: valuekind.Scalar, Parse: func(text string) (any, error) {
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 			return n, nil
 		}
@@ -178,4 +161,4 @@ func Scalar() *Type {
 }
 
 // JSON is any YAML value. It produces the value's JSON encoding as a string.
-func JSON() *Type { return &Type{Kind: KindJSON, Parse: String().Parse} }
+func JSON() *Type { return &Type{Kind: valuekind.JSON, Parse: String().Parse} }

@@ -93,3 +93,6 @@ func ParseSize(text string) (int, error) {
 	}
 	return int(n), nil
 }
+
+// MaxDuration keeps sums and products of durations far from overflow.
+const MaxDuration = 10 * 365 * 24 * time.Hour

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	formats "github.com/goconsumer/consumer/format/all"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
@@ -88,7 +89,7 @@ func describe(key schema.Key) string {
 		return "section"
 	case t.Enum != nil:
 		return "`" + strings.Join(t.Enum, "`, `") + "`"
-	case !slices.Contains([]schema.Kind{schema.KindInt, schema.KindFloat}, t.Kind):
+	case !slices.Contains([]valuekind.Kind{valuekind.Int, valuekind.Float}, t.Kind):
 		return string(t.Kind)
 	case t.Max >= math.MaxInt32:
 		return fmt.Sprintf("%s ≥ %s", t.Kind, config.Format(t.Min))

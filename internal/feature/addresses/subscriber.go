@@ -7,10 +7,10 @@ import (
 	"runtime/debug"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
-	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -38,7 +38,7 @@ func describeHandlers(cfg *config.Config, p *config.Process) (all []string) {
 		target := "log"
 		switch {
 		case h.HTTP != nil:
-			target = processes.MaskURL(h.HTTP.URL)
+			target = mask.URL(h.HTTP.URL)
 		case h.Exec != nil:
 			target = fmt.Sprintf("%q", h.Exec.Command)
 		case h.Worker != nil:
@@ -57,7 +57,7 @@ func describeState(cfg *config.Config) string {
 		return ""
 	}
 	endpoint, _ := host.FindEndpoint(cfg, cfg.State.Transport)
-	return processes.MaskURL(endpoint.URL) + " " + cfg.State.Prefix
+	return mask.URL(endpoint.URL) + " " + cfg.State.Prefix
 }
 
 // diagnoseRename reports what a host would refuse.

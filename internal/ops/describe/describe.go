@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes"
 )
 
 // ProcessInfo describes a process as configured.
@@ -63,7 +63,7 @@ func Process(s *host.Service, process *config.Process) (ProcessInfo, error) {
 	}
 	endpoint, _ := host.FindEndpoint(s.Config(), process.Transport)
 	info := ProcessInfo{
-		Process: process.Name, Enabled: process.Enabled, Transport: process.Transport, URL: processes.MaskURL(endpoint.URL),
+		Process: process.Name, Enabled: process.Enabled, Transport: process.Transport, URL: mask.URL(endpoint.URL),
 		Queue: process.Queue, Replicas: process.Replicas, Concurrency: process.Concurrency,
 		Types: append([]string{}, process.Types...), Handlers: []HandlerInfo{},
 	}

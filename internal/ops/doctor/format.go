@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/queueops"
 	"github.com/goconsumer/consumer/transport"
@@ -39,7 +40,7 @@ func (c *checkup) decoder(ctx context.Context) {
 
 // findUndecodable looks only at a log, which can be read without an effect on its workers.
 func (c *checkup) findUndecodable(ctx context.Context) (message queueops.PeekedMessage, found bool) {
-	if _, _, err := host.DriverAs[transport.Log](c.service, c.Process.Name, "peek"); err != nil {
+	if _, _, err := host.DriverAs[brokerops.Log](c.service, c.Process.Name, "peek"); err != nil {
 		return message, false
 	}
 	next, _ := queueops.Peek(ctx, c.service, c.Process.Name, queueops.PeekQuery{Limit: sampledMessages}) // The check of the broker reports an error.

@@ -162,6 +162,6 @@ func OwnDeadLetters(s *host.Service, queue *config.Process, filter deadletter.Fi
 			specs = append(specs, process.Spec)
 		}
 	}
-	filter.Without = cmp.Or(filter.Without, processes.StrangersTo(queue.Spec, specs))
+	filter.Without = cmp.Or(filter.Without, strangersTo(queue.Spec, specs))
 	return filter
 }

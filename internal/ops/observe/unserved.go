@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // UnservedQueue has due jobs, but no process in this config and no live worker.
 type UnservedQueue struct {
 	Transport string
-	transport.UnservedQueue
+	brokerops.UnservedQueue
 }
 
 // String describes the queue in a sentence. It is safe to print.
@@ -71,7 +71,7 @@ var ErrNoQueueSearch = host.Errorf(errors.ErrUnsupported, "the transport cannot 
 // SearchTransport returns the unserved queues on the transport of a process. It continues an unfinished search
 // for as long as patience allows. searching means that there may be more.
 func SearchTransport(ctx context.Context, s *host.Service, process *config.Process, patience time.Duration) (found []UnservedQueue, searching bool, err error) {
-	_, finder, err := host.DriverAs[transport.QueueFinder](s, process.Name, "a search for queues")
+	_, finder, err := host.DriverAs[brokerops.QueueFinder](s, process.Name, "a search for queues")
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded) {
 		return nil, false, ErrNoQueueSearch
 	}

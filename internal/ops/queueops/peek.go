@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
@@ -94,7 +95,7 @@ func Peek(ctx context.Context, s *host.Service, name string, query PeekQuery) ([
 
 func readMessages(ctx context.Context, s *host.Service, name string, query PeekQuery) (*config.Process, []transport.StoredJob, error) {
 	if query.Newest || !query.Since.IsZero() {
-		process, log, err := host.DriverAs[transport.Log](s, name, "peek at finished messages")
+		process, log, err := host.DriverAs[brokerops.Log](s, name, "peek at finished messages")
 		if err != nil {
 			return nil, nil, err
 		}

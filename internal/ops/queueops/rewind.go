@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
@@ -15,7 +16,7 @@ import (
 
 // CountRewind returns the most records that Rewind would make run again.
 func CountRewind(ctx context.Context, s *host.Service, name string, to time.Time) (int64, error) {
-	process, log, err := host.DriverAs[transport.Log](s, name, "rewind")
+	process, log, err := host.DriverAs[brokerops.Log](s, name, "rewind")
 	if err != nil {
 		return 0, err
 	}
@@ -26,7 +27,7 @@ func CountRewind(ctx context.Context, s *host.Service, name string, to time.Time
 // Rewind makes the finished records of a process from a time on run again. It frees their idempotency keys
 // before it moves the position, so that an interrupted call can be repeated.
 func Rewind(ctx context.Context, s *host.Service, name string, to time.Time) (int64, error) {
-	process, log, err := host.DriverAs[transport.Log](s, name, "rewind")
+	process, log, err := host.DriverAs[brokerops.Log](s, name, "rewind")
 	if err != nil {
 		return 0, err
 	}

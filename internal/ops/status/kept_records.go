@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -20,7 +21,7 @@ func keptRecords(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		}
 		// Another check reports a broker that does not answer.
 		driver, _ := f.service.CurrentDriver(process.Transport)
-		if trimmer, trims := driver.(transport.Trimmer); trims {
+		if trimmer, trims := driver.(brokerops.Trimmer); trims {
 			checking.Go(func() { found[i], _ = trimmer.CheckTrimming(ctx, f.service.Binding(process)) })
 		}
 	}

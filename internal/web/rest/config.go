@@ -5,13 +5,13 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/access"
-	"github.com/goconsumer/consumer/processes"
 )
 
 type info struct {
@@ -89,7 +89,7 @@ func (a *API) handlers(context.Context, *none) ([]handler, error) {
 func (a *API) transports(context.Context, *none) ([]transport, error) {
 	all := []transport{}
 	for _, endpoint := range a.service.Config().Transports {
-		all = append(all, transport{endpoint.Name, processes.MaskURL(endpoint.URL)})
+		all = append(all, transport{endpoint.Name, mask.URL(endpoint.URL)})
 	}
 	return all, nil
 }

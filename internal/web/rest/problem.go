@@ -10,12 +10,13 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -29,7 +30,7 @@ const (
 func problem(status int, format string, args ...any) *huma.ErrorModel {
 	return &huma.ErrorModel{
 		Type: "about:blank", Title: http.StatusText(status), Status: status,
-		Detail: errtext.Cut(processes.MaskURL(fmt.Sprintf(format, args...)), maxDetailBytes),
+		Detail: errtext.Cut(mask.URL(fmt.Sprintf(format, args...)), maxDetailBytes),
 	}
 }
 
@@ -57,7 +58,7 @@ func statusOf(err error) int {
 	if known, ok := errors.AsType[*huma.ErrorModel](err); ok {
 		return known.Status
 	}
-	_, unknownProcess := errors.AsType[*processes.UnknownProcessError](err)
+	_, unknownProcess := errors.AsType[*procerr.UnknownProcessError](err)
 	switch {
 	case unknownProcess, errors.Is(err, host.ErrUnknownProcess), errors.Is(err, tracking.ErrNotFound):
 		return http.StatusNotFound
@@ -65,7 +66,7 @@ func statusOf(err error) int {
 		return http.StatusBadRequest
 	case errors.Is(err, core.ErrTooLarge):
 		return http.StatusRequestEntityTooLarge
-	case errors.Is(err, processes.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, tracking.ErrAmbiguous), errors.Is(err, unique.ErrDuplicate):
+	case errors.Is(err, procerr.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, tracking.ErrAmbiguous), errors.Is(err, unique.ErrDuplicate):
 		return http.StatusConflict
 	case secret.LocksOut(err): // The client should retry, because the credentials may be in the middle of a change.
 		return http.StatusBadGateway

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/procerr"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -89,7 +90,7 @@ func (a *API) process(name string) (Process, error) {
 			return process, nil
 		}
 	}
-	return Process{}, &processes.UnknownProcessError{Name: name}
+	return Process{}, &procerr.UnknownProcessError{Name: name}
 }
 
 // processOperation has no time limit because a stop may take the whole shutdown_timeout.
@@ -128,7 +129,7 @@ func (a *API) addCommand(command, summary string, run func(Host, string) error) 
 func (a *API) onHost(name string, run func(Host) error) (Process, error) {
 	host := a.host()
 	if host == nil {
-		return Process{}, &processes.UnknownProcessError{Name: name}
+		return Process{}, &procerr.UnknownProcessError{Name: name}
 	}
 	err := run(host)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"net/http"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/units"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
-	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -109,7 +109,7 @@ func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (schedu
 		body.Items = append(body.Items, scheduleStatus{status})
 	}
 	if err != nil { // the schedules of the config are known without the state store
-		body.Error = processes.MaskURL(err.Error())
+		body.Error = mask.URL(err.Error())
 	}
 	return body, nil
 }

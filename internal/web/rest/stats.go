@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/ops/observe"
-	"github.com/goconsumer/consumer/processes"
 )
 
 const (
@@ -94,7 +94,7 @@ func (a *API) sample(ctx context.Context) stats {
 	}
 	if err := s.observer.FleetErr(); err != nil {
 		sample.Scope = history.ScopeHost
-		sample.ScopeReason = processes.MaskURL(err.Error())
+		sample.ScopeReason = mask.URL(err.Error())
 	}
 	sample.At = time.Now()
 	if ctx.Err() == nil { // a client that left must not spoil the sample of others
@@ -118,7 +118,7 @@ func newQueueStats(numbers observe.ProcessStats, state string) queueStats {
 		s.Rate = nil
 	}
 	if numbers.Err != nil {
-		s.Error = processes.MaskURL(numbers.Err.Error())
+		s.Error = mask.URL(numbers.Err.Error())
 	}
 	return s
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/goconsumer/consumer/transport/redis"
 )
 
-// Block is the timeout of BLMOVE. The server has no CLIENT UNBLOCK, so a shutdown may
+// blockTimeout is the timeout of BLMOVE. The server has no CLIENT UNBLOCK, so a shutdown may
 // take this much longer. Other programs that use the server must set it too.
-const Block = 100 * time.Millisecond
+const blockTimeout = 100 * time.Millisecond
 
 // Driver is a redis.Driver with its own in-process server.
 type Driver struct {
@@ -57,7 +57,7 @@ func (d *Driver) URL() string { return url(d.server) }
 
 func url(server *miniredis.Miniredis) string { return "redis://" + server.Addr() + "/0" }
 
-// OpenSource opens a source with [Block] as its timeout.
+// OpenSource opens a source with blockTimeout as its timeout.
 func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (core.Source, error) {
 	return d.Driver.OpenSource(ctx, adapted(b), n)
 }
@@ -76,7 +76,7 @@ func adapted(b core.Binding) core.Binding {
 	case *redis.Options:
 		o = *own
 	}
-	o.Block = Block
+	o.Block = blockTimeout
 	o.WaitReplicas = 0
 	b.Options = o
 	return b

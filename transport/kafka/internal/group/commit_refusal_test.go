@@ -35,11 +35,11 @@ func TestCommitsFitTheLimitsOfTheBroker(t *testing.T) {
 	server := testkafka.StartSecured(t, "offset.metadata.max.bytes=1024").Server
 	t.Run("strict retries of 200 keys all run", func(t *testing.T) {
 		eachProtocol(t, func(t *testing.T, protocol kafka.Protocol) {
-			runFailingKeys(testqueue.NewOn(t, server, 1, kafka.Options{Protocol: protocol, RetryOrder: kafka.RetryStrict}))
+			runFailingKeys(testqueue.NewOn(t, server, 1, kafka.Options{Protocol: protocol, RetryOrder: core.RetryStrict}))
 		})
 	})
 	t.Run("a job that always fails holds up no other key", func(t *testing.T) {
-		runBesideABadJob(testqueue.NewOn(t, server, 1, kafka.Options{RetryOrder: kafka.RetryStrict}))
+		runBesideABadJob(testqueue.NewOn(t, server, 1, kafka.Options{RetryOrder: core.RetryStrict}))
 	})
 	t.Run("due jobs run side by side", func(t *testing.T) { runDueJobsAfterARefusal(testqueue.NewOn(t, server, 1, kafka.Options{})) })
 	t.Run("a commit of many partitions is divided", func(t *testing.T) {

@@ -162,7 +162,7 @@ func TestTruncationRerunsUnfinishedAndLaterRecords(t *testing.T) {
 
 func TestTruncationKeepsEarlierInPlaceRetries(t *testing.T) {
 	t.Parallel()
-	q := testqueue.New(t, 1, kafka.Options{RetryOrder: kafka.RetryStrict})
+	q := testqueue.New(t, 1, kafka.Options{RetryOrder: core.RetryStrict})
 	q.Ordering = core.OrderingPartition
 	q.Push(0, testqueue.Jobs(3)...)
 	s, _, _ := q.Open()

@@ -22,7 +22,7 @@ import (
 
 func newStrictQueue(t *testing.T, o kafka.Options) *testqueue.Queue {
 	t.Helper()
-	o.RetryOrder = kafka.RetryStrict
+	o.RetryOrder = core.RetryStrict
 	q := testqueue.New(t, 1, o)
 	q.Ordering = core.OrderingKey
 	return q
@@ -72,7 +72,7 @@ func TestRetryBlocksItsKeyAcrossACrash(t *testing.T) {
 func TestRetryBlocksItsKeyAcrossARebalance(t *testing.T) {
 	t.Parallel()
 	const delay = 6 * time.Second
-	q := testqueue.New(t, 2, kafka.Options{RetryOrder: kafka.RetryStrict})
+	q := testqueue.New(t, 2, kafka.Options{RetryOrder: core.RetryStrict})
 	q.Ordering = core.OrderingKey
 	for partition := range int32(2) {
 		for _, name := range []string{"a1", "a2"} {
@@ -105,7 +105,7 @@ func TestGroupSwitchesBetweenStrictAndRelaxedOrder(t *testing.T) {
 	due := time.Now().Add(2 * time.Second)
 	q.MustSettle(s, testqueue.Retry(t, a1, 2, time.Until(due)))
 	q.Close(s)
-	q.Options.RetryOrder = kafka.RetryRelaxed
+	q.Options.RetryOrder = core.RetryRelaxed
 	s, _, _ = q.Open()
 	all := q.Receive(s, 3)
 	if early := time.Until(due); early > 0 {
@@ -124,7 +124,7 @@ func TestGroupSwitchesBetweenStrictAndRelaxedOrder(t *testing.T) {
 	}
 	q.Done(s, a1)
 	q.Close(s)
-	q.Options.RetryOrder = kafka.RetryStrict
+	q.Options.RetryOrder = core.RetryStrict
 	s, _, _ = q.Open()
 	again := q.Expect(s, "b1")[0]
 	if again.Found.N != 0 || again.Ref != b1.Ref {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
@@ -20,7 +21,7 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 		return []transport.Finding{cannotRun("names", err.Error(), "set own_prefix")}
 	}
 	if producer := cfg.ProducerAbove(existing); producer != "" {
-		findings = append(findings, transport.UnderProducerFinding(cfg.Dead(), producer))
+		findings = append(findings, ownprefix.UnderProducerFinding(cfg.Dead(), producer))
 	}
 	lag, err := readLag(ctx, cfg, adm)
 	if err != nil { // The other checks report it.
@@ -32,7 +33,7 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 	}
 	if cfg.Foreign && lag.retries > 0 && !HasWorker(ctx, cfg, adm) {
 		slices.Sort(lag.retriesBehind)
-		findings = append(findings, transport.StrandedFinding(lag.retries, strings.Join(lag.retriesBehind, ", ")))
+		findings = append(findings, ownprefix.StrandedFinding(lag.retries, strings.Join(lag.retriesBehind, ", ")))
 	}
 	return findings
 }

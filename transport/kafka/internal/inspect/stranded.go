@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
@@ -80,7 +80,7 @@ func GroupsInstead(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (
 
 // Stranded returns the groups of a queue that do not exist or have no members, although their retry topics have jobs.
 // It leaves out those whose prefix is known.
-func Stranded(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, known map[string]bool) (found []transport.UnservedQueue, _ error) {
+func Stranded(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, known map[string]bool) (found []brokerops.UnservedQueue, _ error) {
 	byPrefix, err := retryTopics(ctx, cfg, adm)
 	maps.DeleteFunc(byPrefix, func(prefix string, _ []string) bool { return known[prefix] })
 	if err != nil || len(byPrefix) == 0 {
@@ -91,7 +91,7 @@ func Stranded(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, known 
 		return nil, err
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
-		unserved := transport.UnservedQueue{Queue: cfg.Topic, Group: strings.TrimPrefix(prefix, cfg.QueuePrefix())}
+		unserved := brokerops.UnservedQueue{Queue: cfg.Topic, Group: strings.TrimPrefix(prefix, cfg.QueuePrefix())}
 		switch group, exists := groups[prefix]; {
 		case group.State == "Empty":
 			unserved, err = leftBy(ctx, cfg, adm, group)
@@ -110,19 +110,19 @@ func Stranded(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, known 
 
 // leftBy describes the delayed jobs of another group of the queue, which has no members. It may be that of a
 // subscriber that is restarting, so the result always has an age, which is 0 if no job is due.
-func leftBy(ctx context.Context, own *queue.Config, adm *cluster.Admin, group kadm.ListedGroup) (transport.UnservedQueue, error) {
+func leftBy(ctx context.Context, own *queue.Config, adm *cluster.Admin, group kadm.ListedGroup) (brokerops.UnservedQueue, error) {
 	cfg := *own
 	cfg.Group = group.Group
 	cfg.Share = strings.EqualFold(group.GroupType, "share")
 	lag, err := readLag(ctx, &cfg, adm)
 	if err != nil {
-		return transport.UnservedQueue{}, err
+		return brokerops.UnservedQueue{}, err
 	}
 	var age time.Duration
 	if due := readDue(ctx, &cfg, adm, lag); !due.earliest.IsZero() {
 		age = time.Since(due.earliest)
 	}
-	return transport.UnservedQueue{Queue: cfg.Topic, Group: cfg.Group, Jobs: lag.retries, OldestSeconds: new(age.Seconds())}, nil
+	return brokerops.UnservedQueue{Queue: cfg.Topic, Group: cfg.Group, Jobs: lag.retries, OldestSeconds: new(age.Seconds())}, nil
 }
 
 func countRecords(ctx context.Context, adm *cluster.Admin, names []string) (records int64, _ error) {

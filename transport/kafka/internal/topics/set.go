@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/core/tier"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
 // The values of Set.Declare.
@@ -48,7 +48,7 @@ type Set struct {
 func (t Set) Prefix() string { return t.QueuePrefix() + groupInName(t.Group) }
 
 // QueuePrefix is the part of Prefix that all groups of the queue share.
-func (t Set) QueuePrefix() string { return transport.OwnName(t.OwnPrefix, t.Topic) + "." }
+func (t Set) QueuePrefix() string { return ownprefix.Name(t.OwnPrefix, t.Topic) + "." }
 
 // groupInName returns any group id as one part of a topic's name. A hash keeps different ids apart.
 func groupInName(group string) string {

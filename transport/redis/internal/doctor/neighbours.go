@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 )
 
@@ -43,7 +44,7 @@ func (c *diagnosis) stranded(ctx context.Context) {
 	}
 	if jobs > 0 {
 		slices.Sort(where)
-		c.findings = append(c.findings, transport.StrandedFinding(jobs, strings.Join(where, ", ")))
+		c.findings = append(c.findings, ownprefix.StrandedFinding(jobs, strings.Join(where, ", ")))
 	}
 }
 

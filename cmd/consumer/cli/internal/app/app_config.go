@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/base/mask"
 )
 
 const (
@@ -70,7 +70,7 @@ func isJSONObject(line string) bool { return strings.HasPrefix(line, "{") }
 func (p *Program) Invocation() string {
 	line := p.Opts.Name
 	for _, url := range p.URLs {
-		if processes.MaskURL(url) == url {
+		if mask.URL(url) == url {
 			line += " --url=" + shellQuoted(url)
 		} else { // It may have a secret.
 			line += " --url=URL"

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -56,7 +57,7 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 		return p.checkSchema(cmd.Context(), true)
 	}
 	if err != nil {
-		return BrokerError(fmt.Errorf("read the queues of %s: %w", processes.MaskURL(url), err))
+		return BrokerError(fmt.Errorf("read the queues of %s: %w", mask.URL(url), err))
 	}
 	p.View = view
 	p.changesQueues = name == "move" || (strings.HasPrefix(name, "dlq ") && IsAudited(cmd))
@@ -97,7 +98,7 @@ func (p *Program) checkSchema(ctx context.Context, lacksTables bool) error {
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
 	others, _ := pgsql.SchemasOutOfPath(ctx, db) // The command reports a server that fails.
-	url := processes.MaskURL(p.URLs[0])
+	url := mask.URL(p.URLs[0])
 	switch {
 	case len(others) > 0:
 		return core.Setupf("%s does not lead to the tables of consumer in that database: add search_path=%s to the URL, or name another schema for new ones",
@@ -114,7 +115,7 @@ func (p *Program) otherBrokers() (brokers []processes.Endpoint, _ error) {
 		kind, isKnown := p.Transports().Find(url)
 		isRepeated := slices.ContainsFunc(brokers, func(other processes.Endpoint) bool { return other.Name == kind.Name })
 		if !isKnown || isRepeated {
-			return nil, UsageErrorf("each further --url must be that of a different kind of broker, and %s is not", processes.MaskURL(url))
+			return nil, UsageErrorf("each further --url must be that of a different kind of broker, and %s is not", mask.URL(url))
 		}
 		brokers = append(brokers, processes.Endpoint{Name: kind.Name, URL: url})
 	}

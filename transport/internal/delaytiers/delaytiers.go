@@ -1,26 +1,28 @@
-package transport
+// Package delaytiers reads the delay_tiers key.
+package delaytiers
 
 import (
 	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
 // maxSmallestTier bounds the smallest tier, because shorter delays are held in memory.
 const maxSmallestTier = 10 * time.Minute
 
-// DelayTiersKey is the delay_tiers key, shared by transports that use package tier.
-func DelayTiersKey() schema.Key {
+// Key is the delay_tiers key, shared by transports that use package tier.
+func Key() schema.Key {
 	return schema.Key{Name: "delay_tiers", List: schema.Duration(time.Millisecond),
 		Doc: "Waiting times of the delay queues or topics. The default is [10s, 1m, 10m, 1h, 24h]."}
 }
 
-// DelayTiers validates and returns the process's delay_tiers. nil means the default.
-func DelayTiers(p Process) []time.Duration {
+// Get validates and returns the process's delay_tiers. nil means the default.
+func Get(p transport.Process) []time.Duration {
 	const key = "delay_tiers"
-	tiers := List[time.Duration](p, key)
+	tiers := transport.List[time.Duration](p, key)
 	if tiers == nil {
 		return nil
 	}

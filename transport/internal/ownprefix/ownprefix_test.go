@@ -1,9 +1,9 @@
-package transport_test
+package ownprefix_test
 
 import (
 	"testing"
 
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
 func TestDifferentQueuesNeverShareTheirOwnNames(t *testing.T) {
@@ -11,7 +11,7 @@ func TestDifferentQueuesNeverShareTheirOwnNames(t *testing.T) {
 	queueOf := map[string]string{}
 	for _, queue := range []string{"orders", "billing", "billing.orders", "billing.billing.orders"} {
 		for _, prefix := range []string{"", "billing", "billing.orders", queue} {
-			name := transport.OwnName(prefix, queue)
+			name := ownprefix.Name(prefix, queue)
 			if other, taken := queueOf[name]; taken && other != queue {
 				t.Errorf("%s and %s both get %s", queue, other, name)
 			}

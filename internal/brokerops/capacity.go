@@ -1,4 +1,6 @@
-package transport
+// Package brokerops has the optional interfaces that only our own drivers implement, for status and the commands on queues.
+// Package transport has those that any driver may implement.
+package brokerops
 
 import (
 	"context"
