@@ -8,7 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // CircuitBreaker holds back a queue's jobs while the service that they call is failing. Workers
@@ -67,22 +67,22 @@ type BreakerOptions struct {
 // Breakers returns those breakers of a queue that are open, recovering or held closed. An empty name
 // selects all queues. The client needs the [CircuitBreaker] in its own configuration.
 func (c *Client) Breakers(ctx context.Context, queue string) ([]BreakerStatus, error) {
-	return onService(c, func(service *host.Service) ([]BreakerStatus, error) {
-		return breaker.Of(service).List(ctx, queue)
+	return onService(c, func(service *wiring.Service) ([]BreakerStatus, error) {
+		return service.Breakers.List(ctx, queue)
 	})
 }
 
 // OpenBreaker pauses the jobs of one key on all workers, until [Client.CloseBreaker] or for the given
 // time. The key is empty for a breaker without By. If it may match no job, the status has a Warning.
 func (c *Client) OpenBreaker(ctx context.Context, queue, key string, options BreakerOptions) (BreakerStatus, error) {
-	return onService(c, func(service *host.Service) (BreakerStatus, error) {
-		return breaker.Of(service).Open(ctx, breaker.Change{Process: queue, Key: &key, For: options.For, Note: options.Note})
+	return onService(c, func(service *wiring.Service) (BreakerStatus, error) {
+		return service.Breakers.Open(ctx, breaker.Change{Process: queue, Key: &key, For: options.For, Note: options.Note})
 	})
 }
 
 // CloseBreaker lets the jobs of one key start again. With a time, failures do not open the breaker until then.
 func (c *Client) CloseBreaker(ctx context.Context, queue, key string, options BreakerOptions) (BreakerStatus, error) {
-	return onService(c, func(service *host.Service) (BreakerStatus, error) {
-		return breaker.Of(service).Close(ctx, breaker.Change{Process: queue, Key: &key, For: options.For, Note: options.Note})
+	return onService(c, func(service *wiring.Service) (BreakerStatus, error) {
+		return service.Breakers.Close(ctx, breaker.Change{Process: queue, Key: &key, For: options.For, Note: options.Note})
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -38,7 +38,7 @@ func (c *Client) RemoveJobs(ctx context.Context, jobs tracking.Selection, option
 // EmptyQueue deletes the ready and delayed jobs of a queue, with or without tracking. Running jobs
 // and dead letters stay. On Kafka it returns [tracking.ErrWrongState] while the queue has workers.
 func (c *Client) EmptyQueue(ctx context.Context, queue string, options tracking.ActionOptions) (tracking.ActionReport, error) {
-	return onService(c, func(service *host.Service) (tracking.ActionReport, error) {
+	return onService(c, func(service *wiring.Service) (tracking.ActionReport, error) {
 		return manage.Empty(ctx, service, queue, options)
 	})
 }

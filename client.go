@@ -9,13 +9,14 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // Client publishes jobs. It connects on first use and is safe for concurrent use; create
 // one and keep it.
 type Client struct {
-	// No field or method leads to host.Service; see "Weight" in DESIGN.md.
+	// No field or method leads to wiring.Service; see "Weight" in DESIGN.md.
 	serviceHandle
 	owned bool         // false if a worker owns the service
 	tx    *database.Tx // set by WithTx
@@ -24,7 +25,7 @@ type Client struct {
 	commandHooks any
 }
 
-type serviceHandle = host.Handle
+type serviceHandle = wiring.Handle
 
 // NewClient returns a client for all queues of a broker. An invalid option is reported by
 // every call. The driver stays yours: close it after the client.
@@ -53,7 +54,7 @@ func LoadClient(path string, transports []transport.Transport, options ...Option
 // ClientFrom returns the client of the worker or host that runs the calling handler. It
 // reaches every queue or process. Outside a handler, all its calls return an error.
 func ClientFrom(ctx context.Context) *Client {
-	if service := host.FromContext(ctx); service != nil {
+	if service := wiring.FromContext(ctx); service != nil {
 		return borrow(service, nil)
 	}
 	if driver := testdriver.FromContext(ctx); driver != nil {
@@ -63,13 +64,13 @@ func ClientFrom(ctx context.Context) *Client {
 }
 
 // borrow returns a client that leaves service open.
-func borrow(service *host.Service, err error) *Client {
-	return &Client{serviceHandle: host.NewHandle(func() (*host.Service, error) { return service, err })}
+func borrow(service *wiring.Service, err error) *Client {
+	return &Client{serviceHandle: wiring.NewHandle(func() (*wiring.Service, error) { return service, err })}
 }
 
 // Context returns a context in which [ClientFrom] finds c, for calling a handler directly.
 func (c *Client) Context(ctx context.Context) context.Context {
-	service, err := host.ServiceOf(c)
+	service, err := wiring.ServiceOf(c)
 	if err != nil {
 		return ctx
 	}
@@ -79,7 +80,7 @@ func (c *Client) Context(ctx context.Context) context.Context {
 // Stats returns the size of a queue. Numbers that the broker does not report are nil. Use it where you
 // poll often and need no rates or times, and otherwise [Client.Overview].
 func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
-	return onService(c, func(service *host.Service) (core.QueueStats, error) {
+	return onService(c, func(service *wiring.Service) (core.QueueStats, error) {
 		return observe.Stats(ctx, service, queue)
 	})
 }
@@ -118,31 +119,31 @@ type QueueOverview = observe.ProcessStats
 // file's processes that are enabled or that a host runs. Rates cover all workers that share the state store.
 // If a broker fails, the error comes with the result, whose Err fields say which queues it affects.
 func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOverview, error) {
-	return onService(c, func(service *host.Service) ([]QueueOverview, error) {
+	return onService(c, func(service *wiring.Service) ([]QueueOverview, error) {
 		return observe.Overview(ctx, service, queues)
 	})
 }
 
 // Close frees the client's connections. It does nothing for the client of a worker.
 func (c *Client) Close() {
-	service, err := host.ServiceOf(c)
+	service, err := wiring.ServiceOf(c)
 	if err == nil && c.owned {
 		service.Close()
 	}
 }
 
 // useService runs call with a service that stays open meanwhile, also if the client's worker stops.
-func useService(c *Client, call func(*host.Service) error) error {
-	service, err := host.ServiceOf(c)
+func useService(c *Client, call func(*wiring.Service) error) error {
+	service, err := wiring.ServiceOf(c)
 	if err != nil {
 		return err
 	}
-	return service.Use(call)
+	return service.Use(func() error { return call(service) })
 }
 
 // onService is useService for a call with a result.
-func onService[T any](c *Client, call func(*host.Service) (T, error)) (result T, err error) {
-	err = useService(c, func(service *host.Service) (err error) {
+func onService[T any](c *Client, call func(*wiring.Service) (T, error)) (result T, err error) {
+	err = useService(c, func(service *wiring.Service) (err error) {
 		result, err = call(service)
 		return err
 	})
@@ -150,12 +151,12 @@ func onService[T any](c *Client, call func(*host.Service) (T, error)) (result T,
 }
 
 // waitOnService is onService for a call that may block for long, and is safe to repeat.
-func waitOnService[T any](ctx context.Context, c *Client, call func(context.Context, *host.Service) (T, error)) (result T, err error) {
-	service, err := host.ServiceOf(c)
+func waitOnService[T any](ctx context.Context, c *Client, call func(context.Context, *wiring.Service) (T, error)) (result T, err error) {
+	service, err := wiring.ServiceOf(c)
 	if err != nil {
 		return result, err
 	}
-	err = service.UseToWait(ctx, func(ctx context.Context, service *host.Service) (err error) {
+	err = service.UseToWait(ctx, func(ctx context.Context) (err error) {
 		result, err = call(ctx, service)
 		return err
 	})

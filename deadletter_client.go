@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // ReplayOptions configures [Client.ReplayDeadLetters].
@@ -128,7 +129,7 @@ func (c *Client) EditDeadLetter(ctx context.Context, queue, id string, payload a
 
 // useDeadLetters checks a request, and calls use with the dead letters that it is about.
 func useDeadLetters(ctx context.Context, c *Client, queue string, filter deadletter.Filter, rate float64, use func(*manage.DeadLetters) error) error {
-	return useService(c, func(service *host.Service) error {
+	return useService(c, func(service *wiring.Service) error {
 		if !(rate >= 0) { // NaN too
 			return host.Errorf(ErrInvalid, "rate %g must be positive, or 0 for no limit", rate)
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // Definition ties a queue and a job type to the payload type P. Declare it once and use it

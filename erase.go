@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -34,7 +35,7 @@ func (c *Client) Erase(ctx context.Context, where string, options EraseOptions) 
 	if c.queue != "" {
 		return ErasureReport{}, fmt.Errorf("%w: an erasure covers all queues, but the client is in %s", tracking.ErrInvalid, c.queue)
 	}
-	return onService(c, func(service *host.Service) (ErasureReport, error) {
+	return onService(c, func(service *wiring.Service) (ErasureReport, error) {
 		return manage.Erase(ctx, service, where, options.DryRun)
 	})
 }

@@ -3,8 +3,8 @@ package consumer
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/causes"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type (
@@ -66,7 +66,7 @@ type (
 // type and cause. It reads them on every call. A broker that is down makes the report partial
 // and is not an error. Without a config file, name the queues in query.Processes.
 func (c *Client) Failures(ctx context.Context, query FailureQuery) (FailureReport, error) {
-	return onService(c, func(service *host.Service) (FailureReport, error) {
+	return onService(c, func(service *wiring.Service) (FailureReport, error) {
 		return causes.Failures(ctx, service, query, nil)
 	})
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Types that describe the workers and hosts that share a state store.
@@ -111,7 +111,7 @@ type (
 // warnings. Without a shared store, the client of a worker lists that worker, and other clients
 // return errors.ErrUnsupported.
 func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
-	return onService(c, func(service *host.Service) (Fleet, error) {
+	return onService(c, func(service *wiring.Service) (Fleet, error) {
 		return status.DescribeHosts(ctx, service)
 	})
 }
@@ -122,14 +122,14 @@ func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
 //
 //go:noinline
 func (c *Client) PauseAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return changeOverride(ctx, c, queue, fleet.Pause)
+	return changeOverride(ctx, c, queue, (*fleet.Feature).Pause)
 }
 
 // ResumeAllHosts ends the pause of a queue, wherever it was made.
 //
 //go:noinline
 func (c *Client) ResumeAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return changeOverride(ctx, c, queue, fleet.Resume)
+	return changeOverride(ctx, c, queue, (*fleet.Feature).Resume)
 }
 
 // SetConcurrency sets a queue's handlers per replica on every host, from 1 to 100,000, until
@@ -143,11 +143,11 @@ func (c *Client) SetConcurrency(ctx context.Context, queue string, n int) (Fleet
 //
 //go:noinline
 func (c *Client) ResetConcurrency(ctx context.Context, queue string) (FleetOverride, error) {
-	return changeOverride(ctx, c, queue, fleet.ResetConcurrency)
+	return changeOverride(ctx, c, queue, (*fleet.Feature).ResetConcurrency)
 }
 
 func changeOverride(ctx context.Context, c *Client, queue string, change fleet.ChangeFunc) (FleetOverride, error) {
-	return onService(c, func(service *host.Service) (FleetOverride, error) {
-		return change(ctx, service, queue)
+	return onService(c, func(service *wiring.Service) (FleetOverride, error) {
+		return change(service.Fleet, ctx, queue)
 	})
 }

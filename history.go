@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/feature/history"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type (
@@ -84,7 +84,7 @@ type (
 // state store. Without such a store, the client of a worker gets that worker's history, and other
 // clients get an error that matches errors.ErrUnsupported.
 func (c *Client) History(ctx context.Context, query HistoryQuery) (History, error) {
-	return onService(c, func(service *host.Service) (History, error) {
-		return history.Read(ctx, service, query)
+	return onService(c, func(service *wiring.Service) (History, error) {
+		return service.History.Read(ctx, query)
 	})
 }

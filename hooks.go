@@ -5,8 +5,9 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // LoggerFrom returns the worker's logger with the process, id, type and attempt of the calling
@@ -69,9 +70,9 @@ func hooksOf(c *Client) *host.Hooks {
 	if c.commandHooks != nil {
 		return c.commandHooks.(*host.Hooks)
 	}
-	service, err := host.ServiceOf(c)
+	service, err := wiring.ServiceOf(c)
 	if err != nil { // Every call reports this error, so no hook can run.
 		return new(host.Hooks)
 	}
-	return service.Hooks()
+	return service.Hooks
 }

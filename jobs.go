@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -56,19 +56,13 @@ func (c *Client) Logs(ctx context.Context, id string) ([]tracking.LogLine, error
 // Subscribe delivers the events of a job, a queue or all jobs until ctx ends. On the client of a
 // worker, the channel is also closed when Run returns.
 func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-chan tracking.Event, error) {
-	service, err := host.ServiceOf(c)
-	if err != nil {
-		return nil, err
-	}
-	var events <-chan tracking.Event
-	err = service.UseToSubscribe(ctx, func(service *host.Service) error {
+	return onService(c, func(service *wiring.Service) (<-chan tracking.Event, error) {
 		jobs, err := manage.JobsOf(service)
-		if err == nil {
-			events, err = jobs.In(c.queue).Subscribe(ctx, filter)
+		if err != nil {
+			return nil, err
 		}
-		return err
+		return jobs.In(c.queue).Subscribe(ctx, filter)
 	})
-	return events, err
 }
 
 // Tracker returns the client's tracker, which has further reads.
@@ -80,7 +74,7 @@ func (c *Client) Tracker() (*tracking.Tracker, error) {
 // nil. It returns [tracking.ErrFailed] for a dead or discarded job. If the job is lost, and so may have succeeded, the
 // error is also [tracking.ErrOutcomeUnknown].
 func (c *Client) Wait(ctx context.Context, id string, result any) error {
-	job, err := waitOnService(ctx, c, func(ctx context.Context, service *host.Service) (tracking.Job, error) {
+	job, err := waitOnService(ctx, c, func(ctx context.Context, service *wiring.Service) (tracking.Job, error) {
 		jobs, err := manage.JobsOf(service)
 		if err != nil {
 			return tracking.Job{}, err
@@ -139,7 +133,7 @@ func (c *Client) Remove(ctx context.Context, id string) error {
 }
 
 func useJobs(c *Client, use func(*manage.Jobs) error) error {
-	return useService(c, func(service *host.Service) error {
+	return useService(c, func(service *wiring.Service) error {
 		jobs, err := manage.JobsOf(service)
 		if err != nil {
 			return err

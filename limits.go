@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // KeyUsage is the load on one key of a [ConcurrencyLimit], across all workers: the jobs that are
@@ -23,11 +23,11 @@ type KeyUsage = concurrency.KeyUsage
 // A key can take a second to appear. The client needs the limit in its own configuration;
 // otherwise the error matches errors.ErrUnsupported.
 func (c *Client) BusiestKeys(ctx context.Context, queue string) ([]KeyUsage, error) {
-	return onService(c, func(service *host.Service) ([]KeyUsage, error) {
+	return onService(c, func(service *wiring.Service) ([]KeyUsage, error) {
 		if queue == "" {
 			return nil, errors.New("the queue name is empty")
 		}
-		all, err := concurrency.List(ctx, service, queue)
+		all, err := service.Concurrency.List(ctx, queue)
 		if err != nil {
 			return nil, err
 		}

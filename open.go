@@ -9,11 +9,11 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/all"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -25,14 +25,14 @@ const driverTransport = "default"
 type opener struct {
 	*settings
 	// features are attached outside those that every program has.
-	features []host.Feature
+	features []wiring.Extra
 
 	// Extensions set these. Each may be nil.
-	notifier     host.Feature
-	exporter     host.Feature
-	openTestFile func(core.Driver, host.Role) (*host.Service, error)
+	notifier     wiring.Extra
+	exporter     wiring.Extra
+	openTestFile func(core.Driver, host.Role) (*wiring.Service, error)
 	// newHost is replaced by a config file, which may have handlers.
-	newHost func(*host.Service, []*config.Process, host.RunOptions) (*host.Host, error)
+	newHost func(*host.Runner, []*config.Process, host.RunOptions) (*host.Host, error)
 }
 
 func newOpener(options []Option) *opener {
@@ -41,7 +41,7 @@ func newOpener(options []Option) *opener {
 	for _, apply := range options {
 		apply(s)
 	}
-	o := &opener{settings: s, newHost: (*host.Service).NewHostOfGoHandlers}
+	o := &opener{settings: s, newHost: (*host.Runner).NewHostOfGoHandlers}
 	for _, extension := range s.extensions {
 		extension.(func(*opener))(o)
 	}
@@ -49,12 +49,15 @@ func newOpener(options []Option) *opener {
 }
 
 // openDriver opens a service on one driver, where every queue name is a process.
-func (o *opener) openDriver(driver core.Driver, role host.Role) (*host.Service, error) {
+func (o *opener) openDriver(driver core.Driver, role host.Role) (*wiring.Service, error) {
 	if driver == nil {
 		return nil, core.Setupf("the driver is nil")
 	}
 	if recorder, ok := driver.(testdriver.TxRecorder); ok {
-		o.features = append(o.features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: recorder}, nil })
+		o.features = append(o.features, func(service *wiring.Service) (host.Attachment, error) {
+			service.TxRecorder = recorder
+			return host.Attachment{}, nil
+		})
 		if o.openTestFile != nil {
 			return o.openTestFile(driver, role)
 		}
@@ -88,7 +91,7 @@ func (o *opener) openDriver(driver core.Driver, role host.Role) (*host.Service, 
 }
 
 // openFile opens a service on the processes of a config file.
-func (o *opener) openFile(path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
+func (o *opener) openFile(path string, transports []transport.Transport, role host.Role) (*wiring.Service, error) {
 	// A worker that runs every process must not skip one silently.
 	partial := role == host.RoleClient || len(o.consume) > 0
 	cfg, err := o.loadFile(path, transports, partial)
@@ -107,11 +110,11 @@ func (o *opener) loadFile(path string, transports []transport.Transport, partial
 		return nil, core.Setupf("WithQueue cannot be combined with a config file: put the settings into %s", path)
 	}
 	o.notifier = webhook.Feature(nil)
-	o.newHost = (*host.Service).NewHost
+	o.newHost = (*host.Runner).NewHost
 	return config.Load(path, config.Options{Transports: transports, Formats: o.formats, Partial: partial, Databases: o.sql.drivers})
 }
 
-func (o *opener) open(cfg *config.Config, options host.Options) (*host.Service, error) {
+func (o *opener) open(cfg *config.Config, options host.Options) (*wiring.Service, error) {
 	if err := cmp.Or(o.configureSchedules(cfg), o.configureNotify(cfg), o.configureSQL(cfg, options.Role)); err != nil {
 		return nil, err
 	}
@@ -123,13 +126,13 @@ func (o *opener) open(cfg *config.Config, options host.Options) (*host.Service, 
 	}
 	options.Logger = o.logger
 	options.Registry = o.registry
-	options.Features = slices.Concat(o.features, all.Features(databases.Options{Drivers: o.sql.drivers, Given: o.sql.databases}))
-	for _, optional := range []host.Feature{o.notifier, o.exporter} {
+	parts := wiring.Options{Options: options, Databases: databases.Options{Drivers: o.sql.drivers, Given: o.sql.databases}, Outer: o.features}
+	for _, optional := range []wiring.Extra{o.notifier, o.exporter} {
 		if optional != nil {
-			options.Features = append(options.Features, optional)
+			parts.Inner = append(parts.Inner, optional)
 		}
 	}
-	service, err := host.Open(cfg, options)
+	service, err := wiring.Open(cfg, parts)
 	if err != nil {
 		return nil, err
 	}

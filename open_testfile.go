@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -15,7 +16,7 @@ import (
 // UseTestFile is called by consumertest.Config, which cannot name this type.
 func (s *settings) UseTestFile(path string, transports []transport.Transport) {
 	extend(s, func(o *opener) {
-		o.openTestFile = func(driver core.Driver, role host.Role) (*host.Service, error) {
+		o.openTestFile = func(driver core.Driver, role host.Role) (*wiring.Service, error) {
 			return o.openFileOn(driver, path, transports, role)
 		}
 	})
@@ -24,7 +25,7 @@ func (s *settings) UseTestFile(path string, transports []transport.Transport) {
 }
 
 // openFileOn is openFile with the kit's driver in place of every broker. Nothing else of the file may reach outside the test.
-func (o *opener) openFileOn(driver core.Driver, path string, transports []transport.Transport, role host.Role) (*host.Service, error) {
+func (o *opener) openFileOn(driver core.Driver, path string, transports []transport.Transport, role host.Role) (*wiring.Service, error) {
 	cfg, err := o.loadFile(path, transports, true)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -40,9 +40,9 @@ type settings struct {
 // extend adds an extension. An option that calls it needs //go:noinline.
 func extend(s *settings, extension func(*opener)) { s.extensions = append(s.extensions, extension) }
 
-// UseExporter is called by metrics.WithMetrics with a host.Feature.
+// UseExporter is called by metrics.WithMetrics with a wiring.Extra.
 func (s *settings) UseExporter(feature any) {
-	extend(s, func(o *opener) { o.exporter = feature.(host.Feature) })
+	extend(s, func(o *opener) { o.exporter = feature.(wiring.Extra) })
 }
 
 // WithLogger sets the logger. The default is slog.Default().

@@ -9,10 +9,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/stack"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/unique"
-	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Request is one job of a batch.
@@ -31,7 +29,7 @@ type Request struct {
 //
 // It is needed if the job type is known only at run time. Otherwise use [Definition.Publish], which checks the payload's type.
 func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {
-	id, err = onService(c, func(service *host.Service) (string, error) {
+	id, err = onService(c, func(service *wiring.Service) (string, error) {
 		var ids [1]string
 		err := publish(ctx, c, service, queue, []Request{{jobType, payload, options}}, ids[:])
 		batch, isBatch := errors.AsType[*BatchError](err)
@@ -51,12 +49,12 @@ func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any
 // [*BatchError] says which jobs were confirmed.
 func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Request) (ids []string, err error) {
 	ids = make([]string, len(requests))
-	err = useService(c, func(service *host.Service) error { return publish(ctx, c, service, queue, requests, ids) })
+	err = useService(c, func(service *wiring.Service) error { return publish(ctx, c, service, queue, requests, ids) })
 	return ids, err
 }
 
 // publish writes the id of each request into ids.
-func publish(ctx context.Context, c *Client, service *host.Service, queue string, requests []Request, ids []string) error {
+func publish(ctx context.Context, c *Client, service *wiring.Service, queue string, requests []Request, ids []string) error {
 	stack.Grow() // A web server publishes on a new goroutine.
 	jobs, err := prepare(service, queue, requests)
 	if err != nil {
@@ -66,7 +64,7 @@ func publish(ctx context.Context, c *Client, service *host.Service, queue string
 	if c.tx != nil {
 		errs = publishInTx(ctx, c, service, queue, jobs)
 	} else {
-		errs = service.Publish(ctx, queue, jobs)
+		errs = service.Publishers.Publish(ctx, queue, jobs)
 	}
 	for i, out := range jobs {
 		ids[i] = out.Job.ID
@@ -82,19 +80,18 @@ func publish(ctx context.Context, c *Client, service *host.Service, queue string
 	return nil
 }
 
-func publishInTx(ctx context.Context, c *Client, service *host.Service, queue string, jobs []core.Outgoing) []error {
-	return service.CreateBatch(ctx, queue, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
-		errs := outbox.Publish(ctx, service, *c.tx, queue, jobs)
-		recorder, isRecorded := host.Lookup[testdriver.TxRecorder](service)
-		if isRecorded && errs == nil {
-			return recorder.RecordTx(ctx, queue, jobs)
+func publishInTx(ctx context.Context, c *Client, service *wiring.Service, queue string, jobs []core.Outgoing) []error {
+	return service.Publishers.CreateBatch(ctx, queue, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
+		errs := service.Outbox.Publish(ctx, *c.tx, queue, jobs)
+		if service.TxRecorder != nil && errs == nil {
+			return service.TxRecorder.RecordTx(ctx, queue, jobs)
 		}
 		return errs
 	})
 }
 
 // prepare builds the jobs of a batch and checks that the queue can honour their options.
-func prepare(service *host.Service, queue string, requests []Request) ([]core.Outgoing, error) {
+func prepare(service *wiring.Service, queue string, requests []Request) ([]core.Outgoing, error) {
 	if queue == "" {
 		return nil, fmt.Errorf("%w: the queue name is empty", ErrInvalid)
 	}
@@ -119,7 +116,7 @@ func prepare(service *host.Service, queue string, requests []Request) ([]core.Ou
 	return jobs, nil
 }
 
-func buildJob(r Request, service *host.Service, process *config.Process) (core.Outgoing, error) {
+func buildJob(r Request, service *wiring.Service, process *config.Process) (core.Outgoing, error) {
 	job, err := core.NewJob(r.Type, r.Payload)
 	if err != nil || len(r.Options) == 0 {
 		return core.Outgoing{Job: job}, err

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -71,7 +71,7 @@ type SchedulePage = schedule.Page
 //
 //go:noinline
 func (c *Client) CreateSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	return storeSchedule(ctx, c, entry, scheduling.Create)
+	return storeSchedule(ctx, c, entry, (*scheduling.Feature).Create)
 }
 
 // SaveSchedule is [Client.CreateSchedule] that replaces a schedule of the same name. A paused
@@ -79,53 +79,53 @@ func (c *Client) CreateSchedule(ctx context.Context, entry Schedule) (ScheduleSt
 //
 //go:noinline
 func (c *Client) SaveSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	return storeSchedule(ctx, c, entry, scheduling.Save)
+	return storeSchedule(ctx, c, entry, (*scheduling.Feature).Save)
 }
 
 // Schedule returns one schedule of the client's config or of the state store.
 func (c *Client) Schedule(ctx context.Context, name string) (ScheduleStatus, error) {
-	return onService(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.Get(ctx, s, name) })
+	return onService(c, func(s *wiring.Service) (ScheduleStatus, error) { return s.Schedules.Get(ctx, name) })
 }
 
 // Schedules returns a page of the schedules of the client's config and of the state store.
 func (c *Client) Schedules(ctx context.Context, query ScheduleQuery) (SchedulePage, error) {
 	query.Process = cmp.Or(query.Process, c.queue)
-	return onService(c, func(s *host.Service) (SchedulePage, error) { return scheduling.List(ctx, s, query) })
+	return onService(c, func(s *wiring.Service) (SchedulePage, error) { return s.Schedules.List(ctx, query) })
 }
 
 // PauseSchedule stops a schedule on all hosts. For one from [WithSchedule], the client needs that option too.
 func (c *Client) PauseSchedule(ctx context.Context, name string) error {
-	_, err := onService(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.SetPaused(ctx, s, name, true) })
+	_, err := onService(c, func(s *wiring.Service) (ScheduleStatus, error) { return s.Schedules.SetPaused(ctx, name, true) })
 	return err
 }
 
 // ResumeSchedule continues a paused schedule with its next tick.
 func (c *Client) ResumeSchedule(ctx context.Context, name string) error {
-	_, err := onService(c, func(s *host.Service) (ScheduleStatus, error) { return scheduling.SetPaused(ctx, s, name, false) })
+	_, err := onService(c, func(s *wiring.Service) (ScheduleStatus, error) { return s.Schedules.SetPaused(ctx, name, false) })
 	return err
 }
 
 // RunSchedule publishes a schedule's job now, with a new id. The ticks are not affected.
 func (c *Client) RunSchedule(ctx context.Context, name string) (jobID string, err error) {
-	return onService(c, func(s *host.Service) (string, error) { return scheduling.Run(ctx, s, name) })
+	return onService(c, func(s *wiring.Service) (string, error) { return s.Schedules.Run(ctx, name) })
 }
 
 // DeleteSchedule removes a schedule from the state store. Jobs that it has published stay.
 //
 //go:noinline
 func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
-	return useService(c, func(service *host.Service) error {
-		return scheduling.Delete(ctx, service, name)
+	return useService(c, func(service *wiring.Service) error {
+		return service.Schedules.Delete(ctx, name)
 	})
 }
 
-func storeSchedule(ctx context.Context, c *Client, entry Schedule, store func(context.Context, *host.Service, Schedule) (ScheduleStatus, error)) (ScheduleStatus, error) {
+func storeSchedule(ctx context.Context, c *Client, entry Schedule, store func(*scheduling.Feature, context.Context, Schedule) (ScheduleStatus, error)) (ScheduleStatus, error) {
 	entry.Process = cmp.Or(entry.Process, c.queue)
-	return onService(c, func(service *host.Service) (ScheduleStatus, error) {
+	return onService(c, func(service *wiring.Service) (ScheduleStatus, error) {
 		applied, err := applyOptions(service, entry)
 		if err != nil {
 			return ScheduleStatus{}, err
 		}
-		return store(ctx, service, applied)
+		return store(service.Schedules, ctx, applied)
 	})
 }

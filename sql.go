@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // WithTx returns a client whose jobs are published if, and only if, tx commits. It inserts them
@@ -48,12 +49,11 @@ func FinishInTx(ctx context.Context, tx database.Tx) error {
 
 // isUnderTest reports whether package consumertest runs the handler, on a broker in memory.
 func isUnderTest(ctx context.Context) bool {
-	service := host.FromContext(ctx)
+	service := wiring.FromContext(ctx)
 	if service == nil {
 		return testdriver.FromContext(ctx) != nil
 	}
-	_, recorded := host.Lookup[testdriver.TxRecorder](service)
-	return recorded
+	return service.TxRecorder != nil
 }
 
 // The options that pass a pool. They name it in the config.

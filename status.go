@@ -5,9 +5,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Types that describe what needs an operator.
@@ -60,7 +60,7 @@ type (
 // consumer status does. It returns within eight seconds. A server that is down is a problem in the
 // result, not an error.
 func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
-	return onService(c, func(service *host.Service) (StatusSummary, error) {
+	return onService(c, func(service *wiring.Service) (StatusSummary, error) {
 		summary := webhook.Annotate(ctx, service, status.Check(ctx, service, nil))
 		return summary, ctx.Err()
 	})

@@ -12,8 +12,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/scaffold"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
 	"github.com/goconsumer/consumer/transport/redis"
@@ -34,7 +34,7 @@ func configOf(t *testing.T, driver core.Driver, options ...Option) *config.Confi
 	t.Helper()
 	client := NewClient(driver, append(options, Consume("q"))...)
 	t.Cleanup(client.Close)
-	service, err := host.ServiceOf(client)
+	service, err := wiring.ServiceOf(client)
 	if err != nil {
 		t.Fatal(err)
 	}

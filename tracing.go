@@ -6,8 +6,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // WithTracing creates an OpenTelemetry span for each published job and each attempt, in one
@@ -15,11 +15,11 @@ import (
 //
 //go:noinline
 func WithTracing(provider trace.TracerProvider) Option {
-	feature := func(service *host.Service) (host.Attachment, error) {
+	feature := func(service *wiring.Service) (host.Attachment, error) {
 		if provider == nil {
 			return host.Attachment{}, core.Setupf("WithTracing: the provider is nil")
 		}
-		return tracing.Attach(service, provider), nil
+		return service.Tracing.Attach(provider), nil
 	}
 	return func(s *settings) {
 		extend(s, func(o *opener) { o.features = slices.Insert(o.features, 0, feature) })

@@ -8,8 +8,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/nearest"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -70,7 +71,7 @@ func (w *Worker) Use(middleware ...Middleware) {
 // code that may publish later needs [LoadClient].
 func (w *Worker) Client() *Client {
 	if w.client == nil {
-		return &Client{serviceHandle: host.NewHandle(handlers.Of(w).Service), commandHooks: &handlers.Of(w).Hooks}
+		return &Client{serviceHandle: wiring.NewHandle(handlers.Of(w).Service), commandHooks: &handlers.Of(w).Hooks}
 	}
 	return w.client
 }
@@ -88,7 +89,7 @@ func (w *Worker) Run(ctx context.Context) error {
 }
 
 func (o *opener) run(ctx context.Context, w *Worker) error {
-	service, err := host.ServiceOf(w.client)
+	service, err := wiring.ServiceOf(w.client)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func (o *opener) run(ctx context.Context, w *Worker) error {
 	if err := set.Err(); err != nil {
 		return err
 	}
-	service.Hooks().RegistryOf = set.Hooks.RegistryOf
+	service.Hooks.RegistryOf = set.Hooks.RegistryOf
 	picked, err := host.Pick(service.Config(), o.consume, service.Logger())
 	if err != nil {
 		return err
@@ -110,7 +111,7 @@ func (o *opener) run(ctx context.Context, w *Worker) error {
 	}
 	set.Warn(service, picked, consumeHint)
 	o.warnOfMistypedQueues()
-	host, err := o.newHost(service, picked, host.RunOptions{Hooks: o.hooks, Values: ctx, Listeners: set.Listeners})
+	host, err := o.newHost(service.Runner, picked, host.RunOptions{Hooks: o.hooks, Values: ctx, Listeners: set.Listeners})
 	if err != nil {
 		return withGoFields(service.Config(), err)
 	}
@@ -120,14 +121,14 @@ func (o *opener) run(ctx context.Context, w *Worker) error {
 // Ready returns nil while every queue is subscribed, and otherwise the reason. It does not
 // block, so it suits a readiness probe.
 func (w *Worker) Ready() error {
-	service, err := host.ServiceOf(w.Client())
+	service, err := wiring.ServiceOf(w.Client())
 	if err != nil {
 		return err
 	}
-	if service.Host() == nil {
+	if service.Runner.Host() == nil {
 		return errors.New("the worker is not running")
 	}
-	for _, status := range service.Host().Manager().Status() {
+	for _, status := range service.Runner.Host().Manager().Status() {
 		if !status.Ready {
 			err = errors.Join(err, fmt.Errorf("%s is not ready: %s", status.Name, status.Reason))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Workflow is a graph of jobs for [Client.SubmitWorkflow].
@@ -94,12 +95,12 @@ func (s Steps) When(condition When) Steps {
 
 // builder flattens Steps.
 type builder struct {
-	service *host.Service
+	service *wiring.Service
 	steps   []workflow.Step
 	needs   int
 }
 
-func buildSteps(service *host.Service, s Steps) ([]workflow.Step, error) {
+func buildSteps(service *wiring.Service, s Steps) ([]workflow.Step, error) {
 	b := &builder{service: service}
 	_, err := b.add(s, nil, "")
 	return b.steps, err
@@ -174,8 +175,8 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 	if c.tx != nil {
 		return "", host.Errorf(ErrInvalid, "a workflow cannot be part of a transaction: publish a job whose handler submits it with a fixed id")
 	}
-	return onService(c, func(service *host.Service) (string, error) {
-		workflows, err := workflow.Of(service)
+	return onService(c, func(service *wiring.Service) (string, error) {
+		workflows, err := service.Workflows.Ready()
 		if err != nil {
 			return "", err
 		}

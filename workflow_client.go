@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // WorkflowStatus describes a workflow.
@@ -150,8 +151,8 @@ func (c *Client) Workflow(ctx context.Context, id string) (WorkflowStatus, error
 // WaitWorkflow returns when a workflow has ended or ctx has. A failed workflow is not an error:
 // check the status.
 func (c *Client) WaitWorkflow(ctx context.Context, id string) (WorkflowStatus, error) {
-	return waitOnService(ctx, c, func(ctx context.Context, service *host.Service) (WorkflowStatus, error) {
-		workflows, err := workflow.Of(service)
+	return waitOnService(ctx, c, func(ctx context.Context, service *wiring.Service) (WorkflowStatus, error) {
+		workflows, err := service.Workflows.Ready()
 		if err != nil {
 			return WorkflowStatus{}, err
 		}
@@ -215,8 +216,8 @@ func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts Workflow
 //
 //go:noinline
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
-	return useService(c, func(service *host.Service) error {
-		w, err := workflow.Of(service)
+	return useService(c, func(service *wiring.Service) error {
+		w, err := service.Workflows.Ready()
 		if err == nil {
 			_, err = manage.EraseWith(ctx, service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, id) })
 		}
@@ -230,8 +231,8 @@ func changeWorkflow(c *Client, operation func(*workflow.Workflows) error) error 
 }
 
 func onWorkflows[T any](c *Client, operation func(*workflow.Workflows) (T, error)) (result T, err error) {
-	return onService(c, func(service *host.Service) (T, error) {
-		workflows, err := workflow.Of(service)
+	return onService(c, func(service *wiring.Service) (T, error) {
+		workflows, err := service.Workflows.Ready()
 		if err != nil {
 			return result, err
 		}

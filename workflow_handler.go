@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // ErrNotAStep means that the calling handler does not run a step of a workflow.
@@ -79,7 +79,7 @@ func AddSteps(ctx context.Context, steps Steps) error {
 	if run == nil {
 		return Fail(ErrNotAStep)
 	}
-	built, err := buildSteps(host.FromContext(ctx), steps)
+	built, err := buildSteps(wiring.FromContext(ctx), steps)
 	if err != nil {
 		return workflow.AsResult(err)
 	}

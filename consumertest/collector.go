@@ -10,8 +10,8 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // maxRuns ends a test whose handler postpones its job forever.

@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // RunMessage is [Run] for another program's message, which the format and mapping of a process turn into a job.
@@ -36,7 +36,7 @@ func RunMessage(t testing.TB, register func(*consumer.Worker), process string, m
 
 // deliver stores a message in an envelope that the worker decodes. No publish middleware sees it.
 func deliver(ctx context.Context, worker *consumer.Worker, name string, message *consumer.Origin) error {
-	service, err := host.ServiceOf(worker.Client())
+	service, err := wiring.ServiceOf(worker.Client())
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func deliver(ctx context.Context, worker *consumer.Worker, name string, message 
 	if process.Decoder == nil {
 		return fmt.Errorf("process %s has no format or mapping: use Run for its jobs", name)
 	}
-	port, err := service.Port(ctx, name)
+	port, err := service.Publishers.Port(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // Run calls register with a new worker, and runs one job on it until the job succeeds, is
@@ -108,7 +108,7 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 	t.Helper()
 	d := &driver{recorder: &Recorder{t: t}, broker: drivertest.NewMemory(drivertest.Shape{Priority: true})}
 	worker := consumer.NewWorker(d, queue, withDefaults(t, options)...)
-	service, err := host.ServiceOf(worker.Client())
+	service, err := wiring.ServiceOf(worker.Client())
 	if err != nil {
 		t.Fatalf("consumertest: %v", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Signals has the signals for the signal steps of a workflow, by name.
@@ -29,11 +29,11 @@ func RunWorkflowWithSignals(t testing.TB, register func(*consumer.Worker), workf
 
 // answerUntilEnd returns the final status of a workflow, and ends the waits of its steps on the way.
 func (s Signals) answerUntilEnd(ctx context.Context, client *consumer.Client, id string) (consumer.WorkflowStatus, error) {
-	service, err := host.ServiceOf(client)
+	service, err := wiring.ServiceOf(client)
 	if err != nil {
 		return consumer.WorkflowStatus{}, err
 	}
-	workflows, err := workflow.Of(service)
+	workflows, err := service.Workflows.Ready()
 	if err != nil {
 		return consumer.WorkflowStatus{}, err
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
+	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // defaultQueue runs the steps of all queues that have no settings.
@@ -79,7 +79,7 @@ func whileRunning(ctx context.Context, worker *consumer.Worker, use func(context
 func configuredQueues(t testing.TB, options []consumer.Option) (names []string) {
 	t.Helper()
 	client, _ := NewClient(t, options...)
-	service, err := host.ServiceOf(client)
+	service, err := wiring.ServiceOf(client)
 	if err != nil {
 		t.Fatalf("consumertest: %v", err)
 	}

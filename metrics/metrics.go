@@ -7,12 +7,13 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/internal/feature/metrics"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // WithMetrics exports a Worker's consumer_* metrics through r while the Worker runs.
 // Workers on different queues can share a registry. Two on one queue would make its scrapes fail.
 func WithMetrics(r prometheus.Registerer) consumer.Option {
-	return exporterOption[consumer.Option](metrics.FeatureFor(r))
+	return exporterOption[consumer.Option](wiring.OnRoles(metrics.FeatureFor(r)))
 }
 
 // exporterUser is the parameter of a consumer.Option.

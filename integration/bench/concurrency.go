@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // fullKeyLimit is the limit of the key that fullKey saturates.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -12,25 +13,12 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/deadops"
-	"github.com/goconsumer/consumer/internal/feature/addresses"
-	"github.com/goconsumer/consumer/internal/feature/breaker"
-	"github.com/goconsumer/consumer/internal/feature/checkpoint"
-	"github.com/goconsumer/consumer/internal/feature/concurrency"
-	"github.com/goconsumer/consumer/internal/feature/debounce"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
-	historyfeature "github.com/goconsumer/consumer/internal/feature/history"
-	"github.com/goconsumer/consumer/internal/feature/idempotency"
-	"github.com/goconsumer/consumer/internal/feature/jobtypes"
-	"github.com/goconsumer/consumer/internal/feature/outcome"
-	"github.com/goconsumer/consumer/internal/feature/ratelimit"
-	"github.com/goconsumer/consumer/internal/feature/reconcile"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
-	"github.com/goconsumer/consumer/internal/feature/unique"
-	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -39,9 +27,9 @@ type environment interface {
 	// configure sets the config of the programs that start afterwards.
 	configure(settings)
 	// openClient passes the broker's driver through wrap.
-	openClient(wrap func(core.Driver) core.Driver) *host.Service
+	openClient(wrap func(core.Driver) core.Driver) *wiring.Service
 	// relay sends a job through the outbox and waits until its row is gone.
-	relay(ctx context.Context, client *host.Service, process string, out core.Outgoing) error
+	relay(ctx context.Context, client *wiring.Service, process string, out core.Outgoing) error
 	// inject starts a fault, which ends by itself. It returns the messages that the fault has deleted.
 	inject(*event) (deleted [][]byte)
 	// drain waits for the faults to end and for the queues to be empty.
@@ -53,13 +41,10 @@ type environment interface {
 }
 
 // features are in the order of the consumer command.
-func features(deadLetters host.Feature) []host.Feature {
-	return []host.Feature{
-		addresses.Feature, reconcile.Feature,
-		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
-		waiting.Feature, checkpoint.Feature,
-		workflow.Feature, deadLetters, fleet.Feature, jobtypes.Feature, historyfeature.Feature, outcome.Feature,
-	}
+func features(deadLetters sim.Feature) []sim.Feature {
+	outer := wired.Named("addresses", "fan-out", "reconcile", "tracking", "unique", "debounce", "idempotency", "circuit_breaker",
+		"concurrency_limit", "rate_limit", "waiting", "checkpoint", "workflows")
+	return slices.Concat(outer, []sim.Feature{deadLetters}, wired.Named("fleet", "jobtypes", "history", "outcome"))
 }
 
 // client carries out the steps of a scenario, one at a time.
@@ -67,7 +52,7 @@ type client struct {
 	*history
 	t       *testing.T
 	env     environment
-	service *host.Service
+	service *wiring.Service
 	jobs    *manage.Jobs // nil without tracking
 	flows   *workflow.Workflows
 	specs   []*jobSpec // by serial
@@ -140,7 +125,7 @@ func (c *client) connect() {
 	c.service = c.env.openClient(func(d core.Driver) core.Driver { return observedDriver{d, c} })
 	c.jobs, _ = manage.JobsOf(c.service)
 	var err error
-	c.flows, err = workflow.Of(c.service)
+	c.flows, err = c.service.Workflows.Ready()
 	testenv.Must(c.t, err)
 }
 
@@ -222,7 +207,7 @@ func (c *client) publish(ctx context.Context, e *event) error {
 		c.sent(job, nil)
 		return c.env.relay(ctx, c.service, spec.process, out)
 	case actForeign:
-		port, err := c.service.Port(ctx, spec.process)
+		port, err := c.service.Publishers.Port(ctx, spec.process)
 		if err != nil {
 			return err
 		}
@@ -231,7 +216,7 @@ func (c *client) publish(ctx context.Context, e *event) error {
 		}
 		return core.NewPublisher(port).PublishAfter(ctx, job, spec.delay)
 	default:
-		return errors.Join(c.service.Publish(ctx, spec.process, []core.Outgoing{out})...)
+		return errors.Join(c.service.Publishers.Publish(ctx, spec.process, []core.Outgoing{out})...)
 	}
 }
 
@@ -272,7 +257,7 @@ func (c *client) readFinalState(ctx context.Context) {
 	}
 	if c.fleet {
 		var err error
-		c.failures, err = outcome.Read(ctx, c.service)
+		c.failures, err = c.service.Outcomes.Read(ctx)
 		testenv.Must(c.t, err)
 	}
 	if !c.tracked() {
@@ -289,13 +274,13 @@ func (c *client) readFinalState(ctx context.Context) {
 // pauseFleet pauses a process on all hosts, as a second operator.
 func pauseFleet(ctx context.Context, env environment, e *event, process string) (resume func()) {
 	operator := env.openClient(unwrapped)
-	_, _ = fleet.Pause(ctx, operator, process) // the store may be down
+	_, _ = operator.Fleet.Pause(ctx, process) // the store may be down
 	e.end = time.Now().Add(e.duration)
 	return func() {
 		defer operator.Close()
-		_, err := fleet.Resume(ctx, operator, process)
+		_, err := operator.Fleet.Resume(ctx, process)
 		for err != nil && wait.Sleep(ctx, time.Second) {
-			_, err = fleet.Resume(ctx, operator, process)
+			_, err = operator.Fleet.Resume(ctx, process)
 		}
 		e.resumeTime = time.Since(e.end)
 	}

@@ -18,12 +18,12 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
@@ -40,7 +40,7 @@ type deployment struct {
 	stores     e2e.Broker // only its server is used
 	proxies    map[server]*testproxy.Proxy
 	programs   []*e2e.Program
-	client     *host.Service
+	client     *wiring.Service
 	faults     sync.WaitGroup
 	// planned ends with the latest fault of the plan.
 	planned sync.WaitGroup
@@ -115,7 +115,7 @@ func (d *deployment) start() *e2e.Program {
 	return p
 }
 
-func (d *deployment) openClient(wrap func(core.Driver) core.Driver) *host.Service {
+func (d *deployment) openClient(wrap func(core.Driver) core.Driver) *wiring.Service {
 	transports := all.Transports()
 	cfg, err := config.Load(d.ConfigFile, config.Options{Transports: transports})
 	testenv.Must(d.T, err)
@@ -123,16 +123,16 @@ func (d *deployment) openClient(wrap func(core.Driver) core.Driver) *host.Servic
 	driver, err := kind.Open(transport.Endpoint{URL: d.urlOf(broker)})
 	testenv.Must(d.T, err)
 	d.T.Cleanup(func() { _ = driver.Close(context.Background()) })
-	client, err := host.Open(cfg, host.Options{
+	client, err := wired.Open(cfg, wiring.Options{
 		Transports: transports, Drivers: map[string]core.Driver{d.Broker.Transport(): wrap(driver)}, Logger: slog.New(slog.DiscardHandler),
-		Features: features(databases.Feature(sqlOptions())),
-	})
+		Databases: sqlOptions(),
+	}, features(wired.Named("databases")[0]))
 	testenv.Must(d.T, err)
 	d.client = cmp.Or(d.client, client)
 	return client
 }
 
-func (d *deployment) relay(_ context.Context, _ *host.Service, process string, out core.Outgoing) error {
+func (d *deployment) relay(_ context.Context, _ *wiring.Service, process string, out core.Outgoing) error {
 	queues, inserts := d.Broker.(*e2e.Postgres)
 	if inserts {
 		d.planned.Wait()

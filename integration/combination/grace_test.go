@@ -11,8 +11,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/all"
-	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
@@ -22,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -29,13 +28,13 @@ import (
 
 // rivals are two hosts. The owner runs a long job, and the other has a copy that waits for its lease.
 type rivals struct {
-	*sim.World
+	*wired.World
 	broker       *drivertest.Memory
 	owner, other *rival
 }
 
 type rival struct {
-	*sim.Host
+	*wired.Host
 	store  *sim.Store
 	starts atomic.Int64
 }
@@ -47,7 +46,7 @@ func onEachLease(t *testing.T, test func(*testing.T, *rivals)) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+			wired.RunOnEitherStore(t, func(t *testing.T, w *wired.World) {
 				r := startRivals(t, w, setting)
 				r.passOutage()
 				test(t, r)
@@ -56,9 +55,9 @@ func onEachLease(t *testing.T, test func(*testing.T, *rivals)) {
 	}
 }
 
-func startRivals(t *testing.T, w *sim.World, setting string) *rivals {
+func startRivals(t *testing.T, w *wired.World, setting string) *rivals {
 	sim.SkipToPresent()
-	w.Features = all.Features(databases.Options{})
+	w.Features = []sim.Feature{wired.All}
 	w.Config = fmt.Sprintf(`
 transports: {broker: {url: 'memory://broker'}}
 state: {store: memory}
@@ -67,7 +66,7 @@ processes: {p: {transport: broker, queue: p, concurrency: 1, handler_timeout: 1h
 	r := &rivals{World: w, broker: w.AddBroker("broker", drivertest.Republishing())}
 	r.owner = r.start()
 	if setting == "" {
-		flows, err := workflow.Of(r.owner.Service)
+		flows, err := r.owner.Service.Workflows.Ready()
 		testenv.Must(t, err)
 		step := workflow.Step{Name: "only", Process: "p", Outgoing: core.Outgoing{Job: &core.Job{Type: "long", Payload: []byte("{}")}}}
 		_, _, err = flows.Submit(t.Context(), workflow.Definition{Steps: []workflow.Step{step}})
@@ -122,7 +121,7 @@ func (r *rivals) start() *rival {
 
 // losses counts what the other host shows as lost.
 func (r *rivals) losses() (hosts, runs int) {
-	overview, err := fleet.Read(r.T.Context(), r.other.Service)
+	overview, err := r.other.Service.Fleet.Read(r.T.Context())
 	testenv.Must(r.T, err)
 	for _, h := range overview.Hosts {
 		if h.Health == fleet.HealthLost {
@@ -189,7 +188,7 @@ func TestANewHostKeepsWaitingOnceAnotherHostShowsTheOutage(t *testing.T) {
 }
 
 func TestTheWaitAfterAnOutageIsOnlyAWarning(t *testing.T) {
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		r := startRivals(t, w, ", idempotency: {ttl: 1h}")
 		r.passOutage()
 		sim.Advance(6 * time.Second)
@@ -237,7 +236,7 @@ func TestNewJobsStartSoonOnceAllHostsAreBack(t *testing.T) {
 }
 
 func TestTheBrokerHasTimeToRecoverAStepAfterAnOutage(t *testing.T) {
-	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+	wired.RunOnEitherStore(t, func(t *testing.T, w *wired.World) {
 		r := startRivals(t, w, "")
 		r.dropCopy()
 		r.passOutage()
@@ -251,7 +250,7 @@ func TestTheBrokerHasTimeToRecoverAStepAfterAnOutage(t *testing.T) {
 }
 
 func TestARunIsShownAsLostOnlyALeaseAfterAnOutage(t *testing.T) {
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		r := startRivals(t, w, ", idempotency: {ttl: 1h}")
 		r.dropCopy() // its report would renew the record
 		r.passOutage()

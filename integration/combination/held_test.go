@@ -43,7 +43,7 @@ func deferralsOf(job *core.Job) int {
 func (c *client) retryHeldJobs(ctx context.Context) {
 	for wait.Sleep(ctx, 2*time.Second) {
 		for _, process := range c.processes {
-			stats, err := c.service.BrokerStats(ctx, process)
+			stats, err := c.service.Queues.BrokerStats(ctx, process)
 			if err != nil {
 				continue
 			}

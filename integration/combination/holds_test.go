@@ -10,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -56,7 +55,7 @@ type sighting struct {
 const fetched core.EventKind = 0
 
 // observer is the feature that reports a host's sightings. It has no stage, which would change a job's path.
-func observer(hostID int, send func(report)) host.Feature {
+func observer(hostID int, send func(report)) sim.Feature {
 	kinds := []core.EventKind{fetched, eventkind.Suspect, eventkind.Started, eventkind.Finished, eventkind.Stale}
 	return sim.Extending(func(p *config.Process) core.Extension {
 		listen := func(e *core.Event) {
@@ -152,5 +151,5 @@ func (h *history) lastMoment(hostID int) time.Time {
 }
 
 func (h *hold) String() string {
-	return fmt.Sprintf("  host %d holds %s in %s: %s %s (stale: %t, suspect: %t)", h.host, h.publish, h.process, h.outcome, h.reason, h.isStale, h.isSuspect)
+	return fmt.Sprintf(" host %d holds %s in %s: %s %s (stale: %t, suspect: %t)", h.host, h.publish, h.process, h.outcome, h.reason, h.isStale, h.isSuspect)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 // stampsKey is the member of meta to which the publish middleware adds one character.
@@ -20,10 +21,10 @@ type failureReport struct {
 }
 
 // hooks is the feature that adds a Go program's publish middleware, and its callback for final failures.
-func hooks(hostID int, send func(report)) host.Feature {
-	return func(s *host.Service) (host.Attachment, error) {
-		s.Hooks().UseForPublishing(stamp)
-		s.Hooks().OnFinalFailure(func(_ context.Context, failure host.FinalFailure) {
+func hooks(hostID int, send func(report)) sim.Feature {
+	return func(s *sim.Service) (host.Attachment, error) {
+		s.Hooks.UseForPublishing(stamp)
+		s.Hooks.OnFinalFailure(func(_ context.Context, failure host.FinalFailure) {
 			if failure.Job.Type != noticeType {
 				send(report{Failure: &failureReport{Identity: identityOf(failure.Job), Host: hostID}})
 			}

@@ -16,9 +16,11 @@ import (
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/config"
-	allfeatures "github.com/goconsumer/consumer/internal/feature/all"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport/all"
 )
 
@@ -68,15 +70,15 @@ func runHost(configFile string, send func(report)) error {
 	if err != nil {
 		return err
 	}
-	service, err := host.Open(cfg, host.Options{
+	service, err := wired.Open(cfg, wiring.Options{
 		Role: host.RoleHost, Transports: all.Transports(), Registry: registry, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		Features: append(allfeatures.Features(sqlOptions()), observer(os.Getpid(), send)),
-	})
+		Databases: sqlOptions(),
+	}, []sim.Feature{wired.All, observer(os.Getpid(), send)})
 	if err != nil {
 		return err
 	}
 	defer service.Close()
-	runner, err := service.NewHost(cfg.Processes, host.RunOptions{})
+	runner, err := service.Runner.NewHost(cfg.Processes, host.RunOptions{})
 	if err != nil {
 		return err
 	}

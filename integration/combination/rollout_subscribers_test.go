@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 // The hosts of two subscribers gain a handler one after another, between crashes and outages of the state store. The
@@ -35,7 +36,7 @@ func TestSubscribersGainAJobType(t *testing.T) {
 	for seed := range max(*seeds/5, 4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			sim.Run(t, func(_ *testing.T, w *sim.World) { rollOutType(w, seed) })
+			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed) })
 		})
 	}
 }
@@ -72,12 +73,12 @@ func (p exchangePort) Publish(ctx context.Context, messages []core.Message) []er
 type subscriberHost struct {
 	link
 	driver exchange
-	host   *sim.Host
+	host   *wired.Host
 	isNew  bool
 }
 
 type typeRollout struct {
-	*sim.World
+	*wired.World
 	broker  *drivertest.Memory
 	network *network
 
@@ -88,7 +89,7 @@ type typeRollout struct {
 	handovers            int
 }
 
-func rollOutType(w *sim.World, seed int) {
+func rollOutType(w *wired.World, seed int) {
 	sim.SkipToPresent()
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	if seed%2 == 0 {
@@ -130,7 +131,7 @@ processes: {billing: {queue: billing}, mail: {queue: mail}}
 }
 
 func (s *typeRollout) program(l *link, driver exchange) sim.Program {
-	noDeadLetters := func(*host.Service) (host.Attachment, error) { return host.Attachment{}, nil }
+	noDeadLetters := func(*sim.Service) (host.Attachment, error) { return host.Attachment{}, nil }
 	return sim.Program{Drivers: map[string]core.Driver{"redis": driver}, State: l.connect(s.State), Features: features(noDeadLetters)}
 }
 
@@ -214,7 +215,7 @@ func (s *typeRollout) publish(ctx context.Context, r *rand.Rand) {
 			return
 		}
 		receivers := s.readyFor(job.Type)
-		if client.Publish(s.T.Context(), "billing", []core.Outgoing{{Job: job}}) != nil {
+		if client.Publishers.Publish(s.T.Context(), "billing", []core.Outgoing{{Job: job}}) != nil {
 			continue
 		}
 		s.mu.Lock()

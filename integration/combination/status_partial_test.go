@@ -14,7 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 // The rule status for one type or one host: while other work flows, the work that is not done is named and posted.
@@ -39,7 +39,7 @@ func TestStatusJudgesEachTypeAndHost(t *testing.T) {
 	for seed := range max(*seeds/20, len(partialFaults)) {
 		t.Run(fmt.Sprint(partialFaults[seed%len(partialFaults)], "/seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			sim.Run(t, func(t *testing.T, w *sim.World) { simulate(t, w, partial, seed, nil) })
+			wired.Run(t, func(t *testing.T, w *wired.World) { simulate(t, w, partial, seed, nil) })
 		})
 	}
 }
@@ -90,7 +90,7 @@ func (s *simulation) playPartial(fault partialFault) {
 		if own == expires {
 			testenv.Must(s.T, job.Meta.Set("deadline", began.Unix()-1))
 		}
-		testenv.Must(s.T, errors.Join(operator.Publish(ctx, s.processes[0], []core.Outgoing{{Job: job}})...))
+		testenv.Must(s.T, errors.Join(operator.Publishers.Publish(ctx, s.processes[0], []core.Outgoing{{Job: job}})...))
 	}
 	isHealthy := fault == noFault || fault == longRun
 	// Jobs that wait behind a long one would be overdue work.

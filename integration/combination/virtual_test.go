@@ -24,6 +24,8 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -55,13 +57,13 @@ func TestVirtualClock(t *testing.T) {
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
 				t.Parallel()
-				sim.Run(t, func(t *testing.T, w *sim.World) { simulate(t, w, v, seed, counts) })
+				wired.Run(t, func(t *testing.T, w *wired.World) { simulate(t, w, v, seed, counts) })
 			})
 		}
 	}
 }
 
-func simulate(t *testing.T, w *sim.World, v variant, seed int, counts *tally) {
+func simulate(t *testing.T, w *wired.World, v variant, seed int, counts *tally) {
 	sim.SkipToPresent()
 	if seed%4 >= 2 && v != resends { // only the client of a Redis Cluster resends a call
 		w.State = sim.NewTableStore()
@@ -168,7 +170,7 @@ func pickBroker(r *rand.Rand, s *settings) drivertest.Shape {
 
 // simulation is the environment on the virtual clock.
 type simulation struct {
-	*sim.World
+	*wired.World
 	settings
 	// sharedConfig has all sections but the processes.
 	sharedConfig string
@@ -195,7 +197,7 @@ type node struct {
 	id     int
 	driver sim.Driver
 	pool   sim.Pool
-	host   *sim.Host
+	host   *wired.Host
 }
 
 func (s *simulation) configure(next settings) { s.Config = next.config() + s.sharedConfig }
@@ -207,7 +209,7 @@ func (s *simulation) program(l *link, driver core.Driver) sim.Program {
 		Drivers:  map[string]core.Driver{"redis": driver},
 		State:    l.connect(s.State),
 		Records:  recordstore.Intercept(s.Records, func(ctx context.Context, call func() error) error { return l.call(ctx, trackingStore, call) }),
-		Features: features(func(*host.Service) (host.Attachment, error) { return host.Attachment{DeadLetters: deadLetters}, nil }),
+		Features: features(func(*sim.Service) (host.Attachment, error) { return host.Attachment{DeadLetters: deadLetters}, nil }),
 		Edit: func(cfg *config.Config) {
 			if !s.hasWorkflows { // idle hosts need not poll the store
 				cfg.State.Transport = ""
@@ -216,7 +218,7 @@ func (s *simulation) program(l *link, driver core.Driver) sim.Program {
 	}
 }
 
-func (s *simulation) openClient(wrap func(core.Driver) core.Driver) *host.Service {
+func (s *simulation) openClient(wrap func(core.Driver) core.Driver) *wiring.Service {
 	program := s.program(&link{network: s.network}, wrap(sim.Connect(s.broker)))
 	if s.hasHooks {
 		program.Features = append(program.Features, hooks(0, nil)) // a client runs no job, so it reports nothing
@@ -248,7 +250,7 @@ func (s *simulation) start() *node {
 		program.Machine = fmt.Sprint("host", n.id)
 		testenv.Must(s.T, registry.Handle(victimType, s.victims.handler(n.id)))
 	}
-	program.Features = append(program.Features, webhook.Feature(&s.chat), observer(n.id, s.reporter(n)))
+	program.Features = append(program.Features, wired.Extra(webhook.Feature(&s.chat)), observer(n.id, s.reporter(n)))
 	if s.hasHooks {
 		program.Features = append(program.Features, hooks(n.id, s.reporter(n)))
 	}
@@ -302,8 +304,8 @@ func (s *simulation) bulkHandler(n *node) func(context.Context, []core.BulkJob[s
 }
 
 // relay repeats a publish until it is confirmed, as the outbox relay does.
-func (s *simulation) relay(ctx context.Context, client *host.Service, process string, out core.Outgoing) error {
-	for client.Publish(ctx, process, []core.Outgoing{{Job: new(*out.Job), Delay: out.Delay}}) != nil {
+func (s *simulation) relay(ctx context.Context, client *wiring.Service, process string, out core.Outgoing) error {
+	for client.Publishers.Publish(ctx, process, []core.Outgoing{{Job: new(*out.Job), Delay: out.Delay}}) != nil {
 		time.Sleep(time.Second)
 	}
 	return nil

@@ -9,14 +9,13 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/feature/concurrency"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
-	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/ops/move"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -24,7 +23,7 @@ import (
 type backlog struct {
 	t      *testing.T
 	broker *drivertest.Memory
-	client *host.Service
+	client *wiring.Service
 }
 
 func (b backlog) publish(n int, delay time.Duration) {
@@ -35,14 +34,14 @@ func (b backlog) publish(n int, delay time.Duration) {
 		testenv.Must(b.t, job.Meta.Set("tenantId", "acme"))
 		jobs = append(jobs, core.Outgoing{Job: job, Delay: delay})
 	}
-	testenv.Must(b.t, errors.Join(b.client.Publish(b.t.Context(), "p", jobs)...))
+	testenv.Must(b.t, errors.Join(b.client.Publishers.Publish(b.t.Context(), "p", jobs)...))
 }
 
 // figures returns the stats, and the postponed jobs that the limits list.
 func (b backlog) figures() (stats core.QueueStats, postponed int) {
-	stats, err := b.client.Stats(b.t.Context(), "p")
+	stats, err := b.client.Queues.Stats(b.t.Context(), "p")
 	testenv.Must(b.t, err)
-	usage, err := concurrency.List(b.t.Context(), b.client, "p")
+	usage, err := b.client.Concurrency.List(b.t.Context(), "p")
 	testenv.Must(b.t, err)
 	for _, key := range usage[0].Keys {
 		postponed += key.Postponed
@@ -64,7 +63,7 @@ func (b backlog) empty() {
 
 func (b backlog) move() {
 	b.publish(1, time.Hour)
-	port, err := b.client.Port(b.t.Context(), "p")
+	port, err := b.client.Publishers.Port(b.t.Context(), "p")
 	testenv.Must(b.t, err)
 	// Another producer's envelope does not say that it is delayed.
 	foreign := core.Message{Body: fmt.Appendf(nil, `{"jobType":"job","createdAt":%d}`, time.Now().Unix()), Delay: time.Hour}
@@ -94,11 +93,11 @@ func TestPostponedBacklogThatIsGoneCountsNowhere(t *testing.T) {
 		"purge":               {by: byTenant, remove: backlog.purgeAtTheBroker},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+			wired.RunOnEitherStore(t, func(t *testing.T, w *wired.World) {
 				sim.SkipToPresent()
 				time.Sleep(time.Millisecond)
 				b := backlog{t: t, broker: w.AddBroker("broker", drivertest.Republishing())}
-				w.Features = []host.Feature{trackingfeature.Feature, concurrency.Feature, waiting.Feature}
+				w.Features = wired.Named("tracking", "concurrency_limit", "waiting")
 				w.Config = c.sections + "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\nprocesses:\n" +
 					"  p: {transport: broker, queue: q, concurrency_limit: {limit: 1" + c.by + "}}\n  other: {transport: broker, queue: other}\n"
 				b.client = w.OpenForTest(sim.Program{Role: host.RoleClient})

@@ -10,17 +10,17 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/debounce"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 // reopenWithout gives the client, and the hosts that start later, only debounce and a config that
 // lacks a line.
 func (s *debounceSimulation) reopenWithout(line string) {
 	s.Config = strings.Replace(s.Config, line, "", 1)
-	s.Features = []host.Feature{debounce.Feature}
+	s.Features = wired.Named("debounce")
 	s.client = s.OpenForTest(sim.Program{})
 }
 
@@ -44,7 +44,7 @@ func TestDebounceBesideOtherJobsAndFeatures(t *testing.T) {
 	simulateDebounce(t, "a key has no effect at a host without a state store", "", func(t *testing.T, s *debounceSimulation) {
 		job := s.job("a", debounced+`,"debounceSeq":"7"`).Job
 		s.reopenWithout("state: {store: memory}")
-		testenv.Must(t, sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, job))
+		testenv.Must(t, sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Empty, Process: "p"}, 0, job))
 		s.broker.Push("p", job.Append(nil))
 		s.work()
 		s.after(time.Second, "a")
@@ -75,7 +75,7 @@ func TestDebounceBesideOtherJobsAndFeatures(t *testing.T) {
 			testenv.Must(t, err)
 			removed = append(removed, job)
 		}
-		testenv.Must(t, sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, removed...))
+		testenv.Must(t, sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Empty, Process: "p"}, 0, removed...))
 		s.startHost()
 		s.after(500*time.Millisecond, "5", "24")
 	})

@@ -16,15 +16,12 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/debounce"
-	"github.com/goconsumer/consumer/internal/feature/reconcile"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
-	"github.com/goconsumer/consumer/internal/feature/unique"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -33,9 +30,9 @@ var errInjected = errors.New("injected")
 // debounceSimulation has a client and any number of hosts for the process p. The payload of a job says what
 // its handler does: ok, slow (10 s), retry (once, after a minute), defer (once), fail or discard.
 type debounceSimulation struct {
-	*sim.World
+	*wired.World
 	broker *drivertest.Memory
-	client *host.Service
+	client *wiring.Service
 	jobs   *manage.Jobs
 	// confirming is called between the broker's storing a job and the client's learning of it.
 	confirming func()
@@ -47,11 +44,11 @@ type debounceSimulation struct {
 func simulateDebounce(t *testing.T, name, processKeys string, test func(*testing.T, *debounceSimulation)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		sim.Run(t, func(t *testing.T, w *sim.World) {
+		wired.Run(t, func(t *testing.T, w *wired.World) {
 			sim.SkipToPresent()
 			s := &debounceSimulation{World: w, broker: w.AddBroker("broker", drivertest.Leased())}
 			w.Config = debounceConfig + cmp.Or(processKeys, "concurrency: 4")
-			w.Features = []host.Feature{reconcile.Feature, trackingfeature.Feature, unique.Feature, debounce.Feature, sim.Extending(s.delayConfirmations)}
+			w.Features = append(wired.Named("reconcile", "tracking", "unique", "debounce"), sim.Extending(s.delayConfirmations))
 			s.client = w.OpenForTest(sim.Program{})
 			var err error
 			s.jobs, err = manage.JobsOf(s.client)
@@ -151,7 +148,7 @@ func (s *debounceSimulation) job(name, meta string) core.Outgoing {
 }
 
 func (s *debounceSimulation) send(jobs ...core.Outgoing) error {
-	return errors.Join(s.client.Publish(s.T.Context(), "p", jobs)...)
+	return errors.Join(s.client.Publishers.Publish(s.T.Context(), "p", jobs)...)
 }
 
 func (s *debounceSimulation) publish(meta string, names ...string) {

@@ -156,7 +156,7 @@ func TestFailures(t *testing.T) {
 			s.State.Down.Store(true)
 			s.State.Hangs.Store(hangs)
 			s.after(10 * time.Second)
-			errs := s.client.Publish(t.Context(), "p", []core.Outgoing{s.job("refused", debounced), s.job("plain", "")})
+			errs := s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{s.job("refused", debounced), s.job("plain", "")})
 			if !errors.Is(errs[0], core.ErrUnavailable) || errs[1] != nil {
 				t.Errorf("got %v", errs)
 			}
@@ -237,7 +237,7 @@ func TestInvalidOptions(t *testing.T) {
 		simulateDebounce(t, fmt.Sprint(i, " ", c.want), c.process, func(t *testing.T, s *debounceSimulation) {
 			invalid := s.job("invalid", c.meta)
 			invalid.Delay = c.delay
-			errs := s.client.Publish(t.Context(), "p", []core.Outgoing{s.job("valid", ""), invalid})
+			errs := s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{s.job("valid", ""), invalid})
 			if len(errs) != 2 || !errors.Is(errs[0], core.ErrNotSent) || !errors.Is(errs[1], host.ErrInvalid) || s.broker.Held("p").Waiting() > 0 {
 				t.Fatalf("got %v", errs)
 			}

@@ -105,7 +105,7 @@ func TestUniqueKeyIsKept(t *testing.T) {
 	simulateDebounce(t, "and extended for a new delay", "", func(t *testing.T, s *debounceSimulation) {
 		job := s.job("a", untilFinished)
 		testenv.Must(t, s.send(job))
-		testenv.Must(t, sim.Change(t.Context(), s.client, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, 10*time.Hour, job.Job))
+		testenv.Must(t, sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, 10*time.Hour, job.Job))
 		time.Sleep(30 * time.Hour)
 		s.owner("a")
 	})

@@ -11,14 +11,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/feature/reconcile"
-	"github.com/goconsumer/consumer/internal/feature/schedule"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
-	"github.com/goconsumer/consumer/internal/feature/unique"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 func TestTheGuidesScheduleKeepsOneTickWaitingBehindABacklog(t *testing.T) {
@@ -26,12 +21,12 @@ func TestTheGuidesScheduleKeepsOneTickWaitingBehindABacklog(t *testing.T) {
 	guide, err := os.ReadFile("../../docs/guide/schedules.md")
 	testenv.Must(t, err)
 	sample := regexp.MustCompile(`(?s)schedules:\n  poll:\n.*?\n` + "```").Find(guide)
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		sim.SkipToPresent()
 		broker := w.AddBroker("broker", drivertest.Leased())
 		w.Config = "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\ntracking: {store: memory}\n" +
 			"processes: {orders: {transport: broker, queue: orders}}\n" + strings.TrimSuffix(string(sample), "```")
-		w.Features = []host.Feature{reconcile.Feature, trackingfeature.Feature, unique.Feature, schedule.Feature, fleet.Feature}
+		w.Features = wired.Named("reconcile", "tracking", "unique", "schedules", "fleet")
 		var runs atomic.Int64
 		registry := core.NewRegistry()
 		testenv.Must(t, registry.Handle("feed.poll", func(context.Context, *core.Job) error {

@@ -13,20 +13,18 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/feature/idempotency"
-	"github.com/goconsumer/consumer/internal/feature/reconcile"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // simulation is a tracked worker for the queue play, with the broker and the stores in memory.
 type simulation struct {
-	*sim.World
+	*wired.World
 	e2e.Producer
 	broker   *drivertest.Memory
 	registry *core.Registry
@@ -42,7 +40,7 @@ type simulation struct {
 
 func simulate(t *testing.T, queue consumer.QueueConfig, test func(*testing.T, *simulation)) {
 	t.Parallel()
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		s := &simulation{World: w, broker: w.AddBroker("broker", drivertest.Republishing()), registry: core.NewRegistry()}
 		s.handle = func(*core.Job) error { return nil }
 		s.store = recordstore.Intercept(w.Records, func(_ context.Context, call func() error) error {
@@ -75,15 +73,15 @@ func (s *simulation) start(options ...consumer.Option) {
 
 // startOnSharedState runs a host with tracking and idempotency on the state store s.State.
 func (s *simulation) startOnSharedState() {
-	client, err := host.ServiceOf(s.API)
+	client, err := wiring.ServiceOf(s.API)
 	testenv.Must(s.T, err)
 	cfg := client.Config()
 	service := s.OpenForTest(sim.Program{
 		Role: host.RoleHost, Registry: s.registry, Config: cfg,
 		Drivers:  map[string]core.Driver{cfg.Process("play").Transport: s.broker.Open()},
-		Features: []host.Feature{reconcile.Feature, trackingfeature.Feature, idempotency.Feature, fleet.Feature},
+		Features: wired.Named("reconcile", "tracking", "idempotency", "fleet"),
 	})
-	h, err := service.NewHost(cfg.Processes, host.RunOptions{})
+	h, err := service.Runner.NewHost(cfg.Processes, host.RunOptions{})
 	testenv.Must(s.T, err)
 	s.background(h.Run)
 }

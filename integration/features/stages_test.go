@@ -10,16 +10,14 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/feature/idempotency"
-	"github.com/goconsumer/consumer/internal/feature/ratelimit"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 // untracked is a world in which the process p has no stages but idempotency and the rate limit.
 type untracked struct {
-	*sim.World
+	*wired.World
 	broker *drivertest.Memory
 
 	mu      sync.Mutex
@@ -28,16 +26,16 @@ type untracked struct {
 
 func simulateUntracked(t *testing.T, processKeys string, test func(*testing.T, *untracked)) {
 	t.Parallel()
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		w.Config = "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\n" +
 			"processes: {p: {transport: broker, queue: p, concurrency: 4, " + processKeys + "}}"
-		w.Features = []host.Feature{idempotency.Feature, ratelimit.Feature}
+		w.Features = wired.Named("idempotency", "rate_limit")
 		test(t, &untracked{World: w, broker: w.AddBroker("broker", drivertest.Republishing())})
 	})
 }
 
 // work starts a host whose jobs take a second.
-func (u *untracked) work(t *testing.T) *sim.Host {
+func (u *untracked) work(t *testing.T) *wired.Host {
 	registry := core.NewRegistry()
 	testenv.Must(t, registry.Handle("t", func(_ context.Context, job *core.Job) error {
 		u.mu.Lock()

@@ -14,7 +14,7 @@ import (
 
 func TestForgottenOverrideIsNamed(t *testing.T) {
 	onShop(t, "backlog_warning: 1m, shutdown_timeout: 1s", func(s *site, _ *result) {
-		_, err := fleet.SetConcurrency(1)(s.ctx, s.operator, "shop")
+		_, err := fleet.SetConcurrency(1)(s.operator.Fleet, s.ctx, "shop")
 		testenv.Must(s.t, err)
 		sim.Advance(10 * time.Second)
 		s.publish("shop", "slow", 60)
@@ -31,7 +31,7 @@ func TestStarvedPriorityIsNamed(t *testing.T) {
 			for range jobs {
 				next := newJob("work")
 				testenv.Must(s.t, next.Job.Meta.Set("priority", priority))
-				testenv.Must(s.t, errors.Join(s.operator.Publish(s.ctx, "shop", []core.Outgoing{next})...))
+				testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(s.ctx, "shop", []core.Outgoing{next})...))
 			}
 		}
 		publish("high", 16)

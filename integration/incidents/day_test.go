@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -80,10 +79,10 @@ var episodes = []episode{
 		return d.brokers["other"].Up
 	}},
 	{from: 790, until: 830, id: "paused:shop", begin: func(d *day) func() {
-		_, err := fleet.Pause(d.ctx, d.operator, "shop")
+		_, err := d.operator.Fleet.Pause(d.ctx, "shop")
 		testenv.Must(d.t, err)
 		return func() {
-			_, err := fleet.Resume(d.ctx, d.operator, "shop")
+			_, err := d.operator.Fleet.Resume(d.ctx, "shop")
 			testenv.Must(d.t, err)
 		}
 	}},

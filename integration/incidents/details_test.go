@@ -11,7 +11,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -27,7 +26,7 @@ func (s *site) publishFor(jobs int) {
 		job := newJob("pay")
 		job.Job.ID = fmt.Sprint(customer, "-", i)
 		testenv.Must(s.t, job.Job.Meta.Set("tenant", customer))
-		testenv.Must(s.t, errors.Join(s.operator.Publish(s.ctx, "shop", []core.Outgoing{job})...))
+		testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(s.ctx, "shop", []core.Outgoing{job})...))
 	}
 }
 
@@ -70,7 +69,7 @@ func TestPostsNameNoCustomerUnlessDetailsAreOn(t *testing.T) {
 					s.publishFor(30)
 					if kind == "paused" {
 						sim.Advance(10 * time.Second)
-						_, err := fleet.Pause(s.ctx, s.operator, "shop")
+						_, err := s.operator.Fleet.Pause(s.ctx, "shop")
 						testenv.Must(s.t, err)
 					}
 					s.await(4*time.Minute, kind+" is posted", func() bool { return s.chat.count("opened", kind) > 0 })

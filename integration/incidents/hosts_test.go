@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 // redisError is an error reply of Redis.
@@ -61,7 +62,7 @@ func (s *site) startPublisher(r *result) *node {
 		p.Machine = "web-3"
 		p.Drivers["other"] = refusingDriver{p.Drivers["other"].(driver), r}
 	}, "other")
-	s.every(time.Second, func() { n.Service.Publish(s.ctx, "other", []core.Outgoing{newJob("quick")}) })
+	s.every(time.Second, func() { n.Service.Publishers.Publish(s.ctx, "other", []core.Outgoing{newJob("quick")}) })
 	return n
 }
 
@@ -97,8 +98,8 @@ func TestFailingPublishesAreAProblemUntilOneSucceeds(t *testing.T) {
 
 func TestHostThatCannotStoreItsReportPostsAndShowsIt(t *testing.T) {
 	t.Parallel()
-	onScripts := func(t *testing.T, test func(*testing.T, *sim.World)) {
-		sim.Run(t, func(t *testing.T, w *sim.World) {
+	onScripts := func(t *testing.T, test func(*testing.T, *wired.World)) {
+		wired.Run(t, func(t *testing.T, w *wired.World) {
 			w.State = sim.NewScriptStore()
 			test(t, w)
 		})

@@ -148,7 +148,7 @@ func TestJobsThatWaitForALimitAreNoProblem(t *testing.T) {
 
 func TestJobBehindABreakerDoesNotHideTheBacklogOfOthers(t *testing.T) {
 	onShop(t, "circuit_breaker: {by: type}, backlog_warning: 1m, shutdown_timeout: 1s", func(s *site, _ *result) {
-		_, err := breaker.Of(s.operator).Open(s.ctx, breaker.Change{Process: "shop", Key: new("shop.pay")})
+		_, err := s.operator.Breakers.Open(s.ctx, breaker.Change{Process: "shop", Key: new("shop.pay")})
 		testenv.Must(s.t, err)
 		s.publish("shop", "shop.pay", 1)
 		sim.Advance(2 * time.Minute)

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 // crowded is an incident that any test can switch on and off.
@@ -19,7 +20,7 @@ var crowded = incident{id: "broker_full:other"}
 
 func onEmptySite(t *testing.T, test func(*site)) {
 	t.Parallel()
-	onSite(t, sim.RunOnEitherStore, nil, func(*site) {}, test)
+	onSite(t, wired.RunOnEitherStore, nil, func(*site) {}, test)
 }
 
 func (s *site) expectChat(want ...string) {
@@ -50,7 +51,7 @@ func TestNewHostsAnnounceTheEndButNotTheProblemAgain(t *testing.T) {
 func TestLossOfEitherHostIsAnnouncedByTheOther(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []int{0, 1} {
-		onSite(t, sim.RunOnEitherStore, nil, func(*site) {}, func(s *site) {
+		onSite(t, wired.RunOnEitherStore, nil, func(*site) {}, func(s *site) {
 			s.hosts[lost].kill()
 			s.awaitProblem(incident{id: "host_lost", threshold: 10 * time.Second})
 		})
@@ -148,7 +149,7 @@ func TestNextSenderKnowsWhatAnotherProblemHasExplained(t *testing.T) {
 			old.Stop()
 		}
 		isFixed.Store(true)
-		_, err := breaker.Of(s.operator).Close(s.ctx, breaker.Change{Process: guarded.name, Key: &guarded.name})
+		_, err := s.operator.Breakers.Close(s.ctx, breaker.Change{Process: guarded.name, Key: &guarded.name})
 		testenv.Must(s.t, err)
 		s.start(s.usual...)
 		sim.Advance(10 * time.Minute)

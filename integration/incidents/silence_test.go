@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
@@ -91,7 +90,7 @@ func TestSilenceEndsWhenTheIncidentGetsWorse(t *testing.T) {
 
 func (s *site) pause(process string) {
 	s.t.Helper()
-	_, err := fleet.Pause(s.ctx, s.operator, process)
+	_, err := s.operator.Fleet.Pause(s.ctx, process)
 	testenv.Must(s.t, err)
 }
 
@@ -135,7 +134,7 @@ func TestIncidentThatRelease060HasStoredIsContinued(t *testing.T) {
 		const stored = `{"id":"broker_full:other","kind":"broker_full","severity":"critical","subject":"other","processes":["other"],
 			"message":"m","remedy":"r","page":"#/dead-letters","command":"consumer doctor","incident":"broker_full:other","opened_at":%q,
 			"announced":true,"members":["broker_full:other"],"described_at":%[1]q,"problems":["broker_full:other"]}`
-		store, _, err := s.operator.FleetStore()
+		store, _, err := s.operator.Stores.FleetStore()
 		testenv.Must(s.t, err)
 		sum := sha256.Sum256([]byte(hookURL))
 		topic := state.Topic{Kind: "notify", Name: hex.EncodeToString(sum[:12])}

@@ -20,15 +20,14 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/all"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -47,9 +46,9 @@ defaults:
 
 // site has two hosts, an operator and a chat. Each process has a broker of its own, with the same name.
 type site struct {
-	*sim.World
+	*wired.World
 	t        *testing.T
-	operator *host.Service
+	operator *wiring.Service
 	chat     chat
 	brokers  map[string]*broker
 	handlers map[string]core.Handler
@@ -67,7 +66,7 @@ type site struct {
 
 // node is a host with its connection to the state store.
 type node struct {
-	*sim.Host
+	*wired.Host
 	store *sim.Store
 }
 
@@ -108,21 +107,21 @@ type process struct {
 	spare bool
 }
 
-// runner is sim.RunOnEitherStore or one of the following.
-type runner func(*testing.T, func(*testing.T, *sim.World))
+// runner is wired.RunOnEitherStore or one of the following.
+type runner func(*testing.T, func(*testing.T, *wired.World))
 
 // onTables saves time, because the scripts for Redis are several times slower in memory.
-func onTables(t *testing.T, test func(*testing.T, *sim.World)) {
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+func onTables(t *testing.T, test func(*testing.T, *wired.World)) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		w.State = sim.NewTableStore()
 		test(t, w)
 	})
 }
 
 // onTablesOrBoth leaves the scripts to the full tier.
-func onTablesOrBoth(t *testing.T, test func(*testing.T, *sim.World)) {
+func onTablesOrBoth(t *testing.T, test func(*testing.T, *wired.World)) {
 	if testenv.IsFull() {
-		sim.RunOnEitherStore(t, test)
+		wired.RunOnEitherStore(t, test)
 	} else {
 		onTables(t, test)
 	}
@@ -130,7 +129,7 @@ func onTablesOrBoth(t *testing.T, test func(*testing.T, *sim.World)) {
 
 // onSite runs a test beside two hosts, once prepare has set the handlers.
 func onSite(t *testing.T, run runner, processes []process, prepare, test func(*site)) {
-	run(t, func(t *testing.T, w *sim.World) {
+	run(t, func(t *testing.T, w *wired.World) {
 		sim.SkipToPresent()
 		s := &site{World: w, t: t, brokers: map[string]*broker{}, handlers: map[string]core.Handler{}}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -161,7 +160,7 @@ func (s *site) configure(processes []process) {
 		}
 	}
 	s.Config = fmt.Sprintf("%stransports:\n%sprocesses:\n%sschedules: {%s}\n", sharedConfig, &transports, &entries, &schedules)
-	s.Features = append(all.Features(databases.Options{}), webhook.Feature(&s.chat))
+	s.Features = append([]sim.Feature{wired.All}, wired.Extra(webhook.Feature(&s.chat)))
 	s.handlers["quick"] = func(context.Context, *core.Job) error { return nil }
 }
 
@@ -238,7 +237,7 @@ func newJob(jobType string) core.Outgoing {
 // publish ignores errors, as a producer does during an outage.
 func (s *site) publish(process, jobType string, n int) {
 	for range n {
-		s.operator.Publish(s.ctx, process, []core.Outgoing{newJob(jobType)})
+		s.operator.Publishers.Publish(s.ctx, process, []core.Outgoing{newJob(jobType)})
 	}
 }
 

@@ -11,8 +11,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -75,7 +73,7 @@ var incidents = []incident{
 	{
 		process: process{name: "steps"}, fault: failWith(errTable),
 		begin: func(s *site) func() {
-			workflows, err := workflow.Of(s.operator)
+			workflows, err := s.operator.Workflows.Ready()
 			testenv.Must(s.t, err)
 			return s.every(time.Minute, func() { submit(s, workflows, fmt.Sprint("import ", time.Now().Unix()), "steps") })
 		},
@@ -113,7 +111,7 @@ var incidents = []incident{
 		begin: func(s *site) func() {
 			bad := newJob("lonely")
 			bad.Job.ID = "bad"
-			testenv.Must(s.t, errors.Join(s.operator.Publish(s.ctx, "lonely", []core.Outgoing{bad})...))
+			testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(s.ctx, "lonely", []core.Outgoing{bad})...))
 			return func() {}
 		},
 		id: "jobs_failing:lonely:lonely", says: []string{`a job of type "lonely"`, "5 times"}, quotes: "cannot charge",
@@ -133,7 +131,7 @@ var incidents = []incident{
 		process: process{name: "overdue"},
 		begin: func(s *site) func() {
 			scheduleForAbsentHost(s, "overdue-report")
-			return func() { testenv.Must(s.t, scheduling.Delete(s.ctx, s.operator, "overdue-report")) }
+			return func() { testenv.Must(s.t, s.operator.Schedules.Delete(s.ctx, "overdue-report")) }
 		},
 		id: "schedule_overdue:overdue-report", says: []string{"is overdue"},
 		threshold: 65 * time.Second,
@@ -145,7 +143,7 @@ var incidents = []incident{
 			sim.Advance(70 * time.Second) // The host returns before the overdue schedule is announced.
 			late := s.startWith(config, "dropped-report")
 			sim.Advance(5 * time.Second)
-			_, err := scheduling.SetPaused(s.ctx, late.Service, "dropped-report", true)
+			_, err := late.Service.Schedules.SetPaused(s.ctx, "dropped-report", true)
 			testenv.Must(s.t, err)
 			late.Stop()
 			return func() {}
@@ -181,7 +179,7 @@ var incidents = []incident{
 		begin: func(s *site) func() {
 			job, release := newJob("stuck"), make(chan struct{})
 			stuckUntil.Store(job.Job.ID, release)
-			testenv.Must(s.t, errors.Join(s.operator.Publish(s.ctx, "stuck", []core.Outgoing{job})...))
+			testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(s.ctx, "stuck", []core.Outgoing{job})...))
 			closeOnce := sync.OnceFunc(func() { close(release) })
 			context.AfterFunc(s.ctx, closeOnce)
 			return closeOnce
@@ -202,10 +200,10 @@ var incidents = []incident{
 	{
 		process: process{name: "paused"}, interval: 5 * time.Second,
 		begin: func(s *site) func() {
-			_, err := fleet.Pause(s.ctx, s.operator, "paused")
+			_, err := s.operator.Fleet.Pause(s.ctx, "paused")
 			testenv.Must(s.t, err)
 			return func() {
-				_, err := fleet.Resume(s.ctx, s.operator, "paused")
+				_, err := s.operator.Fleet.Resume(s.ctx, "paused")
 				testenv.Must(s.t, err)
 			}
 		},
@@ -233,7 +231,7 @@ var incidents = []incident{
 	{
 		process: process{name: "renamed", spare: true, keys: "enabled: false"},
 		begin: func(s *site) func() {
-			workflows, err := workflow.Of(s.operator)
+			workflows, err := s.operator.Workflows.Ready()
 			testenv.Must(s.t, err)
 			submit(s, workflows, "video", "renamed")
 			return func() { s.start("renamed") }
@@ -258,7 +256,7 @@ var incidents = []incident{
 	{
 		process: process{name: "outdated", spare: true},
 		begin: func(s *site) func() {
-			running := s.start("outdated").Service.Host()
+			running := s.start("outdated").Service.Runner.Host()
 			running.NoteReload(errors.New(`unknown key "concurency"`))
 			return func() { running.NoteReload(nil) }
 		},
@@ -304,7 +302,7 @@ func scheduleForAbsentHost(s *site, name string) (config string) {
 	restore := s.useConfig(config)
 	operator := s.OpenForTest(s.program(s.State))
 	restore()
-	_, err := scheduling.Create(s.ctx, operator, schedule.Schedule{Name: name, Process: name, Type: "quick", Every: 5 * time.Second})
+	_, err := operator.Schedules.Create(s.ctx, schedule.Schedule{Name: name, Process: name, Type: "quick", Every: 5 * time.Second})
 	testenv.Must(s.t, err)
 	return config
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/ops/causes"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -21,7 +20,7 @@ import (
 func (s *site) publishExpiring(jobType string, after time.Duration) {
 	out := newJob(jobType)
 	testenv.Must(s.t, out.Job.Meta.Set("deadline", time.Now().Add(after).Unix()))
-	s.operator.Publish(s.ctx, "shop", []core.Outgoing{out})
+	s.operator.Publishers.Publish(s.ctx, "shop", []core.Outgoing{out})
 }
 
 // onShopWith has the process shop, and a handler for the type "long".
@@ -78,7 +77,7 @@ func TestTypeIsNamedAmongThousandsInABoundedReport(t *testing.T) {
 		}
 		sim.Advance(10 * time.Second)
 		s.expectOnly(incident{id: "jobs_failing:shop:shop.mail:expired"}, incident{id: "jobs_failing:shop:(other):expired"})
-		records, err := outcome.Read(s.ctx, s.operator)
+		records, err := s.operator.Outcomes.Read(s.ctx)
 		if err != nil || len(records) > 51*len(s.hosts) {
 			t.Errorf("the hosts report %d types: %v", len(records), err)
 		}
@@ -180,7 +179,7 @@ func TestColdStartIsPostedOnlyAfterTwoMinutes(t *testing.T) {
 		s.stopHosts()
 		tomorrow := newJob("quick")
 		tomorrow.Delay = 24 * time.Hour
-		testenv.Must(t, errors.Join(s.operator.Publish(s.ctx, "shop", []core.Outgoing{tomorrow, newJob("quick")})...))
+		testenv.Must(t, errors.Join(s.operator.Publishers.Publish(s.ctx, "shop", []core.Outgoing{tomorrow, newJob("quick")})...))
 		sim.Advance(45 * time.Second)
 		started := s.start("shop")
 		sim.Advance(20 * time.Second)
@@ -223,7 +222,7 @@ func TestBadDeployAfterARoutineFailureIsPostedWithinTwoMinutes(t *testing.T) {
 		s.every(time.Second, func() { s.publish("shop", "long", 2) })
 		bad := newJob("long")
 		bad.Job.ID = "bad"
-		testenv.Must(t, errors.Join(s.operator.Publish(s.ctx, "shop", []core.Outgoing{bad})...))
+		testenv.Must(t, errors.Join(s.operator.Publishers.Publish(s.ctx, "shop", []core.Outgoing{bad})...))
 		sim.Advance(3 * time.Minute)
 		s.expectPosts("opened warning", "keeps failing")
 		isBroken.Store(true)

@@ -273,7 +273,7 @@ func TestAHostReportsTheFailingFunctionOfAGivenDriver(t *testing.T) {
 	if err == nil || core.IsSetup(err) {
 		t.Errorf("got %v, want an error that is retried", err)
 	}
-	if got := service.CredentialsError(); got != "transports.own: the password function: the vault is sealed" {
+	if got := service.Connections.CredentialsError(); got != "transports.own: the password function: the vault is sealed" {
 		t.Errorf("the host reports %q", got)
 	}
 }

@@ -102,7 +102,7 @@ func TestNoCallOfTheAPILeadsToTheHost(t *testing.T) {
 	overlay := filepath.Join(t.TempDir(), "overlay.json")
 	testenv.Must(t, os.WriteFile(overlay, replacement, 0o600))
 
-	// A package that loads host.Service compiles the methods of its generic fields.
+	// A package that loads wiring.Service compiles the methods of its generic fields.
 	marker := "Pointer[" + module + "/internal/config.Config]).Load"
 	symbolsOf := func(args ...string) string {
 		return runGo(t, "tool", "nm", objectsOf(t, args...)[args[len(args)-1]])
@@ -111,7 +111,7 @@ func TestNoCallOfTheAPILeadsToTheHost(t *testing.T) {
 		t.Fatalf("package consumer has no symbol %s: name another one", marker)
 	}
 	if strings.Contains(symbolsOf("-overlay", overlay, module+"/integration/weight/testdata/jobs"), marker) {
-		t.Error("a field, a method or an inlined function of package consumer leads to host.Service: " +
+		t.Error("a field, a method or an inlined function of package consumer leads to wiring.Service: " +
 			"hide the field, make the method a function, or add //go:noinline; go build -gcflags=-m lists what can be inlined")
 	}
 }

@@ -19,10 +19,10 @@ type Path struct {
 
 // Change is the only way in which features learn of a change. run passes each batch to Path.Apply. Where a driver acts
 // after a callback has returned, run calls the steps one by one instead.
-func (s *Service) Change(ctx context.Context, change Change, run func(*Path) error) error {
+func (f *Features) Change(ctx context.Context, change Change, run func(*Path) error) error {
 	change.Target = cmp.Or(change.Target, change.Process)
 	p := &Path{change: change}
-	for _, a := range s.attachments {
+	for _, a := range f.list {
 		if a.Changes != nil {
 			p.answers = append(p.answers, a.Changes(change.Kind))
 		}

@@ -42,8 +42,8 @@ func (c *Checkup) Failed(check string, err error, consequence string) {
 }
 
 // DiagnoseFeatures runs the doctor checks of all features.
-func (s *Service) DiagnoseFeatures(ctx context.Context, c *Checkup) {
-	for _, a := range s.attachments {
+func (f *Features) DiagnoseFeatures(ctx context.Context, c *Checkup) {
+	for _, a := range f.list {
 		if a.Diagnose != nil {
 			a.Diagnose(ctx, c)
 		}

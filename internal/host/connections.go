@@ -9,14 +9,14 @@ import (
 
 // ServersOf returns the drivers of the transports that some processes and the stores use, by name. It does not connect,
 // and leaves out a driver that cannot be opened.
-func (s *Service) ServersOf(isWanted func(*config.Process) bool) map[string]core.Driver {
+func (s *Stores) ServersOf(isWanted func(*config.Process) bool) map[string]core.Driver {
 	drivers := map[string]core.Driver{}
 	for _, process := range s.Config().Processes {
 		if isWanted(process) {
-			drivers[process.Transport], _ = s.CurrentDriver(process.Transport)
+			drivers[process.Transport], _ = s.connections.CurrentDriver(process.Transport)
 		}
 	}
-	if cfg := s.StateConfig(); cfg.State != nil && cfg.State.Transport != "" && s.opts.StateBackend == nil {
+	if cfg := s.StateConfig(); cfg.State != nil && cfg.State.Transport != "" && s.backend == nil {
 		drivers[cfg.State.Transport], _ = s.StoreDriver(cfg, cfg.State.Transport)
 	}
 	if cfg := s.StartupConfig(); cfg.Tracking != nil && cfg.Tracking.Transport != "" {

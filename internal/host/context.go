@@ -10,29 +10,20 @@ import (
 )
 
 type (
-	serviceKey   struct{}
+	loggerKey    struct{}
 	processKey   struct{}
 	failedJobKey struct{}
 )
 
-// Context returns a context from which FromContext returns s.
-func (s *Service) Context(ctx context.Context) context.Context {
-	return context.WithValue(ctx, serviceKey{}, s)
-}
-
-// FromContext returns the Service whose Host runs the calling handler, or nil.
-func FromContext(ctx context.Context) *Service {
-	s, _ := ctx.Value(serviceKey{}).(*Service)
-	return s
+// WithLogger returns a context in which LoggerFrom finds the program's logger.
+func (s *Settings) WithLogger(ctx context.Context) context.Context {
+	return context.WithValue(ctx, loggerKey{}, s.logger)
 }
 
 // LoggerFrom returns the program's logger with the attributes of the job in ctx, if there is one.
 func LoggerFrom(ctx context.Context) *slog.Logger {
-	logger := slog.Default()
-	s := FromContext(ctx)
-	if s != nil {
-		logger = s.Logger()
-	}
+	logger, _ := ctx.Value(loggerKey{}).(*slog.Logger)
+	logger = cmp.Or(logger, slog.Default())
 	var attributes []any
 	process, known := ctx.Value(processKey{}).(string)
 	if known {
@@ -46,20 +37,29 @@ func LoggerFrom(ctx context.Context) *slog.Logger {
 	return logger.With(attributes...)
 }
 
+func (r *Runner) handlerContext(ctx context.Context) context.Context {
+	for _, a := range r.features.list {
+		if a.Context != nil {
+			ctx = a.Context(ctx)
+		}
+	}
+	return ctx
+}
+
 // extension gives a process the program's context and hooks. It must be the first, because it replaces
 // the engine's empty context, and because no feature may see a new job before the middleware.
 func (h *Host) extension(spec processes.Spec) core.Extension {
-	s := h.service
+	r := h.runner
 	values := context.Background()
 	if h.opts.Values != nil {
 		values = context.WithoutCancel(h.opts.Values)
 	}
-	values = context.WithValue(s.Context(values), processKey{}, spec.Name)
+	values = context.WithValue(r.handlerContext(values), processKey{}, spec.Name)
 	stopping := make(chan struct{})
 	return core.Extension{
 		Context:  func(context.Context) context.Context { return values },
-		Publish:  s.interceptor(spec.Name),
-		Report:   s.opts.hooks.failureReporter(values, stopping),
+		Publish:  r.publishers.interceptor(spec.Name),
+		Report:   r.hooks.failureReporter(values, stopping),
 		Stopping: func() { close(stopping) },
 	}
 }

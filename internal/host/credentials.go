@@ -21,11 +21,11 @@ type credentialPool struct {
 }
 
 // configsInUse returns the current config, and then those of the stores, which keep their servers at a reload.
-func (s *Service) configsInUse() []*config.Config {
+func (s *Settings) configsInUse() []*config.Config {
 	return []*config.Config{s.Config(), s.StateConfig(), s.StartupConfig()}
 }
 
-func (s *Service) originOf(server config.Server) (secret.Origin, bool) {
+func (s *Settings) originOf(server config.Server) (secret.Origin, bool) {
 	for _, cfg := range s.configsInUse() {
 		if origin, ok := cfg.Origin(server); ok {
 			return origin, true
@@ -35,27 +35,27 @@ func (s *Service) originOf(server config.Server) (secret.Origin, bool) {
 }
 
 // Credentials returns the credentials of a server of the config.
-func (s *Service) Credentials(server config.Server) *secret.Credentials {
-	pool := &s.credentials
+func (c *Connections) Credentials(server config.Server) *secret.Credentials {
+	pool := &c.credentials
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	if pool.byServer[server] == nil {
-		origin, _ := s.originOf(server)
-		pool.byServer[server] = secret.New(origin, s.Logger().With("server", server.Key))
+		origin, _ := c.originOf(server)
+		pool.byServer[server] = secret.New(origin, c.Logger().With("server", server.Key))
 	}
 	return pool.byServer[server]
 }
 
 // ReportCredentials includes credentials from Go code in CredentialsError. Call it only during Open.
-func (s *Service) ReportCredentials(name string, credentials *secret.Credentials) {
-	s.credentials.given[name] = credentials
+func (c *Connections) ReportCredentials(name string, credentials *secret.Credentials) {
+	c.credentials.given[name] = credentials
 }
 
-func (s *Service) openCredentials() {
-	s.credentials.byServer = map[config.Server]*secret.Credentials{}
-	s.credentials.given = map[string]*secret.Credentials{}
-	for name, driver := range s.opts.Drivers {
-		s.ReportCredentials("transports."+name, secret.HeldBy(driver))
+func (c *Connections) openCredentials() {
+	c.credentials.byServer = map[config.Server]*secret.Credentials{}
+	c.credentials.given = map[string]*secret.Credentials{}
+	for name, driver := range c.given {
+		c.ReportCredentials("transports."+name, secret.HeldBy(driver))
 	}
 }
 
@@ -72,13 +72,13 @@ func (p *credentialPool) update(cfg *config.Config) {
 
 // CredentialsError says which files, commands or functions have failed to supply credentials, or returns "".
 // It does not block.
-func (s *Service) CredentialsError() string {
-	pool := &s.credentials
+func (c *Connections) CredentialsError() string {
+	pool := &c.credentials
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	inUse := maps.Clone(pool.given)
 	for server, credentials := range pool.byServer {
-		if _, ok := s.Config().Origin(server); ok {
+		if _, ok := c.Config().Origin(server); ok {
 			inUse[server.Key] = credentials
 		}
 	}

@@ -13,14 +13,14 @@ import (
 )
 
 // DeadStore opens the dead-letter store of a process.
-func (s *Service) DeadStore(ctx context.Context, process *config.Process) (deadletter.Store, error) {
+func (q *Queues) DeadStore(ctx context.Context, process *config.Process) (deadletter.Store, error) {
 	if process.DeadLetter.Driver == processes.DeadLogOnly {
 		return nil, Errorf(errors.ErrUnsupported, "process %s keeps no dead letters (dead_letter.driver: log_only): look into its log", process.Name)
 	}
-	if store, err := s.ExternalDeadStore(process); store != nil || err != nil {
+	if store, err := q.ExternalDeadStore(process); store != nil || err != nil {
 		return store, err
 	}
-	driver, err := s.CurrentDriver(process.Transport)
+	driver, err := q.connections.CurrentDriver(process.Transport)
 	if err != nil {
 		return nil, err
 	}
@@ -28,21 +28,21 @@ func (s *Service) DeadStore(ctx context.Context, process *config.Process) (deadl
 	if !ok {
 		return nil, Errorf(errors.ErrUnsupported, "transport %s has no dead letters that can be read", process.Transport)
 	}
-	return opener.OpenDeadLetters(ctx, s.Binding(process))
+	return opener.OpenDeadLetters(ctx, q.Binding(process))
 }
 
 // AllDeadStores opens the stores that can have dead letters of a process and can be read. A broker
 // puts those that it makes itself in its own, even if the process keeps its others elsewhere.
-func (s *Service) AllDeadStores(ctx context.Context, name string) (stores []deadletter.Store) {
-	process, driver, err := s.Resolve(name)
+func (q *Queues) AllDeadStores(ctx context.Context, name string) (stores []deadletter.Store) {
+	process, driver, err := q.connections.Resolve(name)
 	if err != nil {
 		return nil
 	}
-	if external, err := s.ExternalDeadStore(process); err == nil && external != nil {
+	if external, err := q.ExternalDeadStore(process); err == nil && external != nil {
 		stores = append(stores, external)
 	}
 	if opener, ok := driver.(deadletter.Opener); ok {
-		if own, err := opener.OpenDeadLetters(ctx, s.Binding(process)); err == nil {
+		if own, err := opener.OpenDeadLetters(ctx, q.Binding(process)); err == nil {
 			stores = append(stores, own)
 		}
 	}
@@ -51,8 +51,8 @@ func (s *Service) AllDeadStores(ctx context.Context, name string) (stores []dead
 
 // ExternalDeadStore returns the store of a process whose dead letters are kept by a
 // feature or by another transport, and nil for any other process.
-func (s *Service) ExternalDeadStore(process *config.Process) (DeadLetterStore, error) {
-	for _, a := range s.attachments {
+func (q *Queues) ExternalDeadStore(process *config.Process) (DeadLetterStore, error) {
+	for _, a := range q.features.list {
 		if a.DeadLetters == nil {
 			continue
 		}
@@ -68,21 +68,21 @@ func (s *Service) ExternalDeadStore(process *config.Process) (DeadLetterStore, e
 		if dead.Transport == "" || dead.Transport == process.Transport {
 			return nil, nil
 		}
-		return s.hostedDeadStore(process)
+		return q.hostedDeadStore(process)
 	default:
 		return nil, core.SetupKeyf("dead_letter.driver", "process %s: this program does not support dead_letter.driver: %s", process.Name, dead.Driver)
 	}
 }
 
-func (s *Service) hostedDeadStore(process *config.Process) (DeadLetterStore, error) {
+func (q *Queues) hostedDeadStore(process *config.Process) (DeadLetterStore, error) {
 	transportName := process.DeadLetter.Transport
-	driver, err := s.CurrentDriver(transportName)
+	driver, err := q.connections.CurrentDriver(transportName)
 	if err != nil {
 		return nil, err
 	}
 	if host, ok := driver.(transport.DeadLetterHost); ok {
-		sink, err := host.HostDeadLetters(s.Binding(process), process.DeadLetter.Prefix, func(n int, ids []string) {
-			s.emit(&core.Event{Kind: core.EventDeadOverflow, Time: time.Now(), Process: process.Name, Transport: transportName, Queue: process.Queue, N: n, IDs: ids})
+		sink, err := host.HostDeadLetters(q.Binding(process), process.DeadLetter.Prefix, func(n int, ids []string) {
+			q.features.emit(&core.Event{Kind: core.EventDeadOverflow, Time: time.Now(), Process: process.Name, Transport: transportName, Queue: process.Queue, N: n, IDs: ids})
 		})
 		if err != nil {
 			return nil, err

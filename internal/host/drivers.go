@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -16,10 +17,29 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
+// Connections has the drivers of a program, and their credentials. It connects to a server on first use, and keeps the
+// connection for as long as the program's client lives.
+type Connections struct {
+	*Settings
+	transports transport.Set
+	// given and parentBrokers are those of Options.
+	given         map[string]core.Driver
+	parentBrokers map[string]string
+
+	drivers     driverPool
+	credentials credentialPool
+	isClosing   atomic.Bool
+}
+
+func newConnections(settings *Settings, opts Options) *Connections {
+	c := &Connections{Settings: settings, transports: opts.Transports, given: opts.Drivers, parentBrokers: opts.parentBrokers}
+	c.openCredentials()
+	return c
+}
+
 // driverPool holds one driver per endpoint, and the embedded brokers. An endpoint is one entry under transports in the config.
 type driverPool struct {
-	pinned      sync.Map // endpoints whose driver a store uses; a reload does not close those
-	subscribers subscriberCache
+	pinned sync.Map // endpoints whose driver a store uses; a reload does not close those
 
 	mu   sync.Mutex
 	open map[processes.Endpoint]core.Driver
@@ -34,30 +54,30 @@ type embeddedBroker struct {
 }
 
 // Resolve returns a process and its driver.
-func (s *Service) Resolve(name string) (*config.Process, core.Driver, error) {
-	process, err := s.Process(name)
+func (c *Connections) Resolve(name string) (*config.Process, core.Driver, error) {
+	process, err := c.Process(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	driver, err := s.CurrentDriver(process.Transport)
+	driver, err := c.CurrentDriver(process.Transport)
 	return process, driver, err
 }
 
 // CurrentDriver returns the shared driver of a transport without waiting for the broker. It is
 // valid until the next reload. Do not close it.
-func (s *Service) CurrentDriver(name string) (core.Driver, error) {
-	endpoint, err := s.configured(name)
+func (c *Connections) CurrentDriver(name string) (core.Driver, error) {
+	endpoint, err := c.configured(name)
 	if err != nil {
 		return nil, err
 	}
-	return s.driverFor(endpoint)
+	return c.driverFor(endpoint)
 }
 
-func (s *Service) configured(name string) (processes.Endpoint, error) {
-	if endpoint, ok := FindEndpoint(s.Config(), name); ok {
+func (c *Connections) configured(name string) (processes.Endpoint, error) {
+	if endpoint, ok := FindEndpoint(c.Config(), name); ok {
 		return endpoint, nil
 	}
-	return processes.Endpoint{}, core.Setupf("transport %s is not defined in %s", name, s.Config().Path)
+	return processes.Endpoint{}, core.Setupf("transport %s is not defined in %s", name, c.Config().Path)
 }
 
 // FindEndpoint looks up a transport by name.
@@ -71,19 +91,19 @@ func FindEndpoint(cfg *config.Config, name string) (processes.Endpoint, bool) {
 }
 
 // driverFor returns the driver that the application has passed in for an endpoint, or else the pool's, which it opens on first use.
-func (s *Service) driverFor(endpoint processes.Endpoint) (core.Driver, error) {
-	pool := &s.drivers
+func (c *Connections) driverFor(endpoint processes.Endpoint) (core.Driver, error) {
+	pool := &c.drivers
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	switch {
 	case pool.closed:
 		return nil, core.ErrClosed
-	case s.opts.Drivers[endpoint.Name] != nil:
-		return s.opts.Drivers[endpoint.Name], nil
+	case c.given[endpoint.Name] != nil:
+		return c.given[endpoint.Name], nil
 	case pool.open[endpoint] != nil:
 		return pool.open[endpoint], nil
 	}
-	driver, err := s.newDriver(endpoint)
+	driver, err := c.newDriver(endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -95,12 +115,12 @@ func (s *Service) driverFor(endpoint processes.Endpoint) (core.Driver, error) {
 }
 
 // newDriver opens a driver. drivers.mu must be held.
-func (s *Service) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
-	address, err := s.dialURL(endpoint)
+func (c *Connections) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
+	address, err := c.dialURL(endpoint)
 	if err != nil {
 		return nil, err
 	}
-	kind, err := s.transportOf(endpoint)
+	kind, err := c.transportOf(endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -111,10 +131,10 @@ func (s *Service) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
 		server := config.TransportServer(endpoint)
 		// The password in endpoint.URL may be out of date: stores keep their config at a reload, and a child process
 		// inherits that config. So take the URL from the newest config that has the same server.
-		newest, _ := s.originOf(server)
+		newest, _ := c.originOf(server)
 		target.URL = cmp.Or(newest.URL.Value, address)
-		target.Credentials = s.Credentials(server)
-		target.TLS, err = endpoint.TLS.Config(s.loadTimeOf(endpoint))
+		target.Credentials = c.Credentials(server)
+		target.TLS, err = endpoint.TLS.Config(c.loadTimeOf(endpoint))
 		if err != nil {
 			return nil, core.Setupf("transport %s: tls.%s", endpoint.Name, err)
 		}
@@ -124,7 +144,7 @@ func (s *Service) newDriver(endpoint processes.Endpoint) (core.Driver, error) {
 
 // loadTimeOf returns when an endpoint's certificates were read. Their validity is checked at that time, because a
 // certificate may have expired since, and been renewed in its file.
-func (s *Service) loadTimeOf(endpoint processes.Endpoint) time.Time {
+func (s *Settings) loadTimeOf(endpoint processes.Endpoint) time.Time {
 	for _, cfg := range s.configsInUse() {
 		if slices.Contains(cfg.Transports, endpoint) {
 			return cfg.Snapshot().LoadedAt
@@ -134,15 +154,15 @@ func (s *Service) loadTimeOf(endpoint processes.Endpoint) time.Time {
 }
 
 // effectiveURL returns the endpoint's URL, or an embedded:// URL if Options.Embedded replaces every broker.
-func (s *Service) effectiveURL(endpoint processes.Endpoint) string {
-	if s.opts.Embedded {
-		return s.opts.Transports.EmbeddedURL(endpoint.URL)
+func (c *Connections) effectiveURL(endpoint processes.Endpoint) string {
+	if c.Embedded() {
+		return c.transports.EmbeddedURL(endpoint.URL)
 	}
 	return endpoint.URL
 }
 
-func (s *Service) transportOf(endpoint processes.Endpoint) (transport.Transport, error) {
-	kind, ok := s.opts.Transports.Find(s.effectiveURL(endpoint))
+func (c *Connections) transportOf(endpoint processes.Endpoint) (transport.Transport, error) {
+	kind, ok := c.transports.Find(c.effectiveURL(endpoint))
 	if !ok {
 		scheme, _, _ := strings.Cut(endpoint.URL, "://")
 		return kind, core.Setupf("transport %s: this program has no driver for %s://", endpoint.Name, scheme)
@@ -152,42 +172,42 @@ func (s *Service) transportOf(endpoint processes.Endpoint) (transport.Transport,
 
 // dialURL returns the URL to connect to. For an embedded:// URL, that is the address of the embedded broker, which a
 // host starts on first use. drivers.mu must be held.
-func (s *Service) dialURL(endpoint processes.Endpoint) (string, error) {
-	address := s.effectiveURL(endpoint)
+func (c *Connections) dialURL(endpoint processes.Endpoint) (string, error) {
+	address := c.effectiveURL(endpoint)
 	switch {
 	case !transport.IsEmbedded(address):
-		if s.Role() == RoleClient {
-			s.warnIfEmbeddedElsewhere(endpoint)
+		if c.Role() == RoleClient {
+			c.warnIfEmbeddedElsewhere(endpoint)
 		}
 		return address, nil
-	case s.drivers.closed:
+	case c.drivers.closed:
 		return "", core.ErrClosed
-	case s.opts.parentBrokers[endpoint.Name] != "":
+	case c.parentBrokers[endpoint.Name] != "":
 		// A child process uses the broker that its host has started.
-		return s.opts.parentBrokers[endpoint.Name], nil
-	case s.Role() != RoleHost:
+		return c.parentBrokers[endpoint.Name], nil
+	case c.Role() != RoleHost:
 		// A new broker would be empty, and jobs stored there would be lost on exit.
 		return "", Errorf(ErrEmbedded, "transport %s is embedded, so only the program that runs it has its jobs: "+
 			"use a config with the URL that consumer run logs as embedded.listening", endpoint.Name)
 	}
 	key := endpoint.Name + " " + address
-	if broker, ok := s.drivers.embedded[key]; ok {
+	if broker, ok := c.drivers.embedded[key]; ok {
 		return broker.url, nil
 	}
-	broker, err := s.startEmbedded(endpoint)
+	broker, err := c.startEmbedded(endpoint)
 	if err != nil {
 		return "", err
 	}
-	if s.drivers.embedded == nil {
-		s.drivers.embedded = map[string]embeddedBroker{}
+	if c.drivers.embedded == nil {
+		c.drivers.embedded = map[string]embeddedBroker{}
 	}
-	s.drivers.embedded[key] = broker
+	c.drivers.embedded[key] = broker
 	return broker.url, nil
 }
 
 // startEmbedded starts an in-memory broker for an endpoint. It warns if that is of another kind than the config names.
-func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBroker, err error) {
-	kind, err := s.transportOf(endpoint)
+func (c *Connections) startEmbedded(endpoint processes.Endpoint) (broker embeddedBroker, err error) {
+	kind, err := c.transportOf(endpoint)
 	if err != nil {
 		return broker, err
 	}
@@ -195,19 +215,19 @@ func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBro
 	if err != nil {
 		return broker, err
 	}
-	if configured, _ := s.opts.Transports.Find(endpoint.URL); configured.Name != kind.Name {
-		s.Logger().Warn("embedded.stand_in", "transport", endpoint.Name, "detail",
+	if configured, _ := c.transports.Find(endpoint.URL); configured.Name != kind.Name {
+		c.Logger().Warn("embedded.stand_in", "transport", endpoint.Name, "detail",
 			"embedded "+cmp.Or(kind.Title, kind.Name)+" stands in for "+cmp.Or(configured.Title, configured.Name)+", which cannot be embedded; "+configured.Name+" settings are ignored")
 	}
-	if s.opts.Embedded {
+	if c.Embedded() {
 		// Other commands with this config still connect to the real broker. Leave a note in a file, so that they can warn of that.
-		stopBroker, removeNote := broker.stop, s.noteEmbedded(endpoint, broker.url)
+		stopBroker, removeNote := broker.stop, c.noteEmbedded(endpoint, broker.url)
 		broker.stop = func() {
 			removeNote()
 			stopBroker()
 		}
 	}
-	s.Logger().Info("embedded.listening", "transport", endpoint.Name, "url", broker.url)
+	c.Logger().Info("embedded.listening", "transport", endpoint.Name, "url", broker.url)
 	return broker, nil
 }
 
@@ -235,10 +255,15 @@ func (p *driverPool) close() {
 	}
 }
 
+// Resolver is the part of Connections that DriverAs uses.
+type Resolver interface {
+	Resolve(name string) (*config.Process, core.Driver, error)
+}
+
 // DriverAs returns a process and its driver as the optional interface T that a command
 // needs. The error wraps errors.ErrUnsupported if the driver does not implement T.
-func DriverAs[T any](s *Service, name, command string) (*config.Process, T, error) {
-	process, driver, err := s.Resolve(name)
+func DriverAs[T any](c Resolver, name, command string) (*config.Process, T, error) {
+	process, driver, err := c.Resolve(name)
 	feature, ok := driver.(T)
 	if err == nil && !ok {
 		err = Errorf(errors.ErrUnsupported, "transport %s does not support %s", process.Transport, command)
@@ -247,10 +272,10 @@ func DriverAs[T any](s *Service, name, command string) (*config.Process, T, erro
 }
 
 // KindOf returns the kind of a transport. A driver that was passed in without a URL is named after its package.
-func (s *Service) KindOf(name string) transport.Transport {
-	endpoint, _ := FindEndpoint(s.Config(), name)
-	kind, _ := s.opts.Transports.Find(endpoint.URL)
-	if driver := s.opts.Drivers[name]; driver != nil && kind.Name == "" {
+func (c *Connections) KindOf(name string) transport.Transport {
+	endpoint, _ := FindEndpoint(c.Config(), name)
+	kind, _ := c.transports.Find(endpoint.URL)
+	if driver := c.given[name]; driver != nil && kind.Name == "" {
 		kind.Name = path.Base(strings.TrimSuffix(reflect.Indirect(reflect.ValueOf(driver)).Type().PkgPath(), "/embedded"))
 	}
 	return kind

@@ -21,7 +21,7 @@ type embeddedNote struct {
 }
 
 // notePath returns the file for a transport, or false if the config has no file.
-func (s *Service) notePath(transport string) (string, bool) {
+func (s *Settings) notePath(transport string) (string, bool) {
 	config, err := filepath.Abs(s.Config().Path)
 	if err == nil {
 		config, err = filepath.EvalSymlinks(config)
@@ -33,8 +33,8 @@ func (s *Service) notePath(transport string) (string, bool) {
 
 // noteEmbedded writes the note and returns a function that removes it. It ignores errors,
 // because the note only leads to a warning.
-func (s *Service) noteEmbedded(endpoint processes.Endpoint, url string) (remove func()) {
-	path, ok := s.notePath(endpoint.Name)
+func (c *Connections) noteEmbedded(endpoint processes.Endpoint, url string) (remove func()) {
+	path, ok := c.notePath(endpoint.Name)
 	if !ok {
 		return func() {}
 	}
@@ -54,8 +54,8 @@ func (s *Service) noteEmbedded(endpoint processes.Endpoint, url string) (remove 
 }
 
 // warnIfEmbeddedElsewhere logs if a running host uses an embedded broker in place of the endpoint.
-func (s *Service) warnIfEmbeddedElsewhere(endpoint processes.Endpoint) {
-	path, ok := s.notePath(endpoint.Name)
+func (c *Connections) warnIfEmbeddedElsewhere(endpoint processes.Endpoint) {
+	path, ok := c.notePath(endpoint.Name)
 	if !ok {
 		return
 	}
@@ -63,7 +63,7 @@ func (s *Service) warnIfEmbeddedElsewhere(endpoint processes.Endpoint) {
 	if note.PID <= 0 || note.URL == endpoint.URL || !isRunning(note.PID) {
 		return
 	}
-	s.Logger().Warn("embedded.bypassed", "transport", endpoint.Name, "pid", note.PID,
+	c.Logger().Warn("embedded.bypassed", "transport", endpoint.Name, "pid", note.PID,
 		"detail", "a host runs this config with --embedded, and does not use the broker that this command does",
 		"fix", "to reach that host, set the transport's url to "+note.URL)
 }

@@ -68,8 +68,8 @@ func addNote(sorted *[]string, note string) {
 
 // Search calls Answer.Search of all features, even if some fail. The innermost go first, because they publish the
 // jobs that the others store.
-func (s *Service) Search(ctx context.Context, e *Erasure) (failures error) {
-	for _, a := range slices.Backward(s.attachments) {
+func (f *Features) Search(ctx context.Context, e *Erasure) (failures error) {
+	for _, a := range slices.Backward(f.list) {
 		if a.Changes == nil {
 			continue
 		}

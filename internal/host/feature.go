@@ -2,24 +2,29 @@ package host
 
 import (
 	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
 )
 
-// Feature attaches an optional feature, such as tracking or the outbox, to a Service.
-// Open calls it once, in every command, host, child process, Client and Worker. It reads
-// s.Config and returns the zero Attachment if the feature is off. It must not wait for a
-// server.
-type Feature func(s *Service) (Attachment, error)
+// Features has the hooks of a program's features, and calls them in order.
+type Features struct {
+	list []Attachment // It is read-only once the program is in use.
+	// listeners are those of the Host, if there is one.
+	listeners atomic.Pointer[[]core.Listener]
+}
 
-// Attachment lists a feature's additions to a Service. Every field is optional.
+// Attach adds features while a program is opened. The hooks of the first are outermost.
+func (f *Features) Attach(attachments ...Attachment) { f.list = append(f.list, attachments...) }
+
+// Attachment lists a feature's hooks. Every field is optional.
 type Attachment struct {
 	// Name identifies the feature in logs.
 	Name string
-	// Value is the feature's own API. Lookup finds it by type.
-	Value any
 
 	// Extend returns the feature's hooks for one process. It is called for each engine
 	// that starts and each publisher that opens, and must not block.
@@ -31,6 +36,9 @@ type Attachment struct {
 	Diagnose func(context.Context, *Checkup)
 	// Stalls returns the feature's stalled work. It changes no data.
 	Stalls func(context.Context) []Stall
+	// PreviousQueues serves Queues.WithPrevious, and Samples serves Queues.Samples. One feature has each.
+	PreviousQueues func(context.Context, *config.Process) ([]*config.Process, error)
+	Samples        Samples
 	// Jobs correct the counts of waiting jobs.
 	Jobs CountHooks
 	// Changes returns the feature's answer to a kind of change. It is called once for each operation, so the
@@ -40,8 +48,8 @@ type Attachment struct {
 	// Verify checks the feature's store when a Host starts, and is repeated until the store answers. A *core.SetupError or
 	// a missing permission stops the host. A client calls it before its first publish.
 	Verify func(context.Context) error
-	// Refuse may keep a Host from starting a process, or from reloading it. s has the config that is about to apply.
-	Refuse func(ctx context.Context, s *Service, p *config.Process) error
+	// Refuse may keep a Host from starting a process, or from reloading it. next has the config of the reload, and is nil at the start.
+	Refuse func(ctx context.Context, next *Roles, p *config.Process) error
 	// Start is called before a Host starts its processes, but not in child processes. It may
 	// delay them by a few seconds. stop is called after the last process has stopped.
 	Start func(context.Context) (stop func())
@@ -54,15 +62,18 @@ type Attachment struct {
 	Run func(context.Context) error
 	// Relayed receives the events of a Host's child processes, without Event.Job.
 	Relayed core.Listener
-	// Metrics is called for each scrape of a Host, also concurrently.
-	Metrics func() []Metric
+	// Metrics and ProcessMetrics are called for each scrape of a Host, also concurrently. A feature has one of them:
+	// the second if its metrics name their process.
+	Metrics, ProcessMetrics func() []Metric
+	Exporter                Exporter
+	// Context adds values for the handlers.
+	Context func(context.Context) context.Context
 	// Reloaded is called after a Host has switched to a new configuration.
 	Reloaded func(*config.Config)
 	// Flush may delay the end of a graceful shutdown until a store is back; see processes.Options.
 	Flush func(context.Context)
-	// Close flushes and frees the feature. It is called after all engines have stopped
-	// and before the drivers are closed.
-	Close func(context.Context) error
+	// Finish ends the feature's background work and makes its last writes; see Roles.Finish. It may be called again.
+	Finish func(context.Context) error
 }
 
 // DeadLetterStore keeps dead letters outside the transport of their process.
@@ -71,25 +82,34 @@ type DeadLetterStore interface {
 	deadletter.Store
 }
 
-// Lookup returns the first Attachment.Value of type T. During Open it sees the features
-// that are attached already.
-func Lookup[T any](s *Service) (value T, ok bool) {
-	for _, a := range s.attachments {
-		value, ok = a.Value.(T)
-		if ok {
-			return value, true
-		}
-	}
-	return value, false
-}
-
 // Extensions returns the hooks of all features for a process, outermost first.
-func (s *Service) Extensions(process *config.Process) []core.Extension {
+func (f *Features) Extensions(process *config.Process) []core.Extension {
 	var all []core.Extension
-	for _, a := range s.attachments {
+	for _, a := range f.list {
 		if a.Extend != nil {
 			all = append(all, a.Extend(process))
 		}
 	}
 	return all
+}
+
+// finish goes in reverse order, so that the outbox stops before the database pools are closed.
+func (f *Features) finish(ctx context.Context, logger *slog.Logger) {
+	for _, a := range slices.Backward(f.list) {
+		if a.Finish == nil {
+			continue
+		}
+		if err := a.Finish(ctx); err != nil {
+			logger.Warn("feature.close_failed", "feature", a.Name, "error", Masked(err))
+		}
+	}
+}
+
+// emit passes an event that no engine produced to the host's listeners.
+func (f *Features) emit(event *core.Event) {
+	if listeners := f.listeners.Load(); listeners != nil {
+		for _, listen := range *listeners {
+			listen(event)
+		}
+	}
 }

@@ -12,7 +12,7 @@ import (
 // FollowConfig returns an Attachment whose background work follows reloads. It calls run
 // with a part of the config. When a reload changes that part, it cancels run, waits for it
 // and calls it again. run may return nil early if it has nothing to do.
-func FollowConfig[T any](s *Service, name string, part func(*config.Config) T, run func(context.Context, T) error) Attachment {
+func FollowConfig[T any](s *Settings, name string, part func(*config.Config) T, run func(context.Context, T) error) Attachment {
 	initial, reloads := s.Config(), make(chan struct{}, 1)
 	untilChanged := func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)

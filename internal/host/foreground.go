@@ -13,9 +13,9 @@ import (
 // ForegroundHandler returns a process's handler for a job type, for a single call outside an
 // engine. It has its middleware, but no time limit and no stages. A command, if there is one,
 // replaces that of the config.
-func (s *Service) ForegroundHandler(process *config.Process, jobType string, command []string, terminal builtin.Terminal) (core.Handler, error) {
-	registry, err := s.registry(s.Config(), process.Name, func(r *core.Registry, entry config.Handler) error {
-		return s.registerForeground(r, entry, command, terminal)
+func (r *Runner) ForegroundHandler(process *config.Process, jobType string, command []string, terminal builtin.Terminal) (core.Handler, error) {
+	registry, err := r.registry(r.Config(), process.Name, func(registry *core.Registry, entry config.Handler) error {
+		return r.registerForeground(registry, entry, command, terminal)
 	})
 	if err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (s *Service) ForegroundHandler(process *config.Process, jobType string, com
 	if handler == nil {
 		return nil, Errorf(ErrInvalid, "process %s has no handler for job type %q", process.Name, jobType)
 	}
-	entry, _ := FindHandler(s.Config(), process.Name, pattern)
+	entry, _ := FindHandler(r.Config(), process.Name, pattern)
 	if len(command) > 0 && entry.Worker == nil && entry.Exec == nil {
 		return nil, Errorf(ErrInvalid, "the handler for %q is not a worker or exec handler, so it has no command to replace", pattern)
 	}
@@ -49,11 +49,11 @@ func (s *Service) ForegroundHandler(process *config.Process, jobType string, com
 		if job.MaxAttempts == 0 {
 			job.MaxAttempts = policy.MaxAttempts(job.Type)
 		}
-		return handler(s.Context(ctx), job)
+		return handler(r.handlerContext(ctx), job)
 	}, nil
 }
 
-func (s *Service) registerForeground(r *core.Registry, entry config.Handler, command []string, terminal builtin.Terminal) error {
+func (r *Runner) registerForeground(registry *core.Registry, entry config.Handler, command []string, terminal builtin.Terminal) error {
 	if len(command) == 0 {
 		_, command = HandlerKind(entry)
 	}
@@ -64,11 +64,11 @@ func (s *Service) registerForeground(r *core.Registry, entry config.Handler, com
 			return err
 		}
 		endpoint.Timeout = 0
-		return registerHTTP(r, entry, endpoint)
+		return registerHTTP(registry, entry, endpoint)
 	case entry.Exec != nil:
-		return r.Handle(entry.Pattern, terminal.Exec(command...))
+		return registry.Handle(entry.Pattern, terminal.Exec(command...))
 	case entry.Worker != nil:
-		return r.Handle(entry.Pattern, terminal.Worker(command...))
+		return registry.Handle(entry.Pattern, terminal.Worker(command...))
 	}
-	return r.Handle(entry.Pattern, builtin.Log(s.Logger()))
+	return registry.Handle(entry.Pattern, builtin.Log(r.Logger()))
 }

@@ -23,9 +23,3 @@ type Hooks struct {
 	reportSlots chan struct{}
 	reports     sync.WaitGroup
 }
-
-// Hooks returns the hooks of the program.
-func (s *Service) Hooks() *Hooks { return s.opts.hooks }
-
-// SetHooks is for a program that has registered its hooks before Open. Only a Feature may call it.
-func (s *Service) SetHooks(hooks *Hooks) { s.opts.hooks = hooks }

@@ -57,12 +57,8 @@ func (h *Hooks) takeSlot(stopping <-chan struct{}) (release func()) {
 	}
 }
 
-// awaitReports follows the end of all engines. One that was aborted has not waited for its reports.
-func (s *Service) awaitReports() {
-	if s.Host() != nil { // Otherwise the reports are those of another Service with the same hooks.
-		s.opts.hooks.reports.Wait()
-	}
-}
+// AwaitReports follows the end of all engines. One that was aborted has not waited for its reports.
+func (h *Hooks) AwaitReports() { h.reports.Wait() }
 
 func (report FailureFunc) callWithinLimit(ctx context.Context, failure FinalFailure) {
 	ctx = context.WithValue(ctx, failedJobKey{}, failure.Job)

@@ -36,8 +36,8 @@ func (h *Hooks) UseForPublishing(middleware ...PublishMiddleware) {
 }
 
 // Intercepts reports whether new jobs must go through Create. No middleware can be added afterwards.
-func (s *Service) Intercepts() bool {
-	hooks := s.opts.hooks
+func (p *Publishers) Intercepts() bool {
+	hooks := p.hooks
 	if !hooks.hasCreated.Load() {
 		hooks.hasCreated.Store(true)
 	}
@@ -46,7 +46,7 @@ func (s *Service) Intercepts() bool {
 
 // Create lets the middleware change jobs in place, and calls store inside it. Once store has returned,
 // its result counts, so that middleware can neither hide a lost job nor deny a stored one.
-func (s *Service) Create(ctx context.Context, jobs []NewJob, store func(context.Context) error) error {
+func (p *Publishers) Create(ctx context.Context, jobs []NewJob, store func(context.Context) error) error {
 	if len(jobs) == 0 {
 		return store(ctx)
 	}
@@ -61,14 +61,14 @@ func (s *Service) Create(ctx context.Context, jobs []NewJob, store func(context.
 		if hasResult || !slices.Equal(passed, jobs) {
 			return errNextMisused
 		}
-		result = s.checkChanges(originals, jobs)
+		result = p.checkChanges(originals, jobs)
 		if result == nil {
 			result = store(ctx)
 		}
 		hasResult = true
 		return result
 	}
-	err := s.runMiddleware(ctx, slices.Clone(jobs), publish)
+	err := p.runMiddleware(ctx, slices.Clone(jobs), publish)
 	if hasResult {
 		return result
 	}
@@ -76,24 +76,24 @@ func (s *Service) Create(ctx context.Context, jobs []NewJob, store func(context.
 }
 
 // runMiddleware turns a panic into an error, because ticks and REST batches have no caller that could recover.
-func (s *Service) runMiddleware(ctx context.Context, jobs []NewJob, publish PublishFunc) (err error) {
+func (p *Publishers) runMiddleware(ctx context.Context, jobs []NewJob, publish PublishFunc) (err error) {
 	panicked := runRecovered(ctx, func(ctx context.Context) error {
-		for _, wrap := range slices.Backward(s.opts.hooks.middleware) {
+		for _, wrap := range slices.Backward(p.hooks.middleware) {
 			publish = wrap(publish)
 		}
 		err = publish(ctx, jobs)
 		return nil
 	})
 	if panicked != nil {
-		s.Logger().Error("publish.panicked", "error", Masked(panicked))
+		p.Logger().Error("publish.panicked", "error", Masked(panicked))
 		return errors.New("publish middleware panicked: see publish.panicked in the log")
 	}
 	return err
 }
 
-func (s *Service) checkChanges(originals []core.Job, jobs []NewJob) error {
+func (p *Publishers) checkChanges(originals []core.Job, jobs []NewJob) error {
 	for i, job := range jobs {
-		process, err := s.Process(job.Queue)
+		process, err := p.Process(job.Queue)
 		if err != nil {
 			return err
 		}
@@ -135,8 +135,8 @@ func checkChange(process *config.Process, before, after *core.Job) error {
 
 // CreateBatch is Create for the jobs of one process, with the result of a core.PublishFunc. The middleware
 // gets copies, so a caller that sends its jobs again does not have them wrapped twice.
-func (s *Service) CreateBatch(ctx context.Context, process string, jobs []core.Outgoing, publish core.PublishFunc) []error {
-	if !s.Intercepts() {
+func (p *Publishers) CreateBatch(ctx context.Context, process string, jobs []core.Outgoing, publish core.PublishFunc) []error {
+	if !p.Intercepts() {
 		return publish(ctx, jobs)
 	}
 	copies := slices.Clone(jobs)
@@ -146,7 +146,7 @@ func (s *Service) CreateBatch(ctx context.Context, process string, jobs []core.O
 		created[i] = NewJob{Job: copies[i].Job, Queue: process}
 	}
 	var errs []error
-	err := s.Create(ctx, created, func(ctx context.Context) error {
+	err := p.Create(ctx, created, func(ctx context.Context) error {
 		errs = publish(ctx, copies)
 		return errors.Join(errs...)
 	})
@@ -157,10 +157,10 @@ func (s *Service) CreateBatch(ctx context.Context, process string, jobs []core.O
 }
 
 // interceptor applies the middleware to a core.Publisher.
-func (s *Service) interceptor(process string) core.PublishInterceptor {
+func (p *Publishers) interceptor(process string) core.PublishInterceptor {
 	return func(next core.PublishFunc) core.PublishFunc {
 		return func(ctx context.Context, jobs []core.Outgoing) []error {
-			return s.CreateBatch(ctx, process, jobs, next)
+			return p.CreateBatch(ctx, process, jobs, next)
 		}
 	}
 }

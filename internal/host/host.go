@@ -36,13 +36,35 @@ type RunOptions struct {
 	Reload, Stop func()
 }
 
+// Runner has the handlers of a program, and creates the Host that runs them.
+type Runner struct {
+	*Settings
+	connections *Connections
+	stores      *Stores
+	queues      *Queues
+	publishers  *Publishers
+	features    *Features
+	hooks       *Hooks
+	goRegistry  *core.Registry // see Options.Registry
+
+	host atomic.Pointer[Host]
+}
+
+// Host returns the host that NewHost created, or nil.
+func (r *Runner) Host() *Host { return r.host.Load() }
+
+func (r *Runner) setHost(h *Host) {
+	r.host.Store(h)
+	r.features.listeners.Store(&h.listeners)
+}
+
 // Host runs processes with their logs, metrics and features.
 type Host struct {
-	service   *Service
+	runner    *Runner
 	opts      RunOptions
 	picked    []*config.Process // the processes that Run starts
 	manager   *processes.Manager
-	exporter  Exporter // nil without the metrics feature
+	exporter  Exporter // It may be nil.
 	totals    processTotals
 	listeners []core.Listener
 	commands  builtin.Commands
@@ -57,37 +79,37 @@ type Host struct {
 	reloadRequestedAt atomic.Pointer[time.Time] // It is the latest time at which a worker asked for a reload.
 }
 
-// NewHost prepares to run the given processes. A Service has at most one Host.
-func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, error) {
-	h := &Host{service: s, opts: opts}
+// NewHost prepares to run the given processes. A Runner has at most one Host.
+func (r *Runner) NewHost(picked []*config.Process, opts RunOptions) (*Host, error) {
+	h := &Host{runner: r, opts: opts}
 	h.addHandler = h.register
 	return h.prepare(picked)
 }
 
 // NewHostOfGoHandlers is NewHost for a config that has no handlers section. A program that calls only this
 // does not link the HTTP, command and resident handlers.
-func (s *Service) NewHostOfGoHandlers(picked []*config.Process, opts RunOptions) (*Host, error) {
-	h := &Host{service: s, opts: opts}
+func (r *Runner) NewHostOfGoHandlers(picked []*config.Process, opts RunOptions) (*Host, error) {
+	h := &Host{runner: r, opts: opts}
 	return h.prepare(picked)
 }
 
 func (h *Host) prepare(picked []*config.Process) (*Host, error) {
-	s := h.service
+	r := h.runner
 	h.picked = picked
 	h.pools = workerPools{}
-	h.exporter, _ = Lookup[Exporter](s)
+	h.exporter = r.Exporter()
 	counters := []core.Listener{h.totals.listen}
 	if h.exporter != nil {
 		counters = append(counters, h.exporter.Listener())
 	}
-	h.listeners = slices.Concat(counters, []core.Listener{eventlog.Listener(s.Logger(), h.logsSuccess)}, h.opts.Listeners)
-	setup, err := h.setup(s.Config(), picked, h.pools)
+	h.listeners = slices.Concat(counters, []core.Listener{eventlog.Listener(r.Logger(), h.logsSuccess)}, h.opts.Listeners)
+	setup, err := h.setup(r.Config(), picked, h.pools)
 	if err != nil {
 		return nil, err
 	}
 	options := h.managerOptions(setup)
 	options.Relayed = slices.Concat(counters, h.opts.Listeners)
-	for _, a := range s.attachments {
+	for _, a := range r.features.list {
 		if a.Relayed != nil {
 			options.Relayed = append(options.Relayed, a.Relayed)
 		}
@@ -99,10 +121,10 @@ func (h *Host) prepare(picked []*config.Process) (*Host, error) {
 	if h.exporter != nil {
 		h.exporter.WatchProcesses(h.samples)
 		for _, process := range picked {
-			s.WatchQueue(h.exporter, process.Name)
+			r.queues.WatchQueue(h.exporter, process.Name)
 		}
 	}
-	s.host.Store(h)
+	r.setHost(h)
 	return h, nil
 }
 
@@ -120,32 +142,32 @@ func (h *Host) Version() string {
 // Run runs the processes and the features' background work until ctx ends, then shuts
 // down gracefully. procerr.ExitCode classifies its error.
 func (h *Host) Run(ctx context.Context) error {
-	s := h.service
-	unverified, err := verifyStores(ctx, s.attachments, verifyInterval)
+	r := h.runner
+	unverified, err := verifyStores(ctx, r.features.list, verifyInterval)
 	if err != nil {
 		return err
 	}
-	if err := h.refusal(ctx, s, h.picked); err != nil {
+	if err := h.refusal(ctx, nil, h.picked); err != nil {
 		return err
 	}
-	for _, a := range s.attachments {
+	for _, a := range r.features.list {
 		if a.Start != nil {
 			defer a.Start(ctx)()
 		}
 	}
 	h.announceHosting(ctx, h.picked)
-	s.Logger().Info("host.start", "processes", s.hostedProcesses(), "config", s.Config().Path)
+	r.Logger().Info("host.start", "processes", r.hostedProcesses(), "config", r.Config().Path)
 	defer h.commands.Kill() // a forced shutdown does not wait for them
 
 	ctx, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	errs := make([]error, len(s.attachments))
-	for i, a := range s.attachments {
+	errs := make([]error, len(r.features.list))
+	for i, a := range r.features.list {
 		if a.Run == nil {
 			continue
 		}
 		background.Go(func() {
-			errs[i] = supervise(ctx, a, s.Logger())
+			errs[i] = supervise(ctx, a, r.Logger())
 			if errs[i] != nil {
 				stop()
 			}
@@ -165,12 +187,12 @@ func (h *Host) Run(ctx context.Context) error {
 }
 
 // refusal asks the features about all processes at once, so that a store that hangs delays the start only once.
-func (h *Host) refusal(ctx context.Context, next *Service, picked []*config.Process) error {
+func (h *Host) refusal(ctx context.Context, next *Roles, picked []*config.Process) error {
 	errs := make([]error, len(picked))
 	var asking sync.WaitGroup
 	for i, p := range picked {
 		asking.Go(func() {
-			for _, a := range h.service.attachments {
+			for _, a := range h.runner.features.list {
 				if a.Refuse != nil && errs[i] == nil {
 					errs[i] = a.Refuse(ctx, next, p)
 				}
@@ -182,7 +204,7 @@ func (h *Host) refusal(ctx context.Context, next *Service, picked []*config.Proc
 }
 
 func (h *Host) announceHosting(ctx context.Context, picked []*config.Process) {
-	for _, a := range h.service.attachments {
+	for _, a := range h.runner.features.list {
 		if a.Hosting != nil {
 			a.Hosting(ctx, picked)
 		}
@@ -190,46 +212,37 @@ func (h *Host) announceHosting(ctx context.Context, picked []*config.Process) {
 }
 
 func (h *Host) managerOptions(setup processes.Setup) processes.Options {
-	s := h.service
+	r := h.runner
 	options := processes.Options{
 		Endpoints:   setup.Endpoints,
 		Registry:    setup.Registry,
 		Registries:  setup.Registries,
 		Child:       setup.Child,
-		Resources:   s.Resources(),
+		Resources:   r.Resources(),
 		Listeners:   h.listeners,
 		Hooks:       h.opts.Hooks,
 		GiveUpAfter: h.opts.GiveUpAfter,
 		Flush:       h.flush,
-		Logger:      s.Logger(),
+		Logger:      r.Logger(),
 		Extensions:  []func(processes.Spec) core.Extension{h.extension},
 	}
-	for _, a := range s.attachments {
+	for _, a := range r.features.list {
 		if a.Extend != nil {
-			options.Extensions = append(options.Extensions, func(spec processes.Spec) core.Extension { return a.Extend(s.processOf(spec)) })
+			options.Extensions = append(options.Extensions, func(spec processes.Spec) core.Extension { return a.Extend(r.processOf(spec)) })
 		}
 	}
 	return options
 }
 
 func (h *Host) flush(ctx context.Context) {
-	for _, a := range h.service.attachments {
+	for _, a := range h.runner.features.list {
 		if a.Flush != nil {
 			a.Flush(ctx)
 		}
 	}
 }
 
-// emit passes an event that no engine produced to the host's listeners.
-func (s *Service) emit(event *core.Event) {
-	if h := s.Host(); h != nil {
-		for _, listen := range h.listeners {
-			listen(event)
-		}
-	}
-}
-
 func (h *Host) logsSuccess(name string) bool {
-	process := h.service.Config().Process(name)
+	process := h.runner.Config().Process(name)
 	return process != nil && process.LogSuccess
 }

@@ -10,6 +10,9 @@ import (
 type CountHooks struct {
 	// Recount removes the jobs that the feature has cancelled from the broker's counts of a process.
 	Recount func(ctx context.Context, process string, stats *core.QueueStats)
+	// Reconcile follows every Recount, and corrects the counts by the records of jobs. It returns how many of the delayed
+	// jobs wait for a retry, or nil if that is unknown.
+	Reconcile func(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64)
 	// Waiting adds the jobs that a limit or breaker holds back to the counts, after any Recount.
 	Waiting func(ctx context.Context, process string, stats *core.QueueStats, counts DelayedCounts)
 }
@@ -36,8 +39,8 @@ func (s Stall) Fix() string {
 }
 
 // Stalls asks all features for their stalled work.
-func (s *Service) Stalls(ctx context.Context) (all []Stall) {
-	for _, a := range s.attachments {
+func (f *Features) Stalls(ctx context.Context) (all []Stall) {
+	for _, a := range f.list {
 		if a.Stalls != nil {
 			all = append(all, a.Stalls(ctx)...)
 		}

@@ -1,9 +1,12 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -39,21 +42,30 @@ func (m Metric) IsTrue(condition bool) Metric {
 	return m.Is(0)
 }
 
-// WithHostLabel adds the label "processes", which lists the hosted processes. It keeps apart the series
-// of several workers that share a registry.
-func (s *Service) WithHostLabel(read func() []Metric) func() []Metric {
-	return func() (labelled []Metric) {
-		hosted := s.hostedProcesses()
-		for _, metric := range read() {
-			labelled = append(labelled, metric.With("processes", hosted))
+// FeatureMetrics reads the features side by side, because some wait for a store. The metrics of the whole program get the label
+// "processes", which keeps apart the series of several workers that share a registry.
+func (r *Runner) FeatureMetrics() []Metric {
+	hosted := r.hostedProcesses()
+	byFeature := make([][]Metric, len(r.features.list))
+	var reading sync.WaitGroup
+	for i, a := range r.features.list {
+		if a.ProcessMetrics != nil {
+			reading.Go(func() { byFeature[i] = a.ProcessMetrics() })
+		} else if a.Metrics != nil {
+			reading.Go(func() {
+				for _, metric := range a.Metrics() {
+					byFeature[i] = append(byFeature[i], metric.With("processes", hosted))
+				}
+			})
 		}
-		return labelled
 	}
+	reading.Wait()
+	return slices.Concat(byFeature...)
 }
 
-func (s *Service) hostedProcesses() string {
+func (r *Runner) hostedProcesses() string {
 	var hosted []string
-	if host := s.Host(); host != nil {
+	if host := r.Host(); host != nil {
 		for _, status := range host.Manager().Status() {
 			hosted = append(hosted, status.Name)
 		}
@@ -70,7 +82,7 @@ type ProcessSample struct {
 	Restarts int64
 }
 
-// Exporter is the Value of the metrics feature.
+// Exporter publishes the metrics of a Host. As an interface, it keeps Prometheus out of other programs.
 type Exporter interface {
 	Listener() core.Listener
 	ExpectTypes(process string, types ...string)
@@ -79,13 +91,21 @@ type Exporter interface {
 	UnwatchQueue(process string)
 }
 
+// Exporter returns nil unless a feature has one.
+func (r *Runner) Exporter() (exporter Exporter) {
+	for _, a := range r.features.list {
+		exporter = cmp.Or(exporter, a.Exporter)
+	}
+	return exporter
+}
+
 // exportProcesses updates the processes whose queues have gauges.
 func (h *Host) exportProcesses(started, stopped []string) {
 	if h.exporter == nil {
 		return
 	}
 	for _, name := range started {
-		h.service.WatchQueue(h.exporter, name)
+		h.runner.queues.WatchQueue(h.exporter, name)
 	}
 	for _, name := range stopped {
 		h.exporter.UnwatchQueue(name)
@@ -100,14 +120,4 @@ func (h *Host) samples() []ProcessSample {
 		})
 	}
 	return out
-}
-
-// MetricReaders returns the Attachment.Metrics of the features that have any.
-func (s *Service) MetricReaders() (readers []func() []Metric) {
-	for _, a := range s.attachments {
-		if a.Metrics != nil {
-			readers = append(readers, a.Metrics)
-		}
-	}
-	return readers
 }

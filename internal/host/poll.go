@@ -13,8 +13,8 @@ const UntilWoken = time.Duration(math.MaxInt64)
 const turnTime = 50 * time.Millisecond
 
 // Poll calls step until ctx ends: after a first pause, and then after each pause that step returns. A value from
-// woken, which may be nil, ends a pause. The polls of a Service take turns, so that an idle host needs one connection for them.
-func (s *Service) Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration) {
+// woken, which may be nil, ends a pause. The polls of a program take turns, so that an idle host needs one connection for them.
+func (s *Stores) Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration) {
 	for {
 		var due <-chan time.Time
 		if pause != UntilWoken {
@@ -29,7 +29,7 @@ func (s *Service) Poll(ctx context.Context, pause time.Duration, woken <-chan st
 			return
 		}
 		turn, endTurn := context.WithTimeout(ctx, turnTime)
-		previous := s.state.latestTurn.Swap(new(turn.Done()))
+		previous := s.latestTurn.Swap(new(turn.Done()))
 		if previous != nil {
 			<-*previous
 		}
@@ -39,8 +39,8 @@ func (s *Service) Poll(ctx context.Context, pause time.Duration, woken <-chan st
 }
 
 // WasEmpty is state.Store.WasEmpty, and false without an open store.
-func (s *Service) WasEmpty(tableName string) (age time.Duration, wasEmpty bool) {
-	store := s.state.opened()
+func (s *Stores) WasEmpty(tableName string) (age time.Duration, wasEmpty bool) {
+	store := s.opened()
 	if store == nil {
 		return 0, false
 	}

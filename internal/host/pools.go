@@ -61,7 +61,7 @@ func (h *Host) poolFor(entry config.Handler, pools workerPools) (*workerPool, er
 }
 
 func (h *Host) newPool(entry config.Handler, cfg builtin.WorkerConfig) (*builtin.WorkerPool, error) {
-	cfg.Logger = h.service.Logger().With("handler", entry.Pattern)
+	cfg.Logger = h.runner.Logger().With("handler", entry.Pattern)
 	if entry.Process != "" {
 		cfg.Logger = cfg.Logger.With("process", entry.Process)
 	}

@@ -51,6 +51,6 @@ func (h *Host) replaceOwnWorkers(ctx context.Context, dir string) {
 	if err == nil {
 		commitRollouts(rollouts)
 	} else if ctx.Err() == nil {
-		h.service.Logger().Error("worker.reload_failed", "error", Masked(err), "fix", "send SIGHUP again; this replica keeps its old workers")
+		h.runner.Logger().Error("worker.reload_failed", "error", Masked(err), "fix", "send SIGHUP again; this replica keeps its old workers")
 	}
 }

@@ -15,7 +15,7 @@ type workerRequests struct {
 
 // Pause concerns only the processes that use the pool.
 func (r workerRequests) Pause(paused []string) {
-	cfg := r.host.service.Config()
+	cfg := r.host.runner.Config()
 	for _, process := range cfg.Processes {
 		_, found := FindHandler(cfg, process.Name, r.entry.Pattern)
 		shares := r.entry.Process == "" && !cfg.HasOwnHandlers(process.Name)

@@ -10,15 +10,15 @@ import (
 )
 
 // Process finds a process by name. The error wraps ErrUnknownProcess.
-func (s *Service) Process(name string) (*config.Process, error) {
+func (s *Settings) Process(name string) (*config.Process, error) {
 	cfg := s.Config()
 	if process := cfg.Process(name); process != nil {
 		return process, nil
 	}
-	if s.opts.Undeclared != nil && name != "" {
+	if s.newUndeclared != nil && name != "" {
 		process, ok := s.undeclared.Load(name)
 		if !ok {
-			process, _ = s.undeclared.LoadOrStore(name, s.opts.Undeclared(name))
+			process, _ = s.undeclared.LoadOrStore(name, s.newUndeclared(name))
 		}
 		return process.(*config.Process), nil
 	}

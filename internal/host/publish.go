@@ -13,19 +13,19 @@ import (
 // Publish stores new jobs in a process's queue and waits for the broker to confirm them. It
 // returns nil if all are confirmed, and otherwise one error (or nil) per job.
 // If one job exceeds max_size or fails CheckJob, none is sent.
-func (s *Service) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
-	return s.CreateBatch(ctx, process, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
-		return s.Forward(ctx, process, jobs)
+func (p *Publishers) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
+	return p.CreateBatch(ctx, process, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
+		return p.Forward(ctx, process, jobs)
 	})
 }
 
 // Forward is Publish for jobs that come from a store. It skips the publish middleware, which saw them
 // before they were stored.
-func (s *Service) Forward(ctx context.Context, process string, jobs []core.Outgoing) []error {
+func (p *Publishers) Forward(ctx context.Context, process string, jobs []core.Outgoing) []error {
 	if len(jobs) == 0 {
 		return nil
 	}
-	entry, err := s.openPublisher(ctx, process)
+	entry, err := p.openPublisher(ctx, process)
 	if err != nil {
 		return slices.Repeat([]error{core.NotStored(err)}, len(jobs))
 	}
@@ -34,71 +34,71 @@ func (s *Service) Forward(ctx context.Context, process string, jobs []core.Outgo
 
 // Publisher returns a publisher for the new jobs of a process. It is valid until the next reload.
 // Do not close it.
-func (s *Service) Publisher(ctx context.Context, process string) (*core.Publisher, error) {
-	entry, err := s.openPublisher(ctx, process)
+func (p *Publishers) Publisher(ctx context.Context, process string) (*core.Publisher, error) {
+	entry, err := p.openPublisher(ctx, process)
 	if err != nil {
 		return nil, err
 	}
-	if !s.Intercepts() {
+	if !p.Intercepts() {
 		return entry.publisher, nil
 	}
-	intercepted := func(core.PublishFunc) core.PublishFunc { return s.interceptor(process)(entry.publisher.PublishBatch) }
+	intercepted := func(core.PublishFunc) core.PublishFunc { return p.interceptor(process)(entry.publisher.PublishBatch) }
 	return core.NewPublisher(entry.port, core.WithExtensions(core.Extension{Publish: intercepted})), nil
 }
 
 // Port returns the driver's side of Publisher, which applies no feature.
-func (s *Service) Port(ctx context.Context, process string) (core.PublishPort, error) {
-	entry, err := s.openPublisher(ctx, process)
+func (p *Publishers) Port(ctx context.Context, process string) (core.PublishPort, error) {
+	entry, err := p.openPublisher(ctx, process)
 	if err != nil {
 		return nil, err
 	}
 	return entry.port, nil
 }
 
-func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPort, *core.Publisher, error) {
-	process, driver, err := s.Resolve(name)
+func (p *Publishers) newPublisher(ctx context.Context, name string) (core.PublishPort, *core.Publisher, error) {
+	process, driver, err := p.connections.Resolve(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	if errs, _ := s.Config().Select([]string{name}); len(errs) > 0 {
+	if errs, _ := p.Config().Select([]string{name}); len(errs) > 0 {
 		return nil, nil, &core.SetupError{Sentence: errs.Error(), Err: errs}
 	}
-	port, err := driver.OpenPublisher(ctx, s.Binding(process))
+	port, err := driver.OpenPublisher(ctx, p.Binding(process))
 	if err != nil {
-		s.notePublish(name, err)
+		p.notePublish(name, err)
 		return nil, nil, err
 	}
-	if err := s.VerifyProducer(ctx); err != nil {
+	if err := p.VerifyProducer(ctx); err != nil {
 		closeQuietly(port)
 		return nil, nil, err
 	}
-	publisher := s.PublisherThrough(process, watchedPort{port, s, name}, s.Extensions(process),
-		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit))
+	publisher := p.PublisherThrough(process, watchedPort{port, p, name}, p.features.Extensions(process),
+		core.WithListeners(process.Name, process.Transport, process.Queue, p.features.emit))
 	return port, publisher, nil
 }
 
 // PublisherThrough returns a publisher on a port that stays the caller's. It has the format and checks
 // of a process, and the given extensions.
-func (s *Service) PublisherThrough(process *config.Process, port core.PublishPort, extensions []core.Extension, options ...core.PublisherOption) *core.Publisher {
-	extensions = slices.Insert(extensions, 0, core.Extension{Publish: s.checkJobs(process)})
+func (p *Publishers) PublisherThrough(process *config.Process, port core.PublishPort, extensions []core.Extension, options ...core.PublisherOption) *core.Publisher {
+	extensions = slices.Insert(extensions, 0, core.Extension{Publish: p.checkJobs(process)})
 	options = append(options, core.WithFormat(process.Format), core.WithExtensions(extensions...))
 	return core.NewPublisher(LimitSize(port, process), options...)
 }
 
 // InserterOf returns the driver of a process whose queue is a table, or nil. It opens no other driver.
-func (s *Service) InserterOf(process *config.Process) transport.Inserter {
-	inserter, _ := s.OpenInserter(process) // the driver's users report the error
+func (c *Connections) InserterOf(process *config.Process) transport.Inserter {
+	inserter, _ := c.OpenInserter(process) // the driver's users report the error
 	return inserter
 }
 
 // OpenInserter is InserterOf for a caller that must not take an error for a queue of another kind.
-func (s *Service) OpenInserter(process *config.Process) (transport.Inserter, error) {
-	given := s.opts.Drivers[process.Transport]
+func (c *Connections) OpenInserter(process *config.Process) (transport.Inserter, error) {
+	given := c.given[process.Transport]
 	_, isTable := given.(transport.Inserter)
 	if !process.Traits.HostsTables && !isTable {
 		return nil, nil
 	}
-	driver, err := s.CurrentDriver(process.Transport)
+	driver, err := c.CurrentDriver(process.Transport)
 	inserter, _ := driver.(transport.Inserter)
 	return inserter, err
 }

@@ -20,8 +20,8 @@ const stateHint = "needs a state store: add a state section to the config file, 
 //
 // A publish itself applies only CheckOptions and the size limit, because replays and files of
 // envelopes may carry a priority that the process ignores.
-func (s *Service) CheckJob(process *config.Process, out core.Outgoing) error {
-	return cmp.Or(CheckPriority(process, out.Job), s.CheckOptions(process, out), CheckSize(process, out.Job))
+func (p *Publishers) CheckJob(process *config.Process, out core.Outgoing) error {
+	return cmp.Or(CheckPriority(process, out.Job), p.CheckOptions(process, out), CheckSize(process, out.Job))
 }
 
 // CheckPriority returns ErrInvalid if job has a priority that the process would ignore.
@@ -40,18 +40,18 @@ func CheckSize(process *config.Process, job *core.Job) error {
 
 // CheckOptions returns ErrInvalid if a job's options for debounce and uniqueness are malformed or
 // cannot work in a process.
-func (s *Service) CheckOptions(process *config.Process, out core.Outgoing) error {
+func (p *Publishers) CheckOptions(process *config.Process, out core.Outgoing) error {
 	if !duplicate.HasOptions(out.Job) || out.Job.Meta.Replayed() > 0 { // a replay is neither debounced nor unique
 		return nil
 	}
-	if err := s.optionsError(process, out); err != nil {
+	if err := p.optionsError(process, out); err != nil {
 		return Errorf(ErrInvalid, "%w", err)
 	}
 	return nil
 }
 
-func (s *Service) optionsError(process *config.Process, out core.Outgoing) error {
-	job, stateless := out.Job, s.Config().State == nil
+func (p *Publishers) optionsError(process *config.Process, out core.Outgoing) error {
+	job, stateless := out.Job, p.Config().State == nil
 	wait, _, err := duplicate.DebounceTimes(job, process.Debounce.Wait, process.Debounce.MaxWait)
 	deadline, hasDeadline := job.Meta.Deadline()
 	err = cmp.Or(err, duplicate.CheckUntil(job))
@@ -81,14 +81,14 @@ func (s *Service) optionsError(process *config.Process, out core.Outgoing) error
 }
 
 // checkJobs sends no job of a batch that has an invalid one.
-func (s *Service) checkJobs(process *config.Process) core.PublishInterceptor {
+func (p *Publishers) checkJobs(process *config.Process) core.PublishInterceptor {
 	return func(next core.PublishFunc) core.PublishFunc {
 		return func(ctx context.Context, jobs []core.Outgoing) (errs []error) {
 			if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return duplicate.HasOptions(out.Job) }) {
 				return next(ctx, jobs)
 			}
 			for i, out := range jobs {
-				if err := s.CheckOptions(process, out); err != nil {
+				if err := p.CheckOptions(process, out); err != nil {
 					if errs == nil {
 						errs = slices.Repeat([]error{core.ErrNotSent}, len(jobs))
 					}

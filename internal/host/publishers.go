@@ -8,6 +8,22 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
+// Publishers takes jobs through the program's middleware and the features' interceptors to a driver.
+type Publishers struct {
+	*Settings
+	connections *Connections
+	stores      *Stores
+	queues      *Queues
+	features    *Features
+	hooks       *Hooks
+
+	pool       publisherPool
+	isVerified atomic.Bool // see VerifyProducer
+}
+
+// CloseIdle closes the open publishers, of which none may be in use. The next publish opens a new one.
+func (p *Publishers) CloseIdle() { p.pool.drop(func(string) bool { return true }) }
+
 // publisherPool keeps one open publisher per process.
 type publisherPool struct {
 	mu      sync.Mutex
@@ -26,15 +42,15 @@ type publisherEntry struct {
 
 // openPublisher returns the open entry of a process. Concurrent callers share one attempt
 // to connect, and a broker that is down does not block other processes.
-func (s *Service) openPublisher(ctx context.Context, name string) (*publisherEntry, error) {
+func (p *Publishers) openPublisher(ctx context.Context, name string) (*publisherEntry, error) {
 	for {
-		entry, created, err := s.publishers.entry(name)
+		entry, created, err := p.pool.entry(name)
 		if err != nil {
 			return nil, err
 		}
 		if created {
-			entry.port, entry.publisher, entry.err = s.newPublisher(ctx, name)
-			if s.publishers.finish(name, entry) || entry.err != nil {
+			entry.port, entry.publisher, entry.err = p.newPublisher(ctx, name)
+			if p.pool.finish(name, entry) || entry.err != nil {
 				return entry, entry.err
 			}
 			continue

@@ -14,8 +14,8 @@ import (
 
 // registry combines the program's Go handlers with those that cfg has for a process, which register adds.
 // The empty name stands for the processes that have no handlers of their own.
-func (s *Service) registry(cfg *config.Config, process string, register func(*core.Registry, config.Handler) error) (*core.Registry, error) {
-	registry, err := s.goHandlers(cfg, cfg.Process(process))
+func (r *Runner) registry(cfg *config.Config, process string, register func(*core.Registry, config.Handler) error) (*core.Registry, error) {
+	registry, err := r.goHandlers(cfg, cfg.Process(process))
 	if err != nil {
 		return nil, err
 	}
@@ -28,12 +28,12 @@ func (s *Service) registry(cfg *config.Config, process string, register func(*co
 }
 
 // goHandlers returns a new registry with the Go handlers of a process, which may be nil.
-func (s *Service) goHandlers(cfg *config.Config, process *config.Process) (*core.Registry, error) {
+func (r *Runner) goHandlers(cfg *config.Config, process *config.Process) (*core.Registry, error) {
 	switch {
-	case process != nil && s.Hooks().RegistryOf != nil:
-		return s.Hooks().RegistryOf(process, s.findSubscribers(cfg, process))
-	case s.opts.Registry != nil:
-		return s.opts.Registry.Clone(), nil
+	case process != nil && r.hooks.RegistryOf != nil:
+		return r.hooks.RegistryOf(process, r.queues.findSubscribers(cfg, process))
+	case r.goRegistry != nil:
+		return r.goRegistry.Clone(), nil
 	}
 	return core.NewRegistry(), nil
 }
@@ -47,7 +47,7 @@ func needsOwnRegistry(cfg *config.Config, process string) bool {
 
 // registryOf returns the runnable handlers of a process, and adds their resident workers to pools.
 func (h *Host) registryOf(cfg *config.Config, process string, pools workerPools) (*core.Registry, error) {
-	return h.service.registry(cfg, process, func(r *core.Registry, entry config.Handler) error {
+	return h.runner.registry(cfg, process, func(r *core.Registry, entry config.Handler) error {
 		kind, _ := HandlerKind(entry)
 		if kind != "log" {
 			r.MarkExternal(entry.Pattern)
@@ -81,7 +81,7 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, process string, en
 		}
 		return r.HandlePool(entry.Pattern, workers)
 	}
-	return r.Handle(entry.Pattern, builtin.Log(h.service.Logger()))
+	return r.Handle(entry.Pattern, builtin.Log(h.runner.Logger()))
 }
 
 func registerHTTP(r *core.Registry, entry config.Handler, endpoint builtin.HTTPConfig) error {
@@ -137,8 +137,8 @@ func FindHandler(cfg *config.Config, process, pattern string) (entry config.Hand
 }
 
 // Patterns returns a registry for looking up the types of a process. Its config handlers cannot run.
-func (s *Service) Patterns(process string) (*core.Registry, error) {
-	return s.registry(s.Config(), process, func(r *core.Registry, entry config.Handler) error {
-		return r.Handle(entry.Pattern, func(context.Context, *core.Job) error { return errors.ErrUnsupported })
+func (r *Runner) Patterns(process string) (*core.Registry, error) {
+	return r.registry(r.Config(), process, func(registry *core.Registry, entry config.Handler) error {
+		return registry.Handle(entry.Pattern, func(context.Context, *core.Job) error { return errors.ErrUnsupported })
 	})
 }

@@ -32,7 +32,7 @@ type Reload struct {
 // PrepareReload checks a new config and changes nothing. Reloads must not overlap.
 func (h *Host) PrepareReload(cfg *config.Config, picked []*config.Process) (*Reload, error) {
 	reroutes := h.reroutes
-	if rerouted(h.service.Config(), cfg) {
+	if rerouted(h.runner.Config(), cfg) {
 		reroutes++
 	}
 	if err := h.refuseReload(cfg, picked); err != nil {
@@ -54,12 +54,12 @@ func (h *Host) PrepareReload(cfg *config.Config, picked []*config.Process) (*Rel
 // refuseReload opens a client on the new config, whose transports the host may not have yet. So far, only
 // subscribers can be refused.
 func (h *Host) refuseReload(cfg *config.Config, picked []*config.Process) error {
-	s := h.service
-	hasSubscribers := slices.ContainsFunc(picked, func(p *config.Process) bool { return len(s.Subscribers(p.Name)) > 0 })
-	if !hasSubscribers || s.Embedded() {
+	runner := h.runner
+	hasSubscribers := slices.ContainsFunc(picked, func(p *config.Process) bool { return len(runner.queues.Subscribers(p.Name)) > 0 })
+	if !hasSubscribers || runner.Embedded() {
 		return nil
 	}
-	next, err := Open(cfg, Options{Transports: s.opts.Transports, Drivers: s.opts.Drivers, StateBackend: s.opts.StateBackend, Logger: s.Logger()})
+	next, err := Open(cfg, Options{Transports: runner.connections.transports, Drivers: runner.connections.given, StateBackend: runner.stores.backend, Logger: runner.Logger()})
 	if err != nil {
 		return err
 	}
@@ -73,26 +73,26 @@ func (r *Reload) Config() *config.Config { return r.config }
 // Apply switches to the new config and restarts only the processes that changed. It fails only
 // if the host is not running. A feature may delay it until ctx ends.
 func (r *Reload) Apply(ctx context.Context) (processes.Changes, error) {
-	h, s, cfg := r.host, r.host.service, r.config
-	before := s.config.Swap(cfg) // the processes that start now read it
-	s.credentials.update(cfg)
+	h, runner, cfg := r.host, r.host.runner, r.config
+	before := runner.config.Swap(cfg) // the processes that start now read it
+	runner.connections.credentials.update(cfg)
 	commitRollouts(r.rollouts)
 	h.announceHosting(ctx, r.picked)
 	changes, err := h.manager.Reload(r.setup)
 	if err != nil {
-		s.config.Store(before)
+		runner.config.Store(before)
 	}
-	s.publishers.drop(func(name string) bool { return !sameQueue(before, cfg, name) })
+	runner.publishers.pool.drop(func(name string) bool { return !sameQueue(before, cfg, name) })
 	if err != nil {
 		return changes, err
 	}
 	h.reroutes = r.reroutes
 	h.restarts = r.restarts
 	h.pools = r.pools
-	s.drivers.closeExcept(cfg.Transports)
+	runner.connections.drivers.closeExcept(cfg.Transports)
 	h.exportProcesses(changes.Started, changes.Stopped)
-	s.warnOfUnappliedChanges()
-	for _, a := range s.attachments {
+	runner.warnOfUnappliedChanges()
+	for _, a := range runner.features.list {
 		if a.Reloaded != nil {
 			a.Reloaded(cfg)
 		}
@@ -194,7 +194,7 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 	}
 	setup := processes.Setup{Endpoints: cfg.Transports, Registry: registry, Registries: map[string]*core.Registry{}, Child: h.child(cfg)}
 	for _, process := range picked {
-		if needsOwnRegistry(cfg, process.Name) || h.service.Hooks().RegistryOf != nil {
+		if needsOwnRegistry(cfg, process.Name) || h.runner.hooks.RegistryOf != nil {
 			setup.Registries[process.Name], err = h.registryOf(cfg, process.Name, pools)
 			if err != nil {
 				return setup, err
@@ -218,8 +218,8 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 		}
 		setup.Specs = append(setup.Specs, spec)
 	}
-	if h.service.Role() != RoleChild {
-		WarnMissingCommands(cfg, h.service.Logger())
+	if h.runner.Role() != RoleChild {
+		WarnMissingCommands(cfg, h.runner.Logger())
 	}
 	return setup, nil
 }

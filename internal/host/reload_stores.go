@@ -7,7 +7,7 @@ import (
 )
 
 // RestartNeeded names the sections whose changes a reload could not apply.
-func (s *Service) RestartNeeded() (sections []string) {
+func (s *Settings) RestartNeeded() (sections []string) {
 	if s.hasStateChanged() {
 		sections = append(sections, "state")
 	}
@@ -17,7 +17,7 @@ func (s *Service) RestartNeeded() (sections []string) {
 	return sections
 }
 
-func (s *Service) warnOfUnappliedChanges() {
+func (s *Settings) warnOfUnappliedChanges() {
 	if s.hasStateChanged() {
 		s.Logger().Warn("state.restart_needed", "detail", "changes to the state section take effect after a restart")
 	}
@@ -26,7 +26,7 @@ func (s *Service) warnOfUnappliedChanges() {
 	}
 }
 
-func (s *Service) hasStateChanged() bool {
+func (s *Settings) hasStateChanged() bool {
 	inUse, cfg := s.StateConfig(), s.Config()
 	if !reflect.DeepEqual(inUse.State, cfg.State) {
 		return true
@@ -34,7 +34,7 @@ func (s *Service) hasStateChanged() bool {
 	return cfg.State != nil && !sameServer(inUse, cfg, cfg.State.Transport)
 }
 
-func (s *Service) hasTrackingChanged() bool {
+func (s *Settings) hasTrackingChanged() bool {
 	inUse, cfg := s.StartupConfig(), s.Config()
 	if !reflect.DeepEqual(inUse.Tracking, cfg.Tracking) {
 		return true

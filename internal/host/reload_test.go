@@ -19,13 +19,13 @@ import (
 func TestReloadRestartsChildrenThatCouldPublishToAnOldQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openOn(t, drivertest.NewMemory(drivertest.Shape{}).Open())
-		s.opts.Registry = core.NewRegistry()
-		if err := s.opts.Registry.Handle("go", func(context.Context, *core.Job) error { return nil }); err != nil {
+		s.Runner.goRegistry = core.NewRegistry()
+		if err := s.Runner.goRegistry.Handle("go", func(context.Context, *core.Job) error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 		isolated := s.Config().Process("a")
 		isolated.Isolation = processes.IsolationOS
-		host, err := s.NewHost(s.Config().Processes, RunOptions{Child: func(processes.Spec, int) (processes.Child, error) {
+		host, err := s.Runner.NewHost(s.Config().Processes, RunOptions{Child: func(processes.Spec, int) (processes.Child, error) {
 			return processes.Child{}, errors.New("this test starts no child")
 		}})
 		if err != nil {

@@ -33,15 +33,15 @@ func (h *Host) child(cfg *config.Config) processes.ChildFunc {
 		if err != nil {
 			return child, err
 		}
-		brokers, err := h.service.embeddedURLs(cfg)
+		brokers, err := h.runner.connections.embeddedURLs(cfg)
 		if err != nil {
 			return child, err
 		}
 		setup := replicaSetup{Process: spec.Name, Replica: replica, Config: cfg.Snapshot(), Brokers: brokers}
-		if first := h.service.StartupConfig(); first != cfg {
+		if first := h.runner.StartupConfig(); first != cfg {
 			setup.Startup = new(first.Snapshot())
 		}
-		if first := h.service.StateConfig(); first != cfg && first.State != nil {
+		if first := h.runner.StateConfig(); first != cfg && first.State != nil {
 			setup.State = new(first.Snapshot())
 		}
 		child.Setup, err = json.Marshal(setup)
@@ -50,15 +50,15 @@ func (h *Host) child(cfg *config.Config) processes.ChildFunc {
 }
 
 // embeddedURLs starts all embedded brokers, since a child may publish to any process.
-func (s *Service) embeddedURLs(cfg *config.Config) (map[string]string, error) {
-	s.drivers.mu.Lock()
-	defer s.drivers.mu.Unlock()
+func (c *Connections) embeddedURLs(cfg *config.Config) (map[string]string, error) {
+	c.drivers.mu.Lock()
+	defer c.drivers.mu.Unlock()
 	urls := map[string]string{}
 	for _, endpoint := range cfg.Transports {
-		if !transport.IsEmbedded(s.effectiveURL(endpoint)) {
+		if !transport.IsEmbedded(c.effectiveURL(endpoint)) {
 			continue
 		}
-		address, err := s.dialURL(endpoint)
+		address, err := c.dialURL(endpoint)
 		if err != nil {
 			return nil, err
 		}
@@ -67,16 +67,16 @@ func (s *Service) embeddedURLs(cfg *config.Config) (map[string]string, error) {
 	return urls, nil
 }
 
-// ServeReplica runs, in a child process, the replica that the parent describes over link.
-// It shuts down gracefully when ctx ends, and immediately when abort ends.
-func ServeReplica(ctx, abort context.Context, link *processes.Link, opts Options, hooks processes.Hooks) error {
-	s, setup, err := openChild(link, opts)
+// ServeReplica runs, in a child process, the replica that the parent describes over link. open is Open with the
+// program's features. It shuts down gracefully when ctx ends, and immediately when abort ends.
+func ServeReplica(ctx, abort context.Context, link *processes.Link, opts Options, hooks processes.Hooks, open Opener) error {
+	roles, setup, err := openChild(link, opts, open)
 	if err != nil {
 		link.Refuse(err)
 		return err
 	}
-	defer s.Close()
-	h, err := s.newReplicaHost(link, setup, hooks)
+	defer roles.Close()
+	h, err := roles.Runner.newReplicaHost(link, setup, hooks)
 	if err != nil {
 		link.Refuse(err)
 		return err
@@ -87,7 +87,10 @@ func ServeReplica(ctx, abort context.Context, link *processes.Link, opts Options
 	return link.Serve(ctx, h.manager)
 }
 
-func openChild(link *processes.Link, opts Options) (s *Service, setup replicaSetup, err error) {
+// Opener is the type of Open.
+type Opener func(*config.Config, Options) (*Roles, error)
+
+func openChild(link *processes.Link, opts Options, open Opener) (roles *Roles, setup replicaSetup, err error) {
 	if err := json.Unmarshal(link.Setup(), &setup); err != nil {
 		return nil, setup, fmt.Errorf("read the replica's setup: %w", err)
 	}
@@ -106,21 +109,21 @@ func openChild(link *processes.Link, opts Options) (s *Service, setup replicaSet
 	opts.Role = RoleChild
 	opts.Embedded = setup.Config.Embedded
 	opts.parentBrokers = setup.Brokers
-	s, err = Open(cfg, opts)
-	return s, setup, err
+	roles, err = open(cfg, opts)
+	return roles, setup, err
 }
 
-func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hooks processes.Hooks) (*Host, error) {
-	process, err := s.Process(replica.Process)
+func (r *Runner) newReplicaHost(link *processes.Link, replica replicaSetup, hooks processes.Hooks) (*Host, error) {
+	process, err := r.Process(replica.Process)
 	if err != nil {
 		return nil, err
 	}
 	if err := processes.LimitMemory(process.MemoryLimit); err != nil {
 		return nil, err
 	}
-	h := &Host{service: s, opts: RunOptions{Hooks: hooks}, pools: workerPools{}}
+	h := &Host{runner: r, opts: RunOptions{Hooks: hooks}, pools: workerPools{}}
 	h.addHandler = h.register
-	h.listeners = []core.Listener{link.Listener(), eventlog.Listener(s.Logger().With("replica", replica.Replica), h.logsSuccess)}
+	h.listeners = []core.Listener{link.Listener(), eventlog.Listener(r.Logger().With("replica", replica.Replica), h.logsSuccess)}
 	// The parent decides how many replicas run and when one is replaced.
 	single := *process
 	single.Isolation = processes.IsolationGoroutine
@@ -128,17 +131,17 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 	single.MemoryLimit = 0
 	single.Recycle = processes.Recycle{}
 	single.Restart.Limit = 1
-	setup, err := h.setup(s.Config(), []*config.Process{&single}, h.pools)
+	setup, err := h.setup(r.Config(), []*config.Process{&single}, h.pools)
 	if err != nil {
 		return nil, err
 	}
-	h.pools = h.pools.usedBy(s.Config(), setup, setup.Specs[0])
+	h.pools = h.pools.usedBy(r.Config(), setup, setup.Specs[0])
 	options := h.managerOptions(setup)
 	options.FirstReplica = replica.Replica
 	h.manager, err = processes.New(setup.Specs, options)
 	if err != nil {
 		return nil, err
 	}
-	s.host.Store(h)
+	r.setHost(h)
 	return h, nil
 }

@@ -6,25 +6,25 @@ import (
 	"github.com/goconsumer/consumer/processes"
 )
 
-// resources lends a Service's drivers and dead-letter stores to a process manager.
-type resources struct{ service *Service }
+// resources lends a program's drivers and dead-letter stores to a process manager.
+type resources struct{ runner *Runner }
 
-// Resources returns the Service's drivers and dead-letter stores for a process manager.
-func (s *Service) Resources() processes.Resources { return resources{s} }
+// Resources returns the program's drivers and dead-letter stores for a process manager.
+func (r *Runner) Resources() processes.Resources { return resources{r} }
 
 func (r resources) Driver(endpoint processes.Endpoint) (core.Driver, error) {
-	return r.service.driverFor(endpoint)
+	return r.runner.connections.driverFor(endpoint)
 }
 
 func (r resources) DeadSink(spec processes.Spec) (core.DeadSink, error) {
-	return r.service.ExternalDeadStore(r.service.processOf(spec))
+	return r.runner.queues.ExternalDeadStore(r.runner.processOf(spec))
 }
 
-// Release does nothing, because the Service outlives the manager.
+// Release does nothing, because the connections outlive the manager.
 func (resources) Release() {}
 
 // processOf returns the config of a running process. A reload may just have removed it.
-func (s *Service) processOf(spec processes.Spec) *config.Process {
+func (s *Settings) processOf(spec processes.Spec) *config.Process {
 	if process := s.Config().Process(spec.Name); process != nil {
 		return process
 	}

@@ -18,11 +18,11 @@ type QueueSample struct {
 }
 
 // TakeSample counts the jobs of a process now. Whatever counts again and again uses Samples instead.
-func (s *Service) TakeSample(ctx context.Context, process string) QueueSample {
+func (q *Queues) TakeSample(ctx context.Context, process string) QueueSample {
 	sample := QueueSample{At: time.Now()}
-	sample.Stats, sample.Err = s.BrokerStats(ctx, process)
+	sample.Stats, sample.Err = q.BrokerStats(ctx, process)
 	if sample.Err == nil {
-		sample.Retrying = s.Recount(ctx, process, &sample.Stats)
+		sample.Retrying = q.Recount(ctx, process, &sample.Stats)
 	}
 	return sample
 }
@@ -38,21 +38,22 @@ type Samples interface {
 }
 
 // Samples returns the samples of the feature that shares them, or else FreshSamples.
-func (s *Service) Samples() Samples {
-	shared, found := Lookup[Samples](s)
-	if !found {
-		return s.FreshSamples()
+func (q *Queues) Samples() Samples {
+	for _, a := range q.features.list {
+		if a.Samples != nil {
+			return a.Samples
+		}
 	}
-	return shared
+	return q.FreshSamples()
 }
 
 // FreshSamples counts for each call, as suits a command that runs once.
-func (s *Service) FreshSamples() Samples { return freshSamples{s} }
+func (q *Queues) FreshSamples() Samples { return freshSamples{q} }
 
 // SampleTimeout limits the wait for a broker's counts.
 const SampleTimeout = 5 * time.Second
 
-type freshSamples struct{ service *Service }
+type freshSamples struct{ queues *Queues }
 
 func (f freshSamples) Recent(ctx context.Context, processes ...string) []QueueSample {
 	all := make([]QueueSample, len(processes))
@@ -67,15 +68,15 @@ func (f freshSamples) Recent(ctx context.Context, processes ...string) []QueueSa
 func (f freshSamples) Latest(ctx context.Context, process string) QueueSample {
 	ctx, cancel := context.WithTimeout(ctx, SampleTimeout)
 	defer cancel()
-	return f.service.TakeSample(ctx, process)
+	return f.queues.TakeSample(ctx, process)
 }
 
 func (freshSamples) Expire() {}
 
 // WatchQueue exports the latest sample of a process.
-func (s *Service) WatchQueue(metrics Exporter, process string) {
+func (q *Queues) WatchQueue(metrics Exporter, process string) {
 	metrics.WatchQueueSamples(process, func(ctx context.Context) (core.QueueStats, time.Time, error) {
-		sample := s.Samples().Latest(ctx, process)
+		sample := q.Samples().Latest(ctx, process)
 		return sample.Stats, sample.At, sample.Err
 	})
 }

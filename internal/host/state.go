@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
@@ -16,42 +17,32 @@ import (
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// sharedState opens the state store on first use and keeps it until the Service closes.
-type sharedState struct {
-	writer *writer.Writer
+// Stores has the state store. It opens that on first use, and finds the servers of all stores.
+type Stores struct {
+	*Settings
+	connections *Connections
+	backend     state.Backend // see Options.StateBackend
+	writer      *writer.Writer
+	writeErrors writeerr.Journal
 	// latestTurn is closed when the next poll may begin.
 	latestTurn atomic.Pointer[<-chan struct{}]
+	// memoryFleet is the FleetStore of a host without a state section.
+	memoryFleet func() *state.Store
 
 	mu    sync.Mutex
 	store *state.Store
 	fleet *state.Store // see FleetStore
 }
 
-// memoryState creates, on first use, the stores that live in the program's memory.
-type memoryState struct {
-	backend func() state.Backend
-	fleet   func() *state.Store
+func newStores(settings *Settings, connections *Connections, backend state.Backend) *Stores {
+	return &Stores{Settings: settings, connections: connections, backend: backend, writer: writer.New(), memoryFleet: sync.OnceValue(state.NewMemory)}
 }
 
-func newMemoryState() *memoryState {
-	return &memoryState{backend: sync.OnceValue(state.NewMemoryBackend), fleet: sync.OnceValue(state.NewMemory)}
+func (s *Stores) attachment() Attachment {
+	return Attachment{Name: "state", Verify: s.verifyState, Run: s.maintainState, Diagnose: s.diagnoseState, Metrics: s.metrics, Finish: s.finish}
 }
 
-// attachState is the first attachment of every Service, so it is closed after the features.
-func attachState(s *Service) (Attachment, error) {
-	s.state.writer = writer.New()
-	if s.Role() != RoleClient && s.StateConfig().State != nil {
-		if _, err := s.State(); err != nil {
-			return Attachment{}, err
-		}
-	}
-	return Attachment{
-		Name: "state", Verify: s.verifyState, Run: s.maintainState, Diagnose: s.diagnoseState, Metrics: s.WithHostLabel(s.state.metrics),
-		Close: s.state.close,
-	}, nil
-}
-
-func (s *sharedState) metrics() []Metric {
+func (s *Stores) metrics() []Metric {
 	store := s.opened()
 	if store == nil {
 		return nil
@@ -60,51 +51,53 @@ func (s *sharedState) metrics() []Metric {
 	return []Metric{up.IsTrue(store.IsAvailable())}
 }
 
-func (s *sharedState) close(ctx context.Context) error {
-	var err error
-	if s.opened() == nil {
-		err = s.writer.Close(ctx) // A last write may open the store.
-	}
+func (s *Stores) finish(ctx context.Context) error {
 	if store := s.opened(); store != nil {
-		return store.Close(ctx)
+		return store.Drain(ctx)
 	}
-	return err
+	return s.writer.Close(ctx)
 }
 
-// Writer returns the writer of the state store, or of what stands in for it. It is closed after the features.
-func (s *Service) Writer() *writer.Writer { return s.state.writer }
+func (s *Stores) close() {
+	if store := s.opened(); store != nil {
+		closeQuietly(store)
+	}
+}
 
-func (s *sharedState) opened() *state.Store {
+// Writer returns the writer of the state store, or of what stands in for it. It makes its last writes after the features.
+func (s *Stores) Writer() *writer.Writer { return s.writer }
+
+func (s *Stores) opened() *state.Store {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.store
 }
 
 // State returns the state store without waiting for its server.
-func (s *Service) State() (*state.Store, error) {
-	s.state.mu.Lock()
-	defer s.state.mu.Unlock()
-	if s.state.store == nil {
+func (s *Stores) State() (*state.Store, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.store == nil {
 		backend, err := s.openStateBackend()
 		if err != nil {
 			return nil, err
 		}
-		s.state.store = state.NewWithWriter(backend, s.state.writer, s.Logger())
-		s.writeErrors.Watch(s.state.store, "state")
+		s.store = state.NewWithWriter(backend, s.writer, s.Logger())
+		s.writeErrors.Watch(s.store, "state")
 	}
-	return s.state.store, nil
+	return s.store, nil
 }
 
 // HostsState is State, unless the hosts would not see what this program writes to it. Its errors name
 // the feature, in the plural.
-func (s *Service) HostsState(feature string) (*state.Store, error) {
+func (s *Stores) HostsState(feature string) (*state.Store, error) {
 	cfg := s.StateConfig()
 	switch {
 	case cfg.State == nil && cfg.Path == "":
 		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add consumer.WithState or consumer.WithMemoryState", feature)
 	case cfg.State == nil:
 		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add state: {transport: NAME} with a Redis or PostgreSQL transport to the config", feature)
-	case cfg.State.Transport == "" && cfg.Path != "" && s.Role() != RoleHost && s.opts.StateBackend == nil:
+	case cfg.State.Transport == "" && cfg.Path != "" && s.Role() != RoleHost && s.backend == nil:
 		return nil, Errorf(ErrEmbedded, "the state store is in the host's memory: use that host's REST API, or set state.transport")
 	}
 	return s.State()
@@ -114,13 +107,13 @@ func (s *Service) HostsState(feature string) (*state.Store, error) {
 // job. shared is false if it is in the memory of this host, as it is without a state section. The
 // error wraps errors.ErrUnsupported if there is no such store for this program. A reload can
 // add a state store, so callers must not keep the result.
-func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
+func (s *Stores) FleetStore() (store *state.Store, shared bool, err error) {
 	cfg := s.StateConfig().State
 	shared = cfg != nil && cfg.Transport != ""
 	switch {
 	case cfg != nil && cfg.NoFleet:
 		return nil, false, Errorf(errors.ErrUnsupported, "fleet data is turned off by state.fleet: false or consumer.WithoutFleet")
-	case !shared && s.Role() != RoleHost && s.opts.StateBackend == nil:
+	case !shared && s.Role() != RoleHost && s.backend == nil:
 		return nil, false, Errorf(errors.ErrUnsupported, "hosts share no state store: add state: {transport: NAME} with a Redis or PostgreSQL transport to the config")
 	case cfg != nil:
 		store, err = s.State()
@@ -128,33 +121,33 @@ func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 			return nil, false, err
 		}
 	}
-	s.state.mu.Lock()
-	defer s.state.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if store == nil {
-		return s.opts.memory.fleet(), false, nil
+		return s.memoryFleet(), false, nil
 	}
-	if s.state.fleet == nil {
-		s.state.fleet = store.Separate("fleet")
-		s.writeErrors.Watch(s.state.fleet, "state")
+	if s.fleet == nil {
+		s.fleet = store.Separate("fleet")
+		s.writeErrors.Watch(s.fleet, "state")
 	}
-	return s.state.fleet, shared, nil
+	return s.fleet, shared, nil
 }
 
 // InFleet reports whether other services can reach the store that FleetStore returns.
-func (s *Service) InFleet() bool {
+func (s *Stores) InFleet() bool {
 	cfg := s.StateConfig().State
-	return cfg != nil && !cfg.NoFleet && (cfg.Transport != "" || s.opts.StateBackend != nil)
+	return cfg != nil && !cfg.NoFleet && (cfg.Transport != "" || s.backend != nil)
 }
 
-func (s *Service) openStateBackend() (state.Backend, error) {
+func (s *Stores) openStateBackend() (state.Backend, error) {
 	cfg := s.StateConfig()
 	switch {
 	case cfg.State == nil:
 		return nil, core.Setupf("no state store is configured")
-	case s.opts.StateBackend != nil:
-		return s.opts.StateBackend, nil
+	case s.backend != nil:
+		return s.backend, nil
 	case cfg.State.Transport == "":
-		return s.opts.memory.backend(), nil
+		return state.NewMemoryBackend(), nil
 	}
 	server, err := s.StoreDriver(cfg, cfg.State.Transport)
 	if err != nil {
@@ -166,14 +159,14 @@ func (s *Service) openStateBackend() (state.Backend, error) {
 	}
 	// Two URLs can name one server, so any queue on Redis counts.
 	mayHoldQueue := slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool {
-		return state.IsRedisDriver(s.opts.Drivers[p.Transport]) || p.Traits.HostsStores
+		return state.IsRedisDriver(s.connections.given[p.Transport]) || p.Traits.HostsStores
 	})
 	return state.OnRedis(server, cfg.State.Prefix, mayHoldQueue), nil
 }
 
 // WithState builds an extension on the state store. If a reload has added a store that cannot be
 // opened, the extension makes every job wait, as during an outage.
-func (s *Service) WithState(build func(*state.Store) core.Extension) core.Extension {
+func (s *Stores) WithState(build func(*state.Store) core.Extension) core.Extension {
 	store, err := s.State()
 	if err != nil {
 		return core.Extension{Stage: &core.Stage{Admit: func(context.Context, []*core.Ticket) error { return err }}}
@@ -182,7 +175,7 @@ func (s *Service) WithState(build func(*state.Store) core.Extension) core.Extens
 }
 
 // verifyState checks the tables and grants of a store on PostgreSQL, or the ACL of one on Redis.
-func (s *Service) verifyState(ctx context.Context) error {
+func (s *Stores) verifyState(ctx context.Context) error {
 	cfg := s.StateConfig()
 	if cfg.State == nil {
 		return nil
@@ -202,7 +195,7 @@ func (s *Service) verifyState(ctx context.Context) error {
 	return nil
 }
 
-func (s *Service) diagnoseState(ctx context.Context, c *Checkup) {
+func (s *Stores) diagnoseState(ctx context.Context, c *Checkup) {
 	cfg := s.StateConfig()
 	if cfg.State == nil {
 		return

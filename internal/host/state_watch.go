@@ -19,9 +19,9 @@ type StateWatch struct {
 }
 
 // WatchState returns a watch for the Call.Key of a script. The caller closes it.
-func (s *Service) WatchState(key string) StateWatch {
+func (s *Stores) WatchState(key string) StateWatch {
 	cfg := s.StateConfig()
-	if cfg.State == nil || cfg.State.Transport == "" || s.opts.StateBackend != nil {
+	if cfg.State == nil || cfg.State.Transport == "" || s.backend != nil {
 		return StateWatch{}
 	}
 	store, _ := s.State() // the loop's reads report an error

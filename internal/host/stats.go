@@ -15,20 +15,20 @@ import (
 const recountTimeout = time.Second
 
 // Stats counts the jobs of a process: BrokerStats without the messages that will not run.
-func (s *Service) Stats(ctx context.Context, name string) (core.QueueStats, error) {
-	sample := s.TakeSample(ctx, name)
+func (q *Queues) Stats(ctx context.Context, name string) (core.QueueStats, error) {
+	sample := q.TakeSample(ctx, name)
 	return sample.Stats, sample.Err
 }
 
 // BrokerStats is Inspect with the dead letters counted wherever the process keeps them.
-func (s *Service) BrokerStats(ctx context.Context, name string) (core.QueueStats, error) {
-	process, err := s.Process(name)
+func (q *Queues) BrokerStats(ctx context.Context, name string) (core.QueueStats, error) {
+	process, err := q.Process(name)
 	if err != nil {
 		return core.QueueStats{}, err
 	}
-	stats, err := s.Inspect(ctx, name)
+	stats, err := q.Inspect(ctx, name)
 	if err == nil {
-		stats.Dead, err = s.CountDead(ctx, process, stats.Dead)
+		stats.Dead, err = q.CountDead(ctx, process, stats.Dead)
 	}
 	return stats, err
 }
@@ -37,17 +37,17 @@ func (s *Service) BrokerStats(ctx context.Context, name string) (core.QueueStats
 var ErrNoCounts = Errorf(errors.ErrUnsupported, "the transport cannot count the jobs of a queue")
 
 // Inspect asks the broker of a process for the size of its queue.
-func (s *Service) Inspect(ctx context.Context, name string) (core.QueueStats, error) {
-	process, err := s.Process(name)
+func (q *Queues) Inspect(ctx context.Context, name string) (core.QueueStats, error) {
+	process, err := q.Process(name)
 	if err != nil {
 		return core.QueueStats{}, err
 	}
-	return s.InspectQueue(ctx, process)
+	return q.InspectQueue(ctx, process)
 }
 
-// InspectQueue is Inspect for one of the results of Queues.
-func (s *Service) InspectQueue(ctx context.Context, process *config.Process) (core.QueueStats, error) {
-	driver, err := s.CurrentDriver(process.Transport)
+// InspectQueue is Inspect for one of the results of WithPrevious.
+func (q *Queues) InspectQueue(ctx context.Context, process *config.Process) (core.QueueStats, error) {
+	driver, err := q.connections.CurrentDriver(process.Transport)
 	if err != nil {
 		return core.QueueStats{}, err
 	}
@@ -55,12 +55,12 @@ func (s *Service) InspectQueue(ctx context.Context, process *config.Process) (co
 	if !ok {
 		return core.QueueStats{}, ErrNoCounts
 	}
-	return inspector.Inspect(ctx, s.Binding(process))
+	return inspector.Inspect(ctx, q.Binding(process))
 }
 
 // CountDead counts a process's dead letters. own is the count of its own transport.
-func (s *Service) CountDead(ctx context.Context, process *config.Process, own *int64) (*int64, error) {
-	store, err := s.ExternalDeadStore(process)
+func (q *Queues) CountDead(ctx context.Context, process *config.Process, own *int64) (*int64, error) {
+	store, err := q.ExternalDeadStore(process)
 	switch {
 	case process.DeadLetter.Driver == processes.DeadLogOnly, errors.Is(err, ErrEmbedded):
 		return nil, nil
@@ -76,21 +76,15 @@ func (s *Service) CountDead(ctx context.Context, process *config.Process, own *i
 	return &n, nil
 }
 
-// reconciler is the Attachment.Value of the feature that has a record of each job.
-type reconciler interface {
-	Healthy() bool
-	Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error)
-}
-
 // Recount removes from a broker's counts the messages that features know will not run, and counts
 // the jobs that a limit or breaker has postponed as ready. It returns how many of the delayed jobs wait
 // for a retry, or nil if that is unknown. After a store error the broker's counts stand.
-func (s *Service) Recount(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
+func (q *Queues) Recount(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
 	valueOf := func(n *int64) int64 { return *cmp.Or(n, new(int64)) }
 	delayed := valueOf(stats.Delayed)
 	ready := valueOf(stats.Ready)
-	retrying = s.removeCancelled(ctx, process, stats)
-	s.countWaiting(ctx, process, stats, DelayedCounts{
+	retrying = q.removeCancelled(ctx, process, stats)
+	q.countWaiting(ctx, process, stats, DelayedCounts{
 		Recounted: delayed - valueOf(stats.Delayed),
 		Promoted:  max(valueOf(stats.Ready)-ready, 0),
 		Retrying:  valueOf(retrying),
@@ -98,31 +92,28 @@ func (s *Service) Recount(ctx context.Context, process string, stats *core.Queue
 	return retrying
 }
 
-func (s *Service) countWaiting(ctx context.Context, process string, stats *core.QueueStats, counts DelayedCounts) {
+func (q *Queues) countWaiting(ctx context.Context, process string, stats *core.QueueStats, counts DelayedCounts) {
 	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
 	defer cancel()
-	for _, a := range s.attachments {
+	for _, a := range q.features.list {
 		if a.Jobs.Waiting != nil {
 			a.Jobs.Waiting(ctx, process, stats, counts)
 		}
 	}
 }
 
-func (s *Service) removeCancelled(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
+func (q *Queues) removeCancelled(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
 	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
 	defer cancel()
-	for _, a := range s.attachments {
+	for _, a := range q.features.list {
 		if a.Jobs.Recount != nil {
 			a.Jobs.Recount(ctx, process, stats)
 		}
 	}
-	records, ok := Lookup[reconciler](s)
-	if !ok || !records.Healthy() {
-		return nil
+	for _, a := range q.features.list {
+		if a.Jobs.Reconcile != nil {
+			return a.Jobs.Reconcile(ctx, process, stats)
+		}
 	}
-	n, err := records.Reconcile(ctx, process, stats)
-	if err != nil {
-		return nil
-	}
-	return &n
+	return nil
 }

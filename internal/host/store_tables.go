@@ -27,12 +27,12 @@ type SQLDriver interface {
 }
 
 // TablesOf returns the database of a transport without connecting, or nil for any other broker.
-func (s *Service) TablesOf(endpoint processes.Endpoint) (pgsql.DB, error) {
-	kind, _ := s.opts.Transports.Find(s.effectiveURL(endpoint))
+func (c *Connections) TablesOf(endpoint processes.Endpoint) (pgsql.DB, error) {
+	kind, _ := c.transports.Find(c.effectiveURL(endpoint))
 	if !kind.Traits.HostsTables {
 		return nil, nil
 	}
-	driver, err := s.driverFor(endpoint)
+	driver, err := c.driverFor(endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func (s *Service) TablesOf(endpoint processes.Endpoint) (pgsql.DB, error) {
 }
 
 // StoreDB returns nil unless the transport is a database.
-func (s *Service) StoreDB(cfg *config.Config, transport string) pgsql.DB {
+func (s *Stores) StoreDB(cfg *config.Config, transport string) pgsql.DB {
 	if transport == "" {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (s *Service) StoreDB(cfg *config.Config, transport string) pgsql.DB {
 }
 
 // maintainState deletes the expired rows of the state store's tables until ctx ends.
-func (s *Service) maintainState(ctx context.Context) error {
+func (s *Stores) maintainState(ctx context.Context) error {
 	owner := state.NewOwner()
 	var outage warn.Outage
 	s.Poll(ctx, 0, nil, func() time.Duration {
@@ -67,7 +67,7 @@ func (s *Service) maintainState(ctx context.Context) error {
 	return nil
 }
 
-func (s *Service) expireState(ctx context.Context, owner string, outage *warn.Outage) {
+func (s *Stores) expireState(ctx context.Context, owner string, outage *warn.Outage) {
 	cfg := s.StateConfig() // a reload can add the store
 	if cfg.State == nil {
 		return

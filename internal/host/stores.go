@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -13,19 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
 )
-
-// StartupConfig returns the config that the host started with, also in a child process. It
-// defines the tracking store, which a host and its children must share across reloads.
-func (s *Service) StartupConfig() *config.Config { return s.opts.startupConfig }
-
-// StateConfig is StartupConfig for the state store, which a reload may add but not change.
-func (s *Service) StateConfig() *config.Config {
-	cfg := s.Config()
-	if cfg.State != nil {
-		s.stateConfig.CompareAndSwap(nil, cfg)
-	}
-	return cmp.Or(s.stateConfig.Load(), cfg)
-}
 
 // sameEndpoint reports whether a transport is equal in two configs.
 func sameEndpoint(a, b *config.Config, name string) bool {
@@ -42,10 +28,10 @@ func HostsStores(driver core.Driver) bool {
 
 // StoreDriver returns the Redis driver or SQLDriver of a transport of cfg, without waiting for the
 // server. A reload does not close it.
-func (s *Service) StoreDriver(cfg *config.Config, name string) (core.Driver, error) {
+func (s *Stores) StoreDriver(cfg *config.Config, name string) (core.Driver, error) {
 	endpoint, _ := FindEndpoint(cfg, name)
-	s.drivers.pinned.Store(endpoint, true)
-	driver, err := s.driverFor(endpoint)
+	s.connections.drivers.pinned.Store(endpoint, true)
+	driver, err := s.connections.driverFor(endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +52,7 @@ type StoreCheck struct {
 }
 
 // DiagnoseStore checks a store's connection and permissions, and the settings of its server.
-func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreCheck) {
+func (s *Stores) DiagnoseStore(ctx context.Context, c *Checkup, store StoreCheck) {
 	server, err := core.Driver(nil), ErrEmbedded
 	if store.Transport != "" {
 		server, err = s.StoreDriver(store.Config, store.Transport)

@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// subscriberCache has the results of Service.Subscribers for one config.
+// subscriberCache has the results of Queues.Subscribers for one config.
 type subscriberCache struct {
 	mu        sync.Mutex
 	config    *config.Config
@@ -19,16 +19,16 @@ type subscriberCache struct {
 }
 
 // Broadcaster returns nil unless the broker of a process can give one message to several queues or groups.
-func (s *Service) Broadcaster(process *config.Process) transport.Broadcaster {
-	driver, _ := s.CurrentDriver(process.Transport) // The driver's users report the error.
+func (q *Queues) Broadcaster(process *config.Process) transport.Broadcaster {
+	driver, _ := q.connections.CurrentDriver(process.Transport) // The driver's users report the error.
 	broadcaster, _ := driver.(transport.Broadcaster)
 	return broadcaster
 }
 
 // Subscribers names the processes of the config that can get their own copy of a message that reaches the
 // given one. Those that share its queue are not among them. Do not modify the result.
-func (s *Service) Subscribers(name string) []string {
-	cfg, cache := s.Config(), &s.drivers.subscribers
+func (q *Queues) Subscribers(name string) []string {
+	cfg, cache := q.Config(), &q.subscribers
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if cache.config != cfg {
@@ -37,22 +37,22 @@ func (s *Service) Subscribers(name string) []string {
 	}
 	names, isKnown := cache.byProcess[name]
 	if process := cfg.Process(name); process != nil && !isKnown {
-		names = s.findSubscribers(cfg, process)
+		names = q.findSubscribers(cfg, process)
 		cache.byProcess[process.Name] = names
 	}
 	return names
 }
 
-func (s *Service) findSubscribers(cfg *config.Config, process *config.Process) (names []string) {
-	broadcaster := s.Broadcaster(process)
+func (q *Queues) findSubscribers(cfg *config.Config, process *config.Process) (names []string) {
+	broadcaster := q.Broadcaster(process)
 	if broadcaster == nil {
 		return nil
 	}
-	own, server := s.Address(process), s.Locate(process).Server
+	own, server := q.Address(process), q.Locate(process).Server
 	for _, other := range cfg.Processes {
 		// Two transports may lead to one server, with a user for each subscriber.
-		isApart := other.Family == process.Family && s.Locate(other).Server == server && !own.SameQueue(s.Address(other))
-		if isApart && broadcaster.ShareSource(s.Binding(process), s.Binding(other)) {
+		isApart := other.Family == process.Family && q.Locate(other).Server == server && !own.SameQueue(q.Address(other))
+		if isApart && broadcaster.ShareSource(q.Binding(process), q.Binding(other)) {
 			names = append(names, other.Name)
 		}
 	}
@@ -60,31 +60,31 @@ func (s *Service) findSubscribers(cfg *config.Config, process *config.Process) (
 }
 
 // ForwardAlone is Forward for jobs that are no events, so that the other Subscribers must not get them.
-func (s *Service) ForwardAlone(ctx context.Context, name string, jobs []core.Outgoing) []error {
-	if len(jobs) == 0 || len(s.Subscribers(name)) == 0 {
-		return s.Forward(ctx, name, jobs)
+func (p *Publishers) ForwardAlone(ctx context.Context, name string, jobs []core.Outgoing) []error {
+	if len(jobs) == 0 || len(p.queues.Subscribers(name)) == 0 {
+		return p.Forward(ctx, name, jobs)
 	}
-	publisher, err := s.directPublisher(ctx, name)
+	publisher, err := p.directPublisher(ctx, name)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(jobs))
 	}
 	return publisher.PublishBatch(ctx, jobs)
 }
 
-func (s *Service) directPublisher(ctx context.Context, name string) (*core.Publisher, error) {
-	entry, err := s.openPublisher(ctx, name)
+func (p *Publishers) directPublisher(ctx context.Context, name string) (*core.Publisher, error) {
+	entry, err := p.openPublisher(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	if publisher := entry.direct.Load(); publisher != nil {
 		return publisher, nil
 	}
-	process, err := s.Process(name)
+	process, err := p.Process(name)
 	if err != nil {
 		return nil, err
 	}
-	listeners := core.WithListeners(process.Name, process.Transport, process.Queue, s.emit)
-	publisher := s.PublisherThrough(process, DirectPort(entry.port), s.Extensions(process), listeners)
+	listeners := core.WithListeners(process.Name, process.Transport, process.Queue, p.features.emit)
+	publisher := p.PublisherThrough(process, DirectPort(entry.port), p.features.Extensions(process), listeners)
 	entry.direct.Store(publisher)
 	return publisher, nil
 }

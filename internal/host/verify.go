@@ -51,17 +51,17 @@ func verifyLater(ctx context.Context, unverified []Attachment) (refusal error) {
 
 // VerifyProducer refuses a client that may not use its stores, whose jobs would lack their records and keys. A store
 // that gives no answer does not keep it from publishing.
-func (s *Service) VerifyProducer(ctx context.Context) error {
-	if s.Role() != RoleClient || s.isVerified.Load() {
+func (p *Publishers) VerifyProducer(ctx context.Context) error {
+	if p.Role() != RoleClient || p.isVerified.Load() {
 		return nil
 	}
-	_, refusal := verifyStores(ctx, s.attachments, verifyInterval)
+	_, refusal := verifyStores(ctx, p.features.list, verifyInterval)
 	if refusal == nil {
-		s.isVerified.Store(ctx.Err() == nil)
+		p.isVerified.Store(ctx.Err() == nil)
 		return nil
 	}
 	remedy := "pass consumer.WithoutStores()"
-	if path := s.Config().Path; path != "" {
+	if path := p.Config().Path; path != "" {
 		remedy = "leave state and tracking out of " + path
 	}
 	return core.Setupf("%s\nor, to publish jobs that have no records and cannot be cancelled, %s", refusal, remedy)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport/all"
 )
 
@@ -51,7 +51,7 @@ func TestDriversAcceptEveryValidConfig(t *testing.T) {
 
 // checkDriver runs the capability check that starting the process would.
 func checkDriver(cfg *config.Config) error {
-	service, err := host.Open(cfg, host.Options{Transports: all.Transports()})
+	service, err := wiring.Build(cfg, wiring.Options{Transports: all.Transports()})
 	if err != nil {
 		return err
 	}

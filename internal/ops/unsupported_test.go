@@ -7,10 +7,10 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/bench"
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/move"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -19,7 +19,7 @@ func TestUnsupportedCommandsNameTheTransport(t *testing.T) {
 		Transports: []processes.Endpoint{{Name: "t"}},
 		Processes:  []*config.Process{{Spec: processes.Spec{Name: "a", Transport: "t"}}},
 	}
-	s, err := host.Open(cfg, host.Options{Drivers: map[string]core.Driver{"t": drivertest.NewMemory(drivertest.Shape{}).Open()}})
+	s, err := wiring.Build(cfg, wiring.Options{Drivers: map[string]core.Driver{"t": drivertest.NewMemory(drivertest.Shape{}).Open()}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -306,13 +306,16 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	return time.UnixMicro(parseInt(replies[0])), nil
 }
 
-// Close ends the renewals, makes the last writes, and closes the backend.
-func (s *Store) Close(ctx context.Context) error {
+// Close is Drain that also closes the backend.
+func (s *Store) Close(ctx context.Context) error { return errors.Join(s.Drain(ctx), s.backend.Close()) }
+
+// Drain ends the renewals for good, and makes the last writes. The store stays usable, and Drain can be called again.
+func (s *Store) Drain(ctx context.Context) error {
 	s.grace.close()
 	defer context.AfterFunc(ctx, s.keeper.Close)()
 	s.leases.renewal.End()
 	s.keeper.Close()
-	return errors.Join(s.writer.Close(ctx), s.backend.Close())
+	return s.writer.Close(ctx)
 }
 
 // parseInt returns 0 for the empty value of a missing key.

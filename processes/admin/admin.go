@@ -25,9 +25,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/web/rest"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -76,10 +76,10 @@ func Listen(cfg Config, hosted Host) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	var service *host.Service
+	var service *wiring.Service
 	if cfg.Client != nil {
 		var err error
-		service, err = host.ServiceOf(cfg.Client)
+		service, err = wiring.ServiceOf(cfg.Client)
 		if err != nil {
 			return nil, err
 		}

@@ -11,14 +11,14 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/web/dashboard"
 	"github.com/goconsumer/consumer/internal/web/rest"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Client is a *consumer.Client. The client of a consumer.Worker also gives access to that
 // worker's processes.
-type Client interface{ host.Provider }
+type Client interface{ wiring.Provider }
 
 // HandlerOptions configure NewHandler. With neither a token nor ExternalAuth, the handler
 // makes a token, as the package's documentation describes.
@@ -49,7 +49,7 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 	if prefix != "" && path.Join("/", prefix) != prefix {
 		return nil, fmt.Errorf("admin: prefix %q is not a clean absolute path such as /jobs", opts.Prefix)
 	}
-	service, err := host.ServiceOf(client)
+	service, err := wiring.ServiceOf(client)
 	if err != nil {
 		return nil, err
 	}
@@ -68,10 +68,8 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 		made = nil
 	}
 	gate := newGate(opts.Token, opts.Tokens, opts.ReadOnly, made)
-	routes := outliveWorker(service, func(service *host.Service) http.Handler {
-		api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: gate.readOnly.Load, Logger: service.Logger()})
-		return http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true)))
-	})
+	api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: gate.readOnly.Load, Logger: service.Logger()})
+	routes := outliveWorker(service, http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true))))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == prefix { // the page's relative URLs need the trailing slash
 			http.Redirect(w, r, prefix+"/", http.StatusTemporaryRedirect)
@@ -111,5 +109,23 @@ func guard(logger *slog.Logger, next http.Handler) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
 		next.ServeHTTP(w, r)
+	})
+}
+
+// outliveWorker makes requests count as calls of the client. An application's HTTP server may still be draining them
+// after the worker has stopped.
+func outliveWorker(service *wiring.Service, routes http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case service.IsClosed():
+			rest.WriteProblem(w, http.StatusServiceUnavailable, "the worker has stopped")
+		case r.Method == http.MethodGet: // It may be an endless event stream, for which a shutdown must not wait.
+			routes.ServeHTTP(w, r)
+		default:
+			_ = service.Use(func() error {
+				routes.ServeHTTP(w, r)
+				return nil
+			})
+		}
 	})
 }

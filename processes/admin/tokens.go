@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Scope is a group of routes that a named token may use.
@@ -68,7 +68,7 @@ func (t *Tokens) list() []access.Token {
 }
 
 // check returns a *core.SetupError for each mistake. Without a service, any process is accepted.
-func (t *Tokens) check(main string, service *host.Service) error {
+func (t *Tokens) check(main string, service *wiring.Service) error {
 	var processes []string
 	if service != nil {
 		for _, process := range service.Config().Processes {

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -19,7 +20,7 @@ func OpenInspector(path string) (*processes.Inspector, error) {
 	if err != nil {
 		return nil, err
 	}
-	service, err := host.Open(cfg, p.ServiceOptions(host.RoleHost))
+	service, err := wiring.Open(cfg, p.ServiceOptions(host.RoleHost))
 	if err != nil {
 		return nil, err
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 // ageless reports no age of the oldest job, like RabbitMQ.
@@ -31,7 +31,7 @@ func (s *simulation) keepBusy(driver core.Driver, backlog int) {
 	publish := func(ctx context.Context) error {
 		job := &core.Job{ID: jobid.New(), Type: "busy", Attempt: 1}
 		job.SetCreated(time.Now())
-		return errors.Join(s.client.Publish(ctx, "p", []core.Outgoing{{Job: job}})...)
+		return errors.Join(s.client.Publishers.Publish(ctx, "p", []core.Outgoing{{Job: job}})...)
 	}
 	for range backlog {
 		testenv.Must(s.T, publish(s.T.Context()))
@@ -56,7 +56,7 @@ func TestQueueThatIsNeverEmpty(t *testing.T) {
 			s.q.Purge("p", 0)
 			s.keepBusy(open(s.q), 15)
 			s.after(10*time.Minute, model.Succeeded, "a")
-		}, fleet.Feature)
+		}, wired.Named("fleet")...)
 		simulate(t, "a step behind a backlog is not lost "+name, "concurrency: 1", func(t *testing.T, s *simulation) {
 			s.reconfigure("transport: p", "transport: q")
 			s.keepBusy(open(s.q), 150)
@@ -65,6 +65,6 @@ func TestQueueThatIsNeverEmpty(t *testing.T) {
 			if strings.Contains(s.Log.String(), "step_lost") {
 				t.Error("the step was published again")
 			}
-		}, fleet.Feature)
+		}, wired.Named("fleet")...)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -72,5 +72,5 @@ func TestStepsStayInTheirQueueDuringAnOutage(t *testing.T) {
 			t.Errorf("%d runs", n)
 		}
 		s.after(0, model.Succeeded, "")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 }

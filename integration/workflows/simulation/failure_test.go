@@ -13,13 +13,13 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/deadops"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -267,7 +267,7 @@ func TestFaults(t *testing.T) {
 			s.after(soon, model.Running, "a")
 			outage.Store(true)
 			s.ran(time.Minute, "")
-			testenv.Must(t, errors.Join(s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: &core.Job{ID: "plain", Type: "do.ok"}}})...))
+			testenv.Must(t, errors.Join(s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: &core.Job{ID: "plain", Type: "do.ok"}}})...))
 			s.ran(time.Millisecond, "plain")
 			if held := s.p.Held("p"); held.Waiting() != 2 || isReady(service) {
 				t.Errorf("ready: %t, and the broker has %v", isReady(service), held.IDs())
@@ -277,18 +277,18 @@ func TestFaults(t *testing.T) {
 			if !isReady(service) || s.step("late").Attempt != 1 {
 				t.Errorf("ready: %t; %+v", isReady(service), s.step("late"))
 			}
-		}, fleet.Feature)
+		}, wired.Named("fleet")...)
 	}
 	simulate(t, "other jobs go on when every slot's step has finished in an outage", "concurrency: 2", func(t *testing.T, s *simulation) {
 		s.work()
 		s.submit("a slow", "b slow", "c ok", "d ok")
 		s.after(soon, model.Running, "a b")
 		s.State.Down.Store(true)
-		testenv.Must(t, errors.Join(s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: &core.Job{ID: "plain", Type: "do.ok"}}})...))
+		testenv.Must(t, errors.Join(s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: &core.Job{ID: "plain", Type: "do.ok"}}})...))
 		s.ran(15*time.Second, "plain")
 		s.State.Down.Store(false)
 		s.after(10*time.Second, model.Succeeded, "c d")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a shutdown during an outage requeues a finished step", "idempotency: {}", func(t *testing.T, s *simulation) {
 		_, stop := s.work()
 		s.submit("a slow", "b ok <a")
@@ -311,8 +311,8 @@ func TestFaults(t *testing.T) {
 	})
 }
 
-func isReady(service *host.Service) bool {
-	for _, status := range service.Host().Manager().Status() {
+func isReady(service *wiring.Service) bool {
+	for _, status := range service.Runner.Host().Manager().Status() {
 		if !status.Ready {
 			return false
 		}

@@ -15,11 +15,12 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const soon = 2 * time.Second
@@ -134,7 +135,7 @@ func TestGraphs(t *testing.T) {
 		if ended := spans.Ended(); len(ended) != 1+2*4 || slices.ContainsFunc(ended, other) {
 			t.Errorf("%d spans, not all in trace %q", len(ended), status.TraceID)
 		}
-	}, func(s *host.Service) (host.Attachment, error) { return tracing.Attach(s, provider), nil })
+	}, wired.Extra(func(s *wiring.Service) (host.Attachment, error) { return s.Tracing.Attach(provider), nil }))
 }
 
 func TestAddedSteps(t *testing.T) {

@@ -45,7 +45,7 @@ func TestAStepHasOneOwner(t *testing.T) {
 			testenv.Must(t, err)
 			replays = append(replays, core.Outgoing{Job: job})
 		}
-		if errs := s.client.Publish(t.Context(), "p", replays); len(replays) != 3 || errs != nil {
+		if errs := s.client.Publishers.Publish(t.Context(), "p", replays); len(replays) != 3 || errs != nil {
 			t.Fatalf("%d replays: %v", len(replays), errs)
 		}
 		s.after(time.Minute, model.Succeeded, "a b")

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/ops/move"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -24,7 +24,7 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		s.after(20*time.Second, model.Running, "")
 		restore()
 		s.after(2*time.Minute, model.Succeeded, "a b")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a plain cancel ends a workflow whose running step no worker has", "", func(t *testing.T, s *simulation) {
 		s.work()
 		s.submit("a slow", "b ok <a")
@@ -34,7 +34,7 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		restore()
 		testenv.Must(t, s.workflows.Cancel(t.Context(), "w", false))
 		s.after(time.Minute, model.Cancelled, "")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a workflow that the store loses while its step runs is logged", "", func(_ *testing.T, s *simulation) {
 		s.work()
 		restore := s.State.Backup()
@@ -43,14 +43,14 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		restore()
 		s.ran(time.Minute, "")
 		s.wantLog("workflow.missing", "workflowId=w ")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "the queue is purged", "", func(_ *testing.T, s *simulation) {
 		s.submit("a ok", "b ok <a")
 		s.p.Purge("p", 0)
 		s.work()
 		s.after(30*time.Second, model.Succeeded, "a b")
 		s.wantLog("workflow.step_lost", "process=p")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a lost retry keeps its attempt and its time", "", func(t *testing.T, s *simulation) {
 		s.reconfigure("base_delay: 10s", "base_delay: 5m", "transport: p", "transport: q") // the broker p counts attempts itself
 		s.work()
@@ -62,7 +62,7 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		if step := s.step("a"); step.Attempt != 2 {
 			t.Errorf("got %+v", step)
 		}
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a step that is lost every time fails with the cause", "", func(t *testing.T, s *simulation) {
 		s.p.Pause("p")
 		s.work()
@@ -79,7 +79,7 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		s.p.Resume("p")
 		testenv.Must(t, s.workflows.Retry(t.Context(), "w"))
 		s.after(soon, model.Succeeded, "a b")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 }
 
 func TestWaitingIsNoLoss(t *testing.T) {
@@ -94,10 +94,10 @@ func TestWaitingIsNoLoss(t *testing.T) {
 		s.submit(append([]string{"first long"}, numbered(100, "s# ok")...)...)
 		s.after(9*time.Minute, model.Running, "first")
 		published(s, 101)
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a pause", "", func(t *testing.T, s *simulation) {
 		s.work()
-		_, err := fleet.Pause(t.Context(), s.client, "p")
+		_, err := s.client.Fleet.Pause(t.Context(), "p")
 		testenv.Must(t, err)
 		time.Sleep(10 * time.Second)
 		s.submit("a ok")
@@ -105,7 +105,7 @@ func TestWaitingIsNoLoss(t *testing.T) {
 			t.Errorf("got %+v", status)
 		}
 		published(s, 1)
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a step that runs for many leases, beside an idle host", "handler_timeout: 1h", func(_ *testing.T, s *simulation) {
 		s.work()
 		s.work()
@@ -113,7 +113,7 @@ func TestWaitingIsNoLoss(t *testing.T) {
 		s.after(9*time.Minute, model.Running, "a")
 		published(s, 1)
 		s.after(2*time.Minute, model.Succeeded, "")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a broker that cannot be inspected", "", func(_ *testing.T, s *simulation) {
 		s.p.Pause("p")
 		s.p.Inject(drivertest.Fault{Op: drivertest.OpInspect, Err: errInjected})
@@ -121,7 +121,7 @@ func TestWaitingIsNoLoss(t *testing.T) {
 		s.submit("a ok")
 		s.after(10*time.Minute, model.Running, "")
 		published(s, 1)
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 }
 
 // renameP gives the process p the name r. It keeps its queue.
@@ -139,7 +139,7 @@ func TestStalledWorkflows(t *testing.T) {
 			t.Fatalf("got %+v in %+v", status, page)
 		}
 		s.wantLog("workflow.stalled", "process=p", "reassign --from=p")
-		if stalls := s.client.Stalls(t.Context()); len(stalls) != 1 || stalls[0].Process != "p" {
+		if stalls := s.client.Features.Stalls(t.Context()); len(stalls) != 1 || stalls[0].Process != "p" {
 			t.Errorf("got %+v", stalls)
 		}
 	}
@@ -150,7 +150,7 @@ func TestStalledWorkflows(t *testing.T) {
 		}
 		testenv.Must(t, s.workflows.RetryWith(t.Context(), "w", workflow.RetryOptions{Process: "r"}))
 		s.after(soon, model.Succeeded, "b c")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "all workflows are reassigned", "", func(t *testing.T, s *simulation) {
 		stall(t, s)
 		for _, want := range []int{1, 0} {
@@ -159,16 +159,16 @@ func TestStalledWorkflows(t *testing.T) {
 			}
 		}
 		s.after(soon, model.Succeeded, "b c")
-		if stalls := s.client.Stalls(t.Context()); len(stalls) > 0 {
+		if stalls := s.client.Features.Stalls(t.Context()); len(stalls) > 0 {
 			t.Errorf("got %+v", stalls)
 		}
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a host with the old name returns", "", func(t *testing.T, s *simulation) {
 		stall(t, s)
 		s.reconfigure()
 		s.work()
 		s.after(30*time.Second, model.Succeeded, "b c")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a workflow that failed under the old name needs the new one", "", func(t *testing.T, s *simulation) {
 		_, stop := s.work()
 		s.submit("a fail", "b ok <a")
@@ -185,7 +185,7 @@ func TestStalledWorkflows(t *testing.T) {
 		}
 		testenv.Must(t, s.workflows.RetryWith(t.Context(), "w", workflow.RetryOptions{Process: "r"}))
 		s.after(soon, model.Succeeded, "a b")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a reassigned step and its record leave the old process", "", func(t *testing.T, s *simulation) {
 		s.work()
 		s.submit("a ok 1m")
@@ -200,7 +200,7 @@ func TestStalledWorkflows(t *testing.T) {
 		s.after(2*time.Minute, model.Running, "")
 		s.q.Resume("q")
 		s.after(soon, model.Succeeded, "a")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "no host is running", "", func(t *testing.T, s *simulation) {
 		s.submit("a ok")
 		if status := s.after(time.Minute, model.Running, ""); status.Stalled != "no host is running" {
@@ -208,7 +208,7 @@ func TestStalledWorkflows(t *testing.T) {
 		}
 		s.work()
 		s.after(soon, model.Succeeded, "a")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 	simulate(t, "a moved step waits in its new queue", "", func(t *testing.T, s *simulation) {
 		s.submit("a ok", "b ok <a")
 		s.q.Pause("q")
@@ -218,7 +218,7 @@ func TestStalledWorkflows(t *testing.T) {
 		s.after(2*time.Minute, model.Running, "")
 		s.q.Resume("q")
 		s.after(soon, model.Succeeded, "a b")
-	}, fleet.Feature)
+	}, wired.Named("fleet")...)
 }
 
 func TestFinishedWorkflowsCanBeRemoved(t *testing.T) {

@@ -19,15 +19,13 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/idempotency"
-	"github.com/goconsumer/consumer/internal/feature/reconcile"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 var errInjected = errors.New("injected")
@@ -35,10 +33,10 @@ var errInjected = errors.New("injected")
 // simulation has a client and any number of hosts, with the processes p and q on two brokers. Its
 // workflow has the id w. The type of a step says what its handler does; see handle.
 type simulation struct {
-	*sim.World
+	*wired.World
 	keys      string // of p
 	p, q      *drivertest.Memory
-	client    *host.Service
+	client    *wiring.Service
 	workflows *workflow.Workflows
 	jobs      *manage.Jobs
 	fixed     atomic.Bool // steps of the type fail succeed
@@ -48,12 +46,12 @@ type simulation struct {
 	started []string
 }
 
-func simulate(t *testing.T, name, processKeys string, test func(*testing.T, *simulation), features ...host.Feature) {
+func simulate(t *testing.T, name, processKeys string, test func(*testing.T, *simulation), features ...sim.Feature) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+		wired.RunOnEitherStore(t, func(t *testing.T, w *wired.World) {
 			sim.SkipToPresent()
-			w.Features = slices.Concat(features, []host.Feature{reconcile.Feature, trackingfeature.Feature, idempotency.Feature, workflow.Feature})
+			w.Features = slices.Concat(features, wired.Named("reconcile", "tracking", "idempotency", "workflows"))
 			s := &simulation{
 				World: w, keys: cmp.Or(processKeys, "concurrency: 8"),
 				p: w.AddBroker("p", drivertest.Leased()), q: w.AddBroker("q", drivertest.Republishing()),
@@ -74,7 +72,7 @@ func (s *simulation) reconfigure(pairs ...string) {
 	s.client = s.Open(sim.Program{})
 	s.jobs, _ = manage.JobsOf(s.client) // nil without tracking
 	var err error
-	s.workflows, err = workflow.Of(s.client)
+	s.workflows, err = s.client.Workflows.Ready()
 	testenv.Must(s.T, err)
 }
 
@@ -95,7 +93,7 @@ processes:
     `
 
 // work starts a host. stop shuts it down and waits for that.
-func (s *simulation) work() (service *host.Service, stop func()) {
+func (s *simulation) work() (service *wiring.Service, stop func()) {
 	registry := core.NewRegistry()
 	testenv.Must(s.T, registry.Handle("do.*", s.handle))
 	testenv.Must(s.T, core.HandleBulk(registry, "bulk", core.BulkOptions{Size: 10, Wait: 6 * time.Second}, s.handleBulk))

@@ -14,7 +14,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -33,7 +32,7 @@ func configure(w *sim.World, transports, process string) {
 // onOldBroker runs a test in which the process p is configured for the broker a.
 func onOldBroker(t *testing.T, test func(*testing.T, *sim.World, *drivertest.Memory)) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
-		w.Features = []host.Feature{Feature, fleet.Feature}
+		w.Features = []sim.Feature{sim.With(New, fleet.New), sim.With(fleet.New)}
 		w.AddBroker("b", drivertest.Republishing())
 		configure(w, both, "transport: a, queue: q, priority: levels")
 		test(t, w, w.AddBroker("a", drivertest.Republishing()))
@@ -51,7 +50,7 @@ func publish(w *sim.World) {
 	client := w.Open(sim.Program{})
 	defer client.Close()
 	job := &core.Job{V: 1, ID: "1", Type: "t", Attempt: 1, Payload: []byte("{}")}
-	testenv.Must(w.T, errors.Join(client.Publish(w.T.Context(), "p", []core.Outgoing{{Job: job}})...))
+	testenv.Must(w.T, errors.Join(client.Publishers.Publish(w.T.Context(), "p", []core.Outgoing{{Job: job}})...))
 }
 
 // previous returns the one previous address that an operator sees whose config has p on the broker b.
@@ -59,7 +58,7 @@ func previous(w *sim.World, transports string) Previous {
 	w.T.Helper()
 	configure(w, transports, "transport: b, queue: q")
 	operator := w.OpenForTest(sim.Program{})
-	all, err := Of(w.T.Context(), operator, operator.Config().Process("p"))
+	all, err := sim.Part[*Book](operator).Previous(w.T.Context(), operator.Config().Process("p"))
 	if err != nil || len(all) != 1 {
 		w.T.Fatalf("the previous addresses are %+v: %v", all, err)
 	}
@@ -87,7 +86,7 @@ func TestAProducerIsRememberedBeforeAnyHostHasRun(t *testing.T) {
 	onOldBroker(t, func(t *testing.T, w *sim.World, _ *drivertest.Memory) {
 		publish(w)
 		configure(w, both, "transport: a, queue: renamed")
-		queues, err := w.OpenForTest(sim.Program{}).Queues(t.Context(), "p")
+		queues, err := w.OpenForTest(sim.Program{}).Queues.WithPrevious(t.Context(), "p")
 		if err != nil || len(queues) != 2 || queues[1].Queue != "q" {
 			t.Errorf("the queues are %v: %v", queues, err)
 		}
@@ -130,7 +129,7 @@ func TestAnEmptyAddressIsForgottenBeforeOneWithJobs(t *testing.T) {
 			_, err := left.CountAndMark(t.Context())
 			testenv.Must(t, err)
 			sim.Advance(emptyLifetime + time.Second)
-			stored, err := read(t.Context(), left.service, "p")
+			stored, err := left.book.read(t.Context(), "p")
 			if err != nil || len(stored) != want {
 				t.Errorf("%d entries, want %d: %v", len(stored), want, err)
 			}
@@ -153,15 +152,16 @@ func (located) OptionsAt(b core.Binding, _ json.RawMessage, _ bool) (any, error)
 
 func TestATransportIsKnownByItsServerAndElseByItsName(t *testing.T) {
 	onOldBroker(t, func(t *testing.T, w *sim.World, _ *drivertest.Memory) {
-		open := func(used, serverOfA, serverOfB string) (*host.Service, *config.Process) {
+		open := func(used, serverOfA, serverOfB string) (*sim.Service, *config.Process) {
 			configure(w, both, "queue: q, transport: "+used)
 			s := w.OpenForTest(sim.Program{Drivers: map[string]core.Driver{"a": located{server: serverOfA}, "b": located{server: serverOfB}}})
 			return s, s.Config().Process("p")
 		}
 		for _, server := range []string{"before a failover", "old"} {
-			e := entryOf(open("a", server, "other"))
+			s, p := open("a", server, "other")
+			e := sim.Part[*Book](s).entryOf(p)
 			e.ByHost = true
-			testenv.Must(t, remember(t.Context(), w.OpenForTest(sim.Program{}), "p", e))
+			testenv.Must(t, remember(t.Context(), sim.Part[*Book](w.OpenForTest(sim.Program{})), "p", e))
 		}
 		for name, c := range map[string]struct{ used, a, b, want string }{
 			"a new URL":                         {used: "a", a: "new", b: "other"},
@@ -169,7 +169,7 @@ func TestATransportIsKnownByItsServerAndElseByItsName(t *testing.T) {
 			"a switch after the failover":       {used: "b", a: "old", b: "other", want: "a"},
 		} {
 			s, p := open(c.used, c.a, c.b)
-			all, err := Of(t.Context(), s, p)
+			all, err := sim.Part[*Book](s).Previous(t.Context(), p)
 			got := ""
 			for _, old := range all {
 				got += old.Queue.Transport
@@ -189,8 +189,8 @@ func TestNoAddressIsKnownWithoutAccessToAStateStore(t *testing.T) {
 		})
 		for name, program := range map[string]sim.Program{"denied": {State: denied}, "no store": {Edit: func(cfg *config.Config) { cfg.State = nil }}} {
 			s := w.OpenForTest(program)
-			queues, err := s.Queues(t.Context(), "p")
-			b, _ := host.Lookup[*book](s)
+			queues, err := s.Queues.WithPrevious(t.Context(), "p")
+			b := sim.Part[*Book](s)
 			if err != nil || len(queues) != 1 || b.WasNeverUsed(t.Context(), "p") {
 				t.Errorf("%s: the queues are %v: %v", name, queues, err)
 			}
@@ -202,7 +202,7 @@ func TestAProducerWithoutTrackingLeavesTheStoreAlone(t *testing.T) {
 	onOldBroker(t, func(t *testing.T, w *sim.World, _ *drivertest.Memory) {
 		w.Config = strings.Replace(w.Config, "tracking: {store: memory}", "", 1)
 		publish(w)
-		b, _ := host.Lookup[*book](w.OpenForTest(sim.Program{}))
+		b := sim.Part[*Book](w.OpenForTest(sim.Program{}))
 		if !b.WasNeverUsed(t.Context(), "p") {
 			t.Error("its address is stored")
 		}
@@ -215,7 +215,7 @@ func TestEachAddressThatTheConfigLacksIsNamed(t *testing.T) {
 		configure(w, both, "transport: a, queue: second")
 		publish(w)
 		configure(w, onlyNew, "transport: b, queue: third")
-		_, err := w.OpenForTest(sim.Program{}).Queues(t.Context(), "p")
+		_, err := w.OpenForTest(sim.Program{}).Queues.WithPrevious(t.Context(), "p")
 		if strings.Count(fmt.Sprint(err), "which the config lacks") != 2 {
 			t.Errorf("the error is %v", err)
 		}

@@ -21,10 +21,10 @@ type Counts struct {
 
 // Count needs a Queue.
 func (p *Previous) Count(ctx context.Context) (Counts, error) {
-	stats, err := p.service.InspectQueue(ctx, p.Queue)
+	stats, err := p.book.Queues.InspectQueue(ctx, p.Queue)
 	var dead *int64
 	if err == nil && !p.SharesDeadLetters {
-		dead, err = p.service.CountDead(ctx, p.Queue, stats.Dead)
+		dead, err = p.book.Queues.CountDead(ctx, p.Queue, stats.Dead)
 	}
 	valueOf := func(n *int64) int64 { return *cmp.Or(n, new(int64)) }
 	return Counts{
@@ -41,12 +41,12 @@ func (p *Previous) Doubtful(ctx context.Context) (int64, error) {
 }
 
 func (p *Previous) progress(ctx context.Context) (address.Progress, error) {
-	driver, err := p.service.CurrentDriver(p.Queue.Transport)
+	driver, err := p.book.Connections.CurrentDriver(p.Queue.Transport)
 	keeper, keepsFinished := driver.(address.PositionKeeper)
 	if !keepsFinished {
 		return address.Progress{Layout: p.entry.Layout}, err
 	}
-	return keeper.Progress(ctx, p.service.Binding(p.Queue), p.entry.Layout)
+	return keeper.Progress(ctx, p.book.Binding(p.Queue), p.entry.Layout)
 }
 
 // CountAndMark also stores whether the address is empty, and the broker's positions in it. The transport of an empty
@@ -80,12 +80,12 @@ func (p *Previous) update(ctx context.Context, m mark, layout json.RawMessage) (
 		e := p.entry
 		e.Mark = m
 		e.Layout = layout
-		err = write(ctx, p.service, p.process, e)
+		err = p.book.write(ctx, p.process, e)
 	}
 	for _, e := range p.aliases {
 		if e.Mark != m {
 			e.Mark = m
-			err = errors.Join(err, write(ctx, p.service, p.process, e))
+			err = errors.Join(err, p.book.write(ctx, p.process, e))
 		}
 	}
 	return err

@@ -27,33 +27,33 @@ type Split struct {
 	// SharesQueue means that each would get only some of the events. Otherwise one would get none.
 	SharesQueue bool
 
-	service *host.Service
+	book *Book
 }
 
 // FindSplits returns the splits of a process, including accepted ones. A store that fails is no evidence.
-func FindSplits(ctx context.Context, s *host.Service, p *config.Process) (splits []Split) {
-	if len(s.Config().Processes) < 2 || !isLasting(s, p) {
+func (b *Book) FindSplits(ctx context.Context, p *config.Process) (splits []Split) {
+	if len(b.Config().Processes) < 2 || !b.isLasting(p) {
 		return nil
 	}
-	own, _ := read(ctx, s, p.Name)
-	for _, peer := range s.Config().Processes {
-		if peer.Name == p.Name || slices.Contains(s.Subscribers(p.Name), peer.Name) {
+	own, _ := b.read(ctx, p.Name)
+	for _, peer := range b.Config().Processes {
+		if peer.Name == p.Name || slices.Contains(b.Queues.Subscribers(p.Name), peer.Name) {
 			continue
 		}
 		isListed := anyHosted(own, func(e entry) bool { return slices.Contains(e.Subscribers, peer.Name) })
-		intended := intendedKind(s, p, peer)
+		intended := b.intendedKind(p, peer)
 		if !isListed && intended == "" {
 			continue
 		}
-		theirs, _ := read(ctx, s, peer.Name)
+		theirs, _ := b.read(ctx, peer.Name)
 		// The entries of release 0.7.0 list no subscribers.
 		isOnIntended := func(e entry) bool { return e.Address.Kind == intended }
 		ranAsIntended := anyHosted(own, isOnIntended) && anyHosted(theirs, isOnIntended)
 		split := Split{
-			Process: p, Peer: peer, service: s,
+			Process: p, Peer: peer, book: b,
 			WereSubscribers: ranAsIntended || (isListed && wasHosted(theirs)),
-			IsRunning:       isHostedNow(s, p, own) && isHostedNow(s, peer, theirs),
-			SharesQueue:     s.Address(p).SameQueue(s.Address(peer)) && s.Locate(p).Server == s.Locate(peer).Server,
+			IsRunning:       b.isHostedNow(p, own) && b.isHostedNow(peer, theirs),
+			SharesQueue:     b.Queues.Address(p).SameQueue(b.Queues.Address(peer)) && b.Queues.Locate(p).Server == b.Queues.Locate(peer).Server,
 		}
 		if split.WereSubscribers || intended != "" {
 			splits = append(splits, split)
@@ -71,28 +71,28 @@ func wasHosted(stored []state.Report[entry]) bool {
 	return anyHosted(stored, func(entry) bool { return true })
 }
 
-func isHostedNow(s *host.Service, p *config.Process, stored []state.Report[entry]) bool {
-	return anyHosted(stored, func(e entry) bool { return isAddressOf(s, p, e) })
+func (b *Book) isHostedNow(p *config.Process, stored []state.Report[entry]) bool {
+	return anyHosted(stored, func(e entry) bool { return b.isAddressOf(p, e) })
 }
 
 // isAddressOf allows for a transport whose name or URL has changed, but not both.
-func isAddressOf(s *host.Service, p *config.Process, e entry) bool {
-	isOnServer := e.Address.Transport == p.Transport || e.Server == s.Locate(p).Server
-	return isOnServer && e.Address.SameQueue(s.Address(p))
+func (b *Book) isAddressOf(p *config.Process, e entry) bool {
+	isOnServer := e.Address.Transport == p.Transport || e.Server == b.Queues.Locate(p).Server
+	return isOnServer && e.Address.SameQueue(b.Queues.Address(p))
 }
 
 // intendedKind returns the kind of broker on which the sections that both processes have for it would make them
 // subscribers, or "". That is what remains if only their transport is changed.
-func intendedKind(s *host.Service, p, peer *config.Process) string {
-	for _, endpoint := range s.Config().Transports {
-		kind := s.KindOf(endpoint.Name)
+func (b *Book) intendedKind(p, peer *config.Process) string {
+	for _, endpoint := range b.Config().Transports {
+		kind := b.Connections.KindOf(endpoint.Name)
 		if (p.Family == kind.Name && peer.Family == kind.Name) || !p.HasSection(kind.Name) || !peer.HasSection(kind.Name) {
 			continue
 		}
 		first, second := movedTo(p, endpoint.Name, kind, endpoint.URL), movedTo(peer, endpoint.Name, kind, endpoint.URL)
-		broadcaster := s.Broadcaster(first)
-		isApart := !s.Address(first).SameQueue(s.Address(second))
-		if broadcaster != nil && isApart && broadcaster.ShareSource(s.Binding(first), s.Binding(second)) {
+		broadcaster := b.Queues.Broadcaster(first)
+		isApart := !b.Queues.Address(first).SameQueue(b.Queues.Address(second))
+		if broadcaster != nil && isApart && broadcaster.ShareSource(b.Binding(first), b.Binding(second)) {
 			return kind.Name
 		}
 	}
@@ -134,7 +134,7 @@ func (s Split) Message() string {
 func (s Split) Remedy() string {
 	first, second := s.names()
 	accept := fmt.Sprintf("add accept: [%s] to one of them", acceptFanOut)
-	driver, _ := s.service.CurrentDriver(s.Process.Transport) // The driver's users report an error.
+	driver, _ := s.book.Connections.CurrentDriver(s.Process.Transport) // The driver's users report an error.
 	adviser, hasFanOut := driver.(address.SubscriberAdviser)
 	if !hasFanOut {
 		return fmt.Sprintf("transport %s copies no messages: give each process a queue of its own, publish every event to both, and %s", s.Process.Transport, accept)
@@ -155,23 +155,23 @@ func (s Split) Err() error { return core.SetupKeyf("accept", "%s: %s", s.Message
 // IsRefused is false for a deployment that already runs this way.
 func (s Split) IsRefused() bool { return s.WereSubscribers && !s.IsRunning && !s.IsAccepted() }
 
-// checkFanOut refuses a process whose config would end a fan-out. It warns if the evidence is not enough for that.
-func checkFanOut(ctx context.Context, s *host.Service, p *config.Process) error {
+// CheckFanOut refuses a process whose config would end a fan-out. It warns if the evidence is not enough for that.
+func (b *Book) CheckFanOut(ctx context.Context, p *config.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	for _, split := range FindSplits(ctx, s, p) {
+	for _, split := range b.FindSplits(ctx, p) {
 		if split.IsRefused() {
 			return split.Err()
 		}
 		if !split.IsAccepted() {
-			s.Mistakes().Warn("subscribers.split", split.Message(), "fix", split.Remedy())
+			b.Mistakes().Warn("subscribers.split", split.Message(), "fix", split.Remedy())
 		}
 	}
 	return nil
 }
 
-func diagnoseFanOut(ctx context.Context, s *host.Service, c *host.Checkup) {
-	for _, split := range FindSplits(ctx, s, c.Process) {
+func (b *Book) diagnoseFanOut(ctx context.Context, c *host.Checkup) {
+	for _, split := range b.FindSplits(ctx, c.Process) {
 		if !split.IsAccepted() {
 			c.Add("subscribers", transport.SeverityWarning, split.Message(), "a subscriber misses events", split.Remedy())
 		}

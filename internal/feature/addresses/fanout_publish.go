@@ -14,7 +14,7 @@ import (
 
 // fanOutGuard keeps the publishes to one process from missing a subscriber.
 type fanOutGuard struct {
-	service   *host.Service
+	book      *Book
 	process   *config.Process
 	hasPassed atomic.Bool
 	// turn has a capacity of 1, so that concurrent first publishes share the check.
@@ -43,12 +43,12 @@ func (g *fanOutGuard) check(ctx context.Context) error {
 	if g.hasPassed.Load() {
 		return nil
 	}
-	err := checkFanOut(ctx, g.service, g.process)
+	err := g.book.CheckFanOut(ctx, g.process)
 	if err == nil {
-		err = checkLateStarts(ctx, g.service, g.process)
+		err = g.book.checkLateStarts(ctx, g.process)
 	}
 	if err == nil {
-		err = declareSubscribers(ctx, g.service, g.process)
+		err = g.book.declareSubscribers(ctx, g.process)
 	}
 	if err == nil {
 		err = ctx.Err() // An interrupted check has proved nothing.
@@ -58,22 +58,22 @@ func (g *fanOutGuard) check(ctx context.Context) error {
 }
 
 // checkLateStarts refuses a publish that a subscriber would skip, because its hosts are still on another broker.
-func checkLateStarts(ctx context.Context, s *host.Service, p *config.Process) error {
-	driver, _ := s.CurrentDriver(p.Transport) // The publish reports an error.
+func (b *Book) checkLateStarts(ctx context.Context, p *config.Process) error {
+	driver, _ := b.Connections.CurrentDriver(p.Transport) // The publish reports an error.
 	starter, canStartLate := driver.(address.LateStarter)
 	if !canStartLate {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	for _, name := range slices.Concat(s.Subscribers(p.Name), []string{p.Name}) {
-		subscriber := s.Config().Process(name)
-		if subscriber == nil || !starter.StartsAtEnd(s.Binding(subscriber)) {
+	for _, name := range slices.Concat(b.Queues.Subscribers(p.Name), []string{p.Name}) {
+		subscriber := b.Config().Process(name)
+		if subscriber == nil || !starter.StartsAtEnd(b.Binding(subscriber)) {
 			continue
 		}
-		stored, _ := read(ctx, s, name) // A store that fails is no evidence.
-		hasMoved := anyHosted(stored, func(e entry) bool { return !isAddressOf(s, subscriber, e) })
-		if hasMoved && !hasPosition(ctx, s, subscriber, stored) {
+		stored, _ := b.read(ctx, name) // A store that fails is no evidence.
+		hasMoved := anyHosted(stored, func(e entry) bool { return !b.isAddressOf(subscriber, e) })
+		if hasMoved && !b.hasPosition(ctx, subscriber, stored) {
 			return core.Setupf("subscriber %s would miss this event, because it starts at the end of queue %s and has no position there yet: "+
 				"remove its kafka.start, or wait until one of its hosts is ready there", name, subscriber.Queue)
 		}
@@ -82,36 +82,36 @@ func checkLateStarts(ctx context.Context, s *host.Service, p *config.Process) er
 }
 
 // hasPosition also asks the broker, because a host stores its address before it has joined its group.
-func hasPosition(ctx context.Context, s *host.Service, p *config.Process, stored []state.Report[entry]) bool {
-	if !isHostedNow(s, p, stored) {
+func (b *Book) hasPosition(ctx context.Context, p *config.Process, stored []state.Report[entry]) bool {
+	if !b.isHostedNow(p, stored) {
 		return false
 	}
-	driver, _ := s.CurrentDriver(p.Transport) // The publish reports an error.
+	driver, _ := b.Connections.CurrentDriver(p.Transport) // The publish reports an error.
 	keeper, keepsPositions := driver.(address.PositionKeeper)
 	if !keepsPositions {
 		return true
 	}
-	hasOwn, _, err := keeper.Positions(ctx, s.Binding(p))
+	hasOwn, _, err := keeper.Positions(ctx, b.Binding(p))
 	return hasOwn || err != nil
 }
 
 // declareSubscribers creates the queues of the subscribers whose hosts have yet to arrive. Unlike a log, an exchange
 // keeps nothing for them.
-func declareSubscribers(ctx context.Context, s *host.Service, p *config.Process) error {
+func (b *Book) declareSubscribers(ctx context.Context, p *config.Process) error {
 	if p.Traits.BacklogPerProcess {
 		return nil
 	}
 	reading, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	for _, name := range s.Subscribers(p.Name) {
-		peer := s.Config().Process(name)
-		stored, _ := read(reading, s, name) // Without the store, the config decides.
-		if peer == nil || isHostedNow(s, peer, stored) {
+	for _, name := range b.Queues.Subscribers(p.Name) {
+		peer := b.Config().Process(name)
+		stored, _ := b.read(reading, name) // Without the store, the config decides.
+		if peer == nil || b.isHostedNow(peer, stored) {
 			continue
 		}
-		_, err := s.Port(ctx, name)
+		_, err := b.Publishers.Port(ctx, name)
 		if core.IsSetup(err) { // This program's user may lack the right to that queue.
-			s.Logger().Warn("subscribers.not_declared", "process", name, "error", host.Masked(err),
+			b.Logger().Warn("subscribers.not_declared", "process", name, "error", host.Masked(err),
 				"fix", "run consumer topology apply: until its queue exists, this subscriber misses the events")
 		} else if err != nil {
 			return err

@@ -14,7 +14,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -26,9 +28,9 @@ const (
 	writeTimeout = time.Second
 )
 
-// book is the feature's Attachment.Value.
-type book struct {
-	service *host.Service
+// Book is the feature's Attachment.Value.
+type Book struct {
+	Deps
 	// published is the set of each *config.Process for which a publisher has opened.
 	published sync.Map
 	// guards has a *fanOutGuard for each *config.Process.
@@ -38,64 +40,94 @@ type book struct {
 	locks sync.Map
 }
 
-// Feature is on wherever there is a state store.
-func Feature(s *host.Service) (host.Attachment, error) {
-	b := &book{service: s}
-	a := host.FollowConfig(s, "addresses", func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }, b.run)
-	a.Value = b
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		CurrentDriver(name string) (core.Driver, error)
+		KindOf(name string) transport.Transport
+	}
+	Stores interface {
+		HostsState(feature string) (*state.Store, error)
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+	}
+	Publishers interface {
+		Port(ctx context.Context, process string) (core.PublishPort, error)
+	}
+	Queues interface {
+		Address(*config.Process) address.Address
+		AddressID(*config.Process) string
+		Broadcaster(*config.Process) transport.Broadcaster
+		CountDead(context.Context, *config.Process, *int64) (*int64, error)
+		InspectQueue(context.Context, *config.Process) (core.QueueStats, error)
+		Locate(*config.Process) address.Location
+		Subscribers(name string) []string
+	}
+	Runner interface{ Host() *host.Host }
+	Fleet  interface {
+		ReadWorkers(context.Context) (workers []fleet.Worker, seesAll bool)
+	}
+}
+
+// New returns the book of a program.
+func New(deps Deps) *Book { return &Book{Deps: deps} }
+
+// Attachment is on wherever there is a state store.
+func (b *Book) Attachment() host.Attachment {
+	a := host.FollowConfig(b.Settings, "addresses", func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }, b.run)
+	a.PreviousQueues = b.PreviousQueues
 	a.Changes = answerChange
 	a.Extend = b.extend
 	a.Diagnose = b.diagnose
-	a.Refuse = checkFanOut
-	a.Close = func(context.Context) error {
+	a.Finish = func(context.Context) error {
 		b.writes.Wait()
 		return nil
 	}
-	return a, nil
+	return a
 }
 
-func (b *book) extend(p *config.Process) core.Extension {
-	subscriber := func() core.Subscriber { return subscriberOf(b.service, p) }
+func (b *Book) extend(p *config.Process) core.Extension {
+	subscriber := func() core.Subscriber { return b.subscriberOf(p) }
 	return core.Extension{Subscriber: subscriber, Publish: func(next core.PublishFunc) core.PublishFunc {
 		_, isKnown := b.published.LoadOrStore(p, true)
-		if !isKnown && isLasting(b.service, p) {
+		if !isKnown && b.isLasting(p) {
 			b.noteProducer(p)
 		}
-		if len(b.service.Config().Processes) < 2 && !p.Traits.BacklogPerProcess {
+		if len(b.Config().Processes) < 2 && !p.Traits.BacklogPerProcess {
 			return next
 		}
-		guard, _ := b.guards.LoadOrStore(p, &fanOutGuard{service: b.service, process: p, turn: make(chan struct{}, 1)})
+		guard, _ := b.guards.LoadOrStore(p, &fanOutGuard{book: b, process: p, turn: make(chan struct{}, 1)})
 		return guard.(*fanOutGuard).intercept(next)
 	}}
 }
 
-func (b *book) diagnose(ctx context.Context, c *host.Checkup) {
-	diagnoseFanOut(ctx, b.service, c)
-	diagnoseRename(ctx, b.service, c)
+func (b *Book) diagnose(ctx context.Context, c *host.Checkup) {
+	b.diagnoseFanOut(ctx, c)
+	b.diagnoseRename(ctx, c)
 }
 
 // noteProducer follows the opening of the first publisher of a process.
-func (b *book) noteProducer(p *config.Process) {
+func (b *Book) noteProducer(p *config.Process) {
 	if b.isUndeclared(p) && config.IsNameFromInit(p.Name) { // A short program may exit before a goroutine has warned.
 		b.warnIfProcessName(p)
 	}
-	if b.service.Config().Tracking != nil { // Other producers may have no use for a store.
+	if b.Config().Tracking != nil { // Other producers may have no use for a store.
 		b.writes.Go(func() { b.rememberProducer(p) })
 	}
 }
 
-func (b *book) rememberProducer(p *config.Process) {
+func (b *Book) rememberProducer(p *config.Process) {
 	if b.isUndeclared(p) && !config.IsNameFromInit(p.Name) {
 		b.warnIfProcessName(p)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
 	// After an error, the records of the jobs still have the address, so they are not taken for lost.
-	_ = b.remember(ctx, p.Name, entryOf(b.service, p))
+	_ = b.remember(ctx, p.Name, b.entryOf(p))
 }
 
 // remember takes turns, because a host's own publisher would otherwise overwrite the entry that the host has just stored.
-func (b *book) remember(ctx context.Context, process string, e entry) error {
+func (b *Book) remember(ctx context.Context, process string, e entry) error {
 	stored, _ := b.locks.LoadOrStore(process, make(chan struct{}, 1))
 	lock := stored.(chan struct{})
 	select {
@@ -104,18 +136,18 @@ func (b *book) remember(ctx context.Context, process string, e entry) error {
 		return ctx.Err()
 	}
 	defer func() { <-lock }()
-	return remember(ctx, b.service, process, e)
+	return remember(ctx, b, process, e)
 }
 
 // isLasting is false for an embedded broker, which ends with its host.
-func isLasting(s *host.Service, p *config.Process) bool {
-	endpoint, _ := host.FindEndpoint(s.Config(), p.Transport)
-	return !s.Embedded() && !transport.IsEmbedded(endpoint.URL)
+func (b *Book) isLasting(p *config.Process) bool {
+	endpoint, _ := host.FindEndpoint(b.Config(), p.Transport)
+	return !b.Embedded() && !transport.IsEmbedded(endpoint.URL)
 }
 
 // run repeats its work, because the store can be down or lose its data.
-func (b *book) run(ctx context.Context, _ time.Time) error {
-	if openStore(b.service) == nil {
+func (b *Book) run(ctx context.Context, _ time.Time) error {
+	if b.openStore() == nil {
 		return nil
 	}
 	b.rememberHosted(ctx)
@@ -124,10 +156,10 @@ func (b *book) run(ctx context.Context, _ time.Time) error {
 	declare := func() {
 		limited, cancel := context.WithTimeout(ctx, checkInterval)
 		defer cancel()
-		undeclared = slices.DeleteFunc(undeclared, func(p *config.Process) bool { return declareSubscribers(limited, b.service, p) == nil })
+		undeclared = slices.DeleteFunc(undeclared, func(p *config.Process) bool { return b.declareSubscribers(limited, p) == nil })
 	}
 	declare()
-	b.service.Poll(ctx, checkInterval, nil, func() time.Duration {
+	b.Stores.Poll(ctx, checkInterval, nil, func() time.Duration {
 		declare()
 		for _, p := range b.hosted() {
 			b.markPrevious(ctx, p)
@@ -138,20 +170,20 @@ func (b *book) run(ctx context.Context, _ time.Time) error {
 	return nil
 }
 
-func (b *book) rememberHosted(ctx context.Context) {
+func (b *Book) rememberHosted(ctx context.Context) {
 	hosted := b.hosted()
 	for _, p := range hosted {
-		e := entryOf(b.service, p)
+		e := b.entryOf(p)
 		e.ByHost = true
 		_ = b.remember(ctx, p.Name, e)
 	}
-	rememberNames(ctx, b.service, hosted)
+	b.rememberNames(ctx, hosted)
 }
 
-func (b *book) hosted() (all []*config.Process) {
-	for _, running := range b.service.Host().Manager().Status() {
-		p := b.service.Config().Process(running.Name)
-		if p != nil && isLasting(b.service, p) {
+func (b *Book) hosted() (all []*config.Process) {
+	for _, running := range b.Runner.Host().Manager().Status() {
+		p := b.Config().Process(running.Name)
+		if p != nil && b.isLasting(p) {
 			all = append(all, p)
 		}
 	}
@@ -159,16 +191,16 @@ func (b *book) hosted() (all []*config.Process) {
 }
 
 // markPrevious lets one host find out whether the previous addresses of a process are empty.
-func (b *book) markPrevious(ctx context.Context, p *config.Process) {
+func (b *Book) markPrevious(ctx context.Context, p *config.Process) {
 	ctx, cancel := context.WithTimeout(ctx, checkInterval)
 	defer cancel()
-	all, _ := Of(ctx, b.service, p)
+	all, _ := b.Previous(ctx, p)
 	all = slices.DeleteFunc(all, func(old Previous) bool { return old.Queue == nil || old.IsServed })
 	if len(all) == 0 {
 		return
 	}
 	turn := state.Claim{Key: state.Key("addresses", p.Name, "count"), Owner: state.NewOwner()}
-	taken, err := openStore(b.service).Acquire(ctx, checkInterval, turn)
+	taken, err := b.openStore().Acquire(ctx, checkInterval, turn)
 	if err != nil || !taken[0].Acquired {
 		return
 	}
@@ -177,9 +209,9 @@ func (b *book) markPrevious(ctx context.Context, p *config.Process) {
 	}
 }
 
-// PreviousQueues serves host.Service.Queues.
-func (b *book) PreviousQueues(ctx context.Context, p *config.Process) (queues []*config.Process, err error) {
-	all, err := Of(ctx, b.service, p)
+// PreviousQueues serves host.Queues.WithPrevious.
+func (b *Book) PreviousQueues(ctx context.Context, p *config.Process) (queues []*config.Process, err error) {
+	all, err := b.Previous(ctx, p)
 	for _, old := range all {
 		if old.Queue != nil {
 			queues = append(queues, old.Queue)
@@ -190,8 +222,8 @@ func (b *book) PreviousQueues(ctx context.Context, p *config.Process) (queues []
 }
 
 // WasNeverUsed reports whether the store shows that a process has had no address.
-func (b *book) WasNeverUsed(ctx context.Context, process string) bool {
-	store := openStore(b.service)
+func (b *Book) WasNeverUsed(ctx context.Context, process string) bool {
+	store := b.openStore()
 	if store == nil {
 		return false
 	}

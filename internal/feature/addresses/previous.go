@@ -30,7 +30,7 @@ type Previous struct {
 	// GetsCopies means that the old queue had a binding of the new one, so both may have the same jobs.
 	GetsCopies bool
 
-	service *host.Service
+	book    *Book
 	process string
 	entry   entry
 	aliases []entry
@@ -45,29 +45,29 @@ func (p *Previous) HasHadHost() bool {
 const CopiesRemedy = "the old queue was bound like the new one: remove its bindings at the broker if it still has them, then move with --yes; " +
 	"its backlog then runs, and the jobs that both queues have received run twice"
 
-// Of returns the previous addresses of a process, the oldest first.
-func Of(ctx context.Context, s *host.Service, p *config.Process) (all []Previous, _ error) {
+// Previous returns the previous addresses of a process, the oldest first.
+func (b *Book) Previous(ctx context.Context, p *config.Process) (all []Previous, _ error) {
 	if p.Transport == address.HiddenTransport {
 		return nil, nil
 	}
-	stored, err := read(ctx, s, p.Name)
+	stored, err := b.read(ctx, p.Name)
 	if err != nil {
 		return nil, fmt.Errorf("read the addresses of %s: %w", p.Name, err)
 	}
 	slices.SortFunc(stored, func(a, b state.Report[entry]) int { return cmp.Compare(b.Age, a.Age) })
-	current := s.Address(p)
-	readWorkers := sync.OnceValues(func() ([]fleet.Worker, bool) { return fleet.ReadWorkers(ctx, s) })
+	current := b.Queues.Address(p)
+	readWorkers := sync.OnceValues(func() ([]fleet.Worker, bool) { return b.Fleet.ReadWorkers(ctx) })
 	for _, found := range stored {
 		e := found.Value
-		name := findTransport(s, p, e)
+		name := b.findTransport(p, e)
 		if name == p.Transport && e.Address.SameQueue(current) {
 			continue
 		}
 		workers, _ := readWorkers()
-		old := Previous{Address: e.Address, service: s, process: p.Name, entry: e}
+		old := Previous{Address: e.Address, book: b, process: p.Name, entry: e}
 		old.IsServed = slices.ContainsFunc(workers, e.isServedBy)
 		// Another program may know this queue's transport and server by other names.
-		mayBeCurrent := e.Address.SameQueue(current) && (old.IsServed || !e.ByHost || s.Config().Path == "")
+		mayBeCurrent := e.Address.SameQueue(current) && (old.IsServed || !e.ByHost || b.Config().Path == "")
 		switch {
 		case name != "" && e.Mark != abandoned:
 			old.reach(p, name)
@@ -113,22 +113,22 @@ func (e entry) isServedBy(w fleet.Worker) bool {
 
 // findTransport returns the name that the transport of an entry has in this config, or "". A transport keeps its jobs
 // when its URL changes, unless another one now has the server on which the hosts were.
-func findTransport(s *host.Service, p *config.Process, e entry) string {
+func (b *Book) findTransport(p *config.Process, e entry) string {
 	names := []string{p.Transport, e.Address.Transport}
-	for _, endpoint := range s.Config().Transports {
+	for _, endpoint := range b.Config().Transports {
 		names = append(names, endpoint.Name)
 	}
 	var byName, byServer string
 	for _, name := range names {
-		_, isConfigured := host.FindEndpoint(s.Config(), name)
-		if !isConfigured || s.KindOf(name).Name != e.Address.Kind {
+		_, isConfigured := host.FindEndpoint(b.Config(), name)
+		if !isConfigured || b.Connections.KindOf(name).Name != e.Address.Kind {
 			continue
 		}
 		if name == e.Address.Transport {
 			byName = name
 		}
 		probe := &config.Process{Spec: processes.Spec{Name: p.Name, Transport: name, Queue: p.Queue}}
-		if byServer == "" && e.Server != "" && s.Locate(probe).Server == e.Server {
+		if byServer == "" && e.Server != "" && b.Queues.Locate(probe).Server == e.Server {
 			byServer = name
 		}
 	}
@@ -141,8 +141,8 @@ func findTransport(s *host.Service, p *config.Process, e entry) string {
 // reach sets Queue to a copy of the current process with the settings of the entry.
 func (p *Previous) reach(current *config.Process, transportName string) {
 	e := p.entry
-	kind := p.service.KindOf(transportName)
-	endpoint, _ := host.FindEndpoint(p.service.Config(), transportName)
+	kind := p.book.Connections.KindOf(transportName)
+	endpoint, _ := host.FindEndpoint(p.book.Config(), transportName)
 	old := *current
 	old.Transport = transportName
 	old.Family = kind.Name
@@ -158,20 +158,20 @@ func (p *Previous) reach(current *config.Process, transportName string) {
 	if current.DeadLetter.Transport == current.Transport && kind.Traits.HostsStores {
 		old.DeadLetter.Transport = transportName
 	}
-	driver, err := p.service.CurrentDriver(transportName)
+	driver, err := p.book.Connections.CurrentDriver(transportName)
 	locator, canLocate := driver.(address.Locator)
 	if err == nil && canLocate {
-		old.Options, err = locator.OptionsAt(p.service.Binding(&old), e.Layout, false)
+		old.Options, err = locator.OptionsAt(p.book.Binding(&old), e.Layout, false)
 	}
 	broadcaster, canCopy := driver.(transport.Broadcaster)
 	isNeighbour := canCopy && transportName == current.Transport
-	sharesSource := isNeighbour && broadcaster.ShareSource(p.service.Binding(&old), p.service.Binding(current))
+	sharesSource := isNeighbour && broadcaster.ShareSource(p.book.Binding(&old), p.book.Binding(current))
 	// With a list of topics, a process can read the same ones under another queue name.
 	readsSameLog := sharesSource && kind.Traits.BacklogPerProcess
 	hasSameQueue := transportName == current.Transport && old.Queue == current.Queue
 	isShared := hasSameQueue || readsSameLog
 	if err == nil && canLocate && isShared {
-		old.Options, err = locator.OptionsAt(p.service.Binding(&old), e.Layout, true)
+		old.Options, err = locator.OptionsAt(p.book.Binding(&old), e.Layout, true)
 	}
 	if err != nil {
 		p.Unreachable = fmt.Errorf("open %s: %w", e.Address.Describe(), err)
@@ -188,7 +188,7 @@ func (p *Previous) sharesDeadLetters(current *config.Process) bool {
 	case processes.DeadLogOnly:
 		return true
 	case "", processes.DeadAuto:
-		return old.Transport == current.Transport && p.service.Locate(old).DeadLetters == p.service.Locate(current).DeadLetters
+		return old.Transport == current.Transport && p.book.Queues.Locate(old).DeadLetters == p.book.Queues.Locate(current).DeadLetters
 	}
 	return old.Queue == current.Queue && old.DeadLetter.Transport == current.DeadLetter.Transport
 }

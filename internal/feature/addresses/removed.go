@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
@@ -20,8 +19,8 @@ const maxRemoved = 100
 var namesTopic = state.Topic{Kind: "processes", Name: "hosted"}
 
 // rememberNames stores the names that the store lacks, or would soon forget.
-func rememberNames(ctx context.Context, s *host.Service, hosted []*config.Process) {
-	store := openStore(s)
+func (b *Book) rememberNames(ctx context.Context, hosted []*config.Process) {
+	store := b.openStore()
 	stored, err := state.ReadReports[string](ctx, store, namesTopic)
 	if err != nil { // The host tries again at its next check.
 		return
@@ -38,8 +37,8 @@ func rememberNames(ctx context.Context, s *host.Service, hosted []*config.Proces
 }
 
 // AllRemoved returns OfRemoved for the processes that hosts have run, that no live host runs, and that the config lacks.
-func AllRemoved(ctx context.Context, s *host.Service) (all []Previous, _ error) {
-	store := openStore(s)
+func (b *Book) AllRemoved(ctx context.Context) (all []Previous, _ error) {
+	store := b.openStore()
 	if store == nil {
 		return nil, nil
 	}
@@ -47,11 +46,11 @@ func AllRemoved(ctx context.Context, s *host.Service) (all []Previous, _ error) 
 	if isOutOfReach(err) {
 		return nil, nil
 	}
-	names = slices.DeleteFunc(names, func(name state.Report[string]) bool { return s.Config().Process(name.Value) != nil })
+	names = slices.DeleteFunc(names, func(name state.Report[string]) bool { return b.Config().Process(name.Value) != nil })
 	if err != nil || len(names) == 0 {
 		return nil, err
 	}
-	workers, seesAll := fleet.ReadWorkers(ctx, s)
+	workers, seesAll := b.Fleet.ReadWorkers(ctx)
 	if !seesAll { // The processes may be those of another config.
 		return nil, nil
 	}
@@ -60,7 +59,7 @@ func AllRemoved(ctx context.Context, s *host.Service) (all []Previous, _ error) 
 	})
 	slices.SortFunc(names, func(a, b state.Report[string]) int { return cmp.Compare(a.Age, b.Age) })
 	for _, name := range names[:min(len(names), maxRemoved)] {
-		found, err := OfRemoved(ctx, s, name.Value)
+		found, err := b.OfRemoved(ctx, name.Value)
 		if err != nil {
 			return all, err
 		}
@@ -71,12 +70,12 @@ func AllRemoved(ctx context.Context, s *host.Service) (all []Previous, _ error) 
 
 // OfRemoved returns the addresses of a process that the config lacks, the oldest first. It leaves out those that
 // another process has taken over, as after a rename.
-func OfRemoved(ctx context.Context, s *host.Service, name string) ([]Previous, error) {
+func (b *Book) OfRemoved(ctx context.Context, name string) ([]Previous, error) {
 	removed := &config.Process{Spec: processes.DefaultSpec()}
 	removed.Name = name
-	all, err := Of(ctx, s, removed)
+	all, err := b.Previous(ctx, removed)
 	all = slices.DeleteFunc(all, func(old Previous) bool {
-		return slices.ContainsFunc(s.Config().Processes, func(p *config.Process) bool { return isAddressOf(s, p, old.entry) })
+		return slices.ContainsFunc(b.Config().Processes, func(p *config.Process) bool { return b.isAddressOf(p, old.entry) })
 	})
 	for i := range all {
 		all[i].noteSharedSource()
@@ -89,17 +88,17 @@ func (p *Previous) noteSharedSource() {
 	if p.Queue == nil {
 		return
 	}
-	s := p.service
-	broadcaster := s.Broadcaster(p.Queue)
-	isShared := broadcaster != nil && slices.ContainsFunc(s.Config().Processes, func(other *config.Process) bool {
-		return other.Transport == p.Queue.Transport && broadcaster.ShareSource(s.Binding(p.Queue), s.Binding(other))
+	b := p.book
+	broadcaster := b.Queues.Broadcaster(p.Queue)
+	isShared := broadcaster != nil && slices.ContainsFunc(b.Config().Processes, func(other *config.Process) bool {
+		return other.Transport == p.Queue.Transport && broadcaster.ShareSource(b.Binding(p.Queue), b.Binding(other))
 	})
 	locator, canLocate := broadcaster.(address.Locator)
 	if !isShared || !canLocate {
 		return
 	}
 	p.GetsCopies = !p.Queue.Traits.BacklogPerProcess
-	options, err := locator.OptionsAt(s.Binding(p.Queue), p.entry.Layout, true)
+	options, err := locator.OptionsAt(b.Binding(p.Queue), p.entry.Layout, true)
 	if err == nil { // reach has read the same layout.
 		p.Queue.Options = options
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -53,11 +52,11 @@ type entry struct {
 	FairBy     string            `json:"fair_by,omitempty"`
 }
 
-func entryOf(s *host.Service, p *config.Process) entry {
-	location := s.Locate(p)
+func (b *Book) entryOf(p *config.Process) entry {
+	location := b.Queues.Locate(p)
 	layout, _ := json.Marshal(location.Layout) // It has only strings and numbers.
 	return entry{
-		ID: s.AddressID(p), Address: s.Address(p), Server: location.Server, Layout: layout, Subscribers: s.Subscribers(p.Name),
+		ID: b.Queues.AddressID(p), Address: b.Queues.Address(p), Server: location.Server, Layout: layout, Subscribers: b.Queues.Subscribers(p.Name),
 		Format: p.Format, Priority: p.Priority, Ordering: p.Ordering, RetryOrder: p.RetryOrder, OrderBy: p.OrderBy, FairBy: p.FairBy,
 	}
 }
@@ -65,8 +64,8 @@ func entryOf(s *host.Service, p *config.Process) entry {
 func topicOf(process string) state.Topic { return state.Topic{Kind: "addresses", Name: process} }
 
 // openStore returns nil if this program has no state store.
-func openStore(s *host.Service) *state.Store {
-	store, err := s.HostsState("addresses")
+func (b *Book) openStore() *state.Store {
+	store, err := b.Stores.HostsState("addresses")
 	if err != nil {
 		return nil
 	}
@@ -77,8 +76,8 @@ func openStore(s *host.Service) *state.Store {
 // publisher and of a queue's operator need none, although their config may name it.
 func isOutOfReach(err error) bool { return secret.IsDenied(err) || core.IsSetup(err) }
 
-func read(ctx context.Context, s *host.Service, process string) ([]state.Report[entry], error) {
-	store := openStore(s)
+func (b *Book) read(ctx context.Context, process string) ([]state.Report[entry], error) {
+	store := b.openStore()
 	if store == nil {
 		return nil, nil
 	}
@@ -89,8 +88,8 @@ func read(ctx context.Context, s *host.Service, process string) ([]state.Report[
 	return entries, err
 }
 
-func write(ctx context.Context, s *host.Service, process string, e entry) error {
-	store := openStore(s)
+func (b *Book) write(ctx context.Context, process string, e entry) error {
+	store := b.openStore()
 	if store == nil {
 		return nil
 	}
@@ -102,8 +101,8 @@ func write(ctx context.Context, s *host.Service, process string, e entry) error 
 }
 
 // remember stores an address that is in use, unless the store has it already. A producer leaves a host's settings alone.
-func remember(ctx context.Context, s *host.Service, process string, e entry) error {
-	stored, err := read(ctx, s, process)
+func remember(ctx context.Context, b *Book, process string, e entry) error {
+	stored, err := b.read(ctx, process)
 	if err != nil {
 		return err
 	}
@@ -119,5 +118,5 @@ func remember(ctx context.Context, s *host.Service, process string, e entry) err
 			return nil
 		}
 	}
-	return write(ctx, s, process, e)
+	return b.write(ctx, process, e)
 }

@@ -15,14 +15,14 @@ import (
 )
 
 // subscriberOf lets a broker that keeps finished jobs tell a renamed process from a new subscriber.
-func subscriberOf(s *host.Service, p *config.Process) core.Subscriber {
+func (b *Book) subscriberOf(p *config.Process) core.Subscriber {
 	if !p.Traits.BacklogPerProcess {
 		return core.Subscriber{}
 	}
-	cfg := s.Config()
+	cfg := b.Config()
 	subscriber := core.Subscriber{MayBeRenamed: cfg.Path != ""} // In Go, a process has the name of its queue.
-	for _, name := range s.Subscribers(p.Name) {
-		subscriber.Peers = append(subscriber.Peers, s.Address(cfg.Process(name)).Group)
+	for _, name := range b.Queues.Subscribers(p.Name) {
+		subscriber.Peers = append(subscriber.Peers, b.Queues.Address(cfg.Process(name)).Group)
 	}
 	for _, handler := range describeHandlers(cfg, p) {
 		// Two services may both run "python worker.py", but they rarely share a state store too.
@@ -61,14 +61,14 @@ func describeState(cfg *config.Config) string {
 }
 
 // diagnoseRename reports what a host would refuse.
-func diagnoseRename(ctx context.Context, s *host.Service, c *host.Checkup) {
-	driver, _ := s.CurrentDriver(c.Process.Transport) // The driver's users report an error.
+func (b *Book) diagnoseRename(ctx context.Context, c *host.Checkup) {
+	driver, _ := b.Connections.CurrentDriver(c.Process.Transport) // The driver's users report an error.
 	keeper, keepsFinished := driver.(address.PositionKeeper)
 	if !keepsFinished {
 		return
 	}
-	binding := s.Binding(c.Process)
-	binding.Subscriber = subscriberOf(s, c.Process)
+	binding := b.Binding(c.Process)
+	binding.Subscriber = b.subscriberOf(c.Process)
 	rename, _ := keeper.FindRename(ctx, binding) // Other checks report a server that is down.
 	if rename != nil {
 		c.Add("group", transport.SeverityError, rename.Problem, "the process does not start", rename.Choices)

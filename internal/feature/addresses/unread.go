@@ -8,17 +8,17 @@ import (
 )
 
 // isUndeclared reports whether a program without a config file has taken a name for that of a queue.
-func (b *book) isUndeclared(p *config.Process) bool {
-	cfg := b.service.Config()
+func (b *Book) isUndeclared(p *config.Process) bool {
+	cfg := b.Config()
 	return cfg.Path == "" && cfg.Process(p.Name) == nil
 }
 
 // warnIfProcessName warns a program that publishes to a queue with the name of a process, whose hosts read another queue.
 // It cannot refuse, because a worker for this queue may be deployed next.
-func (b *book) warnIfProcessName(p *config.Process) {
+func (b *Book) warnIfProcessName(p *config.Process) {
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
-	stored, _ := read(ctx, b.service, p.Name) // After an error, the name is the only evidence.
+	stored, _ := b.read(ctx, p.Name) // After an error, the name is the only evidence.
 	evidence := ""
 	if config.IsNameFromInit(p.Name) {
 		evidence = "consumer init gives this name to a process, whose queue has another name"
@@ -33,7 +33,7 @@ func (b *book) warnIfProcessName(p *config.Process) {
 		}
 	}
 	if evidence != "" {
-		b.service.Logger().Warn("publish.queue_unread", "queue", p.Queue,
+		b.Logger().Warn("publish.queue_unread", "queue", p.Queue,
 			"detail", "no worker is known to read this queue, so its jobs may never run: "+evidence,
 			"fix", "to publish to a process of a config file, use consumer.LoadClient instead of NewClient")
 	}

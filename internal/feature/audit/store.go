@@ -60,11 +60,11 @@ func storeOn(shared *state.Store) store {
 // store, so callers must not keep the result.
 type opener func() (_ store, shared bool, _ error)
 
-// storeOf uses the state store of a service, and otherwise this program's memory.
-func storeOf(service func() *host.Service) opener {
+// storeOf uses the state store of a program, and otherwise this program's memory.
+func storeOf(stores func() *host.Stores) opener {
 	memory := sync.OnceValue(state.NewMemory)
 	return func() (store, bool, error) {
-		s := service()
+		s := stores()
 		if s == nil {
 			return storeOn(memory()), false, nil
 		}

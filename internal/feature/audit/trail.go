@@ -27,37 +27,25 @@ const (
 type Trail struct {
 	log  *slog.Logger
 	open opener
-	// writer is not that of a service, because a trail can begin before its service, or have none.
+	// writer is not that of the stores, because a trail can begin before them, or have none.
 	writer *writer.Writer
 	// During an outage, each queue keeps as many entries as its list holds.
 	queues map[list]*writer.Queue[Entry]
 	sums   sums
 }
 
-// Feature gives a service its trail. It is always on, and does no work until there is an entry.
-func Feature(s *host.Service) (host.Attachment, error) {
-	t := New(s.Logger(), func() *host.Service { return s })
-	return host.Attachment{Name: "audit", Changes: answerChange, Value: t, Close: func(ctx context.Context) error {
+// Attachment does no work until there is an entry.
+func (t *Trail) Attachment() host.Attachment {
+	return host.Attachment{Name: "audit", Changes: answerChange, Finish: func(ctx context.Context) error {
 		t.Close(ctx)
 		return nil
-	}}, nil
+	}}
 }
 
-// Of returns the trail of a service. Without a service that has the feature, it returns a new trail
-// in memory that logs to log.
-func Of(s *host.Service, log *slog.Logger) *Trail {
-	if s != nil {
-		if t, ok := host.Lookup[*Trail](s); ok {
-			return t
-		}
-	}
-	return New(log, func() *host.Service { return nil })
-}
-
-// New returns a trail in the state store of a service. service is called for each use of the store.
+// New returns a trail in the state store of a program. stores is called for each use of the store.
 // If it returns nil, or there is no state store, the entries stay in memory.
-func New(log *slog.Logger, service func() *host.Service) *Trail {
-	return newTrail(log, storeOf(service))
+func New(log *slog.Logger, stores func() *host.Stores) *Trail {
+	return newTrail(log, storeOf(stores))
 }
 
 func newTrail(log *slog.Logger, open opener) *Trail {

@@ -7,7 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-type answers struct{ service *host.Service }
+type answers struct{ breakers *Breakers }
 
 func (a answers) answer(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
@@ -17,7 +17,7 @@ func (a answers) answer(kind host.ChangeKind) host.Answer {
 }
 
 func (a answers) search(_ context.Context, e *host.Erasure) error {
-	for _, process := range a.service.Config().Processes {
+	for _, process := range a.breakers.Config().Processes {
 		if process.CircuitBreaker != (config.CircuitBreaker{}) {
 			e.NoteKept("an open circuit breaker keeps its key and its last error until it closes")
 		}

@@ -44,18 +44,12 @@ const maxFor = 366 * 24 * time.Hour
 // maxTries bounds how often a change is repeated because hosts have written the record meanwhile.
 const maxTries = 20
 
-// Of returns the breakers of a Service.
-func Of(s *host.Service) *Breakers {
-	b, _ := host.Lookup[*Breakers](s)
-	return b
-}
-
 // List returns the breakers of the named process, or with an empty name of all processes, that are
 // open, recovering or held closed by an operator. The result has the processes that could be read.
 func (b *Breakers) List(ctx context.Context, name string) ([]Status, error) {
-	selected := slices.DeleteFunc(slices.Clone(b.service.Config().Processes), func(p *config.Process) bool { return !p.CircuitBreaker.Enabled() })
+	selected := slices.DeleteFunc(slices.Clone(b.Config().Processes), func(p *config.Process) bool { return !p.CircuitBreaker.Enabled() })
 	if name != "" {
-		p, err := b.service.Process(name)
+		p, err := b.Process(name)
 		if err != nil {
 			return nil, err
 		}
@@ -133,7 +127,7 @@ func (b *Breakers) Close(ctx context.Context, c Change) (Status, error) {
 
 // change applies a step to a record. mustExist makes a mistyped key an error.
 func (b *Breakers) change(ctx context.Context, c Change, mustExist bool, step func(record, instant, config.CircuitBreaker) record) (Status, error) {
-	p, err := b.service.Process(c.Process)
+	p, err := b.Process(c.Process)
 	if err != nil {
 		return Status{}, err
 	}

@@ -66,7 +66,7 @@ func TestOperatorLetsBadJobsDie(t *testing.T) {
 func TestWrongChangesAreRefused(t *testing.T) {
 	simulateByType(t, func(t *testing.T, l *lab) {
 		edited := func(edit func(*config.Config)) *Breakers {
-			return Of(l.OpenForTest(sim.Program{Role: host.RoleClient, Edit: edit}))
+			return sim.Part[*Breakers](l.OpenForTest(sim.Program{Role: host.RoleClient, Edit: edit}))
 		}
 		whole := edited(func(cfg *config.Config) { cfg.Process("p").CircuitBreaker.By = "" })
 		without := edited(func(cfg *config.Config) { cfg.Process("p").CircuitBreaker = config.CircuitBreaker{} })
@@ -76,8 +76,8 @@ func TestWrongChangesAreRefused(t *testing.T) {
 			change   Change
 			kind     error
 		}{
-			"name the key":          {Of(l.client), Change{}, host.ErrInvalid},
-			"between 0 and a year":  {Of(l.client), Change{Key: new("k"), For: -time.Second}, host.ErrInvalid},
+			"name the key":          {sim.Part[*Breakers](l.client), Change{}, host.ErrInvalid},
+			"between 0 and a year":  {sim.Part[*Breakers](l.client), Change{Key: new("k"), For: -time.Second}, host.ErrInvalid},
 			"leave out the key":     {whole, Change{Key: new("k")}, host.ErrInvalid},
 			"add circuit_breaker":   {without, Change{}, errors.ErrUnsupported},
 			"memory of each host: ": {alone, Change{Key: new("k")}, errors.ErrUnsupported},
@@ -100,7 +100,7 @@ func TestKeyThatMayMatchNoJobGetsAWarning(t *testing.T) {
 			{"meta.tenant", "sms", `"sms" is a job type`},
 			{"meta.tenant", "acme", ""},
 		} {
-			breakers := Of(l.OpenForTest(sim.Program{Role: host.RoleClient, Edit: func(cfg *config.Config) {
+			breakers := sim.Part[*Breakers](l.OpenForTest(sim.Program{Role: host.RoleClient, Edit: func(cfg *config.Config) {
 				cfg.Process("p").Types = []string{"mail.*", "sms"}
 				cfg.Process("p").CircuitBreaker.By = c.by
 			}}))

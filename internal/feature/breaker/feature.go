@@ -17,21 +17,39 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/processes"
 )
 
-// Feature implements the circuit_breaker section of a process. List it before the limits, so that a
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		State() (*state.Store, error)
+		Writer() *writer.Writer
+	}
+	Runner interface {
+		Patterns(process string) (*core.Registry, error)
+	}
+	// Tracker is nil if tracking is off.
+	Tracker *track.Tracker
+}
+
+// New returns the breakers of a program.
+func New(deps Deps) *Breakers { return &Breakers{Deps: deps, boards: map[boardID]*board{}} }
+
+// Attachment implements the circuit_breaker section of a process. List it before the limits, so that a
 // job that it holds back takes no permit and no token.
-func Feature(s *host.Service) (host.Attachment, error) {
-	b := &Breakers{service: s, boards: map[boardID]*board{}}
-	return host.Attachment{Name: "circuit_breaker", Value: b, Changes: answers{s}.answer, Extend: b.extend, Metrics: b.metrics}, nil
+func (b *Breakers) Attachment() host.Attachment {
+	return host.Attachment{Name: "circuit_breaker", Changes: answers{b}.answer, Extend: b.extend, ProcessMetrics: b.metrics}
 }
 
 // Breakers has the breakers of a Service.
 type Breakers struct {
-	service *host.Service
+	Deps
 
 	mu     sync.Mutex
 	boards map[boardID]*board // the replicas of a process share one, and it outlives their restarts
@@ -53,8 +71,8 @@ func (b *Breakers) extend(p *config.Process) core.Extension {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.boards[id] == nil {
-		log := b.service.Logger().With("process", p.Name)
-		b.boards[id] = newBoard(storeOn(store, p.Name, id.by), b.service.Writer(), log, state.NewOwner(), p.CircuitBreaker)
+		log := b.Logger().With("process", p.Name)
+		b.boards[id] = newBoard(storeOn(store, p.Name, id.by), b.Stores.Writer(), log, state.NewOwner(), p.CircuitBreaker)
 	}
 	b.boards[id].configure(p.CircuitBreaker)
 	return core.Extension{Stage: b.boards[id].stage()}
@@ -64,8 +82,8 @@ func (b *Breakers) extend(p *config.Process) core.Extension {
 func (b *Breakers) openStore() *state.Store {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.shared == nil && b.service.StateConfig().State != nil {
-		if store, err := b.service.State(); err == nil {
+	if b.shared == nil && b.StateConfig().State != nil {
+		if store, err := b.Stores.State(); err == nil {
 			b.shared = store.Separate("breaker")
 		}
 	}
@@ -80,15 +98,15 @@ func (b *Breakers) storeOf(p *config.Process) (store, error) {
 	if !p.CircuitBreaker.Enabled() {
 		return nil, host.Errorf(errors.ErrUnsupported, "process %s has no circuit breaker: add circuit_breaker to its settings", p.Name)
 	}
-	cfg := b.service.StateConfig().State
+	cfg := b.StateConfig().State
 	switch {
 	case cfg != nil && cfg.Transport != "":
-		if _, err := b.service.State(); err != nil {
+		if _, err := b.Stores.State(); err != nil {
 			return nil, err
 		}
 	case p.Isolation == processes.IsolationOS:
 		return nil, host.Errorf(errors.ErrUnsupported, "the breakers of %s are in the memory of its child processes: set state.transport", p.Name)
-	case b.service.Role() != host.RoleHost:
+	case b.Role() != host.RoleHost:
 		return nil, host.Errorf(errors.ErrUnsupported, "the breakers of %s are in the memory of each host: use its REST API, or set state.transport", p.Name)
 	}
 	return storeOn(b.openStore(), p.Name, p.CircuitBreaker.By), nil

@@ -9,8 +9,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 )
 
 // keyCheckTimeout bounds how long a slow tracking store delays the reply to a change.
@@ -49,7 +47,7 @@ func (b *Breakers) patternsOf(p *config.Process) []string {
 	if len(p.Types) > 0 && !slices.Contains(p.Types, "*") {
 		return p.Types
 	}
-	registry, err := b.service.Patterns(p.Name)
+	registry, err := b.Runner.Patterns(p.Name)
 	if err != nil {
 		return nil
 	}
@@ -58,8 +56,8 @@ func (b *Breakers) patternsOf(p *config.Process) []string {
 
 // hasRecords reports whether tracking knows a job of a type in a process.
 func (b *Breakers) hasRecords(ctx context.Context, p *config.Process, jobType string) bool {
-	tracker, tracked := host.Lookup[*track.Tracker](b.service)
-	if !tracked || jobType == "" {
+	tracker := b.Tracker
+	if tracker == nil || jobType == "" {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)

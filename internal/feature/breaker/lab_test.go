@@ -34,7 +34,7 @@ type lab struct {
 	*sim.World
 	t        *testing.T
 	broker   *drivertest.Memory
-	client   *host.Service
+	client   *sim.Service
 	registry *core.Registry
 	down     atomic.Bool
 	// handle replaces the result of a job, if it is set before the first host starts.
@@ -58,7 +58,7 @@ func simulate(t *testing.T, shape drivertest.Shape, keys string, test func(*test
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		sim.SkipToPresent()
 		l := &lab{World: w, t: t, broker: w.AddBroker("broker", shape), registry: core.NewRegistry()}
-		w.Features = []host.Feature{Feature, ratelimit.Feature, waiting.Feature}
+		w.Features = []sim.Feature{sim.With(New), sim.With(ratelimit.Attachment), sim.With(waiting.New)}
 		w.Config = fmt.Sprintf("transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\ndefaults: {retry: {max_attempts: 5}}\n"+
 			"processes:\n  p: {transport: broker, queue: q, concurrency: %d, %s}\n", slots, keys)
 		testenv.Must(t, l.registry.Handle("*", l.run))
@@ -102,7 +102,7 @@ func (l *lab) publish(kind string, n int, meta ...string) {
 		for pair := range slices.Chunk(meta, 2) {
 			testenv.Must(l.t, job.Meta.Set(pair[0], pair[1]))
 		}
-		testenv.Must(l.t, errors.Join(l.client.Publish(l.t.Context(), "p", []core.Outgoing{{Job: job}})...))
+		testenv.Must(l.t, errors.Join(l.client.Publishers.Publish(l.t.Context(), "p", []core.Outgoing{{Job: job}})...))
 	}
 }
 
@@ -133,7 +133,7 @@ func (l *lab) trip() {
 
 func (l *lab) wantBreakers(want ...string) []Status {
 	l.t.Helper()
-	all, err := Of(l.client).List(l.t.Context(), "p")
+	all, err := sim.Part[*Breakers](l.client).List(l.t.Context(), "p")
 	testenv.Must(l.t, err)
 	var got []string
 	for _, s := range all {
@@ -165,7 +165,7 @@ func (l *lab) wantDrained(after time.Duration, dead int) {
 
 func (l *lab) change(action func(*Breakers, context.Context, Change) (Status, error), key string, d time.Duration) {
 	l.t.Helper()
-	_, err := action(Of(l.client), l.t.Context(), Change{Process: "p", Key: &key, For: d, Note: "a note"})
+	_, err := action(sim.Part[*Breakers](l.client), l.t.Context(), Change{Process: "p", Key: &key, For: d, Note: "a note"})
 	testenv.Must(l.t, err)
 	sim.Advance(2 * syncInterval)
 }

@@ -459,7 +459,7 @@ func TestOutageWithoutAStateSection(t *testing.T) {
 		// Postponed jobs return at random times, and a reading misses them until the host's next report.
 		var readings []int64
 		for range 100 {
-			stats, err := h.Service.Stats(t.Context(), "p")
+			stats, err := h.Service.Queues.Stats(t.Context(), "p")
 			if err != nil || stats.Waiting == nil {
 				t.Fatalf("no waiting jobs: %v", err)
 			}

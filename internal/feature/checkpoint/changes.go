@@ -72,7 +72,7 @@ func (s *sharedStore) passToTarget(ctx context.Context, c *host.Change) error {
 // restore gives each new envelope the checkpoint that the store has for the old one, if that is later than its own.
 // It returns the envelopes that it has changed.
 func (s *sharedStore) restore(ctx context.Context, process string, jobs []*host.ChangedJob) (restored []*core.Job, _ error) {
-	if s.service.StateConfig().State == nil || len(jobs) == 0 {
+	if s.StateConfig().State == nil || len(jobs) == 0 {
 		return nil, nil
 	}
 	keys := make([]string, len(jobs))
@@ -106,7 +106,7 @@ func (s *sharedStore) erase(ctx context.Context, c *host.Change) error {
 			keys = append(keys, keyOf(c.Process, job.Old))
 		}
 	}
-	if len(keys) == 0 || s.service.StateConfig().State == nil {
+	if len(keys) == 0 || s.StateConfig().State == nil {
 		return nil
 	}
 	st, err := s.open()

@@ -14,31 +14,50 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// Feature gives every process the state store for its checkpoints, if there is one.
-func Feature(s *host.Service) (host.Attachment, error) {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		State() (*state.Store, error)
+		Writer() *writer.Writer
+	}
+}
+
+// Feature keeps the checkpoints of a program in its state store.
+type Feature struct {
+	Deps
 	// Reads have their own health. Jobs return right after an outage, when a write may just have timed out.
-	reads, writes := &sharedStore{service: s}, &sharedStore{service: s}
-	w := newSaver(s.Writer(), writes.open, s.Logger())
+	reads, writes *sharedStore
+}
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature {
+	return &Feature{Deps: deps, reads: &sharedStore{Deps: deps}, writes: &sharedStore{Deps: deps}}
+}
+
+// Attachment gives every process the state store for its checkpoints, if there is one.
+func (f *Feature) Attachment() host.Attachment {
+	w := newSaver(f.Stores.Writer(), f.writes.open, f.Logger())
 	extend := func(p *config.Process) core.Extension {
-		cfg := s.StateConfig().State
+		cfg := f.StateConfig().State
 		if cfg == nil {
 			return core.Extension{}
 		}
-		return core.Extension{Checkpoints: &processStore{reads: reads, saver: w, process: p.Name, isShared: cfg.Transport != ""}}
+		return core.Extension{Checkpoints: &processStore{reads: f.reads, saver: w, process: p.Name, isShared: cfg.Transport != ""}}
 	}
-	return host.Attachment{Name: "checkpoint", Value: reads, Changes: reads.answerChange, Extend: extend}, nil
+	return host.Attachment{Name: "checkpoint", Changes: f.reads.answerChange, Extend: extend}
 }
 
 // Stored returns the checkpoint that the store has for a job of a process, for display. found is false if
 // there is none, or if the store does not answer.
-func Stored(ctx context.Context, s *host.Service, process string, job *core.Job) (value json.RawMessage, found bool) {
-	shared, attached := host.Lookup[*sharedStore](s)
-	if !attached || s.StateConfig().State == nil {
+func (f *Feature) Stored(ctx context.Context, process string, job *core.Job) (value json.RawMessage, found bool) {
+	if f.StateConfig().State == nil {
 		return nil, false
 	}
-	records, err := read(ctx, shared.open, []string{keyOf(process, job)})
+	records, err := read(ctx, f.reads.open, []string{keyOf(process, job)})
 	if err != nil {
 		return nil, false
 	}
@@ -47,7 +66,7 @@ func Stored(ctx context.Context, s *host.Service, process string, job *core.Job)
 
 // sharedStore opens the store on first use, because most clients never need it.
 type sharedStore struct {
-	service *host.Service
+	Deps
 
 	mu    sync.Mutex
 	store store
@@ -60,7 +79,7 @@ func (s *sharedStore) open() (store, error) {
 	if s.store != nil {
 		return s.store, nil
 	}
-	shared, err := s.service.State()
+	shared, err := s.Stores.State()
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
@@ -35,7 +37,7 @@ processes: {p: {transport: broker, queue: p, concurrency: 100}}
 type site struct {
 	*sim.World
 	broker *drivertest.Memory
-	client *host.Service
+	client *sim.Service
 	// waits makes each save wait for the store.
 	waits bool
 	// failsAt is the step before which a first attempt fails. 0 means none.
@@ -54,7 +56,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		sim.SkipToPresent()
 		w.Config = siteConfig
-		w.Features = []host.Feature{Feature}
+		w.Features = []sim.Feature{sim.With(New)}
 		s := &site{World: w, broker: w.AddBroker("broker", drivertest.Republishing())}
 		s.client = w.OpenForTest(sim.Program{Role: host.RoleClient})
 		test(t, s)
@@ -138,7 +140,7 @@ func (s *site) runsStarted() int {
 func (s *site) publish(id, jobType string, steps int) *core.Job {
 	s.T.Helper()
 	job := &core.Job{ID: id, Type: jobType, Payload: fmt.Appendf(nil, "[%d]", steps)}
-	err := errors.Join(s.client.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job}})...)
+	err := errors.Join(s.client.Publishers.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job}})...)
 	if err != nil {
 		s.T.Fatal(err)
 	}
@@ -156,7 +158,7 @@ func (s *site) running() *core.Job {
 }
 
 func (s *site) stored(job *core.Job) string {
-	value, _ := Stored(s.T.Context(), s.client, "p", job)
+	value, _ := sim.Part[*Feature](s.client).Stored(s.T.Context(), "p", job)
 	return string(value)
 }
 
@@ -233,7 +235,7 @@ func TestDeadLetterOfAJobThatKeepsCrashingHasItsLastCheckpoint(t *testing.T) {
 // yieldIdempotentJob leaves a job at the broker that has yielded.
 func (s *site) yieldIdempotentJob() {
 	s.Config = strings.Replace(siteConfig, "concurrency: 100", "concurrency: 100, shutdown_timeout: 100ms, idempotency: {ttl: 1h}", 1)
-	s.Features = append(s.Features, reconcile.Feature, idempotency.Feature)
+	s.Features = append(s.Features, sim.With(reconcile.New, fleet.New, addresses.New), sim.With(idempotency.New, fleet.New, addresses.New, reconcile.New))
 	s.publish("job", "long", 1000)
 	s.deploy()
 }
@@ -301,7 +303,7 @@ func TestJobThatIsCancelledAsItYieldsFreesItsKey(t *testing.T) {
 		// Tracking can learn of a cancellation only when it writes the outcome.
 		stage := &core.Stage{Complete: func(_ context.Context, tickets []*core.Ticket) { tickets[0].Cancel() }}
 		extend := func(*config.Process) core.Extension { return core.Extension{Stage: stage} }
-		s.Features = append(s.Features, func(*host.Service) (host.Attachment, error) {
+		s.Features = append(s.Features, func(*sim.Service) (host.Attachment, error) {
 			return host.Attachment{Name: "late cancellation", Extend: extend}, nil
 		})
 		s.yieldIdempotentJob()

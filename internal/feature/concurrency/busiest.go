@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
-	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -70,10 +69,10 @@ func (k *key) load() int { return k.last.running + k.last.backlog }
 
 // List returns the usage of the named process, or with an empty name that of all processes with a
 // concurrency limit.
-func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
-	selected := s.Config().Processes
+func (f *Feature) List(ctx context.Context, name string) ([]Usage, error) {
+	selected := f.Config().Processes
 	if name != "" {
-		p, err := s.Process(name)
+		p, err := f.Process(name)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +86,7 @@ func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
 		if p.ConcurrencyLimit.Limit == 0 {
 			continue
 		}
-		store, err := readStore(s)
+		store, err := f.readStore()
 		if err != nil {
 			return nil, err
 		}
@@ -95,17 +94,17 @@ func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the concurrency limit of %s: %w", p.Name, err)
 		}
-		keys = countPostponed(ctx, s, p, keys)
+		keys = f.countPostponed(ctx, p, keys)
 		all = append(all, Usage{p.Name, p.ConcurrencyLimit.Limit, p.ConcurrencyLimit.By, keys})
 	}
 	return all, nil
 }
 
-func readStore(s *host.Service) (*state.Store, error) {
-	if cfg := s.StateConfig().State; cfg != nil && cfg.Transport == "" && s.Role() != host.RoleHost {
+func (f *Feature) readStore() (*state.Store, error) {
+	if cfg := f.StateConfig().State; cfg != nil && cfg.Transport == "" && f.Role() != host.RoleHost {
 		return nil, host.Errorf(errors.ErrUnsupported, "the state store is in the memory of the host: ask its REST API, or set state.transport")
 	}
-	return s.State()
+	return f.Stores.State()
 }
 
 func readKeys(ctx context.Context, store store, process, by string) (keys []KeyUsage, err error) {
@@ -122,15 +121,15 @@ func readKeys(ctx context.Context, store store, process, by string) (keys []KeyU
 
 // countPostponed corrects the store's estimates of postponed jobs. Those cover only the next few minutes, and
 // include jobs that were cancelled, moved or deleted. The figures that the other interfaces show replace them.
-func countPostponed(ctx context.Context, s *host.Service, p *config.Process, keys []KeyUsage) []KeyUsage {
-	held, _ := waiting.Read(ctx, s, p.Name)
+func (f *Feature) countPostponed(ctx context.Context, p *config.Process, keys []KeyUsage) []KeyUsage {
+	held, _ := f.Waiting.Read(ctx, p.Name)
 	estimated := slices.ContainsFunc(keys, func(k KeyUsage) bool { return k.Postponed > 0 })
 	if !estimated && reasonIn(held).Jobs == 0 {
 		return keys
 	}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	sample := s.Samples().Recent(ctx, p.Name)[0]
+	sample := f.Queues.Samples().Recent(ctx, p.Name)[0]
 	stats, err := sample.Stats, sample.Err
 	if err == nil && stats.Waiting != nil {
 		held = stats.Waiting

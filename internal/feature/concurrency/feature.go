@@ -12,23 +12,47 @@
 package concurrency
 
 import (
+	"context"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// Feature implements the concurrency_limit section of a process. List it before the rate limit,
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		State() (*state.Store, error)
+		WithState(func(*state.Store) core.Extension) core.Extension
+		Writer() *writer.Writer
+	}
+	Queues  interface{ Samples() host.Samples }
+	Waiting interface {
+		Read(ctx context.Context, process string) (*snapshot.Waiting, error)
+	}
+}
+
+// Feature limits how many jobs run at once, and lists the busiest keys.
+type Feature struct{ Deps }
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature { return &Feature{Deps: deps} }
+
+// Attachment implements the concurrency_limit section of a process. List it before the rate limit,
 // so that a job without a permit uses no token.
-func Feature(s *host.Service) (host.Attachment, error) {
+func (f *Feature) Attachment() host.Attachment {
 	return host.Attachment{Name: "concurrency_limit", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
 		if p.ConcurrencyLimit.Limit == 0 {
 			return core.Extension{}
 		}
-		return s.WithState(func(store *state.Store) core.Extension {
-			l := newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, s.Writer())
+		return f.Stores.WithState(func(store *state.Store) core.Extension {
+			l := newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, f.Stores.Writer())
 			l.hasPriorities = p.Priority == core.PriorityLevels
 			return l.extension()
 		})
-	}}, nil
+	}}
 }

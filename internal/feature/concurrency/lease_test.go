@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 func TestPermitIsRenewedAndReturnsWithinOneLease(t *testing.T) {
@@ -91,13 +92,13 @@ func TestListShowsBusiestKeys(t *testing.T) {
 		f.push(1, long, time.Minute)
 		f.push(4, "busy", time.Minute)
 		time.Sleep(2 * time.Second)
-		all, err := List(t.Context(), n.Service, "")
+		all, err := sim.Part[*Feature](n.Service).List(t.Context(), "")
 		testenv.Must(t, err)
 		want := []KeyUsage{{"busy", 2, 2, 0}, {long[:maxValueBytes], 1, 0, 0}}
 		if len(all) != 1 || all[0].Limit != 2 || !slices.Equal(all[0].Keys, want) {
 			t.Errorf("got %+v, want keys %+v", all, want)
 		}
-		if _, err := List(t.Context(), n.Service, "missing"); !errors.Is(err, host.ErrUnknownProcess) {
+		if _, err := sim.Part[*Feature](n.Service).List(t.Context(), "missing"); !errors.Is(err, host.ErrUnknownProcess) {
 			t.Errorf("an unknown process gives %v", err)
 		}
 		f.finish(2)

@@ -38,11 +38,11 @@ func TestProcessWithoutALimitNeverUsesTheStore(t *testing.T) {
 		n := f.start(1, "concurrency: 4")
 		f.push(4, "a", time.Minute)
 		f.wantStarted(time.Second, "a", 4)
-		all, err := List(t.Context(), n.Service, "")
+		all, err := sim.Part[*Feature](n.Service).List(t.Context(), "")
 		if len(all) > 0 || err != nil || f.storeCalls() > 0 {
 			t.Errorf("listed %v with the error %v, after %d calls", all, err, f.storeCalls())
 		}
-		if _, err := List(t.Context(), n.Service, "play"); !errors.Is(err, errors.ErrUnsupported) {
+		if _, err := sim.Part[*Feature](n.Service).List(t.Context(), "play"); !errors.Is(err, errors.ErrUnsupported) {
 			t.Errorf("listing the process gives %v", err)
 		}
 	})
@@ -52,7 +52,7 @@ func TestClientCannotListAStoreInTheMemoryOfAHost(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fleet) {
 		f.start(1, byTenant(1))
 		client := f.OpenForTest(sim.Program{Role: host.RoleClient, Edit: func(cfg *config.Config) { cfg.State.Transport = "" }})
-		_, err := List(t.Context(), client, "")
+		_, err := sim.Part[*Feature](client).List(t.Context(), "")
 		if err == nil || !strings.Contains(err.Error(), "memory of the host") {
 			t.Errorf("got %v", err)
 		}
@@ -105,7 +105,7 @@ func TestHostThatStopsWaitingWithdrawsItsClaim(t *testing.T) {
 		f.push(1, "a", 0)
 		time.Sleep(time.Second)
 		second.Stop()
-		all, err := List(t.Context(), first.Service, "")
+		all, err := sim.Part[*Feature](first.Service).List(t.Context(), "")
 		testenv.Must(t, err)
 		if all[0].Keys[0] != (KeyUsage{Running: 1}) {
 			t.Errorf("got %+v", all)

@@ -38,20 +38,26 @@ const (
 	maxConfirmed = 10_000
 )
 
-// Feature gives every process a crash counter, if the hosts share a state store.
-func Feature(s *host.Service) (host.Attachment, error) {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface{ State() (*state.Store, error) }
+}
+
+// Attachment gives every process a crash counter, if the hosts share a state store.
+func Attachment(deps Deps) host.Attachment {
 	extend := func(p *config.Process) core.Extension {
-		cfg := s.StateConfig().State
+		cfg := deps.StateConfig().State
 		if cfg == nil || cfg.Transport == "" {
 			return core.Extension{}
 		}
-		store, err := s.State()
+		store, err := deps.Stores.State()
 		if err != nil { // The features that need the store report this error.
 			return core.Extension{}
 		}
 		return core.Extension{Witness: newCrashCounter(store, p.Name)}
 	}
-	return host.Attachment{Name: "witness", Changes: answerChange, Extend: extend}, nil
+	return host.Attachment{Name: "witness", Changes: answerChange, Extend: extend}
 }
 
 // crashCounter counts the real crashes of messages. It is the jobrun.CrashWitness of one engine.

@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -40,7 +39,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 transports: {broker: {url: 'memory://broker'}}
 state: {store: memory}
 processes: {p: {transport: broker, queue: p, concurrency: 20, handler_timeout: 1h}}`
-		w.Features = []host.Feature{Feature}
+		w.Features = []sim.Feature{sim.With(Attachment)}
 		s := &site{World: w, broker: w.AddBroker("broker", drivertest.UpperBound())}
 		s.broker.Push("p", []byte(`{"v":1,"jobId":"job","jobType":"long","payload":{}}`))
 		test(t, s)
@@ -180,7 +179,7 @@ func TestOnlyAStoreThatHostsShareGivesACrashCounter(t *testing.T) {
 			"no store":       func(cfg *config.Config) { cfg.State = nil },
 			"its own memory": func(cfg *config.Config) { cfg.State.Transport = "" },
 		} {
-			attachment, err := Feature(s.OpenForTest(sim.Program{Edit: edit}))
+			attachment, err := sim.With(Attachment)(s.OpenForTest(sim.Program{Edit: edit}))
 			if err != nil || attachment.Extend(new(config.Process)).Witness != nil {
 				t.Errorf("a host with %s has a crash counter, or an error: %v", name, err)
 			}
@@ -190,7 +189,7 @@ func TestOnlyAStoreThatHostsShareGivesACrashCounter(t *testing.T) {
 
 // timeTakes returns a function that passes a message with one crash to a crash counter, requeues it, and says how long that took.
 func (s *site) timeTakes(backend *sim.Store) func(message string, tolerated int) time.Duration {
-	store, err := s.OpenForTest(sim.Program{State: backend}).State()
+	store, err := s.OpenForTest(sim.Program{State: backend}).Stores.State()
 	if err != nil {
 		s.T.Fatal(err)
 	}

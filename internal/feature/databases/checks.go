@@ -16,14 +16,14 @@ import (
 // checkURLs stops a starting host if a server refuses a URL parameter. Only the server knows
 // its settings, so the config loader cannot tell. Other errors may pass, and the relay and the
 // dead-letter store report them.
-func checkURLs(ctx context.Context, s *host.Service) error {
-	cfg := s.Config()
+func (p *Pools) checkURLs(ctx context.Context) error {
+	cfg := p.Config()
 	for _, entry := range cfg.Databases {
-		relayed := cfg.Outbox.Database == entry && !s.Embedded()
-		if !relayed && !slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool { return p.DeadDatabase == entry }) {
+		relayed := cfg.Outbox.Database == entry && !p.Embedded()
+		if !relayed && !slices.ContainsFunc(cfg.Processes, func(process *config.Process) bool { return process.DeadDatabase == entry }) {
 			continue
 		}
-		db, err := Open(s, entry)
+		db, err := p.Open(entry)
 		if err != nil {
 			continue
 		}
@@ -43,10 +43,10 @@ type Check struct {
 	Tables      []sqldb.Access
 }
 
-// Run reports missing permissions and risky settings. It returns the pool if the tables can
+// Diagnose reports missing permissions and risky settings. It returns the pool if the tables can
 // be used, and otherwise nil.
-func (k Check) Run(ctx context.Context, s *host.Service, c *host.Checkup, entry config.Database) *sqldb.DB {
-	db, err := Open(s, entry)
+func (p *Pools) Diagnose(ctx context.Context, k Check, c *host.Checkup, entry config.Database) *sqldb.DB {
+	db, err := p.Open(entry)
 	var risks []sqldb.Risk
 	if err == nil {
 		risks, err = k.inspect(ctx, db, c.Process.MaxSize)
@@ -93,12 +93,13 @@ func (k Check) grants() string {
 	return strings.Join(grants, " and ")
 }
 
-func diagnoseDeadLetters(ctx context.Context, s *host.Service, c *host.Checkup) {
+func (p *Pools) diagnoseDeadLetters(ctx context.Context, c *host.Checkup) {
 	if c.Process.DeadLetter.Driver != config.DeadSQL {
 		return
 	}
-	Check{
+	table := Check{
 		Name: "dead_letters", Subject: "the dead-letter table", Tables: []sqldb.Access{sqldead.Access},
 		Consequence: "failed jobs stay in the queue, or cannot be replayed",
-	}.Run(ctx, s, c, c.Process.DeadDatabase)
+	}
+	p.Diagnose(ctx, table, c, c.Process.DeadDatabase)
 }

@@ -21,40 +21,39 @@ type Options struct {
 	Given   map[string]*database.DB // ready-made pools by name; the caller closes them
 }
 
-// databasePool holds one connection pool per entry.
-type databasePool struct {
-	opts    Options
-	service *host.Service
+// Pools holds one connection pool per entry.
+type Pools struct {
+	opts Options
+	Deps
 
 	mu   sync.Mutex
 	open map[config.Database]*database.DB // nil once closed
 }
 
-// Feature provides the pools for Open, and SQL dead letters.
-func Feature(opts Options) host.Feature {
-	return func(s *host.Service) (host.Attachment, error) {
-		pool := &databasePool{opts: opts, service: s, open: map[config.Database]*database.DB{}}
-		for name, db := range opts.Given {
-			s.ReportCredentials("databases."+name, db.Credentials)
-		}
-		return host.Attachment{
-			Name: "databases", Changes: answerChange, Value: pool, DeadLetters: pool.deadLetters, Close: pool.close,
-			Run:      func(ctx context.Context) error { return checkURLs(ctx, s) },
-			Diagnose: func(ctx context.Context, c *host.Checkup) { diagnoseDeadLetters(ctx, s, c) },
-		}, nil
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		Credentials(config.Server) *secret.Credentials
+		ReportCredentials(name string, credentials *secret.Credentials)
 	}
+}
+
+// New returns the pools of a program. It opens none.
+func New(deps Deps, opts Options) *Pools {
+	for name, db := range opts.Given {
+		deps.Connections.ReportCredentials("databases."+name, db.Credentials)
+	}
+	return &Pools{Deps: deps, opts: opts, open: map[config.Database]*database.DB{}}
+}
+
+// Attachment provides SQL dead letters.
+func (p *Pools) Attachment() host.Attachment {
+	return host.Attachment{Name: "databases", Changes: answerChange, DeadLetters: p.deadLetters, Finish: p.close, Run: p.checkURLs, Diagnose: p.diagnoseDeadLetters}
 }
 
 // Open returns the shared pool of a database without connecting. Do not close it.
-func Open(s *host.Service, entry config.Database) (*sqldb.DB, error) {
-	pool, ok := host.Lookup[*databasePool](s)
-	if !ok {
-		return nil, missingDriver(entry)
-	}
-	return pool.get(entry)
-}
-
-func (p *databasePool) get(entry config.Database) (*sqldb.DB, error) {
+func (p *Pools) Open(entry config.Database) (*sqldb.DB, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -73,7 +72,7 @@ func (p *databasePool) get(entry config.Database) (*sqldb.DB, error) {
 		if err != nil {
 			return nil, core.Setupf("database %s: %s", entry.Name, host.Masked(err))
 		}
-		err = useCredentials(db, p.service.Credentials(entry.Server()))
+		err = useCredentials(db, p.Connections.Credentials(entry.Server()))
 		if err != nil {
 			_ = db.Close() // It has no connection yet.
 			return nil, core.Setupf("database %s: %s", entry.Name, err)
@@ -101,18 +100,18 @@ func missingDriver(entry config.Database) error {
 		"and pass %[2]s.Driver() in cli.Options.Databases or to consumer.WithDatabaseDrivers", entry.Name, entry.Dialect)
 }
 
-func (p *databasePool) deadLetters(process *config.Process) (host.DeadLetterStore, error) {
+func (p *Pools) deadLetters(process *config.Process) (host.DeadLetterStore, error) {
 	if process.DeadLetter.Driver != config.DeadSQL {
 		return nil, nil
 	}
-	db, err := p.get(process.DeadDatabase)
+	db, err := p.Open(process.DeadDatabase)
 	if err != nil {
 		return nil, err
 	}
 	return sqldead.New(db, process.Name), nil
 }
 
-func (p *databasePool) close(context.Context) (err error) {
+func (p *Pools) close(context.Context) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, db := range p.open {

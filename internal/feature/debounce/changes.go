@@ -6,7 +6,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-type changes struct{ service *host.Service }
+type changes struct{ Deps }
 
 func (c changes) answer(kind host.ChangeKind) host.Answer {
 	switch kind {
@@ -24,7 +24,7 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 
 // drop records that jobs leave their queue without a run.
 func (c changes) drop(ctx context.Context, change *host.Change) error {
-	if change.Place != host.InQueue || c.service.StateConfig().State == nil {
+	if change.Place != host.InQueue || c.StateConfig().State == nil {
 		return nil
 	}
 	k := keys{process: change.Process}
@@ -39,7 +39,7 @@ func (c changes) drop(ctx context.Context, change *host.Change) error {
 	if len(ends) == 0 {
 		return nil
 	}
-	shared, err := c.service.State()
+	shared, err := c.Stores.State()
 	if err != nil {
 		return err
 	}

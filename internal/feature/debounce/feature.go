@@ -18,18 +18,25 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
-// Feature implements meta.debounceKey. List it after tracking, which records the delays that it
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface{ State() (*state.Store, error) }
+}
+
+// Attachment implements meta.debounceKey. List it after tracking, which records the delays that it
 // sets, and before the limits, so that a superseded job uses none.
-func Feature(s *host.Service) (host.Attachment, error) {
-	return host.Attachment{Name: "debounce", Changes: changes{s}.answer, Extend: func(p *config.Process) core.Extension {
-		extension := (&keys{open: s.State, process: p.Name, defaults: p.Debounce}).extension()
-		if s.StateConfig().State == nil {
+func Attachment(deps Deps) host.Attachment {
+	return host.Attachment{Name: "debounce", Changes: changes{deps}.answer, Extend: func(p *config.Process) core.Extension {
+		extension := (&keys{open: deps.Stores.State, process: p.Name, defaults: p.Debounce}).extension()
+		if deps.StateConfig().State == nil {
 			extension.Stage = nil // the publisher stays open if a reload adds a store
 		}
 		return extension
-	}}, nil
+	}}
 }
 
 func (k *keys) extension() core.Extension {

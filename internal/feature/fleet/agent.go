@@ -26,7 +26,7 @@ const (
 
 // agent connects one host to the fleet store.
 type agent struct {
-	service   *host.Service
+	feature   *Feature
 	id, name  string
 	started   time.Time
 	reloaded  chan struct{} // capacity 1
@@ -62,8 +62,8 @@ type agent struct {
 	partsSince    time.Time
 }
 
-func newAgent(s *host.Service) *agent {
-	return &agent{service: s, id: strings.ToLower(rand.Text()[:12]), name: s.Machine(), started: time.Now(), reloaded: make(chan struct{}, 1)}
+func newAgent(f *Feature) *agent {
+	return &agent{feature: f, id: strings.ToLower(rand.Text()[:12]), name: f.Machine(), started: time.Now(), reloaded: make(chan struct{}, 1)}
 }
 
 // start returns once the overrides are applied, or the store has failed to supply them. The agent
@@ -91,7 +91,7 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 	case <-time.After(startTimeout):
 	}
 	if a.isHolding.Load() {
-		a.service.Logger().Warn("fleet.overrides_unknown", "detail", "processes on RabbitMQ and Kafka stay paused until the state store says whether they are")
+		a.feature.Logger().Warn("fleet.overrides_unknown", "detail", "processes on RabbitMQ and Kafka stay paused until the state store says whether they are")
 	}
 	return func() {
 		defer cancel()
@@ -108,13 +108,13 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 }
 
 // inBackground is false if the agent has nothing to do until an operator asks this host.
-func (a *agent) inBackground() bool { return a.service.InFleet() }
+func (a *agent) inBackground() bool { return a.feature.Stores.InFleet() }
 
 // run polls until running ends. The keeper writes the heartbeats.
 func (a *agent) run(ctx, running context.Context) {
-	known := a.service.Config()
-	a.service.Poll(running, pollInterval, a.reloaded, func() time.Duration {
-		cfg := a.service.Config()
+	known := a.feature.Config()
+	a.feature.Stores.Poll(running, pollInterval, a.reloaded, func() time.Duration {
+		cfg := a.feature.Config()
 		if a.inBackground() || cfg != known { // A reload may have replaced the store.
 			known = cfg
 			a.poll(ctx)
@@ -129,11 +129,11 @@ func (a *agent) run(ctx, running context.Context) {
 func (a *agent) poll(ctx context.Context) {
 	a.polling.Lock()
 	defer a.polling.Unlock()
-	store, _, _ := openStore(a.service) // store is nil after an error
-	if store != a.store {               // this host's own overrides must not reach all hosts
+	store, _, _ := a.feature.openStore() // store is nil after an error
+	if store != a.store {                // this host's own overrides must not reach all hosts
 		a.disconnect()
 		a.store = store
-		a.watch = a.service.WatchState(overridesKey)
+		a.watch = a.feature.Stores.WatchState(overridesKey)
 		a.apply(instructions{})
 	}
 	if store == nil {
@@ -182,7 +182,7 @@ func (a *agent) synchronize(ctx context.Context) error {
 		return err
 	}
 	if restored > 0 {
-		a.service.Logger().Warn("fleet.overrides_restored", "settings", restored, "detail", "the state store had lost them")
+		a.feature.Logger().Warn("fleet.overrides_restored", "settings", restored, "detail", "the state store had lost them")
 	}
 	a.apply(current)
 	return nil
@@ -194,11 +194,11 @@ func (a *agent) apply(next instructions) {
 	if maps.Equal(before, next.overrides) {
 		return
 	}
-	manager := a.service.Host().Manager()
+	manager := a.feature.Runner.Host().Manager()
 	manager.SetOverrides(next.overrides)
 	for _, s := range manager.Status() {
 		if s.Override != before[s.Name] {
-			a.service.Logger().Info("fleet.override_applied", "process", s.Name, "paused", s.Override.Paused, "concurrency", s.Override.Concurrency)
+			a.feature.Logger().Info("fleet.override_applied", "process", s.Name, "paused", s.Override.Paused, "concurrency", s.Override.Concurrency)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (a *agent) follow(ctx context.Context) {
 	a.polling.Lock()
 	defer a.polling.Unlock()
 	a.mu.Lock()
-	isReported := slices.EqualFunc(a.observe(), a.reported, sameState) && a.config == a.service.Config()
+	isReported := slices.EqualFunc(a.observe(), a.reported, sameState) && a.config == a.feature.Config()
 	a.mu.Unlock()
 	if a.heartbeats == nil || a.failing.Load() {
 		return
@@ -239,7 +239,7 @@ func (a *agent) beat(ctx context.Context, to store) error {
 
 // observe returns the statuses of the processes, and samples their slots. The caller holds mu.
 func (a *agent) observe() []processes.ProcessStatus {
-	statuses := a.service.Host().Manager().Status()
+	statuses := a.feature.Runner.Host().Manager().Status()
 	now := time.Now()
 	starting := map[string]time.Time{}
 	for _, s := range statuses {
@@ -267,8 +267,8 @@ func (a *agent) leave(ctx context.Context) {
 }
 
 // refreshLocal brings the store up to date for a host whose agent does not work in the background.
-func refreshLocal(ctx context.Context, s *host.Service) {
-	if a, ok := host.Lookup[*agent](s); ok && s.Host() != nil && !a.inBackground() {
+func (f *Feature) refreshLocal(ctx context.Context) {
+	if a := f.agent; a != nil && f.Runner.Host() != nil && !a.inBackground() {
 		a.poll(ctx)
 		a.polling.Lock()
 		defer a.polling.Unlock()
@@ -279,10 +279,9 @@ func refreshLocal(ctx context.Context, s *host.Service) {
 }
 
 // OwnID returns the HostStatus.ID of this program, or "" if it is no host.
-func OwnID(s *host.Service) string {
-	a, isHost := host.Lookup[*agent](s)
-	if !isHost {
+func (f *Feature) OwnID() string {
+	if f.agent == nil {
 		return ""
 	}
-	return a.id
+	return f.agent.id
 }

@@ -33,7 +33,7 @@ func TestAHostThatStartsDuringAnOutageRunsNoJobUntilItKnowsOfAPause(t *testing.T
 		t.Run(name, func(t *testing.T) {
 			onSite(t, func(t *testing.T, s *site) {
 				if isPaused {
-					_, err := Pause(s.ctx, s.operator, "p")
+					_, err := sim.Part[*Feature](s.operator).Pause(s.ctx, "p")
 					testenv.Must(t, err)
 				}
 				s.push()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -16,7 +15,7 @@ func (a *agent) connections(statuses []processes.ProcessStatus) map[string]int {
 		return p.Traits.HostsStores && slices.ContainsFunc(statuses, func(s processes.ProcessStatus) bool { return s.Name == p.Name })
 	}
 	open := map[string]int{}
-	for name, driver := range a.service.ServersOf(isHosted) {
+	for name, driver := range a.feature.Stores.ServersOf(isHosted) {
 		if meter := connlimit.MeterOf(driver); meter != nil {
 			open[name] = meter.Open()
 		}
@@ -25,8 +24,8 @@ func (a *agent) connections(statuses []processes.ProcessStatus) map[string]int {
 }
 
 // ReadConnections sums what the live hosts report, by transport. It is empty if the store fails.
-func ReadConnections(ctx context.Context, s *host.Service) map[string]int {
-	current, _ := readSnapshot(ctx, s)
+func (f *Feature) ReadConnections(ctx context.Context) map[string]int {
+	current, _ := f.readSnapshot(ctx)
 	open := map[string]int{}
 	for _, h := range current.hosts {
 		if h.Health == HealthLost {

@@ -22,40 +22,40 @@ const (
 
 // ChangeFunc changes the override of a process. It then waits a few seconds for the live hosts to
 // comply. The change is stored even if they do not.
-type ChangeFunc func(ctx context.Context, s *host.Service, process string) (Override, error)
+type ChangeFunc func(f *Feature, ctx context.Context, process string) (Override, error)
 
 // SetConcurrency returns the change that sets the handlers per replica on all hosts, including
 // those that start later.
 func SetConcurrency(n int) ChangeFunc {
-	return func(ctx context.Context, s *host.Service, process string) (Override, error) {
+	return func(f *Feature, ctx context.Context, process string) (Override, error) {
 		if n < 1 || n > MaxConcurrency {
 			return Override{}, host.Errorf(host.ErrInvalid, "concurrency must be between 1 and %d, not %d", MaxConcurrency, n)
 		}
-		return changeConcurrency(ctx, s, process, n)
+		return f.changeConcurrency(ctx, process, n)
 	}
 }
 
 // ResetConcurrency undoes SetConcurrency.
-func ResetConcurrency(ctx context.Context, s *host.Service, process string) (Override, error) {
-	return changeConcurrency(ctx, s, process, 0)
+func (f *Feature) ResetConcurrency(ctx context.Context, process string) (Override, error) {
+	return f.changeConcurrency(ctx, process, 0)
 }
 
-func changeConcurrency(ctx context.Context, s *host.Service, process string, n int) (Override, error) {
-	err := writeSetting(ctx, s, process, settingConcurrency, n)
+func (f *Feature) changeConcurrency(ctx context.Context, process string, n int) (Override, error) {
+	err := f.writeSetting(ctx, process, settingConcurrency, n)
 	if err != nil {
 		return Override{}, err
 	}
-	return awaitHosts(ctx, s, process, expectation{timeout: complianceTimeout, isMet: allComply, isPausedAtBroker: isPausedAtBroker(ctx, s, process)})
+	return f.awaitHosts(ctx, process, expectation{timeout: complianceTimeout, isMet: allComply, isPausedAtBroker: f.isPausedAtBroker(ctx, process)})
 }
 
-func writeSetting(ctx context.Context, s *host.Service, process, setting string, value int) error {
+func (f *Feature) writeSetting(ctx context.Context, process, setting string, value int) error {
 	if process == "" || len(process) > maxNameBytes {
 		return host.Errorf(host.ErrInvalid, "a process name must have 1 to %d bytes, not %d", maxNameBytes, len(process))
 	}
-	if _, err := s.Process(process); errors.Is(err, host.ErrUnknownProcess) && !Knows(ctx, s, process) {
+	if _, err := f.Process(process); errors.Is(err, host.ErrUnknownProcess) && !f.Knows(ctx, process) {
 		return err
 	}
-	store, _, err := openStore(s)
+	store, _, err := f.openStore()
 	if err != nil {
 		return err
 	}
@@ -72,9 +72,9 @@ type expectation struct {
 
 func allComply(o Override) bool { return o.Complied == o.Hosts }
 
-func awaitHosts(ctx context.Context, s *host.Service, process string, e expectation) (Override, error) {
+func (f *Feature) awaitHosts(ctx context.Context, process string, e expectation) (Override, error) {
 	for deadline := time.Now().Add(e.timeout); ; {
-		current, err := readSnapshot(ctx, s)
+		current, err := f.readSnapshot(ctx)
 		if err != nil {
 			return Override{}, fmt.Errorf("the change is stored, but the hosts cannot be read: %w", err)
 		}
@@ -87,8 +87,8 @@ func awaitHosts(ctx context.Context, s *host.Service, process string, e expectat
 }
 
 // Overrides returns the overrides in force by process, in one call to the store.
-func Overrides(ctx context.Context, s *host.Service) (map[string]processes.Override, error) {
-	store, _, err := openStore(s)
+func (f *Feature) Overrides(ctx context.Context) (map[string]processes.Override, error) {
+	store, _, err := f.openStore()
 	if err == nil {
 		err = store.Responsive()
 	}
@@ -101,8 +101,8 @@ func Overrides(ctx context.Context, s *host.Service) (map[string]processes.Overr
 
 // Knows reports whether a host has the process or an override names it. Hosts may have another
 // config, and the override of a process that has left the config must remain resettable.
-func Knows(ctx context.Context, s *host.Service, process string) bool {
-	current, _ := readSnapshot(ctx, s) // the snapshot is empty after an error
+func (f *Feature) Knows(ctx context.Context, process string) bool {
+	current, _ := f.readSnapshot(ctx) // the snapshot is empty after an error
 	_, overridden := current.overrides[process]
 	return overridden || slices.ContainsFunc(current.hosts, func(h heartbeat) bool {
 		return slices.ContainsFunc(h.Processes, func(p HostProcess) bool { return p.Process == process })
@@ -111,10 +111,9 @@ func Knows(ctx context.Context, s *host.Service, process string) bool {
 
 // RunningElsewhere counts the other live hosts on which a process fetches jobs, or tries to. It returns nil if
 // that is unknown.
-func RunningElsewhere(ctx context.Context, s *host.Service, process string) *int {
-	own, isHost := host.Lookup[*agent](s)
-	current, err := readSnapshot(ctx, s)
-	if err != nil || !isHost || !current.shared {
+func (f *Feature) RunningElsewhere(ctx context.Context, process string) *int {
+	current, err := f.readSnapshot(ctx)
+	if err != nil || f.agent == nil || !current.shared {
 		return nil
 	}
 	fetching := []processes.State{processes.StateStarting, processes.StateRunning, processes.StateRetrying}
@@ -123,7 +122,7 @@ func RunningElsewhere(ctx context.Context, s *host.Service, process string) *int
 	}
 	running := 0
 	for _, h := range current.hosts {
-		if h.ID != own.id && h.Health != HealthLost && slices.ContainsFunc(h.Processes, fetches) {
+		if h.ID != f.agent.id && h.Health != HealthLost && slices.ContainsFunc(h.Processes, fetches) {
 			running++
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -20,8 +19,8 @@ type Crash struct {
 }
 
 // recordCrash is safe to repeat, because the id of the crashed host names the report.
-func recordCrash(ctx context.Context, s *host.Service, crashed HostStatus) error {
-	store, _, err := s.FleetStore()
+func (f *Feature) recordCrash(ctx context.Context, crashed HostStatus) error {
+	store, _, err := f.Stores.FleetStore()
 	if err != nil {
 		return err
 	}
@@ -33,8 +32,8 @@ func recordCrash(ctx context.Context, s *host.Service, crashed HostStatus) error
 }
 
 // ReadCrashes returns those within CrashWindow, in any order.
-func ReadCrashes(ctx context.Context, s *host.Service) ([]state.Report[Crash], error) {
-	store, _, err := s.FleetStore()
+func (f *Feature) ReadCrashes(ctx context.Context) ([]state.Report[Crash], error) {
+	store, _, err := f.Stores.FleetStore()
 	if err != nil {
 		return nil, err
 	}

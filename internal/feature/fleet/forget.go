@@ -16,8 +16,8 @@ const goneAfter = 2 * heartbeatInterval
 
 // Forget removes the lost hosts that have a name or an id from the list, and returns them. A host
 // that is alive after all returns with its next heartbeat.
-func Forget(ctx context.Context, s *host.Service, nameOrID string) (forgotten []HostStatus, _ error) {
-	store, _, err := openStore(s)
+func (f *Feature) Forget(ctx context.Context, nameOrID string) (forgotten []HostStatus, _ error) {
+	store, _, err := f.openStore()
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 			return
 		}
 		if !previous.leftInOutage {
-			err = recordCrash(ctx, a.service, previous.HostStatus)
+			err = a.feature.recordCrash(ctx, previous.HostStatus)
 		}
 		if err != nil {
 			return
@@ -159,7 +159,7 @@ func (a *agent) forgetLeft(ctx context.Context) {
 			return
 		}
 		if removed {
-			a.service.Logger().Warn("fleet.host_left", "host", h.Name, "pid", h.PID, "detail", "it has not returned after an outage of the state store, and counts as stopped")
+			a.feature.Logger().Warn("fleet.host_left", "host", h.Name, "pid", h.PID, "detail", "it has not returned after an outage of the state store, and counts as stopped")
 		}
 	}
 	a.outageEndedAt = time.Time{}

@@ -120,14 +120,14 @@ func TestForgetRemovesOnlyLostHosts(t *testing.T) {
 		s.start()
 		s.startAndKill()
 		name := s.describe().Hosts[0].Name
-		if _, err := Forget(s.ctx, s.operator, name); !errors.Is(err, host.ErrInvalid) {
+		if _, err := sim.Part[*Feature](s.operator).Forget(s.ctx, name); !errors.Is(err, host.ErrInvalid) {
 			t.Errorf("a live host is forgotten: %v", err)
 		}
 		sim.Advance(time.Minute)
-		if _, err := Forget(s.ctx, s.operator, name+"2"); !errors.Is(err, host.ErrInvalid) {
+		if _, err := sim.Part[*Feature](s.operator).Forget(s.ctx, name+"2"); !errors.Is(err, host.ErrInvalid) {
 			t.Errorf("another host is forgotten: %v", err)
 		}
-		forgotten, err := Forget(s.ctx, s.operator, name)
+		forgotten, err := sim.Part[*Feature](s.operator).Forget(s.ctx, name)
 		testenv.Must(s.T, err)
 		s.equal("forgotten hosts", len(forgotten), 1)
 		s.equal("hosts", s.healths(), map[string]int{HealthOK: 1})
@@ -173,7 +173,7 @@ func TestRestartDuringAnOutageIsNoCrash(t *testing.T) {
 		}, connection)
 		sim.Advance(time.Minute)
 		s.equal("hosts", s.healths(), map[string]int{HealthOK: 1})
-		crashes, err := ReadCrashes(s.ctx, s.operator)
+		crashes, err := sim.Part[*Feature](s.operator).ReadCrashes(s.ctx)
 		testenv.Must(t, err)
 		s.equal("crashes", len(crashes), 0)
 	})

@@ -8,7 +8,7 @@ import (
 // hold pauses the processes whose pause would be an override, until the host has read the overrides.
 // Otherwise a host that starts during an outage of the store would run the jobs of a paused process.
 func (a *agent) hold() {
-	cfg := a.service.Config()
+	cfg := a.feature.Config()
 	if cfg.Tracking != nil && cfg.Tracking.Options.OnOutage == tracking.OutageRun {
 		return
 	}
@@ -19,13 +19,13 @@ func (a *agent) hold() {
 			held[process.Name] = processes.Override{Paused: true}
 		}
 	}
-	a.service.Host().Manager().SetOverrides(held)
+	a.feature.Runner.Host().Manager().SetOverrides(held)
 	a.isHolding.Store(len(held) > 0)
 }
 
 // release ends hold. The caller holds polling.
 func (a *agent) release() {
 	if a.isHolding.Swap(false) {
-		a.service.Host().Manager().SetOverrides(a.known.overrides)
+		a.feature.Runner.Host().Manager().SetOverrides(a.known.overrides)
 	}
 }

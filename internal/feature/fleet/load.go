@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -16,8 +15,8 @@ type Load struct {
 }
 
 // ReadLoad returns nil if hosts share no store, or if it fails. It does not wait for hosts to report.
-func ReadLoad(ctx context.Context, s *host.Service) *Load {
-	store, shared, err := openStore(s)
+func (f *Feature) ReadLoad(ctx context.Context) *Load {
+	store, shared, err := f.openStore()
 	if err != nil || !shared {
 		return nil
 	}
@@ -31,9 +30,9 @@ func ReadLoad(ctx context.Context, s *host.Service) *Load {
 	}
 	load := &Load{Running: map[string]int64{}, Paused: map[string]bool{}}
 	own, complete := "", !r.reconnecting() && len(r.hosts) < maxHosts
-	if a, ok := host.Lookup[*agent](s); ok && s.Host() != nil {
+	if a := f.agent; a != nil && f.Runner.Host() != nil {
 		own = a.id
-		for _, status := range s.Host().Manager().Status() {
+		for _, status := range f.Runner.Host().Manager().Status() {
 			load.add(HostProcess{Process: status.Name, State: string(status.State), Busy: status.Running})
 		}
 	}

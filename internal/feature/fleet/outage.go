@@ -49,11 +49,11 @@ func (r roster) wasAliveAtGap(h heartbeat) bool {
 }
 
 // offerRollCall tells the state store how to find out whether the hosts are back after an outage.
-func offerRollCall(s *host.Service) {
-	if s.Role() == host.RoleClient || !s.InFleet() {
+func (f *Feature) offerRollCall() {
+	if f.Role() == host.RoleClient || !f.Stores.InFleet() {
 		return
 	}
-	shared, err := s.State()
+	shared, err := f.Stores.State()
 	if err != nil { // the features that need the store report that
 		return
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -23,12 +22,12 @@ type snapshot struct {
 	pausedAtBroker map[string]bool
 }
 
-func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
-	store, shared, err := openStore(s)
+func (f *Feature) readSnapshot(ctx context.Context) (snapshot, error) {
+	store, shared, err := f.openStore()
 	if err != nil {
 		return snapshot{}, err
 	}
-	refreshLocal(ctx, s)
+	f.refreshLocal(ctx)
 	current := snapshot{shared: shared}
 	current.roster, err = store.readRoster(ctx)
 	current.hosts = slices.DeleteFunc(current.hosts, current.isReplaced())
@@ -39,20 +38,20 @@ func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
 }
 
 // Describe is Read with the pauses and warnings that need the brokers and other features.
-func Describe(ctx context.Context, s *host.Service) (Overview, error) {
-	current, err := readSettled(ctx, s)
+func (f *Feature) Describe(ctx context.Context) (Overview, error) {
+	current, err := f.readSettled(ctx)
 	if err != nil {
 		return Overview{}, err
 	}
-	current.pausedAtBroker = readBrokerPauses(ctx, s)
+	current.pausedAtBroker = f.readBrokerPauses(ctx)
 	overview := current.overview()
-	overview.Warnings = append(workWarnings(ctx, s, overview), overview.Warnings...)
+	overview.Warnings = append(f.workWarnings(ctx, overview), overview.Warnings...)
 	return overview, nil
 }
 
 // Read lists the hosts, the overrides and the warnings about hosts.
-func Read(ctx context.Context, s *host.Service) (Overview, error) {
-	current, err := readSettled(ctx, s)
+func (f *Feature) Read(ctx context.Context) (Overview, error) {
+	current, err := f.readSettled(ctx)
 	if err != nil {
 		return Overview{}, err
 	}
@@ -60,14 +59,14 @@ func Read(ctx context.Context, s *host.Service) (Overview, error) {
 }
 
 // readSettled gives hosts a few seconds to report again, if an outage of the store can explain why they are silent.
-func readSettled(ctx context.Context, s *host.Service) (snapshot, error) {
+func (f *Feature) readSettled(ctx context.Context) (snapshot, error) {
 	deadline := time.Now().Add(reconnectTime)
-	current, err := readSnapshot(ctx, s)
+	current, err := f.readSnapshot(ctx)
 	for err == nil && current.shared && current.reconnecting() && time.Now().Before(deadline) {
 		if !wait.Sleep(ctx, rereadInterval) {
 			return snapshot{}, ctx.Err()
 		}
-		current, err = readSnapshot(ctx, s)
+		current, err = f.readSnapshot(ctx)
 	}
 	return current, err
 }

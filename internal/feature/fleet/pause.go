@@ -23,27 +23,27 @@ const pauseTimeout = lostAfter + 2*time.Second
 // Pause stops a process from fetching jobs. The result's scope says whether that holds for all hosts, including
 // those that start later. It fails if a live host may go on. In a program that can reach no host, the error
 // is errors.ErrUnsupported or host.ErrEmbedded.
-func Pause(ctx context.Context, s *host.Service, process string) (Override, error) {
-	isAtBroker, err := pauseAtBroker(ctx, s, process, true)
+func (f *Feature) Pause(ctx context.Context, process string) (Override, error) {
+	isAtBroker, err := f.pauseAtBroker(ctx, process, true)
 	if err != nil {
 		return Override{}, err
 	}
 	if isAtBroker {
 		// The broker enforces the pause, so the store only adds the numbers of hosts.
-		o, _ := awaitHosts(ctx, s, process, expectation{isMet: allComply, timeout: complianceTimeout, isPausedAtBroker: true})
+		o, _ := f.awaitHosts(ctx, process, expectation{isMet: allComply, timeout: complianceTimeout, isPausedAtBroker: true})
 		o.Process = process
 		o.Scope = ScopeAllHosts
 		o.Paused = true
 		return o, nil
 	}
-	err = writeSetting(ctx, s, process, settingPaused, 1)
-	if lacksStore(err) && s.Host() != nil {
-		return Override{Process: process, Scope: ScopeHost, Paused: true}, s.Host().Manager().Pause(ctx, process)
+	err = f.writeSetting(ctx, process, settingPaused, 1)
+	if lacksStore(err) && f.Runner.Host() != nil {
+		return Override{Process: process, Scope: ScopeHost, Paused: true}, f.Runner.Host().Manager().Pause(ctx, process)
 	}
 	if err != nil {
 		return Override{}, err
 	}
-	o, err := awaitHosts(ctx, s, process, expectation{isMet: allComply, timeout: pauseTimeout})
+	o, err := f.awaitHosts(ctx, process, expectation{isMet: allComply, timeout: pauseTimeout})
 	if err == nil && !allComply(o) {
 		err = host.Errorf(core.ErrUnavailable, "the pause is stored, but only %d of %d hosts have applied it: see which with the command hosts", o.Complied, o.Hosts)
 	}
@@ -51,21 +51,21 @@ func Pause(ctx context.Context, s *host.Service, process string) (Override, erro
 }
 
 // Resume ends the pause. Override.PausedHosts counts the hosts whose own workers keep the process paused.
-func Resume(ctx context.Context, s *host.Service, process string) (Override, error) {
-	isAtBroker, brokerErr := pauseAtBroker(ctx, s, process, false)
-	storeErr := writeSetting(ctx, s, process, settingPaused, 0)
+func (f *Feature) Resume(ctx context.Context, process string) (Override, error) {
+	isAtBroker, brokerErr := f.pauseAtBroker(ctx, process, false)
+	storeErr := f.writeSetting(ctx, process, settingPaused, 0)
 	if lacksStore(storeErr) && isAtBroker {
 		return Override{Process: process, Scope: ScopeAllHosts}, brokerErr
 	}
-	if lacksStore(storeErr) && s.Host() != nil {
-		return Override{Process: process, Scope: ScopeHost}, s.Host().Manager().Resume(ctx, process)
+	if lacksStore(storeErr) && f.Runner.Host() != nil {
+		return Override{Process: process, Scope: ScopeHost}, f.Runner.Host().Manager().Resume(ctx, process)
 	}
 	err := errors.Join(brokerErr, storeErr)
 	if err != nil {
 		return Override{}, err
 	}
 	allRun := func(o Override) bool { return allComply(o) && o.PausedHosts == 0 }
-	o, err := awaitHosts(ctx, s, process, expectation{isMet: allRun, timeout: complianceTimeout})
+	o, err := f.awaitHosts(ctx, process, expectation{isMet: allRun, timeout: complianceTimeout})
 	if err == nil && isAtBroker {
 		o.Scope = ScopeAllHosts
 	}
@@ -73,19 +73,19 @@ func Resume(ctx context.Context, s *host.Service, process string) (Override, err
 }
 
 // IsPaused reports whether a process is known to have been paused with Pause.
-func IsPaused(ctx context.Context, s *host.Service, process string) bool {
-	overrides, _ := Overrides(ctx, s) // there are none after an error
-	return overrides[process].Paused || isPausedAtBroker(ctx, s, process)
+func (f *Feature) IsPaused(ctx context.Context, process string) bool {
+	overrides, _ := f.Overrides(ctx) // there are none after an error
+	return overrides[process].Paused || f.isPausedAtBroker(ctx, process)
 }
 
-func isPausedAtBroker(ctx context.Context, s *host.Service, process string) bool {
-	pauser, _ := pauserOf(s, process)
+func (f *Feature) isPausedAtBroker(ctx context.Context, process string) bool {
+	pauser, _ := f.pauserOf(process)
 	if pauser == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, host.SampleTimeout)
 	defer cancel()
-	stats, err := s.Inspect(ctx, process)
+	stats, err := f.Queues.Inspect(ctx, process)
 	return err == nil && stats.Paused != nil && *stats.Paused
 }
 
@@ -94,8 +94,8 @@ func lacksStore(err error) bool {
 }
 
 // pauserOf returns nil if the broker of a process keeps no pause, or if this program does not reach it.
-func pauserOf(s *host.Service, name string) (core.QueuePauser, error) {
-	_, driver, err := s.Resolve(name)
+func (f *Feature) pauserOf(name string) (core.QueuePauser, error) {
+	_, driver, err := f.Connections.Resolve(name)
 	if lacksStore(err) || errors.Is(err, host.ErrUnknownProcess) {
 		return nil, nil //nolint:nilnil // The pause has other places.
 	}
@@ -103,31 +103,31 @@ func pauserOf(s *host.Service, name string) (core.QueuePauser, error) {
 	return pauser, err
 }
 
-func pauseAtBroker(ctx context.Context, s *host.Service, name string, paused bool) (hasPause bool, _ error) {
-	pauser, err := pauserOf(s, name)
+func (f *Feature) pauseAtBroker(ctx context.Context, name string, paused bool) (hasPause bool, _ error) {
+	pauser, err := f.pauserOf(name)
 	if err != nil || pauser == nil {
 		return false, err
 	}
-	process, err := s.Process(name)
+	process, err := f.Process(name)
 	if err != nil {
 		return false, err
 	}
-	defer s.Samples().Expire()
+	defer f.Queues.Samples().Expire()
 	ctx, cancel := context.WithTimeout(ctx, host.SampleTimeout)
 	defer cancel()
-	return true, pauser.PauseQueue(ctx, s.Binding(process), paused)
+	return true, pauser.PauseQueue(ctx, f.Binding(process), paused)
 }
 
 // readBrokerPauses returns the processes of the config that recent samples show as paused.
-func readBrokerPauses(ctx context.Context, s *host.Service) map[string]bool {
+func (f *Feature) readBrokerPauses(ctx context.Context) map[string]bool {
 	var names []string
-	for _, process := range s.Config().Processes {
-		if pauser, _ := pauserOf(s, process.Name); pauser != nil {
+	for _, process := range f.Config().Processes {
+		if pauser, _ := f.pauserOf(process.Name); pauser != nil {
 			names = append(names, process.Name)
 		}
 	}
 	paused := map[string]bool{}
-	for i, sample := range s.Samples().Recent(ctx, names...) {
+	for i, sample := range f.Queues.Samples().Recent(ctx, names...) {
 		if sample.Err == nil && sample.Stats.Paused != nil && *sample.Stats.Paused {
 			paused[names[i]] = true
 		}

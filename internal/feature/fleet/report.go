@@ -29,8 +29,8 @@ const maxStartTime = 30 * time.Second
 
 // describe returns the heartbeat of this host. The caller holds mu.
 func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
-	running := a.service.Host()
-	if cfg := a.service.Config(); cfg != a.config {
+	running := a.feature.Runner.Host()
+	if cfg := a.feature.Config(); cfg != a.config {
 		// The config is new. Fingerprint each of its sections and processes, and note the time if any has changed.
 		parts := configParts(cfg, statuses)
 		if a.config == nil || !maps.Equal(parts, a.parts) {
@@ -43,8 +43,8 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 		ID: a.id, Name: a.name, PID: os.Getpid(), Version: errtext.Cut(running.Version(), maxTextBytes), Health: HealthOK,
 		UptimeSeconds: secondsSince(a.started), MemoryBytes: ownMemory(), Config: combinedFingerprint(a.parts),
 		ConfigSeconds: secondsSince(a.partsSince), Processes: []HostProcess{}, Longest: []HostJob{},
-		ReloadError: shortReason(running.ReloadError()), RestartNeeded: a.service.RestartNeeded(),
-		CredentialsError: shortReason(a.service.CredentialsError()),
+		ReloadError: shortReason(running.ReloadError()), RestartNeeded: a.feature.RestartNeeded(),
+		CredentialsError: shortReason(a.feature.Connections.CredentialsError()),
 	}
 	for _, s := range statuses {
 		h.Slots = h.Slots + s.Slots
@@ -127,7 +127,7 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 	if configured := a.config.Process(s.Name); configured != nil { // nil while a removed process drains
 		p.Concurrency = configured.Concurrency
 	}
-	p.AddressID = addressID(a.service, s)
+	p.AddressID = a.feature.addressID(s)
 	return p
 }
 

@@ -23,7 +23,7 @@ type site struct {
 	*sim.World
 	ctx      context.Context
 	broker   *drivertest.Memory
-	operator *host.Service
+	operator *sim.Service
 }
 
 const siteConfig = `
@@ -36,7 +36,7 @@ processes:
 func onSite(t *testing.T, test func(*testing.T, *site)) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T, w *sim.World) {
-		w.Config, w.Features = siteConfig, []host.Feature{Feature}
+		w.Config, w.Features = siteConfig, []sim.Feature{sim.With(New)}
 		s := &site{World: w, ctx: t.Context(), broker: w.AddBroker("broker", drivertest.Republishing())}
 		s.operator = w.OpenForTest(sim.Program{Role: host.RoleClient})
 		test(t, s)
@@ -65,7 +65,7 @@ func (s *site) push() { s.broker.Push("p", []byte(`{"jobType":"t"}`)) }
 
 func (s *site) describe() Overview {
 	s.T.Helper()
-	overview, err := Describe(s.ctx, s.operator)
+	overview, err := sim.Part[*Feature](s.operator).Describe(s.ctx)
 	testenv.Must(s.T, err)
 	return overview
 }
@@ -107,7 +107,7 @@ func TestSilentHostIsLostAndLaterForgotten(t *testing.T) {
 		h, connection := s.start()
 		connection.Hangs.Store(true)
 		sim.Advance(lostAfter + time.Second)
-		paused, err := Pause(s.ctx, s.operator, "p")
+		paused, err := sim.Part[*Feature](s.operator).Pause(s.ctx, "p")
 		testenv.Must(s.T, err)
 		s.equal("live and lost hosts", []int{paused.Hosts, paused.LostHosts}, []int{1, 1})
 
@@ -133,9 +133,9 @@ func TestHostsReadNoHeartbeatsWhileNoneIsSilent(t *testing.T) {
 	onSite(t, func(_ *testing.T, s *site) {
 		s.start()
 		h, _ := s.start()
-		a, _ := host.Lookup[*agent](h.Service)
+		a := sim.Part[*Feature](h.Service).agent
 		sim.Advance(2 * heartbeatInterval)
-		fresh := newAgent(h.Service)
+		fresh := newAgent(sim.Part[*Feature](h.Service))
 		counted := &rosterCounter{store: a.store}
 		fresh.store = counted
 		for range 3 {
@@ -161,10 +161,10 @@ func (c *rosterCounter) readRoster(ctx context.Context) (roster, error) {
 func TestOverridesReachRunningAndLaterHosts(t *testing.T) {
 	onSite(t, func(_ *testing.T, s *site) {
 		s.start()
-		scaled, err := SetConcurrency(5)(s.ctx, s.operator, "p")
+		scaled, err := SetConcurrency(5)(sim.Part[*Feature](s.operator), s.ctx, "p")
 		testenv.Must(s.T, err)
 		s.equal("complied and slots", []int{scaled.Complied, scaled.Slots}, []int{1, 5})
-		paused, err := Pause(s.ctx, s.operator, "p")
+		paused, err := sim.Part[*Feature](s.operator).Pause(s.ctx, "p")
 		testenv.Must(s.T, err)
 		s.equal("paused hosts", paused.PausedHosts, 1)
 		s.equal("log lines", s.Log.Count("fleet.override_applied"), 2)
@@ -180,11 +180,11 @@ func TestHostsRestoreOverridesThatTheStoreHasLost(t *testing.T) {
 	onSite(t, func(_ *testing.T, s *site) {
 		forget := s.State.Backup()
 		s.start()
-		_, err := Pause(s.ctx, s.operator, "p")
+		_, err := sim.Part[*Feature](s.operator).Pause(s.ctx, "p")
 		testenv.Must(s.T, err)
 		forget()
 		sim.Advance(2 * pollInterval)
-		s.equal("paused", IsPaused(s.ctx, s.operator, "p"), true)
+		s.equal("paused", sim.Part[*Feature](s.operator).IsPaused(s.ctx, "p"), true)
 		s.equal("warnings", s.Log.Count("fleet.overrides_restored"), 1)
 	})
 }
@@ -197,10 +197,10 @@ func TestInvalidOverridesAreRefused(t *testing.T) {
 			want    error
 		}{
 			{SetConcurrency(0), "p", host.ErrInvalid},
-			{Pause, strings.Repeat("x", maxNameBytes+1), host.ErrInvalid},
-			{Pause, "unknown", host.ErrUnknownProcess},
+			{(*Feature).Pause, strings.Repeat("x", maxNameBytes+1), host.ErrInvalid},
+			{(*Feature).Pause, "unknown", host.ErrUnknownProcess},
 		} {
-			_, err := c.change(s.ctx, s.operator, c.process)
+			_, err := c.change(sim.Part[*Feature](s.operator), s.ctx, c.process)
 			s.equal(fmt.Sprint(err, " has its class"), errors.Is(err, c.want), true)
 		}
 	})
@@ -238,9 +238,9 @@ func TestWorkersAreCountedOnce(t *testing.T) {
 	onSite(t, func(_ *testing.T, s *site) {
 		h, _ := s.start()
 		s.start()
-		workers, seesAll := ReadWorkers(s.ctx, h.Service)
+		workers, seesAll := sim.Part[*Feature](h.Service).ReadWorkers(s.ctx)
 		worker := Worker{Process: "p", Transport: "broker", Queue: "p", Fetching: true}
-		worker.AddressID = h.Service.AddressID(h.Service.Config().Process("p"))
+		worker.AddressID = h.Service.Queues.AddressID(h.Service.Config().Process("p"))
 		s.equal("workers", workers, []Worker{worker, worker})
 		s.equal("sees all", seesAll, true)
 
@@ -252,7 +252,7 @@ func TestHostWithoutAStateStoreAnswersForItself(t *testing.T) {
 	onSite(t, func(_ *testing.T, s *site) {
 		s.Config = strings.Replace(siteConfig, "state: {store: memory}", "", 1)
 		h, connection := s.start()
-		paused, err := Pause(s.ctx, h.Service, "p")
+		paused, err := sim.Part[*Feature](h.Service).Pause(s.ctx, "p")
 		testenv.Must(s.T, err)
 		s.equal("scope and hosts", []any{paused.Scope, paused.PausedHosts}, []any{ScopeHost, 1})
 		s.equal("calls", connection.Calls.Load(), int64(0))
@@ -282,7 +282,7 @@ func TestAnswerSaysWhetherItCoversAllHosts(t *testing.T) {
 		s.Config = strings.Replace(siteConfig, "state: {store: memory}", "", 1)
 		idle := s.OpenForTest(sim.Program{Role: host.RoleHost})
 		s.push()
-		overview, err := Describe(s.ctx, idle)
+		overview, err := sim.Part[*Feature](idle).Describe(s.ctx)
 		testenv.Must(s.T, err)
 		s.equal("warning", overview.Warnings[0].Message, "process p has 1 job and no live worker on this host")
 	})
@@ -291,9 +291,9 @@ func TestAnswerSaysWhetherItCoversAllHosts(t *testing.T) {
 func TestOverridesFailAtOnceAfterATimeout(t *testing.T) {
 	onSite(t, func(_ *testing.T, s *site) {
 		s.State.Hangs.Store(true)
-		IsPaused(s.ctx, s.operator, "p")
+		sim.Part[*Feature](s.operator).IsPaused(s.ctx, "p")
 		began := time.Now()
-		_, err := Overrides(s.ctx, s.operator)
+		_, err := sim.Part[*Feature](s.operator).Overrides(s.ctx)
 		s.equal("unavailable and wait", []any{errors.Is(err, core.ErrUnavailable), time.Since(began)}, []any{true, time.Duration(0)})
 	})
 }

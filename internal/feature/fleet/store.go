@@ -56,9 +56,9 @@ type store interface {
 	quiet() store
 }
 
-// openStore is host.Service.FleetStore. The store is nil after an error.
-func openStore(s *host.Service) (_ store, shared bool, _ error) {
-	opened, shared, err := s.FleetStore()
+// openStore is host.Stores.FleetStore. The store is nil after an error.
+func (f *Feature) openStore() (_ store, shared bool, _ error) {
+	opened, shared, err := f.Stores.FleetStore()
 	if err != nil {
 		return nil, false, err
 	}

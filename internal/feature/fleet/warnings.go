@@ -18,9 +18,9 @@ const (
 )
 
 // workWarnings reports the jobs and stored work that no live host takes.
-func workWarnings(ctx context.Context, s *host.Service, overview Overview) []Warning {
-	all := append([]Warning{}, workerWarnings(ctx, s, overview)...)
-	for _, stall := range s.Stalls(ctx) {
+func (f *Feature) workWarnings(ctx context.Context, overview Overview) []Warning {
+	all := append([]Warning{}, f.workerWarnings(ctx, overview)...)
+	for _, stall := range f.Features.Stalls(ctx) {
 		all = append(all, Warning{Kind: WarningStalled, Process: stall.Process, Message: stall.Message + "; " + stall.Fix()})
 	}
 	return all
@@ -39,15 +39,15 @@ func hostWarnings(current snapshot) []Warning {
 }
 
 // workerWarnings asks the brokers only about queues without a worker.
-func workerWarnings(ctx context.Context, s *host.Service, overview Overview) []Warning {
+func (f *Feature) workerWarnings(ctx context.Context, overview Overview) []Warning {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	names, certain := WithoutWorker(s, overview)
+	names, certain := f.WithoutWorker(overview)
 	if !certain {
 		return nil
 	}
 	jobs := make([]int64, len(names))
-	for i, sample := range s.Samples().Recent(ctx, names...) {
+	for i, sample := range f.Queues.Samples().Recent(ctx, names...) {
 		jobs[i] = countJobs(sample)
 	}
 	var all []Warning
@@ -69,9 +69,9 @@ func workerWarnings(ctx context.Context, s *host.Service, overview Overview) []W
 
 // WithoutWorker returns the enabled processes, and those of listed hosts, that no live host runs.
 // certain is false if a live host has more processes than its heartbeat lists.
-func WithoutWorker(s *host.Service, overview Overview) (names []string, certain bool) {
+func (f *Feature) WithoutWorker(overview Overview) (names []string, certain bool) {
 	type queue struct{ transport, name string }
-	cfg, working, served := s.Config(), map[string]bool{}, map[queue]bool{}
+	cfg, working, served := f.Config(), map[string]bool{}, map[queue]bool{}
 	for _, p := range cfg.Processes {
 		if p.Enabled {
 			working[p.Name] = false

@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -21,23 +20,20 @@ type Worker struct {
 
 // ReadWorkers returns the workers of this host as they are, and those of other hosts as of their
 // heartbeats. seesAll is false if there may be further hosts.
-func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAll bool) {
-	own := ""
-	if a, ok := host.Lookup[*agent](s); ok {
-		own = a.id
-	}
-	if running := s.Host(); running != nil {
+func (f *Feature) ReadWorkers(ctx context.Context) (workers []Worker, seesAll bool) {
+	own := f.OwnID()
+	if running := f.Runner.Host(); running != nil {
 		for _, status := range running.Manager().Status() {
 			workers = appendWorker(workers, HostProcess{
 				Process: status.Name, Transport: status.Transport, Queue: status.Queue, State: string(status.State), Held: status.Held,
-				Busy: status.Running, AddressID: addressID(s, status),
+				Busy: status.Running, AddressID: f.addressID(status),
 			})
 		}
 	}
-	if cfg := s.StateConfig().State; cfg != nil && cfg.Transport == "" && !s.InFleet() {
+	if cfg := f.StateConfig().State; cfg != nil && cfg.Transport == "" && !f.Stores.InFleet() {
 		return workers, true // no other host can use a store in this one's memory
 	}
-	store, _, err := openStore(s)
+	store, _, err := f.openStore()
 	if err != nil {
 		return workers, false
 	}
@@ -55,12 +51,12 @@ func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAl
 }
 
 // addressID is empty for a process that drains after a reload has removed it or changed its queue.
-func addressID(s *host.Service, status processes.ProcessStatus) string {
-	configured := s.Config().Process(status.Name)
+func (f *Feature) addressID(status processes.ProcessStatus) string {
+	configured := f.Config().Process(status.Name)
 	if configured == nil || configured.Transport != status.Transport || configured.Queue != status.Queue {
 		return ""
 	}
-	return s.AddressID(configured)
+	return f.Queues.AddressID(configured)
 }
 
 func appendWorker(workers []Worker, p HostProcess) []Worker {

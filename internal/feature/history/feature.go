@@ -8,25 +8,58 @@ package history
 
 import (
 	"cmp"
+	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// Feature records the history of the processes that a host or its child runs.
-func Feature(s *host.Service) (host.Attachment, error) {
-	samples := newSampler(s)
-	if s.Role() == host.RoleClient {
-		return host.Attachment{Name: "history", Value: samples, Close: samples.close, Changes: answerChange}, nil
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		FleetStore() (store *state.Store, shared bool, err error)
+		InFleet() bool
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+		Writer() *writer.Writer
 	}
-	r := newRecorder(s.Writer(), func() (store, bool, error) { return openStore(s) }, s.Logger())
+	Queues interface {
+		AddressID(*config.Process) string
+		BrokerStats(ctx context.Context, name string) (core.QueueStats, error)
+		Recount(ctx context.Context, process string, stats *core.QueueStats) *int64
+	}
+	Runner interface{ Host() *host.Host }
+}
+
+// Feature records and reads the history of processes, and shares the samples of their queues.
+type Feature struct {
+	Deps
+	samples *sampler
+}
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature {
+	f := &Feature{Deps: deps}
+	f.samples = newSampler(f)
+	return f
+}
+
+// Attachment records the history of the processes that a host or its child runs.
+func (f *Feature) Attachment() host.Attachment {
+	if f.Role() == host.RoleClient {
+		return host.Attachment{Name: "history", Samples: f.samples, Finish: f.samples.close, Changes: answerChange}
+	}
+	r := newRecorder(f.Stores.Writer(), f.openStore, f.Logger())
 	return host.Attachment{
-		Name:  "history",
-		Value: samples,
+		Name:    "history",
+		Samples: f.samples,
 		Extend: func(p *config.Process) core.Extension {
-			if _, _, err := s.FleetStore(); err != nil {
+			if _, _, err := f.Stores.FleetStore(); err != nil {
 				return core.Extension{}
 			}
 			return core.Extension{Listener: r.counter(p.Name).listen}
@@ -35,12 +68,12 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			if e.Kind != eventkind.Finished {
 				return
 			}
-			if _, shared, err := s.FleetStore(); err == nil && !shared { // otherwise the child writes to the store
+			if _, shared, err := f.Stores.FleetStore(); err == nil && !shared { // otherwise the child writes to the store
 				r.counter(e.Process).count(cmp.Or(e.Type, OtherType), e)
 			}
 		},
-		Run:     samples.run,
-		Close:   samples.close,
+		Run:     f.samples.run,
+		Finish:  f.samples.close,
 		Changes: answerChange,
-	}, nil
+	}
 }

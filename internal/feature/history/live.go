@@ -16,8 +16,8 @@ const settleTime = 250 * time.Millisecond
 
 // Live returns the figures of all hosts for the last few seconds, by process. It omits processes
 // that no host reports. The error wraps errors.ErrUnsupported if hosts share no store.
-func Live(ctx context.Context, s *host.Service, processes []string) (map[string]Figures, error) {
-	store, shared, err := openStore(s)
+func (f *Feature) Live(ctx context.Context, processes []string) (map[string]Figures, error) {
+	store, shared, err := f.openStore()
 	if err != nil {
 		return nil, err
 	} else if !shared {

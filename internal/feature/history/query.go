@@ -17,17 +17,17 @@ const maxTypeRows = 100
 
 // Read answers a query. The error wraps host.ErrInvalid or host.ErrUnknownProcess for a wrong
 // query, and errors.ErrUnsupported if this program has no access to a history.
-func Read(ctx context.Context, s *host.Service, q Query) (Timeline, error) {
+func (f *Feature) Read(ctx context.Context, q Query) (Timeline, error) {
 	name := cmp.Or(q.Range, "1h")
 	i := slices.IndexFunc(resolutions, func(r resolution) bool { return r.name == name })
 	if i < 0 {
 		return Timeline{}, host.Errorf(host.ErrInvalid, "range %q is not 5m, 1h, 1d or 1w", q.Range)
 	}
-	processes, err := selectProcesses(s, q.Process)
+	processes, err := f.selectProcesses(q.Process)
 	if err != nil {
 		return Timeline{}, err
 	}
-	store, shared, err := openStore(s)
+	store, shared, err := f.openStore()
 	if err != nil {
 		return Timeline{}, err
 	}
@@ -39,15 +39,15 @@ func Read(ctx context.Context, s *host.Service, q Query) (Timeline, error) {
 	return timeline, err
 }
 
-func selectProcesses(s *host.Service, name string) (names []string, err error) {
+func (f *Feature) selectProcesses(name string) (names []string, err error) {
 	if name != "" {
-		_, err = s.Process(name)
+		_, err = f.Process(name)
 		return []string{name}, err
 	}
-	for _, p := range s.Config().Processes {
+	for _, p := range f.Config().Processes {
 		names = append(names, p.Name)
 	}
-	if names == nil && s.Config().Path == "" {
+	if names == nil && f.Config().Path == "" {
 		err = host.Errorf(host.ErrInvalid, "the query needs a process, because a client without a config file knows no queues")
 	}
 	return names, err

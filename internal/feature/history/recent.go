@@ -4,15 +4,13 @@ import (
 	"context"
 	"strings"
 	"time"
-
-	"github.com/goconsumer/consumer/internal/host"
 )
 
 // Recent returns the counts of a process by job type and minute. They cover a period, and end with the current minute.
-func Recent(ctx context.Context, s *host.Service, process string, period time.Duration) (map[string][]Figures, error) {
+func (f *Feature) Recent(ctx context.Context, process string, period time.Duration) (map[string][]Figures, error) {
 	minutes := resolutions[1]
 	minutes.span = int64(period.Seconds())
-	store, w, err := openWindow(ctx, s, minutes)
+	store, w, err := f.openWindow(ctx, minutes)
 	if err != nil {
 		return nil, err
 	}
@@ -39,9 +37,9 @@ func Recent(ctx context.Context, s *host.Service, process string, period time.Du
 
 // UsualRunTime returns the time within which 99 % of a type's jobs have completed during the last week.
 // known is false if none has completed.
-func UsualRunTime(ctx context.Context, s *host.Service, process, jobType string) (usual time.Duration, known bool, _ error) {
+func (f *Feature) UsualRunTime(ctx context.Context, process, jobType string) (usual time.Duration, known bool, _ error) {
 	week := resolutions[len(resolutions)-1]
-	store, w, err := openWindow(ctx, s, week)
+	store, w, err := f.openWindow(ctx, week)
 	if err != nil {
 		return 0, false, err
 	}
@@ -60,8 +58,8 @@ func UsualRunTime(ctx context.Context, s *host.Service, process, jobType string)
 	return time.Duration(*seconds * float64(time.Second)), true, nil
 }
 
-func openWindow(ctx context.Context, s *host.Service, r resolution) (store, window, error) {
-	store, _, err := openStore(s)
+func (f *Feature) openWindow(ctx context.Context, r resolution) (store, window, error) {
+	store, _, err := f.openStore()
 	if err != nil {
 		return nil, window{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
@@ -25,15 +26,14 @@ const (
 // sampler counts queues for the history, metrics, dashboards and status checks. The hosts of a process take turns, and
 // pass each sample to the others through the fleet store.
 type sampler struct {
-	service *host.Service
+	feature *Feature
 	// isScraped means that metrics need samples, even if the store cannot say whose turn it is.
 	isScraped atomic.Bool
 	// scrapeMu lets only the first call of a scrape look at all queues. It is taken before mu.
 	scrapeMu sync.Mutex
 
 	// A refresh serves several readers, so it has this context and not that of the first one.
-	lifetime context.Context
-	end      context.CancelFunc
+	lifetime wait.Scope
 
 	mu        sync.Mutex
 	queues    map[string]*queue // The key is queue.id.
@@ -58,14 +58,13 @@ type queue struct {
 	refreshed chan struct{}
 }
 
-func newSampler(s *host.Service) *sampler {
-	lifetime, end := context.WithCancel(context.Background())
-	return &sampler{service: s, lifetime: lifetime, end: end, queues: map[string]*queue{}}
+func newSampler(f *Feature) *sampler {
+	return &sampler{feature: f, queues: map[string]*queue{}}
 }
 
 // close does not wait for a refresh, which a silent broker could hold up.
 func (s *sampler) close(context.Context) error {
-	s.end()
+	s.lifetime.Renew()
 	return nil
 }
 
@@ -78,11 +77,11 @@ func (s *sampler) queuesOf(processes ...string) []*queue {
 }
 
 func (s *sampler) queueOf(name string) *queue {
-	process, err := s.service.Process(name)
+	process, err := s.feature.Process(name)
 	if err != nil {
 		return &queue{id: name, process: name} // Its count reports the error.
 	}
-	id := name + "@" + s.service.AddressID(process)
+	id := name + "@" + s.feature.Queues.AddressID(process)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.queues[id] == nil {
@@ -94,13 +93,13 @@ func (s *sampler) queueOf(name string) *queue {
 
 // exported returns the processes that this program has metrics for: those that it runs, or without a host the enabled ones.
 func (s *sampler) exported() (names []string) {
-	if h := s.service.Host(); h != nil {
+	if h := s.feature.Runner.Host(); h != nil {
 		for _, status := range h.Manager().Status() {
 			names = append(names, status.Name)
 		}
 		return names
 	}
-	for _, process := range s.service.Config().Processes {
+	for _, process := range s.feature.Config().Processes {
 		if process.Enabled {
 			names = append(names, process.Name)
 		}
@@ -110,7 +109,7 @@ func (s *sampler) exported() (names []string) {
 
 // run takes this host's turns until ctx ends.
 func (s *sampler) run(ctx context.Context) error {
-	s.service.Poll(ctx, time.Second, nil, func() time.Duration {
+	s.feature.Stores.Poll(ctx, time.Second, nil, func() time.Duration {
 		next := time.Now().Add(sampleInterval)
 		s.takeTurn(ctx)
 		return time.Until(next)
@@ -123,7 +122,7 @@ func (s *sampler) run(ctx context.Context) error {
 func (s *sampler) takeTurn(ctx context.Context) {
 	queues := s.queuesOf(s.exported()...)
 	var claimed []*queue
-	store, _, err := openStore(s.service)
+	store, _, err := s.feature.openStore()
 	if err == nil {
 		claimed, err = s.claim(ctx, store, queues)
 	}
@@ -220,8 +219,8 @@ func (s *sampler) count(ctx context.Context, q *queue) {
 	s.mu.Unlock()
 
 	next := host.QueueSample{At: time.Now()}
-	next.Stats, next.Err = s.service.BrokerStats(ctx, q.process)
-	hasRecountFailed := previous.Retrying == nil && s.service.StartupConfig().Tracking != nil
+	next.Stats, next.Err = s.feature.Queues.BrokerStats(ctx, q.process)
+	hasRecountFailed := previous.Retrying == nil && s.feature.StartupConfig().Tracking != nil
 	isRecountDue := hasRecountFailed || time.Since(recountedAt) >= emptyRecountInterval
 	switch {
 	case next.Err != nil:
@@ -232,7 +231,7 @@ func (s *sampler) count(ctx context.Context, q *queue) {
 		next.Stats.Waiting = previous.Stats.Waiting
 	default:
 		recountedAt = next.At
-		next.Retrying = s.service.Recount(ctx, q.process, &next.Stats)
+		next.Retrying = s.feature.Queues.Recount(ctx, q.process, &next.Stats)
 	}
 
 	s.mu.Lock()

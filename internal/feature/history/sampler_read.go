@@ -109,7 +109,7 @@ func (s *sampler) Latest(ctx context.Context, process string) host.QueueSample {
 
 func (s *sampler) refreshForScrape(q *queue) {
 	wanted := scrapingHost
-	if s.service.Host() == nil {
+	if s.feature.Runner.Host() == nil {
 		wanted = scrapingServer
 	}
 	s.scrapeMu.Lock()
@@ -178,7 +178,7 @@ func (s *sampler) startRefresh(queues []*queue, wanted demand) {
 }
 
 func (s *sampler) refresh(queues []*queue, wanted demand) {
-	ctx, cancel := context.WithTimeout(s.lifetime, host.SampleTimeout)
+	ctx, cancel := context.WithTimeout(s.lifetime.Context(), host.SampleTimeout)
 	defer cancel()
 	s.adoptShared(ctx, queues)
 	uncounted := s.outdatedAt(time.Now(), queues, wanted.view, wanted.countAfter)
@@ -188,7 +188,7 @@ func (s *sampler) refresh(queues []*queue, wanted demand) {
 		}
 	}
 	s.countAll(ctx, uncounted, s.endRefresh)
-	s.share(s.lifetime, uncounted)
+	s.share(s.lifetime.Context(), uncounted)
 }
 
 func (s *sampler) endRefresh(q *queue) {

@@ -51,9 +51,9 @@ func withoutKeys(sample host.QueueSample) sharedSample {
 }
 
 // sharedStore returns nil if hosts share no store, or if it has just failed to answer.
-func sharedStore(s *host.Service) *state.Store {
-	store, _, err := s.FleetStore()
-	if err != nil || !s.InFleet() || store.Responsive() != nil {
+func (f *Feature) sharedStore() *state.Store {
+	store, _, err := f.Stores.FleetStore()
+	if err != nil || !f.Stores.InFleet() || store.Responsive() != nil {
 		return nil
 	}
 	return store
@@ -61,8 +61,8 @@ func sharedStore(s *host.Service) *state.Store {
 
 // share passes on the latest samples. A program that is no host may lack the permission to write.
 func (s *sampler) share(ctx context.Context, queues []*queue) {
-	store := sharedStore(s.service)
-	if store == nil || s.service.Host() == nil {
+	store := s.feature.sharedStore()
+	if store == nil || s.feature.Runner.Host() == nil {
 		return
 	}
 	report := sampleReport{}
@@ -82,7 +82,7 @@ func (s *sampler) share(ctx context.Context, queues []*queue) {
 
 // adoptShared takes over the samples in the store that are newer than this program's.
 func (s *sampler) adoptShared(ctx context.Context, queues []*queue) {
-	store := sharedStore(s.service)
+	store := s.feature.sharedStore()
 	if store == nil || !slices.ContainsFunc(queues, func(q *queue) bool { return q.isShared }) {
 		return
 	}
@@ -117,8 +117,8 @@ func (q *queue) adopt(shared sharedSample, writtenAt time.Time) {
 
 // CountOnce lets hosts take turns at another count than that of a queue. It returns the result of the host whose
 // turn it was, and calls count if that is this one, or if there is no result. name says what is counted.
-func CountOnce[T any](ctx context.Context, s *host.Service, name string, count func() (T, error)) (T, error) {
-	store := sharedStore(s)
+func (f *Feature) CountOnce[T any](ctx context.Context, name string, count func() (T, error)) (T, error) {
+	store := f.sharedStore()
 	if store == nil {
 		return count()
 	}

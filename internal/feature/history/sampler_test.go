@@ -60,7 +60,7 @@ func (m *member) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 func inFleet(t *testing.T, test func(*testing.T, *fleet)) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		w.Config = hostConfig
-		w.Features = []host.Feature{Feature, metrics.Feature}
+		w.Features = []sim.Feature{sim.With(New), func(s *sim.Service) (host.Attachment, error) { return metrics.Feature(s.Roles) }}
 		f := &fleet{World: w, t: t, broker: w.AddBroker("broker", drivertest.Republishing())}
 		f.ready.Store(1_000_000)
 		test(t, f)
@@ -88,7 +88,7 @@ func (f *fleet) start(hosts int, p sim.Program) (all []*member) {
 
 // scrape returns the gauges of p.
 func (m *member) scrape() map[string]float64 {
-	exporter, _ := host.Lookup[*metrics.Metrics](m.host.Service)
+	exporter := m.host.Service.Runner.Exporter().(*metrics.Metrics)
 	families, err := exporter.Registry().Gather()
 	testenv.Must(m.fleet.t, err)
 	gauges := map[string]float64{}
@@ -103,7 +103,7 @@ func (m *member) scrape() map[string]float64 {
 }
 
 func (m *member) watch() host.QueueSample {
-	return m.host.Service.Samples().Recent(m.fleet.t.Context(), "p")[0]
+	return m.host.Service.Queues.Samples().Recent(m.fleet.t.Context(), "p")[0]
 }
 
 // scrapeForAMinute adds a job each second, so that a count shows its own age. It returns the number of counts.
@@ -158,7 +158,7 @@ func TestAnotherHostTakesOverFromASamplerThatFails(t *testing.T) {
 
 func TestHostThatClaimsAndSharesNothingHoldsNobodyUp(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		old, _, err := openStore(f.OpenForTest(sim.Program{Role: host.RoleClient}))
+		old, _, err := sim.Part[*Feature](f.OpenForTest(sim.Program{Role: host.RoleClient})).openStore()
 		testenv.Must(t, err)
 		defer wait.Every(t.Context(), 100*time.Millisecond, func() { _, _ = old.claimSamples(t.Context(), []string{"p"}) })()
 		f.expectOneSampler(f.scrapeForAMinute(f.start(3, sim.Program{}), sampleInterval))
@@ -216,7 +216,7 @@ func TestServerReadsTheHostsSamplesAndCountsWithoutHosts(t *testing.T) {
 		f.ready.Store(0)
 		program := sim.Program{Role: host.RoleClient}
 		f.connect(&program)
-		server := f.OpenForTest(program).Samples()
+		server := f.OpenForTest(program).Queues.Samples()
 		m := f.start(1, sim.Program{})[0]
 		for range 50 {
 			testenv.Must(t, server.Latest(t.Context(), "p").Err)
@@ -262,7 +262,7 @@ func TestOperatorSeesTheEffectOfAnActionAtOnce(t *testing.T) {
 		m := f.start(2, sim.Program{})[1]
 		m.watch()
 		f.ready.Store(0)
-		m.host.Service.Samples().Expire()
+		m.host.Service.Queues.Samples().Expire()
 		if got := *m.watch().Stats.Ready; got != 0 {
 			t.Errorf("the emptied queue has %d jobs", got)
 		}
@@ -289,7 +289,7 @@ func TestSharedSamplesHaveNoKeysOfJobs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *fleet) {
 				recount := func(_ context.Context, _ string, stats *core.QueueStats) { addKey(stats) }
-				f.Features = append(f.Features, func(*host.Service) (host.Attachment, error) {
+				f.Features = append(f.Features, func(*sim.Service) (host.Attachment, error) {
 					return host.Attachment{Jobs: host.CountHooks{Recount: recount}}, nil
 				})
 				members := f.start(4, sim.Program{})
@@ -303,7 +303,7 @@ func TestSharedSamplesHaveNoKeysOfJobs(t *testing.T) {
 						t.Errorf("a dashboard gets %s, without the key: %v", shown, err)
 					}
 				}
-				stored, err := state.ReadReports[any](t.Context(), sharedStore(members[0].host.Service), sampleTopic)
+				stored, err := state.ReadReports[any](t.Context(), sim.Part[*Feature](members[0].host.Service).sharedStore(), sampleTopic)
 				if err != nil || len(stored) == 0 || strings.Contains(fmt.Sprint(stored), key) {
 					t.Errorf("the store has %v: %v", stored, err)
 				}
@@ -316,7 +316,7 @@ func TestEmptyQueueIsRecountedOnceAMinute(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		var recounts atomic.Int64
 		recount := func(context.Context, string, *core.QueueStats) { recounts.Add(1) }
-		f.Features = append(f.Features, func(*host.Service) (host.Attachment, error) {
+		f.Features = append(f.Features, func(*sim.Service) (host.Attachment, error) {
 			return host.Attachment{Jobs: host.CountHooks{Recount: recount}}, nil
 		})
 		f.start(1, sim.Program{Processes: []string{"p"}})
@@ -334,16 +334,21 @@ func TestEmptyQueueIsRecountedOnceAMinute(t *testing.T) {
 // records stands for a tracking store.
 type records struct{ isUp atomic.Bool }
 
-func (r *records) Healthy() bool { return r.isUp.Load() }
-
-func (*records) Reconcile(context.Context, string, *core.QueueStats) (int64, error) { return 0, nil }
+func (r *records) reconcile(context.Context, string, *core.QueueStats) *int64 {
+	if !r.isUp.Load() {
+		return nil
+	}
+	return new(int64)
+}
 
 func TestFailedRecountOfAnEmptyQueueIsRepeated(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		var tracker records
 		f.ready.Store(0)
 		f.Config += "tracking: {store: memory}\n"
-		f.Features = append(f.Features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: &tracker}, nil })
+		f.Features = append(f.Features, func(*sim.Service) (host.Attachment, error) {
+			return host.Attachment{Jobs: host.CountHooks{Reconcile: tracker.reconcile}}, nil
+		})
 		m := f.start(1, sim.Program{})[0]
 		tracker.isUp.Store(true)
 		sim.Advance(time.Second)
@@ -358,7 +363,7 @@ func TestHostsTakeTurnsAtAnotherCount(t *testing.T) {
 		members := f.start(2, sim.Program{})
 		expect := func(host int, name string, own int, failure error, want int) {
 			t.Helper()
-			got, err := CountOnce(t.Context(), members[host].host.Service, name, func() (int, error) { return own, failure })
+			got, err := sim.Part[*Feature](members[host].host.Service).CountOnce(t.Context(), name, func() (int, error) { return own, failure })
 			if got != want || !errors.Is(err, failure) {
 				t.Errorf("got %d and %v, want %d", got, err, want)
 			}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"math"
 	"time"
-
-	"github.com/goconsumer/consumer/internal/host"
 )
 
 // SampleJobs are made-up jobs of one type. Their times spread from half to twice Wait and Run.
@@ -17,8 +15,8 @@ type SampleJobs struct {
 
 // Seed overwrites the hour, day and week of a process with sample data, for the demo. Call it
 // before any host runs. sample describes the period from a time on.
-func Seed(ctx context.Context, s *host.Service, process string, sample func(from time.Time, length time.Duration) ([]SampleJobs, Backlog)) error {
-	store, _, err := openStore(s)
+func (f *Feature) Seed(ctx context.Context, process string, sample func(from time.Time, length time.Duration) ([]SampleJobs, Backlog)) error {
+	store, _, err := f.openStore()
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -29,9 +28,9 @@ type store interface {
 	Responsive() error
 }
 
-// openStore is host.Service.FleetStore.
-func openStore(s *host.Service) (_ store, shared bool, _ error) {
-	opened, shared, err := s.FleetStore()
+// openStore is host.Stores.FleetStore.
+func (f *Feature) openStore() (_ store, shared bool, _ error) {
+	opened, shared, err := f.Stores.FleetStore()
 	if err != nil {
 		return nil, false, err
 	}

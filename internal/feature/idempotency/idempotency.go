@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
@@ -36,31 +37,53 @@ func DoneClaim(p *config.Process, job *core.Job) (_ state.Claim, counts bool) {
 	return state.Claim{Key: k.keyOf(job), JobID: job.ID, TTL: k.ttl}, true
 }
 
-// Feature implements meta.idempotencyKey, and the idempotency section of a process.
-func Feature(s *host.Service) (host.Attachment, error) {
-	standIns := newStandIns(s)
-	marking := &Marking{isDelegated: func(*core.Job) bool { return false }}
-	return host.Attachment{Name: "idempotency", Value: marking, Changes: standIns.answerChange, Extend: func(p *config.Process) core.Extension {
-		if s.StateConfig().State == nil || s.Role() == host.RoleClient {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		State() (*state.Store, error)
+		WithState(func(*state.Store) core.Extension) core.Extension
+	}
+	Reconciler interface {
+		Join(reconcile.Participant) *reconcile.Reconciler
+	}
+}
+
+// Feature lets only one job of a key succeed.
+type Feature struct {
+	Deps
+	Marking *Marking
+}
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature {
+	return &Feature{Deps: deps, Marking: &Marking{isDelegated: func(*core.Job) bool { return false }}}
+}
+
+// Attachment implements meta.idempotencyKey, and the idempotency section of a process.
+func (f *Feature) Attachment() host.Attachment {
+	standIns := newStandIns(f)
+	return host.Attachment{Name: "idempotency", Changes: standIns.answerChange, Extend: func(p *config.Process) core.Extension {
+		if f.StateConfig().State == nil || f.Role() == host.RoleClient {
 			return core.Extension{}
 		}
 		k := keysOf(p)
 		k.standIns = standIns
-		k.marking = marking
-		k.warnings = warn.New(s.Logger().With("process", p.Name))
-		if _, err := s.State(); errors.Is(err, host.ErrEmbedded) && !k.countsIDs {
+		k.marking = f.Marking
+		k.warnings = warn.New(f.Logger().With("process", p.Name))
+		if _, err := f.Stores.State(); errors.Is(err, host.ErrEmbedded) && !k.countsIDs {
 			return core.Extension{Listener: k.warnOfIgnoredKey}
 		}
-		extension := s.WithState(k.extension)
+		extension := f.Stores.WithState(k.extension)
 		if !k.countsIDs {
 			keepToOwnKeys(extension.Stage)
 		}
 		return extension
-	}}, nil
+	}}
 }
 
 // Forget frees the keys that jobs of a process have marked done, so that those jobs can run again.
-func Forget(ctx context.Context, s *host.Service, process *config.Process, jobs []*core.Job) error {
+func (f *Feature) Forget(ctx context.Context, process *config.Process, jobs []*core.Job) error {
 	k := keysOf(process)
 	var claims []state.Claim
 	for _, job := range jobs {
@@ -71,7 +94,7 @@ func Forget(ctx context.Context, s *host.Service, process *config.Process, jobs 
 	if len(claims) == 0 {
 		return nil
 	}
-	store, err := s.State()
+	store, err := f.Stores.State()
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func (k *keys) standInClaims(job *core.Job) (claims []state.Claim) {
 
 // standIns ends the leases of stand-ins whose jobs are gone. It asks the reconciler only while a duplicate waits.
 type standIns struct {
-	service    *host.Service
+	feature    *Feature
 	reconciler *reconcile.Reconciler
 
 	mu sync.Mutex
@@ -62,9 +62,9 @@ type standInWait struct {
 	lease   state.Claim
 }
 
-func newStandIns(service *host.Service) *standIns {
-	s := &standIns{service: service, waits: map[standInWait]time.Time{}}
-	s.reconciler = reconcile.Join(service, reconcile.Participant{Processes: s.processes, Overdue: s.awaited, Act: s.act, IsLocal: true})
+func newStandIns(f *Feature) *standIns {
+	s := &standIns{feature: f, waits: map[standInWait]time.Time{}}
+	s.reconciler = f.Reconciler.Join(reconcile.Participant{Processes: s.processes, Overdue: s.awaited, Act: s.act, IsLocal: true})
 	return s
 }
 
@@ -122,7 +122,7 @@ func (s *standIns) act(ctx context.Context, survey *reconcile.Survey, jobs []rec
 
 // cutShort leaves the job of a stand-in state.LeaseTime to take its key. After an error, the duplicate asks again.
 func (s *standIns) cutShort(ctx context.Context, lease state.Claim) {
-	store, err := s.service.State()
+	store, err := s.feature.Stores.State()
 	if err == nil {
 		_ = store.Transfer(ctx, state.LeaseTime, state.Claim{Key: lease.Key, From: lease.Owner, Owner: lease.Owner + lapsingSuffix})
 	}
@@ -130,8 +130,8 @@ func (s *standIns) cutShort(ctx context.Context, lease state.Claim) {
 
 // free ends the leases of jobs that an operator takes from their queue.
 func (s *standIns) free(ctx context.Context, name string, jobs []*core.Job) error {
-	process, err := s.service.Process(name)
-	if err != nil || s.service.StateConfig().State == nil {
+	process, err := s.feature.Process(name)
+	if err != nil || s.feature.StateConfig().State == nil {
 		return err
 	}
 	k := keysOf(process)
@@ -142,7 +142,7 @@ func (s *standIns) free(ctx context.Context, name string, jobs []*core.Job) erro
 		}
 	}
 	// A command cannot reach a store in the memory of a host.
-	store, err := s.service.State()
+	store, err := s.feature.Stores.State()
 	if len(claims) == 0 || errors.Is(err, host.ErrEmbedded) {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
@@ -20,26 +21,48 @@ import (
 // The pause between two rounds grows between these bounds while there is nothing to do.
 const minPause, maxPause = 10 * time.Millisecond, 100 * time.Millisecond
 
-// Feature reviews the inserted jobs of all processes of a host's config. It follows tracking.Feature.
-func Feature(s *host.Service) (host.Attachment, error) {
-	hasTables := func(cfg *config.Config) bool {
-		return slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool { return s.InserterOf(p) != nil })
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		InserterOf(*config.Process) transport.Inserter
 	}
-	a := host.FollowConfig(s, "inserts", hasTables, func(ctx context.Context, needed bool) error {
+	Publishers interface {
+		CheckOptions(*config.Process, core.Outgoing) error
+		PublisherThrough(*config.Process, core.PublishPort, []core.Extension, ...core.PublisherOption) *core.Publisher
+	}
+	Features interface {
+		Extensions(*config.Process) []core.Extension
+	}
+	// Tracker is nil if tracking is off.
+	Tracker *track.Tracker
+}
+
+// Feature gives the jobs that SQL has inserted their records and keys.
+type Feature struct{ Deps }
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature { return &Feature{Deps: deps} }
+
+// Attachment reviews the inserted jobs of all processes of a host's config.
+func (f *Feature) Attachment() host.Attachment {
+	hasTables := func(cfg *config.Config) bool {
+		return slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool { return f.Connections.InserterOf(p) != nil })
+	}
+	a := host.FollowConfig(f.Settings, "inserts", hasTables, func(ctx context.Context, needed bool) error {
 		if needed {
-			tracker, _ := host.Lookup[*track.Tracker](s)
-			f := &follower{service: s, tracker: tracker, retries: newRetries(s.Logger())}
-			f.run(ctx)
+			reviews := &follower{feature: f, tracker: f.Tracker, retries: newRetries(f.Logger())}
+			reviews.run(ctx)
 		}
 		return nil
 	})
 	a.Changes = answerChange
-	return a, nil
+	return a
 }
 
 // follower is owned by the goroutine of run.
 type follower struct {
-	service *host.Service
+	feature *Feature
 	tracker *track.Tracker // nil without tracking
 	retries *retries
 }
@@ -48,7 +71,7 @@ func (f *follower) run(ctx context.Context) {
 	pauses := backoff.Policy{First: minPause, Limit: maxPause}
 	for idleRounds := 1; ; idleRounds++ {
 		byTransport := map[string][]*config.Process{}
-		for _, p := range f.service.Config().Processes {
+		for _, p := range f.feature.Config().Processes {
 			byTransport[p.Transport] = append(byTransport[p.Transport], p)
 		}
 		for _, processes := range byTransport {
@@ -64,15 +87,15 @@ func (f *follower) run(ctx context.Context) {
 
 // follow reviews one batch of each selection of some processes that share a transport.
 func (f *follower) follow(ctx context.Context, processes []*config.Process) (busy bool) {
-	driver := f.service.InserterOf(processes[0])
+	driver := f.feature.Connections.InserterOf(processes[0])
 	if driver == nil {
 		return false
 	}
 	var selections []transport.Selection
 	for _, p := range processes {
-		selections = append(selections, transport.Selection{Binding: f.service.Binding(p), Held: true})
+		selections = append(selections, transport.Selection{Binding: f.feature.Binding(p), Held: true})
 		if f.tracker != nil {
-			selections = append(selections, transport.Selection{Binding: f.service.Binding(p)})
+			selections = append(selections, transport.Selection{Binding: f.feature.Binding(p)})
 		}
 	}
 	var found []int
@@ -93,13 +116,13 @@ func (f *follower) follow(ctx context.Context, processes []*config.Process) (bus
 }
 
 func (f *follower) review(ctx context.Context, driver transport.Inserter, s transport.Selection) error {
-	process, err := f.service.Process(s.Binding.Process)
+	process, err := f.feature.Process(s.Binding.Process)
 	if errors.Is(err, host.ErrUnknownProcess) { // a reload has removed it
 		return nil
 	}
 	if err == nil {
 		err = driver.Review(ctx, s, func(batch transport.Review) error {
-			r := &review{service: f.service, tracker: f.tracker, process: process, batch: batch, held: s.Held}
+			r := &review{feature: f.feature, tracker: f.tracker, process: process, batch: batch, held: s.Held}
 			return r.run(ctx)
 		})
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -16,18 +15,18 @@ const findTimeout = 3 * time.Second
 // ReviewJobs does now what a host would do later for the inserted jobs with some ids, of one process or of all.
 // So they have their records even if no host runs. It reports whether there was such a job. An error leaves
 // the job to the hosts.
-func ReviewJobs(ctx context.Context, s *host.Service, tracker *track.Tracker, only string, ids ...string) (found bool) {
+func (f *Feature) ReviewJobs(ctx context.Context, tracker *track.Tracker, only string, ids ...string) (found bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	for _, process := range s.Config().Processes {
+	for _, process := range f.Config().Processes {
 		isOtherProcess := only != "" && only != process.Name
-		if isOtherProcess || s.InserterOf(process) == nil {
+		if isOtherProcess || f.Connections.InserterOf(process) == nil {
 			continue
 		}
 		for _, id := range ids {
 			for _, held := range []bool{true, false} {
-				selection := transport.Selection{Binding: s.Binding(process), Held: held, JobID: id}
-				if id != "" && reviewUntilFound(ctx, s, tracker, process, selection) {
+				selection := transport.Selection{Binding: f.Binding(process), Held: held, JobID: id}
+				if id != "" && f.reviewUntilFound(ctx, tracker, process, selection) {
 					found = true
 				}
 			}
@@ -40,25 +39,25 @@ func ReviewJobs(ctx context.Context, s *host.Service, tracker *track.Tracker, on
 const reviewAllTimeout = time.Minute
 
 // ReviewAll is ReviewJobs for every inserted job, so that a filter finds them.
-func ReviewAll(ctx context.Context, s *host.Service, tracker *track.Tracker, only string) {
+func (f *Feature) ReviewAll(ctx context.Context, tracker *track.Tracker, only string) {
 	ctx, cancel := context.WithTimeout(ctx, reviewAllTimeout)
 	defer cancel()
-	for _, process := range s.Config().Processes {
+	for _, process := range f.Config().Processes {
 		isOtherProcess := only != "" && only != process.Name
-		if isOtherProcess || s.InserterOf(process) == nil {
+		if isOtherProcess || f.Connections.InserterOf(process) == nil {
 			continue
 		}
 		for _, held := range []bool{true, false} {
-			reviewUntilFound(ctx, s, tracker, process, transport.Selection{Binding: s.Binding(process), Held: held, Now: true})
+			f.reviewUntilFound(ctx, tracker, process, transport.Selection{Binding: f.Binding(process), Held: held, Now: true})
 		}
 	}
 }
 
-func reviewUntilFound(ctx context.Context, s *host.Service, tracker *track.Tracker, process *config.Process, selection transport.Selection) (found bool) {
+func (f *Feature) reviewUntilFound(ctx context.Context, tracker *track.Tracker, process *config.Process, selection transport.Selection) (found bool) {
 	for hasMore := true; hasMore && !found; {
 		hasMore = false
-		err := s.InserterOf(process).Review(ctx, selection, func(batch transport.Review) error {
-			r := &review{service: s, tracker: tracker, process: process, batch: batch, held: selection.Held}
+		err := f.Connections.InserterOf(process).Review(ctx, selection, func(batch transport.Review) error {
+			r := &review{feature: f, tracker: tracker, process: process, batch: batch, held: selection.Held}
 			err := r.run(ctx)
 			found = r.ids[selection.JobID]
 			hasMore = true

@@ -16,7 +16,7 @@ import (
 
 // review is one batch of a process's inserted jobs.
 type review struct {
-	service *host.Service
+	feature *Feature
 	tracker *track.Tracker // nil without tracking
 	process *config.Process
 	batch   transport.Review
@@ -86,20 +86,20 @@ func (r *review) needsPublish(job *core.Job) bool {
 
 // isPublishable is false for a job that a publish would refuse. Its transaction has committed, so it runs as it is.
 func (r *review) isPublishable(out core.Outgoing) bool {
-	err := cmp.Or(r.service.CheckOptions(r.process, out), host.CheckSize(r.process, out.Job))
+	err := cmp.Or(r.feature.Publishers.CheckOptions(r.process, out), host.CheckSize(r.process, out.Job))
 	if err != nil {
-		r.service.Logger().Warn("inserts.options_ignored", "process", r.process.Name, "jobId", out.Job.ID, "error", err.Error())
+		r.feature.Logger().Warn("inserts.options_ignored", "process", r.process.Name, "jobId", out.Job.ID, "error", err.Error())
 	}
 	return err == nil
 }
 
 func (r *review) publish(ctx context.Context) (duplicates []int, failed error) {
-	publisher := r.service.PublisherThrough(r.process, r, r.service.Extensions(r.process))
+	publisher := r.feature.Publishers.PublisherThrough(r.process, r, r.feature.Features.Extensions(r.process))
 	for i, err := range publisher.PublishBatch(ctx, r.publishes) {
 		id := r.publishes[i].Job.ID
 		switch {
 		case errors.Is(err, unique.ErrDuplicate):
-			r.service.Logger().Info("inserts.duplicate", "process", r.process.Name, "jobId", id, "error", err.Error())
+			r.feature.Logger().Info("inserts.duplicate", "process", r.process.Name, "jobId", id, "error", err.Error())
 			duplicates = append(duplicates, r.positions[id])
 		case errors.Is(err, core.ErrTooLarge): // the members that the interceptors have added made it too large
 			r.unchanged = append(r.unchanged, r.positions[id])

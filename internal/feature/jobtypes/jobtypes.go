@@ -60,8 +60,8 @@ var topic = state.Topic{Kind: "jobtypes", Name: "hosts"}
 
 // directory has the reports that one OS process knows.
 type directory struct {
-	service *host.Service
-	own     atomic.Pointer[report]
+	Deps
+	own atomic.Pointer[report]
 	// retry tells run that an announcement has failed.
 	retry chan struct{}
 
@@ -83,17 +83,30 @@ type knownReport struct {
 	expires time.Time
 }
 
-// Feature is on in hosts that share a state store.
-func Feature(s *host.Service) (host.Attachment, error) {
-	a := host.Attachment{Name: "jobtypes", Changes: answerChange}
-	if s.Role() == host.RoleClient {
-		return a, nil
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		FleetStore() (store *state.Store, shared bool, err error)
+		InFleet() bool
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
 	}
-	d := &directory{service: s, retry: make(chan struct{}, 1), locked: make(chan struct{}, 1), known: map[string]knownReport{}}
+	Runner interface {
+		Patterns(process string) (*core.Registry, error)
+	}
+}
+
+// Attachment is on in hosts that share a state store.
+func Attachment(deps Deps) host.Attachment {
+	a := host.Attachment{Name: "jobtypes", Changes: answerChange}
+	if deps.Role() == host.RoleClient {
+		return a
+	}
+	d := &directory{Deps: deps, retry: make(chan struct{}, 1), locked: make(chan struct{}, 1), known: map[string]knownReport{}}
 	a.Hosting = d.announce
 	a.Run = d.run
 	a.Extend = func(p *config.Process) core.Extension {
-		own := sync.OnceValue(func() types { return typesOf(s, p) })
+		own := sync.OnceValue(func() types { return deps.typesOf(p) })
 		return core.Extension{HandledElsewhere: func(jobType string, isFinal bool) (bool, error) {
 			if own().names(jobType) { // Its resident worker has refused the job, as those of the others would.
 				return false, nil
@@ -101,7 +114,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return d.isHandled(p.Name, jobType, isFinal)
 		}}
 	}
-	return a, nil
+	return a
 }
 
 func (d *directory) lock() (unlock func()) {
@@ -111,8 +124,8 @@ func (d *directory) lock() (unlock func()) {
 
 // store returns nil if there is none that other hosts can read.
 func (d *directory) store() *state.Store {
-	store, _, err := d.service.FleetStore()
-	if err != nil || !d.service.InFleet() {
+	store, _, err := d.Stores.FleetStore()
+	if err != nil || !d.Stores.InFleet() {
 		return nil
 	}
 	return store.Quiet()
@@ -120,7 +133,7 @@ func (d *directory) store() *state.Store {
 
 // announce reports the types of the processes that are about to start.
 func (d *directory) announce(ctx context.Context, processes []*config.Process) {
-	own := reportOf(d.service, processes)
+	own := d.reportOf(processes)
 	before := d.own.Swap(&own)
 	isUnchanged := before != nil && reflect.DeepEqual(*before, own)
 	if isUnchanged || d.store() == nil {
@@ -143,7 +156,7 @@ func (d *directory) repeatExchange(ctx context.Context, processes []*config.Proc
 	dropsJobs := slices.ContainsFunc(processes, func(p *config.Process) bool { return p.SkipUnregistered })
 	if dropsJobs {
 		limit = noticeTime
-		d.service.Logger().Warn("host.waiting", "reason", "the state store has not accepted this host's job types", "limit_ms", limit.Milliseconds())
+		d.Logger().Warn("host.waiting", "reason", "the state store has not accepted this host's job types", "limit_ms", limit.Milliseconds())
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -156,7 +169,7 @@ func (d *directory) repeatExchange(ctx context.Context, processes []*config.Proc
 }
 
 func (d *directory) run(ctx context.Context) error {
-	d.service.Poll(ctx, interval, d.retry, func() time.Duration {
+	d.Stores.Poll(ctx, interval, d.retry, func() time.Duration {
 		if !d.exchange(ctx) && d.store() != nil {
 			return maxAge
 		}

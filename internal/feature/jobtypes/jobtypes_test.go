@@ -17,7 +17,6 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	fleetfeature "github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/jobtypes"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -32,7 +31,7 @@ type fleet struct {
 func run(t *testing.T, setting string, test func(*testing.T, fleet)) {
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		sim.SkipToPresent()
-		w.Features = []host.Feature{fleetfeature.Feature, jobtypes.Feature}
+		w.Features = []sim.Feature{sim.With(fleetfeature.New), sim.With(jobtypes.Attachment)}
 		w.Config = "transports: {main: {url: 'memory://a'}}\nstate: {store: memory}\n" +
 			"processes: {billing: {transport: main, queue: billing, max_defers: 50, unregistered: " + setting + "}, mail: {transport: main, queue: mail}}"
 		test(t, fleet{w, w.AddBroker("main", drivertest.Republishing())})
@@ -119,7 +118,7 @@ func TestOnlyAHostThatNamesTheTypeIsEvidence(t *testing.T) {
 		"a type that is excluded":  {filter("order.paid"), []string{"order.*"}, false},
 		"types without a handler":  {filter("order.*"), []string{"order.paid"}, false},
 		"another process":          {sim.Program{Processes: []string{"mail"}}, []string{"order.refunded"}, false},
-		"an older host":            {sim.Program{Features: []host.Feature{}}, []string{"order.refunded"}, false},
+		"an older host":            {sim.Program{Features: []sim.Feature{}}, []string{"order.refunded"}, false},
 		"another store":            {sim.Program{State: sim.NewStore()}, []string{"order.refunded"}, false},
 	} {
 		run(t, "skip", func(t *testing.T, f fleet) {
@@ -325,7 +324,7 @@ func TestAStartingHostWaitsTenSecondsForAHostThatIsSlowToReturn(t *testing.T) {
 
 func TestAHostWhoseFirstAnnouncementHangsIsKnownWhenItIsReady(t *testing.T) {
 	run(t, "skip", func(t *testing.T, f fleet) {
-		f.Features = []host.Feature{jobtypes.Feature}
+		f.Features = []sim.Feature{sim.With(jobtypes.Attachment)}
 		f.start(sim.Program{}, nil, "order.paid")
 		var hasHung atomic.Bool
 		f.State.Intercept(func(ctx context.Context, _ []state.Call, call func() error) error {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 )
 
 // report is the stored form of a host's types.
@@ -23,17 +22,17 @@ type types struct {
 	Filters  []string `json:"filters,omitempty"`
 }
 
-func typesOf(s *host.Service, p *config.Process) types {
-	registry, err := s.Patterns(p.Name)
+func (deps Deps) typesOf(p *config.Process) types {
+	registry, err := deps.Runner.Patterns(p.Name)
 	if err != nil { // The host has refused to start.
 		return types{}
 	}
 	return types{Handlers: registry.Types(), Filters: p.Types}
 }
 
-func reportOf(s *host.Service, processes []*config.Process) (r report) {
+func (deps Deps) reportOf(processes []*config.Process) (r report) {
 	for _, p := range processes {
-		own := typesOf(s, p)
+		own := deps.typesOf(p)
 		i := slices.IndexFunc(r, func(g group) bool { return g.equal(own) })
 		if i < 0 {
 			i = len(r)

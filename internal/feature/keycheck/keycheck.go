@@ -3,6 +3,7 @@ package keycheck
 
 import (
 	"bytes"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -18,12 +19,12 @@ import (
 // recurs, so a sample finds it.
 const checksPerSecond = 2048
 
-// Feature watches the jobs of every process.
-func Feature(s *host.Service) (host.Attachment, error) {
+// Attachment watches the jobs of every process.
+func Attachment(logger *slog.Logger) host.Attachment {
 	return host.Attachment{Name: "keycheck", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
-		c := &checker{log: warn.New(s.Logger().With("process", p.Name))}
+		c := &checker{log: warn.New(logger.With("process", p.Name))}
 		return core.Extension{Listener: c.listen}
-	}}, nil
+	}}
 }
 
 type checker struct {

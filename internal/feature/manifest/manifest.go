@@ -12,13 +12,15 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport"
 )
 
 const (
@@ -54,20 +56,44 @@ type queue struct {
 	OtherBroker string `json:"other_broker,omitempty"`
 }
 
-// Feature is on in a worker that has no config file, and a state store on a server.
-func Feature(s *host.Service) (host.Attachment, error) {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		CurrentDriver(name string) (core.Driver, error)
+		KindOf(name string) transport.Transport
+	}
+	Stores interface {
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+		State() (*state.Store, error)
+	}
+	Queues interface {
+		Locate(*config.Process) address.Location
+	}
+	Runner   interface{ Host() *host.Host }
+	Tracking interface{ IsOn(transport string) bool }
+}
+
+// Feature stores and reads the settings of workers that have no config file.
+type Feature struct{ Deps }
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature { return &Feature{Deps: deps} }
+
+// Attachment is on in a worker that has no config file, and a state store on a server.
+func (f *Feature) Attachment() host.Attachment {
 	a := host.Attachment{Name: "manifest", Changes: answerChange}
-	cfg := s.Config()
+	cfg := f.Config()
 	if cfg.Path != "" || cfg.State == nil || cfg.State.Transport == "" || cfg.State.NoFleet {
-		return a, nil
+		return a
 	}
 	a.Run = func(ctx context.Context) error {
-		store, err := s.State()
+		store, err := f.Stores.State()
 		if err != nil {
 			return err
 		}
-		own := describe(s)
-		s.Poll(ctx, 0, nil, func() time.Duration {
+		own := f.describe()
+		f.Stores.Poll(ctx, 0, nil, func() time.Duration {
 			limited, cancel := context.WithTimeout(ctx, writeInterval)
 			defer cancel()
 			// The store's other users report an outage.
@@ -76,7 +102,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		})
 		return nil
 	}
-	return a, nil
+	return a
 }
 
 func (m manifest) id() string {
@@ -88,10 +114,10 @@ func (m manifest) id() string {
 }
 
 // describe covers the queues that the worker consumes. It may have other settings for those to which it only publishes.
-func describe(s *host.Service) manifest {
-	cfg := s.Config()
+func (f *Feature) describe() manifest {
+	cfg := f.Config()
 	m := manifest{HasOutbox: cfg.Outbox != config.Outbox{}}
-	if trackingfeature.IsOn(s, cfg.State.Transport) {
+	if f.Tracking.IsOn(cfg.State.Transport) {
 		m.Tracking = new(cfg.Tracking.Options)
 		m.Tracking.Logger = nil
 	}
@@ -100,8 +126,8 @@ func describe(s *host.Service) manifest {
 	if isKnown {
 		m.Program = build.Path
 	}
-	for _, running := range s.Host().Manager().Status() {
-		m.Queues = append(m.Queues, describeQueue(s, cfg.Process(running.Name)))
+	for _, running := range f.Runner.Host().Manager().Status() {
+		m.Queues = append(m.Queues, f.describeQueue(cfg.Process(running.Name)))
 	}
 	for _, entry := range cfg.Schedules {
 		entry.Payload = nil
@@ -111,21 +137,21 @@ func describe(s *host.Service) manifest {
 	return m
 }
 
-func describeQueue(s *host.Service, p *config.Process) queue {
-	layout, _ := json.Marshal(s.Locate(p).Layout) // It has only strings and numbers.
+func (f *Feature) describeQueue(p *config.Process) queue {
+	layout, _ := json.Marshal(f.Queues.Locate(p).Layout) // It has only strings and numbers.
 	q := queue{Process: *p, BacklogWarning: p.BacklogWarning, Layout: layout, HasDecoder: p.Decoder != nil}
 	// These can hold secrets.
 	q.Process.Options = nil
 	q.Process.DeadDatabase = config.Database{}
-	if !isOnStateServer(s, p.Transport) {
-		q.OtherBroker = s.KindOf(p.Transport).Name
+	if !f.isOnStateServer(p.Transport) {
+		q.OtherBroker = f.Connections.KindOf(p.Transport).Name
 	}
 	return q
 }
 
-func isOnStateServer(s *host.Service, transport string) bool {
+func (f *Feature) isOnStateServer(transport string) bool {
 	serverOf := func(transport string) string {
-		return s.Locate(&config.Process{Spec: processes.Spec{Transport: transport}}).Server
+		return f.Queues.Locate(&config.Process{Spec: processes.Spec{Transport: transport}}).Server
 	}
-	return serverOf(transport) == serverOf(s.Config().State.Transport)
+	return serverOf(transport) == serverOf(f.Config().State.Transport)
 }

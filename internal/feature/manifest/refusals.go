@@ -40,13 +40,10 @@ func (v *View) CheckChange(queueName string) error {
 	return v.refusal(queueName, Broker, Records, TrackingOptions)
 }
 
-// Restrict makes a service on v.Config refuse the actions for which v has a gap.
-func (v *View) Restrict(options *host.Options) {
+// Restrict makes a service on v.Config refuse the actions for which v has a gap. Attach the result first.
+func (v *View) Restrict(options *host.Options) host.Attachment {
 	options.Drivers = map[string]core.Driver{address.HiddenTransport: hiddenDriver{v}}
-	attach := func(*host.Service) (host.Attachment, error) {
-		return host.Attachment{Name: "manifest", DeadLetters: v.checkDeadLetters, Changes: v.answerChange}, nil
-	}
-	options.Features = slices.Insert(options.Features, 0, attach)
+	return host.Attachment{Name: "manifest", DeadLetters: v.checkDeadLetters, Changes: v.answerChange}
 }
 
 func (v *View) checkDeadLetters(p *config.Process) (host.DeadLetterStore, error) {

@@ -59,8 +59,8 @@ const (
 )
 
 // Read builds the View of a service that has the config from StoreConfig. The newest manifest of a queue applies.
-func Read(ctx context.Context, s *host.Service) (*View, error) {
-	store, err := s.State()
+func (f *Feature) Read(ctx context.Context) (*View, error) {
+	store, err := f.Stores.State()
 	if err != nil {
 		return nil, err
 	}
@@ -73,18 +73,18 @@ func Read(ctx context.Context, s *host.Service) (*View, error) {
 			"for a service with a config file, WithoutFleet or a prefix in WithState, use --config")
 	}
 	slices.SortFunc(stored, func(a, b state.Report[manifest]) int { return cmp.Compare(a.Age, b.Age) })
-	v := &View{Config: &config.Config{Transports: slices.Clone(s.Config().Transports), State: s.Config().State}}
+	v := &View{Config: &config.Config{Transports: slices.Clone(f.Config().Transports), State: f.Config().State}}
 	tracked := slices.IndexFunc(stored, func(r state.Report[manifest]) bool { return r.Value.Tracking != nil })
 	if tracked >= 0 {
 		v.Config.Tracking = &config.Tracking{Options: *stored[tracked].Value.Tracking, Transport: storeTransport, Prefix: config.DefaultTrackingPrefix}
 	}
-	err = v.addAll(s, stored)
+	err = v.addAll(f, stored)
 	slices.SortFunc(v.Config.Processes, func(a, b *config.Process) int { return strings.Compare(a.Name, b.Name) })
 	return v, err
 }
 
 // addAll expects the newest manifest first.
-func (v *View) addAll(s *host.Service, stored []state.Report[manifest]) error {
+func (v *View) addAll(f *Feature, stored []state.Report[manifest]) error {
 	newestAge := map[string]time.Duration{}
 	for _, report := range stored {
 		m := report.Value
@@ -101,7 +101,7 @@ func (v *View) addAll(s *host.Service, stored []state.Report[manifest]) error {
 			if v.Config.Process(q.Process.Name) != nil {
 				continue
 			}
-			err := v.addQueue(s, q)
+			err := v.addQueue(f, q)
 			if err != nil {
 				return fmt.Errorf("queue %s: %w", q.Process.Name, err)
 			}
@@ -120,7 +120,7 @@ func (v *View) addSchedules(entries []schedule.Schedule) {
 	}
 }
 
-func (v *View) addQueue(s *host.Service, q queue) error {
+func (v *View) addQueue(f *Feature, q queue) error {
 	p := &q.Process
 	p.BacklogWarning = q.BacklogWarning
 	v.Config.Processes = append(v.Config.Processes, p)
@@ -128,7 +128,7 @@ func (v *View) addQueue(s *host.Service, q queue) error {
 		v.addGap(p.Name, DeadLetters, "keeps its dead letters on a server whose URL only its program has")
 	}
 	p.Transport = cmp.Or(q.OtherBroker, storeTransport)
-	_, hasURL := host.FindEndpoint(s.Config(), p.Transport)
+	_, hasURL := host.FindEndpoint(f.Config(), p.Transport)
 	switch {
 	case !hasURL:
 		v.addGap(p.Name, Broker, "is on another server ("+q.OtherBroker+"), which needs a second --url")
@@ -139,13 +139,13 @@ func (v *View) addQueue(s *host.Service, q queue) error {
 		v.hideBroker(p)
 		return nil
 	}
-	kind := s.KindOf(p.Transport)
+	kind := f.Connections.KindOf(p.Transport)
 	p.Family = kind.Name
 	p.Traits = kind.Traits
-	driver, err := s.CurrentDriver(p.Transport)
+	driver, err := f.Connections.CurrentDriver(p.Transport)
 	locator, canLocate := driver.(address.Locator)
 	if err == nil && canLocate {
-		p.Options, err = locator.OptionsAt(s.Binding(p), q.Layout, false)
+		p.Options, err = locator.OptionsAt(f.Binding(p), q.Layout, false)
 	}
 	return err
 }

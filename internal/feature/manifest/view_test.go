@@ -31,13 +31,13 @@ func readAfter(t *testing.T, pause time.Duration, manifests ...any) (view *View)
 		})
 		testenv.Must(t, err)
 		defer s.Close()
-		store, err := s.State()
+		store, err := s.Stores.State()
 		testenv.Must(t, err)
 		for i, m := range manifests {
 			time.Sleep(pause)
 			testenv.Must(t, store.WriteReport(t.Context(), topic, strings.Repeat("w", i+1), lifetime, m))
 		}
-		view, err = Read(t.Context(), s)
+		view, err = New(Deps{Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Queues: s.Queues}).Read(t.Context())
 		testenv.Must(t, err)
 	})
 	return view

@@ -13,10 +13,10 @@ import (
 
 // FeatureFor is Feature for a program with a registry of its own, which shows the metrics while the Host runs.
 // target may be nil.
-func FeatureFor(target prometheus.Registerer) host.Feature {
-	return func(s *host.Service) (host.Attachment, error) {
+func FeatureFor(target prometheus.Registerer) func(*host.Roles) (host.Attachment, error) {
+	return func(s *host.Roles) (host.Attachment, error) {
 		attachment, err := Feature(s)
-		metrics, isHost := attachment.Value.(*Metrics)
+		metrics, isHost := attachment.Exporter.(*Metrics)
 		if !isHost || target == nil {
 			return attachment, err
 		}

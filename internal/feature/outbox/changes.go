@@ -6,13 +6,12 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
-type changes struct{ service *host.Service }
+type changes struct{ feature *Feature }
 
 func (c changes) answer(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
@@ -24,11 +23,11 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 // search reads the rejected rows last, because a relay can move a row there. The deletion of a row that a relay is
 // publishing waits for its commit, so the later search of the queues finds that job.
 func (c changes) search(ctx context.Context, e *host.Erasure) error {
-	settings := c.service.Config().Outbox
+	settings := c.feature.Config().Outbox
 	if settings == (config.Outbox{}) {
 		return nil
 	}
-	db, err := databases.Open(c.service, settings.Database)
+	db, err := c.feature.Databases.Open(settings.Database)
 	if err != nil {
 		return err
 	}

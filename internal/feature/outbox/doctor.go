@@ -17,8 +17,8 @@ var (
 )
 
 // diagnose checks that a relay can use the tables and has rejected no row of the process.
-func diagnose(ctx context.Context, s *host.Service, c *host.Checkup) {
-	settings := s.Config().Outbox
+func (f *Feature) diagnose(ctx context.Context, c *host.Checkup) {
+	settings := f.Config().Outbox
 	if settings == (config.Outbox{}) {
 		return
 	}
@@ -26,7 +26,7 @@ func diagnose(ctx context.Context, s *host.Service, c *host.Checkup) {
 		Name: "outbox", Subject: "the outbox", Tables: []sqldb.Access{outboxAccess, rejectedAccess},
 		Consequence: "committed rows stay in the outbox",
 	}
-	db := check.Run(ctx, s, c, settings.Database)
+	db := f.Databases.Diagnose(ctx, check, c, settings.Database)
 	if db == nil {
 		return
 	}

@@ -7,46 +7,83 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/sqldb"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // unknownGrace outlasts a rolling deploy and its rollback.
 const unknownGrace = time.Hour
 
-// Feature runs the outbox relay on a host. It needs databases.Feature.
-func Feature(s *host.Service) (host.Attachment, error) {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		OpenInserter(*config.Process) (transport.Inserter, error)
+	}
+	Publishers interface {
+		Forward(ctx context.Context, process string, jobs []core.Outgoing) []error
+		PublisherThrough(*config.Process, core.PublishPort, []core.Extension, ...core.PublisherOption) *core.Publisher
+		VerifyProducer(context.Context) error
+	}
+	Databases interface {
+		Open(config.Database) (*sqldb.DB, error)
+		Diagnose(context.Context, databases.Check, *host.Checkup, config.Database) *sqldb.DB
+	}
+	History *history.Feature
+	Tracing interface {
+		InjectAll(context.Context, []core.Outgoing)
+	}
+	// Tracker is nil if tracking is off.
+	Tracker *track.Tracker
+}
+
+// Feature publishes in transactions, and relays the outbox.
+type Feature struct {
+	Deps
+	written *written
+}
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature {
+	return &Feature{Deps: deps, written: &written{jobs: map[address]writtenJob{}}}
+}
+
+// Attachment runs the outbox relay on a host.
+func (f *Feature) Attachment() host.Attachment {
 	metrics := NewMetrics()
-	attachment := host.FollowConfig(s, "outbox",
+	attachment := host.FollowConfig(f.Settings, "outbox",
 		func(cfg *config.Config) config.Outbox { return cfg.Outbox },
 		func(ctx context.Context, settings config.Outbox) error {
 			if settings == (config.Outbox{}) {
 				return nil
 			}
-			if s.Embedded() {
-				s.Logger().Warn("outbox.disabled", "detail", "with --embedded, relayed jobs would be lost on exit, so they stay in the database")
+			if f.Embedded() {
+				f.Logger().Warn("outbox.disabled", "detail", "with --embedded, relayed jobs would be lost on exit, so they stay in the database")
 				return nil
 			}
-			db, err := databases.Open(s, settings.Database)
+			db, err := f.Databases.Open(settings.Database)
 			if err != nil {
 				return err
 			}
-			s.Logger().Info("outbox.start", "database", settings.Database.Name)
-			NewRelay(db, outboxTarget{s}, Options{PollInterval: settings.PollInterval, UnknownGrace: unknownGrace}, s.Logger(), metrics).Run(ctx)
+			f.Logger().Info("outbox.start", "database", settings.Database.Name)
+			NewRelay(db, outboxTarget{f}, Options{PollInterval: settings.PollInterval, UnknownGrace: unknownGrace}, f.Logger(), metrics).Run(ctx)
 			return nil
 		})
-	attachment.Value = &written{jobs: map[address]writtenJob{}}
-	attachment.Metrics = s.WithHostLabel(metrics.Read)
-	attachment.Diagnose = func(ctx context.Context, c *host.Checkup) { diagnose(ctx, s, c) }
-	attachment.Changes = changes{s}.answer
-	return attachment, nil
+	attachment.Metrics = metrics.Read
+	attachment.Diagnose = f.diagnose
+	attachment.Changes = changes{f}.answer
+	return attachment
 }
 
 // outboxTarget lets a relay publish to every process of the config.
-type outboxTarget struct{ *host.Service }
+type outboxTarget struct{ *Feature }
 
 // Publish skips the publish middleware, which saw the jobs before they reached the outbox.
 func (t outboxTarget) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
-	return t.Forward(ctx, process, jobs)
+	return t.Publishers.Forward(ctx, process, jobs)
 }
 
 func (t outboxTarget) Processes() (names []string) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
@@ -116,7 +115,7 @@ func (r *Relay) count(ctx context.Context) (counts, error) {
 	}
 	database := target.Config().Outbox.Database
 	name := fmt.Sprintln("outbox", database.Name, mask.URL(database.URL), target.Processes())
-	return history.CountOnce(ctx, target.Service, name, func() (counts, error) { return r.countRows(ctx) })
+	return target.History.CountOnce(ctx, name, func() (counts, error) { return r.countRows(ctx) })
 }
 
 func (r *Relay) countRows(ctx context.Context) (counts, error) {

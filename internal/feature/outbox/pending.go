@@ -12,8 +12,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -93,19 +91,18 @@ func (w *written) hasLater(job tracking.Job) bool {
 // HasLater reports whether the outbox may have a later job with the id of a recorded one. checked
 // means that the database was read: the record may then have changed since. If the database fails,
 // the answer is no.
-func HasLater(ctx context.Context, s *host.Service, job tracking.Job) (later, checked bool) {
-	if s.Config().Outbox != (config.Outbox{}) && !s.Embedded() {
-		later, err := hasRow(ctx, s, job)
+func (f *Feature) HasLater(ctx context.Context, job tracking.Job) (later, checked bool) {
+	if f.Config().Outbox != (config.Outbox{}) && !f.Embedded() {
+		later, err := f.hasRow(ctx, job)
 		if err == nil {
 			return later, true
 		}
 	}
-	w, attached := host.Lookup[*written](s)
-	return attached && w.hasLater(job), false
+	return f.written.hasLater(job), false
 }
 
-func hasRow(ctx context.Context, s *host.Service, job tracking.Job) (found bool, err error) {
-	db, err := databases.Open(s, s.Config().Outbox.Database)
+func (f *Feature) hasRow(ctx context.Context, job tracking.Job) (found bool, err error) {
+	db, err := f.Databases.Open(f.Config().Outbox.Database)
 	if err != nil {
 		return false, err
 	}

@@ -9,8 +9,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/tracing"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -18,30 +16,29 @@ import (
 // Publish writes jobs inside the caller's transaction: to their queue if that is a table of the same
 // database, and otherwise to the outbox. It contacts no broker. Apart from tracking in that database, features see
 // the jobs after the commit.
-func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, jobs []core.Outgoing) []error {
-	publisher, err := publisherIn(ctx, s, tx, name)
+func (f *Feature) Publish(ctx context.Context, tx database.Tx, name string, jobs []core.Outgoing) []error {
+	publisher, err := f.publisherIn(ctx, tx, name)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(jobs))
 	}
-	tracing.InjectAll(ctx, s, jobs)
-	w, attached := host.Lookup[*written](s)
-	if attached && s.Config().Tracking != nil {
-		jobs = w.remember(name, jobs)
+	f.Tracing.InjectAll(ctx, jobs)
+	if f.Config().Tracking != nil {
+		jobs = f.written.remember(name, jobs)
 	}
 	return publisher.PublishBatch(ctx, jobs)
 }
 
-func publisherIn(ctx context.Context, s *host.Service, tx database.Tx, name string) (*core.Publisher, error) {
+func (f *Feature) publisherIn(ctx context.Context, tx database.Tx, name string) (*core.Publisher, error) {
 	if tx.Exec == nil {
 		return nil, host.Errorf(host.ErrInvalid, "the transaction is empty: create it with postgres.Tx, postgres.PgxTx or mysql.Tx")
 	}
-	process, err := s.Process(name)
+	process, err := f.Process(name)
 	if err != nil {
 		return nil, err
 	}
 	var inserter transport.Inserter
-	if tx.Dialect == database.Postgres && !isElsewhere(s.Config(), process) {
-		inserter, err = s.OpenInserter(process)
+	if tx.Dialect == database.Postgres && !isElsewhere(f.Config(), process) {
+		inserter, err = f.Connections.OpenInserter(process)
 	}
 	if err != nil { // No relay might ever read a row in the outbox.
 		return nil, err
@@ -49,19 +46,18 @@ func publisherIn(ctx context.Context, s *host.Service, tx database.Tx, name stri
 	if inserter == nil {
 		return core.NewPublisher(host.LimitSize(Port{Tx: tx, Process: name}, process)), nil
 	}
-	port, err := inserter.InsertPort(s.Binding(process), tx.Exec)
+	port, err := inserter.InsertPort(f.Binding(process), tx.Exec)
 	if err != nil {
 		return nil, err
 	}
 	var extensions []core.Extension
-	tracker, tracked := host.Lookup[*track.Tracker](s)
-	if tracked {
-		if err := s.VerifyProducer(ctx); err != nil {
+	if f.Tracker != nil {
+		if err := f.Publishers.VerifyProducer(ctx); err != nil {
 			return nil, err
 		}
-		extensions = append(extensions, tracker.TxExtension(process.Name))
+		extensions = append(extensions, f.Tracker.TxExtension(process.Name))
 	}
-	return s.PublisherThrough(process, port, extensions), nil
+	return f.Publishers.PublisherThrough(process, port, extensions), nil
 }
 
 // isElsewhere reports whether the config has an outbox in another database than the queue of a process.

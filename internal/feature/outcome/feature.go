@@ -10,36 +10,63 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// Feature reports the failures of the processes that a host or its child runs, and the write errors of any program.
-func Feature(s *host.Service) (host.Attachment, error) {
-	all := &reporters{service: s, byProcess: map[string]*reporter{}}
-	own := all.of("")
-	s.WriteErrors().OnChange(func() {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		FleetStore() (store *state.Store, shared bool, err error)
+		WriteErrors() *writeerr.Journal
+		Writer() *writer.Writer
+	}
+}
+
+// Feature reports and reads recent failures.
+type Feature struct {
+	Deps
+	all *reporters
+	// own reports the write errors.
+	own *reporter
+}
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature {
+	f := &Feature{Deps: deps}
+	f.all = &reporters{feature: f, byProcess: map[string]*reporter{}}
+	f.own = f.all.of("")
+	return f
+}
+
+// Attachment reports the failures of the processes that a host or its child runs, and the write errors of any program.
+func (f *Feature) Attachment() host.Attachment {
+	all, own := f.all, f.own
+	f.Stores.WriteErrors().OnChange(func() {
 		own.mu.Lock()
 		defer own.mu.Unlock()
 		own.noteChange()
 	})
-	if s.Role() == host.RoleClient {
-		return host.Attachment{Name: "outcome", Value: own, Changes: answerChange}, nil
+	if f.Role() == host.RoleClient {
+		return host.Attachment{Name: "outcome", Changes: answerChange}
 	}
 	return host.Attachment{
 		Name:    "outcome",
-		Value:   own,
 		Extend:  func(p *config.Process) core.Extension { return core.Extension{Listener: all.of(p.Name).listen} },
 		Relayed: all.listenToChild,
 		Changes: answerChange,
-	}, nil
+	}
 }
 
 // reporters has one reporter for each process, which its engines share.
 type reporters struct {
-	service *host.Service
+	feature *Feature
 
 	mu        sync.Mutex
 	byProcess map[string]*reporter
@@ -49,7 +76,7 @@ func (all *reporters) of(process string) *reporter {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byProcess[process] == nil {
-		all.byProcess[process] = newReporter(all.service, process)
+		all.byProcess[process] = newReporter(all.feature, process)
 	}
 	return all.byProcess[process]
 }
@@ -61,7 +88,7 @@ func (all *reporters) listenToChild(e *core.Event) {
 	if !e.Failed() && !hasExpired {
 		return
 	}
-	_, shared, err := all.service.FleetStore()
+	_, shared, err := all.feature.Stores.FleetStore()
 	if err != nil || shared {
 		return
 	}

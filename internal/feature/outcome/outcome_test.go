@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/feature/history"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -21,14 +20,14 @@ type site struct {
 	*sim.World
 	t        *testing.T
 	broker   *drivertest.Memory
-	operator *host.Service
+	operator *sim.Service
 }
 
 func onSite(t *testing.T, retry string, test func(*site)) {
 	t.Parallel()
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		w.Config = "transports: {main: {url: 'memory://main'}}\nstate: {store: memory}\nprocesses: {p: {transport: main, queue: p, retry: " + retry + "}}"
-		w.Features = []host.Feature{Feature}
+		w.Features = []sim.Feature{sim.With(New)}
 		s := &site{World: w, t: t, broker: w.AddBroker("main", drivertest.Shape{})}
 		s.operator = w.OpenForTest(sim.Program{})
 		test(s)
@@ -65,7 +64,7 @@ func (s *site) push(jobType string, ids ...string) {
 
 func (s *site) read() map[string]*Failures {
 	s.t.Helper()
-	all, err := Read(s.t.Context(), s.operator)
+	all, err := sim.Part[*Feature](s.operator).Read(s.t.Context())
 	if err != nil {
 		s.t.Fatal(err)
 	}

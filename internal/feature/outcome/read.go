@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/writeerr"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -27,25 +26,24 @@ type WriteError struct {
 }
 
 // Read returns Reports.Types.
-func Read(ctx context.Context, s *host.Service) ([]*Failures, error) {
-	all, err := ReadAll(ctx, s)
+func (f *Feature) Read(ctx context.Context) ([]*Failures, error) {
+	all, err := f.ReadAll(ctx)
 	return all.Types, err
 }
 
 // ReadAll returns the reports of all programs, and after an error those of ReadOwn. The error wraps
 // errors.ErrUnsupported if this program has no fleet data.
-func ReadAll(ctx context.Context, s *host.Service) (Reports, error) {
-	all := ReadOwn(s)
-	store, _, err := s.FleetStore()
+func (f *Feature) ReadAll(ctx context.Context) (Reports, error) {
+	all := f.ReadOwn()
+	store, _, err := f.Stores.FleetStore()
 	if err != nil {
 		return all, err
 	}
 	reports, err := state.ReadReports[report](ctx, store, topic)
 	now := time.Now()
 	all.Types = mergeReports(reports, now)
-	own, isReporting := host.Lookup[*reporter](s)
 	for _, stored := range reports {
-		if !isReporting || stored.Value.Owner != own.owner {
+		if stored.Value.Owner != f.own.owner {
 			all.WriteErrors = append(all.WriteErrors, writeErrorsOf(stored, now)...)
 		}
 	}
@@ -54,17 +52,16 @@ func ReadAll(ctx context.Context, s *host.Service) (Reports, error) {
 }
 
 // ReadOwn returns the write errors of this program, which need no store.
-func ReadOwn(s *host.Service) (own Reports) {
-	for _, t := range s.WriteErrors().Current() {
-		own.WriteErrors = append(own.WriteErrors, WriteError{Series: t, Host: hostOf(s)})
+func (f *Feature) ReadOwn() (own Reports) {
+	for _, t := range f.Stores.WriteErrors().Current() {
+		own.WriteErrors = append(own.WriteErrors, WriteError{Series: t, Host: f.hostOf()})
 	}
 	return own
 }
 
 // HasUnreportedWriteErrors reports whether this program has write errors that it cannot report to other programs.
-func HasUnreportedWriteErrors(s *host.Service) bool {
-	own, isReporting := host.Lookup[*reporter](s)
-	return isReporting && own.isRefused.Load() && len(s.WriteErrors().Current()) > 0
+func (f *Feature) HasUnreportedWriteErrors() bool {
+	return f.own.isRefused.Load() && len(f.Stores.WriteErrors().Current()) > 0
 }
 
 // clockOffset returns what turns the times of a report into the reader's.

@@ -17,7 +17,6 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
@@ -46,7 +45,7 @@ type report struct {
 // reporter records the failures of one process, or without a process the write errors of the program. It
 // writes only while some are not stored.
 type reporter struct {
-	service *host.Service
+	feature *Feature
 	stream  *writer.Stream
 	process string
 	owner   string
@@ -61,9 +60,9 @@ type reporter struct {
 	lastDeath struct{ pattern, cause string }
 }
 
-func newReporter(s *host.Service, process string) *reporter {
-	r := &reporter{service: s, process: process, owner: state.NewOwner(), types: map[string]*Failures{}}
-	r.stream = s.Writer().Stream(writer.Policy{Rest: writeInterval}, r.write)
+func newReporter(f *Feature, process string) *reporter {
+	r := &reporter{feature: f, process: process, owner: state.NewOwner(), types: map[string]*Failures{}}
+	r.stream = f.Stores.Writer().Stream(writer.Policy{Rest: writeInterval}, r.write)
 	return r
 }
 
@@ -83,12 +82,12 @@ func (r *reporter) listen(e *core.Event) {
 	case eventkind.NoProgress:
 		r.followProgress(e, e.Wait)
 	case core.EventDataLost:
-		r.service.WriteErrors().Note(writeerr.Keep, r.process, writeerr.Mark(writeerr.Lost, e.Err))
+		r.feature.Stores.WriteErrors().Note(writeerr.Keep, r.process, writeerr.Mark(writeerr.Lost, e.Err))
 	case eventkind.SettleError:
 		// Any other cause keeps the process from being ready. So does a database of dead letters, which is not the broker.
-		process := r.service.Config().Process(r.process)
+		process := r.feature.Config().Process(r.process)
 		if process != nil && process.DeadDatabase.URL == "" && writeerr.CauseOf(e.Err) == writeerr.DiskFull {
-			r.service.WriteErrors().Note(writeerr.Settle, r.process, e.Err)
+			r.feature.Stores.WriteErrors().Note(writeerr.Settle, r.process, e.Err)
 		}
 	}
 }
@@ -241,7 +240,7 @@ func (r *reporter) makeRoom() bool {
 
 func (r *reporter) write(ctx context.Context) error {
 	next, lifetime := r.snapshot()
-	store, _, err := r.service.FleetStore()
+	store, _, err := r.feature.Stores.FleetStore()
 	if errors.Is(err, errors.ErrUnsupported) { // Without fleet data there is no store to wait for.
 		return nil
 	}
@@ -260,9 +259,9 @@ func (r *reporter) write(ctx context.Context) error {
 func (r *reporter) snapshot() (next report, lifetime time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	next = report{At: time.Now(), Host: hostOf(r.service), Owner: r.owner}
+	next = report{At: time.Now(), Host: r.feature.hostOf(), Owner: r.owner}
 	if r.process == "" {
-		next.WriteErrors = r.service.WriteErrors().Current()
+		next.WriteErrors = r.feature.Stores.WriteErrors().Current()
 	}
 	for _, t := range next.WriteErrors {
 		lifetime = max(lifetime, t.ExpiresAt().Sub(next.At))

@@ -55,6 +55,6 @@ func (r *reporter) endStall(record *Failures, jobID string) {
 
 // isOverdue reports whether work of this age is a problem.
 func (r *reporter) isOverdue(age time.Duration) bool {
-	process := r.service.Config().Process(r.process)
+	process := r.feature.Config().Process(r.process)
 	return process != nil && process.BacklogWarning > 0 && age > process.BacklogWarning
 }

@@ -23,11 +23,11 @@ type Host struct {
 	PID  int    `json:"pid"`
 }
 
-func hostOf(s *host.Service) Host {
-	if s.Role() == host.RoleChild {
-		return Host{Name: s.Machine(), PID: os.Getppid()}
+func (f *Feature) hostOf() Host {
+	if f.Role() == host.RoleChild {
+		return Host{Name: f.Machine(), PID: os.Getppid()}
 	}
-	return Host{Name: s.Machine(), PID: os.Getpid()}
+	return Host{Name: f.Machine(), PID: os.Getpid()}
 }
 
 // Tally counts how the attempts of a type have ended on one host within one minute. A host counts the successes

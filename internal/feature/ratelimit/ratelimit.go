@@ -27,19 +27,26 @@ const maxJitter = 10 * time.Millisecond
 // distantToken is the wait beyond which the engine postpones even the first job of a bucket.
 const distantToken = time.Minute - maxJitter
 
-// Feature implements the rate_limit section of a process. List it after the other features
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	Stores interface {
+		WithState(func(*state.Store) core.Extension) core.Extension
+	}
+}
+
+// Attachment implements the rate_limit section of a process. List it after the other features
 // with a stage, so that the jobs they refuse use no token.
-func Feature(s *host.Service) (host.Attachment, error) {
+func Attachment(deps Deps) host.Attachment {
 	return host.Attachment{Name: "rate_limit", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
 		if p.RateLimit.Limit == 0 {
 			return core.Extension{}
 		}
-		return s.WithState(func(store *state.Store) core.Extension {
+		return deps.Stores.WithState(func(store *state.Store) core.Extension {
 			l := newLimiter(storeOn(store), p.Name, p.RateLimit)
 			l.hasPriorities = p.Priority == core.PriorityLevels
 			return core.Extension{Stage: &core.Stage{By: l.by, Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete}}
 		})
-	}}, nil
+	}}
 }
 
 // limiter is the rate limit of one process. A ticket's value is a grant or a refusal.

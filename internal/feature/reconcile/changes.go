@@ -15,7 +15,7 @@ import (
 func movingTopic(process string) state.Topic { return state.Topic{Kind: "moving", Name: process} }
 
 func (r *Reconciler) isMoving(ctx context.Context, process string) bool {
-	store, err := r.service.HostsState("moves")
+	store, err := r.Stores.HostsState("moves")
 	if err != nil {
 		return false
 	}
@@ -27,15 +27,15 @@ func (r *Reconciler) answerChange(kind host.ChangeKind) host.Answer {
 	if kind != host.Move {
 		return host.Answer{Unaffected: "a survey keeps nothing for a job, and the features skip the jobs that have changed during it"}
 	}
-	a := &announcement{service: r.service, owner: state.NewOwner()}
+	a := &announcement{reconciler: r, owner: state.NewOwner()}
 	return host.Answer{Prepare: a.renew, Finish: a.end}
 }
 
 // announcement is the report that marks one move as running.
 type announcement struct {
-	service   *host.Service
-	owner     string
-	renewedAt time.Time
+	reconciler *Reconciler
+	owner      string
+	renewedAt  time.Time
 }
 
 func (a *announcement) renew(ctx context.Context, c *host.Change) error {
@@ -53,7 +53,7 @@ func (a *announcement) end(ctx context.Context, c *host.Change) {
 }
 
 func (a *announcement) write(ctx context.Context, process string, lifetime time.Duration) {
-	store, err := a.service.HostsState("moves")
+	store, err := a.reconciler.Stores.HostsState("moves")
 	if err == nil {
 		// A store that is down allows no survey either.
 		_ = store.Quiet().WriteReport(ctx, movingTopic(process), a.owner, lifetime, true)

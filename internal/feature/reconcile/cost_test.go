@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -39,7 +40,7 @@ func BenchmarkSurvey(b *testing.B) {
 				var seen *scan
 				for b.Loop() {
 					var err error
-					seen, err = r.scanProcess(b.Context(), r.service.Config().Process("p"))
+					seen, err = r.scanProcess(b.Context(), r.Config().Process("p"))
 					testenv.Must(b, err)
 					survey := Survey{first: seen, second: seen}
 					if survey.Verdict(Job{ID: strconv.Itoa(jobs - 1)}) == Gone {
@@ -63,9 +64,12 @@ func startDraining(b *testing.B, url string, jobs int) *Reconciler {
 		time.Sleep(50 * time.Millisecond)
 		return nil
 	}))
-	s, err := host.Open(cfg, host.Options{
-		Role: host.RoleHost, Transports: transports, Registry: handlers, Features: []host.Feature{Feature, fleet.Feature}, Logger: slog.New(slog.DiscardHandler),
+	s, err := sim.OpenRoles(cfg, host.Options{
+		Role: host.RoleHost, Transports: transports, Registry: handlers, Logger: slog.New(slog.DiscardHandler),
 	})
+	if err == nil {
+		err = s.Attach(sim.With(New, fleet.New, addresses.New), sim.With(fleet.New))
+	}
 	testenv.Must(b, err)
 	b.Cleanup(s.Close)
 	batch := make([]core.Outgoing, 5000)
@@ -73,11 +77,11 @@ func startDraining(b *testing.B, url string, jobs int) *Reconciler {
 		for i := range batch {
 			batch[i].Job = &core.Job{V: 1, ID: strconv.Itoa(first + i), Type: "t", Attempt: 1, Payload: []byte("{}")}
 		}
-		testenv.Must(b, errors.Join(s.Publish(b.Context(), "p", batch)...))
+		testenv.Must(b, errors.Join(s.Publishers.Publish(b.Context(), "p", batch)...))
 	}
-	running, err := s.NewHost(cfg.Processes, host.RunOptions{})
+	running, err := s.Runner.NewHost(cfg.Processes, host.RunOptions{})
 	testenv.Must(b, err)
 	sim.New(b).Go(running.Run)
-	r, _ := host.Lookup[*Reconciler](s)
+	r := sim.Part[*Reconciler](s)
 	return r
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
 )
 
 // This file judges a queue by its counts. They are not read at one instant and some are seconds old, so only two
@@ -31,9 +30,9 @@ type workers struct {
 	held, running int64
 }
 
-func (r roster) at(s *host.Service, queue *config.Process, isPrevious bool) workers {
+func (r roster) at(reconciler *Reconciler, queue *config.Process, isPrevious bool) workers {
 	w := workers{seesAll: r.seesAll, isPrevious: isPrevious}
-	id := s.AddressID(queue)
+	id := reconciler.Queues.AddressID(queue)
 	for _, other := range r.workers {
 		isNamesake := other.Process == queue.Name
 		hasSameNames := other.Transport == queue.Transport && other.Queue == queue.Queue

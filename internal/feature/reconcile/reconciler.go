@@ -19,7 +19,10 @@ import (
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -49,7 +52,7 @@ type Participant struct {
 
 // Reconciler runs the surveys of one program. A nil Reconciler does nothing.
 type Reconciler struct {
-	service      *host.Service
+	Deps
 	participants []Participant // read-only after host.Open
 	starts       starts
 	woken        chan struct{} // capacity 1
@@ -62,19 +65,47 @@ type Reconciler struct {
 	stopChild func()
 }
 
-// Feature must precede the features that call Join.
-func Feature(s *host.Service) (host.Attachment, error) {
-	r := &Reconciler{service: s, woken: make(chan struct{}, 1), scanSlots: make(chan struct{}, maxScans), stopChild: func() {}}
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		CurrentDriver(name string) (core.Driver, error)
+	}
+	Stores interface {
+		HostsState(feature string) (*state.Store, error)
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+		State() (*state.Store, error)
+	}
+	Queues interface {
+		Address(*config.Process) address.Address
+		AddressID(*config.Process) string
+		InspectQueue(context.Context, *config.Process) (core.QueueStats, error)
+		Recount(ctx context.Context, process string, stats *core.QueueStats) *int64
+	}
+	Addresses interface {
+		Previous(context.Context, *config.Process) ([]addresses.Previous, error)
+	}
+	Fleet interface {
+		ReadWorkers(context.Context) (workers []fleet.Worker, seesAll bool)
+	}
+}
+
+// New returns a reconciler without participants.
+func New(deps Deps) *Reconciler {
+	return &Reconciler{Deps: deps, woken: make(chan struct{}, 1), scanSlots: make(chan struct{}, maxScans), stopChild: func() {}}
+}
+
+// Attachment runs the surveys.
+func (r *Reconciler) Attachment() host.Attachment {
 	return host.Attachment{
-		Name: "reconcile", Value: r, Run: r.run, Close: r.close, Changes: r.answerChange,
+		Name: "reconcile", Run: r.run, Finish: r.close, Changes: r.answerChange,
 		Extend: func(p *config.Process) core.Extension { return core.Extension{Listener: r.starts.listener(p.Name)} },
-	}, nil
+	}
 }
 
 // Join adds a participant while its feature is being attached.
-func Join(s *host.Service, participant Participant) *Reconciler {
-	r, isAttached := host.Lookup[*Reconciler](s)
-	if isAttached && (participant.IsLocal || s.Role() == host.RoleHost) {
+func (r *Reconciler) Join(participant Participant) *Reconciler {
+	if participant.IsLocal || r.Role() == host.RoleHost {
 		r.participants = append(r.participants, participant)
 	}
 	return r
@@ -82,11 +113,8 @@ func Join(s *host.Service, participant Participant) *Reconciler {
 
 // Wake tells an idle reconciler that a participant has a process.
 func (r *Reconciler) Wake() {
-	if r == nil {
-		return
-	}
 	notify.Wake(r.woken)
-	if r.service.Role() == host.RoleChild {
+	if r.Role() == host.RoleChild {
 		r.childLoop.Do(r.startInChild)
 	}
 }
@@ -111,7 +139,7 @@ func (r *Reconciler) run(ctx context.Context) error {
 	var surveys sync.WaitGroup
 	defer surveys.Wait()
 	var nextPoll time.Time
-	r.service.Poll(ctx, pollInterval, r.woken, func() time.Duration {
+	r.Stores.Poll(ctx, pollInterval, r.woken, func() time.Duration {
 		if remaining := time.Until(nextPoll); remaining > 0 { // Wake is only for an idle reconciler.
 			return remaining
 		}
@@ -159,7 +187,7 @@ func (r *Reconciler) collect(ctx context.Context) map[target][]Participant {
 // surveyUnderLease surveys a target unless another host has its lease. It returns how long this host waits before it
 // tries again.
 func (r *Reconciler) surveyUnderLease(ctx context.Context, t target, participants []Participant) time.Duration {
-	process := r.service.Config().Process(t.process)
+	process := r.Config().Process(t.process)
 	lease := state.Claim{Key: state.Key("reconcile", t.process, strconv.FormatBool(t.isLocal)), Owner: state.NewOwner()}
 	if process == nil || !r.holdLease(ctx, lease, surveyTimeout) {
 		return 0
@@ -180,10 +208,10 @@ func (r *Reconciler) surveyUnderLease(ctx context.Context, t target, participant
 
 // holdLease acquires or renews a lease, and reports whether this host may survey. Without a state store, every host may.
 func (r *Reconciler) holdLease(ctx context.Context, lease state.Claim, duration time.Duration) bool {
-	if r.service.StateConfig().State == nil {
+	if r.StateConfig().State == nil {
 		return true
 	}
-	store, err := r.service.State()
+	store, err := r.Stores.State()
 	if err != nil {
 		return false
 	}

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/addresses"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 )
@@ -52,22 +50,22 @@ type scan struct {
 func (r *Reconciler) scanProcess(ctx context.Context, process *config.Process) (*scan, error) {
 	r.scanSlots <- struct{}{}
 	defer func() { <-r.scanSlots }()
-	s := &scan{began: time.Now(), isComplete: true, messages: map[string][]Message{}, settings: r.service.Config()}
+	s := &scan{began: time.Now(), isComplete: true, messages: map[string][]Message{}, settings: r.Config()}
 	s.oldestReadyDue = s.began
-	previous, err := addresses.Of(ctx, r.service, process)
+	previous, err := r.Addresses.Previous(ctx, process)
 	if err != nil {
 		return nil, err
 	}
 	// A job that a worker has fetched may be missing from the broker's counts, so ask the hosts too.
-	fleetWorkers := roster{currentID: r.service.AddressID(process)}
-	fleetWorkers.workers, fleetWorkers.seesAll = fleet.ReadWorkers(ctx, r.service)
+	fleetWorkers := roster{currentID: r.Queues.AddressID(process)}
+	fleetWorkers.workers, fleetWorkers.seesAll = r.Fleet.ReadWorkers(ctx)
 	// Read the previous addresses first. A job that is moved during the scan is then found at the current address.
 	for _, old := range previous {
 		s.addresses = append(s.addresses, old.Address)
 		err = old.Unreachable
 		if old.Queue != nil {
 			const isPrevious = true
-			previousWorkers := fleetWorkers.at(r.service, old.Queue, isPrevious)
+			previousWorkers := fleetWorkers.at(r, old.Queue, isPrevious)
 			err = r.scanQueue(ctx, s, old.Queue, previousWorkers)
 		}
 		// An operator may shut down a previous broker once it is empty, so an error of such a broker hides no job.
@@ -75,8 +73,8 @@ func (r *Reconciler) scanProcess(ctx context.Context, process *config.Process) (
 			s.markIncomplete()
 		}
 	}
-	s.addresses = append(s.addresses, r.service.Address(process))
-	currentWorkers := fleetWorkers.at(r.service, process, false)
+	s.addresses = append(s.addresses, r.Queues.Address(process))
+	currentWorkers := fleetWorkers.at(r, process, false)
 	err = r.scanQueue(ctx, s, process, currentWorkers)
 	// A job that an operator is moving may be at neither address when the scan reads it.
 	if s.isComplete && r.isMoving(ctx, process.Name) {
@@ -99,7 +97,7 @@ func (s *scan) markIncomplete() {
 func (r *Reconciler) scanQueue(ctx context.Context, s *scan, queue *config.Process, w workers) error {
 	counting, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()
-	stats, err := r.service.InspectQueue(counting, queue)
+	stats, err := r.Queues.InspectQueue(counting, queue)
 	if err != nil && !errors.Is(err, host.ErrNoCounts) {
 		return err
 	}
@@ -126,7 +124,7 @@ func (r *Reconciler) scanQueue(ctx context.Context, s *scan, queue *config.Proce
 	if valueOf(stats.Delayed) > 0 {
 		// Recount counts a delayed message as ready if no record explains its delay.
 		readyBefore := valueOf(stats.Ready)
-		isRecounted := r.service.Recount(ctx, queue.Name, &stats) != nil
+		isRecounted := r.Queues.Recount(ctx, queue.Name, &stats) != nil
 		s.hasUnexplainedDelayed = s.hasUnexplainedDelayed || !isRecounted || valueOf(stats.Ready) > readyBefore
 	}
 	return nil

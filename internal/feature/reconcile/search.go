@@ -32,7 +32,7 @@ type Message struct {
 
 // search adds the messages of a queue to a scan, and reports whether it has read all of them.
 func (r *Reconciler) search(ctx context.Context, s *scan, queue *config.Process, stats core.QueueStats) bool {
-	driver, _ := r.service.CurrentDriver(queue.Transport) // It has just counted the queue.
+	driver, _ := r.Connections.CurrentDriver(queue.Transport) // It has just counted the queue.
 	searcher, canSearch := driver.(transport.Searcher)
 	if !canSearch || valueOf(stats.Ready)+valueOf(stats.Delayed)+valueOf(stats.InFlight) > maxSearched {
 		return false
@@ -41,7 +41,7 @@ func (r *Reconciler) search(ctx context.Context, s *scan, queue *config.Process,
 	defer cancel()
 	parser := queue.Parser()
 	var read, readBytes int
-	err := searcher.Search(ctx, r.service.Binding(queue), func(stored transport.StoredJob) error {
+	err := searcher.Search(ctx, r.Binding(queue), func(stored transport.StoredJob) error {
 		read++
 		readBytes += len(stored.Body)
 		// The count leaves room for new messages, and for those that are read twice.

@@ -42,13 +42,13 @@ func onSite(t *testing.T, canSearch bool, test func(*testing.T, *site)) {
 		s := &site{World: w, broker: w.AddBroker("a", shape)}
 		w.AddBroker("b", shape)
 		w.Config = siteConfig
-		w.Features = []host.Feature{addresses.Feature, Feature, fleet.Feature, s.join}
+		w.Features = []sim.Feature{sim.With(addresses.New, fleet.New), sim.With(New, fleet.New, addresses.New), sim.With(fleet.New), s.join}
 		test(t, s)
 	})
 }
 
-func (s *site) join(service *host.Service) (host.Attachment, error) {
-	Join(service, Participant{
+func (s *site) join(service *sim.Service) (host.Attachment, error) {
+	sim.Part[*Reconciler](service).Join(Participant{
 		Processes: func(context.Context) []string { return []string{"p", "unknown"} },
 		Overdue:   func(context.Context, string, time.Time, int) []Job { return []Job{{ID: "missing"}} },
 		Act: func(_ context.Context, survey *Survey, _ []Job) {
@@ -236,7 +236,7 @@ func TestNoJobIsGoneWhileAMoveHoldsABatch(t *testing.T) {
 		s.start()
 		job := Job{ID: "0"}
 		operator := s.OpenForTest(sim.Program{})
-		err := operator.Change(t.Context(), host.Change{Kind: host.Move, Process: "p"}, func(path *host.Path) error {
+		err := operator.Features.Change(t.Context(), host.Change{Kind: host.Move, Process: "p"}, func(path *host.Path) error {
 			return path.Apply(t.Context(), []*host.ChangedJob{{Old: &core.Job{ID: job.ID}}}, func([]*host.ChangedJob) error {
 				surveys := s.during()
 				if surveys[0].Verdict(job) != Unknown || surveys[len(surveys)-1].Verdict(job) != Gone {
@@ -264,7 +264,7 @@ func TestAHostWithoutAStateStoreSurveysWithACooldown(t *testing.T) {
 func TestADelayedMessageWithoutARecordMayBeTheJobOfAReadyOne(t *testing.T) {
 	onSite(t, false, func(t *testing.T, s *site) {
 		delayed := core.Outgoing{Job: &core.Job{V: 1, ID: "0", Type: "t", Attempt: 1, Payload: []byte("{}")}, Delay: time.Hour}
-		testenv.Must(t, errors.Join(s.start().Service.Publish(t.Context(), "p", []core.Outgoing{delayed})...))
+		testenv.Must(t, errors.Join(s.start().Service.Publishers.Publish(t.Context(), "p", []core.Outgoing{delayed})...))
 		s.want(Job{ID: "0", Address: new(address.Parse("a/keyed/q"))}, Unknown)
 	})
 }

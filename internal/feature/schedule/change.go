@@ -16,20 +16,20 @@ import (
 )
 
 // Create adds a run-time schedule, which starts with its next tick.
-func Create(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
-	return put(ctx, s, entry, func(entry schedule.Schedule, _ *record) (schedule.Schedule, error) {
+func (f *Feature) Create(ctx context.Context, entry schedule.Schedule) (schedule.Status, error) {
+	return put(ctx, f, entry, func(entry schedule.Schedule, _ *record) (schedule.Schedule, error) {
 		return entry, host.Errorf(schedule.ErrExists, "schedule %q exists already", entry.Name)
 	})
 }
 
 // Save creates or replaces a run-time schedule. One that is paused stays paused, and one of another service is not replaced.
-func Save(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
-	return put(ctx, s, entry, func(entry schedule.Schedule, _ *record) (schedule.Schedule, error) { return entry, nil })
+func (f *Feature) Save(ctx context.Context, entry schedule.Schedule) (schedule.Status, error) {
+	return put(ctx, f, entry, func(entry schedule.Schedule, _ *record) (schedule.Schedule, error) { return entry, nil })
 }
 
 // SaveKeepingAttempts is Save for a caller that can neither see nor set a schedule's attempt limit.
-func SaveKeepingAttempts(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
-	return put(ctx, s, entry, func(entry schedule.Schedule, old *record) (schedule.Schedule, error) {
+func (f *Feature) SaveKeepingAttempts(ctx context.Context, entry schedule.Schedule) (schedule.Status, error) {
+	return put(ctx, f, entry, func(entry schedule.Schedule, old *record) (schedule.Schedule, error) {
 		entry.MaxAttempts = old.MaxAttempts
 		return entry, nil
 	})
@@ -38,13 +38,13 @@ func SaveKeepingAttempts(ctx context.Context, s *host.Service, entry schedule.Sc
 // replaceFunc returns what takes the place of a stored schedule with the same name.
 type replaceFunc func(entry schedule.Schedule, old *record) (schedule.Schedule, error)
 
-func put(ctx context.Context, s *host.Service, entry schedule.Schedule, replace replaceFunc) (status schedule.Status, err error) {
-	err = intercept(ctx, s, entry, func(ctx context.Context, entry schedule.Schedule) (err error) {
-		status, err = define(ctx, s, entry.Name, func(old *record) (schedule.Schedule, error) {
+func put(ctx context.Context, f *Feature, entry schedule.Schedule, replace replaceFunc) (status schedule.Status, err error) {
+	err = intercept(ctx, f, entry, func(ctx context.Context, entry schedule.Schedule) (err error) {
+		status, err = define(ctx, f, entry.Name, func(old *record) (schedule.Schedule, error) {
 			if old == nil {
 				return entry, nil
 			}
-			if old.isOfAnotherService(s, entry) {
+			if old.isOfAnotherService(f, entry) {
 				return entry, host.Errorf(schedule.ErrExists, "schedule %q exists for a queue that this program does not declare: choose another name, or delete that schedule first", entry.Name)
 			}
 			return replace(entry, old)
@@ -55,24 +55,24 @@ func put(ctx context.Context, s *host.Service, entry schedule.Schedule, replace 
 }
 
 // Update changes fields of a run-time schedule, but not its name. It may call edit several times.
-func Update(ctx context.Context, s *host.Service, name string, edit func(*schedule.Schedule)) (schedule.Status, error) {
-	return define(ctx, s, name, func(old *record) (schedule.Schedule, error) {
-		if old == nil || !old.isServed(ctx, s) {
-			return schedule.Schedule{}, unknown(s, name)
+func (f *Feature) Update(ctx context.Context, name string, edit func(*schedule.Schedule)) (schedule.Status, error) {
+	return define(ctx, f, name, func(old *record) (schedule.Schedule, error) {
+		if old == nil || !old.isServed(ctx, f) {
+			return schedule.Schedule{}, unknown(f, name)
 		}
 		entry := old.schedule()
 		edit(&entry)
 		entry.Name = name
-		return interceptEdit(ctx, s, old, entry)
+		return interceptEdit(ctx, f, old, entry)
 	})
 }
 
 // define stores the schedule that build makes of the stored one, which may be nil.
-func define(ctx context.Context, s *host.Service, name string, build func(old *record) (schedule.Schedule, error)) (status schedule.Status, err error) {
-	if _, ok := configured(s, name); ok {
+func define(ctx context.Context, f *Feature, name string, build func(old *record) (schedule.Schedule, error)) (status schedule.Status, err error) {
+	if _, ok := configured(f, name); ok {
 		return status, inConfig(name)
 	}
-	c, err := openCatalog(s)
+	c, err := openCatalog(f)
 	if err != nil {
 		return status, err
 	}
@@ -81,7 +81,7 @@ func define(ctx context.Context, s *host.Service, name string, build func(old *r
 		if err != nil {
 			return err
 		}
-		r, err := check(s, entry)
+		r, err := check(f, entry)
 		if err != nil {
 			return err
 		}
@@ -95,18 +95,18 @@ func define(ctx context.Context, s *host.Service, name string, build func(old *r
 		if old == nil || old.timing != r.timing {
 			r.position = now.UnixMilli()
 		}
-		status = r.status(s, now)
+		status = r.status(f, now)
 		return c.save(ctx, old, &r)
 	})
 	if err != nil {
 		return schedule.Status{}, err
 	}
-	status, _ = withFailures(ctx, s, status) // the change is stored, so this error must not fail it
+	status, _ = withFailures(ctx, f, status) // the change is stored, so this error must not fail it
 	return status, nil
 }
 
 // check returns the record of a schedule whose jobs its process would accept.
-func check(s *host.Service, entry schedule.Schedule) (record, error) {
+func check(f *Feature, entry schedule.Schedule) (record, error) {
 	invalid := func(err error) (record, error) {
 		return record{}, host.Errorf(host.ErrInvalid, "schedule %q is invalid: %w", entry.Name, err)
 	}
@@ -116,7 +116,7 @@ func check(s *host.Service, entry schedule.Schedule) (record, error) {
 	if entry.Name == "." || entry.Name == ".." {
 		return invalid(errors.New("the name must be usable as a URL path segment"))
 	}
-	process, err := s.Process(entry.Process)
+	process, err := f.Process(entry.Process)
 	if err != nil {
 		return record{}, err
 	}
@@ -129,8 +129,8 @@ func check(s *host.Service, entry schedule.Schedule) (record, error) {
 	if !utf8.Valid(job.Append(nil)) {
 		return invalid(errors.New("the payload or meta is not valid UTF-8"))
 	}
-	r.Shard = shardOf(s, process)
-	return r, s.CheckJob(process, core.Outgoing{Job: job})
+	r.Shard = shardOf(f, process)
+	return r, f.Publishers.CheckJob(process, core.Outgoing{Job: job})
 }
 
 // checkOtherConfigs refuses a name that a running host has for the same queue, in a config that this program lacks.
@@ -143,31 +143,31 @@ func checkOtherConfigs(ctx context.Context, c catalog, r *record, now time.Time)
 }
 
 // SetPaused pauses or resumes a schedule on all hosts. Ticks during a pause are never published.
-func SetPaused(ctx context.Context, s *host.Service, name string, paused bool) (status schedule.Status, err error) {
-	if entry, ok := configured(s, name); ok {
-		return setConfigPaused(ctx, s, entry, paused)
+func (f *Feature) SetPaused(ctx context.Context, name string, paused bool) (status schedule.Status, err error) {
+	if entry, ok := configured(f, name); ok {
+		return setConfigPaused(ctx, f, entry, paused)
 	}
-	err = withStored(ctx, s, name, func(c catalog, old *record, now time.Time) error {
+	err = withStored(ctx, f, name, func(c catalog, old *record, now time.Time) error {
 		r := *old
 		if old.Paused == paused {
-			status = r.status(s, now)
+			status = r.status(f, now)
 			return nil
 		}
 		r.Paused = paused
 		r.position = now.UnixMilli()
 		r.failure = ""
-		status = r.status(s, now)
+		status = r.status(f, now)
 		return c.save(ctx, old, &r)
 	})
 	if err != nil {
 		return schedule.Status{}, err
 	}
-	status, _ = withFailures(ctx, s, status) // the change is stored, so this error must not fail it
+	status, _ = withFailures(ctx, f, status) // the change is stored, so this error must not fail it
 	return status, nil
 }
 
-func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedule, paused bool) (schedule.Status, error) {
-	store, err := s.HostsState("schedules")
+func setConfigPaused(ctx context.Context, f *Feature, entry schedule.Schedule, paused bool) (schedule.Status, error) {
+	store, err := f.Stores.HostsState("schedules")
 	if err != nil {
 		return schedule.Status{}, err
 	}
@@ -175,7 +175,7 @@ func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedu
 	if paused {
 		action = setPause
 	}
-	names := []storedName{storedNameOf(s, entry)}
+	names := []storedName{storedNameOf(f, entry)}
 	if !paused {
 		names = append(names, bareName(entry)) // The schedule must not inherit a pause afterwards.
 	}
@@ -184,36 +184,36 @@ func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedu
 			return schedule.Status{}, err
 		}
 	}
-	return Get(ctx, s, entry.Name)
+	return f.Get(ctx, entry.Name)
 }
 
 // Delete removes a run-time schedule, also one that the config shadows. Published jobs stay.
-func Delete(ctx context.Context, s *host.Service, name string) error {
-	err := withStored(ctx, s, name, func(c catalog, old *record, _ time.Time) error {
+func (f *Feature) Delete(ctx context.Context, name string) error {
+	err := withStored(ctx, f, name, func(c catalog, old *record, _ time.Time) error {
 		if err := c.delete(ctx, old); err != nil {
 			return err
 		}
-		if _, shadowed := configured(s, name); !shadowed {
+		if _, shadowed := configured(f, name); !shadowed {
 			_ = c.failures.noteFailures(ctx, deadJobs, []failure{{name: name}}) // the entry expires if this fails
 			_ = c.failures.noteFailures(ctx, droppedTicks, []failure{{name: name}})
 		}
 		return nil
 	})
-	if _, ok := configured(s, name); ok && errors.Is(err, schedule.ErrUnknown) {
+	if _, ok := configured(f, name); ok && errors.Is(err, schedule.ErrUnknown) {
 		return inConfig(name)
 	}
 	return err
 }
 
 // Run publishes a schedule's job now, with a new id, even if it is paused. The ticks are not affected.
-func Run(ctx context.Context, s *host.Service, name string) (jobID string, err error) {
-	entry, ok := configured(s, name)
-	publish := s.Publish
+func (f *Feature) Run(ctx context.Context, name string) (jobID string, err error) {
+	entry, ok := configured(f, name)
+	publish := f.Publishers.Publish
 	if !ok {
-		publish = s.Forward
-		err = withStored(ctx, s, name, func(_ catalog, r *record, _ time.Time) error {
+		publish = f.Publishers.Forward
+		err = withStored(ctx, f, name, func(_ catalog, r *record, _ time.Time) error {
 			entry = r.schedule()
-			entry.Process, ok = r.Shard.reachable(s)
+			entry.Process, ok = r.Shard.reachable(f)
 			if !ok && r.damage == nil {
 				return host.Errorf(host.ErrUnknownProcess, "schedule %q is for %s, which this program cannot publish to", name, r.Process)
 			}
@@ -232,24 +232,24 @@ func Run(ctx context.Context, s *host.Service, name string) (jobID string, err e
 }
 
 // withStored is catalog.modify for a schedule that must exist.
-func withStored(ctx context.Context, s *host.Service, name string, use func(catalog, *record, time.Time) error) error {
-	c, err := openCatalog(s)
+func withStored(ctx context.Context, f *Feature, name string, use func(catalog, *record, time.Time) error) error {
+	c, err := openCatalog(f)
 	if noCatalog(err) {
-		return fmt.Errorf("%w (%s)", unknown(s, name), err.Error())
+		return fmt.Errorf("%w (%s)", unknown(f, name), err.Error())
 	} else if err != nil {
 		return err
 	}
 	return c.modify(ctx, name, func(old *record, now time.Time) error {
-		if old == nil || !old.isServed(ctx, s) {
-			return unknown(s, name)
+		if old == nil || !old.isServed(ctx, f) {
+			return unknown(f, name)
 		}
 		return use(c, old, now)
 	})
 }
 
-func unknown(s *host.Service, name string) error {
+func unknown(f *Feature, name string) error {
 	var names []string
-	for _, entry := range s.Config().Schedules {
+	for _, entry := range f.Config().Schedules {
 		names = append(names, entry.Name)
 	}
 	if len(names) == 0 {

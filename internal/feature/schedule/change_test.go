@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -27,34 +28,34 @@ func TestInvalidSchedulesAreRefused(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		service := s.open()
 		s.save(everyMinute)
-		wantError(t, errorOf(Create(t.Context(), service, everyMinute)), schedule.ErrExists, "exists already")
+		wantError(t, errorOf(sim.Part[*Feature](service).Create(t.Context(), everyMinute)), schedule.ErrExists, "exists already")
 		dots, latin1, large := everyMinute, everyMinute, everyMinute
 		dots.Name = ".."
 		latin1.Meta = map[string]any{"name": json.RawMessage("\"caf\xe9\"")}
 		large.Payload = []string{strings.Repeat("x", MaxSize)}
-		wantError(t, errorOf(Save(t.Context(), service, dots)), host.ErrInvalid, "URL path segment")
-		wantError(t, errorOf(Save(t.Context(), service, latin1)), host.ErrInvalid, "is not valid")
-		wantError(t, errorOf(Save(t.Context(), service, large)), core.ErrTooLarge, "the limit is")
+		wantError(t, errorOf(sim.Part[*Feature](service).Save(t.Context(), dots)), host.ErrInvalid, "URL path segment")
+		wantError(t, errorOf(sim.Part[*Feature](service).Save(t.Context(), latin1)), host.ErrInvalid, "is not valid")
+		wantError(t, errorOf(sim.Part[*Feature](service).Save(t.Context(), large)), core.ErrTooLarge, "the limit is")
 	})
 }
 
 func TestUnknownScheduleIsNamedWithThoseOfTheConfig(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
-		_, err := Update(t.Context(), s.open(), "x", nil)
+		_, err := sim.Part[*Feature](s.open()).Update(t.Context(), "x", nil)
 		if !errors.Is(err, schedule.ErrUnknown) || !strings.HasSuffix(err.Error(), `"x"`) {
 			t.Errorf("got %v", err)
 		}
 		configured := s.open(withSchedule(everyMinute))
-		wantError(t, errorOf(Get(t.Context(), configured, "x")), schedule.ErrUnknown, "the config has s")
-		wantError(t, Delete(t.Context(), configured, "s"), schedule.ErrInConfig, "change it there")
+		wantError(t, errorOf(sim.Part[*Feature](configured).Get(t.Context(), "x")), schedule.ErrUnknown, "the config has s")
+		wantError(t, sim.Part[*Feature](configured).Delete(t.Context(), "s"), schedule.ErrInConfig, "change it there")
 	})
 }
 
 func TestWithoutFleetOnlyTheSchedulesOfTheConfigExist(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		service := s.open(withSchedule(everyMinute), func(cfg *config.Config) { cfg.State.NoFleet = true })
-		wantError(t, errorOf(Get(t.Context(), service, "x")), schedule.ErrUnknown, "turned off")
-		page, err := List(t.Context(), service, schedule.Query{})
+		wantError(t, errorOf(sim.Part[*Feature](service).Get(t.Context(), "x")), schedule.ErrUnknown, "turned off")
+		page, err := sim.Part[*Feature](service).List(t.Context(), schedule.Query{})
 		if err != nil || len(page.Schedules) != 1 || page.Schedules[0].Every != "1m0s" {
 			t.Errorf("got %+v, %v", page, err)
 		}
@@ -65,7 +66,7 @@ func TestRepeatedResumeAndSaveKeepADueTick(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.save(everyMinute)
 		time.Sleep(70 * time.Second)
-		testenv.Must(t, errorOf(SetPaused(t.Context(), s.open(), "s", false)))
+		testenv.Must(t, errorOf(sim.Part[*Feature](s.open()).SetPaused(t.Context(), "s", false)))
 		s.save(everyMinute)
 		s.start(1)
 		s.expect(time.Second, "s_000100@000110")
@@ -75,11 +76,11 @@ func TestRepeatedResumeAndSaveKeepADueTick(t *testing.T) {
 func TestRunPublishesAtOnceUnlessTheProcessIsUnknown(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.save(everyMinute)
-		id, err := Run(t.Context(), s.open(), "s")
+		id, err := sim.Part[*Feature](s.open()).Run(t.Context(), "s")
 		testenv.Must(t, err)
 		s.expect(0, strings.ReplaceAll(id, "Z", "@")+"000000")
 		withoutA := s.open(func(cfg *config.Config) { cfg.Processes = cfg.Processes[1:] })
-		wantError(t, errorOf(Run(t.Context(), withoutA, "s")), host.ErrUnknownProcess, "cannot publish to")
+		wantError(t, errorOf(sim.Part[*Feature](withoutA).Run(t.Context(), "s")), host.ErrUnknownProcess, "cannot publish to")
 	})
 }
 
@@ -87,7 +88,7 @@ func TestListReturnsTheConfigDuringAnOutage(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		service := s.open(withSchedule(everyMinute))
 		s.State.Down.Store(true)
-		page, err := List(t.Context(), service, schedule.Query{})
+		page, err := sim.Part[*Feature](service).List(t.Context(), schedule.Query{})
 		if !errors.Is(err, core.ErrUnavailable) || len(page.Schedules) != 1 {
 			t.Errorf("got %+v, %v", page, err)
 		}
@@ -108,7 +109,7 @@ func TestMissedTicksOfARunTimeScheduleAreLogged(t *testing.T) {
 
 func TestNothingIsStalledWithoutSchedules(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
-		if got := s.open().Stalls(t.Context()); got != nil {
+		if got := s.open().Features.Stalls(t.Context()); got != nil {
 			t.Errorf("got %v", got)
 		}
 	})
@@ -116,7 +117,7 @@ func TestNothingIsStalledWithoutSchedules(t *testing.T) {
 
 func TestNameOfTheConfigCannotBeSaved(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
-		wantError(t, errorOf(Save(t.Context(), s.open(withSchedule(everyMinute)), everyMinute)), schedule.ErrInConfig, "defined in the config")
+		wantError(t, errorOf(sim.Part[*Feature](s.open(withSchedule(everyMinute))).Save(t.Context(), everyMinute)), schedule.ErrInConfig, "defined in the config")
 	})
 }
 
@@ -132,7 +133,7 @@ func TestPagesHaveAtMostTheirLimit(t *testing.T) {
 		service := s.open(withSchedule(named("a")), withSchedule(named("b")))
 		q := schedule.Query{Limit: 1}
 		for _, want := range []string{"a", "b", "c", "d"} {
-			page, err := List(t.Context(), service, q)
+			page, err := sim.Part[*Feature](service).List(t.Context(), q)
 			if err != nil || len(page.Schedules) != 1 || page.Schedules[0].Name != want {
 				t.Fatalf("got %+v and %v, want %s", page, err, want)
 			}
@@ -146,7 +147,7 @@ func TestNextRunOfAnOverdueScheduleIsInThePast(t *testing.T) {
 		due := time.Now().Add(time.Minute)
 		s.save(everyMinute)
 		time.Sleep(time.Hour)
-		status, err := Get(t.Context(), s.open(), "s")
+		status, err := sim.Part[*Feature](s.open()).Get(t.Context(), "s")
 		if err != nil || !status.NextRun.Equal(due) {
 			t.Errorf("got %+v, %v", status, err)
 		}
@@ -191,9 +192,9 @@ func TestACallerWhoCannotSeeTheAttemptLimitKeepsIt(t *testing.T) {
 		limited := everyMinute
 		limited.MaxAttempts = 2
 		s.save(limited)
-		testenv.Must(t, errorOf(SaveKeepingAttempts(t.Context(), service, everyMinute)))
+		testenv.Must(t, errorOf(sim.Part[*Feature](service).SaveKeepingAttempts(t.Context(), everyMinute)))
 		var stored int
-		testenv.Must(t, errorOf(Update(t.Context(), service, "s", func(entry *schedule.Schedule) { stored = entry.MaxAttempts })))
+		testenv.Must(t, errorOf(sim.Part[*Feature](service).Update(t.Context(), "s", func(entry *schedule.Schedule) { stored = entry.MaxAttempts })))
 		if stored != 2 {
 			t.Errorf("the limit is %d, want 2", stored)
 		}

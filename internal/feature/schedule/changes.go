@@ -11,21 +11,21 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-type changes struct{ service *host.Service }
+type changes struct{ feature *Feature }
 
 func (c changes) answer(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
 		return host.Answer{Unaffected: "a schedule does not follow the jobs that it has published"}
 	}
-	search := func(ctx context.Context, e *host.Erasure) error { return Erase(ctx, c.service, e) }
+	search := func(ctx context.Context, e *host.Erasure) error { return c.feature.Erase(ctx, e) }
 	return host.Answer{Prepare: c.eraseJobErrors, Search: search}
 }
 
 // Erase deletes the run-time schedules that meet the filter. It goes on after a schedule of the config, and returns an
 // error for it.
-func Erase(ctx context.Context, s *host.Service, e *host.Erasure) (refusals error) {
+func (f *Feature) Erase(ctx context.Context, e *host.Erasure) (refusals error) {
 	for q := (schedule.Query{Where: e.Where}); ; {
-		page, err := listWhere(ctx, s, q)
+		page, err := listWhere(ctx, f, q)
 		if err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func Erase(ctx context.Context, s *host.Service, e *host.Erasure) (refusals erro
 				continue
 			}
 			if !e.DryRun {
-				err = Delete(ctx, s, status.Name)
+				err = f.Delete(ctx, status.Name)
 			}
 			if err != nil && !errors.Is(err, schedule.ErrUnknown) {
 				return err
@@ -55,7 +55,7 @@ func (c changes) eraseJobErrors(ctx context.Context, change *host.Change) error 
 		if name == "" || job.Failure == "" {
 			continue
 		}
-		err := eraseJobError(ctx, c.service, name, job.Failure)
+		err := eraseJobError(ctx, c.feature, name, job.Failure)
 		if err != nil {
 			return err
 		}
@@ -65,19 +65,19 @@ func (c changes) eraseJobErrors(ctx context.Context, change *host.Change) error 
 
 // eraseJobError replaces the error of a schedule's latest dead job, if it is that of a job which is being
 // removed. The schedule still counts as failing.
-func eraseJobError(ctx context.Context, s *host.Service, name, errText string) error {
-	c, err := openCatalog(s)
+func eraseJobError(ctx context.Context, f *Feature, name, errText string) error {
+	c, err := openCatalog(f)
 	if noCatalog(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	status, err := withFailures(ctx, s, schedule.Status{Name: name})
+	status, err := withFailures(ctx, f, schedule.Status{Name: name})
 	if err != nil || status.LastJobError != errtext.Cut(mask.URL(errText), maxFailureBytes) {
 		return err
 	}
-	notes := []failure{{name: listedName(s, name), cause: "the job has been removed"}}
+	notes := []failure{{name: listedName(f, name), cause: "the job has been removed"}}
 	if notes[0].name != name {
 		notes = append(notes, failure{name: name})
 	}

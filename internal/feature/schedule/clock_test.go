@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -19,13 +20,15 @@ var everyMinute = schedule.Schedule{Name: "s", Every: time.Minute, Process: "a",
 func TestHostWhoseClockJumpsAheadStopsNoSchedule(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		service := s.open()
-		store, err := service.State()
+		store, err := service.Stores.State()
 		testenv.Must(t, err)
 		table, err := everyMinute.Timetable()
 		testenv.Must(t, err)
 		var ahead atomic.Int64
 		r := &runner{timeline: timeline{schedule: everyMinute, table: table}, name: nameInQueue(everyMinute.Name, "a"), store: storeOn(store), log: slog.New(slog.NewTextHandler(&s.Log, nil))}
-		r.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return service.Publish(ctx, "a", jobs) }
+		r.publish = func(ctx context.Context, jobs []core.Outgoing) []error {
+			return service.Publishers.Publish(ctx, "a", jobs)
+		}
 		r.clock.host = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		go r.run(t.Context())
 		s.start(1, withSchedule(everyMinute))
@@ -45,7 +48,7 @@ func TestPositionInTheFutureIsReplaced(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.start(2, withSchedule(everyMinute))
 		s.expect(65*time.Second, "s_000100@000100")
-		store, err := s.open().State()
+		store, err := s.open().Stores.State()
 		testenv.Must(t, err)
 		_, err = storeOn(store).advance(t.Context(), nameInQueue(everyMinute.Name, "a").positionKey(everyMinute), time.Now().Add(8*time.Hour).UnixMilli())
 		testenv.Must(t, err)
@@ -86,17 +89,17 @@ func TestScheduleOfARenamedProcessIsReportedAndReassigned(t *testing.T) {
 		s.start(1, rename)
 		operator := s.open(rename)
 		s.expect(85*time.Second, "")
-		if got := operator.Stalls(t.Context()); len(got) != 0 {
+		if got := operator.Features.Stalls(t.Context()); len(got) != 0 {
 			t.Errorf("after 25 s: %v", got)
 		}
 		s.expect(10*time.Second, "")
-		if got := operator.Stalls(t.Context()); len(got) != 1 || got[0].Process != "a" || s.logged("schedule.stalled") != 1 {
+		if got := operator.Features.Stalls(t.Context()); len(got) != 1 || got[0].Process != "a" || s.logged("schedule.stalled") != 1 {
 			t.Errorf("got %v, and the log is:\n%s", got, &s.Log)
 		}
-		if n, err := Reassign(t.Context(), operator, "a", "renamed"); n != 1 || err != nil {
+		if n, err := sim.Part[*Feature](operator).Reassign(t.Context(), "a", "renamed"); n != 1 || err != nil {
 			t.Errorf("reassigned %d: %v", n, err)
 		}
-		if got := s.after(30 * time.Second); len(got) != 2 || len(operator.Stalls(t.Context())) > 0 {
+		if got := s.after(30 * time.Second); len(got) != 2 || len(operator.Features.Stalls(t.Context())) > 0 {
 			t.Errorf("published %v", got)
 		}
 	})

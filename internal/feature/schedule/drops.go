@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -37,8 +36,8 @@ type Drop struct {
 // RecentDrops returns the schedules that have dropped ticks within the last day, the latest first. It
 // leaves out the schedules of other configs, and makes one call to the store if there are none.
 // truncated means that there may be more.
-func RecentDrops(ctx context.Context, s *host.Service) (drops []Drop, truncated bool, err error) {
-	c, err := openCatalog(s)
+func (f *Feature) RecentDrops(ctx context.Context) (drops []Drop, truncated bool, err error) {
+	c, err := openCatalog(f)
 	if noCatalog(err) {
 		return nil, false, nil
 	}
@@ -52,10 +51,10 @@ func RecentDrops(ctx context.Context, s *host.Service) (drops []Drop, truncated 
 	byName, err := readDrops(ctx, c.failures, names)
 	for _, name := range names {
 		drop, found := byName[name]
-		own := namesInLists(s, drop.Schedule)
+		own := namesInLists(f, drop.Schedule)
 		_, hasNewer := byName[own[len(own)-1]]
 		isCurrent := name == own[len(own)-1] || (name == own[0] && !hasNewer)
-		_, inConfig := configured(s, drop.Schedule)
+		_, inConfig := configured(f, drop.Schedule)
 		if found && isCurrent && inConfig == (drop.Source == schedule.SourceConfig) && access.Serves(ctx, drop.Process) {
 			drops = append(drops, drop)
 		}
@@ -64,14 +63,14 @@ func RecentDrops(ctx context.Context, s *host.Service) (drops []Drop, truncated 
 }
 
 // addDrops sets Status.Dropped.
-func addDrops(ctx context.Context, s *host.Service, store failureStore, statuses []schedule.Status) error {
+func addDrops(ctx context.Context, f *Feature, store failureStore, statuses []schedule.Status) error {
 	var names []string
 	for _, status := range statuses {
-		names = append(names, namesInLists(s, status.Name)...)
+		names = append(names, namesInLists(f, status.Name)...)
 	}
 	drops, err := readDrops(ctx, store, names)
 	for i, status := range statuses {
-		for _, name := range namesInLists(s, status.Name) {
+		for _, name := range namesInLists(f, status.Name) {
 			drop := drops[name]
 			if drop.Source == status.Source {
 				statuses[i].Dropped = &drop.Dropped

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
@@ -30,22 +29,22 @@ func (s *site) runFor(d time.Duration, cfg func(*config.Config)) {
 	ctx, cancel := context.WithTimeout(s.T.Context(), d)
 	defer cancel()
 	service := s.open(cfg)
-	testenv.Must(s.T, runAll(ctx, service, service.Config().Schedules))
+	testenv.Must(s.T, runAll(ctx, sim.Part[*Feature](service), service.Config().Schedules))
 }
 
 // expectDrops requires the same of both schedules from Get, List and RecentDrops. last is hh:mm.
-func expectDrops(t *testing.T, s *host.Service, count, last, cause string) {
+func expectDrops(t *testing.T, s *sim.Service, count, last, cause string) {
 	t.Helper()
-	recent, _, err := RecentDrops(t.Context(), s)
+	recent, _, err := sim.Part[*Feature](s).RecentDrops(t.Context())
 	testenv.Must(t, err)
-	page, err := List(t.Context(), s, schedule.Query{})
+	page, err := sim.Part[*Feature](s).List(t.Context(), schedule.Query{})
 	testenv.Must(t, err)
 	if len(recent) != 2 || len(page.Schedules) != 2 {
 		t.Fatalf("recent drops: %+v; schedules: %+v", recent, page)
 	}
 	var all []*schedule.Dropped
 	for i, drop := range recent {
-		status, err := Get(t.Context(), s, drop.Schedule)
+		status, err := sim.Part[*Feature](s).Get(t.Context(), drop.Schedule)
 		testenv.Must(t, err)
 		all = append(all, &drop.Dropped, status.Dropped, page.Schedules[i].Dropped)
 		if drop.Process != "a" {
@@ -59,13 +58,13 @@ func expectDrops(t *testing.T, s *host.Service, count, last, cause string) {
 	}
 }
 
-func expectNoDrops(t *testing.T, s *host.Service) {
+func expectNoDrops(t *testing.T, s *sim.Service) {
 	t.Helper()
-	recent, _, err := RecentDrops(t.Context(), s)
+	recent, _, err := sim.Part[*Feature](s).RecentDrops(t.Context())
 	if len(recent) > 0 || err != nil {
 		t.Errorf("recent drops: %+v, %v", recent, err)
 	}
-	page, err := List(t.Context(), s, schedule.Query{})
+	page, err := sim.Part[*Feature](s).List(t.Context(), schedule.Query{})
 	testenv.Must(t, err)
 	for _, status := range page.Schedules {
 		if status.Dropped != nil {
@@ -139,7 +138,7 @@ func TestPausedAndCaughtUpTicksAreNotDropped(t *testing.T) {
 			operator := s.open(cfg)
 			setPaused := func(paused bool) {
 				for _, name := range []string{"config", "runtime"} {
-					_, err := SetPaused(t.Context(), operator, name, paused)
+					_, err := sim.Part[*Feature](operator).SetPaused(t.Context(), name, paused)
 					testenv.Must(t, err)
 				}
 			}
@@ -160,7 +159,7 @@ func TestManyDroppedTicksAreALowerBoundAndEndWithTheirSchedule(t *testing.T) {
 		sim.Advance(20*time.Hour + 30*time.Second)
 		s.runFor(time.Second, cfg)
 		expectDrops(t, s.open(cfg), "at least 1000 ticks", "19:59", causeNoHost)
-		testenv.Must(t, Delete(t.Context(), s.open(), "runtime"))
+		testenv.Must(t, sim.Part[*Feature](s.open()).Delete(t.Context(), "runtime"))
 		expectNoDrops(t, s.open())
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
@@ -39,14 +38,14 @@ var (
 // failureWriter writes to a failureList in the background, so that a slow store delays no job and
 // no tick. A nil writer drops all notes.
 type failureWriter struct {
-	service *host.Service
+	feature *Feature
 	list    failureList
 	notes   *writer.Queue[failure]
 }
 
-func newFailureWriter(s *host.Service, list failureList) *failureWriter {
-	w := &failureWriter{service: s, list: list}
-	w.notes = writer.NewQueue(s.Writer(), writer.Policy{MaxRetry: noteRetryDelay}, writer.Bounds{Pending: maxPendingNotes, Batch: chunkSize}, w.write)
+func newFailureWriter(f *Feature, list failureList) *failureWriter {
+	w := &failureWriter{feature: f, list: list}
+	w.notes = writer.NewQueue(f.Stores.Writer(), writer.Policy{MaxRetry: noteRetryDelay}, writer.Bounds{Pending: maxPendingNotes, Batch: chunkSize}, w.write)
 	return w
 }
 
@@ -60,10 +59,10 @@ func (w *failureWriter) listen(e *core.Event) {
 		return
 	}
 	if e.Outcome == core.OutcomeDead {
-		w.note(listedName(w.service, name), cmp.Or(e.ErrText, e.Reason, "unknown error"))
+		w.note(listedName(w.feature, name), cmp.Or(e.ErrText, e.Reason, "unknown error"))
 		return
 	}
-	for _, listed := range namesInLists(w.service, name) {
+	for _, listed := range namesInLists(w.feature, name) {
 		w.note(listed, "")
 	}
 }
@@ -77,7 +76,7 @@ func (w *failureWriter) note(name, cause string) {
 }
 
 func (w *failureWriter) write(ctx context.Context, notes []failure) error {
-	c, err := openCatalog(w.service)
+	c, err := openCatalog(w.feature)
 	if err != nil {
 		return nil //nolint:nilerr // This program has no store for them.
 	}

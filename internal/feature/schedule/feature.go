@@ -16,17 +16,9 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
-
-// feature is the part of a Service that its operations and its poller share.
-type feature struct {
-	changed     chan struct{} // wakes the poller after a change through this Service
-	failedTicks *failureWriter
-
-	mu    sync.Mutex
-	store *state.Store // nil until the first use
-}
 
 // settings is the part of the config whose change restarts the feature.
 type settings struct {
@@ -34,41 +26,76 @@ type settings struct {
 	hasState  bool
 }
 
-// Feature runs the schedules of the config and of the state store on a host.
-func Feature(s *host.Service) (host.Attachment, error) {
-	attachment := host.FollowConfig(s, "schedules",
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		CurrentDriver(name string) (core.Driver, error)
+	}
+	Stores interface {
+		HostsState(feature string) (*state.Store, error)
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+		State() (*state.Store, error)
+		WasEmpty(tableName string) (age time.Duration, wasEmpty bool)
+		WatchState(key string) host.StateWatch
+		Writer() *writer.Writer
+	}
+	Publishers interface {
+		CheckJob(*config.Process, core.Outgoing) error
+		Create(context.Context, []host.NewJob, func(context.Context) error) error
+		Forward(ctx context.Context, process string, jobs []core.Outgoing) []error
+		Intercepts() bool
+		Publish(ctx context.Context, process string, jobs []core.Outgoing) []error
+	}
+	Runner interface{ Host() *host.Host }
+	Fleet  interface {
+		IsPaused(ctx context.Context, process string) bool
+	}
+}
+
+// Feature runs, lists and changes schedules.
+type Feature struct {
+	Deps
+	changed     chan struct{} // wakes the poller after a change through this program
+	failedTicks *failureWriter
+
+	mu    sync.Mutex
+	store *state.Store // nil until the first use
+}
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature {
+	f := &Feature{Deps: deps, changed: make(chan struct{}, 1)}
+	f.failedTicks = newFailureWriter(f, failedTicks)
+	return f
+}
+
+// Attachment runs the schedules of the config and of the state store on a host.
+func (f *Feature) Attachment() host.Attachment {
+	attachment := host.FollowConfig(f.Settings, "schedules",
 		func(cfg *config.Config) settings { return settings{cfg.Schedules, cfg.State != nil} },
-		func(ctx context.Context, current settings) error { return runAll(ctx, s, current.schedules) })
-	ticks, jobs := newFailureWriter(s, failedTicks), newFailureWriter(s, deadJobs)
-	attachment.Value = &feature{changed: make(chan struct{}, 1), failedTicks: ticks}
+		func(ctx context.Context, current settings) error { return runAll(ctx, f, current.schedules) })
+	jobs := newFailureWriter(f, deadJobs)
 	attachment.Extend = func(*config.Process) core.Extension {
-		if cfg := s.StateConfig().State; cfg == nil || cfg.NoFleet {
+		if cfg := f.StateConfig().State; cfg == nil || cfg.NoFleet {
 			return core.Extension{}
 		}
 		return core.Extension{Listener: jobs.listen}
 	}
-	gauges := &metrics{service: s}
-	attachment.Metrics = s.WithHostLabel(gauges.read)
-	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, s) }
-	attachment.Changes = changes{s}.answer
-	return attachment, nil
+	gauges := &metrics{feature: f}
+	attachment.Metrics = gauges.read
+	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, f) }
+	attachment.Changes = changes{f}.answer
+	return attachment
 }
 
-// failedTicksOf returns nil if the Service lacks the feature.
-func failedTicksOf(s *host.Service) *failureWriter {
-	if f, ok := host.Lookup[*feature](s); ok {
-		return f.failedTicks
-	}
-	return nil
-}
-
-func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule) error {
+func runAll(ctx context.Context, f *Feature, schedules []schedule.Schedule) error {
 	var loops []func(context.Context)
-	c, catalogErr := openCatalog(s)
-	store, storeErr := s.State()
+	c, catalogErr := openCatalog(f)
+	store, storeErr := f.Stores.State()
 	var pauses *processPauses
 	if storeErr == nil {
-		pauses = &processPauses{service: s, store: storeOn(store.Quiet()), seenAt: map[string]time.Time{}}
+		pauses = &processPauses{feature: f, store: storeOn(store.Quiet()), seenAt: map[string]time.Time{}}
 	}
 	for _, entry := range schedules {
 		table, err := entry.Timetable()
@@ -77,14 +104,16 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 			return err
 		}
 		r := &runner{
-			timeline: timeline{schedule: entry, table: table}, name: storedNameOf(s, entry), store: storeOn(store), log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
+			timeline: timeline{schedule: entry, table: table}, name: storedNameOf(f, entry), store: storeOn(store), log: f.Logger().With("schedule", entry.Name), failures: f.failedTicks,
 			drops: c.failures, pauses: pauses,
-			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
+			publish: func(ctx context.Context, jobs []core.Outgoing) []error {
+				return f.Publishers.Publish(ctx, entry.Process, jobs)
+			},
 		}
 		loops = append(loops, r.run)
 	}
 	if catalogErr == nil {
-		loops = append(loops, newPoller(s, c, pauses).run)
+		loops = append(loops, newPoller(f, c, pauses).run)
 	} else if !noCatalog(catalogErr) {
 		return catalogErr
 	}
@@ -97,13 +126,12 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 }
 
 // openCatalog does not contact the server. The catalog has its own health, so its errors never delay a job.
-func openCatalog(s *host.Service) (catalog, error) {
-	store, err := s.HostsState("schedules")
+func openCatalog(f *Feature) (catalog, error) {
+	store, err := f.Stores.HostsState("schedules")
 	if err != nil {
 		return catalog{}, err
 	}
-	f, attached := host.Lookup[*feature](s)
-	if !attached || s.StateConfig().State.NoFleet {
+	if f.StateConfig().State.NoFleet {
 		return catalog{}, host.Errorf(errors.ErrUnsupported, "run-time schedules are turned off by state.fleet: false or consumer.WithoutFleet")
 	}
 	f.mu.Lock()
@@ -120,8 +148,8 @@ func noCatalog(err error) bool {
 }
 
 // configured looks up a schedule of the config.
-func configured(s *host.Service, name string) (schedule.Schedule, bool) {
-	for _, entry := range s.Config().Schedules {
+func configured(f *Feature, name string) (schedule.Schedule, bool) {
+	for _, entry := range f.Config().Schedules {
 		if entry.Name == name {
 			return entry, true
 		}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -29,15 +28,15 @@ func stateAt(status schedule.Status, now time.Time) schedule.State {
 }
 
 // addProgress adds the last run, the pause and the next tick that is left to publish to a schedule of the config.
-func addProgress(ctx context.Context, s *host.Service, line timeline, status *schedule.Status) error {
-	store, err := s.HostsState("schedules")
+func addProgress(ctx context.Context, f *Feature, line timeline, status *schedule.Status) error {
+	store, err := f.Stores.HostsState("schedules")
 	if noCatalog(err) { // no shared store has the progress, so only the schedule's host knows it
 		return nil
 	} else if err != nil {
 		return err
 	}
 	positions := storeOn(store)
-	name := storedNameOf(s, line.schedule)
+	name := storedNameOf(f, line.schedule)
 	paused, resumed, err := positions.pause(ctx, string(name), readPause)
 	if err != nil {
 		return err
@@ -74,23 +73,23 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 // addFailures marks the schedules whose latest job has died, and those of the config whose next
 // tick a host has failed to publish. A run-time schedule has the latter in its record. It also adds
 // the dropped ticks, and the pauses of processes.
-func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Status) error {
-	addProcessPauses(ctx, s, statuses)
-	c, err := openCatalog(s)
+func addFailures(ctx context.Context, feature *Feature, statuses []schedule.Status) error {
+	addProcessPauses(ctx, feature, statuses)
+	c, err := openCatalog(feature)
 	if noCatalog(err) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	for chunk := range slices.Chunk(statuses, chunkSize) {
-		if err := addDrops(ctx, s, c.failures, chunk); err != nil {
+		if err := addDrops(ctx, feature, c.failures, chunk); err != nil {
 			return err
 		}
 		var names []string
 		running := map[string]*schedule.Status{}
 		for i := range chunk {
 			if status := &chunk[i]; !status.Paused && !status.Shadowed {
-				for _, name := range namesInLists(s, status.Name) {
+				for _, name := range namesInLists(feature, status.Name) {
 					names, running[name] = append(names, name), status
 				}
 			}
@@ -121,14 +120,14 @@ func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Statu
 }
 
 // addProcessPauses corrects the state of the schedules that are overdue only because they wait for a resume.
-func addProcessPauses(ctx context.Context, s *host.Service, statuses []schedule.Status) {
+func addProcessPauses(ctx context.Context, f *Feature, statuses []schedule.Status) {
 	isPaused := map[string]bool{}
 	for i, status := range statuses {
 		if status.State != schedule.StateOverdue {
 			continue
 		}
 		if _, isKnown := isPaused[status.Process]; !isKnown {
-			isPaused[status.Process] = isProcessPaused(ctx, s, status.Process)
+			isPaused[status.Process] = isProcessPaused(ctx, f, status.Process)
 		}
 		if isPaused[status.Process] {
 			statuses[i].State = schedule.StatePaused
@@ -137,36 +136,36 @@ func addProcessPauses(ctx context.Context, s *host.Service, statuses []schedule.
 }
 
 // withFailures is addFailures for one schedule.
-func withFailures(ctx context.Context, s *host.Service, status schedule.Status) (schedule.Status, error) {
+func withFailures(ctx context.Context, f *Feature, status schedule.Status) (schedule.Status, error) {
 	statuses := []schedule.Status{status}
-	err := addFailures(ctx, s, statuses)
+	err := addFailures(ctx, f, statuses)
 	return statuses[0], err
 }
 
 // Unhealthy returns the schedules that are overdue or failing. It does not read the healthy
 // run-time schedules. truncated means that there may be more.
-func Unhealthy(ctx context.Context, s *host.Service) (found []schedule.Status, truncated bool, err error) {
-	if s.StateConfig().State == nil {
+func (f *Feature) Unhealthy(ctx context.Context) (found []schedule.Status, truncated bool, err error) {
+	if f.StateConfig().State == nil {
 		return nil, false, nil
 	}
-	if _, err := s.HostsState("schedules"); err != nil {
+	if _, err := f.Stores.HostsState("schedules"); err != nil {
 		return nil, false, err
 	}
-	page, err := list(ctx, s, schedule.Query{Source: schedule.SourceConfig})
+	page, err := list(ctx, f, schedule.Query{Source: schedule.SourceConfig})
 	if err != nil {
 		return nil, false, err
 	}
 	found = page.Schedules
-	c, err := openCatalog(s)
+	c, err := openCatalog(f)
 	if err == nil {
 		var names []string
 		names, truncated, err = c.suspects(ctx)
 		if err == nil {
-			found, err = c.appendStatuses(ctx, s, found, names)
+			found, err = c.appendStatuses(ctx, f, found, names)
 		}
 	}
 	if err == nil {
-		err = addFailures(ctx, s, found)
+		err = addFailures(ctx, f, found)
 	}
 	if errors.Is(err, errors.ErrUnsupported) { // run-time schedules are turned off
 		err = nil

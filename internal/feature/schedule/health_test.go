@@ -12,7 +12,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -20,19 +19,19 @@ import (
 )
 
 // expectState requires the same state of a schedule from Get, List, Unhealthy and the metric.
-func expectState(t *testing.T, s *host.Service, name string, want schedule.State) schedule.Status {
+func expectState(t *testing.T, s *sim.Service, name string, want schedule.State) schedule.Status {
 	t.Helper()
-	status, err := Get(t.Context(), s, name)
+	status, err := sim.Part[*Feature](s).Get(t.Context(), name)
 	testenv.Must(t, err)
-	page, err := List(t.Context(), s, schedule.Query{Text: name})
+	page, err := sim.Part[*Feature](s).List(t.Context(), schedule.Query{Text: name})
 	testenv.Must(t, err)
 	if status.State != want || page.Schedules[0].State != want {
 		t.Fatalf("%s is %s, and %s in the list; want %s: %+v", name, status.State, page.Schedules[0].State, want, status)
 	}
-	unhealthy, _, err := Unhealthy(t.Context(), s)
+	unhealthy, _, err := sim.Part[*Feature](s).Unhealthy(t.Context())
 	testenv.Must(t, err)
 	listed := slices.ContainsFunc(unhealthy, func(other schedule.Status) bool { return other.Name == name && other.State == want })
-	counted := (&metrics{service: s}).count()[want] > 0
+	counted := (&metrics{feature: sim.Part[*Feature](s)}).count()[want] > 0
 	if wanted := want == schedule.StateOverdue || want == schedule.StateFailing; listed != wanted || counted != wanted {
 		t.Fatalf("%s is %s, but listed as unhealthy: %t, counted: %t", name, want, listed, counted)
 	}
@@ -48,7 +47,7 @@ func TestScheduleOfTheConfigWithoutAHostIsNotActive(t *testing.T) {
 				expectState(t, operator, "s", schedule.StateFailing)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				testenv.Must(t, runAll(ctx, operator, operator.Config().Schedules))
+				testenv.Must(t, runAll(ctx, sim.Part[*Feature](operator), operator.Config().Schedules))
 				sim.Advance(time.Hour)
 				expectState(t, operator, "s", schedule.StateActive)
 				sim.Advance(time.Second)
@@ -68,15 +67,15 @@ func TestTicksDuringAPauseAreNotOverdue(t *testing.T) {
 		hourly := withSchedule(schedule.Schedule{Name: "s", Every: time.Hour, Process: "a", Type: "t"})
 		operator := s.open(hourly)
 		s.start(1, hourly)
-		_, err := SetPaused(t.Context(), operator, "s", true)
+		_, err := sim.Part[*Feature](operator).SetPaused(t.Context(), "s", true)
 		testenv.Must(t, err)
 		sim.Advance(90 * time.Minute)
 		expectState(t, operator, "s", schedule.StatePaused)
-		_, err = SetPaused(t.Context(), operator, "s", false)
+		_, err = sim.Part[*Feature](operator).SetPaused(t.Context(), "s", false)
 		testenv.Must(t, err)
 		expectState(t, operator, "s", schedule.StateActive)
 		s.State.Down.Store(true)
-		page, err := List(t.Context(), operator, schedule.Query{})
+		page, err := sim.Part[*Feature](operator).List(t.Context(), schedule.Query{})
 		if err == nil || page.Schedules[0].State != schedule.StateUnknown {
 			t.Errorf("without the store: %+v, %v", page, err)
 		}
@@ -117,7 +116,7 @@ func TestScheduleFailsFromADeadJobUntilASuccessOrItsDeletion(t *testing.T) {
 		entry := schedule.Schedule{Name: "s", Every: time.Hour, Process: "a", Type: "t"}
 		s.save(entry)
 		operator := s.open()
-		writer := newFailureWriter(operator, deadJobs)
+		writer := newFailureWriter(sim.Part[*Feature](operator), deadJobs)
 		job, err := entry.Job(time.Now())
 		testenv.Must(t, err)
 		finish := func(outcome core.Outcome) {
@@ -137,7 +136,7 @@ func TestScheduleFailsFromADeadJobUntilASuccessOrItsDeletion(t *testing.T) {
 		finish(core.OutcomeSuccess)
 		expectState(t, operator, "s", schedule.StateActive)
 		finish(core.OutcomeDead)
-		testenv.Must(t, Delete(t.Context(), operator, "s"))
+		testenv.Must(t, sim.Part[*Feature](operator).Delete(t.Context(), "s"))
 		s.save(entry)
 		expectState(t, operator, "s", schedule.StateActive)
 	})
@@ -147,11 +146,11 @@ func TestUnhealthyReadsABoundedNumberOfSchedules(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		operator := s.open()
 		for i := range maxUnhealthy + 1 {
-			_, err := Save(t.Context(), operator, schedule.Schedule{Name: fmt.Sprint("s", i), Every: time.Minute, Process: "a", Type: "t"})
+			_, err := sim.Part[*Feature](operator).Save(t.Context(), schedule.Schedule{Name: fmt.Sprint("s", i), Every: time.Minute, Process: "a", Type: "t"})
 			testenv.Must(t, err)
 		}
 		sim.Advance(3 * time.Minute)
-		found, truncated, err := Unhealthy(t.Context(), operator)
+		found, truncated, err := sim.Part[*Feature](operator).Unhealthy(t.Context())
 		if len(found) != maxUnhealthy || !truncated || err != nil {
 			t.Errorf("found %d, truncated %t, %v", len(found), truncated, err)
 		}

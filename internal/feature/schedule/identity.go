@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -15,8 +14,8 @@ type storedName string
 
 func nameInQueue(name, queue string) storedName { return storedName(name + " " + queue) }
 
-func storedNameOf(s *host.Service, entry schedule.Schedule) storedName {
-	process, err := s.Process(entry.Process)
+func storedNameOf(f *Feature, entry schedule.Schedule) storedName {
+	process, err := f.Process(entry.Process)
 	if err != nil { // Its ticks report that.
 		return nameInQueue(entry.Name, entry.Process)
 	}
@@ -24,17 +23,17 @@ func storedNameOf(s *host.Service, entry schedule.Schedule) storedName {
 }
 
 // listedName is the name of a schedule in the failure lists.
-func listedName(s *host.Service, name string) string {
-	entry, inConfig := configured(s, name)
+func listedName(f *Feature, name string) string {
+	entry, inConfig := configured(f, name)
 	if !inConfig {
 		return name
 	}
-	return string(storedNameOf(s, entry))
+	return string(storedNameOf(f, entry))
 }
 
 // namesInLists adds the bare name, which earlier releases use, and workers whose config lacks the schedule.
-func namesInLists(s *host.Service, name string) []string {
-	return slices.Compact([]string{name, listedName(s, name)})
+func namesInLists(f *Feature, name string) []string {
+	return slices.Compact([]string{name, listedName(f, name)})
 }
 
 // positionKey includes the timing, so that a new timing has no missed ticks.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -28,10 +29,10 @@ func TestSchedulesOfOneNameInTwoServicesHaveTheirOwnTicksAndPauses(t *testing.T)
 		s.start(2, serviceOf("a", cleanup))
 		s.start(2, serviceOf("b", cleanup))
 		s.expect(90*time.Second, "cleanup_000100@000100 cleanup_000100@000100")
-		_, err := SetPaused(t.Context(), s.open(serviceOf("a", cleanup)), "cleanup", true)
+		_, err := sim.Part[*Feature](s.open(serviceOf("a", cleanup))).SetPaused(t.Context(), "cleanup", true)
 		testenv.Must(t, err)
 		s.expect(time.Minute, "cleanup_000200@000200")
-		status, err := Get(t.Context(), s.open(serviceOf("b", cleanup)), "cleanup")
+		status, err := sim.Part[*Feature](s.open(serviceOf("b", cleanup))).Get(t.Context(), "cleanup")
 		if err != nil || status.Paused {
 			t.Errorf("the other service has %+v, %v", status, err)
 		}
@@ -52,7 +53,7 @@ func TestARunTimeScheduleOfAnotherServiceIsNotReplaced(t *testing.T) {
 		save := func(process string, edits ...func(*config.Config)) error {
 			entry := cleanup
 			entry.Process = process
-			_, err := Save(t.Context(), s.open(edits...), entry)
+			_, err := sim.Part[*Feature](s.open(edits...)).Save(t.Context(), entry)
 			return err
 		}
 		testenv.Must(t, save("a", serviceOf("a")))

@@ -17,38 +17,38 @@ import (
 const defaultPageSize = 100 // beyond the schedules of the config
 
 // Get describes one schedule. The config's comes first if there are two of that name.
-func Get(ctx context.Context, s *host.Service, name string) (status schedule.Status, err error) {
-	if entry, ok := configured(s, name); ok {
+func (f *Feature) Get(ctx context.Context, name string) (status schedule.Status, err error) {
+	if entry, ok := configured(f, name); ok {
 		var line timeline
 		status, line, err = describe(entry)
 		if err == nil {
-			err = addProgress(ctx, s, line, &status)
+			err = addProgress(ctx, f, line, &status)
 		}
 	} else {
-		err = withStored(ctx, s, name, func(_ catalog, r *record, now time.Time) error {
-			status = r.status(s, now)
+		err = withStored(ctx, f, name, func(_ catalog, r *record, now time.Time) error {
+			status = r.status(f, now)
 			return nil
 		})
 	}
 	if err != nil {
 		return status, err
 	}
-	return withFailures(ctx, s, status)
+	return withFailures(ctx, f, status)
 }
 
 // List returns a page of schedules. If the state store fails, it returns the error together with
 // the schedules of the config, whose state is then unknown.
-func List(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page, error) {
-	page, err := listWhere(ctx, s, q)
+func (f *Feature) List(ctx context.Context, q schedule.Query) (schedule.Page, error) {
+	page, err := listWhere(ctx, f, q)
 	if err != nil {
 		return page, err
 	}
-	return page, addFailures(ctx, s, page.Schedules)
+	return page, addFailures(ctx, f, page.Schedules)
 }
 
 // list is List without addFailures and q.Where.
-func list(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page, error) {
-	page, entries := schedule.Page{Schedules: []schedule.Status{}}, s.Config().Schedules
+func list(ctx context.Context, f *Feature, q schedule.Query) (schedule.Page, error) {
+	page, entries := schedule.Page{Schedules: []schedule.Status{}}, f.Config().Schedules
 	index, number, err := checkQuery(q)
 	if err != nil {
 		return page, err
@@ -62,7 +62,7 @@ func list(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page
 			return page, invalid
 		}
 		if err == nil {
-			err = addProgress(ctx, s, line, &status)
+			err = addProgress(ctx, f, line, &status)
 		}
 		if !matches(q, entry.Name, summary{Process: entry.Process, Type: entry.Type, Paused: status.Paused}) {
 			continue
@@ -74,7 +74,7 @@ func list(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page
 		page.Schedules = append(page.Schedules, status)
 	}
 	if err == nil && q.Source != schedule.SourceConfig {
-		err = addStored(ctx, s, q, max(number, 0), &page)
+		err = addStored(ctx, f, q, max(number, 0), &page)
 	}
 	return page, err
 }
@@ -107,8 +107,8 @@ func matches(q schedule.Query, name string, s summary) bool {
 }
 
 // addStored fills a page with the run-time schedules whose numbers are above after.
-func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int64, page *schedule.Page) error {
-	c, err := openCatalog(s)
+func addStored(ctx context.Context, f *Feature, q schedule.Query, after int64, page *schedule.Page) error {
+	c, err := openCatalog(f)
 	if noCatalog(err) {
 		return nil
 	} else if err != nil {
@@ -123,7 +123,7 @@ func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int
 		}
 		more = len(found) == chunkSize
 		for _, l := range found {
-			if matches(q, l.name, l.summary) && l.isServed(ctx, s) {
+			if matches(q, l.name, l.summary) && l.isServed(ctx, f) {
 				if len(page.Schedules)+len(names) == q.Limit {
 					next = "r" + strconv.FormatInt(after, 10)
 					break
@@ -133,7 +133,7 @@ func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int
 			after = l.number
 		}
 	}
-	page.Schedules, err = c.appendStatuses(ctx, s, page.Schedules, names)
+	page.Schedules, err = c.appendStatuses(ctx, f, page.Schedules, names)
 	if err == nil {
 		page.Next = next
 	}
@@ -141,15 +141,15 @@ func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int
 }
 
 // appendStatuses appends the named run-time schedules that exist.
-func (c catalog) appendStatuses(ctx context.Context, s *host.Service, statuses []schedule.Status, names []string) ([]schedule.Status, error) {
+func (c catalog) appendStatuses(ctx context.Context, f *Feature, statuses []schedule.Status, names []string) ([]schedule.Status, error) {
 	for chunk := range slices.Chunk(names, chunkSize) {
 		records, now, err := c.store.load(ctx, chunk...)
 		if err != nil {
 			return statuses, err
 		}
 		for i := range records {
-			if records[i].isServed(ctx, s) {
-				statuses = append(statuses, records[i].status(s, now))
+			if records[i].isServed(ctx, f) {
+				statuses = append(statuses, records[i].status(f, now))
 			}
 		}
 	}
@@ -168,9 +168,9 @@ func (r *record) definition(source schedule.Source) schedule.Status {
 	return status
 }
 
-func (r *record) status(s *host.Service, now time.Time) schedule.Status {
+func (r *record) status(f *Feature, now time.Time) schedule.Status {
 	status := r.definition(schedule.SourceRuntime)
-	_, status.Shadowed = configured(s, r.name)
+	_, status.Shadowed = configured(f, r.name)
 	table, err := r.timetable()
 	if err != nil {
 		status.Error = err.Error()

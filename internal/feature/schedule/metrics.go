@@ -16,7 +16,7 @@ const (
 
 // metrics reads the store when it is scraped, so a host that nobody scrapes makes no calls.
 type metrics struct {
-	service *host.Service
+	feature *Feature
 
 	mu     sync.Mutex
 	readAt time.Time
@@ -24,7 +24,7 @@ type metrics struct {
 }
 
 func (m *metrics) read() (all []host.Metric) {
-	if m.service.StateConfig().State == nil {
+	if m.feature.StateConfig().State == nil {
 		return nil
 	}
 	m.mu.Lock()
@@ -43,7 +43,7 @@ func (m *metrics) read() (all []host.Metric) {
 func (m *metrics) count() map[schedule.State]int {
 	ctx, cancel := context.WithTimeout(context.Background(), metricsTimeout)
 	defer cancel()
-	unhealthy, _, err := Unhealthy(ctx, m.service)
+	unhealthy, _, err := m.feature.Unhealthy(ctx)
 	if err != nil {
 		return nil
 	}

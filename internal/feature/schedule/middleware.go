@@ -14,8 +14,8 @@ import (
 
 // intercept calls store with a run-time schedule as the program's publish middleware leaves it. The
 // middleware runs now and not at the ticks, because the catalog holds the payload.
-func intercept(ctx context.Context, s *host.Service, entry schedule.Schedule, store func(context.Context, schedule.Schedule) error) error {
-	if !s.Intercepts() {
+func intercept(ctx context.Context, f *Feature, entry schedule.Schedule, store func(context.Context, schedule.Schedule) error) error {
+	if !f.Publishers.Intercepts() {
 		return store(ctx, entry)
 	}
 	job, err := entry.Job(time.Now())
@@ -24,7 +24,7 @@ func intercept(ctx context.Context, s *host.Service, entry schedule.Schedule, st
 	}
 	job.ID = "" // Each tick has its own.
 	job.Meta.Delete("scheduledAt")
-	return s.Create(ctx, []host.NewJob{{Job: job, Queue: entry.Process}}, func(ctx context.Context) error {
+	return f.Publishers.Create(ctx, []host.NewJob{{Job: job, Queue: entry.Process}}, func(ctx context.Context) error {
 		changed := WithJob(entry, job)
 		delete(changed.Meta, "schedule")
 		return store(ctx, changed)
@@ -32,12 +32,12 @@ func intercept(ctx context.Context, s *host.Service, entry schedule.Schedule, st
 }
 
 // interceptEdit applies the middleware to an edited schedule, unless that still has the stored payload.
-func interceptEdit(ctx context.Context, s *host.Service, old *record, edited schedule.Schedule) (schedule.Schedule, error) {
+func interceptEdit(ctx context.Context, f *Feature, old *record, edited schedule.Schedule) (schedule.Schedule, error) {
 	payload, _ := edited.Payload.(json.RawMessage)
 	if bytes.Equal(payload, old.Payload) {
 		return edited, nil
 	}
-	err := intercept(ctx, s, edited, func(_ context.Context, changed schedule.Schedule) error {
+	err := intercept(ctx, f, edited, func(_ context.Context, changed schedule.Schedule) error {
 		edited = changed
 		return nil
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -106,7 +107,7 @@ func TestRunTimeTicksArePublishedOnceWhicheverRulesLeaseThem(t *testing.T) {
 			onSite(t, func(t *testing.T, s *site) {
 				s.save(atNine(earlyRules, missed))
 				service := s.open()
-				shared, err := openCatalog(service)
+				shared, err := openCatalog(sim.Part[*Feature](service))
 				testenv.Must(t, err)
 				var ticks tickLog
 				midnight := time.Now().Truncate(day)

@@ -20,7 +20,7 @@ const (
 
 // poller finds the shards that have due schedules, and runs one dispatcher for each at a time.
 type poller struct {
-	service  *host.Service
+	feature  *Feature
 	catalog  catalog
 	failures *failureWriter
 	pauses   *processPauses
@@ -40,19 +40,19 @@ type poller struct {
 	running sync.WaitGroup
 }
 
-func newPoller(s *host.Service, c catalog, pauses *processPauses) *poller {
+func newPoller(f *Feature, c catalog, pauses *processPauses) *poller {
 	return &poller{
-		service: s, catalog: c, failures: failedTicksOf(s), pauses: pauses, inMemory: s.StateConfig().State.Transport == "",
+		feature: f, catalog: c, failures: f.failedTicks, pauses: pauses, inMemory: f.StateConfig().State.Transport == "",
 		dispatchers: map[string]*dispatcher{},
 	}
 }
 
 func (p *poller) run(ctx context.Context) {
 	defer p.running.Wait()
-	p.watch = p.service.WatchState(catalogKey)
+	p.watch = p.feature.Stores.WatchState(catalogKey)
 	defer p.watch.Close()
 	var dueAt time.Time
-	p.service.Poll(ctx, 0, p.catalog.changed, func() time.Duration {
+	p.feature.Stores.Poll(ctx, 0, p.catalog.changed, func() time.Duration {
 		if time.Now().Before(dueAt) { // A change has woken it, and the server's report may still be on its way.
 			p.empty = false
 		}
@@ -71,7 +71,7 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	if p.watch.Unchanged(ctx) && p.empty {
 		return sleep
 	}
-	age, wasEmpty := p.service.WasEmpty(catalogRows.Name())
+	age, wasEmpty := p.feature.Stores.WasEmpty(catalogRows.Name())
 	if wasEmpty && p.empty {
 		return sleep - age
 	}
@@ -86,7 +86,7 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	case due == nil:
 		return sleep
 	case due.clockBack > clockTolerance:
-		p.service.Logger().Warn("schedule.clock_jumped", "back", due.clockBack.Round(time.Second).String(),
+		p.feature.Logger().Warn("schedule.clock_jumped", "back", due.clockBack.Round(time.Second).String(),
 			"detail", "the state store's clock has gone back; run-time schedules continue from now")
 		_ = p.catalog.rewind(ctx) // the next poll repeats it
 		return busyDelay
@@ -97,12 +97,12 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 		if err != nil {
 			continue
 		}
-		process, served := l.declared(p.service)
+		process, served := l.declared(p.feature)
 		switch {
 		case !served && next.wait < -stalledAfter:
 			stalled[next.name] = true
-			if !p.stalled[next.name] && !isProcessPaused(ctx, p.service, l.name()) {
-				p.service.Logger().Warn("schedule.stalled", "process", l.name(), "fix", l.stall().Fix())
+			if !p.stalled[next.name] && !isProcessPaused(ctx, p.feature, l.name()) {
+				p.feature.Logger().Warn("schedule.stalled", "process", l.name(), "fix", l.stall().Fix())
 			}
 		case served && next.wait > 0:
 			sleep = min(sleep, next.wait)
@@ -121,14 +121,16 @@ func (p *poller) start(ctx context.Context, shard, process string) {
 	}
 	if !known {
 		d = &dispatcher{catalog: p.catalog, shard: shard, failures: p.failures, shadowed: func(name string) bool {
-			_, ok := configured(p.service, name)
+			_, ok := configured(p.feature, name)
 			return ok
 		}}
 	}
 	d.outage = p.outage
-	d.log = p.service.Logger().With("process", process)
+	d.log = p.feature.Logger().With("process", process)
 	d.checkPause = func(ctx context.Context) (time.Time, error) { return p.pauses.check(ctx, process) }
-	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return p.service.Forward(ctx, process, jobs) }
+	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error {
+		return p.feature.Publishers.Forward(ctx, process, jobs)
+	}
 	p.dispatchers[shard] = d
 	d.isRunning.Store(true)
 	p.running.Go(func() {

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -33,7 +34,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		s := &site{World: w, beforeSend: func(context.Context, string) error { return nil }}
 		w.AddBroker("broker", drivertest.Shape{})
-		w.Features = []host.Feature{s.record, Feature}
+		w.Features = []sim.Feature{s.record, sim.With(New, fleet.New)}
 		test(t, s)
 	})
 }
@@ -41,7 +42,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 func (s *site) logged(event string) int { return s.Log.Count("msg=" + event + " ") }
 
 // record is a feature that sees every confirmed job.
-func (s *site) record(*host.Service) (host.Attachment, error) {
+func (s *site) record(*sim.Service) (host.Attachment, error) {
 	return host.Attachment{Extend: func(p *config.Process) core.Extension {
 		return core.Extension{Publish: func(next core.PublishFunc) core.PublishFunc {
 			return func(ctx context.Context, jobs []core.Outgoing) []error {
@@ -63,7 +64,7 @@ func (s *site) record(*host.Service) (host.Attachment, error) {
 }
 
 // open returns a program with the processes a and b.
-func (s *site) open(edits ...func(*config.Config)) *host.Service {
+func (s *site) open(edits ...func(*config.Config)) *sim.Service {
 	cfg := &config.Config{Path: "consumer.yaml", State: &config.State{Transport: "store"}, Transports: []processes.Endpoint{{Name: "broker"}}}
 	for _, name := range []string{"a", "b"} {
 		spec := processes.DefaultSpec()
@@ -80,14 +81,16 @@ func (s *site) open(edits ...func(*config.Config)) *host.Service {
 func (s *site) start(n int, edits ...func(*config.Config)) {
 	for range n {
 		service := s.open(edits...)
-		s.Go(func(ctx context.Context) error { return runAll(ctx, service, service.Config().Schedules) })
+		s.Go(func(ctx context.Context) error {
+			return runAll(ctx, sim.Part[*Feature](service), service.Config().Schedules)
+		})
 	}
 }
 
 func (s *site) save(entry schedule.Schedule) {
 	s.T.Helper()
 	entry.Type = "t"
-	_, err := Save(s.T.Context(), s.open(), entry)
+	_, err := sim.Part[*Feature](s.open()).Save(s.T.Context(), entry)
 	testenv.Must(s.T, err)
 }
 
@@ -116,7 +119,7 @@ func TestThreeHostsPublishEachTickOnceDespiteACrashAndAStoreOutage(t *testing.T)
 	onSite(t, func(t *testing.T, s *site) {
 		s.save(schedule.Schedule{Name: "s", Every: 4 * time.Second, Process: "a"})
 		time.Sleep(4 * time.Second)
-		c, err := openCatalog(s.open())
+		c, err := openCatalog(sim.Part[*Feature](s.open()))
 		testenv.Must(t, err)
 		_, _, err = c.store.lease(t.Context(), lease{shard: shard{Process: "a", Queue: "a"}.String(), owner: "crashed", duration: leaseTime}, 1)
 		testenv.Must(t, err)
@@ -164,11 +167,11 @@ func TestBrokerOutageIsReportedAndCaughtUp(t *testing.T) {
 		if got := s.after(44 * time.Second); len(got) == 0 || !strings.HasPrefix(got[0], "other_") || got[0][6:12] != got[0][13:] {
 			t.Errorf("during the outage: %v", got)
 		}
-		if status, err := Get(t.Context(), s.open(), "s0"); err != nil || !strings.Contains(status.Error, "broker down") || s.logged("schedule.error") != 1 {
+		if status, err := sim.Part[*Feature](s.open()).Get(t.Context(), "s0"); err != nil || !strings.Contains(status.Error, "broker down") || s.logged("schedule.error") != 1 {
 			t.Errorf("status %+v, %v; %d errors logged", status, err, s.logged("schedule.error"))
 		}
 		got := slices.DeleteFunc(s.after(10*time.Second), func(id string) bool { return !strings.Contains(id, "_000030@") })
-		if status, _ := Get(t.Context(), s.open(), "s0"); len(got) != chunkSize+1 || status.Error != "" {
+		if status, _ := sim.Part[*Feature](s.open()).Get(t.Context(), "s0"); len(got) != chunkSize+1 || status.Error != "" {
 			t.Errorf("%d ticks were caught up, status %+v", len(got), status)
 		}
 	})
@@ -181,7 +184,7 @@ func TestUnusableSchedulesBlockNoOther(t *testing.T) {
 		s.save(schedule.Schedule{Name: "unknown", Every: time.Second, Process: "b"})
 		s.start(1, func(cfg *config.Config) { cfg.Processes, cfg.Processes[0].MaxSize = cfg.Processes[:1], 500 })
 		s.expect(time.Minute, "small_000100@000100")
-		if status, err := Get(t.Context(), s.open(), "large"); err != nil || !strings.Contains(status.Error, "max_size") {
+		if status, err := sim.Part[*Feature](s.open()).Get(t.Context(), "large"); err != nil || !strings.Contains(status.Error, "max_size") {
 			t.Errorf("got %+v, %v", status, err)
 		}
 	})
@@ -208,7 +211,7 @@ func TestTicksDuringAPauseAreNotMadeUp(t *testing.T) {
 		s.start(2, inConfig)
 		setPaused := func(paused bool) {
 			for _, name := range []string{"config", "runtime"} {
-				if status, err := SetPaused(t.Context(), s.open(inConfig), name, paused); err != nil || status.Paused != paused || status.LastRun == nil {
+				if status, err := sim.Part[*Feature](s.open(inConfig)).SetPaused(t.Context(), name, paused); err != nil || status.Paused != paused || status.LastRun == nil {
 					t.Errorf("got %+v, %v", status, err)
 				}
 			}
@@ -231,14 +234,14 @@ func TestConfigWinsANameCollision(t *testing.T) {
 		s.start(1, withSchedule(entry))
 		s.expect(20*time.Second, "s_000015@000015")
 		deployed := s.open(withSchedule(entry))
-		page, err := List(t.Context(), deployed, schedule.Query{})
+		page, err := sim.Part[*Feature](deployed).List(t.Context(), schedule.Query{})
 		if err != nil || len(page.Schedules) != 2 || !page.Schedules[1].Shadowed || s.logged("schedule.shadowed") != 1 {
 			t.Errorf("listed %+v, %v", page, err)
 		}
-		testenv.Must(t, Delete(t.Context(), deployed, "s"))
-		_, known := Create(t.Context(), deployed, entry)
-		_, seenOnAHost := Create(t.Context(), s.open(), entry)
-		for _, err := range []error{Delete(t.Context(), deployed, "s"), known, seenOnAHost} {
+		testenv.Must(t, sim.Part[*Feature](deployed).Delete(t.Context(), "s"))
+		_, known := sim.Part[*Feature](deployed).Create(t.Context(), entry)
+		_, seenOnAHost := sim.Part[*Feature](s.open()).Create(t.Context(), entry)
+		for _, err := range []error{sim.Part[*Feature](deployed).Delete(t.Context(), "s"), known, seenOnAHost} {
 			if !errors.Is(err, schedule.ErrInConfig) {
 				t.Errorf("got %v", err)
 			}
@@ -258,7 +261,7 @@ func TestHostsServeOnlyTheirOwnQueues(t *testing.T) {
 			want          string
 		}{{same, moved, "a"}, {same, renamed, ""}, {same, withoutFile, "a"}, {onRedis, withoutFile, ""}, {withoutFile, renamed, "c"}, {withoutFile, onRedis, ""}} {
 			creator := s.open(c.creator)
-			if got, ok := shardOf(creator, creator.Config().Processes[0]).declared(s.open(c.host)); ok != (c.want != "") || (ok && got != c.want) {
+			if got, ok := shardOf(sim.Part[*Feature](creator), creator.Config().Processes[0]).declared(sim.Part[*Feature](s.open(c.host))); ok != (c.want != "") || (ok && got != c.want) {
 				t.Errorf("case %d: got %q, %t", i, got, ok)
 			}
 		}
@@ -270,7 +273,7 @@ func TestManySchedulesIdleAtOneCallASecondAndGoOutTogether(t *testing.T) {
 		const n = 3*chunkSize + 7
 		client := s.open()
 		for i := range n {
-			_, err := Create(t.Context(), client, schedule.Schedule{Name: fmt.Sprint("S", i), Every: time.Minute, Process: "a", Type: fmt.Sprint("t", i%3)})
+			_, err := sim.Part[*Feature](client).Create(t.Context(), schedule.Schedule{Name: fmt.Sprint("S", i), Every: time.Minute, Process: "a", Type: fmt.Sprint("t", i%3)})
 			testenv.Must(t, err)
 		}
 		s.start(3)
@@ -292,7 +295,7 @@ func TestManySchedulesIdleAtOneCallASecondAndGoOutTogether(t *testing.T) {
 		} {
 			names := map[string]int{}
 			for more := true; more; more = q.Cursor != "" {
-				page, err := List(t.Context(), client, q)
+				page, err := sim.Part[*Feature](client).List(t.Context(), q)
 				testenv.Must(t, err)
 				for _, status := range page.Schedules {
 					names[status.Name]++
@@ -312,13 +315,13 @@ func TestManySchedulesIdleAtOneCallASecondAndGoOutTogether(t *testing.T) {
 func TestMemoryStoreIsNotPolledAndSeesChangesAtOnce(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		service, done := s.open(func(cfg *config.Config) { cfg.State.Transport = "" }), make(chan error)
-		go func() { done <- runAll(t.Context(), service, nil) }()
+		go func() { done <- runAll(t.Context(), sim.Part[*Feature](service), nil) }()
 		t.Cleanup(func() { testenv.Must(t, <-done) })
 		s.expect(time.Hour, "")
 		if s.State.Calls.Load() != 1 {
 			t.Errorf("%d calls in an idle hour", s.State.Calls.Load())
 		}
-		_, err := Create(t.Context(), service, schedule.Schedule{Name: "s", Every: 90 * time.Second, Process: "a", Type: "t"})
+		_, err := sim.Part[*Feature](service).Create(t.Context(), schedule.Schedule{Name: "s", Every: 90 * time.Second, Process: "a", Type: "t"})
 		testenv.Must(t, err)
 		s.expect(3*time.Minute, "s_010130@010130 s_010300@010300")
 	})

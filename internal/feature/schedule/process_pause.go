@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
@@ -22,7 +21,7 @@ var errProcessPaused = errors.New("the process is paused")
 
 // processPauses follows the pauses of processes for all schedules of a host. A nil value knows none.
 type processPauses struct {
-	service *host.Service
+	feature *Feature
 	store   positionStore
 
 	mu sync.Mutex
@@ -43,7 +42,7 @@ func (p *processPauses) check(ctx context.Context, process string) (pausedUntil 
 	}
 	key := state.Key("schedule", process, "") + ":process-paused"
 	stored, err := p.store.advance(ctx, key, 0)
-	if err != nil || !isProcessPaused(ctx, p.service, process) {
+	if err != nil || !isProcessPaused(ctx, p.feature, process) {
 		return fromMillis(stored.value), err
 	}
 	_, err = p.store.advance(ctx, key, stored.now.UnixMilli())
@@ -57,12 +56,12 @@ func (p *processPauses) check(ctx context.Context, process string) (pausedUntil 
 }
 
 // isProcessPaused asks no server about a process that fetches jobs on this host.
-func isProcessPaused(ctx context.Context, s *host.Service, process string) bool {
+func isProcessPaused(ctx context.Context, f *Feature, process string) bool {
 	fetches := func(p processes.ProcessStatus) bool { return p.Name == process && p.State == processes.StateRunning }
-	if s.Host() != nil && slices.ContainsFunc(s.Host().Manager().Status(), fetches) {
+	if f.Runner.Host() != nil && slices.ContainsFunc(f.Runner.Host().Manager().Status(), fetches) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, host.SampleTimeout)
 	defer cancel()
-	return fleet.IsPaused(ctx, s, process)
+	return f.Fleet.IsPaused(ctx, process)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -21,10 +22,10 @@ func TestTicksDuringAPauseOfTheProcessCountAsMissed(t *testing.T) {
 				cfg := s.addBoth(schedule.Schedule{Every: 5 * time.Second, Missed: missed})
 				operator := s.open(cfg)
 				s.start(2, cfg)
-				_, err := fleet.Pause(t.Context(), operator, "a")
+				_, err := sim.Part[*fleet.Feature](operator).Pause(t.Context(), "a")
 				testenv.Must(t, err)
 				s.expect(22*time.Second, "")
-				_, err = fleet.Resume(t.Context(), operator, "a")
+				_, err = sim.Part[*fleet.Feature](operator).Resume(t.Context(), "a")
 				testenv.Must(t, err)
 				ticks := map[string][]string{}
 				for _, published := range s.after(2 * time.Second) {
@@ -52,14 +53,14 @@ func TestAScheduleThatWaitsForAResumeIsNeitherOverdueNorStalled(t *testing.T) {
 		cfg := s.addBoth(schedule.Schedule{Every: time.Minute})
 		operator := s.open(cfg)
 		s.start(1, cfg)
-		_, err := fleet.Pause(t.Context(), operator, "a")
+		_, err := sim.Part[*fleet.Feature](operator).Pause(t.Context(), "a")
 		testenv.Must(t, err)
 		s.expect(5*time.Minute, "")
-		unhealthy, _, err := Unhealthy(t.Context(), operator)
+		unhealthy, _, err := sim.Part[*Feature](operator).Unhealthy(t.Context())
 		testenv.Must(t, err)
-		status, err := Get(t.Context(), operator, "config")
+		status, err := sim.Part[*Feature](operator).Get(t.Context(), "config")
 		testenv.Must(t, err)
-		stalled := stalls(t.Context(), operator)
+		stalled := stalls(t.Context(), sim.Part[*Feature](operator))
 		if len(unhealthy)+len(stalled) > 0 || status.State != schedule.StatePaused {
 			t.Errorf("unhealthy: %+v; stalled: %+v; state: %s", unhealthy, stalled, status.State)
 		}

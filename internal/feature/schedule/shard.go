@@ -43,11 +43,11 @@ func parseShard(text string) (l shard, err error) {
 	return l, err
 }
 
-func shardOf(s *host.Service, process *config.Process) shard {
-	if s.Config().Path != "" {
+func shardOf(f *Feature, process *config.Process) shard {
+	if f.Config().Path != "" {
 		return shard{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
 	}
-	driver, _ := s.CurrentDriver(process.Transport) // nil only if the Service is closed
+	driver, _ := f.Connections.CurrentDriver(process.Transport) // nil only if the Service is closed
 	onRedis := state.IsRedisDriver(driver)
 	_, onPostgres := driver.(host.SQLDriver)
 	return shard{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}
@@ -59,13 +59,13 @@ func (l shard) isOnSameKindOfBroker(other shard) bool {
 
 // declared returns the process of the config that receives the shard's jobs. Between config
 // files the name decides, so schedules follow a process to another queue or broker.
-func (l shard) declared(s *host.Service) (process string, ok bool) {
-	cfg := s.Config()
+func (l shard) declared(f *Feature) (process string, ok bool) {
+	cfg := f.Config()
 	if l.Process != "" && cfg.Path != "" {
 		return l.Process, cfg.Process(l.Process) != nil
 	}
 	for _, p := range cfg.Processes {
-		if p.Queue == l.Queue && l.isOnSameKindOfBroker(shardOf(s, p)) {
+		if p.Queue == l.Queue && l.isOnSameKindOfBroker(shardOf(f, p)) {
 			return p.Name, true
 		}
 	}
@@ -73,27 +73,27 @@ func (l shard) declared(s *host.Service) (process string, ok bool) {
 }
 
 // reachable is declared for an explicit request, which may also use a queue that is not declared.
-func (l shard) reachable(s *host.Service) (process string, ok bool) {
-	process, ok = l.declared(s)
-	if ok || s.Config().Path != "" {
+func (l shard) reachable(f *Feature) (process string, ok bool) {
+	process, ok = l.declared(f)
+	if ok || f.Config().Path != "" {
 		return process, ok
 	}
-	p, err := s.Process(l.Queue)
-	return l.Queue, err == nil && l.isOnSameKindOfBroker(shardOf(s, p))
+	p, err := f.Process(l.Queue)
+	return l.Queue, err == nil && l.isOnSameKindOfBroker(shardOf(f, p))
 }
 
 // isServed reports whether a request may see a schedule; see access.WithServed.
-func (d summary) isServed(ctx context.Context, s *host.Service) bool {
+func (d summary) isServed(ctx context.Context, f *Feature) bool {
 	if access.Served(ctx) == nil || d.Shard == (shard{}) { // A damaged schedule has no shard, and must stay deletable.
 		return true
 	}
-	_, isDeclared := d.Shard.declared(s)
+	_, isDeclared := d.Shard.declared(f)
 	return isDeclared
 }
 
 // isOfAnotherService reports whether replacing a schedule would take it from a queue that this program does not know.
-func (d summary) isOfAnotherService(s *host.Service, replacement schedule.Schedule) bool {
-	_, isDeclared := d.Shard.declared(s)
-	process, err := s.Process(replacement.Process)
+func (d summary) isOfAnotherService(f *Feature, replacement schedule.Schedule) bool {
+	_, isDeclared := d.Shard.declared(f)
+	process, err := f.Process(replacement.Process)
 	return !isDeclared && err == nil && d.Shard.Queue != "" && d.Shard.Queue != process.Queue
 }

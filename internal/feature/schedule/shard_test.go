@@ -7,7 +7,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -19,24 +18,24 @@ func (postgresDriver) StoreDB() pgsql.DB { return nil }
 
 func TestGoAndYAMLProgramsShareTheSchedulesOfAQueueOnPostgres(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
-		inGo := func(driver core.Driver) *host.Service {
+		inGo := func(driver core.Driver) *sim.Service {
 			cfg := *s.open().Config()
 			cfg.Path = ""
 			return s.OpenForTest(sim.Program{Config: &cfg, Drivers: map[string]core.Driver{"broker": driver}})
 		}
-		inYAML := func(family string) *host.Service {
+		inYAML := func(family string) *sim.Service {
 			return s.open(func(cfg *config.Config) { cfg.Processes[0].Family = family })
 		}
 		driver := drivertest.NewMemory(drivertest.Shape{}).Open()
 		goWorker := inGo(postgresDriver{driver})
 		for i, c := range []struct {
-			other  *host.Service
+			other  *sim.Service
 			shares bool
 		}{{inYAML("postgres"), true}, {inGo(postgresDriver{driver}), true}, {inYAML("amqp"), false}, {inYAML("redis"), false}, {inGo(driver), false}} {
-			for _, pair := range [][2]*host.Service{{goWorker, c.other}, {c.other, goWorker}} {
-				stored, err := parseShard(shardOf(pair[0], pair[0].Config().Processes[0]).String())
+			for _, pair := range [][2]*sim.Service{{goWorker, c.other}, {c.other, goWorker}} {
+				stored, err := parseShard(shardOf(sim.Part[*Feature](pair[0]), pair[0].Config().Processes[0]).String())
 				testenv.Must(t, err)
-				process, _ := stored.declared(pair[1])
+				process, _ := stored.declared(sim.Part[*Feature](pair[1]))
 				if (process == "a") != c.shares {
 					t.Errorf("case %d: the shard %s has the process %q", i, stored, process)
 				}

@@ -24,8 +24,8 @@ func (l shard) stall() host.Stall {
 }
 
 // stalls reports the shards that no host serves.
-func stalls(ctx context.Context, s *host.Service) (all []host.Stall) {
-	c, err := openCatalog(s)
+func stalls(ctx context.Context, f *Feature) (all []host.Stall) {
+	c, err := openCatalog(f)
 	if err != nil {
 		return nil
 	}
@@ -38,8 +38,8 @@ func stalls(ctx context.Context, s *host.Service) (all []host.Stall) {
 		if err != nil {
 			continue
 		}
-		process, _ := l.declared(s)
-		if !isProcessPaused(ctx, s, cmp.Or(process, l.name())) {
+		process, _ := l.declared(f)
+		if !isProcessPaused(ctx, f, cmp.Or(process, l.name())) {
 			all = append(all, l.stall())
 		}
 	}
@@ -48,16 +48,16 @@ func stalls(ctx context.Context, s *host.Service) (all []host.Stall) {
 
 // Reassign gives the run-time schedules of one process to another, and returns their number. The
 // config need not have the first process.
-func Reassign(ctx context.Context, s *host.Service, from, to string) (changed int, err error) {
+func (f *Feature) Reassign(ctx context.Context, from, to string) (changed int, err error) {
 	var failures []error
 	q := schedule.Query{Process: from, Source: schedule.SourceRuntime, Limit: schedule.MaxPageSize}
 	for {
-		page, err := List(ctx, s, q)
+		page, err := f.List(ctx, q)
 		if err != nil {
 			return changed, err
 		}
 		for _, status := range page.Schedules {
-			_, err := Update(ctx, s, status.Name, func(entry *schedule.Schedule) { entry.Process = to })
+			_, err := f.Update(ctx, status.Name, func(entry *schedule.Schedule) { entry.Process = to })
 			switch {
 			case err == nil:
 				changed++

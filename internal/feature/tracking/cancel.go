@@ -16,7 +16,7 @@ import (
 
 // WantsNotices implements jobrecord.Host with the process key cancel_notices.
 func (h *trackerHost) WantsNotices(name string) bool {
-	process := h.service.Config().Process(name)
+	process := h.feature.Config().Process(name)
 	return process != nil && process.CancelNotices
 }
 
@@ -56,7 +56,7 @@ func (h *trackerHost) cancel(ctx context.Context, process string, jobs []*host.C
 		return nil
 	}
 	change := host.Change{Kind: host.Cancel, Place: host.InRecords, Process: process}
-	return h.service.Change(ctx, change, func(path *host.Path) error { return path.Begin(ctx, jobs) })
+	return h.feature.Features.Change(ctx, change, func(path *host.Path) error { return path.Begin(ctx, jobs) })
 }
 
 // sendNotices publishes each notice alone, so that one which is too large holds back no other.
@@ -82,5 +82,5 @@ func (h *trackerHost) sendNotice(ctx context.Context, process string, cancelled 
 	if string(cancelled.Meta.Get("removeOnComplete")) == "true" {
 		_ = notice.Meta.Set("removeOnComplete", true) // A boolean always encodes.
 	}
-	return errors.Join(h.service.ForwardAlone(ctx, process, []core.Outgoing{{Job: notice}})...)
+	return errors.Join(h.feature.Publishers.ForwardAlone(ctx, process, []core.Outgoing{{Job: notice}})...)
 }

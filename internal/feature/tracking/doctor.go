@@ -13,9 +13,9 @@ import (
 )
 
 // diagnoseIndexes names the fields of tracking.index that PostgreSQL has no index for.
-func diagnoseIndexes(ctx context.Context, s *host.Service, c *host.Checkup) {
-	cfg := s.StartupConfig()
-	db := s.StoreDB(cfg, cfg.Tracking.Transport)
+func (f *Feature) diagnoseIndexes(ctx context.Context, c *host.Checkup) {
+	cfg := f.StartupConfig()
+	db := f.Stores.StoreDB(cfg, cfg.Tracking.Transport)
 	if db == nil {
 		return
 	}

@@ -6,78 +6,155 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/recordstore/redisstore"
+	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport"
 )
 
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Connections interface {
+		CurrentDriver(name string) (core.Driver, error)
+	}
+	Stores interface {
+		DiagnoseStore(context.Context, *host.Checkup, host.StoreCheck)
+		FleetStore() (store *state.Store, shared bool, err error)
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+		State() (*state.Store, error)
+		StoreDB(cfg *config.Config, transport string) pgsql.DB
+		StoreDriver(cfg *config.Config, name string) (core.Driver, error)
+		WriteErrors() *writeerr.Journal
+	}
+	Publishers interface {
+		ForwardAlone(ctx context.Context, name string, jobs []core.Outgoing) []error
+	}
+	Queues interface {
+		Address(*config.Process) address.Address
+		Broadcaster(*config.Process) transport.Broadcaster
+		InspectQueue(context.Context, *config.Process) (core.QueueStats, error)
+		WithPrevious(ctx context.Context, name string) ([]*config.Process, error)
+		Subscribers(name string) []string
+	}
+	Runner   interface{ Host() *host.Host }
+	Features interface {
+		Change(context.Context, host.Change, func(*host.Path) error) error
+	}
+	Fleet interface {
+		ReadWorkers(context.Context) (workers []fleet.Worker, seesAll bool)
+	}
+	Reconciler interface {
+		Join(reconcile.Participant) *reconcile.Reconciler
+	}
+}
+
 // Feature implements the tracking section of a config.
-func Feature(s *host.Service) (host.Attachment, error) {
-	startup := s.StartupConfig()
+type Feature struct {
+	Deps
+	// Tracker is nil if tracking is off, or if its store is in the memory of another program.
+	Tracker    *track.Tracker
+	program    *trackerHost
+	closeStore func() error
+	workers    *workerCheck
+}
+
+// New opens the store without waiting for its server.
+func New(deps Deps) (*Feature, error) {
+	f := &Feature{Deps: deps}
+	cfg := f.StartupConfig().Tracking
+	if cfg == nil {
+		return f, nil
+	}
+	store, closeStore, err := f.openStore(cfg)
+	if errors.Is(err, host.ErrEmbedded) { // ops.JobsOf explains this
+		return f, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open the tracking store: %w", err)
+	}
+	options := cfg.Options
+	options.Logger = cmp.Or(options.Logger, f.Logger())
+	f.program = &trackerHost{feature: f, worked: map[string]bool{}}
+	f.Tracker = track.New(store, options).WithHost(f.program)
+	f.closeStore = closeStore
+	f.workers = &workerCheck{feature: f, tracker: f.Tracker}
+	f.Stores.WriteErrors().Watch(f.Tracker, "tracking")
+	return f, nil
+}
+
+// Attachment records the jobs of every process.
+func (f *Feature) Attachment() host.Attachment {
+	startup, tracker := f.StartupConfig(), f.Tracker
 	cfg := startup.Tracking
 	a := host.Attachment{Name: "tracking"}
 	if cfg == nil {
-		return a, nil
+		return a
 	}
-	var tracker *track.Tracker
 	a.Diagnose = func(ctx context.Context, c *host.Checkup) {
-		s.DiagnoseStore(ctx, c, host.StoreCheck{
+		f.Stores.DiagnoseStore(ctx, c, host.StoreCheck{
 			Name: "tracking", Config: startup, Transport: cfg.Transport, Check: tracker.Check,
 			Outage: "jobs wait, unless tracking.on_outage is run", Loss: "records are missing and cancelled jobs run",
 		})
-		diagnoseIndexes(ctx, s, c)
+		f.diagnoseIndexes(ctx, c)
 		diagnoseRetention(ctx, tracker, c)
 	}
-	store, closeStore, err := openStore(s, cfg)
-	if errors.Is(err, host.ErrEmbedded) { // ops.JobsOf explains this
-		return a, nil
+	if tracker == nil {
+		return a
 	}
-	if err != nil {
-		return a, fmt.Errorf("open the tracking store: %w", err)
+	a.Jobs.Reconcile = func(ctx context.Context, process string, stats *core.QueueStats) *int64 {
+		if !tracker.Healthy() {
+			return nil
+		}
+		retrying, err := tracker.Reconcile(ctx, process, stats)
+		if err != nil {
+			return nil
+		}
+		return &retrying
 	}
-	options := cfg.Options
-	options.Logger = cmp.Or(options.Logger, s.Logger())
-	program := &trackerHost{service: s, worked: map[string]bool{}}
-	tracker = track.New(store, options).WithHost(program)
-	a.Value = tracker
 	a.Changes = changes{tracker: tracker}.answer
 	a.Verify = tracker.Check
-	reconcile.Join(s, readyRecords{service: s, tracker: tracker}.participant())
+	f.Reconciler.Join(readyRecords{feature: f, tracker: tracker}.participant())
 	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
-	unfinished := &trimmer{service: s, tracker: tracker, limit: cmp.Or(max(options.MaxComplete, 0), recordstore.DefaultMaxComplete)}
+	unfinished := &trimmer{feature: f, tracker: tracker, limit: cmp.Or(max(cfg.Options.MaxComplete, 0), recordstore.DefaultMaxComplete)}
 	a.Extend = func(p *config.Process) core.Extension {
-		x := program.viewFor(tracker, p).Extension(p.Name)
+		x := f.program.viewFor(tracker, p).Extension(p.Name)
 		record := x.Publish
 		x.Publish = func(next core.PublishFunc) core.PublishFunc { return unfinished.intercept(p.Name, record(next)) }
 		return x
 	}
-	a.Metrics = s.WithHostLabel(func() []host.Metric { return metrics(tracker) })
-	a.Close = func(ctx context.Context) error {
+	a.Metrics = func() []host.Metric { return metrics(tracker) }
+	a.Finish = func(ctx context.Context) error {
 		unfinished.wait()
-		return errors.Join(tracker.Close(ctx), closeStore())
+		return errors.Join(tracker.Close(ctx), f.closeStore())
 	}
-	return a, nil
+	return a
 }
 
 // openStore returns ErrEmbedded for a store that lives inside another program.
-func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, closeStore func() error, err error) {
+func (f *Feature) openStore(cfg *config.Tracking) (store tracking.Store, closeStore func() error, err error) {
 	keepOpen := func() error { return nil }
 	switch {
 	case cfg.Store != nil:
 		return cfg.Store, keepOpen, nil
-	case cfg.Transport == "" && s.Role() != host.RoleHost:
+	case cfg.Transport == "" && f.Role() != host.RoleHost:
 		return nil, nil, host.ErrEmbedded
 	case cfg.Transport == "":
 		return tracking.NewMemoryStore(), keepOpen, nil
 	}
-	server, err := s.StoreDriver(s.StartupConfig(), cfg.Transport)
+	server, err := f.Stores.StoreDriver(f.StartupConfig(), cfg.Transport)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -90,14 +167,13 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 }
 
 // IsOn reports whether a program keeps its records on a transport, with the default prefix.
-func IsOn(s *host.Service, transport string) bool {
-	tracker, isTracked := host.Lookup[*track.Tracker](s)
-	store, closeStore, err := openStore(s, &config.Tracking{Transport: transport, Prefix: config.DefaultTrackingPrefix})
+func (f *Feature) IsOn(transport string) bool {
+	store, closeStore, err := f.openStore(&config.Tracking{Transport: transport, Prefix: config.DefaultTrackingPrefix})
 	if err != nil {
 		return false
 	}
 	defer func() { _ = closeStore() }() // It has not been used.
-	return isTracked && tracker.Uses(store)
+	return f.Tracker != nil && f.Tracker.Uses(store)
 }
 
 func metrics(tracker *track.Tracker) []host.Metric {

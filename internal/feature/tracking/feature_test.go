@@ -10,8 +10,12 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -21,16 +25,19 @@ import (
 var transports = transport.Set{postgres.Transport()}
 
 // open returns the service of a host. A store replaces the one in the config.
-func open(t *testing.T, yaml string, store tracking.Store) *host.Service {
+func open(t *testing.T, yaml string, store tracking.Store) *sim.Service {
 	t.Helper()
 	cfg, err := config.Parse("consumer.yaml", []byte(yaml), config.Options{Transports: transports})
 	testenv.Must(t, err)
 	cfg.Tracking.Store = store
 	registry := core.NewRegistry()
 	testenv.Must(t, registry.Handle("t", func(context.Context, *core.Job) error { return nil }))
-	service, err := host.Open(cfg, host.Options{
-		Role: host.RoleHost, Transports: transports, Registry: registry, Features: []host.Feature{Feature}, Logger: slog.New(slog.DiscardHandler),
+	service, err := sim.OpenRoles(cfg, host.Options{
+		Role: host.RoleHost, Transports: transports, Registry: registry, Logger: slog.New(slog.DiscardHandler),
 	})
+	if err == nil {
+		err = service.Attach(sim.With(New, fleet.New, addresses.New, reconcile.New))
+	}
 	testenv.Must(t, err)
 	t.Cleanup(service.Close)
 	return service
@@ -52,7 +59,7 @@ processes: {p: {transport: broker, queue: p}}
 	for name, store := range map[string]tracking.Store{"from the config": nil, "from Go": tracking.NewPostgresStore(driver)} {
 		t.Run(name, func(t *testing.T) {
 			service := open(t, yaml, store)
-			runner, err := service.NewHost(service.Config().Processes, host.RunOptions{})
+			runner, err := service.Runner.NewHost(service.Config().Processes, host.RunOptions{})
 			testenv.Must(t, err)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()

@@ -15,19 +15,19 @@ type holder interface {
 
 // HeldIDs implements jobrecord.Host. Hosts with an earlier config may still work at a previous address.
 func (h *trackerHost) HeldIDs(ctx context.Context, process string) (map[string]bool, error) {
-	queues, err := h.service.Queues(ctx, process)
+	queues, err := h.feature.Queues.WithPrevious(ctx, process)
 	if err != nil {
 		return nil, errors.ErrUnsupported
 	}
 	ids := map[string]bool{}
 	for _, queue := range queues {
-		driver, _ := h.service.CurrentDriver(queue.Transport) // The publish reports an error.
+		driver, _ := h.feature.Connections.CurrentDriver(queue.Transport) // The publish reports an error.
 		broker, knows := driver.(holder)
 		if !knows {
 			return nil, errors.ErrUnsupported
 		}
 		parser := queue.Parser()
-		err := broker.HeldJobs(ctx, h.service.Binding(queue), func(stored transport.StoredJob) {
+		err := broker.HeldJobs(ctx, h.feature.Binding(queue), func(stored transport.StoredJob) {
 			job, err := parser.Parse(ctx, stored.Delivery())
 			if err == nil {
 				ids[job.ID] = true

@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -22,7 +20,7 @@ const (
 
 // trackerHost implements jobrecord.Host. It answers from the current config, and asks the fleet about the processes of other configs.
 type trackerHost struct {
-	service *host.Service
+	feature *Feature
 	// places has a knownPlace for each name, because a bulk action asks once for each job.
 	places sync.Map
 
@@ -34,7 +32,7 @@ type trackerHost struct {
 
 // Locate implements jobrecord.Host.
 func (h *trackerHost) Locate(name string) jobrecord.Place {
-	process, err := h.service.Process(name)
+	process, err := h.feature.Process(name)
 	if err != nil {
 		return jobrecord.Place{}
 	}
@@ -54,19 +52,21 @@ type knownPlace struct {
 }
 
 func (h *trackerHost) placeOf(process *config.Process) jobrecord.Place {
-	place := jobrecord.Place{Address: h.service.Address(process).String()}
-	if h.service.Broadcaster(process) != nil {
+	place := jobrecord.Place{Address: h.feature.Queues.Address(process).String()}
+	if h.feature.Queues.Broadcaster(process) != nil {
 		place.Peers = h
 	}
 	return place
 }
 
 // Subscribers implements jobrecord.Peers.
-func (h *trackerHost) Subscribers(process string) []string { return h.service.Subscribers(process) }
+func (h *trackerHost) Subscribers(process string) []string {
+	return h.feature.Queues.Subscribers(process)
+}
 
 // AreApart implements jobrecord.Peers.
 func (h *trackerHost) AreApart(first, second string, hasWorker bool) bool {
-	cfg := h.service.Config()
+	cfg := h.feature.Config()
 	if cfg.Process(first) != nil && cfg.Process(second) != nil {
 		if !slices.Contains(h.Subscribers(first), second) {
 			return false
@@ -84,7 +84,7 @@ func (h *trackerHost) hasWorker(process string) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rosterTimeout)
 	defer cancel()
-	workers, _ := fleet.ReadWorkers(ctx, h.service)
+	workers, _ := h.feature.Fleet.ReadWorkers(ctx)
 	h.readAt = time.Now()
 	for _, worker := range workers {
 		h.worked[worker.Process] = true

@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
@@ -26,7 +25,7 @@ const (
 
 // readyRecords hands the records that stay ready to the reconciler, and ends those whose jobs are gone.
 type readyRecords struct {
-	service *host.Service
+	feature *Feature
 	tracker *track.Tracker
 }
 
@@ -43,7 +42,7 @@ func (r readyRecords) processes(ctx context.Context) (names []string) {
 	if !hasOld("") {
 		return nil
 	}
-	for _, running := range r.service.Host().Manager().Status() {
+	for _, running := range r.feature.Runner.Host().Manager().Status() {
 		if hasOld(running.Name) {
 			names = append(names, running.Name)
 		}
@@ -93,7 +92,7 @@ func (r readyRecords) act(ctx context.Context, survey *reconcile.Survey, jobs []
 	}
 	lost, _ := r.tracker.MarkLost(ctx, gone)
 	if len(lost) > 0 {
-		r.service.Logger().Warn("tracking.jobs_lost", "process", survey.Process, "jobs", len(lost), "detail", "they have left their queue without a recorded outcome")
+		r.feature.Logger().Warn("tracking.jobs_lost", "process", survey.Process, "jobs", len(lost), "detail", "they have left their queue without a recorded outcome")
 	}
 	r.report(ctx, survey.Process, "gone", lost, LostShownFor)
 	r.report(ctx, survey.Process, "unknown", suspects, suspectShownFor)
@@ -108,16 +107,16 @@ type Missing struct {
 func missingTopic() state.Topic { return state.Topic{Kind: "missing", Name: "jobs"} }
 
 func (r readyRecords) report(ctx context.Context, process, verdict string, ids []string, lifetime time.Duration) {
-	store, _, err := r.service.FleetStore()
+	store, _, err := r.feature.Stores.FleetStore()
 	if err == nil && len(ids) > 0 {
 		shown := Missing{Process: process, IDs: ids[:min(len(ids), maxShown)]}
 		_ = store.WriteReport(ctx, missingTopic(), verdict+":"+process, lifetime, shown) // The store logs its errors.
 	}
 }
 
-// ReadMissing returns the hosts' latest verdicts. Its error is that of host.Service.FleetStore if they share none.
-func ReadMissing(ctx context.Context, s *host.Service) ([]state.Report[Missing], error) {
-	store, _, err := s.FleetStore()
+// ReadMissing returns the hosts' latest verdicts. Its error is that of host.Stores.FleetStore if they share none.
+func (f *Feature) ReadMissing(ctx context.Context) ([]state.Report[Missing], error) {
+	store, _, err := f.Stores.FleetStore()
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -21,7 +20,7 @@ const (
 // trimmer bounds the records that no worker finishes, because the workers have no tracking or another store. Only
 // the publishers know such records. A queue's real backlog keeps its own.
 type trimmer struct {
-	service *host.Service
+	feature *Feature
 	tracker *track.Tracker
 	limit   int // max_complete
 
@@ -62,12 +61,12 @@ func (t *trimmer) trim(process string) {
 }
 
 func (t *trimmer) backlog(ctx context.Context, process string) (jobs int64, isKnown bool) {
-	queues, err := t.service.Queues(ctx, process)
+	queues, err := t.feature.Queues.WithPrevious(ctx, process)
 	if err != nil {
 		return 0, false
 	}
 	for _, queue := range queues {
-		stats, err := t.service.InspectQueue(ctx, queue)
+		stats, err := t.feature.Queues.InspectQueue(ctx, queue)
 		if err != nil || stats.Ready == nil {
 			return 0, false
 		}

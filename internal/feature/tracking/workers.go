@@ -41,28 +41,24 @@ type workerReport struct {
 	Store string `json:"store"`
 }
 
-// WorkersFeature follows Feature. It is on wherever there is a state store.
-func WorkersFeature(s *host.Service) (host.Attachment, error) {
-	tracker, isTracked := host.Lookup[*track.Tracker](s)
+// WorkersAttachment follows Attachment. It is on wherever there is a state store.
+func (f *Feature) WorkersAttachment() host.Attachment {
 	loadedAt := func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }
-	a := host.FollowConfig(s, "tracking workers", loadedAt, func(ctx context.Context, _ time.Time) error {
-		reportWorkers(ctx, s, tracker)
+	a := host.FollowConfig(f.Settings, "tracking workers", loadedAt, func(ctx context.Context, _ time.Time) error {
+		f.reportWorkers(ctx, f.Tracker)
 		return nil
 	})
 	a.Changes = host.Unaffected("its reports name no job")
-	if isTracked {
-		a.Value = &workerCheck{service: s, tracker: tracker}
-	}
-	return a, nil
+	return a
 }
 
 // sharedState returns nil unless the state store is on a server.
-func sharedState(s *host.Service) *state.Store {
-	settings := s.StateConfig().State
+func (f *Feature) sharedState() *state.Store {
+	settings := f.StateConfig().State
 	if settings == nil || settings.Transport == "" {
 		return nil
 	}
-	store, err := s.State()
+	store, err := f.Stores.State()
 	if err != nil {
 		return nil
 	}
@@ -70,8 +66,8 @@ func sharedState(s *host.Service) *state.Store {
 }
 
 // reportWorkers runs until ctx ends. tracker is nil without tracking.
-func reportWorkers(ctx context.Context, s *host.Service, tracker *track.Tracker) {
-	store := sharedState(s)
+func (f *Feature) reportWorkers(ctx context.Context, tracker *track.Tracker) {
+	store := f.sharedState()
 	if store == nil {
 		return
 	}
@@ -79,13 +75,13 @@ func reportWorkers(ctx context.Context, s *host.Service, tracker *track.Tracker)
 	if tracker != nil {
 		report.Store = tracker.StoreName()
 	}
-	for _, running := range s.Host().Manager().Status() {
-		if p := s.Config().Process(running.Name); p != nil {
-			report.Queues = append(report.Queues, s.Address(p))
+	for _, running := range f.Runner.Host().Manager().Status() {
+		if p := f.Config().Process(running.Name); p != nil {
+			report.Queues = append(report.Queues, f.Queues.Address(p))
 		}
 	}
 	sum := sha256.Sum256(fmt.Append(nil, report))
-	s.Poll(ctx, 0, nil, func() time.Duration {
+	f.Stores.Poll(ctx, 0, nil, func() time.Duration {
 		if store.WriteReport(ctx, workersTopic, hex.EncodeToString(sum[:12]), reportLifetime, report) != nil {
 			return reportDelay
 		}
@@ -95,7 +91,7 @@ func reportWorkers(ctx context.Context, s *host.Service, tracker *track.Tracker)
 
 // workerCheck finds the processes whose workers would not see a cancellation.
 type workerCheck struct {
-	service *host.Service
+	feature *Feature
 	tracker *track.Tracker
 	// passedAt has the time of each process's latest good result.
 	passedAt sync.Map
@@ -103,13 +99,12 @@ type workerCheck struct {
 
 // CheckWorkers returns an error that wraps tracking.ErrDisabled if a process has workers, and none reads the tracking
 // store of s. A server that does not answer is no evidence of that.
-func CheckWorkers(ctx context.Context, s *host.Service, process string) error {
-	c, isTracked := host.Lookup[*workerCheck](s)
-	p, _ := s.Process(process) // A process of another config cannot be checked.
-	if !isTracked || p == nil {
+func (f *Feature) CheckWorkers(ctx context.Context, process string) error {
+	p, _ := f.Process(process) // A process of another config cannot be checked.
+	if f.workers == nil || p == nil {
 		return nil
 	}
-	return c.check(ctx, p)
+	return f.workers.check(ctx, p)
 }
 
 func (c *workerCheck) check(ctx context.Context, p *config.Process) error {
@@ -128,16 +123,16 @@ func (c *workerCheck) check(ctx context.Context, p *config.Process) error {
 }
 
 func (c *workerCheck) areBlind(ctx context.Context, p *config.Process) bool {
-	store := sharedState(c.service)
+	store := c.feature.sharedState()
 	if store == nil {
 		return false
 	}
-	stores, err := reportedStores(ctx, store, c.service.Address(p))
+	stores, err := reportedStores(ctx, store, c.feature.Queues.Address(p))
 	if err == nil && len(stores) == 0 {
 		if !c.hasWorkers(ctx, p) || c.mayHaveRecorded(ctx, p) || !wait.Sleep(ctx, reportDelay) {
 			return false
 		}
-		stores, err = reportedStores(ctx, store, c.service.Address(p))
+		stores, err = reportedStores(ctx, store, c.feature.Queues.Address(p))
 	}
 	return err == nil && !slices.Contains(stores, c.tracker.StoreName())
 }
@@ -154,12 +149,12 @@ func reportedStores(ctx context.Context, store *state.Store, queue address.Addre
 }
 
 func (c *workerCheck) hasWorkers(ctx context.Context, p *config.Process) bool {
-	driver, _ := c.service.CurrentDriver(p.Transport) // The code that needs the driver reports the error.
+	driver, _ := c.feature.Connections.CurrentDriver(p.Transport) // The code that needs the driver reports the error.
 	finder, canFind := driver.(address.WorkerFinder)
 	if !canFind {
 		return false
 	}
-	found, err := finder.HasWorkers(ctx, c.service.Binding(p))
+	found, err := finder.HasWorkers(ctx, c.feature.Binding(p))
 	return found && err == nil
 }
 

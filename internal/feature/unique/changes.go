@@ -58,10 +58,10 @@ func (w *watcher) freeDeleted(ctx context.Context, c *host.Change) error {
 
 func (w *watcher) freeKeys(ctx context.Context, process string, jobs []*core.Job) error {
 	jobs = slices.DeleteFunc(jobs, func(job *core.Job) bool { return duplicate.UniqueKey(job) == "" })
-	if len(jobs) == 0 || w.service.Config().State == nil {
+	if len(jobs) == 0 || w.feature.Config().State == nil {
 		return nil
 	}
-	shared, err := w.service.State()
+	shared, err := w.feature.Stores.State()
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (w *watcher) freeKeys(ctx context.Context, process string, jobs []*core.Job
 
 // followMove watches the keys of jobs in their new process.
 func (w *watcher) followMove(ctx context.Context, c *host.Change) error {
-	if c.Place != host.InQueue || c.Target == c.Process || w.service.Config().State == nil {
+	if c.Place != host.InQueue || c.Target == c.Process || w.feature.Config().State == nil {
 		return nil
 	}
 	var changes []change
@@ -120,16 +120,16 @@ func (w *watcher) extendKeys(ctx context.Context, c *host.Change) error {
 
 // extendKey makes the key of a job that is unique until finished outlast its new delay.
 func (w *watcher) extendKey(ctx context.Context, process string, job *core.Job, delay time.Duration) error {
-	s := w.service
+	f := w.feature
 	claim, origin, owned := claimOf(job)
-	if !owned || s.Config().State == nil {
+	if !owned || f.Config().State == nil {
 		return nil
 	}
-	p, err := s.Process(process)
+	p, err := f.Process(process)
 	if err != nil {
 		return err
 	}
-	shared, err := s.State()
+	shared, err := f.Stores.State()
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func (w *watcher) participant() reconcile.Participant {
 
 // openQuiet is for surveys, whose errors must not delay a job. Its result is nil without a state store.
 func (w *watcher) openQuiet() (*state.Store, store) {
-	shared, err := w.service.State()
+	shared, err := w.feature.Stores.State()
 	if err != nil {
 		return nil, nil
 	}
@@ -79,7 +79,7 @@ func (w *watcher) free(ctx context.Context, survey *reconcile.Survey, jobs []rec
 		_ = st.apply(ctx, survey.Process, removals(survey.Process, claims, true))
 	}
 	if len(freed) > 0 {
-		w.service.Logger().Warn("unique.freed", "process", survey.Process, "keys", len(freed), "jobId", freed[0].JobID, "detail", "no worker or queue has their jobs")
+		w.feature.Logger().Warn("unique.freed", "process", survey.Process, "keys", len(freed), "jobId", freed[0].JobID, "detail", "no worker or queue has their jobs")
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
@@ -21,7 +22,7 @@ import (
 type site struct {
 	*sim.World
 	broker  *drivertest.Memory
-	client  *host.Service
+	client  *sim.Service
 	watcher *watcher
 }
 
@@ -34,7 +35,7 @@ processes: {p: {transport: broker, queue: p}, q: {transport: broker, queue: q}}
 func onSite(t *testing.T, test func(*testing.T, *site)) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T, w *sim.World) {
-		w.Config, w.Features = siteConfig, []host.Feature{reconcile.Feature, fleet.Feature, Feature}
+		w.Config, w.Features = siteConfig, []sim.Feature{sim.With(reconcile.New, fleet.New, addresses.New), sim.With(fleet.New), sim.With(New, fleet.New, addresses.New, reconcile.New)}
 		s := &site{World: w, broker: w.AddBroker("broker", drivertest.Republishing())}
 		s.connect()
 		test(t, s)
@@ -43,7 +44,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 
 func (s *site) connect() {
 	s.client = s.OpenForTest(sim.Program{Role: host.RoleClient})
-	s.watcher, _ = host.Lookup[*watcher](s.client)
+	s.watcher = sim.Part[*Feature](s.client).watcher
 }
 
 func (s *site) work() {
@@ -59,7 +60,7 @@ func (s *site) publish(key, until string, want error) *core.Job {
 	if until == "finished" {
 		s.want(job.Meta.Set("uniqueUntil", until), nil)
 	}
-	s.want(errors.Join(s.client.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job}})...), want)
+	s.want(errors.Join(s.client.Publishers.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job}})...), want)
 	return job
 }
 
@@ -90,7 +91,7 @@ func TestKeyOfAJobThatHasVanishedIsFreedOnceItsQueueIsIdle(t *testing.T) {
 func TestRemovedJobsFreeTheirKeys(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		jobs := []*core.Job{s.publish("a", "finished", nil), s.publish("b", "window", nil)}
-		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, jobs...), nil)
+		s.want(sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Empty, Process: "p"}, 0, jobs...), nil)
 		s.publish("a", "finished", nil)
 		s.publish("b", "window", nil)
 	})
@@ -99,7 +100,7 @@ func TestRemovedJobsFreeTheirKeys(t *testing.T) {
 func TestKeyOfAMovedJobIsWatchedInItsNewQueue(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		job := s.publish("k", "finished", nil)
-		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), nil)
+		s.want(sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), nil)
 		stored := s.State.Snapshot()
 		if stored[watchKey+":due:p"] != "" || stored[watchKey+":due:q"] == "" {
 			t.Errorf("the store has %v", stored)
@@ -111,7 +112,7 @@ func TestChangesThatAnOutageHasKeptAreWrittenLater(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		job := s.publish("k", "finished", nil)
 		s.State.Hangs.Store(true)
-		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), core.ErrUnavailable)
+		s.want(sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), core.ErrUnavailable)
 		began := time.Now()
 		s.want(s.watcher.apply(t.Context()), core.ErrUnavailable)
 		if time.Since(began) > 0 {
@@ -132,7 +133,7 @@ func TestTheFirstKeyAfterAnOutageIsListedAtOnce(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		job := s.publish("a", "finished", nil)
 		s.State.Down.Store(true)
-		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), core.ErrUnavailable)
+		s.want(sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), core.ErrUnavailable)
 		s.State.Down.Store(false)
 		next := s.publish("b", "finished", nil)
 		listed := s.State.Snapshot()[watchKey+":due:p"]
@@ -149,8 +150,8 @@ func TestKeysHaveNoEffectWithoutAStateStore(t *testing.T) {
 		s.connect()
 		s.publish("k", "window", nil)
 		s.publish("k", "window", nil)
-		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Empty, Process: "p"}, 0, owned), nil)
-		s.want(sim.Change(t.Context(), s.client, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, time.Hour, owned), nil)
+		s.want(sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Empty, Process: "p"}, 0, owned), nil)
+		s.want(sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, time.Hour, owned), nil)
 		if s.Log.Count("unique.ignored") != 1 {
 			t.Errorf("the log is:\n%s", &s.Log)
 		}
@@ -162,7 +163,7 @@ func TestOutageFailsOnlyUniqueJobsAndThoseOrderedBehindThem(t *testing.T) {
 		first, behind, other := jobWith("first", "uniqueKey", "k"), jobWith("behind", "partitionKey", "a"), jobWith("other", "partitionKey", "b")
 		s.want(first.Meta.Set("partitionKey", "a"), nil)
 		s.State.Down.Store(true)
-		errs := s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: first}, {Job: behind}, {Job: other}})
+		errs := s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: first}, {Job: behind}, {Job: other}})
 		s.want(errs[0], core.ErrUnavailable)
 		s.want(errs[1], core.ErrUnavailable)
 		s.want(errs[2], nil)
@@ -173,11 +174,11 @@ func TestOutageFailsOnlyUniqueJobsAndThoseOrderedBehindThem(t *testing.T) {
 func TestWaitForAnotherPublishEndsWithItsContext(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Stall: 5 * time.Second})
-		go s.client.Publish(t.Context(), "p", unique("first", "k"))
+		go s.client.Publishers.Publish(t.Context(), "p", unique("first", "k"))
 		sim.Advance(time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		s.want(errors.Join(s.client.Publish(ctx, "p", unique("second", "k"))...), context.DeadlineExceeded)
+		s.want(errors.Join(s.client.Publishers.Publish(ctx, "p", unique("second", "k"))...), context.DeadlineExceeded)
 	})
 }
 
@@ -197,7 +198,7 @@ func TestKeyThatIsTakenWhileCallsFailIsFreedAfterAFailover(t *testing.T) {
 				job := jobWith("first", "uniqueKey", "k")
 				s.want(job.Meta.Set("uniqueUntil", "finished"), nil)
 				s.State.FailCall(call)
-				_ = s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: job}}) // The key must be freed after either result.
+				_ = s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: job}}) // The key must be freed after either result.
 				failOver := s.State.Backup()
 				s.work()
 				sim.Advance(time.Minute)

@@ -11,33 +11,59 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// Feature implements unique jobs. List it after tracking.
-func Feature(s *host.Service) (host.Attachment, error) {
-	_, tracked := host.Lookup[*track.Tracker](s)
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		State() (*state.Store, error)
+		Writer() *writer.Writer
+	}
+	Queues     interface{ Subscribers(name string) []string }
+	Reconciler interface {
+		Join(reconcile.Participant) *reconcile.Reconciler
+	}
+	// IsTracked tells whether jobs have records.
+	IsTracked bool
+}
+
+// Feature refuses a job whose unique key is taken.
+type Feature struct {
+	Deps
+	watcher *watcher
+}
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature {
+	f := &Feature{Deps: deps}
+	f.watcher = newWatcher(f)
+	return f
+}
+
+// Attachment implements unique jobs. List it after tracking.
+func (f *Feature) Attachment() host.Attachment {
 	var warn sync.Once
-	w := newWatcher(s)
-	reconcile.Join(s, w.participant())
+	w := f.watcher
+	f.Reconciler.Join(w.participant())
 	a := host.Attachment{Name: "unique"}
-	a.Value = w
 	a.Changes = w.answerChange
 	a.Extend = func(p *config.Process) core.Extension {
 		var stage *core.Stage
-		if s.StateConfig().State != nil {
+		if f.StateConfig().State != nil {
 			stage = &core.Stage{Applies: hasOwner, Complete: func(ctx context.Context, tickets []*core.Ticket) {
-				if store, err := s.State(); err == nil { // otherwise no key was taken
-					claims, changes := outcomes(tickets, p, s.Subscribers(p.Name), tracked)
+				if store, err := f.Stores.State(); err == nil { // otherwise no key was taken
+					claims, changes := outcomes(tickets, p, f.Queues.Subscribers(p.Name), f.IsTracked)
 					store.Record(ctx, claims...)
 					_ = w.apply(ctx, changes...) // the changes stay pending if this fails
 				}
 			}}
 			stage.Confirm = func(ctx context.Context, tickets []*core.Ticket) error {
-				if store, err := s.State(); err == nil {
+				if store, err := f.Stores.State(); err == nil {
 					return store.Confirm(ctx, tickets)
 				}
 				return nil
@@ -48,13 +74,13 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return duplicate.UniqueKey(out.Job) != "" }) {
 					return next(ctx, jobs)
 				}
-				if s.Config().State == nil {
+				if f.Config().State == nil {
 					warn.Do(func() {
-						s.Logger().Warn("unique.ignored", "process", p.Name, "detail", "meta.uniqueKey has no effect without a state store")
+						f.Logger().Warn("unique.ignored", "process", p.Name, "detail", "meta.uniqueKey has no effect without a state store")
 					})
 					return next(ctx, jobs)
 				}
-				store, err := s.State()
+				store, err := f.Stores.State()
 				if err != nil {
 					return slices.Repeat([]error{err}, len(jobs))
 				}
@@ -63,7 +89,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			}
 		}}
 	}
-	return a, nil
+	return a
 }
 
 func storeKey(process string, job *core.Job) string {

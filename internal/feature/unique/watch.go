@@ -19,16 +19,16 @@ const (
 
 // watcher frees the keys of jobs that have left their queue without a worker that would do so.
 type watcher struct {
-	service *host.Service
+	feature *Feature
 	// pending has the changes that the store has missed.
 	pending *writer.Queue[change]
 	// expiredAt belongs to the loop of the reconciler.
 	expiredAt time.Time
 }
 
-func newWatcher(s *host.Service) *watcher {
-	w := &watcher{service: s}
-	w.pending = writer.NewQueue(s.Writer(), writer.Policy{MaxRetry: retryInterval}, writer.Bounds{Pending: maxPending, Batch: maxPending / 10}, w.write)
+func newWatcher(f *Feature) *watcher {
+	w := &watcher{feature: f}
+	w.pending = writer.NewQueue(f.Stores.Writer(), writer.Policy{MaxRetry: retryInterval}, writer.Bounds{Pending: maxPending, Batch: maxPending / 10}, w.write)
 	return w
 }
 
@@ -47,7 +47,7 @@ func (w *watcher) apply(ctx context.Context, changes ...change) error {
 
 // list is apply for new keys, which must not become pending. It tries the store even after an earlier failure.
 func (w *watcher) list(ctx context.Context, changes ...change) error {
-	shared, err := w.service.State()
+	shared, err := w.feature.Stores.State()
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (w *watcher) list(ctx context.Context, changes ...change) error {
 }
 
 func (w *watcher) write(ctx context.Context, changes []change) error {
-	shared, err := w.service.State()
+	shared, err := w.feature.Stores.State()
 	if err != nil {
 		return err
 	}

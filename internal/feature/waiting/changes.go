@@ -20,11 +20,11 @@ import (
 // removalsOf returns the topic of the reports about postponed jobs that were removed from the queue of a process.
 func removalsOf(process string) state.Topic { return state.Topic{Kind: "removed", Name: process} }
 
-type changes struct{ service *host.Service }
+type changes struct{ feature *Feature }
 
 // answer returns the steps that this feature adds to one operation.
 func (c changes) answer(kind host.ChangeKind) host.Answer {
-	r := &removal{service: c.service}
+	r := &removal{feature: c.feature}
 	switch kind {
 	case host.Empty, host.Erase:
 		return host.Answer{Commit: r.countBatch, Finish: r.writeReport}
@@ -51,7 +51,7 @@ func postponedSince(job *host.ChangedJob) (due time.Time, isPostponed bool) {
 // clearLimitDelays makes postponed jobs ready when they are moved. Their delay comes from a limit of the source process,
 // and the target process applies its own limits.
 func (c changes) clearLimitDelays(_ context.Context, change *host.Change) error {
-	source, err := c.service.Process(change.Process)
+	source, err := c.feature.Process(change.Process)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func hasReliableDueTime(job *core.Job) bool {
 
 // removal counts the postponed jobs that one operation deletes from a queue or moves away.
 type removal struct {
-	service *host.Service
+	feature *Feature
 	tally   tally
 }
 
@@ -103,7 +103,7 @@ func (r *removal) countBatch(_ context.Context, c *host.Change) error {
 // writeReport stores the count for the readers. If the write fails, the store logs the error. The removed jobs then count
 // as waiting until their delays would have ended.
 func (r *removal) writeReport(ctx context.Context, c *host.Change) {
-	store, _, err := r.service.FleetStore()
+	store, _, err := r.feature.Stores.FleetStore()
 	if err != nil || len(r.tally) == 0 {
 		return
 	}

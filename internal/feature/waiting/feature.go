@@ -11,23 +11,41 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// Feature reports the waiting jobs of the processes that have a limit, idempotency or a breaker.
-func Feature(s *host.Service) (host.Attachment, error) {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		FleetStore() (store *state.Store, shared bool, err error)
+		Writer() *writer.Writer
+	}
+	// Tracker is nil if tracking is off.
+	Tracker *track.Tracker
+}
+
+// Feature counts the jobs that a limit or a breaker holds back.
+type Feature struct{ Deps }
+
+// New returns the feature of a program.
+func New(deps Deps) *Feature { return &Feature{Deps: deps} }
+
+// Attachment reports the waiting jobs of the processes that have a limit, idempotency or a breaker.
+func (f *Feature) Attachment() host.Attachment {
 	extend := func(p *config.Process) core.Extension {
 		if !p.HoldsJobs() {
 			return core.Extension{}
 		}
-		r := &reporter{process: p.Name, owner: state.NewOwner(), service: s, tally: tally{}}
-		r.stream = s.Writer().Stream(writer.Policy{Delay: reportInterval}, r.write)
+		r := &reporter{process: p.Name, owner: state.NewOwner(), feature: f, tally: tally{}}
+		r.stream = f.Stores.Writer().Stream(writer.Policy{Delay: reportInterval}, r.write)
 		return core.Extension{Listener: r.listen}
 	}
 	hooks := host.CountHooks{Waiting: func(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) {
-		recount(ctx, s, process, stats, counts)
+		f.recount(ctx, process, stats, counts)
 	}}
-	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Changes: changes{s}.answer}, nil
+	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Changes: changes{f}.answer}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
@@ -17,16 +16,16 @@ import (
 
 // Read returns the waiting jobs of a process. Jobs that were deleted at the broker count until their
 // return time; Service.Stats leaves them out.
-func Read(ctx context.Context, s *host.Service, process string) (*snapshot.Waiting, error) {
-	reports, err := readReports(ctx, s, topicOf(process))
+func (f *Feature) Read(ctx context.Context, process string) (*snapshot.Waiting, error) {
+	reports, err := f.readReports(ctx, topicOf(process))
 	if err != nil {
 		return nil, err
 	}
 	return merge(reports, 1), nil
 }
 
-func readReports(ctx context.Context, s *host.Service, topic state.Topic) ([]report, error) {
-	store, _, err := s.FleetStore()
+func (f *Feature) readReports(ctx context.Context, topic state.Topic) ([]report, error) {
+	store, _, err := f.Stores.FleetStore()
 	if err != nil {
 		return nil, err
 	}
@@ -44,24 +43,24 @@ func readFrom(ctx context.Context, store *state.Store, topic state.Topic) ([]rep
 }
 
 // recount implements CountHooks.Waiting. After a store error, stats.Waiting stays unknown.
-func recount(ctx context.Context, s *host.Service, name string, stats *core.QueueStats, counts host.DelayedCounts) {
-	process, err := s.Process(name)
-	unknownSettings := s.Config().Path == "" && s.Role() == host.RoleClient
+func (f *Feature) recount(ctx context.Context, name string, stats *core.QueueStats, counts host.DelayedCounts) {
+	process, err := f.Process(name)
+	unknownSettings := f.Config().Path == "" && f.Role() == host.RoleClient
 	if err != nil || (!process.HoldsJobs() && !unknownSettings) {
 		return
 	}
-	if shared, _, err := s.FleetStore(); err != nil || !shared.Up(ctx) {
+	if shared, _, err := f.Stores.FleetStore(); err != nil || !shared.Up(ctx) {
 		return
 	}
-	reports, err := readReports(ctx, s, topicOf(name))
+	reports, err := f.readReports(ctx, topicOf(name))
 	if err != nil || (len(reports) == 0 && !process.HoldsJobs()) {
 		return
 	}
 	atMost := postponedJobs(merge(reports, 1))
 	if atMost > 0 {
-		removals, _ := readReports(ctx, s, removalsOf(name))
+		removals, _ := f.readReports(ctx, removalsOf(name))
 		atMost -= postponedJobs(merge(removals, 1))
-		atMost = min(max(atMost, 0), allowedByRecords(ctx, s, name, stats, counts))
+		atMost = min(max(atMost, 0), f.allowedByRecords(ctx, name, stats, counts))
 	}
 	addTo(stats, reports, atMost, counts)
 	if process.FairBy != "" && stats.Keys != nil {
@@ -95,9 +94,9 @@ func addPassedOver(w *snapshot.Waiting, backlogs []core.KeyBacklog) {
 
 // allowedByRecords returns how many postponed jobs the tracking records leave room for. Such a job is
 // recorded as due, and the broker holds it as delayed.
-func allowedByRecords(ctx context.Context, s *host.Service, process string, stats *core.QueueStats, counts host.DelayedCounts) int64 {
-	tracker, tracked := host.Lookup[*track.Tracker](s)
-	if !tracked || !tracker.Healthy() {
+func (f *Feature) allowedByRecords(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) int64 {
+	tracker := f.Tracker
+	if tracker == nil || !tracker.Healthy() {
 		return math.MaxInt64
 	}
 	recorded, err := tracker.Counts(ctx, process, "")

@@ -8,7 +8,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
@@ -24,7 +23,7 @@ const (
 type reporter struct {
 	stream         *writer.Stream
 	process, owner string
-	service        *host.Service
+	feature        *Feature
 
 	mu       sync.Mutex
 	tally    tally
@@ -52,7 +51,7 @@ func (r *reporter) write(ctx context.Context) error {
 	if len(next.Groups) > 0 {
 		r.stream.Wake()
 	}
-	store, _, err := r.service.FleetStore()
+	store, _, err := r.feature.Stores.FleetStore()
 	if err == nil {
 		// The store logs errors. The next report replaces this one, and the last one expires.
 		_ = store.WriteReport(ctx, topicOf(r.process), r.owner, next.lifetime(), next)

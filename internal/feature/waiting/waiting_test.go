@@ -12,9 +12,11 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -28,7 +30,7 @@ type lab struct {
 	*sim.World
 	t        *testing.T
 	broker   *drivertest.Memory
-	client   *host.Service
+	client   *sim.Service
 	registry *core.Registry
 	began    time.Time
 
@@ -42,9 +44,9 @@ func simulate(t *testing.T, test func(*testing.T, *lab)) {
 			sim.Run(t, func(t *testing.T, w *sim.World) {
 				sim.SkipToPresent()
 				l := &lab{World: w, t: t, broker: w.AddBroker("broker", drivertest.Republishing()), registry: core.NewRegistry(), began: time.Now()}
-				w.Features = []host.Feature{trackingfeature.Feature, ratelimit.Feature, Feature}
+				w.Features = []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(ratelimit.Attachment), sim.With(New)}
 				w.Config = sections + "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\n" +
-					"processes:\n  p: {transport: broker, queue: q, rate_limit: {limit: 1, by: meta.tenantId}}\n"
+					"processes:\n p: {transport: broker, queue: q, rate_limit: {limit: 1, by: meta.tenantId}}\n"
 				testenv.Must(t, l.registry.Handle("*", func(_ context.Context, job *core.Job) error {
 					due, _ := job.DueAt()
 					l.longestWait.Store(int64(time.Since(due)))
@@ -59,7 +61,7 @@ func simulate(t *testing.T, test func(*testing.T, *lab)) {
 }
 
 func (l *lab) publish(tenant string, n int, delay time.Duration) {
-	publisher, err := l.client.Publisher(l.t.Context(), "p")
+	publisher, err := l.client.Publishers.Publisher(l.t.Context(), "p")
 	testenv.Must(l.t, err)
 	for range n {
 		job, err := core.NewJob("job", nil)
@@ -72,7 +74,7 @@ func (l *lab) publish(tenant string, n int, delay time.Duration) {
 // want checks the figures for the given numbers of published jobs.
 func (l *lab) want(due, delayed int64) *snapshot.Waiting {
 	l.t.Helper()
-	stats, err := l.client.Stats(l.t.Context(), "p")
+	stats, err := l.client.Queues.Stats(l.t.Context(), "p")
 	testenv.Must(l.t, err)
 	left, age := due-l.ran.Load(), time.Since(l.began).Seconds()
 	near := func(got, want int64) bool { return max(got-want, want-got) <= 6 }
@@ -101,7 +103,7 @@ func TestPostponedJobsKeepTheirAgeAndCount(t *testing.T) {
 		if waited := time.Duration(l.longestWait.Load()); waited < 43*time.Second {
 			t.Errorf("the latest job has waited %s", waited)
 		}
-		if tracker, ok := host.Lookup[*track.Tracker](l.client); ok {
+		if tracker := sim.Part[*trackingfeature.Feature](l.client).Tracker; tracker != nil {
 			counts, err := tracker.Counts(t.Context(), "p", "")
 			if err != nil || counts[tracking.StateDelayed] != 50 {
 				t.Errorf("the records are %v, %v", counts, err)
@@ -125,7 +127,7 @@ func TestDeletedJobsDoNotWait(t *testing.T) {
 		sim.Advance(10 * time.Second)
 		l.broker.Purge("q", 500)
 		sim.Advance(10 * time.Second)
-		stats, err := l.client.Stats(t.Context(), "p")
+		stats, err := l.client.Queues.Stats(t.Context(), "p")
 		if err != nil || stats.Waiting.Jobs != 0 || *stats.Ready != 0 {
 			t.Errorf("%d ready, waiting: %+v, %v", *stats.Ready, stats.Waiting, err)
 		}
@@ -136,7 +138,7 @@ func TestBrokerCountsStandWithoutTheStore(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		l.publish("a", 3, 0)
 		l.State.Hangs.Store(true)
-		stats, err := l.client.Stats(t.Context(), "p")
+		stats, err := l.client.Queues.Stats(t.Context(), "p")
 		if err != nil || stats.Waiting != nil || *stats.Ready != 3 {
 			t.Errorf("%+v, %v", stats, err)
 		}

@@ -17,7 +17,7 @@ import (
 )
 
 func (w *Workflows) answerChange(kind host.ChangeKind) host.Answer {
-	reruns := &rerunCheck{service: w.service}
+	reruns := &rerunCheck{workflows: w}
 	switch kind {
 	case host.Cancel:
 		return host.Answer{Prepare: w.failCancelled}
@@ -76,7 +76,7 @@ func (w *Workflows) followReplacements(ctx context.Context, c *host.Change) erro
 }
 
 func (w *Workflows) followMove(ctx context.Context, c *host.Change) error {
-	if c.Place != host.InQueue || w.service.StateConfig().State == nil {
+	if c.Place != host.InQueue || w.StateConfig().State == nil {
 		return nil
 	}
 	return w.record(ctx, c.Target, queuedEvents(c, model.EventMoved, c.Target))

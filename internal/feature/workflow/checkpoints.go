@@ -34,8 +34,8 @@ func (w *Workflows) readCheckpoints(ctx context.Context, h *model.Header) (check
 	unrecorded, processes := map[string]bool{}, map[string]bool{}
 	for _, step := range failed {
 		var record tracking.Job
-		if w.tracker != nil {
-			record, err = w.tracker.Get(ctx, step.JobID)
+		if w.Tracker != nil {
+			record, err = w.Tracker.Get(ctx, step.JobID)
 		}
 		if err != nil && !errors.Is(err, tracking.ErrNotFound) {
 			return nil, err
@@ -47,7 +47,7 @@ func (w *Workflows) readCheckpoints(ctx context.Context, h *model.Header) (check
 		}
 	}
 	for process := range processes {
-		for _, letters := range w.service.AllDeadStores(ctx, process) {
+		for _, letters := range w.Queues.AllDeadStores(ctx, process) {
 			// The letters come oldest first, so that of the latest failure wins.
 			err := deadops.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
 				if unrecorded[e.ID] && e.Record.Job != nil {

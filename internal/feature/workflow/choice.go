@@ -67,7 +67,7 @@ func (w *Workflows) markDone(ctx context.Context, runs ...*Run) error {
 		}
 		marks = append(marks, claim)
 	}
-	shared, err := w.service.State()
+	shared, err := w.Stores.State()
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func (w *Workflows) readSeparateChoices(ctx context.Context, duplicates []*Run) 
 	if len(runs) == 0 {
 		return nil
 	}
-	shared, err := w.service.State()
+	shared, err := w.Stores.State()
 	if err != nil {
 		return err
 	}

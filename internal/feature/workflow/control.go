@@ -66,7 +66,7 @@ func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions)
 		return invalid("name the new process for the steps of %s (--process, or process)", model.Quote(opts.OldProcess))
 	case c.From != "":
 		c.To = c.From
-		if _, unknown := w.service.Process(c.From); unknown != nil {
+		if _, unknown := w.Process(c.From); unknown != nil {
 			return host.Errorf(tracking.ErrWrongState,
 				"workflow %s needs process %s, which the config lacks and no live host runs: retry it with the new name (--process, or process)", model.Quote(id), c.From)
 		}
@@ -105,15 +105,15 @@ func (w *Workflows) oldProcess(ctx context.Context, h *model.Header, opts RetryO
 
 // isGone reports whether hosts are running, and neither they nor the config have a process.
 func (w *Workflows) isGone(ctx context.Context, process string) bool {
-	if _, unknown := w.service.Process(process); unknown == nil {
+	if _, unknown := w.Process(process); unknown == nil {
 		return false
 	}
-	workers, seesAll := fleet.ReadWorkers(ctx, w.service)
+	workers, seesAll := w.Fleet.ReadWorkers(ctx)
 	return seesAll && len(workers) > 0 && !slices.ContainsFunc(workers, func(worker fleet.Worker) bool { return worker.Process == process })
 }
 
 func (w *Workflows) checkReassignment(from, to string) error {
-	if _, err := w.service.Process(to); err != nil {
+	if _, err := w.Process(to); err != nil {
 		return err
 	}
 	return cmp.Or(checkName("the old process", from), checkName("the new process", to))

@@ -8,7 +8,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
+	"github.com/goconsumer/consumer/internal/feature/tracing"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
@@ -28,7 +31,7 @@ func TestRetryTakesAProcessOfTheConfigForPresentEvenWithoutAHost(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a"))
 		r.end(model.EventFailed, "")
-		r.Features = []host.Feature{fleet.Feature}
+		r.Features = []sim.Feature{sim.With(fleet.New)}
 		r.Config = strings.Replace(rigConfig, "  p:", "  other:", 1)
 		r.work(nothing)
 		sim.Advance(time.Second)
@@ -101,12 +104,11 @@ func TestOtherJobsNeedNoStateStore(t *testing.T) {
 		r.submit("w", newStep("a"))
 		step, plain := r.take()[0], &core.Job{ID: "plain", Type: "t"}
 		r.Config = strings.Replace(rigConfig, "state: {store: memory}", "", 1)
-		r.connect(host.RoleClient)
-		service := r.w.service
-		testenv.Must(t, sim.Change(r.ctx, service, host.Change{Kind: host.Empty, Process: "p"}, 0, plain))
-		testenv.Must(t, sim.Change(r.ctx, service, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, 0, plain))
-		testenv.Must(t, sim.Change(r.ctx, service, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, step))
-		wantError(t, sim.Change(r.ctx, service, host.Change{Kind: host.Empty, Process: "p"}, 0, step), errors.ErrUnsupported, "need a state store")
+		service := r.OpenForTest(sim.Program{Role: host.RoleClient})
+		testenv.Must(t, sim.Change(r.ctx, service.Features, host.Change{Kind: host.Empty, Process: "p"}, 0, plain))
+		testenv.Must(t, sim.Change(r.ctx, service.Features, host.Change{Kind: host.Reschedule, Place: host.InRecords, Process: "p"}, 0, plain))
+		testenv.Must(t, sim.Change(r.ctx, service.Features, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, step))
+		wantError(t, sim.Change(r.ctx, service.Features, host.Change{Kind: host.Empty, Process: "p"}, 0, step), errors.ErrUnsupported, "need a state store")
 
 		r.work(nothing)
 		r.broker.Push("p", step.Append(nil))
@@ -118,21 +120,21 @@ func TestOtherJobsNeedNoStateStore(t *testing.T) {
 func TestProgramWithoutTheFeatureHasNoWorkflows(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.Features = nil
-		wantError(t, errorOf(Of(r.OpenForTest(sim.Program{}))), errors.ErrUnsupported, "no workflows")
+		wantError(t, errorOf(sim.Part[*Workflows](r.OpenForTest(sim.Program{})).Ready()), errors.ErrUnsupported, "no workflows")
 	})
 }
 
 func TestTrackingAndWorkflowsLearnOfEachOthersCancellations(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		r.Config, r.Features = rigConfig+"tracking: {store: memory}", []host.Feature{trackingfeature.Feature, Feature}
+		r.Config, r.Features = rigConfig+"tracking: {store: memory}", []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(New, fleet.New, addresses.New, reconcile.New, tracing.New)}
 		r.connect(host.RoleClient)
 		r.submit("job", newStep("a"))
-		testenv.Must(t, r.w.tracker.Cancel(r.ctx, r.step("job", "a").JobID))
+		testenv.Must(t, r.w.Tracker.Cancel(r.ctx, r.step("job", "a").JobID))
 		equal(t, "step", r.step("job", "a").State, model.StepCancelled)
 
 		r.submit("workflow", newStep("a"))
 		testenv.Must(t, r.w.Cancel(r.ctx, "workflow", false))
-		record, err := r.w.tracker.Get(r.ctx, r.step("workflow", "a").JobID)
+		record, err := r.w.Tracker.Get(r.ctx, r.step("workflow", "a").JobID)
 		testenv.Must(t, err)
 		equal(t, "record", record.State, tracking.StateDiscarded)
 	})

@@ -133,7 +133,7 @@ func (w *Workflows) prepareStep(h *model.Header, step Step) (p prepared, err err
 	if step.Signal != nil {
 		return prepareSignal(h, step, when)
 	}
-	process, err := w.service.Process(step.Process)
+	process, err := w.Process(step.Process)
 	if err != nil {
 		return p, err
 	}
@@ -143,10 +143,10 @@ func (w *Workflows) prepareStep(h *model.Header, step Step) (p prepared, err err
 		return p, errors.New("a workflow step cannot be unique (meta.uniqueKey) or debounced (meta.debounceKey), because another job could take its place")
 	case step.Delay >= h.Timeout:
 		return p, fmt.Errorf("its delay of %s is not less than the workflow's timeout of %s", step.Delay, h.Timeout)
-	case process.Isolation == processes.IsolationOS && w.service.StateConfig().State.Transport == "":
+	case process.Isolation == processes.IsolationOS && w.StateConfig().State.Transport == "":
 		return p, fmt.Errorf("process %s has isolation: os, whose children do not share state.store: memory", process.Name)
 	}
-	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name), w.service.CheckJob(process, step.Outgoing)); err != nil {
+	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name), w.Publishers.CheckJob(process, step.Outgoing)); err != nil {
 		return p, err
 	}
 	p = prepared{Plan: model.Plan{When: when, Process: process.Name, Name: step.Name, JobType: job.Type}, needs: step.Needs}

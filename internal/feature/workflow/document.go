@@ -180,7 +180,7 @@ func (w *Workflows) stepOf(name string, d StepDocument) (Step, error) {
 		return Step{}, err
 	}
 	if d.Process == "" {
-		process, err := jobrequest.ProcessFor(w.service.Config(), d.Type)
+		process, err := jobrequest.ProcessFor(w.Config(), d.Type)
 		if err != nil {
 			return Step{}, err
 		}

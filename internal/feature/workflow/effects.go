@@ -41,7 +41,7 @@ func (w *Workflows) driveWith(ctx context.Context, e model.Effects, see func(*mo
 // driveLater is drive in the background.
 func (w *Workflows) driveLater(e model.Effects) {
 	if len(e.More)+len(e.Withdrawn) > 0 {
-		w.spawn(func() { w.drive(w.ctx, e) })
+		w.spawn(func() { w.drive(w.work.Context(), e) })
 		return
 	}
 	w.log(e.Notices)
@@ -75,7 +75,7 @@ func (w *Workflows) publishAll(ctx context.Context, byProcess map[string][]model
 
 // withdraw cancels the records of withdrawn jobs. After an error, that happens at their delivery.
 func (w *Workflows) withdraw(ctx context.Context, e model.Effects) {
-	if w.tracker == nil || len(e.Withdrawn) == 0 || !w.tracker.Healthy() {
+	if w.Tracker == nil || len(e.Withdrawn) == 0 || !w.Tracker.Healthy() {
 		return
 	}
 	jobs := make([]*core.Job, len(e.Withdrawn))
@@ -83,14 +83,14 @@ func (w *Workflows) withdraw(ctx context.Context, e model.Effects) {
 		jobs[i] = &core.Job{}
 		identify(withdrawn, jobs[i])
 	}
-	_ = w.tracker.Withdraw(ctx, jobs, e.Began) // the tracker logs its outages
+	_ = w.Tracker.Withdraw(ctx, jobs, e.Began) // the tracker logs its outages
 }
 
 func (w *Workflows) log(notices []model.Notice) {
-	if w.service.Role() == host.RoleClient { // it has caused them, and shows the state itself
+	if w.Role() == host.RoleClient { // it has caused them, and shows the state itself
 		return
 	}
-	logger := w.service.Logger()
+	logger := w.Logger()
 	counts, first := map[model.Notice]int{}, map[model.Notice]string{}
 	for _, n := range notices {
 		if n.Kind == model.NoticeEnded {

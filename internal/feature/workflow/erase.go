@@ -16,7 +16,7 @@ import (
 const eraseRound = 25_000
 
 func (w *Workflows) eraseByFilter(ctx context.Context, e *host.Erasure) error {
-	if w.service.StateConfig().State == nil {
+	if w.StateConfig().State == nil {
 		return nil
 	}
 	return w.EraseMatching(ctx, e, "")

@@ -42,7 +42,7 @@ func (w *Workflows) evict(ctx context.Context, st model.Store) (evicted int) {
 		}
 	}
 	if evicted > 0 && w.isDue(&w.evictLoggedAt, evictLogInterval) {
-		w.service.Logger().Warn("workflows.evicting", "detail", "the state store is nearly full, so the oldest finished workflows are deleted early",
+		w.Logger().Warn("workflows.evicting", "detail", "the state store is nearly full, so the oldest finished workflows are deleted early",
 			"fix", "raise maxmemory, lower workflows.retention or store smaller results")
 	}
 	return evicted

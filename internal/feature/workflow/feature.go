@@ -5,14 +5,16 @@ package workflow
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
@@ -24,22 +26,20 @@ import (
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// closeWait is how long Close waits for publishes. Other hosts repeat the rest.
+// closeWait is how long finish waits for publishes. Other hosts repeat the rest.
 const closeWait = time.Second
 
-// Workflows has the operations on the workflows of one Service.
+// Workflows has the operations on the workflows of one program.
 type Workflows struct {
-	service *host.Service
-	tracker *track.Tracker // nil if tracking is off
-	changed chan struct{}  // wakes an idle poller
-	inUse   atomic.Bool    // A workflow may be stored, so the poller needs no waking.
+	Deps
+	changed chan struct{} // wakes an idle poller
+	inUse   atomic.Bool   // A workflow may be stored, so the poller needs no waking.
 	metrics metrics
 	// confirmed has the published steps that the store has not been told of.
 	confirmed *writer.Queue[publishedSteps]
 
-	// ctx is the context of the background work. Close ends it.
-	ctx        context.Context
-	stop       context.CancelFunc
+	// work has the context of the background work.
+	work       wait.Scope
 	background sync.WaitGroup
 
 	mu     sync.Mutex
@@ -62,46 +62,76 @@ type Workflows struct {
 	workersReportedAt time.Time
 }
 
-// Feature runs the steps of workflows in every process, and makes Of work. List it after idempotency.
-func Feature(s *host.Service) (host.Attachment, error) {
+// Deps are the parts of a program that the feature uses.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		HostsState(feature string) (*state.Store, error)
+		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+		State() (*state.Store, error)
+		WasEmpty(tableName string) (age time.Duration, wasEmpty bool)
+		Writer() *writer.Writer
+	}
+	Publishers interface {
+		CheckJob(*config.Process, core.Outgoing) error
+		Create(context.Context, []host.NewJob, func(context.Context) error) error
+		ForwardAlone(ctx context.Context, name string, jobs []core.Outgoing) []error
+		Intercepts() bool
+	}
+	Queues interface {
+		AllDeadStores(ctx context.Context, name string) []deadletter.Store
+	}
+	Fleet interface {
+		ReadWorkers(context.Context) (workers []fleet.Worker, seesAll bool)
+	}
+	Reconciler interface {
+		Join(reconcile.Participant) *reconcile.Reconciler
+	}
+	Tracing interface {
+		StartWorkflow(ctx context.Context, id string, name string) (map[string]string, func())
+	}
+	Idempotency *idempotency.Feature
+	// Tracker is nil if tracking is off.
+	Tracker *track.Tracker
+}
+
+// New returns the workflows of a program.
+func New(deps Deps) *Workflows {
 	w := &Workflows{
-		warnings: warn.New(s.Logger()),
-		service:  s, changed: make(chan struct{}, 1),
+		Deps: deps, warnings: warn.New(deps.Logger()), changed: make(chan struct{}, 1),
 		failedAt: map[string]time.Time{}, dead: map[string]deadSteps{},
 	}
-	w.ctx, w.stop = context.WithCancel(context.Background())
-	w.confirmed = writer.NewQueue(s.Writer(), writer.Policy{Delay: confirmDelay}, writer.Bounds{Pending: maxUnconfirmed, Batch: maxUnconfirmed}, w.confirmAll)
-	w.earlyReports = s.Writer().Stream(writer.Policy{Delay: earlyWait}, w.reportEarly)
+	writes := deps.Stores.Writer()
+	w.confirmed = writer.NewQueue(writes, writer.Policy{Delay: confirmDelay}, writer.Bounds{Pending: maxUnconfirmed, Batch: maxUnconfirmed}, w.confirmAll)
+	w.earlyReports = writes.Stream(writer.Policy{Delay: earlyWait}, w.reportEarly)
 	w.watched.Store(new([]string))
-	w.reconciler = reconcile.Join(s, w.participant())
-	w.tracker, _ = host.Lookup[*track.Tracker](s)
-	marking, hasIdempotency := host.Lookup[*idempotency.Marking](s)
-	if hasIdempotency {
-		marking.Delegate(isStep)
+	return w
+}
+
+// Attachment runs the steps of workflows in every process. List it after idempotency.
+func (w *Workflows) Attachment() host.Attachment {
+	w.reconciler = w.Reconciler.Join(w.participant())
+	if w.Idempotency != nil {
+		w.Idempotency.Marking.Delegate(isStep)
 	}
-	a := host.FollowConfig(s, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
-	a.Value = w
-	a.Close = w.close
+	a := host.FollowConfig(w.Settings, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
+	a.Finish = w.finish
 	a.Stalls = w.stalls
 	a.Jobs = host.CountHooks{Recount: w.recount}
 	a.Changes = w.answerChange
-	a.Metrics = s.WithHostLabel(w.metrics.read)
+	a.Metrics = w.metrics.read
 	a.Extend = func(p *config.Process) core.Extension {
 		steps := stage{Workflows: w, process: p.Name}
-		if hasIdempotency {
+		if w.Idempotency != nil {
 			steps.idempotentIn = p
 		}
 		return core.Extension{Stage: steps.hooks(), Middleware: w.middleware}
 	}
-	return a, nil
+	return a
 }
 
-// Of returns the workflows of a Service. It does not contact the store.
-func Of(s *host.Service) (*Workflows, error) {
-	w, attached := host.Lookup[*Workflows](s)
-	if !attached {
-		return nil, host.Errorf(errors.ErrUnsupported, "this program has no workflows")
-	}
+// Ready returns w, and an error if the program has no store for workflows. It does not contact the store.
+func (w *Workflows) Ready() (*Workflows, error) {
 	_, err := w.open()
 	return w, err
 }
@@ -113,14 +143,14 @@ func (w *Workflows) open() (model.Store, error) {
 	if w.store != nil {
 		return w.store, nil
 	}
-	shared, err := w.service.HostsState("workflows")
+	shared, err := w.Stores.HostsState("workflows")
 	if err == nil {
 		w.store = storeOn(shared.Separate("workflows"))
 	}
 	return w.store, err
 }
 
-// spawn runs f in the background. After Close it reports false instead.
+// spawn runs f in the background. During finish it reports false instead.
 func (w *Workflows) spawn(f func()) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -130,15 +160,18 @@ func (w *Workflows) spawn(f func()) bool {
 	return !w.closed
 }
 
-func (w *Workflows) close(ctx context.Context) error {
+func (w *Workflows) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, closeWait)
 	defer cancel()
-	defer context.AfterFunc(ctx, w.stop)()
+	defer context.AfterFunc(ctx, w.work.Cancel)()
 	w.mu.Lock()
 	w.closed = true
 	w.mu.Unlock()
 	w.background.Wait()
-	w.stop()
+	w.work.Renew()
+	w.mu.Lock()
+	w.closed = false
+	w.mu.Unlock()
 	return nil
 }
 

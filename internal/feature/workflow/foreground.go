@@ -4,17 +4,16 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // Foreground returns the context for running a job outside an engine. A step can read its workflow
 // through it, and the steps that it adds are dropped. With an error, Foreground returns ctx.
-func Foreground(ctx context.Context, s *host.Service, job *core.Job) (context.Context, error) {
+func (w *Workflows) Foreground(ctx context.Context, job *core.Job) (context.Context, error) {
 	if !isStep(job) {
 		return ctx, nil
 	}
-	w, err := Of(s)
+	w, err := w.Ready()
 	if err != nil {
 		return ctx, err
 	}

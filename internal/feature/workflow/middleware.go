@@ -10,7 +10,7 @@ import (
 // intercept calls store with the steps as the program's publish middleware leaves them. The middleware
 // runs now and not when a step is released, because the definition holds the payloads until then.
 func (w *Workflows) intercept(ctx context.Context, steps []Step, store func(context.Context, []Step) error) error {
-	if !w.service.Intercepts() {
+	if !w.Publishers.Intercepts() {
 		return store(ctx, steps)
 	}
 	copies := slices.Clone(steps)
@@ -24,5 +24,5 @@ func (w *Workflows) intercept(ctx context.Context, steps []Step, store func(cont
 		copies[i].Job = &job
 		jobs = append(jobs, host.NewJob{Job: &job, Queue: step.Process})
 	}
-	return w.service.Create(ctx, jobs, func(ctx context.Context) error { return store(ctx, copies) })
+	return w.Publishers.Create(ctx, jobs, func(ctx context.Context) error { return store(ctx, copies) })
 }

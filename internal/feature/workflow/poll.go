@@ -29,7 +29,7 @@ func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 		return nil //nolint:nilerr // submitting and running steps report it
 	}
 
-	w.service.Poll(ctx, 0, w.changed, func() time.Duration { return w.pollOnce(ctx, st) })
+	w.Stores.Poll(ctx, 0, w.changed, func() time.Duration { return w.pollOnce(ctx, st) })
 	return nil
 }
 
@@ -46,7 +46,7 @@ func (w *Workflows) pollOnce(ctx context.Context, st model.Store) time.Duration 
 	// A submit during the call must wake the poller, because the reply may lack its workflow.
 	wasInUse := w.inUse.Swap(false)
 	if !wasInUse {
-		if age, wasEmpty := w.service.WasEmpty(tablestore.UsageTable()); wasEmpty {
+		if age, wasEmpty := w.Stores.WasEmpty(tablestore.UsageTable()); wasEmpty {
 			return idlePollInterval - age
 		}
 		// A host without workflows logs no outage of theirs.
@@ -70,7 +70,7 @@ func (w *Workflows) pollOnce(ctx context.Context, st model.Store) time.Duration 
 	}
 	w.watchQueues(ctx, st, nil)
 	w.metrics.latest.Store(nil)
-	if w.service.StateConfig().State.Transport == "" { // Only this program can store a workflow.
+	if w.StateConfig().State.Transport == "" { // Only this program can store a workflow.
 		return host.UntilWoken
 	}
 	return idlePollInterval
@@ -115,7 +115,7 @@ func (w *Workflows) publishLimits() map[string]int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	limits := map[string]int{}
-	for _, process := range w.service.Config().Processes {
+	for _, process := range w.Config().Processes {
 		limits[process.Name] = model.CallSteps
 		if time.Since(w.failedAt[process.Name]) < publishRetry {
 			limits[process.Name] = 0

@@ -280,7 +280,7 @@ func (p *player) startJob(s *authoredStep, job model.JobRef) string {
 func (p *player) noteOf(duplicate *Run) string {
 	testenv.Must(p.T, duplicate.job.Meta.Set("idempotencyKey", duplicate.doneBy))
 	claim, _ := duplicate.doneClaim()
-	shared, err := p.w.service.State()
+	shared, err := p.w.Stores.State()
 	testenv.Must(p.T, err)
 	statuses, err := shared.Acquire(p.Context(), time.Millisecond, claim)
 	testenv.Must(p.T, err)

@@ -37,8 +37,8 @@ func (w *Workflows) publish(process string, steps []model.Released) {
 			jobs, sent = append(jobs, out), append(sent, step.JobRef)
 		}
 	}
-	ctx, cancel := context.WithTimeout(w.ctx, publishTimeout)
-	errs := w.service.ForwardAlone(ctx, process, jobs)
+	ctx, cancel := context.WithTimeout(w.work.Context(), publishTimeout)
+	errs := w.Publishers.ForwardAlone(ctx, process, jobs)
 	cancel()
 	var cause error
 	for i, job := range sent {
@@ -57,8 +57,8 @@ func (w *Workflows) publish(process string, steps []model.Released) {
 	w.notePublish(process, cause)
 	// After an error of these calls, the leases expire and the steps are published again.
 	w.confirmed.Offer(publishedSteps{process: process, jobs: confirmed})
-	w.confirm(w.ctx, process, failed, publishRetry)
-	_ = w.record(w.ctx, process, refused)
+	w.confirm(w.work.Context(), process, failed, publishRetry)
+	_ = w.record(w.work.Context(), process, refused)
 }
 
 type publishedSteps struct {
@@ -93,7 +93,7 @@ func (w *Workflows) notePublish(process string, cause error) {
 		return
 	}
 	if _, logged := w.failedAt[process]; !logged && !errors.Is(cause, host.ErrUnknownProcess) {
-		w.service.Logger().Warn("workflow.publish_failed", "process", process, "error", host.Masked(cause))
+		w.Logger().Warn("workflow.publish_failed", "process", process, "error", host.Masked(cause))
 	}
 	w.failedAt[process] = time.Now()
 }

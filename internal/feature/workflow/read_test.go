@@ -116,7 +116,7 @@ func TestWorkflowsAreStalledWhileNoHostRuns(t *testing.T) {
 func TestHostThatDoesNotReconcileStillCountsAsRunning(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a").delayed(time.Hour))
-		r.Features = []host.Feature{fleet.Feature}
+		r.Features = []sim.Feature{sim.With(fleet.New)}
 		r.work(nothing)
 		sim.Advance(unattendedAfter + time.Second)
 		equal(t, "stalled", r.status("w").Stalled, "")

@@ -45,7 +45,7 @@ func (w *Workflows) watchQueues(ctx context.Context, st model.Store, names []str
 	}
 	w.workersReportedAt = time.Now()
 	w.reconciler.Wake()
-	workers, _ := fleet.ReadWorkers(ctx, w.service)
+	workers, _ := w.Fleet.ReadWorkers(ctx)
 	var reports []model.QueueReport
 	for _, name := range names {
 		hasWorker := slices.ContainsFunc(workers, func(worker fleet.Worker) bool { return worker.Process == name })
@@ -78,8 +78,8 @@ func (w *Workflows) failDeadLettered(process string, steps []model.Released) []m
 		}
 		return found
 	})
-	if w.record(w.ctx, process, events) == nil { // otherwise their leases expire
-		w.withdraw(w.ctx, dead)
+	if w.record(w.work.Context(), process, events) == nil { // otherwise their leases expire
+		w.withdraw(w.work.Context(), dead)
 	}
 	return steps
 }
@@ -101,10 +101,10 @@ func (w *Workflows) deadStepsOf(process string) map[model.JobRef]model.Attempt {
 
 // searchDeadLetters ignores errors. A step that it misses is published again.
 func (w *Workflows) searchDeadLetters(process string) map[model.JobRef]model.Attempt {
-	ctx, cancel := context.WithTimeout(w.ctx, deadSearchTimeout)
+	ctx, cancel := context.WithTimeout(w.work.Context(), deadSearchTimeout)
 	defer cancel()
 	causes := map[model.JobRef]model.Attempt{}
-	for _, letters := range w.service.AllDeadStores(ctx, process) {
+	for _, letters := range w.Queues.AllDeadStores(ctx, process) {
 		_ = deadops.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
 			if r := e.Record; r.Job != nil && isStep(r.Job) {
 				causes[jobRefOf(r.Job)] = model.Attempt{Number: r.Job.Attempt, Ended: r.At, Reason: r.Reason, Err: errtext.Cut(r.Error, maxErrorBytes)}
@@ -124,7 +124,7 @@ const (
 // tracker does that.
 func (w *Workflows) recount(ctx context.Context, process string, stats *core.QueueStats) {
 	st, err := w.open()
-	if err != nil || w.tracker != nil || stats.Ready == nil {
+	if err != nil || w.Tracker != nil || stats.Ready == nil {
 		return
 	}
 	st = st.Quietly() // The operator of a queue may have no access to the store.

@@ -15,8 +15,8 @@ import (
 
 // rerunCheck refuses the jobs of one operation whose steps would not run. It waits only once for a store that is down.
 type rerunCheck struct {
-	service *host.Service
-	outage  error
+	workflows *Workflows
+	outage    error
 }
 
 func (r *rerunCheck) check(ctx context.Context, c *host.Change) error {
@@ -39,22 +39,22 @@ func (r *rerunCheck) checkJob(ctx context.Context, place host.Place, job *host.C
 	if place == host.InRecords {
 		replacement := *job.New
 		raiseRevision(&replacement)
-		return checkRerun(ctx, r.service, &replacement)
+		return checkRerun(ctx, r.workflows, &replacement)
 	}
 	revived, err := deadops.Revive(job.Old, time.Now())
 	if err != nil {
 		return err
 	}
-	return checkRerun(ctx, r.service, revived)
+	return checkRerun(ctx, r.workflows, revived)
 }
 
 // checkRerun is called before an operator publishes a job again, with the envelope that it will have. If
 // that is a step which its workflow would not run, the error says why and matches tracking.ErrWrongState.
-func checkRerun(ctx context.Context, s *host.Service, job *core.Job) error {
+func checkRerun(ctx context.Context, workflows *Workflows, job *core.Job) error {
 	if !isStep(job) {
 		return nil
 	}
-	w, err := Of(s)
+	w, err := workflows.Ready()
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded) {
 		return nil // Only the workers can reach the workflow.
 	}

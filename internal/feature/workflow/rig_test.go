@@ -10,6 +10,10 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/addresses"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
+	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -37,7 +41,7 @@ func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	t.Parallel()
 	sim.RunOnEitherStore(t, func(t *testing.T, world *sim.World) {
 		sim.SkipToPresent()
-		world.Config, world.Features = rigConfig, []host.Feature{Feature}
+		world.Config, world.Features = rigConfig, []sim.Feature{sim.With(New, fleet.New, addresses.New, reconcile.New, tracing.New)}
 		r := &rig{World: world, broker: world.AddBroker("broker", drivertest.Republishing()), ctx: t.Context()}
 		r.connect(host.RoleClient)
 		test(t, r)
@@ -46,7 +50,7 @@ func withRig(t *testing.T, test func(*testing.T, *rig)) {
 
 // connect replaces the client with a program that has the current config and features.
 func (r *rig) connect(role host.Role) {
-	r.w, _ = host.Lookup[*Workflows](r.OpenForTest(sim.Program{Role: role}))
+	r.w = sim.Part[*Workflows](r.OpenForTest(sim.Program{Role: role}))
 }
 
 // work starts a host that runs handler for every type.

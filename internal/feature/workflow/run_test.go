@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -117,7 +116,7 @@ func TestRunningStepKeepsItsLeaseWithFewRenewalsAndIsInterruptedByACancel(t *tes
 }
 
 // holding is a feature that keeps every job waiting after the workflow's stage has admitted it.
-func holding(open *atomic.Bool) host.Feature {
+func holding(open *atomic.Bool) sim.Feature {
 	admit := func(_ context.Context, tickets []*core.Ticket) error {
 		for _, ticket := range tickets {
 			if !open.Load() {

@@ -37,10 +37,10 @@ func (w *Workflows) register(st model.Store, admitted []*Run) {
 		w.runs.byJob[r.job] = r
 	}
 	if w.runs.stopWatching == nil && len(admitted) > 0 {
-		ctx, stop := context.WithCancel(w.ctx)
+		ctx, stop := context.WithCancel(w.work.Context())
 		w.runs.stopWatching = stop
 		w.runs.renewal.Start()
-		go w.service.Poll(ctx, watchInterval, nil, func() time.Duration { return w.watch(ctx) })
+		go w.Stores.Poll(ctx, watchInterval, nil, func() time.Duration { return w.watch(ctx) })
 	}
 }
 

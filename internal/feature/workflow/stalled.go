@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -26,7 +25,7 @@ func isUnattended(h *model.Header) bool {
 func (w *Workflows) explainStalls(ctx context.Context, headers ...*model.Header) {
 	noHost := slices.ContainsFunc(headers, isUnattended)
 	if noHost {
-		workers, _ := fleet.ReadWorkers(ctx, w.service) // A host that has just started may not have reconciled yet.
+		workers, _ := w.Fleet.ReadWorkers(ctx) // A host that has just started may not have reconciled yet.
 		noHost = len(workers) == 0
 	}
 	for _, h := range headers {

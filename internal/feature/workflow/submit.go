@@ -15,7 +15,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
-	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
@@ -38,7 +37,7 @@ func (w *Workflows) Submit(ctx context.Context, d Definition) (id string, create
 }
 
 func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id string, created bool, err error) {
-	defaults := w.service.Config().Workflows
+	defaults := w.Config().Workflows
 	id = cmp.Or(d.ID, "workflow"+strings.TrimPrefix(jobid.New(), "job"))
 	h := &model.Header{Status: model.Status{ID: id}, Run: newRun(), Timeout: cmp.Or(d.Timeout, defaults.Timeout, config.DefaultWorkflowTimeout)}
 	retention := cmp.Or(d.Retention, defaults.Retention, config.DefaultWorkflowRetention)
@@ -48,7 +47,7 @@ func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id stri
 	if min(h.Timeout, retention) < time.Millisecond || max(h.Timeout, retention) > maxDuration {
 		return "", false, invalid("the timeout and the retention must be between 1 ms and 10 years")
 	}
-	trace, endSpan := tracing.StartWorkflow(ctx, w.service, id, d.Name)
+	trace, endSpan := w.Tracing.StartWorkflow(ctx, id, d.Name)
 	defer endSpan()
 	h.Trace = trace
 	steps, outside, err := w.prepare(h, d.Steps)

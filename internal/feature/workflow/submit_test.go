@@ -56,7 +56,7 @@ func TestOutcomeReleasesAllDependantsWithoutAHost(t *testing.T) {
 
 func TestClosedClientLeavesItsPublishesToTheHosts(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		testenv.Must(t, r.w.close(r.ctx))
+		testenv.Must(t, r.w.finish(r.ctx))
 		began := time.Now()
 		_, _, err := r.w.Submit(r.ctx, Definition{ID: "w", Steps: fanOut(3 * model.CallSteps)})
 		testenv.Must(t, err)
@@ -70,8 +70,8 @@ func TestPublishThatEndsDuringCloseIsStillConfirmed(t *testing.T) {
 		r.submit("w", newStep("a"), newStep("b", "a"))
 		r.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Stall: closeWait / 2})
 		r.end(model.EventSucceeded, "")
-		testenv.Must(t, r.w.close(r.ctx))
-		testenv.Must(t, r.w.service.Writer().Close(r.ctx))
+		testenv.Must(t, r.w.finish(r.ctx))
+		testenv.Must(t, r.w.Stores.Writer().Close(r.ctx))
 		unpublished, err := r.w.store.Unpublished(r.ctx, map[string]int{"p": 1})
 		testenv.Must(t, err)
 		equal(t, "unconfirmed", unpublished["p"].Size, 0)
@@ -136,7 +136,7 @@ func TestLostStepWithADeadLetterFailsInsteadOfRunningAgain(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		var letters sim.DeadLetters
 		open := func(*config.Process) (host.DeadLetterStore, error) { return &letters, nil }
-		r.Features = append(r.Features, func(*host.Service) (host.Attachment, error) { return host.Attachment{DeadLetters: open}, nil })
+		r.Features = append(r.Features, func(*sim.Service) (host.Attachment, error) { return host.Attachment{DeadLetters: open}, nil })
 		r.connect(host.RoleClient)
 		r.submit("w", newStep("dead"), newStep("lost"))
 		jobs := r.take()

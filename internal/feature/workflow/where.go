@@ -67,10 +67,10 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 		return !meets
 	})
 	for ids := range slices.Chunk(dropped, track.MaxSelectedIDs) {
-		if meets || err != nil || w.tracker == nil {
+		if meets || err != nil || w.Tracker == nil {
 			break
 		}
-		err = w.tracker.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]track.Ref) error {
+		err = w.Tracker.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]track.Ref) error {
 			meets = true
 			return nil
 		}, func(reason error) {
@@ -79,7 +79,7 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 			lacksRecord = lacksRecord || isUnknown
 		})
 	}
-	mayGoOn := h.State == model.Running && lacksOrdinaryJob && (lacksRecord || w.tracker == nil)
+	mayGoOn := h.State == model.Running && lacksOrdinaryJob && (lacksRecord || w.Tracker == nil)
 	mayKeepData := !hasCompared && hasResults && len(dropped) > 0
 	if err == nil && !meets && (mayGoOn || mayKeepData) {
 		return false, track.ErrUnchecked

@@ -15,7 +15,7 @@ func TestAFilterFindsWorkflowsWithoutTheRecordsOfTheSteps(t *testing.T) {
 			r.submit(id, step)
 			r.end(model.EventSucceeded, result)
 		}
-		r.w.tracker = nil
+		r.w.Tracker = nil
 		page, err := r.w.List(r.ctx, model.Query{State: model.Succeeded, Where: "payload.customer=7"})
 		testenv.Must(t, err)
 		equal(t, "workflows that cannot be compared", page.Unchecked, 0)

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -74,11 +75,11 @@ func percentiles(values []float64) Percentiles {
 
 // Run measures a process's broker with no-op jobs. It uses the process's transport
 // settings on a temporary queue, which it removes even if ctx ends. Features are off.
-func Run(ctx context.Context, s *host.Service, name string, opts Options) (report Report, err error) {
+func Run(ctx context.Context, s *wiring.Service, name string, opts Options) (report Report, err error) {
 	if opts.Jobs < 1 || opts.Samples < 1 || opts.Concurrency < 0 {
 		return report, host.Errorf(host.ErrInvalid, "the numbers of jobs and samples must be at least 1, and concurrency must not be negative")
 	}
-	process, queuer, err := host.DriverAs[transport.TemporaryQueuer](s, name, "bench")
+	process, queuer, err := host.DriverAs[transport.TemporaryQueuer](s.Connections, name, "bench")
 	if err != nil {
 		return report, err
 	}
@@ -109,8 +110,8 @@ func Run(ctx context.Context, s *host.Service, name string, opts Options) (repor
 }
 
 // newBench creates a private host with one process on the temporary queue.
-func newBench(s *host.Service, model *config.Process, temporary core.Binding, opts Options) (*bench, error) {
-	driver, err := s.CurrentDriver(model.Transport)
+func newBench(s *wiring.Service, model *config.Process, temporary core.Binding, opts Options) (*bench, error) {
+	driver, err := s.Connections.CurrentDriver(model.Transport)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +132,7 @@ func newBench(s *host.Service, model *config.Process, temporary core.Binding, op
 		Role: host.RoleHost, Registry: registry, Drivers: map[string]core.Driver{model.Transport: driver}, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err == nil {
-		b.host, err = b.service.NewHost(cfg.Processes, host.RunOptions{Listeners: []core.Listener{b.listen}})
+		b.host, err = b.service.Runner.NewHost(cfg.Processes, host.RunOptions{Listeners: []core.Listener{b.listen}})
 	}
 	return b, err
 }

@@ -20,7 +20,7 @@ import (
 // queue, the publish rate and the consume rate.
 type bench struct {
 	opts    Options
-	service *host.Service
+	service *host.Roles
 	host    *host.Host
 	process string
 	payload json.RawMessage
@@ -122,7 +122,7 @@ func (b *bench) publish(ctx context.Context, n int) error {
 	for i := range jobs {
 		jobs[i].Job = &core.Job{Type: benchType, Payload: b.payload}
 	}
-	return cmp.Or(b.service.Publish(ctx, b.process, jobs)...)
+	return cmp.Or(b.service.Publishers.Publish(ctx, b.process, jobs)...)
 }
 
 // await polls done for as long as the worker makes progress.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Defaults of a FailureQuery.
@@ -82,7 +83,7 @@ type ScanLimiter func(ctx context.Context) (release func(), err error)
 
 // Failures groups failing and dead jobs by process, type and cause. A broker or store that
 // fails makes the report partial and is not an error. limiter may be nil.
-func Failures(ctx context.Context, s *host.Service, q FailureQuery, limiter ScanLimiter) (FailureReport, error) {
+func Failures(ctx context.Context, s *wiring.Service, q FailureQuery, limiter ScanLimiter) (FailureReport, error) {
 	if q.Limit < 0 || q.MaxScan < 0 || q.Timeout < 0 {
 		return FailureReport{}, host.Errorf(host.ErrInvalid, "the limit, scan size and timeout must not be negative")
 	}

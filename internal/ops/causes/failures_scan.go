@@ -10,10 +10,9 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -28,7 +27,7 @@ const (
 // failureScan reads the failures of several processes. Each server is read by one goroutine,
 // one process at a time, so that a server that is down delays no other.
 type failureScan struct {
-	service *host.Service
+	service *wiring.Service
 	query   FailureQuery
 	limiter ScanLimiter
 	tallies []*failureTally
@@ -210,7 +209,7 @@ func (s *failureScan) isInPeriod(job tracking.Job) bool {
 
 // mayHoldFailures reports whether a process has a breaker that is not known to be closed.
 func (s *failureScan) mayHoldFailures(ctx context.Context, process *config.Process) bool {
-	breakers := breaker.Of(s.service)
+	breakers := s.service.Breakers
 	if breakers == nil || !process.CircuitBreaker.Enabled() {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // ProcessInfo describes a process as configured.
@@ -43,7 +44,7 @@ type Capabilities struct {
 
 // Describe lists all processes without contacting a broker. A misconfigured process is
 // listed without handlers or capabilities.
-func Describe(s *host.Service) ([]ProcessInfo, error) {
+func Describe(s *wiring.Service) ([]ProcessInfo, error) {
 	infos := []ProcessInfo{}
 	for _, process := range s.Config().Processes {
 		info, err := Process(s, process)
@@ -56,8 +57,8 @@ func Describe(s *host.Service) ([]ProcessInfo, error) {
 }
 
 // Process describes one process with its handlers.
-func Process(s *host.Service, process *config.Process) (ProcessInfo, error) {
-	registry, err := s.Patterns(process.Name)
+func Process(s *wiring.Service, process *config.Process) (ProcessInfo, error) {
+	registry, err := s.Runner.Patterns(process.Name)
 	if err != nil {
 		return ProcessInfo{}, err
 	}
@@ -88,8 +89,8 @@ func Process(s *host.Service, process *config.Process) (ProcessInfo, error) {
 
 // CapabilitiesOf returns the capabilities that a process's driver declares without connecting, or
 // errors.ErrUnsupported if it declares none before subscribing.
-func CapabilitiesOf(s *host.Service, process *config.Process) (core.Capabilities, error) {
-	driver, err := s.CurrentDriver(process.Transport)
+func CapabilitiesOf(s *wiring.Service, process *config.Process) (core.Capabilities, error) {
+	driver, err := s.Connections.CurrentDriver(process.Transport)
 	if err != nil {
 		return core.Capabilities{}, err
 	}

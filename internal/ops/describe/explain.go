@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -61,7 +61,7 @@ type Outcome struct {
 }
 
 // Explain describes a process without contacting its broker.
-func Explain(s *host.Service, process *config.Process) (Explanation, error) {
+func Explain(s *wiring.Service, process *config.Process) (Explanation, error) {
 	info, err := Process(s, process)
 	if err != nil {
 		return Explanation{}, err

@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // DiffTopology compares the broker objects of a process with its config.
-func DiffTopology(ctx context.Context, s *host.Service, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](s, name, "topology")
+func DiffTopology(ctx context.Context, s *wiring.Service, name string) ([]transport.Object, error) {
+	process, manager, err := host.DriverAs[transport.TopologyManager](s.Connections, name, "topology")
 	if err != nil {
 		return nil, err
 	}
@@ -19,8 +20,8 @@ func DiffTopology(ctx context.Context, s *host.Service, name string) ([]transpor
 
 // ApplyTopology creates the missing broker objects of a process and returns the state of
 // all objects afterwards. It never deletes one.
-func ApplyTopology(ctx context.Context, s *host.Service, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](s, name, "topology")
+func ApplyTopology(ctx context.Context, s *wiring.Service, name string) ([]transport.Object, error) {
+	process, manager, err := host.DriverAs[transport.TopologyManager](s.Connections, name, "topology")
 	if err != nil {
 		return nil, err
 	}
@@ -45,8 +46,8 @@ func ApplyTopology(ctx context.Context, s *host.Service, name string) ([]transpo
 }
 
 // Topology lists the broker objects of a process without connecting.
-func Topology(s *host.Service, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](s, name, "topology")
+func Topology(s *wiring.Service, name string) ([]transport.Object, error) {
+	process, manager, err := host.DriverAs[transport.TopologyManager](s.Connections, name, "topology")
 	if err != nil {
 		return nil, err
 	}

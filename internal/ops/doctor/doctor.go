@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -26,7 +27,7 @@ const doctorTimeout = time.Minute
 const searchPatience = 20 * time.Second
 
 // Run checks the settings and brokers of the given processes. It changes nothing.
-func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host.Finding, error) {
+func Run(ctx context.Context, s *wiring.Service, picked []*config.Process) ([]host.Finding, error) {
 	described := make([]describe.ProcessInfo, len(picked))
 	for i, process := range picked {
 		info, err := describe.Process(s, process)
@@ -51,7 +52,7 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 			c.changeOrder()
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
-			s.DiagnoseFeatures(bounded, &c.Checkup)
+			s.Features.DiagnoseFeatures(bounded, &c.Checkup)
 			c.handlers(described[i].Handlers)
 			c.shutdownTimeout()
 			results[i] = c.Findings
@@ -63,8 +64,8 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 }
 
 // stalls reports the stalled work of all processes, because the config may lack the one that it waits for.
-func stalls(ctx context.Context, s *host.Service) (findings []host.Finding) {
-	for _, stall := range s.Stalls(ctx) {
+func stalls(ctx context.Context, s *wiring.Service) (findings []host.Finding) {
+	for _, stall := range s.Features.Stalls(ctx) {
 		c := host.Checkup{Process: &config.Process{Spec: processes.Spec{Name: stall.Process}}}
 		c.Add("stalled", transport.SeverityWarning, stall.Message, "this work waits until a host takes it", stall.Fix())
 		findings = append(findings, c.Findings...)
@@ -75,11 +76,11 @@ func stalls(ctx context.Context, s *host.Service) (findings []host.Finding) {
 // checkup runs the checks of one process.
 type checkup struct {
 	host.Checkup
-	service *host.Service
+	service *wiring.Service
 }
 
 func (c *checkup) broker(ctx context.Context) {
-	_, diagnoser, err := host.DriverAs[transport.Diagnoser](c.service, c.Process.Name, "doctor")
+	_, diagnoser, err := host.DriverAs[transport.Diagnoser](c.service.Connections, c.Process.Name, "doctor")
 	switch {
 	case errors.Is(err, host.ErrEmbedded):
 		c.Add("persistence", transport.SeverityDataLoss, "the broker is embedded",
@@ -131,7 +132,7 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 	if c.Process.DeadLetter.Driver == config.DeadSQL { // the databases feature checks it
 		return
 	}
-	if _, err := c.service.CountDead(ctx, c.Process, nil); err != nil {
+	if _, err := c.service.Queues.CountDead(ctx, c.Process, nil); err != nil {
 		c.Failed("dead_letters", err, "failed jobs stay in the queue until the dead-letter store works")
 		return
 	}
@@ -139,7 +140,7 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 	if dead.Driver != processes.DeadRedisList || dead.Transport == c.Process.Transport {
 		return
 	}
-	driver, _ := c.service.CurrentDriver(dead.Transport) // CountDead has reported any error
+	driver, _ := c.service.Connections.CurrentDriver(dead.Transport) // CountDead has reported any error
 	if diagnoser, ok := driver.(transport.Diagnoser); ok {
 		findings, _ := diagnoser.Diagnose(ctx, core.Binding{Process: c.Process.Name, Queue: c.Process.Queue, Logger: c.service.Logger()})
 		for _, f := range findings {

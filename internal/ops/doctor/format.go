@@ -40,7 +40,7 @@ func (c *checkup) decoder(ctx context.Context) {
 
 // findUndecodable looks only at a log, which can be read without an effect on its workers.
 func (c *checkup) findUndecodable(ctx context.Context) (message queueops.PeekedMessage, found bool) {
-	if _, _, err := host.DriverAs[brokerops.Log](c.service, c.Process.Name, "peek"); err != nil {
+	if _, _, err := host.DriverAs[brokerops.Log](c.service.Connections, c.Process.Name, "peek"); err != nil {
 		return message, false
 	}
 	next, _ := queueops.Peek(ctx, c.service, c.Process.Name, queueops.PeekQuery{Limit: sampledMessages}) // The check of the broker reports an error.

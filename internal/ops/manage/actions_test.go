@@ -13,12 +13,12 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -81,7 +81,7 @@ func (s *site) recordsUnless(isDown *atomic.Bool) tracking.Store {
 
 // crashImport leaves the ready job j, whose checkpoint at about row 50 is only in the state store.
 func (s *site) crashImport() {
-	s.Features = append(s.Features, checkpoint.Feature)
+	s.Features = append(s.Features, wired.Named("checkpoint")...)
 	s.Config += "state: {store: memory}\n"
 	s.client = s.OpenForTest(sim.Program{Role: host.RoleClient})
 	s.jobs, _ = JobsOf(s.client)
@@ -134,7 +134,7 @@ func TestRescheduleIsRefusedWhileTheCheckpointCannotBeRead(t *testing.T) {
 }
 
 // finishInAnOutage returns a host that has finished the job j, and cannot record that until isDown is cleared.
-func (s *site) finishInAnOutage(isDown *atomic.Bool, policy tracking.OutagePolicy) *sim.Host {
+func (s *site) finishInAnOutage(isDown *atomic.Bool, policy tracking.OutagePolicy) *wired.Host {
 	registry := core.NewRegistry()
 	testenv.Must(s.T, registry.Handle("t", func(context.Context, *core.Job) error {
 		s.runs.Add(1)

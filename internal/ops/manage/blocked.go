@@ -8,8 +8,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -20,14 +20,14 @@ type BlockedKeys struct {
 }
 
 // ReadBlockedKeys asks the broker which keys of a process wait for a retry or an operator.
-func ReadBlockedKeys(ctx context.Context, s *host.Service, process *config.Process) BlockedKeys {
+func ReadBlockedKeys(ctx context.Context, s *wiring.Service, process *config.Process) BlockedKeys {
 	blocked := BlockedKeys{binding: s.Binding(process)}
 	if process.Ordering != core.OrderingKey {
 		return blocked
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.CountTimeout)
 	defer cancel()
-	stats, _ := s.Inspect(ctx, process.Name) // It only explains a wait.
+	stats, _ := s.Queues.Inspect(ctx, process.Name) // It only explains a wait.
 	if stats.Keys != nil {
 		blocked.keys = stats.Keys.Blocked
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/audit"
-	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -90,10 +90,10 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 		allowed := strings.Join(StateLabels(action.states()), ", ")
 		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %s", action, q.State.Label(), allowed)
 	}
-	inserts.ReviewJobs(ctx, j.service, j.Tracker, s.Process, s.IDs...)
+	j.service.Inserts.ReviewJobs(ctx, j.Tracker, s.Process, s.IDs...)
 	selectsWaiting := slices.Contains([]tracking.State{"", tracking.StateInactive, tracking.StateDelayed}, q.State)
 	if s.IDs == nil && selectsWaiting && action != ActionRetry {
-		inserts.ReviewAll(ctx, j.service, j.Tracker, s.Process)
+		j.service.Inserts.ReviewAll(ctx, j.Tracker, s.Process)
 	}
 	if selectsWaiting && action != ActionRetry {
 		if err := j.recordUnseen(ctx, s.Process, s.IDs...); err != nil {
@@ -338,7 +338,7 @@ func (b *bulk) progress() {
 
 // logAction reports the start of a bulk action, and returns the function that reports its end. They
 // go to the audit trail, or to the log for a call from Go, which has no caller to record.
-func logAction(ctx context.Context, s *host.Service, action string, limit int, selection slog.Attr) func(tracking.ActionReport, error) {
+func logAction(ctx context.Context, s *wiring.Service, action string, limit int, selection slog.Attr) func(tracking.ActionReport, error) {
 	change := audit.From(ctx)
 	if change != nil {
 		change.Start()

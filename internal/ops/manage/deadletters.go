@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -22,17 +23,17 @@ type DeadLetters struct {
 	// Log makes every replay and purge log its filter and counts.
 	Log bool
 
-	service *host.Service
+	service *wiring.Service
 }
 
 // OpenDeadLetters opens the dead letters of a process, wherever its config keeps them. The
 // error wraps errors.ErrUnsupported if they cannot be read.
-func OpenDeadLetters(ctx context.Context, s *host.Service, name string) (*DeadLetters, error) {
+func OpenDeadLetters(ctx context.Context, s *wiring.Service, name string) (*DeadLetters, error) {
 	process, err := s.Process(name)
 	if err != nil {
 		return nil, err
 	}
-	store, err := s.DeadStore(ctx, process)
+	store, err := s.Queues.DeadStore(ctx, process)
 	if err != nil {
 		return nil, err
 	}
@@ -41,13 +42,13 @@ func OpenDeadLetters(ctx context.Context, s *host.Service, name string) (*DeadLe
 
 // allDeadLetters opens the dead letters of a process at its present address, and then at its previous ones. A process that
 // is unknown or keeps none has none. An error comes with those that could be opened.
-func allDeadLetters(ctx context.Context, s *host.Service, name string) (all []*DeadLetters, _ error) {
-	queues, failures := s.Queues(ctx, name)
+func allDeadLetters(ctx context.Context, s *wiring.Service, name string) (all []*DeadLetters, _ error) {
+	queues, failures := s.Queues.WithPrevious(ctx, name)
 	if errors.Is(failures, host.ErrUnknownProcess) {
 		return nil, nil
 	}
 	for _, queue := range queues {
-		store, err := s.DeadStore(ctx, queue)
+		store, err := s.Queues.DeadStore(ctx, queue)
 		if err == nil {
 			all = append(all, &DeadLetters{Process: queue, Store: store, service: s})
 		} else if !errors.Is(err, errors.ErrUnsupported) {
@@ -155,7 +156,7 @@ func (d *DeadLetters) Own(filter deadletter.Filter) deadletter.Filter {
 }
 
 // OwnDeadLetters is DeadLetters.Own for any of the queues of a process.
-func OwnDeadLetters(s *host.Service, queue *config.Process, filter deadletter.Filter) deadletter.Filter {
+func OwnDeadLetters(s *wiring.Service, queue *config.Process, filter deadletter.Filter) deadletter.Filter {
 	var specs []processes.Spec
 	for _, process := range s.Config().Processes {
 		if process.Name != queue.Name {

@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -33,8 +32,8 @@ func (d *DeadLetters) awaitNamed(ctx context.Context, filter deadletter.Filter) 
 	if filter.ID != "" {
 		ids = []string{filter.ID}
 	}
-	tracker, tracked := host.Lookup[*track.Tracker](d.service)
-	if len(ids) == 0 || !tracked || !tracker.Healthy() {
+	tracker := d.service.Tracker
+	if len(ids) == 0 || tracker == nil || !tracker.Healthy() {
 		return nil
 	}
 	lookup, cancel := context.WithTimeout(ctx, ops.CountTimeout)
@@ -87,7 +86,7 @@ func endedWithin(refs []track.Ref, span time.Duration, now time.Time) (recent []
 
 // isAllSettled reports whether the broker knows that no worker holds a job of the process.
 func (d *DeadLetters) isAllSettled(ctx context.Context) bool {
-	stats, err := d.service.Inspect(ctx, d.Process.Name)
+	stats, err := d.service.Queues.Inspect(ctx, d.Process.Name)
 	traits := d.Process.Traits
 	countsAllHosts := stats.InFlight != nil && !stats.InFlightIsLocal && !traits.LateCounts && !traits.ReadyIncludesInFlight
 	return err == nil && countsAllHosts && *stats.InFlight == 0

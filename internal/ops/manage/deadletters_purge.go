@@ -6,12 +6,13 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // purging is a store whose removals take the path of an erasure.
 type purging struct {
 	deadletter.Store
-	service *host.Service
+	service *wiring.Service
 	path    *host.Path
 
 	keepsRecords bool
@@ -23,7 +24,7 @@ func (d *DeadLetters) purge(ctx context.Context, p purging, filter deadletter.Fi
 	p.Store = d.Store
 	p.service = d.service
 	change := host.Change{Kind: host.Erase, Place: host.InDeadLetters, Process: d.Process.Name, KeepsRecords: p.keepsRecords}
-	err = d.service.Change(ctx, change, func(path *host.Path) (err error) {
+	err = d.service.Features.Change(ctx, change, func(path *host.Path) (err error) {
 		p.path = path
 		purged, err = deadops.Purge(ctx, &p, d.Own(filter), opts)
 		return err

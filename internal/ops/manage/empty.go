@@ -10,13 +10,14 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // emptying is one call of Empty.
 type emptying struct {
-	service *host.Service
+	service *wiring.Service
 	process *config.Process
 	tracker *track.Tracker // nil if tracking is off
 	path    *host.Path
@@ -27,8 +28,8 @@ type emptying struct {
 // Empty deletes the ready and delayed jobs of a process. Jobs that a worker holds and dead letters
 // stay. Messages of cancelled jobs are deleted too, but not counted. If ctx ends, Empty finishes its
 // current batch and returns the context's error.
-func Empty(ctx context.Context, s *host.Service, name string, opts tracking.ActionOptions) (tracking.ActionReport, error) {
-	process, drainer, err := host.DriverAs[transport.Drainer](s, name, "empty")
+func Empty(ctx context.Context, s *wiring.Service, name string, opts tracking.ActionOptions) (tracking.ActionReport, error) {
+	process, drainer, err := host.DriverAs[transport.Drainer](s.Connections, name, "empty")
 	err = cmp.Or(checkActionLimit(opts.Limit), err)
 	if err != nil {
 		return tracking.ActionReport{}, err
@@ -53,7 +54,7 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 		return tracking.ActionReport{Done: min(jobs, e.room()), Incomplete: err == nil && !complete}, err
 	}
 	finished := logAction(ctx, s, "empty", opts.Limit, slog.Group("filter", "process", name))
-	err = s.Change(ctx, host.Change{Kind: host.Empty, Process: name}, func(path *host.Path) error {
+	err = s.Features.Change(ctx, host.Change{Kind: host.Empty, Process: name}, func(path *host.Path) error {
 		e.path = path
 		err := e.drain(ctx, drainer, stale)
 		if err != nil || exclusive {
@@ -72,7 +73,7 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 // count returns the waiting jobs, and the further messages that belong to cancelled jobs. Unless complete is
 // set, jobs is a lower bound, which no caller may take for a limit.
 func (e *emptying) count(ctx context.Context) (jobs, stale int, complete bool, err error) {
-	stats, err := e.service.Inspect(ctx, e.process.Name)
+	stats, err := e.service.Queues.Inspect(ctx, e.process.Name)
 	if errors.Is(err, host.ErrNoCounts) {
 		return 0, 0, false, nil
 	}
@@ -81,7 +82,7 @@ func (e *emptying) count(ctx context.Context) (jobs, stale int, complete bool, e
 	}
 	sum := func() int { return int(*cmp.Or(stats.Ready, new(int64)) + *cmp.Or(stats.Delayed, new(int64))) }
 	messages := sum()
-	e.service.Recount(ctx, e.process.Name, &stats)
+	e.service.Queues.Recount(ctx, e.process.Name, &stats)
 	stale = max(messages-sum(), 0)
 	if stats.Counted > 0 {
 		return max(int(stats.Counted)-stale, 0), stale, false, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -21,7 +22,7 @@ const dropTime = 3 * time.Second
 // erasure deletes the copies of jobs, and notes those that it cannot delete.
 type erasure struct {
 	*host.Erasure
-	service *host.Service
+	service *wiring.Service
 	// processes has the names of those whose jobs were removed.
 	processes map[string]bool
 	// undeletable has the latest due time of each process whose broker cannot delete a message.
@@ -32,7 +33,7 @@ type erasure struct {
 	owned map[string]bool
 }
 
-func newErasure(s *host.Service) *erasure {
+func newErasure(s *wiring.Service) *erasure {
 	e := &erasure{service: s, processes: map[string]bool{}, undeletable: map[string]time.Time{}, owned: map[string]bool{}}
 	e.Erasure = &host.Erasure{EraseJobs: e.eraseOwned}
 	return e
@@ -163,7 +164,7 @@ func (e *erasure) eraseTraces(ctx context.Context, removal *track.Removal, refs 
 
 func (e *erasure) announceRecords(ctx context.Context, byProcess map[string][]*host.ChangedJob) (failures error) {
 	for process, jobs := range byProcess {
-		err := e.service.Change(ctx, e.recordedChange(host.InRecords, process), func(path *host.Path) error { return path.Begin(ctx, jobs) })
+		err := e.service.Features.Change(ctx, e.recordedChange(host.InRecords, process), func(path *host.Path) error { return path.Begin(ctx, jobs) })
 		failures = errors.Join(failures, err)
 	}
 	return failures

@@ -6,12 +6,13 @@ import (
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // Erase deletes everything that meets the conditions in where: schedules, outbox rows, workflows, records, messages and
 // dead letters. It goes on after a server has failed, and returns the errors at its end. It is safe to repeat.
-func Erase(ctx context.Context, s *host.Service, where string, dryRun bool) (host.ErasureReport, error) {
+func Erase(ctx context.Context, s *wiring.Service, where string, dryRun bool) (host.ErasureReport, error) {
 	e := newErasure(s)
 	err := e.setFilter(where, dryRun)
 	if err != nil {
@@ -22,7 +23,7 @@ func Erase(ctx context.Context, s *host.Service, where string, dryRun bool) (hos
 		finished = logAction(ctx, s, "erase", 0, selectionAttr(tracking.Selection{Where: where}))
 	}
 	// The features go first, because they would publish further jobs.
-	featuresErr := s.Search(ctx, e.Erasure)
+	featuresErr := s.Features.Search(ctx, e.Erasure)
 	err = errors.Join(featuresErr, e.eraseJobs(ctx))
 	if s.Config().Path == "" {
 		e.NoteUnsearched("any queue that this program does not declare, and that has no record")
@@ -34,7 +35,7 @@ func Erase(ctx context.Context, s *host.Service, where string, dryRun bool) (hos
 }
 
 // EraseWith runs one feature's part of an erasure. where may be empty.
-func EraseWith(ctx context.Context, s *host.Service, where string, dryRun bool, part func(*host.Erasure) error) (_ host.ErasureReport, err error) {
+func EraseWith(ctx context.Context, s *wiring.Service, where string, dryRun bool, part func(*host.Erasure) error) (_ host.ErasureReport, err error) {
 	e := newErasure(s)
 	e.DryRun = dryRun
 	if where != "" {

@@ -46,7 +46,7 @@ func (e *erasure) noteBrokers(ctx context.Context) {
 		e.NoteKept("the waiting messages of %s stay at the broker until a worker drops them %s", name, when)
 	}
 	for name := range e.processes {
-		queues, _ := e.service.Queues(ctx, name) // The erasure has reported an error.
+		queues, _ := e.service.Queues.WithPrevious(ctx, name) // The erasure has reported an error.
 		for _, queue := range queues {
 			e.noteRetention(ctx, queue)
 		}
@@ -54,7 +54,7 @@ func (e *erasure) noteBrokers(ctx context.Context) {
 }
 
 func (e *erasure) noteRetention(ctx context.Context, queue *config.Process) {
-	driver, _ := e.service.CurrentDriver(queue.Transport)
+	driver, _ := e.service.Connections.CurrentDriver(queue.Transport)
 	retainer, retains := driver.(transport.Retainer)
 	if !retains {
 		return

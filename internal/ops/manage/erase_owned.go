@@ -74,9 +74,9 @@ func (e *erasure) eraseLetters(ctx context.Context, name string, covers matching
 	}
 	all, failures := allDeadLetters(ctx, e.service, name)
 	// A broker keeps the dead letters that it makes itself, and those from before the process got another store.
-	external, _ := e.service.ExternalDeadStore(process)
+	external, _ := e.service.Queues.ExternalDeadStore(process)
 	if external != nil || len(all) == 0 {
-		_, opener, err := host.DriverAs[deadletter.Opener](e.service, name, "dead letters")
+		_, opener, err := host.DriverAs[deadletter.Opener](e.service.Connections, name, "dead letters")
 		var own deadletter.Store
 		if err == nil {
 			own, err = opener.OpenDeadLetters(ctx, e.service.Binding(process))

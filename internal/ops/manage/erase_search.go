@@ -110,16 +110,10 @@ func (c *contentSearch) explain(place, process string, err error) error {
 	return nil
 }
 
-// addressBook is the feature that knows which processes have had a host or a tracked producer.
-type addressBook interface {
-	WasNeverUsed(ctx context.Context, process string) bool
-}
-
 // isUnused reports whether a process is only in the config, as the alternatives that init writes are.
 func (c *contentSearch) isUnused(ctx context.Context, name string) bool {
 	process := c.service.Config().Process(name)
-	book, remembers := host.Lookup[addressBook](c.service)
-	return process != nil && !process.Enabled && remembers && book.WasNeverUsed(ctx, name)
+	return process != nil && !process.Enabled && c.service.Addresses.WasNeverUsed(ctx, name)
 }
 
 func (c *contentSearch) matches(job *core.Job) bool {

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
 
 func TestErasureCountsAJobThatDiesMeanwhileOnce(t *testing.T) {
@@ -33,7 +33,7 @@ func TestErasureCountsAJobThatDiesMeanwhileOnce(t *testing.T) {
 			eraser := s.OpenForTest(sim.Program{Role: host.RoleClient, Records: slow})
 			job, err := core.NewJob("t", map[string]int{"customer": 7})
 			testenv.Must(t, err)
-			testenv.Must(t, errors.Join(s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
+			testenv.Must(t, errors.Join(s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
 			sim.Advance(at)
 
 			report, err := Erase(t.Context(), eraser, "payload.customer=7", false)
@@ -48,7 +48,7 @@ func TestErasureDeletesTheCheckpointThatACrashHasLeftAfterTheEnd(t *testing.T) {
 	for name, result := range map[string]error{"Complete": nil, "Dead": core.Fail(errors.New("no")), "DeadWithoutRecord": core.Fail(errors.New("no"))} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, func(t *testing.T, s *site) {
-				s.Features = append(s.Features, checkpoint.Feature)
+				s.Features = append(s.Features, wired.Named("checkpoint")...)
 				s.Config += "state: {store: memory}\n"
 				if name == "DeadWithoutRecord" {
 					s.Config = strings.Replace(s.Config, "tracking: {store: memory}\n", "", 1)
@@ -66,17 +66,17 @@ func TestErasureDeletesTheCheckpointThatACrashHasLeftAfterTheEnd(t *testing.T) {
 				worker := s.Start(sim.Program{Registry: registry, State: store})
 				job, err := core.NewJob("t", map[string]int{"customer": 7})
 				testenv.Must(t, err)
-				testenv.Must(t, errors.Join(eraser.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
+				testenv.Must(t, errors.Join(eraser.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
 				sim.Advance(time.Minute)
 				worker.Stop()
-				_, wasLeft := checkpoint.Stored(t.Context(), eraser, "p", ran)
+				_, wasLeft := eraser.Checkpoints.Stored(t.Context(), "p", ran)
 				if !wasLeft || s.broker.Held("q").Waiting() > 0 {
 					t.Fatal("the job has not ended with its checkpoint in the store")
 				}
 
 				_, err = Erase(t.Context(), eraser, "payload.customer=7", false)
 				testenv.Must(t, err)
-				if value, stays := checkpoint.Stored(t.Context(), eraser, "p", ran); stays {
+				if value, stays := eraser.Checkpoints.Stored(t.Context(), "p", ran); stays {
 					t.Errorf("the store still has %s", value)
 				}
 			})

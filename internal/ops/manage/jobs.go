@@ -9,26 +9,26 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
-	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // Jobs adds to a Tracker the job operations that also need a broker.
 type Jobs struct {
 	*track.Tracker
-	service *host.Service
+	service *wiring.Service
 	process string // It is empty for any.
 	// dropsCheckpoint makes a retried job start from the beginning.
 	dropsCheckpoint bool
 }
 
 // JobsOf returns the job operations. The error wraps tracking.ErrDisabled.
-func JobsOf(s *host.Service) (*Jobs, error) {
-	if jobs, ok := host.Lookup[*track.Tracker](s); ok {
+func JobsOf(s *wiring.Service) (*Jobs, error) {
+	if jobs := s.Tracker; jobs != nil {
 		return &Jobs{Tracker: jobs, service: s}, nil
 	}
 	if s.Config().Tracking != nil && s.Role() == host.RoleClient {
@@ -41,7 +41,7 @@ func JobsOf(s *host.Service) (*Jobs, error) {
 // CheckVersion returns a *core.SetupError if the records are in tables that a migration has yet to fill.
 func (j *Jobs) CheckVersion(ctx context.Context) error {
 	cfg := j.service.StartupConfig()
-	db := j.service.StoreDB(cfg, cfg.Tracking.Transport)
+	db := j.service.Stores.StoreDB(cfg, cfg.Tracking.Transport)
 	if db == nil {
 		return nil
 	}
@@ -209,7 +209,7 @@ func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
 }
 
 func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
-	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	ref, err := j.RefOf(ctx, id)
 	if err != nil {
 		return err

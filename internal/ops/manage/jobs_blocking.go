@@ -64,7 +64,7 @@ func (j *Jobs) resumeInPlace(ctx context.Context, current tracking.Job, next *co
 	if current.State.Finished() || current.StartedAt.IsZero() || next.OrderingKeyBy(process.OrderBy) == "" {
 		return nil
 	}
-	driver, err := j.service.CurrentDriver(process.Transport)
+	driver, err := j.service.Connections.CurrentDriver(process.Transport)
 	resumer, isKeyed := driver.(transport.KeyResumer)
 	if err != nil || !isKeyed {
 		return err

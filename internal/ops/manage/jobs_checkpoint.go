@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -47,7 +46,7 @@ func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) track
 	if err != nil {
 		return job
 	}
-	value, found := checkpoint.Stored(ctx, j.service, job.Process, envelope)
+	value, found := j.service.Checkpoints.Stored(ctx, job.Process, envelope)
 	if found {
 		job.Checkpoint = value
 	}

@@ -30,7 +30,7 @@ func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
 		return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a job that blocks its key can be edited in its place, and a dead one with dlq edit", id, record.State.Label())
 	}
 	record.Payload = bytes.TrimSpace(payload)
-	err = j.service.Change(ctx, host.Change{Kind: host.Edit, Process: record.Process}, func(path *host.Path) error {
+	err = j.service.Features.Change(ctx, host.Change{Kind: host.Edit, Process: record.Process}, func(path *host.Path) error {
 		return j.rewrite(ctx, path, record.Job)
 	})
 	if err != nil {
@@ -41,7 +41,7 @@ func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
 
 // rewrite looks under the key that the new payload gives, so an edit cannot take a job out of its order.
 func (j *Jobs) rewrite(ctx context.Context, path *host.Path, edited tracking.Job) error {
-	process, driver, err := host.DriverAs[rewriter](j.service, edited.Process, "editing a job in its place")
+	process, driver, err := host.DriverAs[rewriter](j.service.Connections, edited.Process, "editing a job in its place")
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -18,7 +17,7 @@ import (
 func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
 	job, err := j.Tracker.Get(ctx, id)
 	mayBeInserted := errors.Is(err, tracking.ErrNotFound) || job.State.Finished()
-	if mayBeInserted && inserts.ReviewJobs(ctx, j.service, j.Tracker, cmp.Or(job.Process, j.process), id) {
+	if mayBeInserted && j.service.Inserts.ReviewJobs(ctx, j.Tracker, cmp.Or(job.Process, j.process), id) {
 		job, err = j.Tracker.Get(ctx, id)
 	}
 	return j.withStoredCheckpoint(ctx, job), err
@@ -26,13 +25,13 @@ func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
 
 // Resolve is Tracker.Resolve.
 func (j *Jobs) Resolve(ctx context.Context, id string) (track.Resolved, error) {
-	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	return j.Tracker.Resolve(ctx, id)
 }
 
 // Cancel is Tracker.Cancel.
 func (j *Jobs) Cancel(ctx context.Context, id string) error {
-	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	if err := j.recordUnseen(ctx, j.process, id); err != nil {
 		return err
 	}
@@ -49,7 +48,7 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 // Logs is Tracker.Logs.
 func (j *Jobs) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) {
 	lines, err := j.Tracker.Logs(ctx, id)
-	if errors.Is(err, tracking.ErrNotFound) && inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id) {
+	if errors.Is(err, tracking.ErrNotFound) && j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id) {
 		return j.Tracker.Logs(ctx, id)
 	}
 	return lines, err
@@ -57,7 +56,7 @@ func (j *Jobs) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) 
 
 // waitForRecord is Tracker.Wait.
 func (j *Jobs) waitForRecord(ctx context.Context, id string) (tracking.Job, error) {
-	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	return j.Tracker.Wait(ctx, id)
 }
 
@@ -68,5 +67,5 @@ const listingReviewTime = 3 * time.Second
 func (j *Jobs) RecordInserted(ctx context.Context, process string) {
 	ctx, cancel := context.WithTimeout(ctx, listingReviewTime)
 	defer cancel()
-	inserts.ReviewAll(ctx, j.service, j.Tracker, process)
+	j.service.Inserts.ReviewAll(ctx, j.Tracker, process)
 }

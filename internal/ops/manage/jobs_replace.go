@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -15,7 +14,7 @@ import (
 
 // replace gives one job a new publish. adjust may refuse that or change the envelope, and returns its delay.
 func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adjust func(tracking.Job, *core.Job) (time.Duration, error)) error {
-	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
+	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	replaced := newLibraryJobs(j.service, j.Tracker)
 	var commitErr error
 	err := j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
@@ -53,7 +52,7 @@ func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []tra
 	}
 	for to, own := range byProcess {
 		change := host.Change{Kind: kind, Place: host.InRecords, Process: to, DropsCheckpoint: j.dropsCheckpoint}
-		err := j.service.Change(ctx, change, func(path *host.Path) error {
+		err := j.service.Features.Change(ctx, change, func(path *host.Path) error {
 			return path.Apply(ctx, own, func(accepted []*host.ChangedJob) error { return j.publishTo(ctx, to, accepted) })
 		})
 		stepErr = cmp.Or(stepErr, err)
@@ -107,7 +106,7 @@ func (j *Jobs) replacer(ctx context.Context, to string) (*core.Publisher, error)
 	if err != nil {
 		return nil, err
 	}
-	port, err := j.service.Port(ctx, process.Name)
+	port, err := j.service.Publishers.Port(ctx, process.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -20,7 +19,7 @@ func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
 		if !job.State.Finished() {
 			return job, err
 		}
-		later, checked := outbox.HasLater(ctx, j.service, job)
+		later, checked := j.service.Outbox.HasLater(ctx, job)
 		switch {
 		case !later && checked: // the relay may just have published a row
 			return j.In(job.Process).Tracker.Wait(ctx, id)

@@ -3,7 +3,6 @@ package manage
 import (
 	"context"
 
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 )
 
@@ -13,7 +12,7 @@ func (j *Jobs) checkWorkers(ctx context.Context, refs ...track.Ref) error {
 		if ref.State.Finished() {
 			continue
 		}
-		if err := trackingfeature.CheckWorkers(ctx, j.service, ref.Process); err != nil {
+		if err := j.service.Tracking.CheckWorkers(ctx, ref.Process); err != nil {
 			return err
 		}
 	}

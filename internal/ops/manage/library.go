@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -25,14 +26,14 @@ type recordKeeper interface {
 // libraryJobs are changed jobs of the processes with the key library. A library reads its queue and not the
 // tracking store, so a cancellation or removal has to show at the broker.
 type libraryJobs struct {
-	service *host.Service
+	service *wiring.Service
 	tracker *track.Tracker
 	// refs has the jobs by process and id.
 	refs map[string]map[string]track.Ref
 	size int
 }
 
-func newLibraryJobs(s *host.Service, tracker *track.Tracker, refs ...track.Ref) *libraryJobs {
+func newLibraryJobs(s *wiring.Service, tracker *track.Tracker, refs ...track.Ref) *libraryJobs {
 	l := &libraryJobs{service: s, tracker: tracker, refs: map[string]map[string]track.Ref{}}
 	for _, ref := range refs {
 		l.add(ref)
@@ -56,7 +57,7 @@ func (l *libraryJobs) add(ref track.Ref) {
 // eachRecorded visits the publishes that the library's records of the jobs describe, in bounded batches.
 func (l *libraryJobs) eachRecorded(ctx context.Context, visit func(recordKeeper, core.Binding, []*core.Job) error) error {
 	for name, refs := range l.refs {
-		process, keeper, err := host.DriverAs[recordKeeper](l.service, name, "records")
+		process, keeper, err := host.DriverAs[recordKeeper](l.service.Connections, name, "records")
 		if errors.Is(err, errors.ErrUnsupported) {
 			continue
 		}

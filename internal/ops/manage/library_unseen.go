@@ -56,7 +56,7 @@ func (j *Jobs) isUnseen(ctx context.Context, process, id string) bool {
 
 // recordWaiting reads the queue through an erasure that matches nothing, which keeps little in memory.
 func (j *Jobs) recordWaiting(ctx context.Context, process *config.Process, selects func(id string) bool) error {
-	_, queue, err := host.DriverAs[libraryQueue](j.service, process.Name, "records")
+	_, queue, err := host.DriverAs[libraryQueue](j.service.Connections, process.Name, "records")
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func TestALostJobThatIsSentAgainIsReady(t *testing.T) {
 		send := func() {
 			job, err := core.Decode([]byte(`{"jobId":"step","jobType":"t","payload":{},"meta":{"publishId":"1"}}`))
 			testenv.Must(t, err)
-			testenv.Must(t, errors.Join(s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
+			testenv.Must(t, errors.Join(s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
 		}
 		want := func(expected tracking.State) {
 			sim.Advance(time.Minute)

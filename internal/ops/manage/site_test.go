@@ -10,19 +10,19 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/reconcile"
-	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // site has the tracked process p on the virtual clock. The first run of a job fails as the job's type says.
 type site struct {
-	*sim.World
+	*wired.World
 	broker  *drivertest.Memory
 	letters *slowLetters
-	client  *host.Service
+	client  *wiring.Service
 	jobs    *Jobs
 	runs    atomic.Int64
 }
@@ -39,13 +39,13 @@ func (l *slowLetters) Store(ctx context.Context, records []*core.DeadRecord) []e
 }
 
 func onSite(t *testing.T, test func(*testing.T, *site)) {
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		sim.SkipToPresent()
 		s := &site{World: w, broker: w.AddBroker("broker", drivertest.Republishing()), letters: &slowLetters{}}
-		keepLetters := func(*host.Service) (host.Attachment, error) {
+		keepLetters := func(*sim.Service) (host.Attachment, error) {
 			return host.Attachment{DeadLetters: func(*config.Process) (host.DeadLetterStore, error) { return s.letters, nil }}, nil
 		}
-		w.Features = []host.Feature{reconcile.Feature, trackingfeature.Feature, keepLetters}
+		w.Features = append(wired.Named("reconcile", "tracking"), keepLetters)
 		w.Config = "tracking: {store: memory}\ntransports: {broker: {url: 'memory://broker'}}\n" +
 			"processes:\n  p: {transport: broker, queue: q, retry: {type: fixed, base_delay: 1m}}\n"
 		s.client = w.OpenForTest(sim.Program{Role: host.RoleClient})
@@ -74,5 +74,5 @@ func (s *site) publish(id, jobType string, delay time.Duration) {
 	job, err := core.NewJob(jobType, nil)
 	testenv.Must(s.T, err)
 	job.ID = id
-	testenv.Must(s.T, errors.Join(s.client.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job, Delay: delay}})...))
+	testenv.Must(s.T, errors.Join(s.client.Publishers.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job, Delay: delay}})...))
 }

@@ -12,7 +12,7 @@ import (
 // publishUncancelled is publish without the messages that are cancelled for the source. A cancellation that names one
 // subscriber would not stop the job at another.
 func (m *move) publishUncancelled(ctx context.Context, path *host.Path, port core.PublishPort, batch []transport.StoredJob) error {
-	driver, _ := m.service.CurrentDriver(m.from.Transport) // It is draining.
+	driver, _ := m.service.Connections.CurrentDriver(m.from.Transport) // It is draining.
 	_, hasSubscribers := driver.(transport.Broadcaster)
 	if !hasSubscribers || m.isSwitch() {
 		return m.publish(ctx, path, port, batch)
@@ -50,7 +50,7 @@ func (m *move) dropCancelled(ctx context.Context, batch []transport.StoredJob) (
 			decoded = append(decoded, &jobs[i])
 		}
 	}
-	err := m.service.Change(ctx, host.Change{Kind: host.Empty, Process: m.from.Name}, func(path *host.Path) error {
+	err := m.service.Features.Change(ctx, host.Change{Kind: host.Empty, Process: m.from.Name}, func(path *host.Path) error {
 		err := path.Check(ctx, decoded)
 		if err != nil {
 			return err

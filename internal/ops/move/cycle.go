@@ -9,11 +9,12 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // queueAddress identifies the main queue of a process from the config alone.
-func queueAddress(s *host.Service, process *config.Process) string {
+func queueAddress(s *wiring.Service, process *config.Process) string {
 	queue := process.Queue
 	if objects, _ := describe.Topology(s, process.Name); len(objects) > 0 {
 		queue = objects[0].Name // includes any key prefix

@@ -21,11 +21,11 @@ type deadMove struct {
 }
 
 func (m *move) openDead(ctx context.Context) (*deadMove, error) {
-	source, err := m.service.DeadStore(ctx, m.from)
+	source, err := m.service.Queues.DeadStore(ctx, m.from)
 	if err != nil {
 		return nil, err
 	}
-	store, err := m.service.DeadStore(ctx, m.to)
+	store, err := m.service.Queues.DeadStore(ctx, m.to)
 	if err != nil {
 		return nil, err
 	}

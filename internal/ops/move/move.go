@@ -11,8 +11,8 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -47,7 +47,7 @@ type Report struct {
 func (r Report) Total() int { return r.Ready + r.Delayed + r.Dead }
 
 type move struct {
-	service  *host.Service
+	service  *wiring.Service
 	from, to *config.Process
 	previous *addresses.Previous // the address of from; nil in a move to another process
 	opts     Options
@@ -60,12 +60,12 @@ type move struct {
 // Run transfers the waiting jobs of one process to another. A job leaves the source only
 // after the target has confirmed it, so a crash duplicates at most one batch and loses
 // nothing. Publish hooks do not run, because the jobs are not new.
-func Run(ctx context.Context, s *host.Service, from, to string, opts Options) (Report, error) {
-	source, _, err := host.DriverAs[transport.Drainer](s, from, "move")
+func Run(ctx context.Context, s *wiring.Service, from, to string, opts Options) (Report, error) {
+	source, _, err := host.DriverAs[transport.Drainer](s.Connections, from, "move")
 	if err != nil {
 		return Report{}, err
 	}
-	target, _, err := s.Resolve(to)
+	target, _, err := s.Connections.Resolve(to)
 	if err != nil {
 		return Report{}, err
 	}
@@ -78,7 +78,7 @@ func Run(ctx context.Context, s *host.Service, from, to string, opts Options) (R
 }
 
 func (m *move) countOrRun(ctx context.Context) error {
-	driver, err := m.service.CurrentDriver(m.from.Transport)
+	driver, err := m.service.Connections.CurrentDriver(m.from.Transport)
 	if err != nil {
 		return err
 	}
@@ -99,10 +99,10 @@ func (m *move) countOrRun(ctx context.Context) error {
 // bypassesSubscribers keeps the jobs from other subscribers, which have had them or have them in their own backlogs.
 // On a log that costs the order, so it is done there only for subscribers that the config has.
 func (m *move) bypassesSubscribers() bool {
-	driver, _ := m.service.CurrentDriver(m.to.Transport) // Its publisher is open.
+	driver, _ := m.service.Connections.CurrentDriver(m.to.Transport) // Its publisher is open.
 	_, canCopy := driver.(transport.Broadcaster)
 	hasOwnQueue := canCopy && !m.to.Traits.BacklogPerProcess
-	return hasOwnQueue || len(m.service.Subscribers(m.to.Name)) > 0
+	return hasOwnQueue || len(m.service.Queues.Subscribers(m.to.Name)) > 0
 }
 
 // isSwitch reports whether the jobs stay with their process, which has a new address.
@@ -113,7 +113,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	if err != nil {
 		return err
 	}
-	port, err := m.service.Port(ctx, m.to.Name)
+	port, err := m.service.Publishers.Port(ctx, m.to.Name)
 	if err != nil {
 		return err
 	}
@@ -128,8 +128,8 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		}
 	}
 	m.cycle = m.newCycleDetector(ctx)
-	tracker, isTracked := host.Lookup[*track.Tracker](m.service)
-	if isTracked {
+	tracker := m.service.Tracker
+	if tracker != nil {
 		err = tracker.Check(ctx)
 	}
 	if err != nil {
@@ -140,7 +140,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(moveGrace, abort) })()
 	limit := max(m.opts.Limit-m.report.Total(), 0)
 	change := host.Change{Kind: host.Move, Process: m.from.Name, Target: m.to.Name}
-	err = m.service.Change(finishing, change, func(path *host.Path) error {
+	err = m.service.Features.Change(finishing, change, func(path *host.Path) error {
 		return drainer.Drain(finishing, m.service.Binding(m.from), limit, func(batch []transport.StoredJob) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -152,17 +152,17 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		return err
 	}
 	change.Place = host.InDeadLetters
-	return m.service.Change(finishing, change, func(path *host.Path) error {
+	return m.service.Features.Change(finishing, change, func(path *host.Path) error {
 		return dead.source.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, path, page), ctx.Err()) })
 	})
 }
 
 func (m *move) count(ctx context.Context) error {
-	stats, err := m.service.InspectQueue(ctx, m.from)
+	stats, err := m.service.Queues.InspectQueue(ctx, m.from)
 	if errors.Is(err, host.ErrNoCounts) {
 		err = nil
 	} else if err == nil && m.opts.Dead {
-		stats.Dead, err = m.service.CountDead(ctx, m.from, stats.Dead)
+		stats.Dead, err = m.service.Queues.CountDead(ctx, m.from, stats.Dead)
 	}
 	take := func(n *int64) int {
 		if n == nil {

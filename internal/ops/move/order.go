@@ -28,7 +28,7 @@ func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) e
 }
 
 func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bool, error) {
-	workers, _ := fleet.ReadWorkers(ctx, m.service)
+	workers, _ := m.service.Fleet.ReadWorkers(ctx)
 	isFetching := func(w fleet.Worker) bool { return w.Process == m.from.Name && (w.Fetching || w.Connecting) }
 	// In a switch, the workers with that name are at the target.
 	if !m.isSwitch() && slices.ContainsFunc(workers, isFetching) {
@@ -48,7 +48,7 @@ func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bo
 }
 
 func (m *move) hasJobInFlight(ctx context.Context) (bool, error) {
-	stats, err := m.service.InspectQueue(ctx, m.from)
+	stats, err := m.service.Queues.InspectQueue(ctx, m.from)
 	if errors.Is(err, host.ErrNoCounts) {
 		return false, nil
 	}

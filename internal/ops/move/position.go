@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 )
@@ -31,7 +30,7 @@ func (m *move) checkOtherGroups(ctx context.Context, keeper address.PositionKeep
 	if err != nil || hasOwn {
 		return err
 	}
-	own := m.service.Address(m.from)
+	own := m.service.Queues.Address(m.from)
 	// The group of another subscriber is not an earlier name of this one.
 	others = slices.DeleteFunc(others, func(name string) bool { return m.isAnotherSubscriber(own, name) })
 	if len(others) > 0 {
@@ -50,7 +49,7 @@ func (m *move) checkDoubtful(ctx context.Context, keeper address.PositionKeeper)
 	if err != nil || jobs == 0 {
 		return err
 	}
-	own := m.service.Address(m.from)
+	own := m.service.Queues.Address(m.from)
 	text := fmt.Sprintf("%d of the jobs in queue %s may have run already, because Kafka may have expired the offsets of group %q: add --yes to move them too", jobs, own.Queue, own.Group)
 	if m.previous != nil {
 		text += ", or give the address up with --abandon"
@@ -70,13 +69,13 @@ func (m *move) countDoubtful(ctx context.Context, keeper address.PositionKeeper)
 		return m.previous.Doubtful(ctx)
 	}
 	progress, err := keeper.Progress(ctx, m.service.Binding(m.from), nil)
-	return progress.Doubtful(addresses.WasHosted(ctx, m.service, m.from)), err
+	return progress.Doubtful(m.service.Addresses.WasHosted(ctx, m.from)), err
 }
 
 func (m *move) isAnotherSubscriber(own address.Address, groupName string) bool {
 	own.Group = groupName
 	return slices.ContainsFunc(m.service.Config().Processes, func(p *config.Process) bool {
 		hasSwitchedToo := m.isSwitch() && p.Name == groupName
-		return p.Name != m.to.Name && (hasSwitchedToo || m.service.Address(p) == own)
+		return p.Name != m.to.Name && (hasSwitchedToo || m.service.Queues.Address(p) == own)
 	})
 }

@@ -10,17 +10,18 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // FromPrevious brings the jobs and dead letters of a process from its previous addresses to its current one. It goes
 // on after an address that fails, and its error names what stays behind.
-func FromPrevious(ctx context.Context, s *host.Service, name string, opts Options) (Report, error) {
+func FromPrevious(ctx context.Context, s *wiring.Service, name string, opts Options) (Report, error) {
 	target, all, err := previousOf(ctx, s, name)
 	if err != nil {
 		return Report{}, err
 	}
-	for _, split := range addresses.FindSplits(ctx, s, target) {
+	for _, split := range s.Addresses.FindSplits(ctx, target) {
 		if split.WereSubscribers && split.SharesQueue {
 			return Report{}, host.Errorf(host.ErrInvalid, "%s, and a move would merge their backlogs: %s", split.Message(), split.Remedy())
 		}
@@ -79,10 +80,10 @@ func (m *move) noteLeft(old addresses.Previous, counts addresses.Counts) {
 }
 
 // Abandon gives up the previous addresses of a process, or all of one that is removed, and returns them. Their jobs stay at the broker, and count as lost.
-func Abandon(ctx context.Context, s *host.Service, name string, dryRun bool) (given []address.Address, _ error) {
+func Abandon(ctx context.Context, s *wiring.Service, name string, dryRun bool) (given []address.Address, _ error) {
 	_, all, err := previousOf(ctx, s, name)
 	if errors.Is(err, host.ErrUnknownProcess) {
-		removed, _ := addresses.OfRemoved(ctx, s, name) // The process then stays unknown.
+		removed, _ := s.Addresses.OfRemoved(ctx, name) // The process then stays unknown.
 		if len(removed) > 0 {
 			all, err = withJobs(removed)
 		}
@@ -99,16 +100,16 @@ func Abandon(ctx context.Context, s *host.Service, name string, dryRun bool) (gi
 	return given, err
 }
 
-func previousOf(ctx context.Context, s *host.Service, name string) (*config.Process, []addresses.Previous, error) {
+func previousOf(ctx context.Context, s *wiring.Service, name string) (*config.Process, []addresses.Previous, error) {
 	process, err := s.Process(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	_, err = s.HostsState("previous addresses")
+	_, err = s.Stores.HostsState("previous addresses")
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; or define a process for the old queue, and use --from and --to", err)
 	}
-	all, err := addresses.Of(ctx, s, process)
+	all, err := s.Addresses.Previous(ctx, process)
 	if err == nil {
 		all, err = withJobs(all)
 	}

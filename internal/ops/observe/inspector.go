@@ -5,15 +5,14 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
 // NewInspector returns an Inspector of all usable processes that runs the operations of this
 // package, so it gives the same answers as the commands. Closing it closes the Service.
-func NewInspector(s *host.Service) (*processes.Inspector, error) {
+func NewInspector(s *wiring.Service) (*processes.Inspector, error) {
 	cfg := s.Config()
 	var specs []processes.Spec
 	for _, process := range cfg.Processes {
@@ -21,28 +20,28 @@ func NewInspector(s *host.Service) (*processes.Inspector, error) {
 			specs = append(specs, process.Spec)
 		}
 	}
-	resources := inspected{Resources: s.Resources(), service: s}
+	resources := inspected{Resources: s.Runner.Resources(), service: s}
 	return processes.NewInspector(specs, processes.Options{Endpoints: cfg.Transports, Resources: resources, Logger: s.Logger()})
 }
 
 // inspected is a Service that an Inspector owns.
 type inspected struct {
 	processes.Resources
-	service *host.Service
+	service *wiring.Service
 }
 
 func (i inspected) Release() { i.service.Close() }
 
 func (i inspected) Stats(ctx context.Context, process string) (core.QueueStats, error) {
-	return i.service.Stats(ctx, process)
+	return i.service.Queues.Stats(ctx, process)
 }
 
 func (i inspected) SetPaused(ctx context.Context, process string, paused bool) error {
-	change := fleet.Resume
+	change := i.service.Fleet.Resume
 	if paused {
-		change = fleet.Pause
+		change = i.service.Fleet.Pause
 	}
-	_, err := change(ctx, i.service, process)
+	_, err := change(ctx, process)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // ProcessStats are the numbers of one process. A nil number is unknown.
@@ -45,8 +46,8 @@ type ProcessStats struct {
 func PartitionsOf(s ProcessStats) int { return s.partitions }
 
 // Stats is Service.Stats for an operator, to whom a missing count is not an error.
-func Stats(ctx context.Context, s *host.Service, name string) (core.QueueStats, error) {
-	return orUnknown(s.Stats(ctx, name))
+func Stats(ctx context.Context, s *wiring.Service, name string) (core.QueueStats, error) {
+	return orUnknown(s.Queues.Stats(ctx, name))
 }
 
 // orUnknown makes all numbers nil if the driver cannot count, or if the broker is embedded in
@@ -59,7 +60,7 @@ func orUnknown(stats core.QueueStats, err error) (core.QueueStats, error) {
 }
 
 // Overview samples the named processes once, or all that are in use. Errors of brokers come with the result.
-func Overview(ctx context.Context, s *host.Service, names []string) (all []ProcessStats, err error) {
+func Overview(ctx context.Context, s *wiring.Service, names []string) (all []ProcessStats, err error) {
 	var picked []*config.Process
 	for _, name := range names {
 		process, err := s.Process(name)
@@ -74,7 +75,7 @@ func Overview(ctx context.Context, s *host.Service, names []string) (all []Proce
 	if len(picked) == 0 && s.Config().Path == "" {
 		return nil, host.Errorf(host.ErrInvalid, "name a queue, because a client without a config file knows none")
 	}
-	all = NewObserver(s, s.FreshSamples(), picked).SampleWithRate(ctx)
+	all = NewObserver(s, s.Queues.FreshSamples(), picked).SampleWithRate(ctx)
 	for _, stats := range all {
 		if stats.Err != nil {
 			err = errors.Join(err, fmt.Errorf("count the jobs of %s: %w", stats.Process, stats.Err))

@@ -6,9 +6,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -51,9 +50,9 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 }
 
 // countActive returns how many jobs of a process tracking lists as running, or nil if that is unknown.
-func countActive(ctx context.Context, s *host.Service, process string) *int64 {
-	tracker, ok := host.Lookup[*track.Tracker](s)
-	if !ok {
+func countActive(ctx context.Context, s *wiring.Service, process string) *int64 {
+	tracker := s.Tracker
+	if tracker == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.CountTimeout)

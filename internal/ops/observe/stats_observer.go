@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -26,7 +27,7 @@ const (
 // Observer samples processes repeatedly. Their rates come from the history that all hosts
 // write, or else from the metrics of one host. It is not safe for concurrent use.
 type Observer struct {
-	service  *host.Service
+	service  *wiring.Service
 	samples  host.Samples
 	picked   []*config.Process
 	scraper  *hostScraper // nil if no other host is known
@@ -42,7 +43,7 @@ type reading struct {
 }
 
 // NewObserver returns an Observer of the given processes. It needs no closing.
-func NewObserver(s *host.Service, samples host.Samples, picked []*config.Process) *Observer {
+func NewObserver(s *wiring.Service, samples host.Samples, picked []*config.Process) *Observer {
 	return &Observer{service: s, samples: samples, picked: picked, scraper: newHostScraper(s.Config().Admin)}
 }
 
@@ -149,9 +150,9 @@ type hostReports struct {
 func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
 	defer cancel()
-	r.fleet, r.fleetErr = history.Live(ctx, o.service, o.names())
+	r.fleet, r.fleetErr = o.service.History.Live(ctx, o.names())
 	if r.fleetErr == nil {
-		r.load = fleet.ReadLoad(ctx, o.service)
+		r.load = o.service.Fleet.ReadLoad(ctx)
 	}
 	if slices.ContainsFunc(o.picked, func(p *config.Process) bool {
 		_, reported := r.fleet[p.Name]
@@ -164,7 +165,7 @@ func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 }
 
 func (o *Observer) readHost(ctx context.Context) map[string]*hostMetrics {
-	own := o.service.Host()
+	own := o.service.Runner.Host()
 	if own != nil && o.service.Role() != host.RoleChild {
 		return readOwnHost(own)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // UnservedQueue has due jobs, but no process in this config and no live worker.
@@ -42,7 +42,7 @@ func (q UnservedQueue) Remedy() string {
 // UnservedQueues looks at the transports of the enabled processes. A call does little work, and on a Redis with
 // many keys the next call continues the search. It passes over servers that cannot be searched. Errors of
 // the others come with the result.
-func UnservedQueues(ctx context.Context, s *host.Service) (found []UnservedQueue, err error) {
+func UnservedQueues(ctx context.Context, s *wiring.Service) (found []UnservedQueue, err error) {
 	for _, process := range OnePerTransport(s.Config().Processes) {
 		queues, _, searchErr := SearchTransport(ctx, s, process, 0)
 		found = append(found, queues...)
@@ -70,8 +70,8 @@ var ErrNoQueueSearch = host.Errorf(errors.ErrUnsupported, "the transport cannot 
 
 // SearchTransport returns the unserved queues on the transport of a process. It continues an unfinished search
 // for as long as patience allows. searching means that there may be more.
-func SearchTransport(ctx context.Context, s *host.Service, process *config.Process, patience time.Duration) (found []UnservedQueue, searching bool, err error) {
-	_, finder, err := host.DriverAs[brokerops.QueueFinder](s, process.Name, "a search for queues")
+func SearchTransport(ctx context.Context, s *wiring.Service, process *config.Process, patience time.Duration) (found []UnservedQueue, searching bool, err error) {
+	_, finder, err := host.DriverAs[brokerops.QueueFinder](s.Connections, process.Name, "a search for queues")
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded) {
 		return nil, false, ErrNoQueueSearch
 	}
@@ -98,7 +98,7 @@ func SearchTransport(ctx context.Context, s *host.Service, process *config.Proce
 		return nil, searching, err
 	}
 	// The broker does not know a worker that is starting or reconnecting.
-	workers, _ := fleet.ReadWorkers(ctx, s)
+	workers, _ := s.Fleet.ReadWorkers(ctx)
 	for _, worker := range workers {
 		local := s.Config().Process(worker.Process)
 		isOnAnotherBroker := local != nil && local.Transport == worker.Transport && local.Family != process.Family

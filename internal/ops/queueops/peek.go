@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -69,7 +70,7 @@ type PeekQuery struct {
 }
 
 // Peek decodes some messages of a process, and leaves them at the broker.
-func Peek(ctx context.Context, s *host.Service, name string, query PeekQuery) ([]PeekedMessage, error) {
+func Peek(ctx context.Context, s *wiring.Service, name string, query PeekQuery) ([]PeekedMessage, error) {
 	if query.Limit < 1 || query.Limit > MaxPeek {
 		return nil, host.Errorf(host.ErrInvalid, "the limit is %d: it must be from 1 to %d", query.Limit, MaxPeek)
 	}
@@ -77,7 +78,7 @@ func Peek(ctx context.Context, s *host.Service, name string, query PeekQuery) ([
 	if err != nil {
 		return nil, err
 	}
-	registry, err := s.Patterns(process.Name)
+	registry, err := s.Runner.Patterns(process.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -93,16 +94,16 @@ func Peek(ctx context.Context, s *host.Service, name string, query PeekQuery) ([
 	return messages, ctx.Err()
 }
 
-func readMessages(ctx context.Context, s *host.Service, name string, query PeekQuery) (*config.Process, []transport.StoredJob, error) {
+func readMessages(ctx context.Context, s *wiring.Service, name string, query PeekQuery) (*config.Process, []transport.StoredJob, error) {
 	if query.Newest || !query.Since.IsZero() {
-		process, log, err := host.DriverAs[brokerops.Log](s, name, "peek at finished messages")
+		process, log, err := host.DriverAs[brokerops.Log](s.Connections, name, "peek at finished messages")
 		if err != nil {
 			return nil, nil, err
 		}
 		stored, err := log.PeekSince(ctx, s.Binding(process), query.Since, query.Limit)
 		return process, stored, err
 	}
-	process, peeker, err := host.DriverAs[transport.Peeker](s, name, "peek")
+	process, peeker, err := host.DriverAs[transport.Peeker](s.Connections, name, "peek")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -111,8 +112,8 @@ func readMessages(ctx context.Context, s *host.Service, name string, query PeekQ
 }
 
 // Blocked says why a process cannot receive its waiting messages, or returns "".
-func Blocked(ctx context.Context, s *host.Service, name string) string {
-	stats, _ := s.Stats(ctx, name) // It is only a hint.
+func Blocked(ctx context.Context, s *wiring.Service, name string) string {
+	stats, _ := s.Queues.Stats(ctx, name) // It is only a hint.
 	return stats.Blocked
 }
 

@@ -8,15 +8,15 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // CountRewind returns the most records that Rewind would make run again.
-func CountRewind(ctx context.Context, s *host.Service, name string, to time.Time) (int64, error) {
-	process, log, err := host.DriverAs[brokerops.Log](s, name, "rewind")
+func CountRewind(ctx context.Context, s *wiring.Service, name string, to time.Time) (int64, error) {
+	process, log, err := host.DriverAs[brokerops.Log](s.Connections, name, "rewind")
 	if err != nil {
 		return 0, err
 	}
@@ -26,8 +26,8 @@ func CountRewind(ctx context.Context, s *host.Service, name string, to time.Time
 
 // Rewind makes the finished records of a process from a time on run again. It frees their idempotency keys
 // before it moves the position, so that an interrupted call can be repeated.
-func Rewind(ctx context.Context, s *host.Service, name string, to time.Time) (int64, error) {
-	process, log, err := host.DriverAs[brokerops.Log](s, name, "rewind")
+func Rewind(ctx context.Context, s *wiring.Service, name string, to time.Time) (int64, error) {
+	process, log, err := host.DriverAs[brokerops.Log](s.Connections, name, "rewind")
 	if err != nil {
 		return 0, err
 	}
@@ -39,7 +39,7 @@ func Rewind(ctx context.Context, s *host.Service, name string, to time.Time) (in
 	return count, conflictIfInUse(err)
 }
 
-func freeKeysOf(ctx context.Context, s *host.Service, process *config.Process, batch []transport.StoredJob) error {
+func freeKeysOf(ctx context.Context, s *wiring.Service, process *config.Process, batch []transport.StoredJob) error {
 	var jobs []*core.Job
 	parser := process.Parser()
 	for _, stored := range batch {
@@ -51,7 +51,7 @@ func freeKeysOf(ctx context.Context, s *host.Service, process *config.Process, b
 			jobs = append(jobs, job)
 		}
 	}
-	return idempotency.Forget(ctx, s, process, jobs)
+	return s.Idempotency.Forget(ctx, process, jobs)
 }
 
 func conflictIfInUse(err error) error {

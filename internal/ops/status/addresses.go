@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // previousAddresses finds the jobs that wait at a previous address of their process.
@@ -39,7 +40,7 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 
 func (f *facts) jobsLeftBehind(ctx context.Context, process *config.Process) (problems []Problem, _ error) {
 	s := f.service
-	all, err := addresses.Of(ctx, s, process)
+	all, err := s.Addresses.Previous(ctx, process)
 	for _, old := range all {
 		if old.IsServed {
 			continue
@@ -61,8 +62,8 @@ func (f *facts) jobsLeftBehind(ctx context.Context, process *config.Process) (pr
 }
 
 // splitSubscribers finds the fan-outs that the config has ended.
-func splitSubscribers(ctx context.Context, s *host.Service, process *config.Process) (problems []Problem) {
-	for _, split := range addresses.FindSplits(ctx, s, process) {
+func splitSubscribers(ctx context.Context, s *wiring.Service, process *config.Process) (problems []Problem) {
+	for _, split := range s.Addresses.FindSplits(ctx, process) {
 		if split.WereSubscribers && !split.IsAccepted() {
 			pair := distinct([]string{process.Name, split.Peer.Name})
 			problems = append(problems, Problem{
@@ -121,7 +122,7 @@ func describePrevious(ctx context.Context, process string, old addresses.Previou
 // isPreviousAddress reports whether previousAddresses covers a queue.
 func (f *facts) isPreviousAddress(ctx context.Context, transportName, queueName string) bool {
 	return slices.ContainsFunc(f.config.Processes, func(process *config.Process) bool {
-		queues, _ := f.service.Queues(ctx, process.Name) // That check reports an error.
+		queues, _ := f.service.Queues.WithPrevious(ctx, process.Name) // That check reports an error.
 		return slices.ContainsFunc(queues[min(1, len(queues)):], func(old *config.Process) bool {
 			return old.Transport == transportName && old.Queue == queueName
 		})

@@ -43,7 +43,7 @@ func (f *facts) readBacklogHistory(ctx context.Context, q queue) (sum backlogHis
 		return sum
 	}
 	for _, period := range []string{"5m", "1h", "1d"} {
-		timeline, err := history.Read(ctx, f.service, history.Query{Range: period, Process: q.Process})
+		timeline, err := f.service.History.Read(ctx, history.Query{Range: period, Process: q.Process})
 		if err != nil {
 			break
 		}

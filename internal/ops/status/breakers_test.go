@@ -15,18 +15,18 @@ func TestOpenBreakerStandsForItsBacklog(t *testing.T) {
 	onSite(t, config+withState, func(t *testing.T, s *site) {
 		s.start()
 		change := breaker.Change{Process: "report", Key: new("pdf")}
-		_, err := breaker.Of(s.operator).Close(t.Context(), change)
+		_, err := s.operator.Breakers.Close(t.Context(), change)
 		if err == nil || !strings.Contains(err.Error(), `no open breaker for "pdf"`) {
 			t.Errorf("closing an unknown key: %v", err)
 		}
-		_, err = breaker.Of(s.operator).Open(t.Context(), change)
+		_, err = s.operator.Breakers.Open(t.Context(), change)
 		testenv.Must(s.t, err)
 		s.publish("report", "pdf", 50, 0)
 		sim.Advance(10 * time.Minute)
 		s.contains(s.expect("warning breaker_open report").Problems[0].Message, "jobs wait, the oldest for 10 min")
 
 		for range 2 { // a repeat changes nothing
-			status, err := breaker.Of(s.operator).Close(t.Context(), change)
+			status, err := s.operator.Breakers.Close(t.Context(), change)
 			if err != nil || status.State != breaker.Recovering {
 				t.Errorf("closing gives %+v, %v", status, err)
 			}

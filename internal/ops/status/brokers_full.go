@@ -93,7 +93,7 @@ func probeWrite(ctx context.Context, f *facts, name string) error {
 	if len(bindings) == 0 {
 		return nil
 	}
-	_, checker, err := host.DriverAs[brokerops.CapacityChecker](f.service, bindings[0].Process, "status")
+	_, checker, err := host.DriverAs[brokerops.CapacityChecker](f.service.Connections, bindings[0].Process, "status")
 	if errors.Is(err, errors.ErrUnsupported) {
 		// A broker without this check goes down when it is full.
 		return nil

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/connlimit"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/sqldb"
@@ -53,7 +51,7 @@ func (f *facts) readMeters(ctx context.Context) map[string]connlimit.Usage {
 	usages := map[string]connlimit.Usage{}
 	var mu sync.Mutex
 	var reading sync.WaitGroup
-	for name, driver := range f.service.ServersOf(f.covers) {
+	for name, driver := range f.service.Stores.ServersOf(f.covers) {
 		meter := connlimit.MeterOf(driver)
 		if meter == nil {
 			continue
@@ -103,7 +101,7 @@ func (f *facts) ourShare(ctx context.Context, server limitedServer, usage connli
 		return fmt.Sprintf(", and consumer holds %d of them", usage.Ours)
 	}
 	held := 0
-	for transport, n := range fleet.ReadConnections(ctx, f.service) {
+	for transport, n := range f.service.Fleet.ReadConnections(ctx) {
 		if serverOf(f.config, transport) == server.address {
 			held += n
 		}
@@ -115,7 +113,7 @@ func (f *facts) ourShare(ctx context.Context, server limitedServer, usage connli
 }
 
 func (f *facts) limitedTransports(ctx context.Context) (servers []limitedServer) {
-	drivers := f.service.ServersOf(f.covers)
+	drivers := f.service.Stores.ServersOf(f.covers)
 	for _, name := range slices.Sorted(maps.Keys(drivers)) {
 		server := limitedServer{name: name, title: "the server of transport " + name, address: serverOf(f.config, name)}
 		database, isSQL := drivers[name].(host.SQLDriver)
@@ -140,7 +138,7 @@ func (f *facts) limitedTransports(ctx context.Context) (servers []limitedServer)
 
 func (f *facts) limitedDatabases(ctx context.Context) (servers []limitedServer) {
 	for _, entry := range f.databasesInUse() {
-		db, err := databases.Open(f.service, entry)
+		db, err := f.service.Databases.Open(entry)
 		if err != nil || db.Dialect != sqldb.Postgres {
 			continue
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func hostOf(h fleet.HostStatus) outcome.Host { return outcome.Host{Name: h.Name, PID: h.PID} }
@@ -48,8 +48,8 @@ func (p *Problem) blame(hosts []outcome.Host) {
 }
 
 // DescribeHosts is fleet.Describe, in which a host is also degraded if a problem blames it.
-func DescribeHosts(ctx context.Context, s *host.Service) (fleet.Overview, error) {
-	overview, err := fleet.Describe(ctx, s)
+func DescribeHosts(ctx context.Context, s *wiring.Service) (fleet.Overview, error) {
+	overview, err := s.Fleet.Describe(ctx)
 	if err != nil {
 		return overview, err
 	}

@@ -34,7 +34,7 @@ func (f *facts) diagnose(ctx context.Context, transport string, cause error) err
 	if rootCause(writeerr.CauseOf(cause)) != writeerr.Unreachable {
 		return cause
 	}
-	driver, _ := f.service.CurrentDriver(transport) // Without a driver there is no pool.
+	driver, _ := f.service.Connections.CurrentDriver(transport) // Without a driver there is no pool.
 	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)
 	defer cancel()
 	// A refusal closes the connection, so a timeout has another cause.
@@ -84,7 +84,7 @@ func (f *facts) cannotReach(server string) string {
 
 // othersFetching counts the other hosts that report to be fetching from a transport. It is 0 unless this program is a host.
 func (f *facts) othersFetching(transport string) (hosts int64) {
-	own := fleet.OwnID(f.service)
+	own := f.service.Fleet.OwnID()
 	if own == "" {
 		return 0
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // errStateDown replaces the errors of the checks that need the state store. Its own problem has the cause.
@@ -23,7 +24,7 @@ var errStateFull = errors.New("the state store is full")
 
 // facts are the readings that several checks need. Each is taken once, and callers must not modify it.
 type facts struct {
-	service *host.Service
+	service *wiring.Service
 	config  *config.Config
 	// onlyProcesses names the processes whose queues are read. If it is empty, readQueues chooses.
 	onlyProcesses []string
@@ -52,7 +53,7 @@ type queue struct {
 	config *config.Process
 }
 
-func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
+func newFacts(ctx context.Context, s *wiring.Service, sample Sampler) *facts {
 	f := &facts{service: s, config: s.Config()}
 	f.meters = wait.Once(func() map[string]connlimit.Usage { return f.readMeters(ctx) })
 	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, s) })
@@ -62,7 +63,7 @@ func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 		if f.stateStore().down != nil {
 			return fleet.Overview{}, errStateDown
 		}
-		overview, err := fleet.Read(ctx, s)
+		overview, err := s.Fleet.Read(ctx)
 		anyReports := slices.ContainsFunc(overview.Hosts, func(h fleet.HostStatus) bool { return h.Health != fleet.HealthLost })
 		if !anyReports && f.withWriteErrors(f.stateStore()).full {
 			return fleet.Overview{}, errStateFull
@@ -116,7 +117,7 @@ func (f *facts) queueOf(process string) queue {
 
 // readQueues covers the enabled processes, and the others that a listed host runs.
 func (f *facts) readQueues(ctx context.Context, sample Sampler) (queues []queue) {
-	samples := f.service.FreshSamples()
+	samples := f.service.Queues.FreshSamples()
 	sampled := map[string]bool{}
 	add := func(all []observe.ProcessStats) {
 		for _, stats := range all {
@@ -130,7 +131,7 @@ func (f *facts) readQueues(ctx context.Context, sample Sampler) (queues []queue)
 		return queues
 	}
 	if sample != nil {
-		samples = f.service.Samples()
+		samples = f.service.Queues.Samples()
 		add(sample(ctx))
 	} else {
 		add(observeQueues(ctx, f.service, samples, f.covers))
@@ -142,13 +143,13 @@ func (f *facts) readQueues(ctx context.Context, sample Sampler) (queues []queue)
 }
 
 // SharedSampler reads the samples of the fleet, for a caller that checks again and again.
-func SharedSampler(s *host.Service) Sampler {
+func SharedSampler(s *wiring.Service) Sampler {
 	return func(ctx context.Context) []observe.ProcessStats {
-		return observeQueues(ctx, s, s.Samples(), func(p *config.Process) bool { return p.Enabled })
+		return observeQueues(ctx, s, s.Queues.Samples(), func(p *config.Process) bool { return p.Enabled })
 	}
 }
 
-func observeQueues(ctx context.Context, s *host.Service, samples host.Samples, wanted func(*config.Process) bool) []observe.ProcessStats {
+func observeQueues(ctx context.Context, s *wiring.Service, samples host.Samples, wanted func(*config.Process) bool) []observe.ProcessStats {
 	picked := slices.DeleteFunc(slices.Clone(s.Config().Processes), func(p *config.Process) bool { return !wanted(p) })
 	if len(picked) == 0 {
 		return nil

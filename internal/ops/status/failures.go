@@ -12,9 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -136,7 +134,7 @@ func (f *facts) areDeadLettersOfOtherTypes(ctx context.Context, record *outcome.
 	if !gone || letters == nil || time.Since(latest.At) < countLag || !f.keepsDeadLetters(record.Process) {
 		return false
 	}
-	tracker, _ := host.Lookup[*track.Tracker](f.service)
+	tracker := f.service.Tracker
 	own, err := tracker.Counts(ctx, record.Process, record.Type)
 	if err != nil || own[tracking.StateDead] > 0 {
 		return false
@@ -147,8 +145,8 @@ func (f *facts) areDeadLettersOfOtherTypes(ctx context.Context, record *outcome.
 
 // trackedState returns "" if tracking does not tell the state of a job. gone is true if it has no such job.
 func (f *facts) trackedState(ctx context.Context, process, id string) (state tracking.State, gone bool) {
-	tracker, tracked := host.Lookup[*track.Tracker](f.service)
-	if !tracked || id == "" || f.trackingStore().down != nil {
+	tracker := f.service.Tracker
+	if tracker == nil || id == "" || f.trackingStore().down != nil {
 		return "", false
 	}
 	job, err := tracker.In(process).Get(ctx, id)

@@ -11,9 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes"
@@ -43,7 +41,7 @@ func (s *site) publishIDs(ids ...string) {
 		job, err := core.NewJob("t", nil)
 		testenv.Must(s.t, err)
 		job.ID = id
-		testenv.Must(s.t, errors.Join(s.operator.Publish(s.t.Context(), "report", []core.Outgoing{{Job: job}})...))
+		testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(s.t.Context(), "report", []core.Outgoing{{Job: job}})...))
 	}
 	sim.Advance(5 * time.Second)
 }
@@ -71,9 +69,9 @@ func TestRemovedDeadJobsEndBesideThoseOfAnotherType(t *testing.T) {
 		s.startFailing(map[string]error{"a": core.Fail(errors.New("no such table")), "b": core.Fail(errors.New("no such column"))})
 		s.publishIDs("a")
 		other := &core.Job{V: 1, ID: "b", Type: "other", Payload: []byte("{}"), Attempt: 1}
-		testenv.Must(s.t, errors.Join(s.operator.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
+		testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
 		sim.Advance(2 * countLag)
-		tracker, _ := host.Lookup[*track.Tracker](s.operator)
+		tracker := s.operator.Tracker
 		testenv.Must(s.t, tracker.Remove(t.Context(), "a"))
 		s.expect("warning jobs_dead report", "warning jobs_dead report") // Its dead letter is still there.
 		s.broker.inspect = func(_ context.Context, _ core.Binding, stats *core.QueueStats) error {
@@ -112,7 +110,7 @@ func TestJobThatKeepsFailingStaysListedBetweenItsRetries(t *testing.T) {
 		sim.Advance(30 * time.Minute)
 		problem := s.expect("warning jobs_failing report").Problems[0]
 		s.contains(problem.Message+" "+problem.Command, "11 times so far: NameError: x consumer jobs show a")
-		tracker, _ := host.Lookup[*track.Tracker](s.operator)
+		tracker := s.operator.Tracker
 		testenv.Must(s.t, tracker.Cancel(t.Context(), "a"))
 		s.expect()
 	})
@@ -150,7 +148,7 @@ func TestFailedWorkflowEndsWithItsRetry(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
 		s.start()
 		s.dying.Store(true)
-		workflows, err := workflow.Of(s.operator)
+		workflows, err := s.operator.Workflows.Ready()
 		testenv.Must(s.t, err)
 		step := func(name, process, jobType string) workflow.Step {
 			job, err := core.NewJob(jobType, nil)
@@ -242,7 +240,7 @@ func TestFailedWorkflowsAreCountedForAWhile(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
 		s.start()
 		s.dying.Store(true)
-		workflows, err := workflow.Of(s.operator)
+		workflows, err := s.operator.Workflows.Ready()
 		testenv.Must(s.t, err)
 		fail := func(name string) {
 			job, err := core.NewJob("flaky", nil)
@@ -267,7 +265,7 @@ func TestAnIncidentCountsTheDeadJobsOfAllItsTypes(t *testing.T) {
 		cause := core.Fail(errors.New("no such table"))
 		s.startFailing(map[string]error{"a": cause, "b": cause, "c": cause})
 		other := &core.Job{V: 1, ID: "c", Type: "other", Payload: []byte("{}"), Attempt: 1}
-		testenv.Must(s.t, errors.Join(s.operator.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
+		testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
 		s.publishIDs("a", "b")
 		summary := s.expect("warning jobs_dead report", "warning jobs_dead report")
 		s.contains(summary.Incidents[0].Message, "; 3 jobs died in all")

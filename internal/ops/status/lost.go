@@ -11,16 +11,15 @@ import (
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // lostJobs has one problem for each process with a job that the hosts' reconciler has not found.
 func lostJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
-	tracker, tracked := host.Lookup[*track.Tracker](f.service)
+	tracker := f.service.Tracker
 	// The problem of a store that is down says that its records are out of date.
-	if !tracked || f.trackingStore().down != nil {
+	if tracker == nil || f.trackingStore().down != nil {
 		return nil, nil
 	}
 	jobs, err := missingJobs(ctx, f, tracker)
@@ -38,7 +37,7 @@ func missingJobs(ctx context.Context, f *facts, tracker *track.Tracker) (jobs []
 	if f.needState() != nil {
 		return recentlyLost(ctx, tracker)
 	}
-	reports, err := trackingfeature.ReadMissing(ctx, f.service)
+	reports, err := f.service.Tracking.ReadMissing(ctx)
 	if err != nil {
 		return recentlyLost(ctx, tracker)
 	}

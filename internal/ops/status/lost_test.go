@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/transport"
@@ -29,7 +27,7 @@ func TestJobThatLeavesItsQueueWithoutAnOutcomeIsAProblem(t *testing.T) {
 					sim.Advance(time.Minute - time.Second)
 				}
 				problem := s.expect("warning jobs_lost mail").Problems[0]
-				tracker, _ := host.Lookup[*track.Tracker](s.operator)
+				tracker := s.operator.Tracker
 				words := strings.Fields(problem.Remedy)
 				testenv.Must(s.t, tracker.Cancel(t.Context(), words[len(words)-1]))
 				s.expect()

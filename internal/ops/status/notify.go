@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // KindNotifyFailing is the problem of a webhook that does not take its messages.
@@ -43,8 +43,8 @@ func failingWebhooks(ctx context.Context, f *facts) ([]Problem, error) {
 	}}, nil
 }
 
-func readNotifyErrors(ctx context.Context, s *host.Service) ([]state.Report[string], error) {
-	store, _, err := s.FleetStore()
+func readNotifyErrors(ctx context.Context, s *wiring.Service) ([]state.Report[string], error) {
+	store, _, err := s.Stores.FleetStore()
 	if err != nil {
 		return nil, err
 	}

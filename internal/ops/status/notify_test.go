@@ -15,7 +15,7 @@ func TestTheRemedyOfAFailedPostNamesTheKeyAtFault(t *testing.T) {
 	} {
 		t.Run(remedy, func(t *testing.T) {
 			onSite(t, twoProcesses+withState+"notify: {url: 'http://chat.test/'}\n", func(t *testing.T, s *site) {
-				store, _, err := s.operator.FleetStore()
+				store, _, err := s.operator.Stores.FleetStore()
 				testenv.Must(t, err)
 				testenv.Must(t, ReportNotifyError(t.Context(), store, "chat", errors.New(cause), time.Minute))
 				s.contains(s.expect("warning notify_failing").Problems[0].Remedy, remedy)

@@ -17,7 +17,7 @@ func TestAnUnreadableDeadlineIsOneProblemForAQuarterOfAnHour(t *testing.T) {
 		for range 2 {
 			job, err := core.Decode([]byte(`{"jobType":"minute","meta":{"deadline":"2030-01-02 15:04"}}`))
 			testenv.Must(s.t, err)
-			testenv.Must(s.t, errors.Join(s.operator.Publish(t.Context(), "mail", []core.Outgoing{{Job: job}})...))
+			testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(t.Context(), "mail", []core.Outgoing{{Job: job}})...))
 		}
 		sim.Advance(5 * time.Second)
 		s.contains(s.expect("warning option_ignored mail").Problems[0].Message, `with a zone, so the job never expires; one such job has the type "minute"`)

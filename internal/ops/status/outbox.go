@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 )
@@ -20,7 +19,7 @@ func stalledOutbox(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	if entry == (config.Database{}) || f.service.Embedded() {
 		return nil, nil
 	}
-	db, err := databases.Open(f.service, entry)
+	db, err := f.service.Databases.Open(entry)
 	if err != nil {
 		return nil, err
 	}

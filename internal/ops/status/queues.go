@@ -107,7 +107,7 @@ func (f *facts) withoutWorker() (map[string]bool, error) {
 	if err != nil && !errors.Is(err, errOneHost) {
 		return nil, err
 	}
-	names, certain := fleet.WithoutWorker(f.service, overview)
+	names, certain := f.service.Fleet.WithoutWorker(overview)
 	if !certain && len(names) > 0 {
 		return nil, errors.New("a host has more processes than its heartbeat lists")
 	}

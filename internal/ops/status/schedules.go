@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -21,7 +20,7 @@ func readSchedules(ctx context.Context, f *facts) (found unhealthySchedules, err
 	if err := f.needState(); err != nil {
 		return found, err
 	}
-	found.all, found.truncated, err = scheduling.Unhealthy(ctx, f.service)
+	found.all, found.truncated, err = f.service.Schedules.Unhealthy(ctx)
 	return found, err
 }
 
@@ -104,7 +103,7 @@ func droppedTicks(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	if err := f.needState(); err != nil {
 		return nil, err
 	}
-	drops, _, err := scheduling.RecentDrops(ctx, f.service)
+	drops, _, err := f.service.Schedules.RecentDrops(ctx)
 	listed := map[string]bool{}
 	for _, drop := range drops {
 		if listed[drop.Process] || time.Since(drop.NotedAt) >= dropWindow {

@@ -12,11 +12,10 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/feature/all"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const twoProcesses = `
@@ -30,10 +29,10 @@ const withState = "state: {store: memory}\n"
 
 // site is a world with an operator, whose connection to the broker has switches for faults.
 type site struct {
-	*sim.World
+	*wired.World
 	t        *testing.T
 	broker   *faultyDriver
-	operator *host.Service
+	operator *wiring.Service
 	sampler  Sampler
 	dying    atomic.Bool // jobs of the type "flaky" die
 }
@@ -63,9 +62,9 @@ func (d *faultyDriver) Full(context.Context, []core.Binding) (string, error) {
 
 func onSite(t *testing.T, config string, test func(*testing.T, *site)) {
 	t.Parallel()
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	wired.Run(t, func(t *testing.T, w *wired.World) {
 		sim.SkipToPresent()
-		w.Config, w.Features = config, all.Features(databases.Options{})
+		w.Config, w.Features = config, []sim.Feature{wired.All}
 		s := &site{World: w, t: t, broker: &faultyDriver{Driver: sim.Connect(w.AddBroker("main", drivertest.Shape{}))}}
 		s.operator = w.OpenForTest(sim.Program{Drivers: map[string]core.Driver{"main": s.broker}})
 		test(t, s)
@@ -73,7 +72,7 @@ func onSite(t *testing.T, config string, test func(*testing.T, *site)) {
 }
 
 // start runs a host with its own connection to the state store.
-func (s *site) start() (*sim.Host, *sim.Store) {
+func (s *site) start() (*wired.Host, *sim.Store) {
 	registry := core.NewRegistry()
 	testenv.Must(s.t, registry.Handle("*", func(ctx context.Context, job *core.Job) error {
 		switch {
@@ -100,7 +99,7 @@ func (s *site) publish(process, jobType string, n int, delay time.Duration) {
 	for range n {
 		job, err := core.NewJob(jobType, nil)
 		testenv.Must(s.t, err)
-		testenv.Must(s.t, errors.Join(s.operator.Publish(s.t.Context(), process, []core.Outgoing{{Job: job, Delay: delay}})...))
+		testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(s.t.Context(), process, []core.Outgoing{{Job: job, Delay: delay}})...))
 	}
 }
 

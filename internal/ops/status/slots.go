@@ -10,7 +10,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/feature/history"
 )
 
 // minBlock is the shortest time without a finished job that is a problem.
@@ -76,7 +75,7 @@ func addBlock(blocks []block, p fleet.HostProcess) []block {
 // longestNormalBlock returns for how long the jobs of a type may hold all slots.
 func (f *facts) longestNormalBlock(ctx context.Context, p fleet.HostProcess) (time.Duration, error) {
 	const never = time.Duration(1<<63 - 1)
-	usual, known, err := history.UsualRunTime(ctx, f.service, p.Process, p.BlockedBy)
+	usual, known, err := f.service.History.UsualRunTime(ctx, p.Process, p.BlockedBy)
 	if err != nil {
 		return never, err
 	}
@@ -132,7 +131,7 @@ func (f *facts) judgeRun(ctx context.Context, process *config.Process, job fleet
 	if length <= process.BacklogWarning {
 		return false, true
 	}
-	usual, known, err := history.UsualRunTime(ctx, f.service, process.Name, job.Type)
+	usual, known, err := f.service.History.UsualRunTime(ctx, process.Name, job.Type)
 	// The time limit will end the first job of a type.
 	endsByItself := !known && length < process.HandlerTimeout
 	return err == nil && length > 2*usual && !endsByItself, known

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // timeout bounds Check. It leaves time for a sample whose broker does not answer.
@@ -143,17 +144,17 @@ type Sampler func(context.Context) []observe.ProcessStats
 
 // Check runs all checks at once, and returns within eight seconds whatever the servers do. It
 // changes nothing. sample may be nil; a caller that samples anyway passes its own.
-func Check(ctx context.Context, s *host.Service, sample Sampler) Summary {
+func Check(ctx context.Context, s *wiring.Service, sample Sampler) Summary {
 	return checkAll(ctx, s, sample, nil)
 }
 
 // CheckProcesses is Check followed by OfProcesses. It does not read the queues of other processes, whose
 // brokers may be down.
-func CheckProcesses(ctx context.Context, s *host.Service, names []string) Summary {
+func CheckProcesses(ctx context.Context, s *wiring.Service, names []string) Summary {
 	return OfProcesses(checkAll(ctx, s, nil, names), names)
 }
 
-func checkAll(ctx context.Context, s *host.Service, sample Sampler, onlyProcesses []string) Summary {
+func checkAll(ctx context.Context, s *wiring.Service, sample Sampler, onlyProcesses []string) Summary {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("there was no answer within %s", timeout))
 	defer cancel()
 	ctx = pgsql.GatherReads(ctx)

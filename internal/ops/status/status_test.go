@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/fleet"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -61,7 +59,7 @@ func TestLostHostIsAProblemAndRunsNoHandlers(t *testing.T) {
 func TestPauseOfAllHostsIsListedWithItsBacklog(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
 		s.start()
-		_, err := fleet.Pause(t.Context(), s.operator, "mail")
+		_, err := s.operator.Fleet.Pause(t.Context(), "mail")
 		testenv.Must(s.t, err)
 		s.publish("mail", "quick", 3, 0)
 		sim.Advance(10 * time.Minute)
@@ -72,7 +70,7 @@ func TestPauseOfAllHostsIsListedWithItsBacklog(t *testing.T) {
 		if err != nil || !orZero(all[0].Paused) || orZero(all[1].Paused) {
 			t.Errorf("the statistics are %+v, %v; want only mail paused", all, err)
 		}
-		_, err = fleet.Resume(t.Context(), s.operator, "mail")
+		_, err = s.operator.Fleet.Resume(t.Context(), "mail")
 		testenv.Must(s.t, err)
 		sim.Advance(5 * time.Second)
 		s.expect()
@@ -203,7 +201,7 @@ func TestStuckHandlerAndDifferentConfigsAreWarnings(t *testing.T) {
 func TestSchedulesThatAreOverdueOrWhoseJobsDie(t *testing.T) {
 	onSite(t, twoProcesses+withState+"schedules: {tick: {every: 1m, process: mail, type: flaky}}", func(t *testing.T, s *site) {
 		for _, name := range []string{"first", "second"} {
-			_, err := scheduling.Create(t.Context(), s.operator, schedule.Schedule{Name: name, Every: time.Minute, Process: "report", Type: "quick"})
+			_, err := s.operator.Schedules.Create(t.Context(), schedule.Schedule{Name: name, Every: time.Minute, Process: "report", Type: "quick"})
 			testenv.Must(s.t, err)
 		}
 		started, _ := s.start()
@@ -235,7 +233,7 @@ func TestEachOfHundredsOfProcessesIsChecked(t *testing.T) {
 		s.expect("critical no_worker p298")
 		s.start()
 		s.expect()
-		_, err := fleet.Pause(t.Context(), s.operator, "p299") // not enabled, but a host runs it
+		_, err := s.operator.Fleet.Pause(t.Context(), "p299") // not enabled, but a host runs it
 		testenv.Must(s.t, err)
 		s.expect("warning paused p299")
 	})
@@ -247,7 +245,7 @@ func TestHostWithoutAStoreSaysThatItKnowsOnlyItself(t *testing.T) {
 		s.operator = started.Service
 		const others = "? host_lost process_failing config_differs"
 		s.contains(s.expect(others).Status, Unknown)
-		_, err := fleet.Pause(t.Context(), s.operator, "report")
+		_, err := s.operator.Fleet.Pause(t.Context(), "report")
 		testenv.Must(s.t, err)
 		s.contains(s.expect("warning paused report", others).Problems[0].Message, "paused on this host")
 		testenv.Must(s.t, started.Manager().Stop("mail"))
@@ -296,7 +294,7 @@ func TestWorkflowWithoutAWorkerIsStalled(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
 		started, _ := s.start()
 		testenv.Must(s.t, started.Manager().Stop("report"))
-		workflows, err := workflow.Of(s.operator)
+		workflows, err := s.operator.Workflows.Ready()
 		testenv.Must(s.t, err)
 		job, err := core.NewJob("quick", nil)
 		testenv.Must(s.t, err)

@@ -11,9 +11,8 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -58,14 +57,14 @@ func (h storeHealth) judge(err error) storeHealth {
 	return h
 }
 
-func probeState(ctx context.Context, s *host.Service) storeHealth {
+func probeState(ctx context.Context, s *wiring.Service) storeHealth {
 	if s.StateConfig().State == nil {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "state", title: "the state store", effect: "schedules, workflows and jobs with a limit or an idempotency key wait"}
 	health.transport = s.StateConfig().State.Transport
 	health.server = serverOf(s.StateConfig(), health.transport)
-	store, err := s.HostsState("checks")
+	store, err := s.Stores.HostsState("checks")
 	if err != nil {
 		return health.judge(err)
 	}
@@ -81,7 +80,7 @@ func probeState(ctx context.Context, s *host.Service) storeHealth {
 	return health
 }
 
-func probeTracking(ctx context.Context, s *host.Service) storeHealth {
+func probeTracking(ctx context.Context, s *wiring.Service) storeHealth {
 	if s.StartupConfig().Tracking == nil {
 		return storeHealth{}
 	}
@@ -93,8 +92,8 @@ func probeTracking(ctx context.Context, s *host.Service) storeHealth {
 	health.server = serverOf(s.StartupConfig(), health.transport)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	tracker, ok := host.Lookup[*track.Tracker](s)
-	if !ok {
+	tracker := s.Tracker
+	if tracker == nil {
 		return health.judge(host.ErrEmbedded)
 	}
 	err := tracker.Check(ctx)
@@ -104,10 +103,10 @@ func probeTracking(ctx context.Context, s *host.Service) storeHealth {
 	return health.judge(err)
 }
 
-func probeDatabase(ctx context.Context, s *host.Service, entry config.Database) storeHealth {
+func probeDatabase(ctx context.Context, s *wiring.Service, entry config.Database) storeHealth {
 	health := storeHealth{subject: entry.Name, title: "database " + entry.Name, effect: "its outbox and dead letters wait"}
 	health.server = addressOf(entry.URL)
-	db, err := databases.Open(s, entry)
+	db, err := s.Databases.Open(entry)
 	if err != nil {
 		health.unknown = err
 		return health

@@ -21,7 +21,7 @@ func isTableLock(err error) bool {
 
 // tableLock returns nil unless another session has locked one of the tables of a transport.
 func (f *facts) tableLock(ctx context.Context, transport string) error {
-	driver, _ := f.service.CurrentDriver(transport) // Without a driver there is no table.
+	driver, _ := f.service.Connections.CurrentDriver(transport) // Without a driver there is no table.
 	server, isSQL := driver.(host.SQLDriver)
 	if !isSQL {
 		return nil

@@ -24,7 +24,7 @@ func (f *facts) samplesWithin(ctx context.Context, q queue, period time.Duration
 	case period <= time.Hour:
 		query.Range = "1h"
 	}
-	timeline, _ := history.Read(ctx, f.service, query) // Without the history there is no trend.
+	timeline, _ := f.service.History.Read(ctx, query) // Without the history there is no trend.
 	return slices.DeleteFunc(timeline.Points, func(p history.TimelinePoint) bool { return p.Ready == nil || timeline.To.Sub(p.At) > period })
 }
 

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -27,7 +25,7 @@ func TestOneJobThatWaitsForAHandlerIsReportedAfterTheBacklogWarning(t *testing.T
 				s.contains(s.expect("warning jobs_failing report").Problems[0].Message, "for a handler")
 				sim.Advance(3 * time.Hour)
 				s.expect("warning jobs_failing report")
-				tracker, _ := host.Lookup[*track.Tracker](s.operator)
+				tracker := s.operator.Tracker
 				testenv.Must(t, tracker.Cancel(t.Context(), "a"))
 				s.expect()
 			})

@@ -21,7 +21,7 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	// The store's own problem says so if it is down.
-	removed, _ := addresses.AllRemoved(ctx, f.service)
+	removed, _ := f.service.Addresses.AllRemoved(ctx)
 	for _, old := range removed {
 		if problem := removedProcessProblem(ctx, old); problem.Message != "" {
 			problems = append(problems, problem)
@@ -29,7 +29,7 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	}
 	queues, err := observe.UnservedQueues(ctx, f.service)
 	for _, q := range queues {
-		at := address.Address{Kind: f.service.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
+		at := address.Address{Kind: f.service.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
 		if slices.ContainsFunc(removed, func(old addresses.Previous) bool { return old.Unreachable == nil && old.Address.SameQueue(at) }) {
 			continue
 		}
@@ -56,8 +56,8 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 
 // isOfRenamedProcess reports whether the group of a queue is that of a process which hosts of this store have run.
 func (f *facts) isOfRenamedProcess(ctx context.Context, q observe.UnservedQueue) bool {
-	at := address.Address{Kind: f.service.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
-	return q.Group != "" && addresses.WasDefaultGroup(ctx, f.service, at)
+	at := address.Address{Kind: f.service.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
+	return q.Group != "" && f.service.Addresses.WasDefaultGroup(ctx, at)
 }
 
 // isOfAnotherProject reports whether init has named a queue for another project, whose own status covers it.

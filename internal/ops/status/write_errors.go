@@ -13,9 +13,9 @@ import (
 
 func readReports(ctx context.Context, f *facts) (outcome.Reports, error) {
 	if f.stateStore().down != nil {
-		return outcome.ReadOwn(f.service), errStateDown
+		return f.service.Outcomes.ReadOwn(), errStateDown
 	}
-	return outcome.ReadAll(ctx, f.service)
+	return f.service.Outcomes.ReadAll(ctx)
 }
 
 // evidence sums up several series of write errors. Its Series is the oldest one, with the count of all.

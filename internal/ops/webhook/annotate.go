@@ -5,18 +5,18 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const annotateTimeout = time.Second
 
 // Annotate adds to a summary when the sender first saw each incident, and until when it is silenced. The summary
 // stands without that, so an error of the store is ignored.
-func Annotate(ctx context.Context, s *host.Service, summary status.Summary) status.Summary {
+func Annotate(ctx context.Context, s *wiring.Service, summary status.Summary) status.Summary {
 	url := s.Config().NotifyURL
-	store, _, err := s.FleetStore()
+	store, _, err := s.Stores.FleetStore()
 	if url == "" || len(summary.Problems) == 0 || err != nil || status.HasTimedOut(summary) {
 		return summary
 	}

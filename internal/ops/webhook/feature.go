@@ -10,11 +10,12 @@ import (
 	"net/http"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Feature returns the feature that serves the config's notify.url. A nil transport is http.DefaultTransport.
-func Feature(transport http.RoundTripper) host.Feature {
-	return func(s *host.Service) (host.Attachment, error) {
+func Feature(transport http.RoundTripper) wiring.Extra {
+	return func(s *wiring.Service) (host.Attachment, error) {
 		if s.Role() != host.RoleHost {
 			return host.Attachment{}, nil
 		}

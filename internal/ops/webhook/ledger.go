@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/feature/outcome"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -23,7 +22,7 @@ const (
 
 // ledger is the copy that one host has of a webhook's entries in the state store.
 type ledger struct {
-	service *host.Service
+	service *wiring.Service
 	topic   state.Topic
 	lease   state.Claim
 	// fallback stands in for the store if fleet data is turned off.
@@ -40,7 +39,7 @@ type ledger struct {
 }
 
 // entriesOf returns the topic of a webhook's entries.
-func entriesOf(s *host.Service, url string) state.Topic {
+func entriesOf(s *wiring.Service, url string) state.Topic {
 	identity := sha256.New()
 	identity.Write([]byte(url))
 	// Go workers without a config file check only their own queues, so each set of queues needs a sender.
@@ -52,7 +51,7 @@ func entriesOf(s *host.Service, url string) state.Topic {
 	return state.Topic{Kind: "notify", Name: hex.EncodeToString(identity.Sum(nil)[:12])}
 }
 
-func newLedger(s *host.Service, url string) *ledger {
+func newLedger(s *wiring.Service, url string) *ledger {
 	topic := entriesOf(s, url)
 	return &ledger{
 		service:      s,
@@ -66,7 +65,7 @@ func newLedger(s *host.Service, url string) *ledger {
 }
 
 func (l *ledger) store() *state.Store {
-	store, _, err := l.service.FleetStore()
+	store, _, err := l.service.Stores.FleetStore()
 	if err != nil {
 		return l.fallback
 	}
@@ -76,7 +75,7 @@ func (l *ledger) store() *state.Store {
 // leaseStore also elects one sender if fleet data is turned off, because a lease is a plain key.
 func (l *ledger) leaseStore() *state.Store {
 	if l.service.StateConfig().State != nil {
-		shared, err := l.service.State()
+		shared, err := l.service.Stores.State()
 		if err == nil {
 			return shared.Quiet()
 		}
@@ -95,7 +94,7 @@ func (l *ledger) takeLease(ctx context.Context) bool {
 	}
 	l.wasSender = isSender
 	// The owner of the lease cannot post what this host has failed to tell it.
-	return isSender || outcome.HasUnreportedWriteErrors(l.service)
+	return isSender || l.service.Outcomes.HasUnreportedWriteErrors()
 }
 
 // load takes over the stored entries. A host that keeps the lease knows that nobody else has removed

@@ -8,7 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -63,7 +63,7 @@ type origin struct {
 	machine    string
 }
 
-func originOf(s *host.Service) origin {
+func originOf(s *wiring.Service) origin {
 	cfg := s.Config()
 	o := origin{format: cfg.NotifyFormat, deployment: cfg.NotifyFormat.Name, machine: s.Machine()}
 	if o.deployment == "" && len(cfg.Processes) > 0 {

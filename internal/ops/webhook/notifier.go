@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 
 // notifier serves one webhook. Only the goroutine of Run uses it.
 type notifier struct {
-	service *host.Service
+	service *wiring.Service
 	ledger  *ledger
 	sender  sender
 
@@ -36,7 +36,7 @@ type notifier struct {
 	hidden      hiddenProblems
 }
 
-func newNotifier(s *host.Service, p poster) *notifier {
+func newNotifier(s *wiring.Service, p poster) *notifier {
 	n := &notifier{service: s, ledger: newLedger(s, p.url)}
 	n.sender = sender{poster: p, ledger: n.ledger, setAside: map[string]time.Time{}}
 	n.forget()
@@ -44,7 +44,7 @@ func newNotifier(s *host.Service, p poster) *notifier {
 }
 
 // Run serves the config's notify.url until ctx ends, and follows reloads that change it. Feature calls it for a host.
-func Run(ctx context.Context, s *host.Service, transport http.RoundTripper) {
+func Run(ctx context.Context, s *wiring.Service, transport http.RoundTripper) {
 	client := newClient(transport)
 	var n *notifier
 	defer func() { n.close(ctx) }()
@@ -118,7 +118,7 @@ func (n *notifier) noteListed(summary status.Summary, now time.Time) {
 }
 
 // isWanted reports whether the config asks for posts of a severity.
-func isWanted(s *host.Service, severity string) bool {
+func isWanted(s *wiring.Service, severity string) bool {
 	return severity == status.Critical || s.Config().NotifyFormat.Severity != status.Critical
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // maxSilence keeps a silence from being forgotten for good.
@@ -65,7 +66,7 @@ func kindOf(problemID string) string {
 
 // Silence stops the posts about the incident that has a problem, and returns it. A length of 0 lifts its silence.
 // If no problem has the id, the silence is for a planned one, and the result has no Problems.
-func Silence(ctx context.Context, s *host.Service, problemID string, length time.Duration) (none status.Incident, _ error) {
+func Silence(ctx context.Context, s *wiring.Service, problemID string, length time.Duration) (none status.Incident, _ error) {
 	url := s.Config().NotifyURL
 	if url == "" {
 		return none, errNoWebhook
@@ -73,7 +74,7 @@ func Silence(ctx context.Context, s *host.Service, problemID string, length time
 	if length != 0 && (length < time.Second || length > maxSilence) {
 		return none, host.Errorf(host.ErrInvalid, "a silence lasts from a second to 30 days, and 0 lifts it")
 	}
-	store, _, err := s.FleetStore()
+	store, _, err := s.Stores.FleetStore()
 	if err != nil {
 		return none, err
 	}
@@ -137,7 +138,7 @@ func plannedProblem(cfg *config.Config, id string) (status.Problem, error) {
 }
 
 // findIncident also takes the id of a post, whose first problem may be gone.
-func findIncident(ctx context.Context, s *host.Service, store *state.Store, id string) ([]status.Problem, error) {
+func findIncident(ctx context.Context, s *wiring.Service, store *state.Store, id string) ([]status.Problem, error) {
 	stored, err := state.ReadReports[entry](ctx, store, entriesOf(s, s.Config().NotifyURL))
 	if err != nil {
 		return nil, err

@@ -9,12 +9,13 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 var errNoWebhook = host.Errorf(errors.ErrUnsupported, "notifications are off, because notify.url is empty")
 
 // PostTrial posts a test incident, and then its end, which closes the alert of a pager.
-func PostTrial(ctx context.Context, s *host.Service) error {
+func PostTrial(ctx context.Context, s *wiring.Service) error {
 	if s.Config().NotifyURL == "" {
 		return errNoWebhook
 	}

@@ -56,7 +56,9 @@ func (s *Stream) Wake() {
 	w := s.writer
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !s.isRunning && !w.isClosing() {
+	if w.isClosing() {
+		w.late = append(w.late, s)
+	} else if !s.isRunning {
 		s.isRunning = true
 		w.running.Go(s.run)
 	}
@@ -89,7 +91,7 @@ func (s *Stream) run() {
 		s.pause(p.Delay)
 		isLast := s.IsClosing()
 		s.isDue.Store(false)
-		err := s.Flush(s.writer.calls)
+		err := s.Flush(s.writer.calls.Context())
 		if err == nil && isLast {
 			return
 		}
@@ -131,7 +133,7 @@ func (s *Stream) pause(d time.Duration) {
 
 // finishAfter follows a write that has failed during the exit.
 func (s *Stream) finishAfter(err error) {
-	p, ctx := s.policy, s.writer.calls
+	p, ctx := s.policy, s.writer.calls.Context()
 	if p.MustArrive != nil && p.MustArrive() {
 		err = storehealth.RetryAtExit(ctx, func() error { return s.Flush(ctx) })
 		s.writer.noteLoss(err)

@@ -9,36 +9,40 @@ import (
 	"context"
 	"errors"
 	"sync"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // Writer owns the streams of one store. It is safe for concurrent use.
 type Writer struct {
-	calls   context.Context
-	abort   context.CancelFunc
+	calls   wait.Scope
 	closing chan struct{}
 	running sync.WaitGroup
 
 	// mu also orders the start and end of each stream's goroutine with Close.
 	mu   sync.Mutex
 	lost error
+	// late has the streams that were woken after Close.
+	late []*Stream
 }
 
 // New returns a writer without streams.
-func New() *Writer {
-	w := &Writer{closing: make(chan struct{})}
-	w.calls, w.abort = context.WithCancel(context.Background())
-	return w
-}
+func New() *Writer { return &Writer{closing: make(chan struct{})} }
 
-// Close makes the last writes of all streams side by side, and the end of ctx interrupts them.
-// It returns the errors of those that must arrive.
+// Close makes the last writes of all streams side by side, and the end of ctx interrupts them. It returns the errors
+// of those that must arrive. Later changes wait for a further Close. Its calls must not overlap.
 func (w *Writer) Close(ctx context.Context) error {
-	defer w.abort()
-	defer context.AfterFunc(ctx, w.abort)()
+	defer w.calls.Renew()
+	defer context.AfterFunc(ctx, w.calls.Cancel)()
 	w.mu.Lock()
 	if !w.isClosing() {
 		close(w.closing)
 	}
+	for _, s := range w.late {
+		w.running.Go(s.run)
+	}
+	w.late = nil
+	w.lost = nil
 	w.mu.Unlock()
 	w.running.Wait()
 	return w.lost

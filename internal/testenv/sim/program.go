@@ -25,7 +25,7 @@ var transports = transport.Set{
 type Program struct {
 	Role     host.Role
 	Registry *core.Registry
-	Features []host.Feature
+	Features []Feature
 
 	Config *config.Config       // replaces World.Config, and is used as it is
 	Edit   func(*config.Config) // changes the parsed World.Config
@@ -43,7 +43,7 @@ type Program struct {
 }
 
 // Open returns the service of a program. The caller closes it.
-func (w *World) Open(p Program) *host.Service {
+func (w *World) Open(p Program) *Service {
 	w.T.Helper()
 	if p.Config == nil {
 		p.Config = w.parseConfig(p)
@@ -57,16 +57,23 @@ func (w *World) Open(p Program) *host.Service {
 			p.Drivers[name] = Connect(broker)
 		}
 	}
-	service, err := host.Open(p.Config, host.Options{
-		Role: p.Role, Machine: p.Machine, Registry: p.Registry, Features: p.Features, Transports: transports, Drivers: p.Drivers,
+	service, err := w.Build(p.Config, host.Options{
+		Role: p.Role, Machine: p.Machine, Registry: p.Registry, Transports: transports, Drivers: p.Drivers,
 		StateBackend: cmp.Or[state.Backend](p.State, w.State), Logger: slog.New(slog.NewTextHandler(&w.Log, nil)),
 	})
 	testenv.Must(w.T, err)
+	testenv.Must(w.T, service.Attach(p.Features...))
 	return service
 }
 
+// OpenRoles returns a program without features.
+func OpenRoles(cfg *config.Config, opts host.Options) (*Service, error) {
+	roles, err := host.Open(cfg, opts)
+	return &Service{Roles: roles}, err
+}
+
 // OpenForTest is Open for a service that is closed when the test ends.
-func (w *World) OpenForTest(p Program) *host.Service {
+func (w *World) OpenForTest(p Program) *Service {
 	w.T.Helper()
 	service := w.Open(p)
 	w.T.Cleanup(service.Close)
@@ -92,7 +99,7 @@ func (w *World) parseConfig(p Program) *config.Config {
 // Host is a program that runs processes of its config.
 type Host struct {
 	*host.Host
-	Service *host.Service
+	Service *Service
 	// Shutdown starts a graceful shutdown, and does not wait for it.
 	Shutdown context.CancelFunc
 
@@ -108,7 +115,7 @@ func (w *World) Start(p Program) *Host {
 	if p.Processes != nil {
 		picked = slices.DeleteFunc(picked, func(process *config.Process) bool { return !slices.Contains(p.Processes, process.Name) })
 	}
-	runner, err := service.NewHost(picked, host.RunOptions{})
+	runner, err := service.Runner.NewHost(picked, host.RunOptions{})
 	testenv.Must(w.T, err)
 	ctx, shutdown := context.WithCancel(w.hostsCtx)
 	h := &Host{Host: runner, Service: service, Shutdown: shutdown, stopped: make(chan struct{})}
@@ -130,6 +137,6 @@ func (h *Host) Stop() {
 }
 
 // Extending returns a feature that adds an extension to every process.
-func Extending(extend func(*config.Process) core.Extension) host.Feature {
-	return func(*host.Service) (host.Attachment, error) { return host.Attachment{Extend: extend}, nil }
+func Extending(extend func(*config.Process) core.Extension) Feature {
+	return func(*Service) (host.Attachment, error) { return host.Attachment{Extend: extend}, nil }
 }

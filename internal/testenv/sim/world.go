@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
@@ -23,7 +24,9 @@ type World struct {
 	// Config is the YAML of every program. A transport's URL is memory://NAME, or keyed://NAME for keyed
 	// queues, and its name is that of a broker. The sections state and tracking use State and Records.
 	Config   string
-	Features []host.Feature
+	Features []Feature
+	// Build creates a program, before its features are attached.
+	Build func(*config.Config, host.Options) (*Service, error)
 
 	State   *Store
 	Records tracking.Store
@@ -39,7 +42,7 @@ type World struct {
 
 // New returns a world without brokers. Its hosts stop when the test ends.
 func New(t testing.TB) *World {
-	w := &World{T: t, State: NewStore(), Records: tracking.NewMemoryStore(), brokers: map[string]*drivertest.Memory{}}
+	w := &World{T: t, Build: OpenRoles, State: NewStore(), Records: tracking.NewMemoryStore(), brokers: map[string]*drivertest.Memory{}}
 	w.hostsCtx, w.stopHosts = context.WithCancel(t.Context())
 	t.Cleanup(func() {
 		w.Stop()

@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -29,10 +30,10 @@ const (
 
 // Options configure an API.
 type Options struct {
-	Service  *host.Service // nil: only the process routes exist
-	Host     Host          // nil: the Service's host, if it has one
-	Prefix   string        // where the API is mounted, for the OpenAPI document
-	ReadOnly func() bool   // reported to clients, not enforced here
+	Service  *wiring.Service // nil: only the process routes exist
+	Host     Host            // nil: the Service's host, if it has one
+	Prefix   string          // where the API is mounted, for the OpenAPI document
+	ReadOnly func() bool     // reported to clients, not enforced here
 	// Logger receives the audit trail if there is no Service.
 	Logger *slog.Logger
 }
@@ -40,7 +41,7 @@ type Options struct {
 // API is the HTTP handler. It does no work between requests.
 type API struct {
 	opts    Options
-	service *host.Service
+	service *wiring.Service
 	mux     router
 	huma    huma.API
 	streams streams
@@ -59,7 +60,12 @@ type API struct {
 
 // New creates the API.
 func New(opts Options) *API {
-	a := &API{opts: opts, service: opts.Service, trail: audit.Of(opts.Service, opts.Logger), actions: map[string]string{}}
+	a := &API{opts: opts, service: opts.Service, actions: map[string]string{}}
+	if opts.Service != nil {
+		a.trail = opts.Service.Audit
+	} else {
+		a.trail = audit.New(opts.Logger, func() *host.Stores { return nil })
+	}
 	a.mux = router{http.NewServeMux(), a}
 	a.jobLists = make(slots, maxJobLists)
 	a.deadLists = make(slots, maxDeadLists)

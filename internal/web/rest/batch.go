@@ -80,7 +80,7 @@ func (a *API) createBatch(ctx context.Context, in *struct{ Body newBatch }) (bat
 	var publishing sync.WaitGroup
 	for process, batch := range batches {
 		publishing.Go(func() {
-			for i, err := range a.service.Publish(ctx, process, batch) {
+			for i, err := range a.service.Publishers.Publish(ctx, process, batch) {
 				if err != nil {
 					failure := publishProblem(batch[i].Job.ID, err)
 					failure.Detail = errtext.Cut(failure.Detail, maxItemError)

@@ -36,11 +36,11 @@ func (a *API) addBreakers() {
 	handle(a, operation("GET /breakers", "list-breakers", "List the circuit breakers that are open, recovering or held closed"), a.listBreakers)
 	handle(a, operation("POST /processes/{name}/breakers/open", "open-breaker", "Pause the jobs of one key on all hosts"),
 		func(ctx context.Context, in *breakerInput) (breaker.Status, error) {
-			return breaker.Of(a.service).Open(ctx, in.change())
+			return a.service.Breakers.Open(ctx, in.change())
 		})
 	handle(a, operation("POST /processes/{name}/breakers/close", "close-breaker", "Let the jobs of one key start again"),
 		func(ctx context.Context, in *breakerInput) (breaker.Status, error) {
-			return breaker.Of(a.service).Close(ctx, in.change())
+			return a.service.Breakers.Close(ctx, in.change())
 		})
 }
 
@@ -51,7 +51,7 @@ func (a *API) listBreakers(ctx context.Context, in *breakersInput) (list breaker
 			list.Processes = append(list.Processes, breakerSetting{p.Name, p.CircuitBreaker.By})
 		}
 	}
-	list.Items, err = breaker.Of(a.service).List(ctx, in.Process)
+	list.Items, err = a.service.Breakers.List(ctx, in.Process)
 	return list, err
 }
 

@@ -61,7 +61,7 @@ func (a *API) info(ctx context.Context, _ *none) (info, error) {
 	if supportViewOf(ctx) != nil {
 		body.Access.Scopes = []access.Scope{access.Support}
 	}
-	if store, shared, err := a.service.FleetStore(); err != nil {
+	if store, shared, err := a.service.Stores.FleetStore(); err != nil {
 		body.Fleet = "off"
 		body.FleetReason = host.Masked(err)
 	} else {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
@@ -184,7 +183,7 @@ func (a *API) processOfJob(ctx context.Context, r *http.Request, named string) (
 	if named != "" {
 		candidates = []string{named}
 	}
-	if workflows, err := workflow.Of(a.service); err == nil && workflow.IsStepID(id) && strings.HasSuffix(r.Pattern, "/result") {
+	if workflows, err := a.service.Workflows.Ready(); err == nil && workflow.IsStepID(id) && strings.HasSuffix(r.Pattern, "/result") {
 		// The result goes to the workflow, which needs no tracking.
 		process, err := workflows.ProcessOfStep(ctx, id)
 		isInOtherProcess := err == nil && !slices.Contains(candidates, process)
@@ -267,7 +266,7 @@ func (a *API) checkWorkflow(ctx context.Context, id string) error {
 	if !grant.Limited() && !grant.LimitsTypes() {
 		return nil
 	}
-	workflows, err := workflow.Of(a.service)
+	workflows, err := a.service.Workflows.Ready()
 	if err != nil {
 		return err
 	}
@@ -281,7 +280,7 @@ func (a *API) checkWorkflow(ctx context.Context, id string) error {
 
 func (a *API) checkSchedule(ctx context.Context, method, name string) error {
 	grant := grantOf(ctx)
-	status, err := scheduling.Get(ctx, a.service, name)
+	status, err := a.service.Schedules.Get(ctx, name)
 	unknown := errors.Is(err, schedule.ErrUnknown)
 	switch {
 	case unknown && method == http.MethodPut:

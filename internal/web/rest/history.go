@@ -17,6 +17,6 @@ type historyQuery struct {
 func (a *API) addHistory() {
 	handle(a, operation("GET /history", "get-history", "Get throughput, failures, backlog and timings over time"),
 		func(ctx context.Context, in *historyQuery) (history.Timeline, error) {
-			return history.Read(ctx, a.service, history.Query(*in))
+			return a.service.History.Read(ctx, history.Query(*in))
 		})
 }

@@ -23,9 +23,9 @@ func (a *API) addHosts() {
 		})
 
 	const process = "/fleet/processes/{name}"
-	a.addOverride("POST "+process+"/pause", "pause-fleet", "Pause a process, and count the hosts that have complied", fleet.Pause)
-	a.addOverride("POST "+process+"/resume", "resume-fleet", "End the pause of a process, and count the hosts that have complied", fleet.Resume)
-	a.addOverride("DELETE "+process+"/concurrency", "reset-fleet-concurrency", "Restore a process's configured concurrency on all hosts", fleet.ResetConcurrency)
+	a.addOverride("POST "+process+"/pause", "pause-fleet", "Pause a process, and count the hosts that have complied", (*fleet.Feature).Pause)
+	a.addOverride("POST "+process+"/resume", "resume-fleet", "End the pause of a process, and count the hosts that have complied", (*fleet.Feature).Resume)
+	a.addOverride("DELETE "+process+"/concurrency", "reset-fleet-concurrency", "Restore a process's configured concurrency on all hosts", (*fleet.Feature).ResetConcurrency)
 	handle(a, operation("PUT "+process+"/concurrency", "set-fleet-concurrency", "Set a process's concurrency on all hosts"),
 		func(ctx context.Context, in *concurrencyInput) (fleet.Override, error) {
 			return a.changeOverride(ctx, in.Name, fleet.SetConcurrency(in.Body.Concurrency))
@@ -40,8 +40,8 @@ func (a *API) addOverride(route, id, summary string, change fleet.ChangeFunc) {
 
 // changeOverride also accepts the processes of hosts with another config.
 func (a *API) changeOverride(ctx context.Context, name string, change fleet.ChangeFunc) (fleet.Override, error) {
-	if _, err := a.configured(name); err != nil && !fleet.Knows(ctx, a.service, name) {
+	if _, err := a.configured(name); err != nil && !a.service.Fleet.Knows(ctx, name) {
 		return fleet.Override{}, err
 	}
-	return change(ctx, a.service, name)
+	return change(a.service.Fleet, ctx, name)
 }

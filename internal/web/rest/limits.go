@@ -19,6 +19,6 @@ func (a *API) addLimits() {
 }
 
 func (a *API) listLimits(ctx context.Context, in *limitsInput) (limitList, error) {
-	all, err := concurrency.List(ctx, a.service, in.Process)
+	all, err := a.service.Concurrency.List(ctx, in.Process)
 	return limitList{all}, err
 }

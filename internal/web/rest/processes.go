@@ -50,8 +50,8 @@ type NamePath struct {
 
 // host returns nil if this program runs no processes, or does not run them yet.
 func (a *API) host() Host {
-	if a.opts.Host == nil && a.service != nil && a.service.Host() != nil {
-		return a.service.Host().Manager()
+	if a.opts.Host == nil && a.service != nil && a.service.Runner.Host() != nil {
+		return a.service.Runner.Host().Manager()
 	}
 	return a.opts.Host
 }
@@ -106,8 +106,8 @@ func (a *API) addProcesses() {
 	a.addCommand("start", "Start a stopped or failed process on this host", Host.Start)
 	a.addCommand("stop", "Stop a process gracefully on this host", Host.Stop)
 	a.addCommand("restart", "Restart a process gracefully on this host", Host.Restart)
-	a.addPause("pause", "Stop fetching jobs on all hosts; see scope in the answer", fleet.Pause, Host.Pause)
-	a.addPause("resume", "End the pause of a process", fleet.Resume, Host.Resume)
+	a.addPause("pause", "Stop fetching jobs on all hosts; see scope in the answer", (*fleet.Feature).Pause, Host.Pause)
+	a.addPause("resume", "End the pause of a process", (*fleet.Feature).Resume, Host.Resume)
 }
 
 func (a *API) addCommand(command, summary string, run func(Host, string) error) {
@@ -119,7 +119,7 @@ func (a *API) addCommand(command, summary string, run func(Host, string) error) 
 		}
 		process.Scope = fleet.ScopeHost
 		if command == "stop" && a.service != nil {
-			process.RunningHosts = fleet.RunningElsewhere(ctx, a.service, in.Name)
+			process.RunningHosts = a.service.Fleet.RunningElsewhere(ctx, in.Name)
 		}
 		return process, nil
 	})

@@ -104,7 +104,7 @@ func publishProblem(id string, err error) *huma.ErrorModel {
 }
 
 func (a *API) publish(ctx context.Context, p publication) error {
-	return errors.Join(a.service.Publish(ctx, p.process, []core.Outgoing{p.Outgoing})...)
+	return errors.Join(a.service.Publishers.Publish(ctx, p.process, []core.Outgoing{p.Outgoing})...)
 }
 
 // prepare checks a request without contacting a broker.
@@ -126,7 +126,7 @@ func (a *API) prepare(grant access.Grant, n newJob) (publication, error) {
 	if a.knowsPolicy(process) {
 		p.attemptLimit, err = attemptLimit(process, job)
 	}
-	return p, cmp.Or(err, a.service.CheckJob(process, out))
+	return p, cmp.Or(err, a.service.Publishers.CheckJob(process, out))
 }
 
 // knowsPolicy is false for a queue that a Go client declared without a retry policy.

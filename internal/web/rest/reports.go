@@ -43,7 +43,7 @@ func (a *API) addReports() {
 
 // setResult stores the result in the job's record and, for a step, in its workflow.
 func (a *API) setResult(ctx context.Context, in *jobInput[resultReport]) error {
-	workflows, err := workflow.Of(a.service)
+	workflows, err := a.service.Workflows.Ready()
 	isStep := err == nil && workflow.IsStepID(in.ID)
 	if isStep {
 		if err := workflows.SetResult(ctx, in.ID, in.Body.Result); err != nil {

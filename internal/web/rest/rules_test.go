@@ -9,15 +9,13 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/all"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func wholeAPI(t *testing.T) *API {
 	log := slog.New(slog.DiscardHandler)
-	service, err := host.Open(&config.Config{}, host.Options{Logger: log, Features: all.Features(databases.Options{})})
+	service, err := wiring.Open(&config.Config{}, wiring.Options{Logger: log})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/units"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/processes/schedule"
@@ -64,20 +63,20 @@ func (a *API) addSchedules() {
 	create := operation("POST /schedules", "create-schedule", "Create a runtime schedule")
 	create.DefaultStatus = http.StatusCreated
 	handle(a, create, func(ctx context.Context, in *struct{ Body newSchedule }) (scheduleStatus, error) {
-		return a.defineSchedule(ctx, in.Body.Name, in.Body.ScheduleDefinition, scheduling.Create)
+		return a.defineSchedule(ctx, in.Body.Name, in.Body.ScheduleDefinition, a.service.Schedules.Create)
 	})
 	handle(a, operation("GET /schedules/{name}", "get-schedule", "Get a schedule"),
 		func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
-			status, err := scheduling.Get(ctx, a.service, in.Name)
+			status, err := a.service.Schedules.Get(ctx, in.Name)
 			return scheduleStatus{status}, scheduleProblem(err)
 		})
 	handle(a, operation("PUT /schedules/{name}", "save-schedule", "Create or replace a runtime schedule; a pause stays"),
 		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
-			return a.defineSchedule(ctx, in.Name, in.Body, scheduling.SaveKeepingAttempts)
+			return a.defineSchedule(ctx, in.Name, in.Body, a.service.Schedules.SaveKeepingAttempts)
 		})
 	register(a, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
 		func(ctx context.Context, in *NamePath) (*none, error) {
-			if err := scheduleProblem(scheduling.Delete(ctx, a.service, in.Name)); err != nil {
+			if err := scheduleProblem(a.service.Schedules.Delete(ctx, in.Name)); err != nil {
 				return nil, problemOf(err)
 			}
 			return &none{}, nil
@@ -86,7 +85,7 @@ func (a *API) addSchedules() {
 	handle(a, operation("POST /schedules/{name}/resume", "resume-schedule", "Resume a schedule with its next tick"), a.pauseSchedule(false))
 	handle(a, operation("POST /schedules/{name}/run", "run-schedule", "Publish a schedule's job now"),
 		func(ctx context.Context, in *NamePath) (scheduleRun, error) {
-			id, err := scheduling.Run(ctx, a.service, in.Name)
+			id, err := a.service.Schedules.Run(ctx, in.Name)
 			return scheduleRun{id}, scheduleProblem(err)
 		})
 }
@@ -100,7 +99,7 @@ func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (schedu
 	if in.State != "" {
 		query.Paused = new(in.State == "paused")
 	}
-	found, err := scheduling.List(ctx, a.service, query)
+	found, err := a.service.Schedules.List(ctx, query)
 	if errors.Is(err, host.ErrInvalid) {
 		return scheduleList{}, err
 	}
@@ -115,7 +114,7 @@ func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (schedu
 }
 
 func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinition,
-	store func(context.Context, *host.Service, schedule.Schedule) (schedule.Status, error),
+	store func(context.Context, schedule.Schedule) (schedule.Status, error),
 ) (scheduleStatus, error) {
 	process, err := a.destination(newJob{Process: d.Process, Type: d.Type})
 	if err != nil {
@@ -144,13 +143,13 @@ func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinit
 	if err := a.checkNewJob(grantOf(ctx), process.Name, job); err != nil {
 		return scheduleStatus{}, err
 	}
-	status, err := store(ctx, a.service, entry)
+	status, err := store(ctx, entry)
 	return scheduleStatus{status}, scheduleProblem(err)
 }
 
 func (a *API) pauseSchedule(paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
 	return func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
-		status, err := scheduling.SetPaused(ctx, a.service, in.Name, paused)
+		status, err := a.service.Schedules.SetPaused(ctx, in.Name, paused)
 		return scheduleStatus{status}, scheduleProblem(err)
 	}
 }

@@ -84,7 +84,7 @@ func (a *API) sample(ctx context.Context) stats {
 		return !p.Enabled && states[p.Name] == ""
 	})
 	if hosted := len(states) > 0; age > maxRateSpan || hosted != s.hosted || !slices.Equal(shown, s.observed) {
-		s.observer = observe.NewObserver(a.service, a.service.Samples(), shown)
+		s.observer = observe.NewObserver(a.service, a.service.Queues.Samples(), shown)
 		s.observed = shown
 		s.hosted = hosted
 	}
@@ -106,7 +106,7 @@ func (a *API) sample(ctx context.Context) stats {
 // expireSamples lets operators see the effect of their action at once. One that fails may have had some.
 func (a *API) expireSamples() {
 	if a.service != nil {
-		a.service.Samples().Expire()
+		a.service.Queues.Samples().Expire()
 		a.sampler.isOutdated.Store(true)
 	}
 }

@@ -98,7 +98,7 @@ func (a *API) addWorkflows() {
 // onWorkflows registers an operation that needs a state store and answers with JSON.
 func onWorkflows[In, Out any](a *API, op huma.Operation, fn func(context.Context, *workflow.Workflows, *In) (Out, error)) {
 	handle(a, op, func(ctx context.Context, in *In) (out Out, err error) {
-		workflows, err := workflow.Of(a.service)
+		workflows, err := a.service.Workflows.Ready()
 		if err != nil {
 			return out, err
 		}

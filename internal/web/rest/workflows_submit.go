@@ -93,7 +93,7 @@ func (a *API) documentDefinition(op huma.Operation, body reflect.Type) *huma.Ope
 }
 
 func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutput, error) {
-	workflows, err := workflow.Of(a.service)
+	workflows, err := a.service.Workflows.Ready()
 	if err != nil {
 		return nil, problemOf(err)
 	}

@@ -42,7 +42,7 @@ type auditedCommand struct {
 
 	mu sync.Mutex
 	// service gives the trail its state store. auditIn sets it once the command has loaded its config.
-	service *host.Service
+	service *host.Roles
 }
 
 // IsAudited reports whether a command is recorded in the audit trail.
@@ -65,7 +65,7 @@ func (p *Program) BeginAudit(cmd *cobra.Command, args []string) {
 		return
 	}
 	a := &auditedCommand{}
-	a.trail = audit.New(p.Logger, a.currentService)
+	a.trail = audit.New(p.Logger, a.stores)
 	a.change = a.trail.Begin(audit.KindChange, p.Caller(), CommandName(cmd))
 	a.change.Describe("args", args...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
@@ -115,15 +115,22 @@ func (p *Program) auditIn(cfg *config.Config) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.service == nil {
-		// Only a feature can make Open fail for a client.
+		// Open cannot fail for a client.
 		a.service, _ = host.Open(cfg, host.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
 	}
 }
 
-func (a *auditedCommand) currentService() *host.Service {
+func (a *auditedCommand) currentService() *host.Roles {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.service
+}
+
+func (a *auditedCommand) stores() *host.Stores {
+	if service := a.currentService(); service != nil {
+		return service.Stores
+	}
+	return nil
 }
 
 // EndAudit records the outcome of the command. One that was not understood or not confirmed is left out.

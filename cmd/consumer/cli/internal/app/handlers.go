@@ -6,8 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/handlers"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // RegisterHandlers adds Options.Handlers to a copy of Options.Registry.
@@ -54,12 +53,4 @@ func (p *Program) StartAlongside(ctx context.Context, stop func()) (wait func() 
 		stop()
 		return <-result
 	}
-}
-
-// handlersFeature gives the Worker of Options.Handlers its client.
-func (p *Program) handlersFeature(service *host.Service) (host.Attachment, error) {
-	if p.handlers == nil {
-		return host.Attachment{}, nil
-	}
-	return p.handlers.Feature(service)
 }

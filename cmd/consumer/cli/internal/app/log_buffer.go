@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 var errLogUnread = writeerr.Mark(writeerr.Lost, errors.New("nothing was reading stderr"))
@@ -36,13 +37,13 @@ func (p *Program) Stderr() io.Writer {
 	return p.Process.Stderr
 }
 
-// reportDroppedLines is the host.Feature that makes them a problem.
-func (p *Program) reportDroppedLines(s *host.Service) (host.Attachment, error) {
+// reportDroppedLines is the wiring.Extra that makes them a problem.
+func (p *Program) reportDroppedLines(s *wiring.Service) (host.Attachment, error) {
 	if p.logBuffer == nil {
 		return host.Attachment{}, nil
 	}
-	stop := p.logBuffer.OnDrop(func() { s.WriteErrors().Note(writeerr.Log, "", errLogUnread) })
-	return host.Attachment{Name: "log", Close: func(context.Context) error {
+	stop := p.logBuffer.OnDrop(func() { s.Stores.WriteErrors().Note(writeerr.Log, "", errLogUnread) })
+	return host.Attachment{Name: "log", Finish: func(context.Context) error {
 		stop()
 		return nil
 	}}, nil

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/internal/feature/handlers"
 	"github.com/goconsumer/consumer/internal/feature/manifest"
+	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
 
 // Program is one execution of a command line.

@@ -9,7 +9,11 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // LookupEnv reads the environment that the program was given.
@@ -102,27 +106,34 @@ func IsConfigError(err error) bool {
 }
 
 // ServiceOptions describes this program to the operations layer.
-func (p *Program) ServiceOptions(role host.Role) host.Options {
-	options := host.Options{
-		Role: role, Transports: p.Transports(), Formats: p.Formats(), Features: p.features(),
-		Registry: p.Opts.Registry, Logger: p.Logger,
+func (p *Program) ServiceOptions(role host.Role) wiring.Options {
+	options := wiring.Options{
+		Role: role, Transports: p.Transports(), Formats: p.Formats(), Registry: p.Opts.Registry, Logger: p.Logger,
+		Databases: databases.Options{Drivers: p.Opts.Databases},
+		Outer:     []wiring.Extra{p.tracing},
+		Inner:     []wiring.Extra{p.reportDroppedLines, webhook.Feature(nil), wiring.OnRoles(metrics.Feature)},
+	}
+	if p.handlers != nil {
+		options.Hooks = &p.handlers.Hooks
+		options.Inner = append(options.Inner, p.handlers.Feature)
 	}
 	if p.View != nil {
-		p.View.Restrict(&options)
+		refusals := p.View.Restrict(&options.Options)
+		options.Outer = slices.Insert(options.Outer, 0, func(*wiring.Service) (host.Attachment, error) { return refusals, nil })
 	}
 	return options
 }
 
 // OpenService loads the config for a command that runs no processes. The caller closes
 // the service.
-func (p *Program) OpenService() (*host.Service, error) { return p.OpenServiceAs(host.RoleClient) }
+func (p *Program) OpenService() (*wiring.Service, error) { return p.OpenServiceAs(host.RoleClient) }
 
 // OpenServiceAs is OpenService with another role.
-func (p *Program) OpenServiceAs(role host.Role) (*host.Service, error) {
+func (p *Program) OpenServiceAs(role host.Role) (*wiring.Service, error) {
 	cfg, err := p.LoadConfig()
 	if err != nil {
 		return nil, err
 	}
 	p.auditIn(cfg)
-	return host.Open(cfg, p.ServiceOptions(role))
+	return wiring.Open(cfg, p.ServiceOptions(role))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Pick returns the named processes, or all enabled ones if names is nil. An unsupported
@@ -55,7 +56,7 @@ func (p *Program) PickToRead(cmd *cobra.Command, cfg *config.Config) ([]*config.
 }
 
 // CheckProcessNames checks the value of --process for a command that also describes processes that cannot run.
-func CheckProcessNames(service *host.Service, names []string) error {
+func CheckProcessNames(service *wiring.Service, names []string) error {
 	if names != nil && len(names) == 0 {
 		return emptyProcessError(service.Config())
 	}
@@ -78,12 +79,12 @@ func UnnamedProcessError(cfg *config.Config) error {
 }
 
 // OpenProcesses is OpenService followed by pick.
-func (p *Program) OpenProcesses(names []string) (*host.Service, []*config.Process, error) {
+func (p *Program) OpenProcesses(names []string) (*wiring.Service, []*config.Process, error) {
 	return OpenAndPick(p, host.RoleClient, func(cfg *config.Config) ([]*config.Process, error) { return p.Pick(cfg, names) })
 }
 
 // OpenProcessesInUse is OpenProcesses whose default also has the disabled processes that a host runs.
-func (p *Program) OpenProcessesInUse(ctx context.Context, names []string) (*host.Service, []*config.Process, error) {
+func (p *Program) OpenProcessesInUse(ctx context.Context, names []string) (*wiring.Service, []*config.Process, error) {
 	service, picked, err := p.OpenProcesses(names)
 	if err == nil && names == nil {
 		picked = ops.ProcessesInUse(ctx, service)
@@ -92,18 +93,18 @@ func (p *Program) OpenProcessesInUse(ctx context.Context, names []string) (*host
 }
 
 // OpenProcess is OpenService followed by PickOne.
-func (p *Program) OpenProcess(name string) (*host.Service, *config.Process, error) {
+func (p *Program) OpenProcess(name string) (*wiring.Service, *config.Process, error) {
 	return p.OpenProcessAs(host.RoleClient, name)
 }
 
 // OpenProcessAs is OpenProcess with another role.
-func (p *Program) OpenProcessAs(role host.Role, name string) (*host.Service, *config.Process, error) {
+func (p *Program) OpenProcessAs(role host.Role, name string) (*wiring.Service, *config.Process, error) {
 	return OpenAndPick(p, role, func(cfg *config.Config) (*config.Process, error) { return p.PickOne(cfg, name) })
 }
 
 // OpenProcessToRead is OpenProcessAs for a command that changes nothing. Without --process it takes the
 // only enabled process.
-func (p *Program) OpenProcessToRead(cmd *cobra.Command, role host.Role) (*host.Service, *config.Process, error) {
+func (p *Program) OpenProcessToRead(cmd *cobra.Command, role host.Role) (*wiring.Service, *config.Process, error) {
 	return OpenAndPick(p, role, func(cfg *config.Config) (*config.Process, error) {
 		picked, err := p.PickToRead(cmd, cfg)
 		if err != nil {
@@ -117,7 +118,7 @@ func (p *Program) OpenProcessToRead(cmd *cobra.Command, role host.Role) (*host.S
 }
 
 // OpenAndPick opens the service, and closes it again if pick fails.
-func OpenAndPick[T any](p *Program, role host.Role, pick func(*config.Config) (T, error)) (*host.Service, T, error) {
+func OpenAndPick[T any](p *Program, role host.Role, pick func(*config.Config) (T, error)) (*wiring.Service, T, error) {
 	var none T
 	service, err := p.OpenServiceAs(role)
 	if err != nil {

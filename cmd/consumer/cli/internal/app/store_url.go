@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -72,14 +73,14 @@ func (p *Program) readManifests(ctx context.Context) (*manifest.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	service, err := host.Open(manifest.StoreConfig(p.URLs[0], brokers...), host.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
+	service, err := wiring.Build(manifest.StoreConfig(p.URLs[0], brokers...), wiring.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
 	if err != nil {
 		return nil, err
 	}
 	defer service.Close()
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
-	return manifest.Read(ctx, service)
+	return service.Manifests.Read(ctx)
 }
 
 // checkSchema refuses a URL that misses the schema with the service's tables, because a migration would create a second
@@ -91,7 +92,7 @@ func (p *Program) checkSchema(ctx context.Context, lacksTables bool) error {
 		return err
 	}
 	defer service.Close()
-	db, err := service.TablesOf(cfg.Transports[0])
+	db, err := service.Connections.TablesOf(cfg.Transports[0])
 	if err != nil || (db.Schema() != "" && !lacksTables) {
 		return err
 	}

@@ -9,9 +9,9 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/goconsumer/consumer/internal/base/warn"
-	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/tracing/otlp"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // spanFlushTimeout limits how long a slow collector delays the exit.
@@ -19,9 +19,9 @@ const spanFlushTimeout = 3 * time.Second
 
 // tracing uses the SDK that the program has installed, or else the OTEL_* variables. Invalid
 // variables only turn tracing off, because they are often set for a whole cluster.
-func (p *Program) tracing(s *host.Service) (host.Attachment, error) {
+func (p *Program) tracing(s *wiring.Service) (host.Attachment, error) {
 	if installed, ok := otel.GetTracerProvider().(*sdk.TracerProvider); ok {
-		return tracing.Attach(s, installed), nil
+		return s.Tracing.Attach(installed), nil
 	}
 	provider, err := otlp.NewProvider(context.Background(), cmp.Or(p.Opts.Name, "consumer"))
 	if err != nil {
@@ -34,8 +34,8 @@ func (p *Program) tracing(s *host.Service) (host.Attachment, error) {
 	otel.SetTracerProvider(ownProvider{provider})
 	var outage warn.Outage
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { outage.Failed(s.Logger()).Warn("tracing.error", "error", host.Masked(err)) }))
-	attachment := tracing.Attach(s, provider)
-	attachment.Close = func(ctx context.Context) error {
+	attachment := s.Tracing.Attach(provider)
+	attachment.Finish = func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, spanFlushTimeout)
 		defer cancel()
 		return provider.Shutdown(ctx)

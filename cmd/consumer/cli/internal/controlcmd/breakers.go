@@ -53,7 +53,7 @@ func listBreakersCommand(p *app.Program) *cobra.Command {
 			return err
 		}
 		defer service.Close()
-		all, err := breaker.Of(service).List(cmd.Context(), process)
+		all, err := service.Breakers.List(cmd.Context(), process)
 		if err != nil {
 			return app.BrokerError(err)
 		}
@@ -94,7 +94,7 @@ func changeBreakerCommand(p *app.Program, action breakerAction, forUsage string,
 		if change.Process == "" {
 			return app.UnnamedProcessError(service.Config())
 		}
-		status, err := action(breaker.Of(service), cmd.Context(), change)
+		status, err := action(service.Breakers, cmd.Context(), change)
 		if err != nil {
 			return app.BrokerError(err)
 		}

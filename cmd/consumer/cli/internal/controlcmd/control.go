@@ -13,8 +13,8 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -25,8 +25,8 @@ const ControlMargin = 30 * time.Second
 // running processes.
 func controlCommands(p *app.Program) []*cobra.Command {
 	return []*cobra.Command{
-		pauseCommand(p, "pause", "Stop fetching jobs and let running ones finish or yield", fleet.Pause),
-		pauseCommand(p, "resume", "Fetch jobs again after a pause", fleet.Resume),
+		pauseCommand(p, "pause", "Stop fetching jobs and let running ones finish or yield", (*fleet.Feature).Pause),
+		pauseCommand(p, "resume", "Fetch jobs again after a pause", (*fleet.Feature).Resume),
 		concurrencyCommand(p),
 		controlCommand(p, "restart", "Restart a process gracefully"),
 		controlCommand(p, "start", "Start a stopped or failed process"),
@@ -113,7 +113,7 @@ func controlCommand(p *app.Program, action, short string) *cobra.Command {
 }
 
 // callAdminAPI sends the action to the host at the config's admin address.
-func callAdminAPI(ctx context.Context, p *app.Program, action string, service *host.Service, process *config.Process) (controlResult, error) {
+func callAdminAPI(ctx context.Context, p *app.Program, action string, service *wiring.Service, process *config.Process) (controlResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, process.ShutdownTimeout+ControlMargin)
 	defer cancel()
 	var result controlResult

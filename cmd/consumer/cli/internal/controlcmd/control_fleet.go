@@ -14,7 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func concurrencyCommand(p *app.Program) *cobra.Command {
@@ -36,7 +36,9 @@ func concurrencyCommand(p *app.Program) *cobra.Command {
 		Short:   "Restore the configured concurrency on all hosts",
 		Example: "  consumer concurrency reset --process=orders",
 		Args:    app.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return changeOverrides(p, cmd, fleet.ResetConcurrency) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return changeOverrides(p, cmd, (*fleet.Feature).ResetConcurrency)
+		},
 	}
 	for _, cmd := range []*cobra.Command{set, reset} {
 		app.AddProcessesFlag(cmd, new([]string), "")
@@ -51,10 +53,13 @@ func concurrencyCommand(p *app.Program) *cobra.Command {
 
 // changeOverrides applies a change to the processes that the command's flags name.
 func changeOverrides(p *app.Program, cmd *cobra.Command, change fleet.ChangeFunc) error {
-	return changeEach(p, cmd, change, PrintOverrides)
+	apply := func(ctx context.Context, service *wiring.Service, name string) (fleet.Override, error) {
+		return change(service.Fleet, ctx, name)
+	}
+	return changeEach(p, cmd, apply, PrintOverrides)
 }
 
-func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.Context, *host.Service, string) (R, error), printText func(io.Writer, []R)) error {
+func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.Context, *wiring.Service, string) (R, error), printText func(io.Writer, []R)) error {
 	named, err := cmd.Flags().GetStringSlice("process")
 	if err != nil {
 		return err
@@ -70,7 +75,7 @@ func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.C
 	named = slices.Compact(slices.Sorted(slices.Values(named)))
 	// All names are checked first, so that a mistyped one changes nothing.
 	for _, name := range named {
-		if _, err := service.Process(name); err != nil && !fleet.Knows(cmd.Context(), service, name) {
+		if _, err := service.Process(name); err != nil && !service.Fleet.Knows(cmd.Context(), name) {
 			return err
 		}
 	}

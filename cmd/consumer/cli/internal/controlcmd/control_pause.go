@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const pauseScope = `This applies to every host, including those that start later. On RabbitMQ and Kafka that needs
@@ -34,8 +35,8 @@ func pauseCommand(p *app.Program, action, short string, change fleet.ChangeFunc)
 	app.AddProcessesFlag(cmd, new([]string), "")
 	app.AddOutputFlag(cmd)
 	needsAllHosts := cmd.Flags().Bool("all-hosts", false, "fail if only one host can be reached")
-	apply := func(ctx context.Context, service *host.Service, name string) (pauseResult, error) {
-		result, err := change(ctx, service, name)
+	apply := func(ctx context.Context, service *wiring.Service, name string) (pauseResult, error) {
+		result, err := change(service.Fleet, ctx, name)
 		isOutOfReach := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
 		if !isOutOfReach || *needsAllHosts {
 			return pauseResult{Override: result, State: action + "d", Where: "all hosts"}, err

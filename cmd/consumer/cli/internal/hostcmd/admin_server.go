@@ -9,15 +9,15 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/metrics"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
 // adminServer runs the admin HTTP server and applies config reloads to it. It is not safe for
 // concurrent use.
 type adminServer struct {
-	service *host.Service
+	service *wiring.Service
 
 	config *config.Admin // nil = not listening
 	server *admin.Server
@@ -69,12 +69,12 @@ func (a *adminServer) open(cfg *config.Admin) error {
 }
 
 // listenAdmin binds the admin server of a service and of its host, if it has one.
-func listenAdmin(service *host.Service, cfg config.Admin) (*admin.Server, error) {
+func listenAdmin(service *wiring.Service, cfg config.Admin) (*admin.Server, error) {
 	settings := admin.Config{
 		Listen: cfg.Listen, ReadOnly: cfg.ReadOnly, Logger: service.Logger(),
-		Client: host.NewHandle(func() (*host.Service, error) { return service, nil }),
+		Client: wiring.NewHandle(func() (*wiring.Service, error) { return service, nil }),
 	}
-	if exporter, isHost := host.Lookup[*metrics.Metrics](service); isHost {
+	if exporter, isHost := service.Runner.Exporter().(*metrics.Metrics); isHost {
 		settings.Metrics = exporter.Handler()
 	} else {
 		settings.Metrics = queueMetrics(service)

@@ -19,10 +19,10 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type debugFlags struct {
@@ -80,7 +80,7 @@ func debug(p *app.Program, cmd *cobra.Command, flags debugFlags, command []strin
 	if err != nil {
 		return err
 	}
-	service, err := host.Open(cfg, p.ServiceOptions(host.RoleClient))
+	service, err := wiring.Open(cfg, p.ServiceOptions(host.RoleClient))
 	if err != nil {
 		return err
 	}
@@ -89,14 +89,14 @@ func debug(p *app.Program, cmd *cobra.Command, flags debugFlags, command []strin
 	if err != nil {
 		return err
 	}
-	handler, err := service.ForegroundHandler(process, job.Type, command, builtin.Terminal{
+	handler, err := service.Runner.ForegroundHandler(process, job.Type, command, builtin.Terminal{
 		Stdin: p.Process.Stdin, Stdout: p.Process.Stdout, Stderr: p.Process.Stderr,
 		JobOnStdin: flags.jobOnStdin, Logger: p.Logger,
 	})
 	if err != nil {
 		return err
 	}
-	ctx, err := workflow.Foreground(cmd.Context(), service, job)
+	ctx, err := service.Workflows.Foreground(cmd.Context(), job)
 	if err != nil {
 		p.Logger.Warn("workflow.unreadable", "error", host.Masked(err), "detail", "the step runs without the results that it needs")
 	}
@@ -121,7 +121,7 @@ func debugProcess(p *app.Program, cfg *config.Config, flags debugFlags) (*config
 	return p.PickOne(cfg, flags.job.Process)
 }
 
-func debugJob(cmd *cobra.Command, service *host.Service, process *config.Process, flags debugFlags) (job *core.Job, err error) {
+func debugJob(cmd *cobra.Command, service *wiring.Service, process *config.Process, flags debugFlags) (job *core.Job, err error) {
 	if flags.deadLetter != "" {
 		return readDeadLetter(cmd.Context(), service, process, flags.deadLetter)
 	}
@@ -133,7 +133,7 @@ func debugJob(cmd *cobra.Command, service *host.Service, process *config.Process
 }
 
 // readDeadLetter returns the job that a replay would run.
-func readDeadLetter(ctx context.Context, service *host.Service, process *config.Process, id string) (*core.Job, error) {
+func readDeadLetter(ctx context.Context, service *wiring.Service, process *config.Process, id string) (*core.Job, error) {
 	letters, err := manage.OpenDeadLetters(ctx, service, process.Name)
 	if err != nil {
 		return nil, app.BrokerError(err)

@@ -22,6 +22,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // demoTimeout bounds the demo, which normally takes about two seconds.
@@ -97,7 +98,7 @@ func (d *demo) run(ctx context.Context) error {
 	for _, process := range service.Config().Processes {
 		proc := &demoProcess{name: process.Transport, binding: service.Binding(process)}
 		d.processes = append(d.processes, proc)
-		proc.driver, err = service.CurrentDriver(proc.name)
+		proc.driver, err = service.Connections.CurrentDriver(proc.name)
 		if err != nil {
 			return err
 		}
@@ -107,7 +108,7 @@ func (d *demo) run(ctx context.Context) error {
 		}
 		published += len(proc.messages)
 	}
-	running, err := service.NewHost(service.Config().Processes, host.RunOptions{Listeners: []core.Listener{d.tally.listen}})
+	running, err := service.Runner.NewHost(service.Config().Processes, host.RunOptions{Listeners: []core.Listener{d.tally.listen}})
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (d *demo) run(ctx context.Context) error {
 }
 
 // openDemo opens a service on a built-in config that ignores the environment.
-func openDemo(p *app.Program, text []byte, registry func() (*core.Registry, error)) (*host.Service, error) {
+func openDemo(p *app.Program, text []byte, registry func() (*core.Registry, error)) (*wiring.Service, error) {
 	noEnv := func(string) (string, bool) { return "", false }
 	cfg, err := config.Parse("demo", text, config.Options{Transports: p.Transports(), LookupEnv: noEnv})
 	if err != nil {
@@ -130,7 +131,7 @@ func openDemo(p *app.Program, text []byte, registry func() (*core.Registry, erro
 	if err != nil {
 		return nil, err
 	}
-	return host.Open(cfg, options)
+	return wiring.Open(cfg, options)
 }
 
 func (d *demo) registry() (*core.Registry, error) {

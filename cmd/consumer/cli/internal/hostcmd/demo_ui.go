@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
@@ -24,7 +25,7 @@ const demoHosts = 3
 func demoUI(ctx context.Context, p *app.Program, out io.Writer, listen string) error {
 	defer shareEmbeddedBrokers(p)()
 	var tasks []func(context.Context) error
-	var service *host.Service
+	var service *wiring.Service
 	var err error
 	restock := new(shop.Restock)
 	for i := range demoHosts {
@@ -35,7 +36,7 @@ func demoUI(ctx context.Context, p *app.Program, out io.Writer, listen string) e
 		defer service.Close()
 		// One member of the consumer group is enough, and starts without a rebalance.
 		picked := slices.DeleteFunc(slices.Clone(service.Config().Processes), func(p *config.Process) bool { return p.Family == "kafka" && i < demoHosts-1 })
-		running, err := service.NewHost(picked, host.RunOptions{Version: p.Version().Version})
+		running, err := service.Runner.NewHost(picked, host.RunOptions{Version: p.Version().Version})
 		if err != nil {
 			return err
 		}
@@ -116,7 +117,7 @@ func runUntilOneEnds(ctx context.Context, tasks []func(context.Context) error) e
 }
 
 // listenDemo listens on the given address, or else on the usual port or any free one.
-func listenDemo(service *host.Service, listen string) (*admin.Server, error) {
+func listenDemo(service *wiring.Service, listen string) (*admin.Server, error) {
 	if listen == "" {
 		if server, err := listenAdmin(service, config.Admin{Listen: config.DefaultAdminListen}); err == nil {
 			return server, nil

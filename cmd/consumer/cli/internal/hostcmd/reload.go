@@ -16,7 +16,7 @@ func (h *hostRunner) reloadOnSignal(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
-	case <-h.service.Host().Manager().Started():
+	case <-h.service.Runner.Host().Manager().Started():
 	}
 	for {
 		select {
@@ -27,7 +27,7 @@ func (h *hostRunner) reloadOnSignal(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			h.service.Host().NoteReload(err)
+			h.service.Runner.Host().NoteReload(err)
 			if err != nil {
 				h.logRejected(err)
 			}
@@ -82,7 +82,7 @@ func (h *hostRunner) prepareReload(application []byte) (*host.Reload, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.service.Host().PrepareReload(cfg, picked)
+	return h.service.Runner.Host().PrepareReload(cfg, picked)
 }
 
 // logRejected logs each error of a rejected config.

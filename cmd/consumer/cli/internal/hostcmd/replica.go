@@ -10,7 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -86,5 +88,13 @@ func serveReplica(ctx context.Context, p *app.Program) error {
 	if err != nil {
 		return err
 	}
-	return host.ServeReplica(ctx, p.Halt, link, p.ServiceOptions(host.RoleChild), p.Opts.Hooks)
+	options := p.ServiceOptions(host.RoleChild)
+	return host.ServeReplica(ctx, p.Halt, link, options.Options, p.Opts.Hooks, func(cfg *config.Config, ofChild host.Options) (*host.Roles, error) {
+		options.Options = ofChild
+		service, err := wiring.Open(cfg, options)
+		if err != nil {
+			return nil, err
+		}
+		return service.Roles, nil
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type runFlags struct {
@@ -62,7 +63,7 @@ func runProcesses(ctx context.Context, p *app.Program, flags runFlags) error {
 	}
 	options := p.ServiceOptions(host.RoleHost)
 	options.Embedded = flags.embedded
-	service, err := host.Open(cfg, options)
+	service, err := wiring.Open(cfg, options)
 	if err != nil {
 		return err
 	}

@@ -15,12 +15,13 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // hostRunner connects a host.Host to signals and the admin server.
 type hostRunner struct {
 	program *app.Program
-	service *host.Service
+	service *wiring.Service
 	flags   runFlags
 	admin   *adminServer
 	// workDir is a path to the working directory through a symbolic link, or "". See workdir.Linked.
@@ -34,7 +35,7 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	applicationEnded := make(chan struct{})
-	running, err := h.service.NewHost(picked, host.RunOptions{
+	running, err := h.service.Runner.NewHost(picked, host.RunOptions{
 		Hooks: p.Opts.Hooks, GiveUpAfter: h.flags.giveUpAfter, Child: child(p), Version: p.Opts.Version,
 		Reload: h.requestReload, Stop: stop, ApplicationEnded: applicationEnded,
 	})

@@ -10,16 +10,16 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/goconsumer/consumer/internal/feature/metrics"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // queueMetrics serves the queue gauges of the enabled processes, for a program that is no host. It leaves
 // out a host's counters, whose zeros would look like those of an idle worker.
-func queueMetrics(service *host.Service) http.Handler {
+func queueMetrics(service *wiring.Service) http.Handler {
 	exporter := metrics.New()
 	for _, process := range service.Config().Processes {
 		if process.Enabled {
-			service.WatchQueue(exporter, process.Name)
+			service.Queues.WatchQueue(exporter, process.Name)
 		}
 	}
 	gauges := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -42,7 +42,7 @@ func (f *dlqChangeFlags) check(cmd *cobra.Command) (deadletter.Filter, error) {
 type dlqChange struct {
 	*manage.DeadLetters
 	program *app.Program
-	service *host.Service
+	service *wiring.Service
 	cmd     *cobra.Command
 	flags   *dlqChangeFlags
 	filter  deadletter.Filter

@@ -71,7 +71,7 @@ func (d *dlqChange) openTarget(to string) (string, error) {
 	} else if _, err := d.program.PickOne(d.service.Config(), to); err != nil {
 		return "", err
 	}
-	_, err := d.service.Publisher(d.cmd.Context(), to)
+	_, err := d.service.Publishers.Publisher(d.cmd.Context(), to)
 	return to, app.BrokerError(err)
 }
 

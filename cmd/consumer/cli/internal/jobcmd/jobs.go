@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -27,7 +27,7 @@ func jobsCommand(p *app.Program) *cobra.Command {
 }
 
 // withJobs runs fn with the job operations of the config.
-func withJobs(ctx context.Context, p *app.Program, fn func(*host.Service, *manage.Jobs) error) error {
+func withJobs(ctx context.Context, p *app.Program, fn func(*wiring.Service, *manage.Jobs) error) error {
 	service, err := p.OpenService()
 	if err != nil {
 		return err

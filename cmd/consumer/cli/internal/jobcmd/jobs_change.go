@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -73,7 +74,7 @@ func jobsChangeCommand(p *app.Program, c jobsChange) *cobra.Command {
 		} else if q == (tracking.Query{}) && !*all {
 			return app.UsageErrorf("%s needs a job id, a filter or --all: see consumer jobs ls", app.CommandName(cmd))
 		}
-		return withJobs(cmd.Context(), p, func(_ *host.Service, jobs *manage.Jobs) error {
+		return withJobs(cmd.Context(), p, func(_ *wiring.Service, jobs *manage.Jobs) error {
 			return runAction(p, cmd, flags, bulkAction{label: c.label, done: c.done, run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
 				options.DropCheckpoint = dropCheckpoint
 				return jobs.Apply(cmd.Context(), c.action, s, options)
@@ -96,7 +97,7 @@ func takeTypeLiterally(p *app.Program, s *tracking.Selection) {
 
 // changeEach applies a change to each id, and prints the changed ids or a report in JSON.
 func changeEach(p *app.Program, cmd *cobra.Command, process string, ids []string, c jobsChange, output app.OutputFlag) error {
-	return withJobs(cmd.Context(), p, func(_ *host.Service, jobs *manage.Jobs) error {
+	return withJobs(cmd.Context(), p, func(_ *wiring.Service, jobs *manage.Jobs) error {
 		if output != app.OutputJSON {
 			_, err := applyToEach(cmd.Context(), p, jobs.In(process), ids, c, cmd.OutOrStdout())
 			return err

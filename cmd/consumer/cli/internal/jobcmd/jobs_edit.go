@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -28,7 +28,7 @@ func jobsEditCommand(p *app.Program) *cobra.Command {
 			return app.UsageErrorf(`--payload is missing: write --payload='{"id":7}' or --payload=@FILE`)
 		}
 		ctx := cmd.Context()
-		return withJobs(ctx, p, func(service *host.Service, jobs *manage.Jobs) error {
+		return withJobs(ctx, p, func(service *wiring.Service, jobs *manage.Jobs) error {
 			record, err := jobs.In(*process).Resolve(ctx, ids[0])
 			if err != nil {
 				return err

@@ -12,8 +12,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -21,7 +21,7 @@ func jobsListCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List tracked jobs, newest first", Args: app.NoArgs,
 		Long:    "List tracked jobs, newest first.\n\n" + jobTimesHelp,
-		Example: "  consumer jobs ls --process=orders --state=running\n  consumer jobs ls --where payload.orderId=4711 -o json\n  consumer jobs ls --type='order.*' --since=1h --search=timeout",
+		Example: " consumer jobs ls --process=orders --state=running\n consumer jobs ls --where payload.orderId=4711 -o json\n consumer jobs ls --type='order.*' --since=1h --search=timeout",
 	}
 	var filter jobFilter
 	filter.register(cmd)
@@ -37,7 +37,7 @@ func jobsListCommand(p *app.Program) *cobra.Command {
 			return err
 		}
 		q.Ascending = *oldestFirst
-		return withJobs(cmd.Context(), p, func(service *host.Service, jobs *manage.Jobs) error {
+		return withJobs(cmd.Context(), p, func(service *wiring.Service, jobs *manage.Jobs) error {
 			jobs.RecordInserted(cmd.Context(), q.Process)
 			page, err := collectJobs(cmd.Context(), jobs, q, cmp.Or(limit, math.MaxInt))
 			if err == nil && len(page.Jobs) == 0 && q.Process != "" {

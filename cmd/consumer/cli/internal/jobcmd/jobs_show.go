@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -24,7 +24,7 @@ func jobsShowCommand(p *app.Program) *cobra.Command {
 	output := app.AddOutputFlag(cmd)
 	process := addJobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return withJobs(cmd.Context(), p, func(_ *host.Service, jobs *manage.Jobs) error {
+		return withJobs(cmd.Context(), p, func(_ *wiring.Service, jobs *manage.Jobs) error {
 			job, err := jobs.In(*process).Show(cmd.Context(), args[0])
 			if err != nil {
 				return err
@@ -81,7 +81,7 @@ func jobsLogsCommand(p *app.Program) *cobra.Command {
 	output := app.AddOutputFlag(cmd)
 	process := addJobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return withJobs(cmd.Context(), p, func(_ *host.Service, jobs *manage.Jobs) error {
+		return withJobs(cmd.Context(), p, func(_ *wiring.Service, jobs *manage.Jobs) error {
 			lines, err := jobs.In(*process).Logs(cmd.Context(), args[0])
 			if err == nil && *output == app.OutputJSON {
 				return app.WriteJSON(cmd.OutOrStdout(), lines)

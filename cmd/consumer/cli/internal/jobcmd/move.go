@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/move"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type moveFlags struct {
@@ -113,7 +114,7 @@ func (f moveFlags) check() error {
 	return app.CheckLimit(f.Limit)
 }
 
-func (f moveFlags) run(ctx context.Context, service *host.Service, options move.Options) (move.Report, error) {
+func (f moveFlags) run(ctx context.Context, service *wiring.Service, options move.Options) (move.Report, error) {
 	options.AcceptRepeats = f.yes
 	if f.process != "" {
 		return move.FromPrevious(ctx, service, f.process, options)

@@ -8,16 +8,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/move"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type abandonReport struct {
 	Abandoned []address.Address `json:"abandoned"`
 }
 
-func abandonAddresses(p *app.Program, cmd *cobra.Command, service *host.Service, flags moveFlags, output app.OutputFlag) error {
+func abandonAddresses(p *app.Program, cmd *cobra.Command, service *wiring.Service, flags moveFlags, output app.OutputFlag) error {
 	given, err := move.Abandon(cmd.Context(), service, flags.process, true)
 	if err != nil {
 		return err

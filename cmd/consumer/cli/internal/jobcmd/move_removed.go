@@ -8,10 +8,11 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // openForMove opens the service of a move. The source may be a process that only the store remembers.
-func openForMove(ctx context.Context, p *app.Program, flags moveFlags) (*host.Service, error) {
+func openForMove(ctx context.Context, p *app.Program, flags moveFlags) (*wiring.Service, error) {
 	service, err := p.OpenService()
 	if err != nil {
 		return nil, err
@@ -39,8 +40,8 @@ func openForMove(ctx context.Context, p *app.Program, flags moveFlags) (*host.Se
 }
 
 // withRemovedProcess replaces a service by one whose config has a removed process, if the store knows its queue.
-func withRemovedProcess(ctx context.Context, p *app.Program, service *host.Service, flags moveFlags) (*host.Service, error) {
-	all, _ := addresses.OfRemoved(ctx, service, flags.from) // The process then stays unknown.
+func withRemovedProcess(ctx context.Context, p *app.Program, service *wiring.Service, flags moveFlags) (*wiring.Service, error) {
+	all, _ := service.Addresses.OfRemoved(ctx, flags.from) // The process then stays unknown.
 	var source *config.Process
 	for _, old := range all {
 		if old.Queue == nil {
@@ -61,5 +62,5 @@ func withRemovedProcess(ctx context.Context, p *app.Program, service *host.Servi
 	cfg := *service.Config()
 	cfg.Processes = append(slices.Clone(cfg.Processes), source)
 	service.Close()
-	return host.Open(&cfg, p.ServiceOptions(host.RoleClient))
+	return wiring.Open(&cfg, p.ServiceOptions(host.RoleClient))
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/feature/unique"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // publishBatch is how many jobs are confirmed in one round trip.
@@ -117,11 +117,11 @@ func publish(p *app.Program, cmd *cobra.Command, flags PublishFlags) error {
 }
 
 // publishInput publishes the jobs of --file, or those that the other flags describe.
-func publishInput(p *app.Program, cmd *cobra.Command, service *host.Service, process *config.Process, flags PublishFlags, printer *publishPrinter) (err error) {
+func publishInput(p *app.Program, cmd *cobra.Command, service *wiring.Service, process *config.Process, flags PublishFlags, printer *publishPrinter) (err error) {
 	ctx := cmd.Context()
 	check := func(out core.Outgoing) error {
 		out.Delay += flags.delay
-		return service.CheckOptions(process, out)
+		return service.Publishers.CheckOptions(process, out)
 	}
 	if flags.file != "" {
 		file, err := openJobFile(ctx, flags.file, cmd.InOrStdin(), process, check)
@@ -207,9 +207,9 @@ func copies(template *core.Job, n int) iter.Seq2[core.Outgoing, error] {
 
 // publishAll publishes the batches in order, prints the confirmed IDs and tallies the results.
 // It stops at a signal or a broker failure, but not at an oversized job.
-func publishAll(p *app.Program, cmd *cobra.Command, service *host.Service, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally, printer *publishPrinter) error {
+func publishAll(p *app.Program, cmd *cobra.Command, service *wiring.Service, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally, printer *publishPrinter) error {
 	ctx := cmd.Context()
-	publisher, err := service.Publisher(ctx, process.Name)
+	publisher, err := service.Publishers.Publisher(ctx, process.Name)
 	if err != nil {
 		return app.BrokerError(err)
 	}

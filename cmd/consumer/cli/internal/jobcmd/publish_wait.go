@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -21,7 +21,7 @@ type resultWaiter struct {
 
 // newResultWaiter fails before anything is published if the jobs could not be awaited. It returns nil
 // without --wait.
-func newResultWaiter(service *host.Service, process string, flags PublishFlags) (*resultWaiter, error) {
+func newResultWaiter(service *wiring.Service, process string, flags PublishFlags) (*resultWaiter, error) {
 	if flags.waitTimeout < 0 {
 		return nil, app.UsageErrorf("--wait-timeout=%s is negative", flags.waitTimeout)
 	}

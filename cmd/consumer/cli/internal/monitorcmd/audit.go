@@ -20,7 +20,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/controlcmd"
 	"github.com/goconsumer/consumer/internal/feature/audit"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func auditCommand(p *app.Program) *cobra.Command {
@@ -59,8 +59,8 @@ func auditCommand(p *app.Program) *cobra.Command {
 }
 
 // listAudit asks the host at the admin address if the entries are in its memory.
-func listAudit(ctx context.Context, p *app.Program, service *host.Service, q audit.Query) (audit.Page, error) {
-	page, err := audit.Of(service, p.Logger).List(ctx, q)
+func listAudit(ctx context.Context, p *app.Program, service *wiring.Service, q audit.Query) (audit.Page, error) {
+	page, err := service.Audit.List(ctx, q)
 	if err != nil || page.Shared || page.Error != "" {
 		return page, err
 	}

@@ -42,7 +42,7 @@ The failed column counts attempts, including the last one of each dead job. JSON
 			return err
 		}
 		defer service.Close()
-		timeline, err := history.Read(cmd.Context(), service, query)
+		timeline, err := service.History.Read(cmd.Context(), query)
 		if errors.Is(err, errors.ErrUnsupported) {
 			return &app.ExitError{Code: app.ExitConfig, Err: err}
 		} else if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func hostsCommand(p *app.Program) *cobra.Command {
@@ -66,7 +67,7 @@ func hostsForgetCommand(p *app.Program) *cobra.Command {
 			return err
 		}
 		defer service.Close()
-		forgotten, err := fleet.Forget(cmd.Context(), service, args[0])
+		forgotten, err := service.Fleet.Forget(cmd.Context(), args[0])
 		if len(forgotten) == 0 {
 			return controlcmd.FleetError(err)
 		}
@@ -82,7 +83,7 @@ func printForgotten(w io.Writer, hosts []fleet.HostStatus) {
 }
 
 // describeFleet asks the host at the admin address if the store is in its memory.
-func describeFleet(ctx context.Context, p *app.Program, service *host.Service) (fleet.Overview, error) {
+func describeFleet(ctx context.Context, p *app.Program, service *wiring.Service) (fleet.Overview, error) {
 	overview, err := status.DescribeHosts(ctx, service)
 	cfg := service.Config()
 	inHost := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)

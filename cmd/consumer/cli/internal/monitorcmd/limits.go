@@ -35,7 +35,7 @@ func limitsCommand(p *app.Program) *cobra.Command {
 			return err
 		}
 		defer service.Close()
-		all, err := concurrency.List(cmd.Context(), service, cmp.Or(process, cmd.Flags().Arg(0)))
+		all, err := service.Concurrency.List(cmd.Context(), cmp.Or(process, cmd.Flags().Arg(0)))
 		if err != nil {
 			return app.BrokerError(err)
 		}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/controlcmd"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const timeLayout = "2006-01-02 15:04 MST"
@@ -88,9 +88,9 @@ func notifySilenceCommand(p *app.Program) *cobra.Command {
 }
 
 // silence asks the host at the admin address if the incidents are in its memory.
-func silence(ctx context.Context, p *app.Program, service *host.Service, id string, length time.Duration) (incident status.Incident, _ error) {
+func silence(ctx context.Context, p *app.Program, service *wiring.Service, id string, length time.Duration) (incident status.Incident, _ error) {
 	cfg := service.Config()
-	if _, _, err := service.FleetStore(); err == nil || cfg.Admin == nil {
+	if _, _, err := service.Stores.FleetStore(); err == nil || cfg.Admin == nil {
 		return webhook.Silence(ctx, service, id, length)
 	}
 	request, err := json.Marshal(map[string]any{"id": id, "for_ms": length.Milliseconds()})

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func statsCommand(p *app.Program) *cobra.Command {
@@ -50,9 +51,9 @@ Below the table are the Redis and PostgreSQL queues that have jobs but no proces
 		}
 		defer service.Close()
 		if watch {
-			return watchStats(p, cmd, observe.NewObserver(service, service.Samples(), picked), *output, interval)
+			return watchStats(p, cmd, observe.NewObserver(service, service.Queues.Samples(), picked), *output, interval)
 		}
-		all := observe.NewObserver(service, service.FreshSamples(), picked).SampleWithRate(cmd.Context())
+		all := observe.NewObserver(service, service.Queues.FreshSamples(), picked).SampleWithRate(cmd.Context())
 		printAll := func(w io.Writer, all []observe.ProcessStats) {
 			printStats(w, all)
 			for _, line := range waitingLines(all) {
@@ -72,7 +73,7 @@ Below the table are the Redis and PostgreSQL queues that have jobs but no proces
 }
 
 // reportUnservedQueues names the queues that have jobs but no row in the table. The doctor reports why a search fails.
-func reportUnservedQueues(p *app.Program, cmd *cobra.Command, service *host.Service) {
+func reportUnservedQueues(p *app.Program, cmd *cobra.Command, service *wiring.Service) {
 	const patience, timeout = time.Second, 5 * time.Second
 	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()

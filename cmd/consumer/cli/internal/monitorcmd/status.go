@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // hostStatusTimeout is a little longer than a host's own check may take.
@@ -102,9 +103,9 @@ func uncheckedByURL(p *app.Program, names []string) (unchecked []status.Unchecke
 }
 
 // checkStatus prefers the answer of the host at the admin address if that host knows more than this program.
-func checkStatus(ctx context.Context, p *app.Program, service *host.Service, names []string) status.Summary {
+func checkStatus(ctx context.Context, p *app.Program, service *wiring.Service, names []string) status.Summary {
 	cfg := service.Config()
-	if _, _, err := service.FleetStore(); err == nil || cfg.Admin == nil {
+	if _, _, err := service.Stores.FleetStore(); err == nil || cfg.Admin == nil {
 		return webhook.Annotate(ctx, service, status.CheckProcesses(ctx, service, names))
 	}
 	own := make(chan status.Summary, 1)

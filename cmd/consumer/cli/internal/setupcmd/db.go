@@ -14,11 +14,10 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // slowMigration is the silence after which a migration says that it is still working.
@@ -113,11 +112,11 @@ type migrationTarget struct {
 	apply         func(ctx context.Context, report func(line string)) (applied []string, err error)
 }
 
-func migrationTargets(service *host.Service) (targets []migrationTarget, err error) {
+func migrationTargets(service *wiring.Service) (targets []migrationTarget, err error) {
 	cfg := service.Config()
 	for _, entry := range cfg.Databases {
 		apply := func(ctx context.Context, _ func(string)) ([]string, error) {
-			db, err := databases.Open(service, entry)
+			db, err := service.Databases.Open(entry)
 			if err != nil {
 				return nil, err
 			}
@@ -126,7 +125,7 @@ func migrationTargets(service *host.Service) (targets []migrationTarget, err err
 		targets = append(targets, migrationTarget{section: "database", name: entry.Name, script: entry.Dialect.Script(), apply: apply})
 	}
 	for _, endpoint := range cfg.Transports {
-		db, err := service.TablesOf(endpoint)
+		db, err := service.Connections.TablesOf(endpoint)
 		if err != nil {
 			return nil, err
 		}

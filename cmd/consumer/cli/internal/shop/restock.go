@@ -12,8 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -49,8 +48,8 @@ func (r *Restock) Registry() (*core.Registry, error) {
 }
 
 // Submit submits a workflow at intervals until ctx ends.
-func (r *Restock) Submit(ctx context.Context, service *host.Service) error {
-	workflows, err := workflow.Of(service)
+func (r *Restock) Submit(ctx context.Context, service *wiring.Service) error {
+	workflows, err := service.Workflows.Ready()
 	if err != nil {
 		return err
 	}

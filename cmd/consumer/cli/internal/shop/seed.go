@@ -10,20 +10,19 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/history"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // Seed stores a made-up week of history and some run-time schedules. Call it before the hosts run.
-func Seed(ctx context.Context, service *host.Service) error {
+func Seed(ctx context.Context, service *wiring.Service) error {
 	for _, p := range service.Config().Processes {
-		if err := history.Seed(ctx, service, p.Name, pastOf(p.Name)); err != nil {
+		if err := service.History.Seed(ctx, p.Name, pastOf(p.Name)); err != nil {
 			return fmt.Errorf("store the sample history: %w", err)
 		}
 	}
 	for i, tenant := range []string{"acme", "globex"} {
-		_, err := scheduling.Create(ctx, service, schedule.Schedule{
+		_, err := service.Schedules.Create(ctx, schedule.Schedule{
 			Name: "export-" + tenant, Every: time.Duration(i+1) * 5 * time.Minute, Process: "reports", Type: "report.export",
 			Payload: map[string]string{"format": "csv"}, Meta: map[string]any{"tenantId": tenant},
 		})

@@ -13,7 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -103,7 +103,7 @@ func export(ctx context.Context, job *core.Job) error {
 }
 
 // Publish publishes sample jobs in waves until ctx ends.
-func Publish(ctx context.Context, service *host.Service) error {
+func Publish(ctx context.Context, service *wiring.Service) error {
 	const tick = 250 * time.Millisecond
 	owed := make([]float64, len(kinds))
 	for seconds := 0.0; sleep(ctx, tick) == nil; seconds += tick.Seconds() {
@@ -119,7 +119,7 @@ func Publish(ctx context.Context, service *host.Service) error {
 	return nil
 }
 
-func (k kind) publish(ctx context.Context, service *host.Service) error {
+func (k kind) publish(ctx context.Context, service *wiring.Service) error {
 	job, err := core.NewJob(k.jobType, fmt.Appendf(nil, k.payload, 10_000+rand.N(90_000)))
 	if err == nil && k.priority != core.PriorityNormal {
 		err = job.Meta.Set("priority", k.priority.String())
@@ -130,7 +130,7 @@ func (k kind) publish(ctx context.Context, service *host.Service) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(service.Publish(ctx, k.process, []core.Outgoing{{Job: job, Delay: k.delay}})...)
+	return errors.Join(service.Publishers.Publish(ctx, k.process, []core.Outgoing{{Job: job, Delay: k.delay}})...)
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -8,9 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // reassignment is the report of reassign.
@@ -43,10 +42,10 @@ Queued steps are published again. A step still runs once, and the command is saf
 		case report.From == report.To:
 			return app.UsageErrorf("--from and --to name the same process")
 		}
-		return withServiceAndWorkflows(p, func(service *host.Service, workflows *workflow.Workflows) (err error) {
+		return withServiceAndWorkflows(p, func(service *wiring.Service, workflows *workflow.Workflows) (err error) {
 			report.Workflows, err = workflows.Reassign(cmd.Context(), report.From, report.To)
 			if err == nil {
-				report.Schedules, err = schedule.Reassign(cmd.Context(), service, report.From, report.To)
+				report.Schedules, err = service.Schedules.Reassign(cmd.Context(), report.From, report.To)
 			}
 			p.Change().Count(report.Workflows + report.Schedules)
 			if err != nil && report.Workflows+report.Schedules == 0 {

@@ -10,8 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/jobcmd"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -27,7 +26,7 @@ func schedulesCommand(p *app.Program) *cobra.Command {
 }
 
 // onSchedule makes cmd call do with its only argument, a schedule name.
-func onSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Context, service *host.Service, name string) error) *cobra.Command {
+func onSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Context, service *wiring.Service, name string) error) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return app.UsageErrorf("schedules %s takes one schedule name; see %s schedules ls", cmd.Name(), p.Opts.Name)
@@ -51,9 +50,9 @@ func onSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Context,
 }
 
 // showingSchedule is onSchedule for a command that prints the schedule afterwards.
-func showingSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Context, service *host.Service, name string) (schedule.Status, error)) *cobra.Command {
+func showingSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Context, service *wiring.Service, name string) (schedule.Status, error)) *cobra.Command {
 	output := app.AddOutputFlag(cmd)
-	return onSchedule(p, cmd, func(ctx context.Context, service *host.Service, name string) error {
+	return onSchedule(p, cmd, func(ctx context.Context, service *wiring.Service, name string) error {
 		status, err := do(ctx, service, name)
 		if err != nil {
 			return err
@@ -65,21 +64,23 @@ func showingSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Con
 func schedulesShowCommand(p *app.Program) *cobra.Command {
 	return showingSchedule(p, &cobra.Command{
 		Use: "show NAME", Short: "Show a schedule with its payload", Example: "  consumer schedules show nightly",
-	}, scheduling.Get)
+	}, func(ctx context.Context, service *wiring.Service, name string) (schedule.Status, error) {
+		return service.Schedules.Get(ctx, name)
+	})
 }
 
 func schedulesPauseCommand(p *app.Program, use, short string, paused bool) *cobra.Command {
 	return showingSchedule(p, &cobra.Command{Use: use + " NAME", Short: short, Example: "  consumer schedules " + use + " nightly"},
-		func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
-			return scheduling.SetPaused(ctx, service, name, paused)
+		func(ctx context.Context, service *wiring.Service, name string) (schedule.Status, error) {
+			return service.Schedules.SetPaused(ctx, name, paused)
 		})
 }
 
 func schedulesRunCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{Use: "run NAME", Short: "Publish a schedule's job now and print its id", Example: "  consumer schedules run nightly"}
 	output := app.AddOutputFlag(cmd)
-	return onSchedule(p, cmd, func(ctx context.Context, service *host.Service, name string) error {
-		id, err := scheduling.Run(ctx, service, name)
+	return onSchedule(p, cmd, func(ctx context.Context, service *wiring.Service, name string) error {
+		id, err := service.Schedules.Run(ctx, name)
 		job, err := jobcmd.AcceptDuplicate(p, id, err)
 		if err != nil {
 			return err

@@ -9,9 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/core"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -99,7 +98,7 @@ func schedulesCreateCommand(p *app.Program) *cobra.Command {
 	}
 	flags := addScheduleFlags(cmd)
 	replace := cmd.Flags().Bool("replace", false, "replace a run-time schedule of the same name")
-	return showingSchedule(p, cmd, func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
+	return showingSchedule(p, cmd, func(ctx context.Context, service *wiring.Service, name string) (schedule.Status, error) {
 		err := flags.parse(ctx)
 		switch {
 		case err != nil:
@@ -111,9 +110,9 @@ func schedulesCreateCommand(p *app.Program) *cobra.Command {
 		}
 		flags.entry.Name = name
 		if *replace {
-			return scheduling.Save(ctx, service, flags.entry)
+			return service.Schedules.Save(ctx, flags.entry)
 		}
-		return scheduling.Create(ctx, service, flags.entry)
+		return service.Schedules.Create(ctx, flags.entry)
 	})
 }
 
@@ -124,10 +123,10 @@ func schedulesUpdateCommand(p *app.Program) *cobra.Command {
 		Example: "  consumer schedules update report-42 --cron='0 7 * * MON'",
 	}
 	flags := addScheduleFlags(cmd)
-	return showingSchedule(p, cmd, func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
+	return showingSchedule(p, cmd, func(ctx context.Context, service *wiring.Service, name string) (schedule.Status, error) {
 		if err := flags.parse(ctx); err != nil {
 			return schedule.Status{}, err
 		}
-		return scheduling.Update(ctx, service, name, flags.apply)
+		return service.Schedules.Update(ctx, name, flags.apply)
 	})
 }

@@ -16,8 +16,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/base/glob"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -26,7 +26,7 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 		Use:     "ls",
 		Aliases: []string{"list"},
 		Short:   "List the schedules with their last and next run",
-		Example: "  consumer schedules ls -o json\n  consumer schedules ls --search=report- --state=paused",
+		Example: " consumer schedules ls -o json\n consumer schedules ls --search=report- --state=paused",
 		Args:    app.NoArgs,
 	}
 	var q schedule.Query
@@ -72,7 +72,7 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 }
 
 // collectSchedules follows cursors until it has limit schedules or the listing ends. q.Type may be a pattern.
-func collectSchedules(ctx context.Context, service *host.Service, q schedule.Query, limit int) (schedule.Page, error) {
+func collectSchedules(ctx context.Context, service *wiring.Service, q schedule.Query, limit int) (schedule.Page, error) {
 	pattern := "*"
 	if app.IsPattern(q.Type) {
 		pattern = q.Type
@@ -81,7 +81,7 @@ func collectSchedules(ctx context.Context, service *host.Service, q schedule.Que
 	all := []schedule.Status{}
 	for {
 		q.Limit = min(limit-len(all), schedule.MaxPageSize)
-		page, err := scheduling.List(ctx, service, q)
+		page, err := service.Schedules.List(ctx, q)
 		for _, status := range page.Schedules {
 			if glob.Match(pattern, status.Type) {
 				all = append(all, status)

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -27,8 +27,8 @@ func schedulesRemoveCommand(p *app.Program) *cobra.Command {
 	filter.RegisterWhere(cmd, "")
 	app.AddYesFlag(cmd, &yes)
 	output := app.AddOutputFlag(cmd)
-	removeNamed := onSchedule(p, cmd, func(ctx context.Context, service *host.Service, name string) error {
-		err := scheduling.Delete(ctx, service, name)
+	removeNamed := onSchedule(p, cmd, func(ctx context.Context, service *wiring.Service, name string) error {
+		err := service.Schedules.Delete(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool)
 		return 0, err
 	}
 	report, err := manage.EraseWith(cmd.Context(), service, where, false, func(e *host.Erasure) error {
-		return scheduling.Erase(cmd.Context(), service, e)
+		return service.Schedules.Erase(cmd.Context(), e)
 	})
 	return report.Schedules, app.BrokerError(err)
 }

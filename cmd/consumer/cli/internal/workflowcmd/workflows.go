@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func workflowsCommand(p *app.Program) *cobra.Command {
@@ -25,16 +25,16 @@ func workflowsCommand(p *app.Program) *cobra.Command {
 
 // withWorkflows runs fn with the workflows of the config's state store.
 func withWorkflows(p *app.Program, fn func(*workflow.Workflows) error) error {
-	return withServiceAndWorkflows(p, func(_ *host.Service, workflows *workflow.Workflows) error { return fn(workflows) })
+	return withServiceAndWorkflows(p, func(_ *wiring.Service, workflows *workflow.Workflows) error { return fn(workflows) })
 }
 
-func withServiceAndWorkflows(p *app.Program, fn func(*host.Service, *workflow.Workflows) error) error {
+func withServiceAndWorkflows(p *app.Program, fn func(*wiring.Service, *workflow.Workflows) error) error {
 	service, err := p.OpenService()
 	if err != nil {
 		return err
 	}
 	defer service.Close()
-	workflows, err := workflow.Of(service)
+	workflows, err := service.Workflows.Ready()
 	if errors.Is(err, errors.ErrUnsupported) {
 		return &app.ExitError{Code: app.ExitConfig, Err: err}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // removal is the report of workflows rm and schedules rm.
@@ -48,7 +49,7 @@ func workflowsRemoveCommand(p *app.Program) *cobra.Command {
 		if err := flags.check(ids); err != nil {
 			return err
 		}
-		return withServiceAndWorkflows(p, func(service *host.Service, workflows *workflow.Workflows) (err error) {
+		return withServiceAndWorkflows(p, func(service *wiring.Service, workflows *workflow.Workflows) (err error) {
 			where, _ := flags.filter.Where() // The flags have been checked.
 			matching := 0
 			erased, err := manage.EraseWith(cmd.Context(), service, where, false, func(e *host.Erasure) (err error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Set holds the handlers of one worker.
@@ -29,7 +30,7 @@ type Set struct {
 	// Hooks are those of a worker that the command line runs.
 	Hooks host.Hooks
 
-	service atomic.Pointer[host.Service]
+	service atomic.Pointer[wiring.Service]
 
 	mu          sync.Mutex // guards Registry and the fields below until Seal
 	sealed      bool
@@ -137,7 +138,7 @@ func (s *Set) Err() error { return s.err }
 
 // Warn logs each payload type that would arrive empty, and each definition whose jobs none of the processes would run.
 // addQueue tells the user how to consume a missing queue. Call it after Seal.
-func (s *Set) Warn(service *host.Service, processes []*config.Process, addQueue func(name string) string) {
+func (s *Set) Warn(service *wiring.Service, processes []*config.Process, addQueue func(name string) string) {
 	for _, payload := range s.payloads {
 		warnOfHiddenFields(service.Mistakes(), payload)
 	}
@@ -165,8 +166,7 @@ func (d definition) runsOn(p *config.Process) bool {
 
 // Feature connects the set to a service that the command line opens. It checks definitions
 // against the whole file, because one binary often runs different processes on each host.
-func (s *Set) Feature(service *host.Service) (host.Attachment, error) {
-	service.SetHooks(&s.Hooks)
+func (s *Set) Feature(service *wiring.Service) (host.Attachment, error) {
 	s.service.Store(service)
 	warn := func(cfg *config.Config) {
 		s.Warn(service, cfg.Processes, func(name string) string {
@@ -181,7 +181,7 @@ func (s *Set) Feature(service *host.Service) (host.Attachment, error) {
 }
 
 // Service returns the service that Feature was attached to.
-func (s *Set) Service() (*host.Service, error) {
+func (s *Set) Service() (*wiring.Service, error) {
 	if service := s.service.Load(); service != nil {
 		return service, nil
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// openOn opens a host's Service whose processes a and b use driver.
-func openOn(t *testing.T, driver core.Driver, features ...Feature) *Service {
+// openOn opens a host whose processes a and b use driver.
+func openOn(t *testing.T, driver core.Driver, features ...Attachment) *Roles {
 	t.Helper()
 	transports := transport.Set{{Name: "test", Schemes: []string{"test"}, Open: func(transport.Endpoint) (core.Driver, error) { return driver, nil }}}
 	cfg, err := config.Parse("test.yaml", []byte(`
@@ -31,10 +31,11 @@ handlers: {x: {log: {}}}
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(cfg, Options{Role: RoleHost, Transports: transports, Features: features, Logger: slog.New(slog.DiscardHandler)})
+	s, err := Open(cfg, Options{Role: RoleHost, Transports: transports, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.Features.Attach(features...)
 	t.Cleanup(s.Close)
 	return s
 }
@@ -66,7 +67,7 @@ func TestConcurrentPublishersShareOneConnection(t *testing.T) {
 			wg.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
-				if err := cmp.Or(s.Publish(ctx, process, []core.Outgoing{{Job: &core.Job{Type: "x"}}})...); !errors.Is(err, want) {
+				if err := cmp.Or(s.Publishers.Publish(ctx, process, []core.Outgoing{{Job: &core.Job{Type: "x"}}})...); !errors.Is(err, want) {
 					t.Errorf("publish to %s within %s: %v, want %v", process, timeout, err, want)
 				}
 			})
@@ -86,19 +87,17 @@ func TestConcurrentPublishersShareOneConnection(t *testing.T) {
 func TestBackgroundWorkIsRestartedUntilASetupError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		runs := 0
-		s := openOn(t, drivertest.NewMemory(drivertest.Shape{}).Open(), func(*Service) (Attachment, error) {
-			return Attachment{Run: func(context.Context) error {
-				runs++
-				switch runs {
-				case 1:
-					panic("bug")
-				case 2:
-					return io.EOF
-				}
-				return core.Setupf("table is missing")
-			}}, nil
-		})
-		host, err := s.NewHost(s.Config().Processes, RunOptions{})
+		s := openOn(t, drivertest.NewMemory(drivertest.Shape{}).Open(), Attachment{Run: func(context.Context) error {
+			runs++
+			switch runs {
+			case 1:
+				panic("bug")
+			case 2:
+				return io.EOF
+			}
+			return core.Setupf("table is missing")
+		}})
+		host, err := s.Runner.NewHost(s.Config().Processes, RunOptions{})
 		if err == nil {
 			err = host.Run(t.Context())
 		}
