@@ -43,7 +43,7 @@ var changeScenes = map[host.ChangeKind]changeScene{
 func TestChangeThatIsKilledBetweenTwoStepsIsFinishedByARepeat(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	for _, kind := range host.ChangeKinds() {
+	for _, kind := range []host.ChangeKind{host.Cancel, host.Retry, host.Reschedule, host.Edit, host.Replay, host.Move, host.Empty, host.Erase} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			e2e.On(t, func(t *testing.T, b e2e.Broker) { changeScenes[kind].play(t, b, kind) }, "Redis", "PostgreSQL")

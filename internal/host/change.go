@@ -10,7 +10,7 @@ import (
 // ChangeKind is something that happens to jobs outside a worker.
 type ChangeKind string
 
-// The kinds of change. Every feature has an Answer for each.
+// The kinds of change.
 const (
 	// Cancel follows the mark that keeps jobs from starting. Their messages stay until a worker drops them.
 	// Old has only the id, and a unique key that the job has taken in Process.
@@ -30,11 +30,6 @@ const (
 	// Erase deletes messages, dead letters or records for good.
 	Erase ChangeKind = "erase"
 )
-
-// ChangeKinds lists all kinds.
-func ChangeKinds() []ChangeKind {
-	return []ChangeKind{Cancel, Retry, Reschedule, Edit, Replay, Move, Empty, Erase}
-}
 
 // Place is where a change has found its jobs.
 type Place int
@@ -97,7 +92,7 @@ func (c *Change) Olds() []*core.Job {
 // Step is a feature's part in one batch. It must be safe to repeat. Its error is that of the whole batch.
 type Step func(context.Context, *Change) error
 
-// Answer says what one kind of change means for a feature. It has functions, or else Unaffected.
+// Answer says what one kind of change means for a feature. Every field is optional.
 type Answer struct {
 	// Check may refuse jobs. It changes no data.
 	Check Step
@@ -110,12 +105,4 @@ type Answer struct {
 	Finish func(context.Context, *Change)
 	// Search belongs to Erase. It applies a filter to the users' data that the feature stores itself.
 	Search func(context.Context, *Erasure) error
-
-	// Unaffected is the reason for which the feature has nothing to do.
-	Unaffected string
-}
-
-// Unaffected returns the answers of a feature that keeps nothing for a waiting job.
-func Unaffected(reason string) func(ChangeKind) Answer {
-	return func(ChangeKind) Answer { return Answer{Unaffected: reason} }
 }

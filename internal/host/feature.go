@@ -41,7 +41,8 @@ type Attachment struct {
 	Samples        Samples
 	// Jobs correct the counts of waiting jobs.
 	Jobs CountHooks
-	// Changes returns the feature's answer to a kind of change. It is called once for each operation, so the
+	// Changes returns the feature's answer to a kind of change. A feature that keeps nothing for a waiting job has none.
+	// It is called once for each operation, so the
 	// functions of an answer can share state between its batches.
 	Changes func(ChangeKind) Answer
 

@@ -76,7 +76,6 @@ func New(deps Deps) *Book { return &Book{Deps: deps} }
 func (b *Book) Attachment() host.Attachment {
 	a := host.FollowConfig(b.Settings, "addresses", func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }, b.run)
 	a.PreviousQueues = b.PreviousQueues
-	a.Changes = answerChange
 	a.Extend = b.extend
 	a.Diagnose = b.diagnose
 	a.Finish = func(context.Context) error {

@@ -9,7 +9,7 @@ import (
 
 func answerChange(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
-		return host.Answer{Unaffected: "the command or route records a change, because it knows the caller"}
+		return host.Answer{} // The command or route records a change, because it knows the caller.
 	}
 	// The trail is evidence of who has done what, so no request may shorten it.
 	return host.Answer{Search: func(_ context.Context, e *host.Erasure) error {

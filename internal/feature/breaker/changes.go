@@ -11,7 +11,7 @@ type answers struct{ breakers *Breakers }
 
 func (a answers) answer(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
-		return host.Answer{Unaffected: "a breaker belongs to a key, and any job of that key can be its probe"}
+		return host.Answer{} // A breaker belongs to a key, and any job of that key can be its probe.
 	}
 	return host.Answer{Search: a.search}
 }

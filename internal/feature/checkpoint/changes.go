@@ -25,9 +25,9 @@ func (s *sharedStore) answerChange(kind host.ChangeKind) host.Answer {
 	case host.Edit: // The job has failed, so its envelope has the checkpoint, and nothing would find the stored copy again.
 		return host.Answer{Commit: s.erase}
 	case host.Cancel, host.Empty:
-		return host.Answer{Unaffected: "the job can still be retried from its checkpoint, which otherwise expires"}
+		return host.Answer{} // The job can still be retried from its checkpoint, which otherwise expires.
 	case host.Replay:
-		return host.Answer{Unaffected: "a dead letter has its checkpoint in its envelope"}
+		return host.Answer{} // A dead letter has its checkpoint in its envelope.
 	}
 	return host.Answer{}
 }

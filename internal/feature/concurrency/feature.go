@@ -45,7 +45,7 @@ func New(deps Deps) *Feature { return &Feature{Deps: deps} }
 // Attachment implements the concurrency_limit section of a process. List it before the rate limit,
 // so that a job without a permit uses no token.
 func (f *Feature) Attachment() host.Attachment {
-	return host.Attachment{Name: "concurrency_limit", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "concurrency_limit", Extend: func(p *config.Process) core.Extension {
 		if p.ConcurrencyLimit.Limit == 0 {
 			return core.Extension{}
 		}

@@ -57,7 +57,7 @@ func Attachment(deps Deps) host.Attachment {
 		}
 		return core.Extension{Witness: newCrashCounter(store, p.Name)}
 	}
-	return host.Attachment{Name: "witness", Changes: answerChange, Extend: extend}
+	return host.Attachment{Name: "witness", Extend: extend}
 }
 
 // crashCounter counts the real crashes of messages. It is the jobrun.CrashWitness of one engine.

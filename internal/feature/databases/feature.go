@@ -49,7 +49,7 @@ func New(deps Deps, opts Options) *Pools {
 
 // Attachment provides SQL dead letters.
 func (p *Pools) Attachment() host.Attachment {
-	return host.Attachment{Name: "databases", Changes: answerChange, DeadLetters: p.deadLetters, Finish: p.close, Run: p.checkURLs, Diagnose: p.diagnoseDeadLetters}
+	return host.Attachment{Name: "databases", DeadLetters: p.deadLetters, Finish: p.close, Run: p.checkURLs, Diagnose: p.diagnoseDeadLetters}
 }
 
 // Open returns the shared pool of a database without connecting. Do not close it.

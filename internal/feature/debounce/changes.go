@@ -13,11 +13,11 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 	case host.Empty, host.Erase:
 		return host.Answer{Prepare: c.drop}
 	case host.Cancel:
-		return host.Answer{Unaffected: "the worker that drops the message ends its part in the burst"}
+		return host.Answer{} // The worker that drops the message ends its part in the burst.
 	case host.Retry, host.Reschedule, host.Edit, host.Move:
-		return host.Answer{Unaffected: "a waiting job carries its sequence number, which its delivery confirms"}
+		return host.Answer{} // A waiting job carries its sequence number, which its delivery confirms.
 	case host.Replay:
-		return host.Answer{Unaffected: "a replay belongs to no burst"}
+		return host.Answer{} // A replay belongs to no burst.
 	}
 	return host.Answer{}
 }

@@ -59,7 +59,7 @@ func New(deps Deps) *Feature {
 
 // Attachment makes a host report to the fleet store and follow its overrides.
 func (f *Feature) Attachment() host.Attachment {
-	attachment := host.Attachment{Name: "fleet", Changes: answerChange, Diagnose: f.diagnose}
+	attachment := host.Attachment{Name: "fleet", Diagnose: f.diagnose}
 	f.offerRollCall()
 	if a := f.agent; a != nil {
 		attachment.Start = a.start

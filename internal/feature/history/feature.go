@@ -52,7 +52,7 @@ func New(deps Deps) *Feature {
 // Attachment records the history of the processes that a host or its child runs.
 func (f *Feature) Attachment() host.Attachment {
 	if f.Role() == host.RoleClient {
-		return host.Attachment{Name: "history", Samples: f.samples, Finish: f.samples.close, Changes: answerChange}
+		return host.Attachment{Name: "history", Samples: f.samples, Finish: f.samples.close}
 	}
 	r := newRecorder(f.Stores.Writer(), f.openStore, f.Logger())
 	return host.Attachment{
@@ -72,8 +72,7 @@ func (f *Feature) Attachment() host.Attachment {
 				r.counter(e.Process).count(cmp.Or(e.Type, OtherType), e)
 			}
 		},
-		Run:     f.samples.run,
-		Finish:  f.samples.close,
-		Changes: answerChange,
+		Run:    f.samples.run,
+		Finish: f.samples.close,
 	}
 }

@@ -16,11 +16,11 @@ func (s *standIns) answerChange(kind host.ChangeKind) host.Answer {
 	case host.Move:
 		return host.Answer{Commit: s.freeLeaving}
 	case host.Cancel:
-		return host.Answer{Unaffected: "a job that has yielded is ready, so a worker soon drops it and ends its lease"}
+		return host.Answer{} // A job that has yielded is ready, so a worker soon drops it and ends its lease.
 	case host.Retry, host.Reschedule, host.Edit:
-		return host.Answer{Unaffected: "the job keeps the id and checkpoint by which it takes its lease back"}
+		return host.Answer{} // The job keeps the id and checkpoint by which it takes its lease back.
 	case host.Replay:
-		return host.Answer{Unaffected: "a dead letter holds no key"}
+		return host.Answer{} // A dead letter holds no key.
 	}
 	return host.Answer{}
 }

@@ -56,7 +56,6 @@ func (f *Feature) Attachment() host.Attachment {
 		}
 		return nil
 	})
-	a.Changes = answerChange
 	return a
 }
 

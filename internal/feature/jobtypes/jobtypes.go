@@ -98,7 +98,7 @@ type Deps struct {
 
 // Attachment is on in hosts that share a state store.
 func Attachment(deps Deps) host.Attachment {
-	a := host.Attachment{Name: "jobtypes", Changes: answerChange}
+	a := host.Attachment{Name: "jobtypes"}
 	if deps.Role() == host.RoleClient {
 		return a
 	}

@@ -21,7 +21,7 @@ const checksPerSecond = 2048
 
 // Attachment watches the jobs of every process.
 func Attachment(logger *slog.Logger) host.Attachment {
-	return host.Attachment{Name: "keycheck", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "keycheck", Extend: func(p *config.Process) core.Extension {
 		c := &checker{log: warn.New(logger.With("process", p.Name))}
 		return core.Extension{Listener: c.listen}
 	}}

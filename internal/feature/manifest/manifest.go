@@ -82,7 +82,7 @@ func New(deps Deps) *Feature { return &Feature{Deps: deps} }
 
 // Attachment is on in a worker that has no config file, and a state store on a server.
 func (f *Feature) Attachment() host.Attachment {
-	a := host.Attachment{Name: "manifest", Changes: answerChange}
+	a := host.Attachment{Name: "manifest"}
 	cfg := f.Config()
 	if cfg.Path != "" || cfg.State == nil || cfg.State.Transport == "" || cfg.State.NoFleet {
 		return a

@@ -52,7 +52,7 @@ func (v *View) checkDeadLetters(p *config.Process) (host.DeadLetterStore, error)
 
 func (v *View) answerChange(kind host.ChangeKind) host.Answer {
 	if kind == host.Cancel {
-		return host.Answer{Unaffected: "a cancellation needs only the job's record"}
+		return host.Answer{} // A cancellation needs only the job's record.
 	}
 	return host.Answer{Check: func(_ context.Context, change *host.Change) error {
 		return cmp.Or(v.CheckChange(change.Process), v.CheckChange(change.Target))

@@ -15,7 +15,7 @@ type changes struct{ feature *Feature }
 
 func (c changes) answer(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
-		return host.Answer{Unaffected: "a row becomes a job only when it is relayed"}
+		return host.Answer{} // A row becomes a job only when it is relayed.
 	}
 	return host.Answer{Search: c.search}
 }

@@ -37,7 +37,7 @@ type Deps struct {
 // Attachment implements the rate_limit section of a process. List it after the other features
 // with a stage, so that the jobs they refuse use no token.
 func Attachment(deps Deps) host.Attachment {
-	return host.Attachment{Name: "rate_limit", Changes: answerChange, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "rate_limit", Extend: func(p *config.Process) core.Extension {
 		if p.RateLimit.Limit == 0 {
 			return core.Extension{}
 		}

@@ -25,7 +25,7 @@ func (r *Reconciler) isMoving(ctx context.Context, process string) bool {
 
 func (r *Reconciler) answerChange(kind host.ChangeKind) host.Answer {
 	if kind != host.Move {
-		return host.Answer{Unaffected: "a survey keeps nothing for a job, and the features skip the jobs that have changed during it"}
+		return host.Answer{} // A survey keeps nothing for a job, and the features skip the jobs that have changed during it.
 	}
 	a := &announcement{reconciler: r, owner: state.NewOwner()}
 	return host.Answer{Prepare: a.renew, Finish: a.end}

@@ -15,7 +15,7 @@ type changes struct{ feature *Feature }
 
 func (c changes) answer(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
-		return host.Answer{Unaffected: "a schedule does not follow the jobs that it has published"}
+		return host.Answer{} // A schedule does not follow the jobs that it has published.
 	}
 	search := func(ctx context.Context, e *host.Erasure) error { return c.feature.Erase(ctx, e) }
 	return host.Answer{Prepare: c.eraseJobErrors, Search: search}

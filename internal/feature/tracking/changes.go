@@ -22,7 +22,7 @@ type changes struct {
 func (c changes) answer(kind host.ChangeKind) host.Answer {
 	switch kind {
 	case host.Cancel, host.Retry, host.Reschedule:
-		return host.Answer{Unaffected: "the change runs inside a call of the tracker, which marks the record first and completes it last"}
+		return host.Answer{} // The change runs inside a call of the tracker, which marks the record first and completes it last.
 	case host.Replay:
 		return host.Answer{Commit: c.recordReplays}
 	case host.Edit:

@@ -48,7 +48,6 @@ func (f *Feature) WorkersAttachment() host.Attachment {
 		f.reportWorkers(ctx, f.Tracker)
 		return nil
 	})
-	a.Changes = host.Unaffected("its reports name no job")
 	return a
 }
 

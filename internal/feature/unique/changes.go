@@ -28,9 +28,9 @@ func (w *watcher) answerChange(kind host.ChangeKind) host.Answer {
 	case host.Move:
 		return host.Answer{Commit: w.followMove}
 	case host.Retry, host.Edit:
-		return host.Answer{Unaffected: "a waiting job keeps a key that outlasts its old time, and a finished one takes none"}
+		return host.Answer{} // A waiting job keeps a key that outlasts its old time, and a finished one takes none.
 	case host.Replay:
-		return host.Answer{Unaffected: "an operator wants the job to run, even if another job has its key"}
+		return host.Answer{} // An operator wants the job to run, even if another job has its key.
 	}
 	return host.Answer{}
 }

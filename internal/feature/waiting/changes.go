@@ -31,9 +31,9 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 	case host.Move:
 		return host.Answer{Prepare: c.clearLimitDelays, Commit: r.countBatch, Finish: r.writeReport}
 	case host.Cancel, host.Retry, host.Reschedule:
-		return host.Answer{Unaffected: "the old message stays at the broker, and a reader leaves out the stale ones"}
+		return host.Answer{} // The old message stays at the broker, and a reader leaves out the stale ones.
 	case host.Edit, host.Replay:
-		return host.Answer{Unaffected: "a job that has failed waits for no limit"}
+		return host.Answer{} // A job that has failed waits for no limit.
 	}
 	return host.Answer{}
 }

@@ -1,5 +1,0 @@
-package fleet
-
-import "github.com/goconsumer/consumer/internal/host"
-
-var answerChange = host.Unaffected("it describes hosts, and no waiting job")
