@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
@@ -36,24 +36,24 @@ func (c *CircuitBreaker) settings() config.CircuitBreaker {
 
 // Hold is [DeferAfter] for a service that has asked for a pause, as with Retry-After. If the queue
 // has a [CircuitBreaker], all jobs of the same key wait for delay.
-func Hold(delay time.Duration, cause error) error { return core.Hold(delay, cause) }
+func Hold(delay time.Duration, cause error) error { return jobresult.Hold(delay, cause) }
 
 // BreakerStatus describes one circuit breaker.
 //
 // Its fields are:
 //
 //	Process string
-//	By      string // type or a meta key. Absent if the whole process has one breaker.
-//	Key     string // The job type or meta value. Empty without by, and for jobs that lack the value.
-//	State   State  // One of open, recovering, closed.
-//	Cause   Cause  // One of failures, retry_after, operator.
-//	Detail  string // The latest error, or the operator's note.
-//	JobID   string // The job that had that error. Its record has the whole text.
-//	Since   time.Time
+//	By string // type or a meta key. Absent if the whole process has one breaker.
+//	Key string // The job type or meta value. Empty without by, and for jobs that lack the value.
+//	State State // One of open, recovering, closed.
+//	Cause Cause // One of failures, retry_after, operator.
+//	Detail string // The latest error, or the operator's note.
+//	JobID string // The job that had that error. Its record has the whole text.
+//	Since time.Time
 //	ProbeAt time.Time // When the next probe may start.
-//	Probing bool      // A probe is running.
-//	Until   time.Time // End of a recovery, or of the time that an operator has set.
-//	Warning string    // Only in the reply to a change: why the key may match no job.
+//	Probing bool // A probe is running.
+//	Until time.Time // End of a recovery, or of the time that an operator has set.
+//	Warning string // Only in the reply to a change: why the key may match no job.
 type BreakerStatus = breaker.Status
 
 // BreakerOptions are the optional parts of [Client.OpenBreaker] and [Client.CloseBreaker].

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
@@ -42,7 +43,7 @@ func LoadCheckpoint[T any](ctx context.Context) (checkpoint T, err error) {
 	var decoded T
 	err = decoder.Decode(&decoded)
 	if err != nil {
-		return checkpoint, core.Misfit(fmt.Errorf("decode the checkpoint: %w", rawjson.WithoutData(err, &decoded)))
+		return checkpoint, jobresult.Misfit(fmt.Errorf("decode the checkpoint: %w", rawjson.WithoutData(err, &decoded)))
 	}
 	return decoded, nil
 }
@@ -65,7 +66,7 @@ func SaveCheckpoint(ctx context.Context, value any) error {
 	if err != nil {
 		return err
 	}
-	return core.SaveCheckpoint(ctx, raw)
+	return jobrun.SaveCheckpoint(ctx, raw)
 }
 
 // SaveCheckpointAndWait is [SaveCheckpoint] that waits until the state store has the value, so that no
@@ -76,7 +77,7 @@ func SaveCheckpointAndWait(ctx context.Context, value any) error {
 	if err != nil {
 		return err
 	}
-	return core.AwaitCheckpoint(ctx, core.SaveCheckpoint(ctx, raw))
+	return jobrun.AwaitCheckpoint(ctx, jobrun.SaveCheckpoint(ctx, raw))
 }
 
 // SaveCheckpointInTx is [SaveCheckpoint] inside tx, so that the checkpoint and the handler's writes commit
@@ -90,11 +91,11 @@ func SaveCheckpointInTx(ctx context.Context, tx database.Tx, value any) error {
 		return err
 	case isUnderTest(ctx):
 		// The value counts as committed. After a yield, the handler would roll back the work behind it.
-		return core.SaveCheckpointWithoutYield(ctx, raw)
+		return jobrun.SaveCheckpointWithoutYield(ctx, raw)
 	case tx.Exec == nil || tx.Dialect != database.Postgres:
 		return fmt.Errorf("%w: SaveCheckpointInTx needs a transaction from postgres.Tx or postgres.PgxTx", ErrInvalid)
 	}
-	return core.SaveCheckpointInTx(ctx, tx.Exec, raw)
+	return jobrun.SaveCheckpointInTx(ctx, tx.Exec, raw)
 }
 
 // prepareCheckpoint returns the JSON of a value that the calling handler may save.

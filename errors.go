@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -14,7 +15,7 @@ import (
 var (
 	// ErrUnconfirmed means that the broker may have stored the job, or may still do so. After any other
 	// error, the job was not stored.
-	ErrUnconfirmed = core.ErrUnconfirmed
+	ErrUnconfirmed = publisherr.ErrUnconfirmed
 	// ErrInvalid means that the job is malformed, or that the queue cannot honour an option.
 	ErrInvalid = host.ErrInvalid
 	// ErrUnknownProcess means that the config file has no process of that name.

@@ -68,7 +68,7 @@ func HandleBulk[P any](w *Worker, pattern string, options BulkOptions, handler f
 
 // Split has a bulk handler called again with each half of its jobs, as after a panic, until those
 // that cause the error are found. Their result is cause.
-func Split(cause error) error { return core.Split(cause) }
+func Split(cause error) error { return jobrun.Split(cause) }
 
 // JobFrom returns the job that the calling handler runs, or nil outside a handler.
 func JobFrom(ctx context.Context) *Job { return core.JobFrom(ctx) }

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
@@ -44,7 +45,7 @@ func FinishInTx(ctx context.Context, tx database.Tx) error {
 	if err != nil {
 		return fmt.Errorf("finish the job: %w", err)
 	}
-	return core.FinishInTx(ctx, tx.Exec)
+	return jobrun.FinishInTx(ctx, tx.Exec)
 }
 
 // isUnderTest reports whether package consumertest runs the handler, on a broker in memory.

@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/consumertest"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/coretest"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -124,7 +125,7 @@ func (f *fatalRecorder) Fatalf(format string, args ...any) {
 
 func TestRunFailsTheTestIfTheJobCannotEnd(t *testing.T) {
 	for want, register := range map[string]func(*consumer.Worker){
-		"has not ended":   returning(core.Postpone(time.Hour, nil)),
+		"has not ended":   returning(jobresult.Postpone(time.Hour, nil)),
 		"has no handlers": func(*consumer.Worker) {},
 		"handler is nil":  handling(nil),
 	} {

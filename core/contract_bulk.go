@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // BulkOptions say when a bulk handler is called.
@@ -51,21 +52,8 @@ func (errs BulkErrors) Error() string {
 	return "no job failed"
 }
 
-// Split makes the engine call a bulk handler again with each half of the jobs, until it finds
-// those that cause the error. For a single job, the result is cause. Split(nil) is nil.
-func Split(cause error) error {
-	if cause == nil {
-		return nil
-	}
-	return splitError{cause}
-}
-
-type splitError struct{ error }
-
-func (e splitError) Unwrap() error { return e.error }
-
 // HandleBulk registers a handler that takes several jobs at once. Payloads are decoded as in
-// [Handle]. The handler returns one result for all jobs, [BulkErrors] or [Split]. A panic counts as Split.
+// [Handle]. The handler returns one result for all jobs, [BulkErrors] or jobrun.Split. A panic counts as Split.
 //
 // A call uses one slot. Its time limit is the longest of its jobs. Middleware runs once per job,
 // around the call. The last attempt of a job that has failed before runs alone, so that the error
@@ -113,7 +101,7 @@ func registerBulk(r *Registry, pattern string, options BulkOptions, h bulkHandle
 	err := r.Handle(pattern, func(ctx context.Context, job *Job) error {
 		decoded, err := h.decode(ctx, job)
 		if err != nil {
-			return Misfit(err)
+			return &Result{Status: StatusFail, Err: err, Nuance: jobrun.Misfit}
 		}
 		return joinCall(&bulkEntry{ctx: ctx, job: decoded, pattern: pattern, call: call})
 	}, mw...)
@@ -145,7 +133,7 @@ func resultsOf(err error, n int) []error {
 	} else if ok {
 		err = fmt.Errorf("the bulk handler returned %d results for %d jobs", len(each), n)
 	}
-	if _, split := errors.AsType[splitError](err); split && n > 1 {
+	if _, split := errors.AsType[jobrun.SplitError](err); split && n > 1 {
 		return nil
 	}
 	results := make([]error, n)

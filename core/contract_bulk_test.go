@@ -178,7 +178,7 @@ func TestOneBadJobDoesNotKillItsBatch(t *testing.T) {
 		maxAttempts int
 	}{
 		"panic":        {func() error { panic("bad row") }, 1},
-		"split":        {func() error { return core.Split(core.Fail(errors.New("bad row"))) }, 1},
+		"split":        {func() error { return jobrun.Split(core.Fail(errors.New("bad row"))) }, 1},
 		"shared error": {func() error { return errors.New("bad row") }, 3},
 	} {
 		t.Run(name, func(t *testing.T) {

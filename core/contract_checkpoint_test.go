@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // longJob does some steps of a second, and saves their number after each.
@@ -34,7 +35,7 @@ func (j *longJob) handlers() map[string]core.Handler {
 }
 
 func (j *longJob) handle(ctx context.Context, _ *core.Job) error {
-	value, err := core.LoadCheckpoint(ctx)
+	value, err := jobrun.LoadCheckpoint(ctx)
 	if err != nil {
 		return err
 	}
@@ -63,7 +64,7 @@ func (j *longJob) handle(ctx context.Context, _ *core.Job) error {
 }
 
 func saveNumber(ctx context.Context, n int) error {
-	return core.SaveCheckpoint(ctx, []byte(strconv.Itoa(n)))
+	return jobrun.SaveCheckpoint(ctx, []byte(strconv.Itoa(n)))
 }
 
 // wantStarts checks the first step of each run, and that no step was repeated.
@@ -89,7 +90,7 @@ func (s *fixture) wantFirstAttempts() {
 func TestCheckpointTravelsWithEveryKindOfReturnToTheBroker(t *testing.T) {
 	cause := errors.New("not now")
 	for name, result := range map[string]error{
-		"retry": cause, "deferral": core.DeferAfter(time.Second, cause), "postponement": core.Postpone(time.Second, cause),
+		"retry": cause, "deferral": core.DeferAfter(time.Second, cause), "postponement": jobresult.Postpone(time.Second, cause),
 	} {
 		t.Run(name, func(t *testing.T) {
 			onEveryBroker(t, func(s *fixture) {
@@ -116,10 +117,10 @@ func TestDeadLetterKeepsTheCheckpointByteForByte(t *testing.T) {
 		s.push(envelope("job", "job"))
 		var loaded []string
 		s.start(map[string]core.Handler{"job": func(ctx context.Context, job *core.Job) error {
-			previous, _ := core.LoadCheckpoint(ctx)
+			previous, _ := jobrun.LoadCheckpoint(ctx)
 			loaded = append(loaded, string(previous))
 			if job.Attempt == 1 {
-				return errors.Join(errors.New("first"), core.SaveCheckpoint(ctx, []byte(value)))
+				return errors.Join(errors.New("first"), jobrun.SaveCheckpoint(ctx, []byte(value)))
 			}
 			return core.Fail(errors.New("second"))
 		}})
@@ -157,12 +158,12 @@ func TestInvalidCheckpointIsAnErrorThatKeepsThePreviousOne(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		s.push(envelope("job", "job"))
 		s.start(map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
-			err := core.SaveCheckpoint(ctx, []byte(largest))
+			err := jobrun.SaveCheckpoint(ctx, []byte(largest))
 			for _, value := range []string{
 				`"secret` + largest[1:], `{"secret":`, `1,"secret":2`, "\"secret\xff\"",
 				strings.Repeat("[", bounds.MaxNesting+1) + strings.Repeat("]", bounds.MaxNesting+1),
 			} {
-				refusal := core.SaveCheckpoint(ctx, []byte(value))
+				refusal := jobrun.SaveCheckpoint(ctx, []byte(value))
 				if !errors.Is(refusal, jobrun.ErrInvalidCheckpoint) || strings.Contains(refusal.Error(), "secret") {
 					s.Errorf("saving %.20s returned %v", value, refusal)
 				}
@@ -184,7 +185,7 @@ func TestCheckpointDoesNotMakeAJobTooLarge(t *testing.T) {
 			if job.Attempt > 1 {
 				return nil
 			}
-			return core.Retry(core.SaveCheckpoint(ctx, value))
+			return jobresult.Retry(jobrun.SaveCheckpoint(ctx, value))
 		}}, func(c *core.EngineConfig) { c.MaxSize = 1000 })
 		s.pass(time.Minute)
 		s.wantOutcomes("job", core.OutcomeRequeued, core.OutcomeSuccess)
@@ -196,12 +197,12 @@ func TestClearedCheckpointGivesTheRetryAFreshStart(t *testing.T) {
 		s.push(`{"jobId":"job","jobType":"job","payload":{},"checkpoint":7}`)
 		var loaded []string
 		s.start(map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
-			value, _ := core.LoadCheckpoint(ctx)
+			value, _ := jobrun.LoadCheckpoint(ctx)
 			loaded = append(loaded, string(value))
 			if value == nil {
 				return nil
 			}
-			return core.Retry(core.SaveCheckpoint(ctx, nil))
+			return jobresult.Retry(jobrun.SaveCheckpoint(ctx, nil))
 		}})
 		s.pass(time.Minute)
 		if !slices.Equal(loaded, []string{"7", ""}) {
@@ -390,7 +391,7 @@ func TestAbandonedRunKeepsItsCheckpointAndCannotSaveAgain(t *testing.T) {
 				late := make(chan error, 1)
 				resumed := make(chan string, 1)
 				handlers := map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
-					value, _ := core.LoadCheckpoint(ctx)
+					value, _ := jobrun.LoadCheckpoint(ctx)
 					if value != nil {
 						resumed <- string(value)
 						return nil
@@ -429,7 +430,7 @@ func TestRunThatHasLostItsJobCannotSave(t *testing.T) {
 			first.Do(func() {
 				<-ctx.Done()
 				saveErr := saveNumber(ctx, 1)
-				kept, err := core.LoadCheckpoint(ctx)
+				kept, err := jobrun.LoadCheckpoint(ctx)
 				if kept != nil || err != nil {
 					s.Errorf("the refused save has left the checkpoint %s: %v", kept, err)
 				}
@@ -450,7 +451,7 @@ func TestWaitingForTheCheckpointNeedsAStore(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		s.push(envelope("job", "job"))
 		s.start(map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
-			err := core.AwaitCheckpoint(ctx, saveNumber(ctx, 1))
+			err := jobrun.AwaitCheckpoint(ctx, saveNumber(ctx, 1))
 			if !errors.Is(err, errors.ErrUnsupported) {
 				s.Errorf("waiting returned %v", err)
 			}
@@ -470,13 +471,13 @@ func TestEachJobOfABulkCallHasItsOwnCheckpoint(t *testing.T) {
 				s.Error("the context of the whole call has saved a checkpoint")
 			}
 			for _, job := range jobs {
-				value, _ := core.LoadCheckpoint(job.Context())
+				value, _ := jobrun.LoadCheckpoint(job.Context())
 				loaded[job.Job.ID] = string(value)
 			}
 			// Only the first job saves, and its yield takes the others along.
 			for len(rig.sizes()) == 1 {
 				time.Sleep(time.Second)
-				err := core.SaveCheckpoint(jobs[0].Context(), []byte(strconv.Quote(jobs[0].Job.ID)))
+				err := jobrun.SaveCheckpoint(jobs[0].Context(), []byte(strconv.Quote(jobs[0].Job.ID)))
 				if err != nil {
 					return err
 				}
@@ -507,10 +508,10 @@ func FuzzCheckpointInAnEnvelope(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body, value string) {
 		job, err := core.Decode([]byte(body))
 		ctx := core.WithForegroundCheckpoint(t.Context(), core.Checkpoint{})
-		if err != nil || core.SaveCheckpoint(ctx, []byte(value)) != nil {
+		if err != nil || jobrun.SaveCheckpoint(ctx, []byte(value)) != nil {
 			return
 		}
-		saved, _ := core.LoadCheckpoint(ctx)
+		saved, _ := jobrun.LoadCheckpoint(ctx)
 		want := core.Checkpoint{Value: saved, Saves: 2}
 		again, err := core.Decode(job.WithCheckpoint(want).Append(nil))
 		if err != nil {

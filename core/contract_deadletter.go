@@ -2,18 +2,7 @@ package core
 
 import "time"
 
-// Dead-letter reasons. A message that the broker dead-lettered has the broker's reason
-// instead.
-const (
-	ReasonFailed       = "failed"
-	ReasonExhausted    = "exhausted"
-	ReasonUnregistered = "unregistered"
-	ReasonMalformed    = "malformed"
-	ReasonCrashed      = "crashed"
-	ReasonTooLarge     = "too_large"
-)
-
-// DeadRecord is a dead letter: a job that will not be retried, and the reason. Package
+// DeadRecord is a dead letter: a job that will not be retried, and the reason, such as failed, exhausted or malformed. Package
 // deadletter defines its wire format.
 type DeadRecord struct {
 	Job    *Job    // nil when the body is not an envelope

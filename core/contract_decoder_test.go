@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // words decodes a body "TYPE ID [MEMBER JSON]".
@@ -361,7 +362,7 @@ func TestAPoisonMessageBecomesADeadLetterWithItsOriginal(t *testing.T) {
 			s.pass(time.Minute)
 			e.crash()
 		}
-		if dead := s.dead("poison"); dead.Reason != core.ReasonCrashed || string(dead.Job.Origin().Body) != "t poison" {
+		if dead := s.dead("poison"); dead.Reason != jobrun.ReasonCrashed || string(dead.Job.Origin().Body) != "t poison" {
 			s.Errorf("got %s, %s", dead.Reason, dead.Job.Append(nil))
 		}
 	})

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
-
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // This file is the contract between the engine and a broker. A driver implements Driver,
@@ -469,7 +467,7 @@ type QueueStats struct {
 	InFlightIsLocal bool
 	// Waiting describes those of the ready and in-flight jobs that a limit or circuit breaker holds
 	// back. Drivers leave it nil.
-	Waiting *snapshot.Waiting
+	Waiting *Waiting
 	// Keys is nil unless the queue is keyed or has a strict order.
 	Keys *KeyStats
 }

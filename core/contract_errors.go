@@ -3,6 +3,8 @@ package core
 import (
 	"errors"
 	"fmt"
+
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 )
 
 var (
@@ -20,11 +22,6 @@ var (
 	// ErrNotSent is returned for the valid jobs of a batch that contains an invalid one. No
 	// job of that batch is published.
 	ErrNotSent = errors.New("not sent: another job of the batch is invalid")
-	// ErrNotStored is wrapped by the error of a message that the broker has certainly not stored; see [NotStored].
-	ErrNotStored = errors.New("not stored")
-	// ErrUnconfirmed is wrapped by the error of a [Publisher] if the broker may have stored the job, or may
-	// still do so. After any other error the job was not stored.
-	ErrUnconfirmed = errors.New("may have been stored")
 	// ErrClosed is returned by a closed publisher, source or driver.
 	ErrClosed = errors.New("closed")
 )
@@ -34,11 +31,11 @@ func NotStored(err error) error {
 	if err == nil || isNotStored(err) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", ErrNotStored, err)
+	return fmt.Errorf("%w: %w", publisherr.ErrNotStored, err)
 }
 
 func isNotStored(err error) bool {
-	return errors.Is(err, ErrNotStored) || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrNotSent)
+	return errors.Is(err, publisherr.ErrNotStored) || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrNotSent)
 }
 
 // SetupError is a permanent error in configuration, topology or permissions. Its text is one

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"log/slog"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
@@ -43,7 +42,7 @@ type Event struct {
 	IDs       []string
 	Stack     []byte
 	Status    Status
-	Risks     []Risk
+	Risks     []snapshot.Risk
 	Waiters   []snapshot.Waiter // eventkind.Finished has one if the job was postponed for a Wait
 
 	// HandlerPayload is the payload as middleware has left it, for example decrypted. eventkind.Finished has it if the
@@ -61,16 +60,3 @@ func (e *Event) Failed() bool {
 // concurrently for different events. They must not block or retain the pointer. Panics are
 // recovered.
 type Listener func(*Event)
-
-// Risk is a broker setting or state that can lose or strand jobs. Object and Fix
-// identify it from one check to the next. None of the fields may contain a secret.
-type Risk struct {
-	Object  string // the affected queue, list or topic
-	Problem string // the setting and its consequence
-	Fix     string // the command or setting that removes the risk
-}
-
-// Log writes the risk as an error line. A source reports it in an event instead.
-func (r Risk) Log(logger *slog.Logger) {
-	logger.Error("broker.risk", "object", r.Object, "problem", r.Problem, "fix", r.Fix)
-}

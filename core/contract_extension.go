@@ -32,7 +32,7 @@ type Extension struct {
 	// Subscriber supplies Binding.Subscriber for each new subscription.
 	Subscriber func() Subscriber
 	// HandledElsewhere reports whether another host of the process handles a type that this one does not. Such a job is
-	// deferred. While it cannot tell, it returns the error of [Postpone].
+	// deferred. While it cannot tell, it returns the error of jobresult.Postpone.
 	// isFinal means that the job ends if the answer is no, which is then worth a wait.
 	// It is called concurrently, and must limit its own run time.
 	HandledElsewhere func(jobType string, isFinal bool) (bool, error)

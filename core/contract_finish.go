@@ -36,13 +36,11 @@ type TxFinisher interface {
 	IsFinished(ctx context.Context) (bool, error)
 }
 
-// FinishInTx ends the running job in a transaction of its handler. If that commits, the job has succeeded
-// and its handler is not called again. The error wraps errors.ErrUnsupported unless the driver's
-// deliveries are TxFinishers. After any error, the caller must roll back.
-func FinishInTx(ctx context.Context, exec ExecFunc) error {
-	t := taskFrom(ctx)
+// FinishInTx implements jobrun.Control.
+func (c *runContext) FinishInTx(ctx context.Context, exec jobrun.Exec) error {
+	t := c.task
 	if t == nil {
-		return errors.New("finish the job: pass the context of its handler, or in a bulk handler that of one job")
+		return jobrun.ErrNoJob
 	}
 	finisher, ok := t.delivery.Native.(TxFinisher)
 	if !ok {
@@ -59,7 +57,7 @@ func FinishInTx(ctx context.Context, exec ExecFunc) error {
 	t.finishing.Store(true)
 	err = finisher.FinishIn(ctx, exec, t.workKey())
 	if errors.Is(err, ErrKeyFinished) {
-		return t.refuseFinish(Postpone(keyFinishedDelay, err))
+		return t.refuseFinish(postponement(keyFinishedDelay, err))
 	}
 	if err != nil {
 		return fmt.Errorf("finish the job: %w", err)
@@ -85,7 +83,7 @@ func (t *task) workKey() string {
 	return ""
 }
 
-// finishResult returns the result of a job whose handler has failed, if FinishInTx decides it: a
+// finishResult returns the result of a job whose handler has failed, if jobrun.FinishInTx decides it: a
 // success after a commit, or the reason why the job could not be finished.
 func (t *task) finishResult() (decided bool, result error) {
 	if t.hasCommitted() {

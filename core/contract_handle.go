@@ -9,10 +9,11 @@ import (
 	"reflect"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // Handle registers a typed handler, whose payload is unmarshalled into P. A payload that cannot be
-// unmarshalled is a [Misfit]. PHP encodes an empty object as [], so an empty array
+// unmarshalled is a jobresult.Misfit. PHP encodes an empty object as [], so an empty array
 // is accepted for a struct or map at any depth. If P is []byte, it receives the raw JSON, as in
 // NewJob.
 func Handle[P any](r *Registry, pattern string, h func(ctx context.Context, payload P) error, mw ...Middleware) error {
@@ -22,7 +23,7 @@ func Handle[P any](r *Registry, pattern string, h func(ctx context.Context, payl
 	return r.Handle(pattern, func(ctx context.Context, job *Job) error {
 		var payload P
 		if err := unmarshalPayload(job.Payload, &payload); err != nil {
-			return Misfit(err)
+			return &Result{Status: StatusFail, Err: err, Nuance: jobrun.Misfit}
 		}
 		return h(ctx, payload)
 	}, mw...)

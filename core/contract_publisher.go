@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 )
 
 // Publisher publishes jobs to one queue, on any transport. It is safe for
@@ -59,7 +60,7 @@ type Outgoing struct {
 // Publish sets a missing ID in job, where the caller can read it. If Attempt is 0, as in a struct
 // literal, it also applies defaults to V, Attempt and CreatedAt.
 //
-// The job may have been stored despite an error only if that wraps [ErrUnconfirmed].
+// The job may have been stored despite an error only if that wraps publisherr.ErrUnconfirmed.
 func (p *Publisher) Publish(ctx context.Context, job *Job) error {
 	return p.PublishAfter(ctx, job, 0)
 }
@@ -101,7 +102,7 @@ func (p *Publisher) send(ctx context.Context, jobs []Outgoing) []error {
 	errs := p.port.Publish(ctx, msgs)
 	for i, err := range errs {
 		if err != nil && !isNotStored(err) {
-			errs[i] = fmt.Errorf("%w: %w", ErrUnconfirmed, err)
+			errs[i] = fmt.Errorf("%w: %w", publisherr.ErrUnconfirmed, err)
 		}
 	}
 	p.notify(msgs, errs)

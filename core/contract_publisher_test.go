@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -143,7 +144,7 @@ func TestAnErrorIsUnconfirmedUnlessTheDriverIsCertain(t *testing.T) {
 	lost := errors.New("the reply is lost")
 	for answer, isUnconfirmed := range map[error]bool{lost: true, ErrClosed: true, NotStored(lost): false, ErrTooLarge: false, ErrNotSent: false} {
 		err := NewPublisher(&memoryPort{errs: []error{answer}}).Publish(t.Context(), &Job{Type: "a"})
-		if !errors.Is(err, answer) || errors.Is(err, ErrUnconfirmed) != isUnconfirmed {
+		if !errors.Is(err, answer) || errors.Is(err, publisherr.ErrUnconfirmed) != isUnconfirmed {
 			t.Errorf("%q has become %q", answer, err)
 		}
 	}

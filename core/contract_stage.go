@@ -61,7 +61,7 @@ type Stage struct {
 	// After an error the jobs wait.
 	Recheck func(context.Context, []*Ticket) error
 	// WorkKey returns what is equal for the jobs of which the stage lets only one succeed. After a
-	// crash, the stage learns late of a job that FinishInTx has finished. Until then, FinishInTx
+	// crash, the stage learns late of a job that jobrun.FinishInTx has finished. Until then, jobrun.FinishInTx
 	// refuses the other jobs of its key. The earliest stage with this function counts.
 	WorkKey func(*Job) string
 	// Cancelled reports which of the retries that a RetryHolder keeps are cancelled.

@@ -88,7 +88,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	e.subscription.Store(sub)
 	detachPools := e.settings.Handlers.attachPools(e.health.addPool)
 	defer detachPools()
-	leaveGate := e.settings.gate.join(e.fetcher.interrupt)
+	leaveGate := e.settings.gate.Join(e.fetcher.interrupt)
 	defer leaveGate()
 	e.health.setOpened()
 

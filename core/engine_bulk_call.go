@@ -139,7 +139,7 @@ func (c *bulkCall) runJob(t *task) {
 }
 
 // callHandler calls the handler and hands each entry its result. It halves entries after a panic or
-// Split. If FinishInTx has refused some jobs of a call that failed, it repeats the call for the others.
+// Split. If jobrun.FinishInTx has refused some jobs of a call that failed, it repeats the call for the others.
 func (c *bulkCall) callHandler(entries []*bulkEntry) {
 	end := c.invoke(entries)
 	results := keepBulkYield(entries, c.resultsOf(end, entries))
@@ -165,7 +165,7 @@ func (c *bulkCall) callHandler(entries []*bulkEntry) {
 
 func (e *bulkEntry) isRefused() bool { return e.task.refusal.Load() != nil }
 
-// endFinished hands out the results that FinishInTx has decided, and returns the other entries.
+// endFinished hands out the results that jobrun.FinishInTx has decided, and returns the other entries.
 func endFinished(entries []*bulkEntry) (rest []*bulkEntry) {
 	for _, entry := range entries {
 		decided, result := entry.task.finishResult()

@@ -100,7 +100,7 @@ func (t *task) shouldYield() bool {
 		return true
 	}
 	// The gate opens before hasGate is cleared, so hasGate is read first.
-	holdsUpSuspect := !t.hasGate.Load() && t.settings.gate.isClosed()
+	holdsUpSuspect := !t.hasGate.Load() && t.settings.gate.IsClosed()
 	return holdsUpSuspect || time.Since(r.started) >= longestRun
 }
 

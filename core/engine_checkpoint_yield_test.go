@@ -20,7 +20,7 @@ func TestJobContinuesFromAYieldThatItsHandlerIgnores(t *testing.T) {
 				var starts []int
 				s.push(envelope("job", "long"))
 				s.start(map[string]core.Handler{"long": func(ctx context.Context, _ *core.Job) (err error) {
-					value, _ := core.LoadCheckpoint(ctx)
+					value, _ := jobrun.LoadCheckpoint(ctx)
 					first, _ := strconv.Atoi(string(value))
 					starts = append(starts, first)
 					for row := first; row < 10; row++ {
@@ -70,7 +70,7 @@ func TestFailureWithALastCheckpointIsNoYield(t *testing.T) {
 		s.push(envelope("job", "job"))
 		s.start(map[string]core.Handler{"job": func(ctx context.Context, _ *core.Job) error {
 			jobrun.RequestYield(ctx)
-			return errors.Join(core.SaveCheckpointWithoutYield(ctx, []byte("1")), core.Fail(errors.New("bad row")))
+			return errors.Join(jobrun.SaveCheckpointWithoutYield(ctx, []byte("1")), core.Fail(errors.New("bad row")))
 		}})
 		s.pass(time.Minute)
 		s.wantOutcomes("job", core.OutcomeDead)

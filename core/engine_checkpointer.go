@@ -91,9 +91,9 @@ func (c *checkpointer) latest() Checkpoint {
 	return c.current
 }
 
-// load reads the store even for a job that is not known to have run. A broker does not report every
+// Load reads the store even for a job that is not known to have run. A broker does not report every
 // redelivery.
-func (c *checkpointer) load(ctx context.Context) ([]byte, error) {
+func (c *checkpointer) Load(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
 	c.used = true
 	readsStore := !c.storeIsRead && c.store() != nil
@@ -282,7 +282,7 @@ func (c *checkpointer) flush(ctx context.Context) error {
 		return err
 	}
 	// An outage of the store is not the job's fault, so it costs neither an attempt nor a deferral.
-	return Postpone(storeOutageDelay, err)
+	return postponement(storeOutageDelay, err)
 }
 
 // saveInTx rewrites the job at the broker in the handler's transaction. The engine cannot see whether that

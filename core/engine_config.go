@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
 // EngineConfig configures an Engine. A zero field selects its default.
@@ -48,9 +49,9 @@ type EngineConfig struct {
 	// It needs RetryStrict, and an extension with Stage.Resumed.
 	HoldFailed bool
 
-	DeadSink  DeadSink   // nil = the transport's dead-letter queue
-	Gate      *Gate      // shared by all engines of the OS process; nil = its own
-	Listeners []Listener // called in this order
+	DeadSink  DeadSink          // nil = the transport's dead-letter queue
+	Gate      *suspectgate.Gate // shared by all engines of the OS process; nil = its own
+	Listeners []Listener        // called in this order
 	Logger    *slog.Logger
 
 	Extensions []Extension // optional features; Publisher gets them through WithExtensions
@@ -71,7 +72,7 @@ type settings struct {
 	checkpoints CheckpointStore
 	witness     jobrun.CrashWitness        // nil if no extension has one
 	report      func(FinalFailure, func()) // nil if no extension has Report
-	gate        *gateMember
+	gate        *suspectgate.Member
 	warnings    *warn.Log
 }
 
@@ -97,7 +98,7 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 	}
 	parser := Parser{Queue: cfg.Binding.Queue, Format: cfg.Format, Decoder: cfg.Decoder, DefaultJobType: cfg.DefaultJobType, MaxSize: cfg.MaxSize}
 	cfg.Binding = parser.Bind(cfg.Binding)
-	s := &settings{EngineConfig: cfg, policy: policy, parser: parser, gate: &gateMember{gate: cfg.Gate}}
+	s := &settings{EngineConfig: cfg, policy: policy, parser: parser, gate: cfg.Gate.NewMember()}
 	s.warnings = warn.New(cfg.Logger.With("process", cfg.Binding.Process))
 	for _, x := range cfg.Extensions {
 		if s.checkpoints == nil {
@@ -138,7 +139,7 @@ func resumesJobs(x Extension) bool { return x.Stage != nil && x.Stage.Resumed !=
 func (cfg *EngineConfig) applyDefaults() {
 	setDefault(&cfg.Logger, slog.New(slog.DiscardHandler))
 	setDefault(&cfg.Binding.Logger, cfg.Logger)
-	setDefault(&cfg.Gate, NewGate())
+	setDefault(&cfg.Gate, suspectgate.New())
 	cfg.Retry = cfg.Retry.WithDefaults()
 	setDefault(&cfg.Binding.Concurrency, 16)
 	cfg.Binding.Concurrency = cfg.Handlers.limitConcurrency(cfg.Binding.Concurrency)

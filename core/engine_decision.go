@@ -28,7 +28,7 @@ type Decision struct {
 // Failed reports whether the run has failed: the job is retried, or has no attempt left.
 func (d *Decision) Failed() bool {
 	isRetried := d.Verdict == VerdictRetry && d.Reason != jobrun.ReasonReleased
-	return isRetried || d.Reason == ReasonExhausted
+	return isRetried || d.Reason == jobrun.ReasonExhausted
 }
 
 // Policy converts handler results to decisions. It does no I/O, reads no clock and starts no
@@ -75,8 +75,8 @@ func (p *Policy) Before(job *Job, now time.Time) (d Decision, ok bool) {
 // After decides a job from its handler's result.
 func (p *Policy) After(job *Job, r Result) Decision {
 	d := p.after(job, r)
-	d.Hold = r.hold && d.Next != nil
-	d.Throttled = r.throttled && d.Next != nil
+	d.Hold = r.Nuance == jobrun.Holds && d.Next != nil
+	d.Throttled = r.Nuance == jobrun.Throttled && d.Next != nil
 	return d
 }
 
@@ -88,9 +88,9 @@ func (p *Policy) after(job *Job, r Result) Decision {
 	case StatusDiscard:
 		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Error: text}
 	case StatusFail:
-		return dead(ReasonFailed, text)
+		return dead(jobrun.ReasonFailed, text)
 	case StatusDefer:
-		if r.postponed {
+		if r.Nuance == jobrun.Postponed {
 			return postponed(job, r.Delay, text)
 		}
 		if job.Meta.Deferred() < p.MaxDefers {
@@ -103,7 +103,7 @@ func (p *Policy) after(job *Job, r Result) Decision {
 func (p *Policy) retried(job *Job, r Result, text string) Decision {
 	retry := p.retryFor(job.Type)
 	if job.Attempt >= retry.Attempts(job) {
-		return dead(ReasonExhausted, text)
+		return dead(jobrun.ReasonExhausted, text)
 	}
 	next := *job
 	next.Attempt++
@@ -167,5 +167,5 @@ func postponed(job *Job, delay time.Duration, text string) Decision {
 }
 
 func crashed(job *Job) Decision {
-	return dead(ReasonCrashed, fmt.Sprintf("worker crashed %d times while the job ran in isolation", job.Meta.Crashes()))
+	return dead(jobrun.ReasonCrashed, fmt.Sprintf("worker crashed %d times while the job ran in isolation", job.Meta.Crashes()))
 }

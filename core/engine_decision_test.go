@@ -9,6 +9,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 func TestPostponeCostsNoAttemptAndNoDeferral(t *testing.T) {
@@ -19,7 +21,7 @@ func TestPostponeCostsNoAttemptAndNoDeferral(t *testing.T) {
 			s.want("attempt", job.Attempt, 1)
 			s.want("deferred", job.Meta.Deferred(), 0)
 			if runs.Add(1) <= 3 {
-				return core.Postpone(time.Second, nil)
+				return jobresult.Postpone(time.Second, nil)
 			}
 			return nil
 		}}, func(c *core.EngineConfig) { c.MaxDefers = 1 })
@@ -33,7 +35,7 @@ func TestTooLargeJobKeepsItsIDAndType(t *testing.T) {
 		s.push(envelope("big", "t"))
 		s.start(map[string]core.Handler{"t": succeed}, func(c *core.EngineConfig) { c.MaxSize = 10 })
 		s.pass(time.Second)
-		if r := s.dead("big"); r.Reason != core.ReasonTooLarge || string(r.Job.Append(nil)) != envelope("big", "t") {
+		if r := s.dead("big"); r.Reason != jobrun.ReasonTooLarge || string(r.Job.Append(nil)) != envelope("big", "t") {
 			s.Errorf("dead letter %s: %s", r.Reason, r.Job.Append(nil))
 		}
 	})
@@ -66,7 +68,7 @@ func TestPolicyEndsAJobAboveMaxCrashes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for limit, want := range map[int]string{2: core.ReasonCrashed, 3: ""} {
+	for limit, want := range map[int]string{2: jobrun.ReasonCrashed, 3: ""} {
 		policy := core.Policy{MaxCrashes: limit}
 		decision, _ := policy.Before(job, time.Now())
 		if decision.Reason != want {

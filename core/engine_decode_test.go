@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestInvalidJobsAreDecidedOnce(t *testing.T) {
@@ -54,7 +55,7 @@ func TestInvalidJobsAreDecidedOnce(t *testing.T) {
 		if raw[noJSON] != "malformed: not JSON at byte 0" || raw[noType] != "malformed: no jobType" {
 			t.Errorf("malformed dead letters are %q", raw)
 		}
-		if r := s.dead("ghost"); r.Reason != core.ReasonUnregistered || r.Error != "unregistered jobType: ghost" {
+		if r := s.dead("ghost"); r.Reason != jobrun.ReasonUnregistered || r.Error != "unregistered jobType: ghost" {
 			t.Errorf("the unknown type's dead letter says %q: %q", r.Reason, r.Error)
 		}
 	})
@@ -92,7 +93,7 @@ func TestEnvelopeIsPreservedAtEveryHop(t *testing.T) {
 		s.wantOutcomes("job-1", core.OutcomeRequeued, core.OutcomeRequeued, core.OutcomeDead)
 		dead := s.dead("job-1")
 		check("dead letter", dead.Job.Append(nil))
-		if dead.Reason != core.ReasonFailed || dead.Job.Attempt != 3 {
+		if dead.Reason != jobrun.ReasonFailed || dead.Job.Attempt != 3 {
 			t.Errorf("dead letter says %q, attempt %d", dead.Reason, dead.Job.Attempt)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // countingDriver reports a job's counts in the Delivery instead of the body.
@@ -56,7 +57,7 @@ func TestDeliveryCrashCountEnforcesMaxCrashes(t *testing.T) {
 			c.Driver, c.MaxCrashes = countingDriver{Driver: c.Driver, crashes: 3}, 2
 		})
 		s.pass(0)
-		if got := s.dead("poison"); got.Reason != core.ReasonCrashed || got.Job.Meta.Crashes() != 3 {
+		if got := s.dead("poison"); got.Reason != jobrun.ReasonCrashed || got.Job.Meta.Crashes() != 3 {
 			t.Errorf("it is dead as %s with %d crashes, want crashed and 3", got.Reason, got.Job.Meta.Crashes())
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
 // fetcher receives deliveries whenever the budget has room, decodes them and passes them on. Its
@@ -23,7 +24,7 @@ type fetcher struct {
 	settings *settings
 	events   *emitter
 	stages   *stageSet
-	gate     *gateMember
+	gate     *suspectgate.Member
 	loop     loopwatch.Watch
 
 	woken    chan struct{} // capacity 1
@@ -125,7 +126,7 @@ func (f *fetcher) waitForRoom(ctx context.Context, source Source) int {
 			if yielder, ok := source.(Yielder); ok {
 				yielder.Yield()
 			}
-		case f.gate.isClosed():
+		case f.gate.IsClosed():
 			f.engine.requeueUnstarted()
 			gatedSince = cmp.Or(gatedSince, time.Now())
 			f.waitAtGate(ctx, source, gatedSince)
@@ -186,7 +187,7 @@ func (f *fetcher) interruptible(ctx context.Context) (context.Context, context.C
 }
 
 func (f *fetcher) mustNotFetch(ctx context.Context) bool {
-	return ctx.Err() != nil || f.health.isHalted() || f.gate.isClosed()
+	return ctx.Err() != nil || f.health.isHalted() || f.gate.IsClosed()
 }
 
 // undecodedWait limits the Receive after an ErrDecodeLater. If another host has taken those messages,

@@ -3,6 +3,8 @@ package core
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // oversizeNoticeTimeout bounds how long one notice delays fetching.
@@ -21,7 +23,7 @@ func (f *fetcher) reportOversize(ctx context.Context, t *task) {
 	s := f.settings
 	reporter, reports := s.Decoder.(oversizeReporter)
 	hasOrigin := t.job != nil && t.job.origin != nil
-	if t.decision.Reason != ReasonTooLarge || !reports || !hasOrigin || s.Publisher == nil {
+	if t.decision.Reason != jobrun.ReasonTooLarge || !reports || !hasOrigin || s.Publisher == nil {
 		return
 	}
 	// The decoder may add headers, and other copies of the job share the origin.

@@ -129,10 +129,10 @@ func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 	}
 	size := sizeOf(t.job, t.delivery.Body)
 	if size > f.settings.MaxSize {
-		return dead(ReasonTooLarge, tooLargeText(size, f.settings.MaxSize)), true
+		return dead(jobrun.ReasonTooLarge, tooLargeText(size, f.settings.MaxSize)), true
 	}
 	if t.malformed != nil {
-		return dead(ReasonMalformed, t.malformed.Error()), true
+		return dead(jobrun.ReasonMalformed, t.malformed.Error()), true
 	}
 
 	if t.delivery.Finished { // it is still admitted, so that the stages record its success

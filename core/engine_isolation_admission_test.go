@@ -9,12 +9,13 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
 // startWaitingSuspect returns while an admitted suspect waits for a job of another process, which ends two seconds later.
 func (s *fixture) startWaitingSuspect(stage *core.Stage) *engine {
 	s.crashTwice("suspect")
-	gate := core.NewGate()
+	gate := suspectgate.New()
 	withGate := func(c *core.EngineConfig) { c.Gate = gate }
 	hs := map[string]core.Handler{"suspect": succeed, "job": work(2500 * time.Millisecond)}
 	other := newFixture(s.T, drivertest.Republishing())

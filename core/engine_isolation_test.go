@@ -11,6 +11,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // poisonHandler signals its start and then blocks, simulating a killed process.
@@ -92,7 +95,7 @@ func TestIsolationCoversTheWholeOSProcess(t *testing.T) {
 			"suspect": a.watch(true, work(500*time.Millisecond)),
 			"job":     a.watch(false, work(50*time.Millisecond)),
 		}
-		gate := core.NewGate() // two replicas of one OS process
+		gate := suspectgate.New() // two replicas of one OS process
 		for range 2 {
 			s.start(hs, func(c *core.EngineConfig) { c.Gate = gate })
 		}
@@ -179,7 +182,7 @@ func TestPoisonJobIsDeadLettered(t *testing.T) {
 				}
 				held := s.m.Held(queue)
 				s.want("dead letters", len(held.Dead), 1)
-				if r := s.dead("poison"); r.Reason != core.ReasonCrashed {
+				if r := s.dead("poison"); r.Reason != jobrun.ReasonCrashed {
 					t.Errorf("the poison job's dead letter says %q", r.Reason)
 				}
 				s.want("messages left", held.Waiting(), 0)
@@ -200,7 +203,7 @@ func (s *fixture) outcomesOf(id string, want core.Outcome) (n []core.Outcome) {
 // startProcess runs some engines as one OS process: one driver, one gate.
 func (s *fixture) startProcess(replicas int, hs map[string]core.Handler, maxCrashes int) []*engine {
 	s.Helper()
-	d, gate := s.m.Open(), core.NewGate()
+	d, gate := s.m.Open(), suspectgate.New()
 	var engines []*engine
 	for i := range replicas {
 		e := s.start(hs, func(c *core.EngineConfig) {
@@ -226,7 +229,7 @@ func (s *fixture) crashProcess(engines []*engine) {
 }
 
 func TestCompletedIsolatedRunCountsNoCrash(t *testing.T) {
-	for name, result := range map[string]error{"retry": errBusy, "defer": core.Defer(errBusy), "fail": core.Fail(errBusy)} {
+	for name, result := range map[string]error{"retry": errBusy, "defer": jobresult.Defer(errBusy), "fail": core.Fail(errBusy)} {
 		t.Run(name, func(t *testing.T) {
 			onEveryBroker(t, func(s *fixture) {
 				s.crashTwice("suspect")
@@ -318,7 +321,7 @@ func TestDisconnectsDuringIsolationDoNotDeadLetter(t *testing.T) {
 
 func TestIsolationDoesNotWaitForFailingSettlements(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
-		gate := core.NewGate() // two processes of one OS process, on two brokers
+		gate := suspectgate.New() // two processes of one OS process, on two brokers
 		other := newFixture(s.T, drivertest.Republishing())
 		other.m.Inject(drivertest.Fault{Op: drivertest.OpSettle, Err: errBusy})
 		other.pushJobs(1, "job", "job")
@@ -340,7 +343,7 @@ func TestUnsettledIsolatedJobDoesNotBlockOthers(t *testing.T) {
 		s.m.Inject(drivertest.Fault{Op: drivertest.OpSettle, Err: errBusy, Match: func(body []byte) bool {
 			return bytes.Contains(body, []byte(`"suspect"`))
 		}})
-		gate := core.NewGate()
+		gate := suspectgate.New()
 		hs := map[string]core.Handler{"job": succeed, "suspect": succeed}
 		s.start(hs, func(c *core.EngineConfig) { c.Gate = gate })
 		s.pass(10 * time.Second)
@@ -358,7 +361,7 @@ func TestUnsettledIsolatedJobDoesNotBlockOthers(t *testing.T) {
 
 func TestIsolationWorksAfterAnEngineStopsWithUnsettledJobs(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
-		gate := core.NewGate()
+		gate := suspectgate.New()
 		var a overlapDetector
 		hs := map[string]core.Handler{"suspect": a.watch(true, work(time.Second)), "job": a.watch(false, work(time.Second))}
 		ended := newFixture(s.T, drivertest.Republishing())

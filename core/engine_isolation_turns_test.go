@@ -8,14 +8,15 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
-func withGate(gate *core.Gate) func(*core.EngineConfig) {
+func withGate(gate *suspectgate.Gate) func(*core.EngineConfig) {
 	return func(c *core.EngineConfig) { c.Gate = gate }
 }
 
 // longestMailWait sends one job after another through another queue of the OS process, for a time.
-func (s *fixture) longestMailWait(gate *core.Gate, during time.Duration) (longest time.Duration) {
+func (s *fixture) longestMailWait(gate *suspectgate.Gate, during time.Duration) (longest time.Duration) {
 	mails := newFixture(s.T, drivertest.Republishing())
 	mails.start(map[string]core.Handler{"mail": work(100 * time.Millisecond)}, withGate(gate))
 	end := time.Now().Add(during)
@@ -38,7 +39,7 @@ func TestSuspectsTakeTurnsWithOtherQueues(t *testing.T) {
 				ids := []string{"a", "b", "c", "d", "e", "f"}
 				s.crashTwice(ids...)
 				var overlaps overlapDetector
-				gate := core.NewGate()
+				gate := suspectgate.New()
 				s.start(map[string]core.Handler{"suspect": overlaps.watch(true, work(runTime))}, withGate(gate))
 				longest := s.longestMailWait(gate, 6*(runTime+5*time.Second))
 				if longest > 9*time.Second {
@@ -55,7 +56,7 @@ func TestSuspectsTakeTurnsWithOtherQueues(t *testing.T) {
 
 func TestSuspectThatWaitsForALongJobHoldsUpOnlyThatJobsQueue(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
-		gate := core.NewGate()
+		gate := suspectgate.New()
 		var overlaps overlapDetector
 		handlers := map[string]core.Handler{
 			"long": overlaps.watch(false, work(time.Minute)), "suspect": overlaps.watch(true, work(time.Second)), "quick": succeed,
@@ -83,7 +84,7 @@ func TestSuspectStaysAloneLongerAfterEachCrashAndThroughItsLastRun(t *testing.T)
 	for crashes, want := range map[int]time.Duration{1: 20 * time.Second, 2: 80 * time.Second, 3: runTime} {
 		t.Run(fmt.Sprint(crashes), func(t *testing.T) {
 			onBroker(t, drivertest.Republishing(), func(s *fixture) {
-				gate := core.NewGate()
+				gate := suspectgate.New()
 				s.push(withMeta("suspect", "suspect", fmt.Sprintf(`"crashes":%d`, crashes)))
 				s.start(map[string]core.Handler{"suspect": work(3 * runTime)}, withGate(gate), func(c *core.EngineConfig) { c.MaxCrashes = 3 })
 				s.pass(time.Second / 2)

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
 const (
@@ -35,8 +36,8 @@ var errNotAdmitted = errors.New("the job has to wait")
 type isolator struct {
 	isolatorLinks
 	events *emitter
-	gate   *Gate
-	member *gateMember
+	gate   *suspectgate.Gate
+	member *suspectgate.Member
 	woken  chan struct{} // capacity 1
 	// parked counts the suspects that wait while the engine may fetch.
 	parked atomic.Int64
@@ -80,7 +81,7 @@ type isolation struct {
 func (i *isolator) take(t *task) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.closed || i.member.isClosed() {
+	if i.closed || i.member.IsClosed() {
 		return false
 	}
 	t.moveTo(phaseIsolating)
@@ -92,7 +93,7 @@ func (i *isolator) take(t *task) bool {
 }
 
 func (i *isolator) askForGateLocked() {
-	if i.closed || len(i.waiting) == 0 || !i.member.tryHold() {
+	if i.closed || len(i.waiting) == 0 || !i.member.TryHold() {
 		return
 	}
 	t := i.waiting[0]
@@ -100,7 +101,7 @@ func (i *isolator) askForGateLocked() {
 	i.parked.Add(-1)
 	t.isolationDone = make(chan struct{}, 1)
 	t.hasGate.Store(true)
-	i.next = &isolation{task: t, alone: i.gate.close()}
+	i.next = &isolation{task: t, alone: i.gate.Close()}
 }
 
 // withdraw implements withdrawer.
@@ -158,13 +159,13 @@ func (i *isolator) isolate(ctx context.Context, quit <-chan struct{}, source Sou
 	var err error
 	if i.awaitAlone(ctx, next) {
 		// A limit that has admitted the task once is likely to do so again within the time that has passed since.
-		patience := min(drainTime+time.Since(began), longestRest)
+		patience := min(drainTime+time.Since(began), suspectgate.LongestRest)
 		err = i.begin(ctx, source, t, time.Now().Add(patience))
 	} else {
 		i.engine.decide(t, released())
 	}
 	if errors.Is(err, errNotAdmitted) {
-		i.gate.open()
+		i.gate.Open()
 		t.hasGate.Store(false)
 		t.isolationDone = nil
 		i.admitter.takeBack(t)
@@ -179,7 +180,7 @@ func (i *isolator) isolate(ctx context.Context, quit <-chan struct{}, source Sou
 		i.report(operationReceive, err)
 		wait.Sleep(ctx, isolationRetryDelay)
 	}
-	i.gate.open()
+	i.gate.Open()
 	t.hasGate.Store(false)
 }
 
@@ -187,7 +188,7 @@ func (i *isolator) isolate(ctx context.Context, quit <-chan struct{}, source Sou
 // empty, so there are at most as many rounds as engines.
 func (i *isolator) awaitAlone(ctx context.Context, next *isolation) bool {
 	t := next.task
-	for alone := next.alone; ; alone = i.gate.close() {
+	for alone := next.alone; ; alone = i.gate.Close() {
 		select {
 		case <-alone:
 			return ctx.Err() == nil && !t.isLost()
@@ -207,7 +208,7 @@ func (i *isolator) awaitAlone(ctx context.Context, next *isolation) bool {
 func (i *isolator) awaitLongJobs(ctx context.Context, t *task) bool {
 	i.parked.Add(1)
 	defer i.parked.Add(-1)
-	drained := i.gate.narrow()
+	drained := i.gate.Narrow()
 	for !isClosed(drained) {
 		i.tendWaiting()
 		if !wait.Sleep(ctx, turnInterval) || t.isObstructed() {

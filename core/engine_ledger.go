@@ -6,12 +6,13 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
 // ledger lists the deliveries that are in flight, from Receive until they are settled or lost. It
 // holds none of them. The fetch budget, the gate and a shutdown depend on its counts.
 type ledger struct {
-	gate    *gateMember
+	gate    *suspectgate.Member
 	drained chan struct{} // capacity 1; signalled when undecided, reporting or the tasks reach 0
 
 	size      atomic.Int64 // len(tasks)
@@ -39,14 +40,16 @@ type ledgerEntry struct {
 	overlapping bool // counted in ledger.overlapping
 }
 
-func newLedger(gate *gateMember) *ledger { return &ledger{gate: gate, drained: make(chan struct{}, 1)} }
+func newLedger(gate *suspectgate.Member) *ledger {
+	return &ledger{gate: gate, drained: make(chan struct{}, 1)}
+}
 
 // beginReceive counts a Receive as in flight, because its deliveries will be. It reports false if
 // the gate is closed.
 func (l *ledger) beginReceive() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.receiving = l.gate.enter()
+	l.receiving = l.gate.Enter()
 	if l.receiving {
 		l.gated++
 	}
@@ -149,7 +152,7 @@ func (l *ledger) exemptFromGate(t *task) {
 func (l *ledger) addToGateLocked(n int) {
 	n = max(n, -l.gated)
 	l.gated += n
-	l.gate.add(n)
+	l.gate.Add(n)
 }
 
 // replaceDelivery gives a task the delivery that Isolate has returned.

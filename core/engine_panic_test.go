@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // panics are the ways in which code around a handler can end, by job type.
@@ -61,7 +62,7 @@ func TestPanicUsesOneAttempt(t *testing.T) {
 		s.pass(time.Second)
 		for jobType := range panics {
 			s.wantOutcomes(jobType, core.OutcomeDead)
-			if r := s.dead(jobType); r.Reason != core.ReasonExhausted || r.Error == "" {
+			if r := s.dead(jobType); r.Reason != jobrun.ReasonExhausted || r.Error == "" {
 				t.Errorf("%s: dead letter says %q: %q", jobType, r.Reason, r.Error)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/internal/flow"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestShutdownLearnsOfTheLastDecision(t *testing.T) {
@@ -61,7 +62,7 @@ func TestLostJobDoesNotReachTheDeadSink(t *testing.T) {
 		lost := make(chan struct{})
 		close(lost)
 		job := r.receive("plain", func(d *Delivery) { d.Lost = lost })
-		r.decide(job, dead(ReasonFailed, ""))
+		r.decide(job, dead(jobrun.ReasonFailed, ""))
 		go r.settler.runSink(r.t.Context())
 		synctest.Wait()
 		r.wantPhase(job, phaseGone)

@@ -128,7 +128,7 @@ func (e *Engine) isolate(tasks []*task) (others []*task) {
 		e.admitter.vacate(t)
 		return e.isolator.take(t)
 	})
-	if e.settings.gate.isClosed() || slices.ContainsFunc(others, isSuspect) {
+	if e.settings.gate.IsClosed() || slices.ContainsFunc(others, isSuspect) {
 		e.requeue(others)
 		return nil
 	}
@@ -350,7 +350,7 @@ func (e *Engine) load() flow.Load {
 
 // isHaltedOrGateClosed reports whether the admitter must let no job start for now.
 func (e *Engine) isHaltedOrGateClosed() bool {
-	return e.health.isHalted() || e.settings.gate.isClosed()
+	return e.health.isHalted() || e.settings.gate.IsClosed()
 }
 
 // storesPostponedEnvelope is false for a source that keeps retries in place for the sake of an order.

@@ -1,6 +1,9 @@
 package core
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
@@ -48,4 +51,38 @@ func (c *runContext) NoteSteps(done int64) {
 	if c.task != nil {
 		c.task.noteSteps(done)
 	}
+}
+
+var errWholeBulkCall = errors.New("a checkpoint belongs to one job: in a bulk handler, pass the context of that job")
+
+func (c *runContext) Checkpoints() (jobrun.Checkpoints, error) {
+	if c.task == nil {
+		return nil, errWholeBulkCall
+	}
+	return c.task.useCheckpointer(), nil
+}
+
+func (c *checkpointer) Save(value []byte) error { return c.noteYield(c.save(value)) }
+
+func (c *checkpointer) SaveWithoutYield(value []byte) error {
+	err := c.save(value)
+	if errors.Is(err, ErrYield) && !c.yielded.Load() {
+		return nil
+	}
+	return err
+}
+
+func (c *checkpointer) SaveInTx(ctx context.Context, exec jobrun.Exec, value []byte) error {
+	if c.task == nil {
+		return jobrun.ErrNoWorker
+	}
+	return c.noteYield(c.saveInTx(ctx, exec, value))
+}
+
+func (c *checkpointer) Await(ctx context.Context, saved error) error {
+	if saved != nil && !errors.Is(saved, ErrYield) {
+		return saved
+	}
+	// A yield takes precedence over an outage, because the envelope then keeps the value.
+	return cmp.Or(saved, c.flush(ctx))
 }

@@ -212,7 +212,7 @@ func (r *runner) decisionFor(t *task, err, cause error, limit time.Duration) Dec
 		return d
 	}
 	result := ResultOf(err)
-	if result.misfit {
+	if result.Nuance == jobrun.Misfit {
 		return t.decideMisfit(err)
 	}
 	if result.Status != StatusRetry {

@@ -335,8 +335,8 @@ func TestOversizedRetryIsDeadLettered(t *testing.T) {
 		s.start(map[string]core.Handler{"job": func(context.Context, *core.Job) error { return errBusy }})
 		s.pass(time.Second)
 		s.wantOutcomes("job", core.OutcomeDead)
-		if got := s.dead("job").Reason; got != core.ReasonTooLarge {
-			t.Errorf("reason is %s, want %s", got, core.ReasonTooLarge)
+		if got := s.dead("job").Reason; got != jobrun.ReasonTooLarge {
+			t.Errorf("reason is %s, want %s", got, jobrun.ReasonTooLarge)
 		}
 	})
 }

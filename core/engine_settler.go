@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // settler sends decisions to the source in batches. It flushes whenever fewer than
@@ -290,7 +291,7 @@ func (s *settler) apply(results []settleResult) {
 			finished = append(finished, t)
 		case errors.Is(err, ErrTooLarge) && (t.decision.Next != nil || t.isYielding()):
 			// The error is permanent, so retrying cannot help.
-			s.engine.redecide(t, dead(ReasonTooLarge, "the next envelope is larger than the broker allows"))
+			s.engine.redecide(t, dead(jobrun.ReasonTooLarge, "the next envelope is larger than the broker allows"))
 		default:
 			failed = err
 			s.retryLater(t, err)

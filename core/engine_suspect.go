@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
 // A broker counts a crash against every delivery that the crashed worker held, whether its job ran
@@ -48,7 +49,7 @@ func (t *task) judgeCrashCounts() {
 	}
 	// A Charged copy has the crash of its coming run in its count. At its first delivery, that run has not begun.
 	hasNotCrashed := t.delivery.Charged && t.found == 0
-	if t.settings.Gate.takeFalseCrash(t.falseCrash(t.deliveredCrashes)) || hasNotCrashed {
+	if t.settings.Gate.TakeFalseCrash(t.falseCrash(t.deliveredCrashes)) || hasNotCrashed {
 		t.uncountCrash()
 	}
 	t.forgivable = t.found > 0 && t.found <= maxForgiven
@@ -119,12 +120,12 @@ func (t *task) uncountCrash() {
 func (t *task) recordFalseCrash() {
 	mayBeCounted := t.stale || t.restoreBody != nil
 	if t.isIsolated() && mayBeCounted && t.isLost() {
-		t.settings.Gate.recordFalseCrash(t.falseCrash(t.job.Meta.Crashes() + 1))
+		t.settings.Gate.RecordFalseCrash(t.falseCrash(t.job.Meta.Crashes() + 1))
 	}
 }
 
-func (t *task) falseCrash(crashes int) falseCrash {
-	return falseCrash{queue: t.settings.Binding.Queue, id: t.job.ID, crashes: crashes}
+func (t *task) falseCrash(crashes int) suspectgate.FalseCrash {
+	return suspectgate.FalseCrash{Queue: t.settings.Binding.Queue, ID: t.job.ID, Crashes: crashes}
 }
 
 // mustNotWait reports whether a waiting task is to be replaced at the broker: because it was

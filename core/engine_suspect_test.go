@@ -11,6 +11,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
 // tenantLimit is a stage that lets one job per tenant run. The tenant is the job's id up to its dash.
@@ -132,7 +134,7 @@ func TestPoisonJobThatWaitsAfterEveryCrashIsDeadLettered(t *testing.T) {
 		}
 		s.want("crashes", crashes, 4+maxCrashes+1)
 		record := s.dead("a-0")
-		if record.Reason != core.ReasonCrashed || record.Job.Meta.Get("crashRecoveries") != nil {
+		if record.Reason != jobrun.ReasonCrashed || record.Job.Meta.Get("crashRecoveries") != nil {
 			s.Errorf("the dead letter has reason %q and meta %s", record.Reason, record.Job.Meta.JSON())
 		}
 	})
@@ -177,7 +179,7 @@ func TestSuspectIsNotPartOfABatch(t *testing.T) {
 
 func TestLostSuspectReopensTheGateAtOnce(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
-		gate := core.NewGate()
+		gate := suspectgate.New()
 		shared := func(c *core.EngineConfig) { c.Gate = gate }
 		handlers := map[string]core.Handler{"long": work(time.Hour), "quick": succeed, "suspect": succeed}
 		other := newFixture(s.T, drivertest.Republishing())

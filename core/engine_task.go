@@ -105,8 +105,8 @@ type runState struct {
 	waited time.Duration // see Event.Wait
 	cost   time.Duration
 
-	finishing atomic.Bool           // the handler has called FinishInTx
-	refusal   atomic.Pointer[error] // why the latest FinishInTx was refused
+	finishing atomic.Bool           // the handler has called jobrun.FinishInTx
+	refusal   atomic.Pointer[error] // why the latest jobrun.FinishInTx was refused
 
 	// A returning handler races with the timer or shutdown that abandons it. Both take the
 	// worker's lock, and the first of them sets one of these and decides the job.

@@ -276,7 +276,7 @@ func TestHandlerThatReportsAnUnknownTypeCountsAsUnregistered(t *testing.T) {
 		s.pushJobs(1, "j", "t")
 		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { return jobrun.ErrUnregistered }})
 		s.pass(time.Second)
-		if s.dead("j-0").Reason != core.ReasonUnregistered {
+		if s.dead("j-0").Reason != jobrun.ReasonUnregistered {
 			s.Errorf("reason %q", s.dead("j-0").Reason)
 		}
 	})

@@ -45,7 +45,7 @@ func TestStuckHandlerLosesItsJobAndSlot(t *testing.T) {
 		}
 		for _, id := range []string{"stuck-0", "stuck-1", "late"} {
 			s.wantOutcomes(id, core.OutcomeDead)
-			if r := s.dead(id); r.Reason != core.ReasonExhausted || r.Error != "timed out after 1s" {
+			if r := s.dead(id); r.Reason != jobrun.ReasonExhausted || r.Error != "timed out after 1s" {
 				t.Errorf("%s: dead letter says %q: %q", id, r.Reason, r.Error)
 			}
 		}

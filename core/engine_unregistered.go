@@ -1,6 +1,10 @@
 package core
 
-import "time"
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+)
 
 // maxHandoverDelay caps the delay of a job that waits for another host. Each delivery is one more chance to reach it.
 const maxHandoverDelay = time.Minute
@@ -14,9 +18,9 @@ func (p *Policy) Unregistered(job *Job) Decision { return p.unregistered(job, fa
 
 func (p *Policy) unregistered(job *Job, blocksKey bool) Decision {
 	if p.skips(job) {
-		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: ReasonUnregistered, Error: unregisteredText(job)}
+		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: jobrun.ReasonUnregistered, Error: unregisteredText(job)}
 	}
-	return p.awaitDeploy(job, blocksKey, dead(ReasonUnregistered, unregisteredText(job)))
+	return p.awaitDeploy(job, blocksKey, dead(jobrun.ReasonUnregistered, unregisteredText(job)))
 }
 
 func unregisteredText(job *Job) string { return "unregistered jobType: " + job.Type }
@@ -47,14 +51,14 @@ func (p *Policy) awaitDeploy(job *Job, blocksKey bool, end Decision) Decision {
 func (p *Policy) handOver(job *Job) Decision {
 	deferrals := job.Meta.Deferred()
 	if deferrals >= p.MaxDefers {
-		return dead(ReasonUnregistered, unregisteredText(job))
+		return dead(jobrun.ReasonUnregistered, unregisteredText(job))
 	}
 	return p.deferUnhandled(job, min(time.Second<<min(deferrals, 6), maxHandoverDelay), unregisteredText(job))
 }
 
 func (p *Policy) deferUnhandled(job *Job, delay time.Duration, text string) Decision {
 	d := p.deferred(job, Result{Status: StatusDefer, HasDelay: true, Delay: delay}, text)
-	d.Reason = ReasonUnregistered
+	d.Reason = jobrun.ReasonUnregistered
 	return d
 }
 
@@ -77,7 +81,7 @@ func (t *task) decideUnregistered() Decision {
 	return alone
 }
 
-// decideMisfit decides a job whose handler has returned a [Misfit]. Such a job is wanted, so it is never skipped.
+// decideMisfit decides a job whose handler has returned a jobresult.Misfit. Such a job is wanted, so it is never skipped.
 func (t *task) decideMisfit(err error) Decision {
-	return t.settings.policy.awaitDeploy(t.job, t.retriesInPlace(), dead(ReasonFailed, err.Error()))
+	return t.settings.policy.awaitDeploy(t.job, t.retriesInPlace(), dead(jobrun.ReasonFailed, err.Error()))
 }

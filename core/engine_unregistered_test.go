@@ -10,6 +10,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 func TestUnregisteredRetryIsABoundedBackoff(t *testing.T) {
@@ -29,7 +31,7 @@ func TestUnregisteredRetryIsABoundedBackoff(t *testing.T) {
 		if want := []time.Duration{time.Second, 2 * time.Second, 3 * time.Second, 3 * time.Second}; !slices.Equal(delays, want) {
 			t.Errorf("delays are %v, want %v", delays, want)
 		}
-		if r := s.dead("ghost"); r.Reason != core.ReasonUnregistered || r.Job.Attempt != 1 {
+		if r := s.dead("ghost"); r.Reason != jobrun.ReasonUnregistered || r.Job.Attempt != 1 {
 			t.Errorf("dead letter says %q, attempt %d", r.Reason, r.Job.Attempt)
 		}
 	})
@@ -83,7 +85,7 @@ func TestAJobIsNotSkippedWhileItIsUnknownWhoHandlesIt(t *testing.T) {
 		knownAt := time.Now().Add(25 * time.Second)
 		isHandled := func(string, bool) (bool, error) {
 			if time.Now().Before(knownAt) {
-				return false, core.Postpone(10*time.Second, errors.New("the store is down"))
+				return false, jobresult.Postpone(10*time.Second, errors.New("the store is down"))
 			}
 			return false, nil
 		}
@@ -118,7 +120,7 @@ func TestAJobThatIsPostponedBeforeItsTurnBlocksAStrictKey(t *testing.T) {
 				until := time.Now().Add(5 * time.Second)
 				refuse := func() error {
 					if time.Now().Before(until) {
-						return core.Postpone(10*time.Second, errors.New("the store is down"))
+						return jobresult.Postpone(10*time.Second, errors.New("the store is down"))
 					}
 					return nil
 				}
@@ -152,7 +154,7 @@ func TestEarlierDeferralsDoNotShortenTheWaitForAHandler(t *testing.T) {
 }
 
 func TestAJobThatDoesNotFitWaitsLikeOneWithoutAHandlerButIsNeverSkipped(t *testing.T) {
-	misfit := func(context.Context, *core.Job) error { return core.Misfit(errors.New("not a number")) }
+	misfit := func(context.Context, *core.Job) error { return jobresult.Misfit(errors.New("not a number")) }
 	waits := []core.Outcome{core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDead}
 	for name, test := range map[string]struct {
 		adjust func(*core.EngineConfig)
@@ -168,7 +170,7 @@ func TestAJobThatDoesNotFitWaitsLikeOneWithoutAHandlerButIsNeverSkipped(t *testi
 				s.start(map[string]core.Handler{"t": misfit}, threeAttempts, test.adjust)
 				s.pass(time.Minute)
 				s.wantOutcomes("job", test.want...)
-				if r := s.dead("job"); r.Reason != core.ReasonFailed || r.Job.Attempt != 1 {
+				if r := s.dead("job"); r.Reason != jobrun.ReasonFailed || r.Job.Attempt != 1 {
 					s.Errorf("dead letter says %q, attempt %d", r.Reason, r.Job.Attempt)
 				}
 			})

@@ -184,7 +184,7 @@ func (w *worker) reportPanic(t *task, value any, stack []byte) error {
 		ev.Err = err
 		ev.Stack = stack
 	})
-	return Retry(opaque{err}) // a Result inside a panic value is not a decision
+	return &Result{Status: StatusRetry, Err: opaque{err}} // a Result inside a panic value is not a decision
 }
 
 // opaque hides an error's chain from errors.Is and errors.As.

@@ -31,7 +31,7 @@ type Checkpoint struct {
 func (c Checkpoint) IsZero() bool { return c.Value == nil && c.Saves == 0 }
 
 // Checkpoint returns the checkpoint in the job's envelope. The copy of the job that a handler gets has
-// none, so that no job inherits it; a handler calls [LoadCheckpoint].
+// none, so that no job inherits it; a handler calls jobrun.LoadCheckpoint.
 func (j *Job) Checkpoint() (c Checkpoint) {
 	if !j.mayHaveCheckpoint() {
 		return c

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 var (
@@ -18,7 +19,7 @@ var (
 
 // stored returns the entry that a store makes of a record.
 func stored(r core.DeadRecord) *deadletter.Entry {
-	r.Queue, r.Reason, r.At = "q", core.ReasonMalformed, time.Unix(1, 0)
+	r.Queue, r.Reason, r.At = "q", jobrun.ReasonMalformed, time.Unix(1, 0)
 	return deadletter.Read(deadletter.Append(nil, &r))
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // maxError is the longest error text in a record, in bytes.
@@ -125,7 +126,7 @@ func (e *Entry) readJob(job, raw json.RawMessage) {
 			e.Err = errors.New("the record has no job")
 			return
 		}
-		if _, err := core.DecodeAny(r.Raw); err != nil || r.Reason != core.ReasonTooLarge {
+		if _, err := core.DecodeAny(r.Raw); err != nil || r.Reason != jobrun.ReasonTooLarge {
 			e.ID = jobid.Derive(r.Queue, r.Raw)
 			e.Err = fmt.Errorf("the record keeps raw input that is not a job (%s)", r.Reason)
 			return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 const envelope = `{"v":1,"jobId":"j1","jobType":"order.paid","payload":{"n":9007199254740993,"o":{},"l":[],"f":1.0},"meta":{"tenantId":"t1"},"attempt":3,"maxAttempts":5,"createdAt":1720764000,"custom":{"b":1}}`
@@ -39,7 +40,7 @@ func TestRecordKeepsTheEnvelopeByteForByte(t *testing.T) {
 func TestRecordKeepsRawInput(t *testing.T) {
 	t.Parallel()
 	raw := []byte("\x00\xff not json")
-	stored := Append(nil, &core.DeadRecord{Raw: raw, Error: "not JSON at byte 0", Reason: core.ReasonMalformed, Queue: "orders"})
+	stored := Append(nil, &core.DeadRecord{Raw: raw, Error: "not JSON at byte 0", Reason: jobrun.ReasonMalformed, Queue: "orders"})
 	if !json.Valid(stored) || !strings.HasPrefix(string(stored), `{"job":null,"raw":"`) {
 		t.Fatalf("stored %s", stored)
 	}
@@ -47,7 +48,7 @@ func TestRecordKeepsRawInput(t *testing.T) {
 	if e.Err == nil || string(e.Record.Raw) != string(raw) || e.ID != jobid.Derive("orders", raw) {
 		t.Fatalf("read %+v", e)
 	}
-	if e := Read(Append(nil, &core.DeadRecord{Reason: core.ReasonMalformed})); e.Err == nil || len(e.Record.Raw) != 0 {
+	if e := Read(Append(nil, &core.DeadRecord{Reason: jobrun.ReasonMalformed})); e.Err == nil || len(e.Record.Raw) != 0 {
 		t.Fatalf("an empty body: %+v", e)
 	}
 }
@@ -101,7 +102,7 @@ func TestADeadLetterIsReadHoweverDeeplyItsPayloadIsNested(t *testing.T) {
 	t.Parallel()
 	const depth = 20_000
 	job := decode(t, `{"jobId":"deep","jobType":"t","payload":`+strings.Repeat("[", depth)+strings.Repeat("]", depth)+`}`)
-	stored := Append(nil, &core.DeadRecord{Job: job, Reason: core.ReasonFailed})
+	stored := Append(nil, &core.DeadRecord{Job: job, Reason: jobrun.ReasonFailed})
 	e := Read(stored)
 	if e.Err != nil || e.ID != "deep" || string(e.Record.Job.Payload) != string(job.Payload) {
 		t.Fatalf("read %s: %v", e.ID, e.Err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/procfs"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
@@ -52,7 +53,7 @@ type Options struct {
 type Manager struct {
 	opts    Options
 	drivers *drivers
-	gate    *core.Gate
+	gate    *suspectgate.Gate
 
 	// newEngine is replaced in tests.
 	newEngine func(core.EngineConfig) (engine, error)
@@ -99,7 +100,7 @@ func New(specs []Spec, opts Options) (*Manager, error) {
 		opts.Registry = core.NewRegistry()
 	}
 	m := &Manager{
-		opts: opts, drivers: newDrivers(opts.Drivers, opts.Resources), gate: core.NewGate(), changed: make(chan struct{}, 1),
+		opts: opts, drivers: newDrivers(opts.Drivers, opts.Resources), gate: suspectgate.New(), changed: make(chan struct{}, 1),
 		started:   make(chan struct{}),
 		newEngine: func(cfg core.EngineConfig) (engine, error) { return core.NewEngine(cfg) },
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 	"github.com/goconsumer/consumer/internal/shared/procerr"
 )
 
@@ -90,7 +91,7 @@ func TestAProcessIsReadyOnceAllItsReplicasAre(t *testing.T) {
 		if s := h.state("p"); !s.Ready {
 			t.Errorf("with all replicas: %+v", s)
 		}
-		gates := map[*core.Gate]bool{}
+		gates := map[*suspectgate.Gate]bool{}
 		for _, e := range h.started("p") {
 			gates[e.cfg.Gate] = true
 		}

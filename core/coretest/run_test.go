@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/coretest"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -69,7 +70,7 @@ func TestAHandlerThatAlwaysFailsEndsAsADeadLetter(t *testing.T) {
 	t.Parallel()
 	reg, job := charge(t, func(context.Context, order) error { return errors.New("bank is closed") })
 	trace := coretest.Run(t, reg, job, coretest.Config{})
-	if trace.Outcome != core.OutcomeDead || trace.Dead == nil || trace.Dead.Reason != core.ReasonExhausted ||
+	if trace.Outcome != core.OutcomeDead || trace.Dead == nil || trace.Dead.Reason != jobrun.ReasonExhausted ||
 		trace.Dead.Error != "bank is closed" || len(trace.Attempts) != 25 || trace.Took != 63*time.Hour+6*time.Minute+7*time.Second {
 		t.Errorf("ended as %s after %v with %+v:\n%s", trace.Outcome, trace.Took, trace.Dead, trace)
 	}
@@ -80,7 +81,7 @@ func TestAnUnknownTypeNeverRuns(t *testing.T) {
 	reg, job := charge(t, func(context.Context, order) error { return nil })
 	job.Type = "order.refund"
 	trace := coretest.Run(t, reg, job, coretest.Config{})
-	if trace.Dead == nil || trace.Dead.Reason != core.ReasonUnregistered || len(trace.Attempts) != 0 {
+	if trace.Dead == nil || trace.Dead.Reason != jobrun.ReasonUnregistered || len(trace.Attempts) != 0 {
 		t.Errorf("ended as %s with %+v:\n%s", trace.Outcome, trace.Dead, trace)
 	}
 }

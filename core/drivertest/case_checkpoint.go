@@ -51,7 +51,7 @@ func checkpointSurvives(k *kit, interrupt func(*kit, *worker)) {
 			}
 			return nil
 		}
-		err := core.SaveCheckpoint(ctx, []byte(saved))
+		err := jobrun.SaveCheckpoint(ctx, []byte(saved))
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func checkpointSurvives(k *kit, interrupt func(*kit, *worker)) {
 		case <-interrupted:
 		}
 		// A worker that is stopping yields here.
-		return cmp.Or(core.SaveCheckpoint(ctx, []byte(saved)), errBusy)
+		return cmp.Or(jobrun.SaveCheckpoint(ctx, []byte(saved)), errBusy)
 	}}
 	store := &oneCheckpoint{}
 	withStore := func(c *core.EngineConfig) { c.Extensions = []core.Extension{{Checkpoints: store}} }

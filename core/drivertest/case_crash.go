@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // crashCases cover redelivery, crash counts and poison jobs after worker crashes and outages.
@@ -140,7 +141,7 @@ func poisonJobIsIsolated(k *kit) {
 	})
 	k.awaitEmpty()
 	held := k.h.Held(k, k.b)
-	if len(held.Dead) != 1 || held.Dead[0].Reason != core.ReasonCrashed || held.Dead[0].Job == nil || held.Dead[0].Job.ID != "poison" {
+	if len(held.Dead) != 1 || held.Dead[0].Reason != jobrun.ReasonCrashed || held.Dead[0].Job == nil || held.Dead[0].Job.ID != "poison" {
 		k.Errorf("dead letters are %+v, want only the poison job, reason crashed", held.Dead)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // outcomeCases check the broker state that each handler result produces.
@@ -47,7 +48,7 @@ func outcomes() []outcome {
 		{name: "success", handler: succeed, want: []core.Outcome{core.OutcomeSuccess}, runs: 1},
 		{
 			name:    "a retry comes back and succeeds",
-			handler: failFirst(1, func() error { return core.Retry(errBusy) }),
+			handler: failFirst(1, func() error { return &core.Result{Status: core.StatusRetry, Err: errBusy} }),
 			want:    []core.Outcome{core.OutcomeRequeued, core.OutcomeSuccess}, runs: 2,
 		},
 		{
@@ -62,11 +63,11 @@ func outcomes() []outcome {
 		{
 			name: "the last attempt's failure is a dead letter", handler: func(context.Context, *core.Job) error { return errBusy },
 			want: []core.Outcome{core.OutcomeRequeued, core.OutcomeRequeued, core.OutcomeDead}, runs: 3,
-			reason: core.ReasonExhausted, errText: "busy",
+			reason: jobrun.ReasonExhausted, errText: "busy",
 		},
 		{
 			name: "fail", handler: func(context.Context, *core.Job) error { return core.Fail(errors.New("no such order")) },
-			want: []core.Outcome{core.OutcomeDead}, runs: 1, reason: core.ReasonFailed, errText: "no such order",
+			want: []core.Outcome{core.OutcomeDead}, runs: 1, reason: jobrun.ReasonFailed, errText: "no such order",
 		},
 		{
 			name: "discard", handler: func(context.Context, *core.Job) error { return core.Discard(errBusy) },
@@ -96,7 +97,7 @@ func outcomes() []outcome {
 		},
 		{
 			name: "an unknown type", jobType: "kit.ghost", handler: succeed,
-			want: []core.Outcome{core.OutcomeDead}, reason: core.ReasonUnregistered, errText: "unregistered jobType: kit.ghost",
+			want: []core.Outcome{core.OutcomeDead}, reason: jobrun.ReasonUnregistered, errText: "unregistered jobType: kit.ghost",
 		},
 		{
 			name: "a passed deadline discards the job unrun", handler: succeed,
@@ -105,20 +106,20 @@ func outcomes() []outcome {
 		},
 		{
 			name: "malformed: not JSON", body: "kit: no JSON", handler: succeed,
-			want: []core.Outcome{core.OutcomeDead}, reason: core.ReasonMalformed, errText: "not JSON at byte 0",
+			want: []core.Outcome{core.OutcomeDead}, reason: jobrun.ReasonMalformed, errText: "not JSON at byte 0",
 		},
 		{
 			name: "malformed: no type", body: `{"payload":{}}`, handler: succeed,
-			want: []core.Outcome{core.OutcomeDead}, reason: core.ReasonMalformed, errText: "no jobType",
+			want: []core.Outcome{core.OutcomeDead}, reason: jobrun.ReasonMalformed, errText: "no jobType",
 		},
 		{
 			name: "malformed: scalar payload", body: `{"jobType":"kit.job","payload":7}`, handler: succeed,
-			want: []core.Outcome{core.OutcomeDead}, reason: core.ReasonMalformed, errText: "payload is not an object or list",
+			want: []core.Outcome{core.OutcomeDead}, reason: jobrun.ReasonMalformed, errText: "payload is not an object or list",
 		},
 		{
 			name: "too large", body: `{"jobType":"kit.job","payload":["` + strings.Repeat("x", 4096) + `"]}`, handler: succeed,
 			adjust: func(c *core.EngineConfig) { c.MaxSize = 1024 },
-			want:   []core.Outcome{core.OutcomeDead}, reason: core.ReasonTooLarge,
+			want:   []core.Outcome{core.OutcomeDead}, reason: jobrun.ReasonTooLarge,
 		},
 	}
 }
@@ -212,7 +213,7 @@ func (k *kit) checkDead(o outcome, dead []core.DeadRecord) {
 		k.Errorf("dead letter is %v old", age)
 	}
 	switch {
-	case o.reason == core.ReasonTooLarge && r.Job != nil: // a driver may instead keep the raw body
+	case o.reason == jobrun.ReasonTooLarge && r.Job != nil: // a driver may instead keep the raw body
 		if r.Job.Type != "kit.job" || len(r.Job.Payload) == 0 || !strings.Contains(o.body, string(r.Job.Payload)) {
 			k.Errorf("dead letter has type %q and payload %.60q, want those of the job", r.Job.Type, r.Job.Payload)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 )
 
 const (
@@ -73,7 +74,7 @@ func checkAnswers(k *kit, answers []answer) {
 		switch {
 		case a.err == nil && copies[a.id] == 0:
 			k.Errorf("%s was reported as stored and is not there", a.id)
-		case errors.Is(a.err, core.ErrNotStored) && copies[a.id] > 0:
+		case errors.Is(a.err, publisherr.ErrNotStored) && copies[a.id] > 0:
 			k.Errorf("%s is there, although its error was: %v", a.id, a.err)
 		case a.err != nil:
 			late += copies[a.id]
@@ -92,7 +93,7 @@ func publishAfterLeaving(k *kit) {
 	ctx, cancel := context.WithCancel(k.ctx)
 	cancel()
 	err := errors.Join(p.Publish(ctx, []core.Message{envelope(k.job("left", "kit.job"))})...)
-	if !errors.Is(err, core.ErrNotStored) || !errors.Is(err, context.Canceled) {
+	if !errors.Is(err, publisherr.ErrNotStored) || !errors.Is(err, context.Canceled) {
 		k.Errorf("got %v, want an error that wraps core.ErrNotStored and context.Canceled", err)
 	}
 	k.publish(d, k.job("stays", "kit.job"))

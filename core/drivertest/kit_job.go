@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // job returns a job with the given ID and an empty payload.
@@ -70,7 +71,7 @@ func (k *kit) deadRecord(d *core.Delivery) *core.DeadRecord {
 	k.Helper()
 	j := k.decode(d.Body)
 	return &core.DeadRecord{
-		Job: j, Error: "kit: no more", Reason: core.ReasonFailed, At: time.Now(),
+		Job: j, Error: "kit: no more", Reason: jobrun.ReasonFailed, At: time.Now(),
 		Queue: k.b.Queue, Process: k.b.Process, Transport: "kit", Source: d.Ref,
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // inShapes runs test under synctest for every matching shape.
@@ -455,7 +456,7 @@ func TestFullDeadLetterQueueStopsOrDropsTheOldest(t *testing.T) {
 			}
 			ds := receive(t, s, 2)
 			dead := func(d *core.Delivery) error {
-				record := &core.DeadRecord{Job: &core.Job{ID: string(d.Body)}, Reason: core.ReasonFailed}
+				record := &core.DeadRecord{Job: &core.Job{ID: string(d.Body)}, Reason: jobrun.ReasonFailed}
 				return settle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: record})
 			}
 			first, second := dead(ds[0]), dead(ds[1])

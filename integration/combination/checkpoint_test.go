@@ -55,7 +55,7 @@ func (s *scenario) addCheckpoints(r *rand.Rand) {
 // workInParts does what is left of an attempt's work, and reports whether it has come to the end.
 func (r *run) workInParts(ctx context.Context, s script, work time.Duration, report func(run)) bool {
 	c := &r.checkpoints
-	value, err := core.LoadCheckpoint(ctx)
+	value, err := jobrun.LoadCheckpoint(ctx)
 	if value != nil {
 		err = json.Unmarshal(value, &c.Loaded)
 	}
@@ -66,9 +66,9 @@ func (r *run) workInParts(ctx context.Context, s script, work time.Duration, rep
 	c.LoadedAt = time.Now()
 	report(*r)
 	for wait.Sleep(ctx, work/parts) {
-		save := core.SaveCheckpoint
+		save := jobrun.SaveCheckpoint
 		if (c.Saved+1)%parts == 0 { // The result follows the last part, and a yield would replace it.
-			save = core.SaveCheckpointWithoutYield
+			save = jobrun.SaveCheckpointWithoutYield
 		}
 		err = save(ctx, fmt.Appendf(nil, `{"Owner":%q,"Parts":%d}`, s.owner(), c.Saved+1))
 		if errors.Is(err, jobrun.ErrLost) {

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -235,7 +236,7 @@ func (c *client) sent(job *core.Job, answer error) {
 		c.publishes = append(c.publishes, p)
 	}
 	confirmed := answer == nil
-	p.sends = append(p.sends, send{event: e, confirmed: confirmed, notStored: errors.Is(answer, core.ErrNotStored)})
+	p.sends = append(p.sends, send{event: e, confirmed: confirmed, notStored: errors.Is(answer, publisherr.ErrNotStored)})
 	p.confirmed = p.confirmed || confirmed
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
@@ -68,7 +69,7 @@ func (v *victims) handler(hostID int) core.Handler {
 			if fault == longRun {
 				row++
 			}
-			if err := core.SaveCheckpoint(ctx, fmt.Append(nil, row)); err != nil {
+			if err := jobrun.SaveCheckpoint(ctx, fmt.Append(nil, row)); err != nil {
 				return err
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/recordstore"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -274,7 +275,7 @@ func errorOf(result string) error {
 	scripted := errors.New("scripted")
 	return map[string]error{
 		"": context.Canceled, "SUCCESS": nil, "RETRY": scripted, yielded: core.ErrYield, heldResult: core.Fail(errHeld),
-		"FAIL": core.Fail(scripted), "DISCARD": core.Discard(scripted), "DEFER": core.Defer(scripted),
+		"FAIL": core.Fail(scripted), "DISCARD": core.Discard(scripted), "DEFER": jobresult.Defer(scripted),
 	}[result]
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -119,7 +120,7 @@ func (s *debounceSimulation) handle(ctx context.Context, job *core.Job) error {
 	case payload.Does == "retry" && job.Attempt == 1:
 		return errInjected
 	case payload.Does == "defer" && job.Meta.Deferred() == 0:
-		return core.Defer(errInjected)
+		return jobresult.Defer(errInjected)
 	case payload.Does == "fail":
 		return core.Fail(errInjected)
 	case payload.Does == "discard":

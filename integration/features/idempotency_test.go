@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -112,7 +113,7 @@ func TestPoisonJobReachesMaxCrashesWithIdempotency(t *testing.T) {
 		})
 		l.awaitDeadLetter()
 		job, runs := l.Job("poison"), l.ReadLedger()
-		if job.Reason != core.ReasonCrashed || len(runs) < 2 || runs[len(runs)-1].Attempt != 1 {
+		if job.Reason != jobrun.ReasonCrashed || len(runs) < 2 || runs[len(runs)-1].Attempt != 1 {
 			t.Errorf("dead with reason %q after the runs %+v", job.Reason, runs)
 		}
 	})

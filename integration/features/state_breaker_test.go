@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
@@ -118,9 +118,9 @@ func TestBreakerCarriesTwoHostsThroughAnOutage(t *testing.T) {
 		if code, stdout, _ := l.Run(e2e.Stock, "status"); code == 0 || !strings.Contains(stdout, `breaker of process play for "web.call"`) {
 			t.Errorf("status has exit code %d:\n%s", code, stdout)
 		}
-		var waiting *snapshot.Waiting
+		var waiting *core.Waiting
 		e2e.Eventually(t, time.Minute, "stats to show the waiting jobs", func() bool {
-			waiting = decodeCommand[[]struct{ Waiting *snapshot.Waiting }](l, "stats")[0].Waiting
+			waiting = decodeCommand[[]struct{ Waiting *core.Waiting }](l, "stats")[0].Waiting
 			return waiting != nil && waiting.Jobs > int64(calls)*9/10 && waiting.Jobs < int64(calls)*11/10 && waiting.OldestSeconds > float64(seconds-5)
 		})
 		_, failed := e.counts()

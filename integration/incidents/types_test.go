@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/ops/causes"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -37,7 +38,7 @@ func saving(advances *atomic.Bool) core.Handler {
 			if advances.Load() {
 				row++
 			}
-			if err := core.SaveCheckpoint(ctx, fmt.Append(nil, row)); err != nil {
+			if err := jobrun.SaveCheckpoint(ctx, fmt.Append(nil, row)); err != nil {
 				return err
 			}
 		}
@@ -100,7 +101,7 @@ func TestCheckpointIsProgressOnlyIfItChanges(t *testing.T) {
 func TestJobThatKeepsYieldingAtOneCheckpointIsNamed(t *testing.T) {
 	handler := func(ctx context.Context, _ *core.Job) error {
 		wait.Sleep(ctx, 2*time.Second)
-		return cmp.Or(core.SaveCheckpoint(ctx, []byte("7")), core.ErrYield)
+		return cmp.Or(jobrun.SaveCheckpoint(ctx, []byte("7")), core.ErrYield)
 	}
 	onShopWith(t, "backlog_warning: 1m", handler, func(s *site) {
 		s.publish("shop", "long", 1)

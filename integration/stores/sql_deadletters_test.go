@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/sqldead"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -25,7 +26,7 @@ func testDeadLetterFilters(t *testing.T, server *testsql.Server) {
 	texts := []string{"a", "A", "a ", "a.b", "a%", "a_b", "a!", `a\`, "'; --?", "a\x00b", strings.Repeat("😀", 300), strings.Repeat("😀", 301)}
 	text := func() string { return texts[random.IntN(len(texts))] }
 	at := func() time.Time { return time.UnixMilli(1_800_000_000_000 + random.Int64N(9000)) }
-	records := []*core.DeadRecord{{Raw: []byte("\xff\x00"), Error: "\xff", Reason: core.ReasonMalformed, At: at()}}
+	records := []*core.DeadRecord{{Raw: []byte("\xff\x00"), Error: "\xff", Reason: jobrun.ReasonMalformed, At: at()}}
 	for range 600 {
 		records = append(records, &core.DeadRecord{Job: &core.Job{ID: text(), Type: text()}, Error: text(), Reason: text(), At: at()})
 	}
@@ -52,7 +53,7 @@ func testDeadLetterFilters(t *testing.T, server *testsql.Server) {
 		}
 	}
 	visited := 0
-	purged, err := deadops.Purge(t.Context(), store, deadletter.Filter{Reason: core.ReasonMalformed},
+	purged, err := deadops.Purge(t.Context(), store, deadletter.Filter{Reason: jobrun.ReasonMalformed},
 		deadops.PurgeOptions{Progress: func(n, _ int) { visited = n }})
 	if left, _ := store.Count(t.Context()); err != nil || purged != 1 || visited != 1 || left != 600 {
 		t.Errorf("read %d rows, purged %d and left %d: %v", visited, purged, left, err)

@@ -21,6 +21,7 @@ import (
 	"github.com/goconsumer/consumer/database/mysql"
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/transport"
 	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
@@ -114,7 +115,7 @@ func play(ctx context.Context, job *core.Job) error {
 	case "PANIC":
 		panic("a panic that the script asked for")
 	case "RETRY":
-		return core.Retry(errors.New("the script says RETRY"))
+		return jobresult.Retry(errors.New("the script says RETRY"))
 	case "FAIL":
 		return core.Fail(errors.New("the script says FAIL"))
 	case "DISCARD":

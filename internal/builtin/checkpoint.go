@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
@@ -75,10 +76,10 @@ func (l *line) save(ctx context.Context) error {
 	stored := stepctx.JoinCheckpoint(l.checkpoint, skips)
 	continuesAtOnce := l.continues && l.status != core.StatusFail && l.delay <= 0
 	if l.request != 0 || continuesAtOnce {
-		return core.SaveCheckpoint(ctx, stored)
+		return jobrun.SaveCheckpoint(ctx, stored)
 	}
 	// The reply has ended its run with a result of its own, which a yield must not replace.
-	return core.SaveCheckpointWithoutYield(ctx, stored)
+	return jobrun.SaveCheckpointWithoutYield(ctx, stored)
 }
 
 // concernsCheckpoint reports whether a reply saves or continues. A job that has succeeded or is discarded
@@ -108,7 +109,7 @@ func (l *line) endWith(ctx context.Context, outcome error) error {
 		return err
 	case bytes.Equal(before, currentCheckpoint(ctx)):
 		// The same call would get the same reply.
-		return l.continuation(outcome, core.Defer(errors.New("the handler continues without a new checkpoint")))
+		return l.continuation(outcome, jobresult.Defer(errors.New("the handler continues without a new checkpoint")))
 	}
 	return l.continuation(outcome, errContinue)
 }

@@ -26,7 +26,7 @@ func resumed(t *testing.T) context.Context {
 
 func wantCheckpoint(ctx context.Context, t *testing.T, want string) {
 	t.Helper()
-	got, err := core.LoadCheckpoint(ctx)
+	got, err := jobrun.LoadCheckpoint(ctx)
 	if string(got) != want || err != nil {
 		t.Errorf("the checkpoint is %.80s, want %.80s: %v", got, want, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // A service manager may signal the host and its children together, and a child can exit
@@ -21,7 +22,7 @@ const (
 func crashResult(ctx context.Context, state *os.ProcessState, elapsed time.Duration, cause error) error {
 	stopping := core.Stopping(ctx)
 	if stopping == nil {
-		return core.Retry(cause)
+		return jobresult.Retry(cause)
 	}
 	wait := min(otherExitWait, elapsed) // keeps commands that fail at once fast
 	if endedByStopSignal(state) {
@@ -33,5 +34,5 @@ func crashResult(ctx context.Context, state *os.ProcessState, elapsed time.Durat
 	case <-ctx.Done():
 	case <-time.After(wait):
 	}
-	return core.Retry(cause)
+	return jobresult.Retry(cause)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // Exec returns a handler that runs a command for each job, in its own process group, with
@@ -42,11 +43,11 @@ func execHandler(command []string, run func(*exec.Cmd) (terminated bool, err err
 		switch {
 		case terminated:
 			killGroup(cmd.Process)
-			return core.Retry(context.Cause(ctx))
+			return jobresult.Retry(context.Cause(ctx))
 		case err != nil && ctx.Err() != nil:
-			return core.Retry(context.Cause(ctx))
+			return jobresult.Retry(context.Cause(ctx))
 		case err != nil:
-			return core.Retry(fmt.Errorf("command did not start: %w", err))
+			return jobresult.Retry(fmt.Errorf("command did not start: %w", err))
 		}
 		state := cmd.ProcessState
 		if reply := stdout.reply(ctx); overridesExit(reply, state.ExitCode()) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 const (
@@ -173,12 +174,12 @@ func readReply(ctx context.Context, body io.Reader) (*line, error) {
 // any secret in it.
 func requestFailure(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return core.Retry(context.Cause(ctx))
+		return jobresult.Retry(context.Cause(ctx))
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	return core.Retry(fmt.Errorf("no response: %w", err))
+	return jobresult.Retry(fmt.Errorf("no response: %w", err))
 }
 
 func responseResult(response *answer, reply *line, mode ResultMode, payloads ...[]byte) error {
@@ -200,10 +201,10 @@ func responseResult(response *answer, reply *line, mode ResultMode, payloads ...
 	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {
 		delay, ok := retryAfter(response.Header.Get("Retry-After"), time.Now())
 		if ok && delay > 0 {
-			return core.Throttled(min(delay, maxRetryAfter), errors.New(description))
+			return jobresult.Throttled(min(delay, maxRetryAfter), errors.New(description))
 		}
 		if ok {
-			return core.Defer(errors.New(description))
+			return jobresult.Defer(errors.New(description))
 		}
 	}
 	return result(status, errors.New(description), 0)

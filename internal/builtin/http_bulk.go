@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 const maxBulkResponse = 16 << 20
@@ -55,7 +56,7 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 		lastAttempt := call.hasLastAttempt()
 		failsLastAttempt := lastAttempt && (response.StatusCode == http.StatusInternalServerError || response.hasCrashed)
 		if !reply.hasStatus && (core.ResultOf(result).Status == core.StatusFail || failsLastAttempt) {
-			return core.Split(result)
+			return jobrun.Split(result)
 		}
 		return result
 	}

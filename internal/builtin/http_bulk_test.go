@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func twoJobs(maxAttempts int) (jobs []core.BulkJob[[]byte]) {
@@ -29,7 +30,7 @@ func describeBulk(err error) string {
 		}
 		return "[" + strings.Join(words, " ") + "]"
 	}
-	if fmt.Sprintf("%T", err) == fmt.Sprintf("%T", core.Split(io.EOF)) {
+	if fmt.Sprintf("%T", err) == fmt.Sprintf("%T", jobrun.Split(io.EOF)) {
 		return "split " + core.ResultOf(err).Status.String()
 	}
 	return core.ResultOf(err).Status.String()

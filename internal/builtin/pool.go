@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // WorkerConfig describes a pool of resident workers.
@@ -212,7 +213,7 @@ func (p *WorkerPool) run(ctx context.Context, t task) error {
 			return err // the engine requeues the job
 		}
 		if err != nil {
-			return core.Postpone(time.Second, fmt.Errorf("no free worker: %w", err))
+			return jobresult.Postpone(time.Second, fmt.Errorf("no free worker: %w", err))
 		}
 		t.replaced = m.generation.ctx.Done()
 		end := m.worker.run(ctx, t)

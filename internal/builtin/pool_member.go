@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/procfs"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // member is a booted worker as its pool sees it. The pool's mu guards its fields.
@@ -101,7 +101,7 @@ func (p *WorkerPool) release(m *member, t task, end callEnd) error {
 		p.recordLocked(m, t, end.result, time.Now())
 	case end.kind == endSharedCrash && t.hasLastAttempt():
 		p.history.isolate(t)
-		return core.Postpone(0, end.result)
+		return jobresult.Postpone(0, end.result)
 	}
 	return end.result
 }

@@ -313,7 +313,7 @@ func TestBulkCallHasOneResultOrOnePerJob(t *testing.T) {
 	}
 	check(t, each[1], outcome{core.StatusFail, policyDelay, "bad"})
 	check(t, call(`["broken"]`), outcome{core.StatusRetry, policyDelay, `the worker's "results" are not a JSON array of less than 16 MiB`})
-	splitType := fmt.Sprintf("%T", core.Split(errors.New("any")))
+	splitType := fmt.Sprintf("%T", jobrun.Split(errors.New("any")))
 	for payload, want := range map[string]bool{`["split"]`: true, `["crash"]`: true, `{}`: false} {
 		if err := call(payload); err == nil || fmt.Sprintf("%T", err) == splitType != want {
 			t.Errorf("%s: got %T: %v", payload, err, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
@@ -190,7 +191,7 @@ func (l *line) decides() bool { return l.hasStatus && (l.isObject || l.status !=
 func (l *line) outcome(source string) error {
 	switch {
 	case !l.isObject:
-		return core.Retry(fmt.Errorf("reply with status %s is not valid JSON (%s)", l.status, source))
+		return jobresult.Retry(fmt.Errorf("reply with status %s is not valid JSON (%s)", l.status, source))
 	case l.status == core.StatusSuccess:
 		return nil
 	case l.unregistered:
@@ -260,9 +261,9 @@ func delayOf(ms float64, now time.Time) time.Duration {
 // hold is a deferral that a circuit breaker applies to all jobs of the key.
 func hold(cause error, delay time.Duration) error {
 	if delay <= 0 {
-		return core.Defer(cause)
+		return jobresult.Defer(cause)
 	}
-	return core.Hold(delay, cause)
+	return jobresult.Hold(delay, cause)
 }
 
 // result converts a status to a handler's return value. A zero delay selects the retry

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // task is the jobs of one call: a single job, or those of a bulk call.
@@ -38,7 +39,7 @@ func describeJobs(jobs []core.BulkJob[[]byte]) ([]taskJob, error) {
 		if err != nil && job.Context().Err() != nil { // this job is cancelled, but the others go on
 			own = job.Job
 		} else if err != nil {
-			return nil, core.Split(err)
+			return nil, jobrun.Split(err)
 		}
 		described[i] = newTaskJob(job.Context(), own)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 const (
@@ -76,9 +77,9 @@ func (t Terminal) Worker(command ...string) core.Handler {
 		}
 		switch {
 		case err != nil:
-			return core.Retry(fmt.Errorf("worker did not start: %w", err))
+			return jobresult.Retry(fmt.Errorf("worker did not start: %w", err))
 		case !call.replied:
-			return core.Retry(fmt.Errorf("worker exited without a reply: %s", cmd.ProcessState))
+			return jobresult.Retry(fmt.Errorf("worker exited without a reply: %s", cmd.ProcessState))
 		}
 		return call.result
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // call is a task that has been sent to a worker.
@@ -161,14 +162,14 @@ func (c *call) endAfterExit() callEnd {
 	}
 	c.worker.mu.Unlock()
 	if c.ctx.Err() != nil {
-		end := callEnd{kind: endInterrupted, result: core.Retry(context.Cause(c.ctx))}
+		end := callEnd{kind: endInterrupted, result: jobresult.Retry(context.Cause(c.ctx))}
 		if running > 1 && cancelReason(c.ctx) == "timeout" { // another job may have blocked the event loop
 			end.kind = endSharedCrash
 		}
 		return end
 	}
 	if killed {
-		return callEnd{kind: endInterrupted, result: core.Postpone(0, errors.New("the worker was killed to stop another job"))}
+		return callEnd{kind: endInterrupted, result: jobresult.Postpone(0, errors.New("the worker was killed to stop another job"))}
 	}
 	result := c.resultOfExit()
 	if errors.Is(result, core.ErrStopping) {
@@ -176,7 +177,7 @@ func (c *call) endAfterExit() callEnd {
 	}
 	switch {
 	case len(c.jobs) > 1:
-		result = core.Split(result)
+		result = jobrun.Split(result)
 	case running > 1 && !isClosed(c.worker.applicationEnded): // The next host would not know that the job must run alone.
 		return callEnd{kind: endSharedCrash, result: result}
 	}

@@ -46,7 +46,7 @@ func (w *worker) answerRequestLocked(c *call, l *line) {
 	}
 	err := l.save(job.ctx)
 	if l.waits {
-		go func() { to.answer(nil, core.AwaitCheckpoint(job.ctx, err)) }()
+		go func() { to.answer(nil, jobrun.AwaitCheckpoint(job.ctx, err)) }()
 		return
 	}
 	to.answer(nil, err)
@@ -57,7 +57,7 @@ func (l *line) awaitIfAsked(ctx context.Context, saved error) error {
 	if !l.waits {
 		return saved
 	}
-	return core.AwaitCheckpoint(ctx, saved)
+	return jobrun.AwaitCheckpoint(ctx, saved)
 }
 
 // requester is where the answer to a request goes.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // onReplyPipe handles a line on descriptor 4. The first message switches the worker to the
@@ -194,7 +195,7 @@ func (c *call) resultOf(l *line) error {
 		l.reportResult(c.jobs[0].ctx)
 	}
 	if c.bulk && l.split {
-		return core.Split(l.outcome("worker"))
+		return jobrun.Split(l.outcome("worker"))
 	}
 	return c.endWith(l, l.outcome("worker"))
 }

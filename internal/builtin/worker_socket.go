@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // An attached worker is a connection to the socket of an application. The host connects where it would start a
@@ -63,9 +64,9 @@ func (w *worker) disconnectResult(ctx context.Context) error {
 	}
 	switch {
 	case isClosed(w.applicationEnded):
-		return core.Retry(errApplicationEnded)
+		return jobresult.Retry(errApplicationEnded)
 	case isClosed(stopping):
 		return fmt.Errorf("%w: %w", core.ErrStopping, errDisconnected)
 	}
-	return core.Retry(errDisconnected)
+	return jobresult.Retry(errDisconnected)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // AppendLine appends e to dst as one NDJSON line, without the newline. A stored record is copied
@@ -23,7 +24,7 @@ func AppendLine(dst []byte, e *deadletter.Entry) []byte {
 		return append(dst, OneLine(e.Stored)...)
 	}
 	return deadletter.Append(dst, &core.DeadRecord{
-		Raw: e.Stored, Error: "the entry is not a dead-letter record", At: time.Unix(0, 0), Reason: core.ReasonMalformed,
+		Raw: e.Stored, Error: "the entry is not a dead-letter record", At: time.Unix(0, 0), Reason: jobrun.ReasonMalformed,
 	})
 }
 

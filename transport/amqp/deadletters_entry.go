@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
@@ -79,7 +80,7 @@ func recordedJob(m *amqp091.Delivery, r core.DeadRecord) *core.Job {
 		job, _ := core.JoinOriginal([]byte(message.Text(state)), append([]byte{}, m.Body...)) // nil if it is damaged
 		return job
 	}
-	if r.Reason == core.ReasonMalformed && message.Text(m.Headers[message.HeaderType]) != core.TypeUndecoded {
+	if r.Reason == jobrun.ReasonMalformed && message.Text(m.Headers[message.HeaderType]) != core.TypeUndecoded {
 		return nil
 	}
 	return jobOf(m, r.Queue)

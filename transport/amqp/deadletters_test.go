@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
@@ -209,9 +210,9 @@ func TestDeadLettersKeepTheirReasons(t *testing.T) {
 		}
 		for i, err := range w.settle(s,
 			core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: record(func(r *core.DeadRecord) { r.Job = failed })},
-			core.Settlement{D: ds[1], Verdict: core.VerdictDead, Dead: record(func(r *core.DeadRecord) { r.Reason, r.Raw = core.ReasonMalformed, ds[1].Body })},
-			core.Settlement{D: ds[2], Verdict: core.VerdictDead, Dead: record(func(r *core.DeadRecord) { r.Reason, r.Job = core.ReasonExhausted, wrapped })},
-			core.Settlement{D: ds[3], Verdict: core.VerdictDead, Dead: record(func(r *core.DeadRecord) { r.Reason, r.Raw = core.ReasonTooLarge, ds[3].Body })},
+			core.Settlement{D: ds[1], Verdict: core.VerdictDead, Dead: record(func(r *core.DeadRecord) { r.Reason, r.Raw = jobrun.ReasonMalformed, ds[1].Body })},
+			core.Settlement{D: ds[2], Verdict: core.VerdictDead, Dead: record(func(r *core.DeadRecord) { r.Reason, r.Job = jobrun.ReasonExhausted, wrapped })},
+			core.Settlement{D: ds[3], Verdict: core.VerdictDead, Dead: record(func(r *core.DeadRecord) { r.Reason, r.Raw = jobrun.ReasonTooLarge, ds[3].Body })},
 		) {
 			if err != nil {
 				t.Fatalf("settle item %d: %v", i, err)
@@ -233,13 +234,13 @@ func TestDeadLettersKeepTheirReasons(t *testing.T) {
 		if e := got["failed"]; e == nil || e.Err != nil || e.Record.Reason != "failed" || string(e.Record.Job.Payload) != `{"n":9007199254740993}` {
 			t.Errorf("failed: %+v", e)
 		}
-		if e := got["m1"]; e == nil || e.Err == nil || string(e.Record.Raw) != "not JSON" || e.Record.Reason != core.ReasonMalformed {
+		if e := got["m1"]; e == nil || e.Err == nil || string(e.Record.Raw) != "not JSON" || e.Record.Reason != jobrun.ReasonMalformed {
 			t.Errorf("malformed: %+v", e)
 		}
-		if e := got["m2"]; e == nil || e.Err != nil || e.Record.Job.Type != "order.paid" || string(e.Record.Job.Payload) != `{"n":1}` || e.Record.Reason != core.ReasonExhausted {
+		if e := got["m2"]; e == nil || e.Err != nil || e.Record.Job.Type != "order.paid" || string(e.Record.Job.Payload) != `{"n":1}` || e.Record.Reason != jobrun.ReasonExhausted {
 			t.Errorf("wrapped: %+v", e)
 		}
-		if e := got["large"]; e == nil || e.Err != nil || e.Record.Reason != core.ReasonTooLarge {
+		if e := got["large"]; e == nil || e.Err != nil || e.Record.Reason != jobrun.ReasonTooLarge {
 			t.Errorf("too large: %+v, want a replayable job with its own id", e)
 		}
 	})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
@@ -393,7 +394,7 @@ func TestPoisonJobDoesNotUseUpOthersDeliveryLimit(t *testing.T) {
 		}
 		ch := w.channel()
 		m, ok, err := ch.Get("orders.dead", true)
-		if err != nil || !ok || m.MessageId != killer || m.Headers[message.HeaderReason] != core.ReasonCrashed {
+		if err != nil || !ok || m.MessageId != killer || m.Headers[message.HeaderReason] != jobrun.ReasonCrashed {
 			t.Errorf("the dead letter is %q, reason %v (%v), want the killer, crashed", m.MessageId, m.Headers[message.HeaderReason], err)
 		}
 		eventually(t, "nothing else is left", func() bool { return w.ready(queue) == 0 && w.ready("orders.dead") == 0 })

@@ -9,6 +9,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
@@ -25,7 +26,7 @@ func TestMalformedDeadLetterHasItsOrigin(t *testing.T) {
 	entries := w.entries(2, foreign) // the process has a format by now
 	for i, sent := range []amqp091.Publishing{event(), otherFormat} {
 		r := entries[i].Record
-		if r.Job != nil || r.Reason != core.ReasonMalformed || string(r.Raw) != string(sent.Body) {
+		if r.Job != nil || r.Reason != jobrun.ReasonMalformed || string(r.Raw) != string(sent.Body) {
 			t.Errorf("dead letter %d is %s", i, entries[i].Stored)
 		}
 	}
@@ -74,7 +75,7 @@ func TestStoredDeadLettersKeepTheirJobs(t *testing.T) {
 	}
 	var records []*core.DeadRecord
 	for _, j := range jobs {
-		records = append(records, &core.DeadRecord{Job: j, Reason: core.ReasonMalformed})
+		records = append(records, &core.DeadRecord{Job: j, Reason: jobrun.ReasonMalformed})
 	}
 	if errs := w.deadLetters(foreign).(core.DeadSink).Store(t.Context(), records); errs != nil {
 		t.Fatal(errs)

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport"
@@ -229,7 +230,7 @@ func TestProducerCannotPassForTheDriver(t *testing.T) {
 		s, d = w.restartTwice(s)
 		check(d)
 		j := w.parse(d)
-		testenv.Must(w.T, w.settle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: j, Reason: core.ReasonFailed}})[0])
+		testenv.Must(w.T, w.settle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: j, Reason: jobrun.ReasonFailed}})[0])
 		if e := w.entries(1, foreign)[0]; e.ID != j.ID || describeOrigin(e.Record.Job.Origin()) != describeOrigin(j.Origin()) {
 			t.Errorf("the dead letter is %s", e.Stored)
 		}
@@ -379,7 +380,7 @@ func TestForeignPoisonJobRunsAloneAndKeepsItsOrigin(t *testing.T) {
 		k.engine.Abort()
 	}
 	e := w.entries(1, foreign)[0]
-	if e.Record.Reason != core.ReasonCrashed {
+	if e.Record.Reason != jobrun.ReasonCrashed {
 		t.Fatalf("the dead letter is %s", e.Stored)
 	}
 	w.isEvent("the dead letter", e.Record.Job.Origin())

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport"
@@ -137,9 +138,9 @@ func TestStoredDeadLettersKeepTheirRecords(t *testing.T) {
 	j, err := core.Decode([]byte(job("a")))
 	testenv.Must(w.T, err)
 	records := []*core.DeadRecord{
-		{Job: j, Reason: core.ReasonFailed, Error: "why", At: unix(1720764000), Queue: "elsewhere"},
+		{Job: j, Reason: jobrun.ReasonFailed, Error: "why", At: unix(1720764000), Queue: "elsewhere"},
 		{Job: j, Error: "written by PHP, without a reason", At: unix(1720764001)},
-		{Raw: []byte("not JSON"), Reason: core.ReasonMalformed, At: unix(1720764002)},
+		{Raw: []byte("not JSON"), Reason: jobrun.ReasonMalformed, At: unix(1720764002)},
 	}
 	store := w.deadLetters()
 	testenv.Must(w.T, errors.Join(store.(core.DeadSink).Store(t.Context(), records)...))

@@ -8,8 +8,8 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
@@ -39,7 +39,7 @@ func (s *source) watchBindings(ctx context.Context) {
 	}
 	for len(watched) > 0 && wait.Sleep(ctx, s.driver.riskInterval/bindsPerRiskCheck) {
 		s.findMissing(ctx, watched)
-		var risks []core.Risk
+		var risks []snapshot.Risk
 		for _, b := range watched {
 			s.bindAgain(ctx, b)
 			// A gap that has been closed stays in the report for a while, so that a scrape sees it.
@@ -92,12 +92,12 @@ func (s *source) bindAgain(ctx context.Context, b *watchedBinding) {
 	b.mayBind = broker.Code(err) != amqp091.AccessRefused
 }
 
-func (b *watchedBinding) risk() core.Risk {
+func (b *watchedBinding) risk() snapshot.Risk {
 	fix := "ask the exchange's owner to send the missed messages again"
 	if !b.mayBind {
 		fix = "bind the queue with consumer topology apply, and " + fix
 	}
-	return core.Risk{
+	return snapshot.Risk{
 		Object:  fmt.Sprintf("binding %s -> %s", b.Route.Exchange, b.Name),
 		Problem: "it was found missing, as after a deletion of the exchange, and the queue gets no messages without it",
 		Fix:     fix,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
@@ -50,7 +51,7 @@ func TestABindingThatWeMayNotDeclareIsReportedWhileItIsMissing(t *testing.T) {
 func (e *recorder) bindingRisks() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var latest []core.Risk
+	var latest []snapshot.Risk
 	for _, event := range e.events {
 		if event.Cause == bindingCheck {
 			latest = event.Risks

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
@@ -27,8 +28,8 @@ func (d *Driver) settingsReader(c *broker.Conn, t topology.Topology) retention.R
 }
 
 // risksOf returns the losses that the process has not agreed to, and the doubtful settings.
-func (d *Driver) risksOf(report retention.Report, t topology.Topology, b core.Binding) []core.Risk {
-	var risks []core.Risk
+func (d *Driver) risksOf(report retention.Report, t topology.Topology, b core.Binding) []snapshot.Risk {
+	var risks []snapshot.Risk
 	for _, loss := range report.Losses(t, d.dialer.Endpoint.Vhost) {
 		if loss.Queue != t.Dead || !acceptsLoss(b) {
 			risks = append(risks, loss.Risk)

@@ -13,6 +13,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
@@ -31,7 +32,7 @@ func TestStaleSettlementChangesNothing(t *testing.T) {
 		for i, d := range w.receive(s, len(verdicts)) {
 			late = append(late, core.Settlement{
 				D: d, Verdict: verdicts[i], Next: []byte(job("next")),
-				Dead: &core.DeadRecord{Raw: d.Body, Reason: core.ReasonFailed, At: time.Now()},
+				Dead: &core.DeadRecord{Raw: d.Body, Reason: jobrun.ReasonFailed, At: time.Now()},
 			})
 		}
 		w.proxy.Cut()
@@ -207,7 +208,7 @@ func TestOversizedHeadersAreDropped(t *testing.T) {
 		w.push(m)
 		d := w.receive(s, 1)[0]
 		if err := w.settle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{
-			Raw: d.Body, Reason: core.ReasonFailed, Error: strings.Repeat("é", 4<<10), At: time.Now(),
+			Raw: d.Body, Reason: jobrun.ReasonFailed, Error: strings.Repeat("é", 4<<10), At: time.Now(),
 		}})[0]; err != nil {
 			t.Fatal(err)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -358,8 +359,8 @@ func TestImportedDeadLettersKeepTheirDetails(t *testing.T) {
 	}
 	large, _ := core.Decode([]byte(testqueue.Job("a")))
 	records := []*core.DeadRecord{
-		{Job: large, Reason: core.ReasonTooLarge, Error: "e", At: time.Unix(1720764000, 0), Source: "old/0/7"},
-		{Raw: []byte("not json"), Reason: core.ReasonMalformed, At: time.Unix(1720764001, 0)},
+		{Job: large, Reason: jobrun.ReasonTooLarge, Error: "e", At: time.Unix(1720764000, 0), Source: "old/0/7"},
+		{Raw: []byte("not json"), Reason: jobrun.ReasonMalformed, At: time.Unix(1720764001, 0)},
 	}
 	if errs := store.(core.DeadSink).Store(t.Context(), records); errs != nil {
 		t.Fatal(errs)

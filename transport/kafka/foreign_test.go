@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
@@ -351,7 +352,7 @@ func TestUndecodedDeadLetterReplaysOnceTheDecoderIsRight(t *testing.T) {
 	wrong := q.StartWorker(testqueue.Succeed)
 	_, entries := awaitDeadLetters(q, q.NewDriver(), 1)
 	dead := entries[0].Record
-	if dead.Reason != core.ReasonMalformed || dead.Job == nil || dead.Job.Type != core.TypeUndecoded {
+	if dead.Reason != jobrun.ReasonMalformed || dead.Job == nil || dead.Job.Type != core.TypeUndecoded {
 		t.Fatalf("the dead letter is %s", entries[0].Stored)
 	}
 	if err := wrong.Stop(); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -272,7 +273,7 @@ func TestImportedDeadLettersRespectTheLimit(t *testing.T) {
 		d := f.open(steady)
 		var records []*core.DeadRecord
 		for _, body := range []string{"a", "b", "c"} {
-			records = append(records, &core.DeadRecord{Raw: []byte(body), Reason: core.ReasonMalformed})
+			records = append(records, &core.DeadRecord{Raw: []byte(body), Reason: jobrun.ReasonMalformed})
 		}
 		for _, c := range []struct {
 			policy core.DeadLetterPolicy

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -304,7 +305,7 @@ func done(deliveries ...*core.Delivery) []core.Settlement {
 }
 
 func dead(d *core.Delivery, text string) core.Settlement {
-	record := &core.DeadRecord{Error: text, Reason: core.ReasonFailed, At: time.Now()}
+	record := &core.DeadRecord{Error: text, Reason: jobrun.ReasonFailed, At: time.Now()}
 	record.Job, _ = core.Decode(d.Body)
 	if record.Job == nil {
 		record.Raw = d.Body

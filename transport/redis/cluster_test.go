@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -143,7 +144,7 @@ func TestNoCrossSlotCallsOnACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, err := range w.settle(s,
-			core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: dead, Reason: core.ReasonFailed}},
+			core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: dead, Reason: jobrun.ReasonFailed}},
 			core.Settlement{D: ds[1], Verdict: core.VerdictRetry, Next: ds[1].Body, Delay: 50 * time.Millisecond},
 			core.Settlement{D: ds[2], Verdict: core.VerdictRelease},
 			core.Settlement{D: next, Verdict: core.VerdictDone},
@@ -186,7 +187,7 @@ func TestDeadLettersMoveToAQueueOfAnotherSlot(t *testing.T) {
 	w := newClusterFixture(t, false)
 	d := w.driver(quick)
 	for i := range 20 {
-		record := deadletter.Append(nil, &core.DeadRecord{Job: &core.Job{V: 1, ID: fmt.Sprint(i), Type: "t", Payload: []byte(`{}`), Attempt: 1}, Reason: core.ReasonFailed})
+		record := deadletter.Append(nil, &core.DeadRecord{Job: &core.Job{V: 1, ID: fmt.Sprint(i), Type: "t", Payload: []byte(`{}`), Attempt: 1}, Reason: jobrun.ReasonFailed})
 		if err := w.raw.LPush(t.Context(), w.keys.Dead, record).Err(); err != nil {
 			t.Fatal(err)
 		}

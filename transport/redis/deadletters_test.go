@@ -15,6 +15,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -159,7 +161,7 @@ func TestReplayLosesNothing(t *testing.T) {
 		}
 		runs.note(j.ID)
 		if j.Type == "bad" {
-			return core.Retry(errors.New("again"))
+			return jobresult.Retry(errors.New("again"))
 		}
 		return nil
 	})
@@ -344,7 +346,7 @@ func TestDeadLettersOfOtherTransportsKeepTheCap(t *testing.T) {
 	record := func(n int) []*core.DeadRecord {
 		out := make([]*core.DeadRecord, n)
 		for i := range out {
-			out[i] = &core.DeadRecord{Raw: fmt.Append(nil, i), Reason: core.ReasonMalformed, Queue: queue}
+			out[i] = &core.DeadRecord{Raw: fmt.Append(nil, i), Reason: jobrun.ReasonMalformed, Queue: queue}
 		}
 		return out
 	}

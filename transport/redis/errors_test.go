@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 func TestOOMIsTransientAndNamesTheFix(t *testing.T) {
@@ -34,7 +35,7 @@ func TestOOMIsTransientAndNamesTheFix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	storeErrs := letters.Store(t.Context(), []*core.DeadRecord{{Raw: []byte("a"), Reason: core.ReasonMalformed}})
+	storeErrs := letters.Store(t.Context(), []*core.DeadRecord{{Raw: []byte("a"), Reason: jobrun.ReasonMalformed}})
 	if storeErrs == nil || core.IsSetup(storeErrs[0]) || !strings.HasSuffix(storeErrs[0].Error(), "; raise its maxmemory, or delete keys") {
 		t.Errorf("a full memory for dead letters: %v", storeErrs)
 	}

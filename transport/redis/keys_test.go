@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -74,8 +75,8 @@ func TestPlainStyleStoresMalformedInputSeparately(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, err := range w.settle(s,
-		core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Raw: ds[0].Body, Reason: core.ReasonMalformed}},
-		core.Settlement{D: ds[1], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: a, Reason: core.ReasonFailed}},
+		core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Raw: ds[0].Body, Reason: jobrun.ReasonMalformed}},
+		core.Settlement{D: ds[1], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: a, Reason: jobrun.ReasonFailed}},
 	) {
 		if err != nil {
 			t.Fatal(err)
@@ -86,7 +87,7 @@ func TestPlainStyleStoresMalformedInputSeparately(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Store separates them too.
-	if errs := store.Store(t.Context(), []*core.DeadRecord{{Raw: []byte("x"), Reason: core.ReasonMalformed}, {Job: a, Reason: core.ReasonExhausted}}); errs != nil {
+	if errs := store.Store(t.Context(), []*core.DeadRecord{{Raw: []byte("x"), Reason: jobrun.ReasonMalformed}, {Job: a, Reason: jobrun.ReasonExhausted}}); errs != nil {
 		t.Fatal(errs)
 	}
 	if jobs, raw := len(w.list("job:dead:orders")), len(w.list("job:dead:orders:raw")); jobs != 2 || raw != 2 {

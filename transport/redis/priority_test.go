@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
@@ -186,7 +187,7 @@ func TestRequeueKeepsPriorities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, err := range w.settle(s, core.Settlement{D: dead, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: j, Reason: core.ReasonFailed}}) {
+	for _, err := range w.settle(s, core.Settlement{D: dead, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: j, Reason: jobrun.ReasonFailed}}) {
 		if err != nil {
 			t.Fatal(err)
 		}

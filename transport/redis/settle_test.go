@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/transport/redis/internal/settle"
 )
 
@@ -24,7 +25,7 @@ func deadRecord(t *testing.T, d *core.Delivery) *core.DeadRecord {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &core.DeadRecord{Job: j, Error: "boom", Reason: core.ReasonFailed, At: time.Unix(1720764001, 0), Queue: queue, Process: "job", Transport: "redis"}
+	return &core.DeadRecord{Job: j, Error: "boom", Reason: jobrun.ReasonFailed, At: time.Unix(1720764001, 0), Queue: queue, Process: "job", Transport: "redis"}
 }
 
 func TestSettleMixedBatch(t *testing.T) {

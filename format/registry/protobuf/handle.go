@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // Handle is [consumer.Handle] for a pointer to a generated type, which [Unmarshal] fills. A message that
@@ -28,7 +28,7 @@ func Handle[M proto.Message](w *consumer.Worker, pattern string, handler func(co
 		run = func(ctx context.Context, _ json.RawMessage) error {
 			message, err := Unmarshal[M](consumer.JobFrom(ctx))
 			if err != nil {
-				return core.Misfit(err)
+				return jobresult.Misfit(err)
 			}
 			return handler(ctx, message)
 		}

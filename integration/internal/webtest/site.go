@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/admin"
 	"github.com/goconsumer/consumer/tracking"
@@ -143,7 +144,7 @@ func (s *Site) handle(ctx context.Context, job *core.Job) error {
 	case do.Fail != "" && job.Meta.Replayed() == 0:
 		return core.Fail(errors.New(do.Fail))
 	case do.Retry != "":
-		return core.Retry(errors.New(do.Retry))
+		return jobresult.Retry(errors.New(do.Retry))
 	}
 	return nil
 }

@@ -19,6 +19,8 @@ type Control interface {
 	KeepSlot()
 	RequestYield()
 	TakeReservation() Reservation
+	FinishInTx(context.Context, Exec) error
+	Checkpoints() (Checkpoints, error)
 	// NoteSteps records how many steps the handler has finished; see ReportProgress.
 	NoteSteps(done int64)
 }

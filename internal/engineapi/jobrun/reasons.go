@@ -9,7 +9,7 @@ const ReasonCancelled = "cancelled"
 // circuit breaker. Its outcome is OutcomeRequeued, like that of any other retry.
 const ReasonSpared = "spared"
 
-// ReasonPostponed is the Event.Reason of a job deferred by core.Postpone, or by the engine for a core.Wait.
+// ReasonPostponed is the Event.Reason of a job deferred by jobresult.Postpone, or by the engine for a core.Wait.
 const ReasonPostponed = "postponed"
 
 // ReasonHeld is the Decision.Reason of a job that is held in place of becoming a dead letter.
@@ -24,3 +24,14 @@ func IsHold(delay time.Duration) bool { return delay > HoldDelay/2 }
 // ReasonReleased is the Decision.Reason of a retry whose error text is exactly "released". The retry uses an attempt, but
 // does not count as a failure. For example, a handler returns that error when another job holds a lock that it needs.
 const ReasonReleased = "released"
+
+// Dead-letter reasons. A message that the broker dead-lettered has the broker's reason
+// instead.
+const (
+	ReasonFailed       = "failed"
+	ReasonExhausted    = "exhausted"
+	ReasonUnregistered = "unregistered"
+	ReasonMalformed    = "malformed"
+	ReasonCrashed      = "crashed"
+	ReasonTooLarge     = "too_large"
+)

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -119,7 +120,7 @@ func TestScatteredFailuresDoNotOpenIt(t *testing.T) {
 }
 
 func TestOnlyAProbesSuccessClosesIt(t *testing.T) {
-	for name, result := range map[string]error{"defer": core.Defer(errDown), "discard": core.Discard(errDown), "fail": core.Fail(errDown)} {
+	for name, result := range map[string]error{"defer": jobresult.Defer(errDown), "discard": core.Discard(errDown), "fail": core.Fail(errDown)} {
 		t.Run(name, func(t *testing.T) {
 			simulateByType(t, func(t *testing.T, l *lab) {
 				began := time.Now()
@@ -264,7 +265,7 @@ func TestRetryAfterHoldsTheKey(t *testing.T) {
 	simulateByType(t, func(t *testing.T, l *lab) {
 		l.handle = func(_ context.Context, job *core.Job) error {
 			if job.Type == "call" && l.down.Load() {
-				return core.Hold(30*time.Second, errDown)
+				return jobresult.Hold(30*time.Second, errDown)
 			}
 			return nil
 		}
@@ -293,7 +294,7 @@ func TestThrottledJobsAmongSuccessesWaitAlone(t *testing.T) {
 	simulateByType(t, func(t *testing.T, l *lab) {
 		l.handle = func(_ context.Context, job *core.Job) error {
 			if job.Meta.String("tenant") == "acme" && job.Meta.Deferred() < 2 {
-				return core.Throttled(time.Hour, errDown)
+				return jobresult.Throttled(time.Hour, errDown)
 			}
 			return nil
 		}
@@ -314,7 +315,7 @@ func TestThrottledJobsAmongSuccessesWaitAlone(t *testing.T) {
 
 func TestOneJobThatIsThrottledAgainAndAgainHoldsNothing(t *testing.T) {
 	simulateByType(t, func(_ *testing.T, l *lab) {
-		l.handle = func(context.Context, *core.Job) error { return core.Throttled(time.Second, errDown) }
+		l.handle = func(context.Context, *core.Job) error { return jobresult.Throttled(time.Second, errDown) }
 		l.start()
 		l.publish("call", 1)
 		sim.Advance(10 * time.Second)
@@ -326,7 +327,7 @@ func TestSecondThrottledJobHoldsTheKeyAndIsNamed(t *testing.T) {
 	simulateByType(t, func(t *testing.T, l *lab) {
 		l.handle = func(_ context.Context, _ *core.Job) error {
 			if l.down.Load() {
-				return core.Throttled(time.Minute, errDown)
+				return jobresult.Throttled(time.Minute, errDown)
 			}
 			return nil
 		}
@@ -356,7 +357,7 @@ func TestSecondThrottledJobHoldsTheKeyAndIsNamed(t *testing.T) {
 
 func TestOrdinaryDelaysHoldNothing(t *testing.T) {
 	simulateByType(t, func(_ *testing.T, l *lab) {
-		results := []error{core.DeferAfter(time.Hour, nil), core.RetryAfter(time.Hour, nil), core.Postpone(time.Hour, nil)}
+		results := []error{core.DeferAfter(time.Hour, nil), core.RetryAfter(time.Hour, nil), jobresult.Postpone(time.Hour, nil)}
 		var n atomic.Int64
 		l.handle = func(context.Context, *core.Job) error { return results[n.Add(1)%3] }
 		l.start()

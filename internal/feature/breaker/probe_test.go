@@ -113,7 +113,7 @@ func TestLastAttemptIsNotKeptForAJobThatWaitsForIt(t *testing.T) {
 			if job.Type == "other" {
 				return nil
 			}
-			return errors.Join(errDown, core.SaveCheckpoint(ctx, fmt.Append(nil, time.Now().UnixMilli())))
+			return errors.Join(errDown, jobrun.SaveCheckpoint(ctx, fmt.Append(nil, time.Now().UnixMilli())))
 		}
 		l.start()
 		l.publish("bad", 1, "idempotencyKey", "same", "partitionKey", "a")

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
@@ -90,7 +91,7 @@ func (w worker) kill() {
 }
 
 func (s *site) handle(ctx context.Context, job *core.Job) error {
-	value, err := core.LoadCheckpoint(ctx)
+	value, err := jobrun.LoadCheckpoint(ctx)
 	if err != nil {
 		return err
 	}
@@ -107,9 +108,9 @@ func (s *site) handle(ctx context.Context, job *core.Job) error {
 		}
 		time.Sleep(stepTime)
 		s.count(func() { s.steps++ })
-		err = core.SaveCheckpoint(ctx, []byte(strconv.Itoa(step+1)))
+		err = jobrun.SaveCheckpoint(ctx, []byte(strconv.Itoa(step+1)))
 		if s.waits {
-			err = core.AwaitCheckpoint(ctx, err)
+			err = jobrun.AwaitCheckpoint(ctx, err)
 		}
 		if err != nil {
 			return err

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -146,20 +146,20 @@ func (f *Feature) countPostponed(ctx context.Context, p *config.Process, keys []
 }
 
 // reasonIn returns the part of held, which may be nil, that waits for a concurrency limit.
-func reasonIn(held *snapshot.Waiting) snapshot.WaitingReason {
-	for _, reason := range cmp.Or(held, &snapshot.Waiting{}).Reasons {
+func reasonIn(held *core.Waiting) core.WaitingReason {
+	for _, reason := range cmp.Or(held, &core.Waiting{}).Reasons {
 		if reason.Reason == Reason {
 			return reason
 		}
 	}
-	return snapshot.WaitingReason{}
+	return core.WaitingReason{}
 }
 
 // withPostponed gives each key that held names its count. The estimates of the others share what is left.
-func withPostponed(keys []KeyUsage, held snapshot.WaitingReason, by string) []KeyUsage {
+func withPostponed(keys []KeyUsage, held core.WaitingReason, by string) []KeyUsage {
 	named := held.Keys
 	if by == "" {
-		named = []snapshot.WaitingKey{{Jobs: held.Jobs, Postponed: held.Postponed}}
+		named = []core.WaitingKey{{Jobs: held.Jobs, Postponed: held.Postponed}}
 	}
 	left := held.Postponed
 	isNamed := map[string]bool{}

@@ -16,7 +16,6 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -283,7 +282,7 @@ func TestSharedSamplesHaveNoKeysOfJobs(t *testing.T) {
 	for name, addKey := range map[string]func(*core.QueueStats){
 		"keyed queue": func(stats *core.QueueStats) { stats.Keys = &core.KeyStats{Blocked: []core.BlockedKey{{Key: key}}} },
 		"limit": func(stats *core.QueueStats) {
-			stats.Waiting = &snapshot.Waiting{Reasons: []snapshot.WaitingReason{{Keys: []snapshot.WaitingKey{{Key: key}}}}}
+			stats.Waiting = &core.Waiting{Reasons: []core.WaitingReason{{Keys: []core.WaitingKey{{Key: key}}}}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -30,6 +30,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -287,7 +288,7 @@ func (d *directory) lookUp(process, jobType string) (bool, error) {
 	}
 	// Jobs pile up in a long outage, so they return less often.
 	delay := time.Since(d.outageBegan) / 10
-	return false, core.Postpone(min(max(delay, time.Second), time.Minute), errUnsure)
+	return false, jobresult.Postpone(min(max(delay, time.Second), time.Minute), errUnsure)
 }
 
 // hasOtherTypes reports whether a host runs one of the processes of own with other types.

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -140,7 +139,7 @@ func (g *gauges) collectQueues(queues []*queue, out chan<- prometheus.Metric) {
 		if stats.OldestSeconds != nil {
 			out <- prometheus.MustNewConstMetric(g.oldest, prometheus.GaugeValue, *stats.OldestSeconds, q.process)
 		}
-		for _, r := range cmp.Or(stats.Waiting, &snapshot.Waiting{}).Reasons {
+		for _, r := range cmp.Or(stats.Waiting, &core.Waiting{}).Reasons {
 			out <- prometheus.MustNewConstMetric(g.waiting, prometheus.GaugeValue, float64(r.Jobs), q.process, r.Reason)
 			out <- prometheus.MustNewConstMetric(g.waitingOldest, prometheus.GaugeValue, r.OldestSeconds, q.process, r.Reason)
 		}

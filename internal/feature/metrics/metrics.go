@@ -135,7 +135,7 @@ func (m *Metrics) count(e *core.Event) {
 	case eventkind.Finished:
 		s := m.seriesOf(seriesKey{e.Process, e.Type, e.Outcome})
 		s.jobs.Inc()
-		if e.Outcome == core.OutcomeDiscarded && e.Reason == core.ReasonUnregistered {
+		if e.Outcome == core.OutcomeDiscarded && e.Reason == jobrun.ReasonUnregistered {
 			m.skipped.WithLabelValues(e.Process).Inc()
 		}
 		if e.Cost > 0 && e.Reason != jobrun.ReasonPostponed { // otherwise no handler ran

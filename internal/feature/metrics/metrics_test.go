@@ -14,6 +14,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -197,7 +199,7 @@ func TestRiskIsExportedUntilResolved(t *testing.T) {
 	t.Parallel()
 	resolved := core.Event{Kind: eventkind.Risks, Process: "p", Cause: "policy"}
 	found := resolved
-	found.N, found.Risks = 1, []core.Risk{{Object: "orders.dead", Problem: "expires", Fix: "clear it"}}
+	found.N, found.Risks = 1, []snapshot.Risk{{Object: "orders.dead", Problem: "expires", Fix: "clear it"}}
 	m := metrics.New()
 	for i, e := range []core.Event{found, resolved} {
 		m.Listener()(&e)
@@ -214,7 +216,7 @@ func discarded(jobType, reason string) core.Event {
 func TestSkippedJobsAreCountedApartFromOtherDiscardedOnes(t *testing.T) {
 	t.Parallel()
 	m := metrics.New()
-	for _, reason := range []string{core.ReasonUnregistered, "expired"} {
+	for _, reason := range []string{jobrun.ReasonUnregistered, "expired"} {
 		m.Listener()(new(discarded("t", reason)))
 	}
 	if got := scrape(t, m); !strings.Contains(got, `consumer_jobs_skipped_total{process="p"} 1`) {

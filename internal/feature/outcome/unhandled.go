@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // followUnhandled takes the EventFinished of a job, and records one that waits for a handler. Its next delivery may
 // be hours away, so the reader judges how long it has waited.
 func (r *reporter) followUnhandled(e *core.Event) {
-	if e.Outcome != core.OutcomeDeferred || e.Reason != core.ReasonUnregistered {
+	if e.Outcome != core.OutcomeDeferred || e.Reason != jobrun.ReasonUnregistered {
 		return
 	}
 	job := failureOf(e)

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 const (
@@ -48,7 +49,7 @@ func TestPublishKeepsAValidContextAndReplacesAnInvalidOne(t *testing.T) {
 func TestOnlyFailuresSetTheErrorStatus(t *testing.T) {
 	t.Parallel()
 	for want, handle := range map[string]func() error{
-		"":                     func() error { return core.Defer(errors.New("later")) },
+		"":                     func() error { return jobresult.Defer(errors.New("later")) },
 		"the handler panicked": func() error { panic("bug") },
 		"@db ?":                func() error { return errors.New("dial redis://user:secret@db \xff") },
 	} {

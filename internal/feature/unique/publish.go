@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -205,7 +206,7 @@ func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.P
 	if errors.Is(failed, core.ErrTooLarge) { // the waiting jobs are not too large, so they get another error
 		return core.ErrNotSent
 	}
-	if errors.Is(failed, core.ErrUnconfirmed) { // The waiting jobs were not sent.
+	if errors.Is(failed, publisherr.ErrUnconfirmed) { // The waiting jobs were not sent.
 		return core.NotStored(fmt.Errorf("%w: an earlier job of the batch %s", core.ErrUnavailable, failed.Error()))
 	}
 	return failed

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
@@ -16,7 +15,7 @@ import (
 
 // Read returns the waiting jobs of a process. Jobs that were deleted at the broker count until their
 // return time; Service.Stats leaves them out.
-func (f *Feature) Read(ctx context.Context, process string) (*snapshot.Waiting, error) {
+func (f *Feature) Read(ctx context.Context, process string) (*core.Waiting, error) {
 	reports, err := f.readReports(ctx, topicOf(process))
 	if err != nil {
 		return nil, err
@@ -69,11 +68,11 @@ func (f *Feature) recount(ctx context.Context, name string, stats *core.QueueSta
 }
 
 // addPassedOver adds the jobs that stay at the broker because workers pass over their key.
-func addPassedOver(w *snapshot.Waiting, backlogs []core.KeyBacklog) {
+func addPassedOver(w *core.Waiting, backlogs []core.KeyBacklog) {
 	for _, backlog := range backlogs {
 		for i := range w.Reasons {
 			reason := &w.Reasons[i]
-			k := slices.IndexFunc(reason.Keys, func(k snapshot.WaitingKey) bool { return k.Key == backlog.Key })
+			k := slices.IndexFunc(reason.Keys, func(k core.WaitingKey) bool { return k.Key == backlog.Key })
 			if k < 0 {
 				continue
 			}
@@ -85,11 +84,11 @@ func addPassedOver(w *snapshot.Waiting, backlogs []core.KeyBacklog) {
 			reason.Keys[k].OldestSeconds = max(reason.Keys[k].OldestSeconds, backlog.OldestSeconds)
 			reason.OldestSeconds = max(reason.OldestSeconds, backlog.OldestSeconds)
 			w.OldestSeconds = max(w.OldestSeconds, backlog.OldestSeconds)
-			slices.SortStableFunc(reason.Keys, func(a, b snapshot.WaitingKey) int { return cmp.Compare(b.Jobs, a.Jobs) })
+			slices.SortStableFunc(reason.Keys, func(a, b core.WaitingKey) int { return cmp.Compare(b.Jobs, a.Jobs) })
 			break
 		}
 	}
-	slices.SortStableFunc(w.Reasons, func(a, b snapshot.WaitingReason) int { return cmp.Compare(b.Jobs, a.Jobs) })
+	slices.SortStableFunc(w.Reasons, func(a, b core.WaitingReason) int { return cmp.Compare(b.Jobs, a.Jobs) })
 }
 
 // allowedByRecords returns how many postponed jobs the tracking records leave room for. Such a job is
@@ -130,7 +129,7 @@ func addTo(stats *core.QueueStats, reports []report, atMost int64, counts host.D
 	}
 }
 
-func postponedJobs(w *snapshot.Waiting) (n int64) {
+func postponedJobs(w *core.Waiting) (n int64) {
 	for _, r := range w.Reasons {
 		n += r.Postponed
 	}
@@ -169,7 +168,7 @@ func (s *sum) counts() (all, postponed int64) {
 }
 
 // merge adds up reports. share is the part of their postponed jobs that the broker still has.
-func merge(reports []report, share float64) *snapshot.Waiting {
+func merge(reports []report, share float64) *core.Waiting {
 	reasons, keys := map[string]*sum{}, map[groupID]*sum{}
 	for _, r := range reports {
 		for _, g := range r.Groups {
@@ -180,7 +179,7 @@ func merge(reports []report, share float64) *snapshot.Waiting {
 			keys[id].add(g, r.age, share)
 		}
 	}
-	w := &snapshot.Waiting{Reasons: []snapshot.WaitingReason{}}
+	w := &core.Waiting{Reasons: []core.WaitingReason{}}
 	for reason, s := range reasons {
 		all, postponed := s.counts()
 		if all == 0 {
@@ -188,25 +187,25 @@ func merge(reports []report, share float64) *snapshot.Waiting {
 		}
 		w.Jobs += all
 		w.OldestSeconds = max(w.OldestSeconds, s.oldestSeconds)
-		w.Reasons = append(w.Reasons, snapshot.WaitingReason{
+		w.Reasons = append(w.Reasons, core.WaitingReason{
 			Reason: reason, Jobs: all, OldestSeconds: s.oldestSeconds, Postponed: postponed, Keys: busiest(keys, reason),
 		})
 	}
-	slices.SortFunc(w.Reasons, func(a, b snapshot.WaitingReason) int {
+	slices.SortFunc(w.Reasons, func(a, b core.WaitingReason) int {
 		return cmp.Or(cmp.Compare(b.Jobs, a.Jobs), cmp.Compare(a.Reason, b.Reason))
 	})
 	return w
 }
 
-func busiest(sums map[groupID]*sum, reason string) []snapshot.WaitingKey {
-	keys := []snapshot.WaitingKey{}
+func busiest(sums map[groupID]*sum, reason string) []core.WaitingKey {
+	keys := []core.WaitingKey{}
 	for id, s := range sums {
 		all, postponed := s.counts()
 		if id.reason == reason && id.key != "" && all > 0 {
-			keys = append(keys, snapshot.WaitingKey{Key: id.key, Jobs: all, OldestSeconds: s.oldestSeconds, Postponed: postponed})
+			keys = append(keys, core.WaitingKey{Key: id.key, Jobs: all, OldestSeconds: s.oldestSeconds, Postponed: postponed})
 		}
 	}
-	slices.SortFunc(keys, func(a, b snapshot.WaitingKey) int {
+	slices.SortFunc(keys, func(a, b core.WaitingKey) int {
 		return cmp.Or(cmp.Compare(b.Jobs, a.Jobs), cmp.Compare(a.Key, b.Key))
 	})
 	return keys[:min(len(keys), listedKeys)]

@@ -72,7 +72,7 @@ func (l *lab) publish(tenant string, n int, delay time.Duration) {
 }
 
 // want checks the figures for the given numbers of published jobs.
-func (l *lab) want(due, delayed int64) *snapshot.Waiting {
+func (l *lab) want(due, delayed int64) *core.Waiting {
 	l.t.Helper()
 	stats, err := l.client.Queues.Stats(l.t.Context(), "p")
 	testenv.Must(l.t, err)
@@ -161,7 +161,7 @@ func TestReportIsBoundedAndKeepsTotalsAndBusyKeys(t *testing.T) {
 		r = all.report([]snapshot.Waiter{{Reason: "r", Label: "busy", Due: now.Add(-time.Minute)}}, now)
 	}
 	w := merge([]report{r}, 1)
-	if top := w.Reasons[0].Keys[0]; w.Jobs != rounds*(rare+busy)+1 || top != (snapshot.WaitingKey{Key: "busy", Jobs: 901, OldestSeconds: 60, Postponed: 900}) {
+	if top := w.Reasons[0].Keys[0]; w.Jobs != rounds*(rare+busy)+1 || top != (core.WaitingKey{Key: "busy", Jobs: 901, OldestSeconds: 60, Postponed: 900}) {
 		t.Errorf("%d jobs, the busiest key is %+v", w.Jobs, top)
 	}
 	if len(r.Groups) != listedKeys+1 || len(all) != keptKeys+1 {

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -262,7 +263,7 @@ func AsResult(err error) error {
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, core.ErrUnavailable):
-		return core.Postpone(outageDelay, err)
+		return jobresult.Postpone(outageDelay, err)
 	case errors.Is(err, host.ErrInvalid), errors.Is(err, host.ErrUnknownProcess), errors.Is(err, core.ErrTooLarge):
 		return core.Fail(err)
 	}

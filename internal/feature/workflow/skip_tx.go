@@ -15,7 +15,7 @@ import (
 // committedSkipsMember is the member of meta with those skips.
 const committedSkipsMember = "workflowSkipped"
 
-// KeepSkipsInTx writes the skips of the calling step into its job. It precedes core.FinishInTx.
+// KeepSkipsInTx writes the skips of the calling step into its job. It precedes jobrun.FinishInTx.
 func KeepSkipsInTx(ctx context.Context, exec core.ExecFunc) error {
 	r := RunOf(ctx)
 	if r == nil || r.ticket == nil {

@@ -226,7 +226,7 @@ func finalEvent(end core.Completion) model.EventKind {
 		return model.EventSucceeded
 	case end.Lost:
 		return ""
-	case end.Reason == core.ReasonCrashed:
+	case end.Reason == jobrun.ReasonCrashed:
 		return model.EventCrashed
 	case end.Outcome == core.OutcomeDead:
 		return model.EventDead

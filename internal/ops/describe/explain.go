@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -116,7 +117,7 @@ func retrySchedule(types string, policy core.RetryPolicy) RetrySchedule {
 
 func outcomes(p *config.Process) []Outcome {
 	dead := func(reason string) string {
-		if p.HoldFailed && reason != core.ReasonMalformed {
+		if p.HoldFailed && reason != jobrun.ReasonMalformed {
 			return "held first in its key (" + reason + ")"
 		}
 		if p.DeadLetter.Driver == processes.DeadLogOnly {
@@ -124,7 +125,7 @@ func outcomes(p *config.Process) []Outcome {
 		}
 		return "dead letter (" + reason + ")"
 	}
-	timeout, unknown, malformed := "no time limit is set", dead(core.ReasonUnregistered), dead(core.ReasonMalformed)
+	timeout, unknown, malformed := "no time limit is set", dead(jobrun.ReasonUnregistered), dead(jobrun.ReasonMalformed)
 	if p.HandlerTimeout > 0 {
 		timeout = "cancelled after " + units.FormatDuration(p.HandlerTimeout) + ", then as RETRY"
 	}
@@ -146,15 +147,15 @@ func outcomes(p *config.Process) []Outcome {
 	}
 	return []Outcome{
 		{"SUCCESS", "removed from the queue"},
-		{"RETRY, error or panic", "retried on the schedule, then " + dead(core.ReasonExhausted)},
-		{"FAIL", dead(core.ReasonFailed)},
+		{"RETRY, error or panic", "retried on the schedule, then " + dead(jobrun.ReasonExhausted)},
+		{"FAIL", dead(jobrun.ReasonFailed)},
 		{"DISCARD or deadline passed", "removed without a dead letter"},
 		{"DEFER", fmt.Sprintf("runs later without using an attempt, up to %d times", p.MaxDefers)},
 		{"timeout", timeout},
 		{"no handler for the type", unknown},
 		{unreadable, malformed},
-		{fmt.Sprintf("above %d bytes", p.MaxSize), dead(core.ReasonTooLarge)},
-		{"worker crashes", fmt.Sprintf("redelivered; %s after causing more than %d crashes", dead(core.ReasonCrashed), p.MaxCrashes)},
+		{fmt.Sprintf("above %d bytes", p.MaxSize), dead(jobrun.ReasonTooLarge)},
+		{"worker crashes", fmt.Sprintf("redelivered; %s after causing more than %d crashes", dead(jobrun.ReasonCrashed), p.MaxCrashes)},
 		{"shutdown", "gets " + units.FormatDuration(p.ShutdownTimeout) + " to finish, then requeued without using an attempt"},
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
@@ -52,11 +53,11 @@ func (s *site) startImporter() (first *atomic.Int64, kill func()) {
 	first = new(atomic.Int64)
 	registry := core.NewRegistry()
 	testenv.Must(s.T, registry.Handle("import", func(ctx context.Context, _ *core.Job) error {
-		value, err := core.LoadCheckpoint(ctx)
+		value, err := jobrun.LoadCheckpoint(ctx)
 		row, _ := strconv.Atoi(string(value))
 		first.Store(int64(row))
 		for ; err == nil && wait.Sleep(ctx, 100*time.Millisecond); row++ {
-			err = core.SaveCheckpoint(ctx, []byte(strconv.Itoa(row+1)))
+			err = jobrun.SaveCheckpoint(ctx, []byte(strconv.Itoa(row+1)))
 		}
 		return cmp.Or(err, ctx.Err())
 	}))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -59,7 +60,7 @@ func TestErasureDeletesTheCheckpointThatACrashHasLeftAfterTheEnd(t *testing.T) {
 				registry := core.NewRegistry()
 				testenv.Must(t, registry.Handle("t", func(ctx context.Context, job *core.Job) error {
 					ran = new(*job)
-					err := core.AwaitCheckpoint(ctx, core.SaveCheckpoint(ctx, []byte(`"personal"`)))
+					err := jobrun.AwaitCheckpoint(ctx, jobrun.SaveCheckpoint(ctx, []byte(`"personal"`)))
 					store.Down.Store(true) // The worker never deletes it.
 					return cmp.Or(err, result)
 				}))

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -58,7 +58,7 @@ func CheckDeadFilter(f deadletter.Filter) error {
 // brokers and other tools write their own.
 func CheckReason(reason string) error {
 	known := []string{
-		core.ReasonFailed, core.ReasonExhausted, core.ReasonUnregistered, core.ReasonMalformed, core.ReasonCrashed, core.ReasonTooLarge,
+		jobrun.ReasonFailed, jobrun.ReasonExhausted, jobrun.ReasonUnregistered, jobrun.ReasonMalformed, jobrun.ReasonCrashed, jobrun.ReasonTooLarge,
 		"delivery_limit", "maxlen", "expired", "rejected",
 	}
 	if near, ok := nearest.Of(strings.ToLower(reason), known); ok && reason != "" && !slices.Contains(known, reason) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
@@ -101,7 +102,7 @@ func (m *deadMove) record(entry *deadletter.Entry) *core.DeadRecord {
 		record.Job = record.Job.As(m.to.Format)
 	case record.Raw == nil:
 		record.Raw = entry.Stored
-		record.Reason = core.ReasonMalformed
+		record.Reason = jobrun.ReasonMalformed
 	}
 	return &record
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -15,21 +14,21 @@ import (
 
 // ProcessStats are the numbers of one process. A nil number is unknown.
 type ProcessStats struct {
-	Process       string            `json:"process"`
-	Transport     string            `json:"transport"`
-	Queue         string            `json:"queue"`
-	Ready         *int64            `json:"ready"`
-	Delayed       *int64            `json:"delayed" doc:"Includes retrying."`
-	Retrying      *int64            `json:"retrying" doc:"Delayed jobs that wait after a failed attempt. Null without tracking."`
-	Running       *int64            `json:"running" doc:"Handlers that run on live hosts. Null if no host tells."`
-	InFlight      *int64            `json:"in_flight" doc:"Held by a worker: running, prefetched or waiting for a limit."`
-	Dead          *int64            `json:"dead"`
-	OldestSeconds *float64          `json:"oldest_seconds"`
-	Lag           *int64            `json:"lag"`
-	Blocked       string            `json:"blocked,omitempty" doc:"Why no worker can receive some of the ready jobs, if the broker is the cause."`
-	Waiting       *snapshot.Waiting `json:"waiting,omitempty" doc:"The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown."`
-	Keys          *core.KeyStats    `json:"keys,omitempty" doc:"Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis, or a strict order on Kafka."`
-	Scope         string            `json:"scope,omitempty" enum:"fleet,host" doc:"Whose jobs the rates and times cover. Absent if no host reports them."`
+	Process       string         `json:"process"`
+	Transport     string         `json:"transport"`
+	Queue         string         `json:"queue"`
+	Ready         *int64         `json:"ready"`
+	Delayed       *int64         `json:"delayed" doc:"Includes retrying."`
+	Retrying      *int64         `json:"retrying" doc:"Delayed jobs that wait after a failed attempt. Null without tracking."`
+	Running       *int64         `json:"running" doc:"Handlers that run on live hosts. Null if no host tells."`
+	InFlight      *int64         `json:"in_flight" doc:"Held by a worker: running, prefetched or waiting for a limit."`
+	Dead          *int64         `json:"dead"`
+	OldestSeconds *float64       `json:"oldest_seconds"`
+	Lag           *int64         `json:"lag"`
+	Blocked       string         `json:"blocked,omitempty" doc:"Why no worker can receive some of the ready jobs, if the broker is the cause."`
+	Waiting       *core.Waiting  `json:"waiting,omitempty" doc:"The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown."`
+	Keys          *core.KeyStats `json:"keys,omitempty" doc:"Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis, or a strict order on Kafka."`
+	Scope         string         `json:"scope,omitempty" enum:"fleet,host" doc:"Whose jobs the rates and times cover. Absent if no host reports them."`
 	Activity
 	Rate   *float64 `json:"rate" doc:"Completed, discarded and dead jobs per second."`
 	Paused *bool    `json:"paused"`

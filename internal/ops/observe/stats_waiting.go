@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/core"
 )
 
 const describedKeys = 3
 
 // DescribeWaiting names the reason and the busiest keys in one line. quote makes a key safe to print.
-func DescribeWaiting(r snapshot.WaitingReason, quote func(string) string) string {
+func DescribeWaiting(r core.WaitingReason, quote func(string) string) string {
 	var keys []string
 	for _, k := range r.Keys[:min(len(r.Keys), describedKeys)] {
 		keys = append(keys, fmt.Sprintf("%s (%d)", quote(k.Key), k.Jobs))

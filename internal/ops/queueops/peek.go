@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -143,13 +144,13 @@ func peek(ctx context.Context, process *config.Process, handlers *core.RegistryV
 	switch size := core.Size(d.Body); {
 	case size > process.MaxSize:
 		m.Action = PeekDead
-		m.Detail = fmt.Sprintf("%s: it has %d bytes, max_size is %d", core.ReasonTooLarge, size, process.MaxSize)
+		m.Detail = fmt.Sprintf("%s: it has %d bytes, max_size is %d", jobrun.ReasonTooLarge, size, process.MaxSize)
 	case errors.Is(err, core.ErrDecodeLater):
 		m.Action = PeekWait
 		m.Detail = host.Masked(err)
 	case err != nil:
 		m.Action = PeekDead
-		m.Detail = core.ReasonMalformed + ": " + err.Error()
+		m.Detail = jobrun.ReasonMalformed + ": " + err.Error()
 	default:
 		m.Job = &PeekedJob{ID: job.ID, Type: job.Type, Payload: job.Payload, Meta: job.Meta.JSON(), Checkpoint: job.Checkpoint().Value}
 		m.Action, m.Detail = predict(process, handlers, job)
@@ -177,7 +178,7 @@ func predict(process *config.Process, handlers *core.RegistryView, job *core.Job
 	case handler == nil && !process.FailUnregistered:
 		return PeekDelay, "no handler"
 	case handler == nil:
-		return PeekDead, core.ReasonUnregistered + ": no handler"
+		return PeekDead, jobrun.ReasonUnregistered + ": no handler"
 	}
 	return PeekRun, "handler " + pattern
 }

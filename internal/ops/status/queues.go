@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/processes"
@@ -69,13 +69,13 @@ func (q queue) briefBacklog() string {
 func (q queue) isHeldBack() bool { return q.Waiting != nil && q.Waiting.Jobs > 0 }
 
 // waitingFor describes the jobs that wait for one reason.
-func (q queue) waitingFor(reason string) snapshot.WaitingReason {
+func (q queue) waitingFor(reason string) core.WaitingReason {
 	for _, r := range orZero(q.Waiting).Reasons {
 		if r.Reason == reason {
 			return r
 		}
 	}
-	return snapshot.WaitingReason{}
+	return core.WaitingReason{}
 }
 
 func notCounted(queues []queue) error {

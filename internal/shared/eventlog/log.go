@@ -126,7 +126,7 @@ func (l *logListener) finished(e *core.Event) {
 		return
 	}
 	more := []slog.Attr{slog.String("outcome", string(e.Outcome)), slog.Float64("cost_ms", milliseconds(e.Cost))}
-	if e.Reason == core.ReasonMalformed && e.Job == nil {
+	if e.Reason == jobrun.ReasonMalformed && e.Job == nil {
 		more = append(more, slog.String("hint", "if another program writes this queue, set the process's format and replay"))
 	}
 	if e.Next > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/eventlog"
 )
 
@@ -137,7 +138,7 @@ func TestEachSkippedTypeIsLoggedOnceUpToALimit(t *testing.T) {
 	t.Parallel()
 	var events []core.Event
 	for i := range 600 {
-		events = append(events, discarded(fmt.Sprint("type", i/2), core.ReasonUnregistered))
+		events = append(events, discarded(fmt.Sprint("type", i/2), jobrun.ReasonUnregistered))
 	}
 	shown := map[any]int{}
 	for _, line := range logged(t, nil, events...) {
@@ -158,7 +159,7 @@ func TestRiskIsLoggedOnceUntilResolved(t *testing.T) {
 	t.Parallel()
 	resolved := core.Event{Kind: eventkind.Risks, Process: "p", Cause: "policy"}
 	found := resolved
-	found.N, found.Risks = 1, []core.Risk{{Object: "orders.dead", Problem: "expires", Fix: "clear it"}}
+	found.N, found.Risks = 1, []snapshot.Risk{{Object: "orders.dead", Problem: "expires", Fix: "clear it"}}
 	lines := logged(t, nil, found, found, resolved, resolved)
 	if len(lines) != 2 || lines[0]["level"] != "ERROR" || lines[0]["fix"] != "clear it" || lines[1]["msg"] != "broker.risk_resolved" {
 		t.Errorf("logged %v", lines)

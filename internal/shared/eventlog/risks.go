@@ -6,13 +6,14 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
 // riskLog logs each broker risk when it appears and when it is resolved, however
 // many replicas report it and however often.
 type riskLog struct {
 	mu    sync.Mutex
-	known map[riskCheck][]core.Risk
+	known map[riskCheck][]snapshot.Risk
 }
 
 type riskCheck struct{ process, check string }
@@ -21,7 +22,7 @@ func (l *riskLog) update(logger *slog.Logger, e *core.Event) {
 	key := riskCheck{e.Process, e.Cause}
 	l.mu.Lock()
 	if l.known == nil {
-		l.known = map[riskCheck][]core.Risk{}
+		l.known = map[riskCheck][]snapshot.Risk{}
 	}
 	before := l.known[key]
 	l.known[key] = slices.Clone(e.Risks)
@@ -40,6 +41,6 @@ func (l *riskLog) update(logger *slog.Logger, e *core.Event) {
 	}
 }
 
-func containsRisk(risks []core.Risk, risk core.Risk) bool {
-	return slices.ContainsFunc(risks, func(r core.Risk) bool { return r.Object == risk.Object && r.Fix == risk.Fix })
+func containsRisk(risks []snapshot.Risk, risk snapshot.Risk) bool {
+	return slices.ContainsFunc(risks, func(r snapshot.Risk) bool { return r.Object == risk.Object && r.Fix == risk.Fix })
 }

@@ -5,11 +5,12 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // isSkipped reports whether a finished job was discarded because it has no handler.
 func isSkipped(e *core.Event) bool {
-	return e.Outcome == core.OutcomeDiscarded && e.Reason == core.ReasonUnregistered
+	return e.Outcome == core.OutcomeDiscarded && e.Reason == jobrun.ReasonUnregistered
 }
 
 // maxSkippedTypes bounds the types that a skipLog remembers, which come from messages.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // A run that continues from a checkpoint does not repeat the skips before it. So they are stored around the
@@ -40,9 +41,9 @@ func SplitCheckpoint(stored json.RawMessage) (value json.RawMessage, skips []str
 	return joined.Value, joined.Skips
 }
 
-// LoadCheckpoint is core.LoadCheckpoint with only the handler's value.
+// LoadCheckpoint is jobrun.LoadCheckpoint with only the handler's value.
 func LoadCheckpoint(ctx context.Context) (json.RawMessage, error) {
-	stored, err := core.LoadCheckpoint(ctx)
+	stored, err := jobrun.LoadCheckpoint(ctx)
 	value, _ := SplitCheckpoint(stored)
 	return value, err
 }

@@ -78,7 +78,7 @@ func engineMutants() []mutant {
 			new: "\tdefault:\n_ = alone\n",
 		},
 		{
-			bug: "fetching continues during isolation", file: "core/engine_gate.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
+			bug: "fetching continues during isolation", file: "internal/engineapi/suspectgate/suspectgate.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
 			old: "\tg.closedAt = time.Now()\n", new: "",
 		},
 		{

@@ -13,12 +13,12 @@ func outageMutants() []mutant {
 			old: " errors.Is(cause, jobrun.ErrLost),", new: "",
 		},
 		{
-			bug: "outage: the gate never rests", file: "core/engine_gate.go",
+			bug: "outage: the gate never rests", file: "internal/engineapi/suspectgate/suspectgate.go",
 			pkg: "./core", test: "TestSuspectsTakeTurnsWithOtherQueues",
 			old: "g.closedFor >= shortestRest", new: "false",
 		},
 		{
-			bug: "outage: a long job keeps the gate closed for all", file: "core/engine_gate.go",
+			bug: "outage: a long job keeps the gate closed for all", file: "internal/engineapi/suspectgate/suspectgate.go",
 			pkg: "./core", test: "TestSuspectThatWaitsForALongJobHoldsUpOnlyThatJobsQueue",
 			old: "m.isAwaited || m.isBusyLocked()", new: "true",
 		},

@@ -49,7 +49,7 @@ func ruleFaults() []mutant {
 		{
 			says: "failure report", bug: "a job without attempts left is not reported", file: "core/engine_final_failure.go",
 			old: "isFinal := t.decision.Verdict == VerdictDead ||",
-			new: "isFinal := t.decision.Reason == ReasonFailed ||",
+			new: "isFinal := t.decision.Reason == jobrun.ReasonFailed ||",
 		},
 		{
 			says: "time", bug: "a deadline is checked only at the fetch", file: "core/engine_task.go",
@@ -63,7 +63,7 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "repeat", bug: "a failed job is retried after all", file: "core/engine_decision.go",
-			old: "\t\treturn dead(ReasonFailed, text)",
+			old: "\t\treturn dead(jobrun.ReasonFailed, text)",
 			new: "\t\treturn p.retried(job, r, text)",
 		},
 		{

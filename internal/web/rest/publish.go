@@ -15,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
@@ -93,7 +94,7 @@ const (
 func publishProblem(id string, err error) *huma.ErrorModel {
 	p := problemOf(err)
 	switch {
-	case errors.Is(err, core.ErrUnconfirmed):
+	case errors.Is(err, publisherr.ErrUnconfirmed):
 		p = problem(http.StatusBadGateway, "%s", err)
 		p.Type = typeUnconfirmed
 		p.Errors = []*huma.ErrorDetail{{Location: "body.id", Message: "publish again with the id in value", Value: id}}

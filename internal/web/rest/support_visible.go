@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
@@ -70,7 +69,7 @@ var alwaysShown = []string{"meta.workflowId", "meta.workflowStep"}
 
 // reasonShape lists our own words, because a handler that postpones a job writes the reason itself.
 var reasonShape = oneOf(
-	core.ReasonFailed, core.ReasonExhausted, core.ReasonUnregistered, core.ReasonMalformed, core.ReasonCrashed, core.ReasonTooLarge,
+	jobrun.ReasonFailed, jobrun.ReasonExhausted, jobrun.ReasonUnregistered, jobrun.ReasonMalformed, jobrun.ReasonCrashed, jobrun.ReasonTooLarge,
 	jobrun.ReasonCancelled, jobrun.ReasonReleased, jobrun.ReasonPostponed, jobrun.ReasonSpared, "expired", "discarded", "duplicate",
 	jobrecord.ReasonBlocking, jobrecord.ReasonHeld, jobrecord.ReasonEmptied, jobrecord.ReasonLost, jobrecord.ReasonResultNotStored,
 	model.ReasonRejected, model.ReasonTimedOut, "not_published", breaker.Reason, concurrency.Reason, ratelimit.Reason,

@@ -19,13 +19,13 @@ func TestOnlyAJobThatCanContinueKeepsItsCheckpoint(t *testing.T) {
 	checkpoint := []byte(strconv.Quote(strings.Repeat("x", 60<<10)))
 	registry := core.NewRegistry()
 	testenv.Must(t, registry.Handle("t", func(ctx context.Context, job *core.Job) error {
-		saved, err := core.LoadCheckpoint(ctx)
+		saved, err := jobrun.LoadCheckpoint(ctx)
 		switch {
 		case err != nil:
 			return err
 		case saved == nil:
 			jobrun.RequestYield(ctx)
-			return core.SaveCheckpoint(ctx, checkpoint)
+			return jobrun.SaveCheckpoint(ctx, checkpoint)
 		case job.ID == "dead":
 			return core.Fail(errors.New("no"))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 const (
@@ -24,7 +25,7 @@ var (
 	errExpired       = errors.New("the deadline has passed")
 )
 
-// ConfirmRun keeps core.FinishInTx from committing a job that is cancelled, or that another publish
+// ConfirmRun keeps jobrun.FinishInTx from committing a job that is cancelled, or that another publish
 // replaces. After its first call, the runs of the process are confirmed before their handlers start.
 func (r *run) ConfirmRun(ctx context.Context) error {
 	r.hooks.finishesInTx.Store(true)
@@ -48,11 +49,11 @@ func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 	if !r.hooks.skipsConfirmations() {
 		entry, err := r.readAfterFlush(ctx, timeout)
 		if err != nil {
-			return core.Postpone(unconfirmedDelay, err)
+			return jobresult.Postpone(unconfirmedDelay, err)
 		}
 		t.applyMarkers(map[string]*jobrecord.Marker{r.Job.ID: entry.Marker()}, []*run{r})
 		if entry.IsLocked(time.Now()) {
-			return core.Postpone(unconfirmedDelay, errBeingReplaced)
+			return jobresult.Postpone(unconfirmedDelay, errBeingReplaced)
 		}
 	}
 	t.mu.Lock()
@@ -68,7 +69,7 @@ func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
 func postponeIfExpired(job *core.Job) error {
 	deadline, expires := job.Meta.Deadline()
 	if expires && time.Now().After(deadline) {
-		return core.Postpone(0, errExpired)
+		return jobresult.Postpone(0, errExpired)
 	}
 	return nil
 }

@@ -248,7 +248,7 @@ func TestJobsFromOtherProducersAreRecordedAtDelivery(t *testing.T) {
 		s.broker.Push("q", []byte(`{"jobId":"known","jobType":"t"}`))
 		s.broker.Push("q", []byte(`{"jobId":"unknown","jobType":"other"}`))
 		s.after(time.Second, "known", tracking.StateComplete)
-		equal(t, "reason", s.after(0, "unknown", tracking.StateDelayed).Reason, core.ReasonUnregistered)
+		equal(t, "reason", s.after(0, "unknown", tracking.StateDelayed).Reason, jobrun.ReasonUnregistered)
 	})
 }
 

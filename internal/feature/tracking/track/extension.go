@@ -36,7 +36,7 @@ type hooks struct {
 	process  string
 	required bool // jobs wait for the store without limit
 
-	finishesInTx atomic.Bool // a handler has called core.FinishInTx
+	finishesInTx atomic.Bool // a handler has called jobrun.FinishInTx
 	takesJobs    atomic.Bool // the latest publish to the store's Redis has succeeded
 }
 

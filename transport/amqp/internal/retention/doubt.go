@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
@@ -36,7 +36,7 @@ func (s Settings) DelaysReturns() bool {
 }
 
 // Doubts lists the settings of all queues that hold jobs back, or whose effect is unknown.
-func (r Report) Doubts(vhost string) (risks []core.Risk) {
+func (r Report) Doubts(vhost string) (risks []snapshot.Risk) {
 	for _, s := range r.Queues {
 		doubts := s.doubts()
 		for _, name := range slices.Sorted(maps.Keys(doubts)) {

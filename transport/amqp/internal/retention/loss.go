@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 // Loss is a setting that can delete the messages of a queue.
 type Loss struct {
-	core.Risk
+	snapshot.Risk
 	Queue string
 	// Retention is set for limits on age and length, which delete messages even if
 	// nothing fails and nobody reads the queue.
@@ -35,8 +35,8 @@ func (s Settings) Losses(t topology.Topology, vhost string) []Loss {
 }
 
 // risk describes one of some problems, with the policy that causes it.
-func (s Settings) risk(name string, problems map[string]string, vhost string) core.Risk {
-	risk := core.Risk{Object: "queue " + s.Queue, Problem: problems[name], Fix: "recreate the queue with a safe value of " + name}
+func (s Settings) risk(name string, problems map[string]string, vhost string) snapshot.Risk {
+	risk := snapshot.Risk{Object: "queue " + s.Queue, Problem: problems[name], Fix: "recreate the queue with a safe value of " + name}
 	if p, ok := s.policyBySetting[name]; ok {
 		key := strings.TrimPrefix(name, "x-")
 		risk.Problem += fmt.Sprintf(" (policy %q)", p.Name)

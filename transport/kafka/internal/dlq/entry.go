@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
@@ -14,7 +15,7 @@ import (
 func entryOf(letter *Letter) *deadletter.Entry {
 	r := recordOf(letter.Record)
 	r.Job = message.DecodedJob(letter.Record)
-	if r.Job == nil && r.Reason != core.ReasonMalformed {
+	if r.Job == nil && r.Reason != jobrun.ReasonMalformed {
 		r.Job = jobOf(letter.Record)
 	}
 	if r.Job == nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
@@ -38,7 +39,7 @@ func TestMalformedRecordsBecomeDeadLetters(t *testing.T) {
 	seen := map[string]string{}
 	for _, r := range dead {
 		source, _ := message.Header(r, message.HeaderOrigin)
-		if reason, _ := message.Header(r, message.HeaderReason); reason != core.ReasonMalformed {
+		if reason, _ := message.Header(r, message.HeaderReason); reason != jobrun.ReasonMalformed {
 			t.Errorf("the dead letter of %s has the reason %q", source, reason)
 		}
 		seen[source] = fmt.Sprintf("%q %v", r.Value, r.Value == nil)
@@ -72,7 +73,7 @@ func TestMissingDeadLetterTopicLeavesTheJobUncommitted(t *testing.T) {
 	s, n, _ := q.Open()
 	ds := q.Receive(s, 2)
 	q.DeleteTopic(q.Topics().Dead())
-	item := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, At: time.Now()}}
+	item := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: jobrun.ReasonFailed, At: time.Now()}}
 	started := time.Now()
 	if err := q.Settle(s, item)[0]; err == nil {
 		t.Fatal("settling succeeded without a dead-letter topic")
@@ -143,7 +144,7 @@ func TestOversizedDeadLetterWaitsForAHigherLimit(t *testing.T) {
 	s, n, _ := q.Open()
 	ds := q.Receive(s, 2)
 	deadLetter := func(d *core.Delivery) error {
-		return q.Settle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, At: time.Now()}})[0]
+		return q.Settle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: jobrun.ReasonFailed, At: time.Now()}})[0]
 	}
 	if err := deadLetter(ds[0]); !errors.Is(err, core.ErrTooLarge) || !strings.Contains(err.Error(), dead) || !strings.Contains(err.Error(), "raise its max.message.bytes") {
 		t.Errorf("got %v, want advice to raise the size limit of topic %s", err, dead)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -142,7 +143,7 @@ func TestPoisonJobIsDeadLetteredInPlaceAndUnblocksItsKey(t *testing.T) {
 	if len(dead) != 1 {
 		t.Fatalf("%d dead letters, want only the poison job", len(dead))
 	}
-	if reason, _ := message.Header(dead[0], message.HeaderReason); reason != core.ReasonCrashed || !strings.Contains(string(dead[0].Value), `"crashes":2`) {
+	if reason, _ := message.Header(dead[0], message.HeaderReason); reason != jobrun.ReasonCrashed || !strings.Contains(string(dead[0].Value), `"crashes":2`) {
 		t.Errorf("dead letter with reason %s: %s", reason, dead[0].Value)
 	}
 }

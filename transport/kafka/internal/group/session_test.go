@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -35,7 +36,7 @@ func TestEvictedMemberProducesNothing(t *testing.T) {
 			results := make(chan error, 2)
 			first.Settle([]core.Settlement{
 				{D: ds[0], Verdict: core.VerdictRetry, Next: []byte(testqueue.Job("a"))},
-				{D: ds[1], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Raw: ds[1].Body, Reason: core.ReasonFailed, At: time.Now()}},
+				{D: ds[1], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Raw: ds[1].Body, Reason: jobrun.ReasonFailed, At: time.Now()}},
 			}, func(_ int, err error) { results <- err })
 			proxy.Refuse(false)
 			proxy.Resume(testproxy.ToServer)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
@@ -48,7 +49,7 @@ func TestRetryKeepsKeyHeadersAndOrigin(t *testing.T) {
 		d = q.Receive(s, 1)[0]
 	}
 	check(d)
-	q.MustSettle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, Error: "no", At: time.Now(), Source: d.Ref}})
+	q.MustSettle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: jobrun.ReasonFailed, Error: "no", At: time.Now(), Source: d.Ref}})
 	for _, topic := range []string{q.Topics().Due(), q.Topics().Dead()} {
 		for _, r := range q.Server.Records(t, topic) {
 			if r.Timestamp.Before(started) {
@@ -98,7 +99,7 @@ func TestSizeLimitsApplyAfterCompression(t *testing.T) {
 	d := q.Receive(s, 1)[0]
 	q.MustSettle(s, core.Settlement{D: d, Verdict: core.VerdictRetry, Next: d.Body})
 	again := q.Receive(s, 1)[0]
-	q.MustSettle(s, core.Settlement{D: again, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonTooLarge, At: time.Now()}})
+	q.MustSettle(s, core.Settlement{D: again, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: jobrun.ReasonTooLarge, At: time.Now()}})
 	dead := q.Server.Records(t, q.Topics().Dead())
 	if len(dead) != 1 || string(dead[0].Value) != compressibleJob() {
 		t.Errorf("%d dead letters, want one with the original body", len(dead))
@@ -129,7 +130,7 @@ func TestGroupsOnOneTopicAreIndependent(t *testing.T) {
 	ds, theirs := q.Receive(s, 2), other.Receive(o, 2)
 	q.MustSettle(s,
 		core.Settlement{D: ds[0], Verdict: core.VerdictRetry, Next: ds[0].Body},
-		core.Settlement{D: ds[1], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, At: time.Now()}},
+		core.Settlement{D: ds[1], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: jobrun.ReasonFailed, At: time.Now()}},
 	)
 	other.Done(o, theirs...)
 	q.Done(s, q.Receive(s, 1)...)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
@@ -186,7 +187,7 @@ func TestInPlaceRetryKeepsItsCounters(t *testing.T) {
 		t.Errorf("Attempt = %d, Deferred = %d, Crashes = %d: %s", d.Attempt, d.Deferred, d.Crashes, d.Body)
 	}
 	j.Attempt = 4 // the engine takes the attempt from the delivery
-	q.MustSettle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: j, Reason: core.ReasonExhausted, At: time.Now()}})
+	q.MustSettle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: j, Reason: jobrun.ReasonExhausted, At: time.Now()}})
 	q.Done(s, q.Expect(s, "a2")...)
 	dead := q.Server.Records(t, q.Topics().Dead())
 	if len(dead) != 1 || string(dead[0].Value) != string(j.Append(nil)) {
@@ -210,7 +211,7 @@ func TestRejectedDeadLetterBlocksItsKey(t *testing.T) {
 	q.Server.SetTopicConfig(t, q.Topics().Dead(), topics.ConfigMaxBytes, "1000")
 	q.PushKeyed("a1", "a2", "b1")
 	ds := q.Expect(s, "a1", "b1")
-	dead := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, Error: testqueue.RandomHex(1500), At: time.Now()}}
+	dead := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: jobrun.ReasonFailed, Error: testqueue.RandomHex(1500), At: time.Now()}}
 	if err := q.Settle(s, dead)[0]; err == nil {
 		t.Fatal("a dead letter that is too large was stored")
 	}

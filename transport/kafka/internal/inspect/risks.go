@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -43,7 +44,7 @@ func reportRisks(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, n c
 	if err != nil {
 		return err
 	}
-	risks := map[string][]core.Risk{}
+	risks := map[string][]snapshot.Risk{}
 	for _, problem := range problems {
 		if risk, ok := problem.Risk(); ok {
 			risks[problem.Check] = append(risks[problem.Check], risk)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
@@ -117,7 +118,7 @@ func TestRecordIsNotAcknowledgedBeforeItsDeadLetterIsStored(t *testing.T) {
 	ds := q.Receive(s, 2)
 	dead := q.Topics().Dead()
 	q.DeleteTopic(dead)
-	item := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, At: time.Now()}}
+	item := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: jobrun.ReasonFailed, At: time.Now()}}
 	if err := q.Settle(s, item)[0]; err == nil {
 		t.Fatal("settling succeeded without a dead-letter topic")
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
@@ -33,8 +33,8 @@ type Problem struct {
 }
 
 // Risk returns the problem as a risk. ok is false if it cannot lose jobs.
-func (p Problem) Risk() (risk core.Risk, ok bool) {
-	return core.Risk{Object: "topic " + p.Topic, Problem: p.Message + ": " + p.Consequence, Fix: p.Fix}, p.Severity == transport.SeverityDataLoss
+func (p Problem) Risk() (risk snapshot.Risk, ok bool) {
+	return snapshot.Risk{Object: "topic " + p.Topic, Problem: p.Message + ": " + p.Consequence, Fix: p.Fix}, p.Severity == transport.SeverityDataLoss
 }
 
 // State is the topics of a set as the cluster reports them.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/riskcheck"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
@@ -20,10 +21,10 @@ const evictionFix = "CONFIG SET maxmemory-policy noeviction"
 func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, logOnce *sync.Once, maxAge time.Duration) {
 	info, err := broker.Share(ctx, q, q.Client(), "memory", maxAge, func() (map[string]string, error) { return q.Info(ctx, "memory") })
 	if err == nil {
-		var risks []core.Risk
+		var risks []snapshot.Risk
 		switch server, policy := q.Address(), info["maxmemory_policy"]; {
 		case strings.HasPrefix(policy, "allkeys-"):
-			risks = []core.Risk{{Object: "redis " + server, Fix: evictionFix,
+			risks = []snapshot.Risk{{Object: "redis " + server, Fix: evictionFix,
 				Problem: "maxmemory-policy is " + policy + ": Redis deletes whole queues when its memory is full"}}
 		case strings.HasPrefix(policy, "volatile-"): // keys that hold jobs have no TTL
 			logOnce.Do(func() {

@@ -107,7 +107,7 @@ func debug(p *app.Program, cmd *cobra.Command, flags debugFlags, command []strin
 		return cmd.Context().Err()
 	}
 	// Outside an engine, a load cannot fail.
-	checkpoint, _ := core.LoadCheckpoint(ctx)
+	checkpoint, _ := jobrun.LoadCheckpoint(ctx)
 	if checkpoint != nil {
 		report.print("checkpoint", string(app.SafeJSON(deadops.OneLine(checkpoint))))
 	}

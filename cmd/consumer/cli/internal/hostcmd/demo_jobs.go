@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
 // demoKind describes one type of sample job.
@@ -27,7 +28,7 @@ func demoKinds() []demoKind {
 		{"demo.delayed", 5, 400 * time.Millisecond, succeed, "published with a delay"},
 		{"demo.retry", 6, 0, func(_ context.Context, job *core.Job) error {
 			if job.Attempt < 3 {
-				return core.Retry(errors.New("the shop is closed"))
+				return jobresult.Retry(errors.New("the shop is closed"))
 			}
 			return nil
 		}, "fails twice, then succeeds"},
@@ -57,7 +58,7 @@ func demoKinds() []demoKind {
 			return core.Fail(errors.New("the order does not exist"))
 		}, "fails permanently: dead letter"},
 		{"demo.exhaust", 2, 0, func(_ context.Context, job *core.Job) error {
-			return core.Retry(fmt.Errorf("attempt %d failed", job.Attempt))
+			return jobresult.Retry(fmt.Errorf("attempt %d failed", job.Attempt))
 		}, "uses up its attempts: dead letter"},
 		{"demo.unknown", 2, 0, nil, "has no handler: dead letter"},
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 )
 
 // publishTally counts the results of a publish command.
@@ -19,7 +20,7 @@ type publishTally struct {
 
 // add records one job's result. A nil err means that it was confirmed.
 func (t *publishTally) add(id string, err error) {
-	if errors.Is(err, core.ErrUnconfirmed) {
+	if errors.Is(err, publisherr.ErrUnconfirmed) {
 		t.unconfirmed++
 	}
 	switch {

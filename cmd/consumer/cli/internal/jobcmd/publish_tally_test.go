@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
 )
 
 func TestPublishAdvisesARepeatOnlyIfNoJobMayHaveBeenStored(t *testing.T) {
 	refused := core.NotStored(errors.New("connection refused"))
-	unknown := fmt.Errorf("%w: timeout", core.ErrUnconfirmed)
+	unknown := fmt.Errorf("%w: timeout", publisherr.ErrUnconfirmed)
 	for want, results := range map[string][]error{
 		"1 of 2 jobs are confirmed, their ids are on stdout; publish the others again":      {nil, refused},
 		"; 1 job may have been stored, and would run twice if you publish the others again": {nil, refused, unknown},

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -101,7 +101,7 @@ func printStats(w io.Writer, all []observe.ProcessStats) {
 // waitingLines has a line for each process and reason, and describes the keys of keyed queues.
 func waitingLines(all []observe.ProcessStats) (lines []string) {
 	for _, s := range all {
-		for _, r := range cmp.Or(s.Waiting, &snapshot.Waiting{}).Reasons {
+		for _, r := range cmp.Or(s.Waiting, &core.Waiting{}).Reasons {
 			lines = append(lines, fmt.Sprintf("%s: %s; the oldest for %s", s.Process, observe.DescribeWaiting(r, app.QuoteUnsafe), shortAge(&r.OldestSeconds)))
 		}
 		for _, line := range observe.DescribeKeys(s.Keys, app.QuoteUnsafe, func(seconds float64) string { return fmt.Sprint(shortAge(&seconds)) }) {

@@ -3,16 +3,17 @@ package shop
 
 import (
 	"context"
-	// The directive that embeds Config needs this import.
-	_ "embed"
 	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"time"
+	// The directive that embeds Config needs this import.
+	_ "embed"
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -49,14 +50,14 @@ var kinds = []kind{
 	},
 	{
 		process: "mail", jobType: "mail.receipt", perSecond: 4, payload: `{"to":"customer-%d@example.com"}`,
-		meanRunTime: 150 * time.Millisecond, failureShare: 0.25, failure: failWith(core.Retry, "send message %d: too many connections"),
+		meanRunTime: 150 * time.Millisecond, failureShare: 0.25, failure: failWith(jobresult.Retry, "send message %d: too many connections"),
 	},
 	{process: "reports", jobType: "report.export", perSecond: 0.12, payload: `{"account":%d,"format":"csv"}`, meanRunTime: 16 * time.Second, handler: export},
 	{process: "search", jobType: "product.index", perSecond: 8, payload: `{"sku":"P-%d"}`, meanRunTime: 30 * time.Millisecond},
 	{
 		process: "webhooks", jobType: "webhook.deliver", perSecond: 1.4, payload: `{"event":"order.paid","order":%d}`,
 		tenants:     []string{"acme", "acme", "acme", "globex", "initech"},
-		meanRunTime: 2 * time.Second, failureShare: 0.05, failure: failWith(core.Retry, "deliver event %d: the endpoint timed out"),
+		meanRunTime: 2 * time.Second, failureShare: 0.05, failure: failWith(jobresult.Retry, "deliver event %d: the endpoint timed out"),
 	},
 }
 
@@ -92,7 +93,7 @@ func export(ctx context.Context, job *core.Job) error {
 			return err
 		}
 		if job.Attempt == 1 && rand.N(100) == 0 {
-			return core.Retry(errors.New("query orders: connection reset by peer"))
+			return jobresult.Retry(errors.New("query orders: connection reset by peer"))
 		}
 		tracking.Progress(ctx, done, rows, nil)
 		if done%(4*step) == 0 {

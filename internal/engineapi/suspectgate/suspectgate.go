@@ -1,4 +1,5 @@
-package core
+// Package suspectgate stops the engines of an OS process while a suspected poison job runs alone.
+package suspectgate
 
 import (
 	"maps"
@@ -7,10 +8,10 @@ import (
 	"time"
 )
 
-// Once the gate has been closed for shortestRest in all, it stays open for as long, but at most for longestRest.
+// Once the gate has been closed for shortestRest in all, it stays open for as long, but at most for LongestRest.
 const (
 	shortestRest = 3 * time.Second
-	longestRest  = time.Minute
+	LongestRest  = time.Minute
 )
 
 // Gate lets a suspected poison job run in isolation, so that a crash can be attributed to it. All
@@ -21,9 +22,9 @@ const (
 // whose long jobs it waits for. Between suspects the gate rests, so that they take turns with the other jobs.
 type Gate struct {
 	mu      sync.Mutex
-	members map[*gateMember]struct{}
+	members map[*Member]struct{}
 	// holder is the engine whose suspect has the gate, or nil.
-	holder *gateMember
+	holder *Member
 	// closedAt is zero unless the gate is closed for all engines.
 	closedAt time.Time
 	// drained is closed when the engines for which the gate is closed hold nothing but the suspect.
@@ -31,11 +32,11 @@ type Gate struct {
 	// closedFor adds up the times of closure since the latest rest.
 	closedFor  time.Duration
 	restsUntil time.Time
-	falseCrash falseCrash
+	falseCrash FalseCrash
 }
 
-// gateMember is the gate as one engine sees it. The gate's lock guards its fields.
-type gateMember struct {
+// Member is the gate as one engine sees it. The gate's lock guards its fields.
+type Member struct {
 	gate     *Gate
 	changed  func()
 	inFlight int
@@ -43,35 +44,39 @@ type gateMember struct {
 	isAwaited bool
 }
 
-// falseCrash identifies the last isolated job whose delivery was lost, for example to a dropped
+// FalseCrash identifies the last isolated job whose delivery was lost, for example to a dropped
 // connection. The OS process survived, so the crash counted in its redelivery is wrong.
-type falseCrash struct {
-	queue, id string
-	crashes   int // the job's crash count, including the wrong one
+type FalseCrash struct {
+	Queue, ID string
+	Crashes   int // the job's crash count, including the wrong one
 }
 
-// NewGate returns an open gate.
-func NewGate() *Gate { return &Gate{members: map[*gateMember]struct{}{}} }
+// New returns an open gate.
+func New() *Gate { return &Gate{members: map[*Member]struct{}{}} }
 
-func (g *Gate) recordFalseCrash(p falseCrash) {
+// NewMember returns the gate as one more engine sees it.
+func (g *Gate) NewMember() *Member { return &Member{gate: g} }
+
+// RecordFalseCrash replaces the record that TakeFalseCrash reads.
+func (g *Gate) RecordFalseCrash(p FalseCrash) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.falseCrash = p
 }
 
-// takeFalseCrash reports whether p was recorded, and clears the record if so.
-func (g *Gate) takeFalseCrash(p falseCrash) bool {
+// TakeFalseCrash reports whether p was recorded, and clears the record if so.
+func (g *Gate) TakeFalseCrash(p FalseCrash) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.falseCrash != p {
 		return false
 	}
-	g.falseCrash = falseCrash{}
+	g.falseCrash = FalseCrash{}
 	return true
 }
 
-// join makes the gate count the engine and call changed whenever it closes or opens, until leave is called.
-func (m *gateMember) join(changed func()) (leave func()) {
+// Join makes the gate count the engine and call changed whenever it closes or opens, until leave is called.
+func (m *Member) Join(changed func()) (leave func()) {
 	g := m.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -85,8 +90,8 @@ func (m *gateMember) join(changed func()) (leave func()) {
 	}
 }
 
-// enter counts one fetch, unless the gate is closed.
-func (m *gateMember) enter() bool {
+// Enter counts one fetch, unless the gate is closed.
+func (m *Member) Enter() bool {
 	m.gate.mu.Lock()
 	defer m.gate.mu.Unlock()
 	if m.isClosedLocked() {
@@ -96,33 +101,34 @@ func (m *gateMember) enter() bool {
 	return true
 }
 
-// add adjusts the in-flight count.
-func (m *gateMember) add(n int) {
+// Add adjusts the in-flight count.
+func (m *Member) Add(n int) {
 	m.gate.mu.Lock()
 	defer m.gate.mu.Unlock()
 	m.inFlight += n
 	m.gate.signalLocked()
 }
 
-func (m *gateMember) isClosed() bool {
+// IsClosed reports whether the gate is closed for this engine.
+func (m *Member) IsClosed() bool {
 	m.gate.mu.Lock()
 	defer m.gate.mu.Unlock()
 	return m.isClosedLocked()
 }
 
-func (m *gateMember) isClosedLocked() bool { return m.isAwaited || !m.gate.closedAt.IsZero() }
+func (m *Member) isClosedLocked() bool { return m.isAwaited || !m.gate.closedAt.IsZero() }
 
 // isBusyLocked reports whether the engine holds anything but the suspect that has the gate.
-func (m *gateMember) isBusyLocked() bool {
+func (m *Member) isBusyLocked() bool {
 	if m == m.gate.holder {
 		return m.inFlight > 1
 	}
 	return m.inFlight > 0
 }
 
-// tryHold takes the gate for one of the engine's suspects, unless another has it or it rests. The caller then
+// TryHold takes the gate for one of the engine's suspects, unless another has it or it rests. The caller then
 // closes it, and opens it in the end.
-func (m *gateMember) tryHold() bool {
+func (m *Member) TryHold() bool {
 	g := m.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -133,16 +139,16 @@ func (m *gateMember) tryHold() bool {
 	return true
 }
 
-// close closes the gate for all engines. The returned channel is closed when the suspect is alone.
-func (g *Gate) close() <-chan struct{} {
+// Close closes the gate for all engines. The returned channel is closed when the suspect is alone.
+func (g *Gate) Close() <-chan struct{} {
 	g.mu.Lock()
 	defer g.unlockAndNotify()
 	g.closedAt = time.Now()
 	return g.watchLocked()
 }
 
-// narrow opens the gate for the engines that hold no job. The returned channel is closed when the others hold none either.
-func (g *Gate) narrow() <-chan struct{} {
+// Narrow opens the gate for the engines that hold no job. The returned channel is closed when the others hold none either.
+func (g *Gate) Narrow() <-chan struct{} {
 	g.mu.Lock()
 	defer g.unlockAndNotify()
 	g.endClosureLocked()
@@ -152,8 +158,8 @@ func (g *Gate) narrow() <-chan struct{} {
 	return g.watchLocked()
 }
 
-// open lets all engines resume fetching, and frees the gate.
-func (g *Gate) open() {
+// Open lets all engines resume fetching, and frees the gate.
+func (g *Gate) Open() {
 	g.mu.Lock()
 	defer g.unlockAndNotify()
 	g.endClosureLocked()
@@ -163,7 +169,7 @@ func (g *Gate) open() {
 		m.isAwaited = false
 	}
 	if g.closedFor >= shortestRest {
-		g.restsUntil = time.Now().Add(min(g.closedFor, longestRest))
+		g.restsUntil = time.Now().Add(min(g.closedFor, LongestRest))
 		g.closedFor = 0
 	}
 }
