@@ -5,8 +5,8 @@ import (
 	"context"
 
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/wiring"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // Errors of the operations on schedules, for errors.Is.
@@ -23,25 +23,25 @@ var (
 //
 // Its fields are:
 //
-//	Name         string
-//	Cron         string
-//	Every        string
-//	Timezone     string // UTC if the schedule sets none.
-//	Process      string
-//	Type         string
-//	Payload      json.RawMessage
-//	NextRun      time.Time  // In the past if the schedule is overdue. While paused, the tick that would follow a resume.
-//	LastRun      *time.Time // the last published tick; nil if none is known
-//	LastJobID    string
-//	Meta         map[string]json.RawMessage
-//	Missed       Missed // One of latest, all, skip.
-//	Source       Source // One of config, runtime. Only runtime schedules can be changed and deleted.
-//	Paused       bool
-//	Shadowed     bool     // Shadowed marks a run-time schedule that does not run, because the config has one of the same name.
-//	Error        string   // Error says why the next tick cannot be published.
-//	LastJobError string   // LastJobError is the error of the schedule's latest dead job, unless one has succeeded since.
-//	State        State    // One of active, paused, overdue, failing, shadowed, unknown. paused: see paused, or ticks wait for a paused process. overdue: a tick is more than a minute late. failing: see error and last_job_error.
-//	Dropped      *Dropped // Dropped is nil unless ticks were dropped within the last day. It does not affect State.
+//	Name string
+//	Cron string
+//	Every string
+//	Timezone string // UTC if the schedule sets none.
+//	Process string
+//	Type string
+//	Payload json.RawMessage
+//	NextRun time.Time // In the past if the schedule is overdue. While paused, the tick that would follow a resume.
+//	LastRun *time.Time // the last published tick; nil if none is known
+//	LastJobID string
+//	Meta map[string]json.RawMessage
+//	Missed Missed // One of latest, all, skip.
+//	Source Source // One of config, runtime. Only runtime schedules can be changed and deleted.
+//	Paused bool
+//	Shadowed bool // Shadowed marks a run-time schedule that does not run, because the config has one of the same name.
+//	Error string // Error says why the next tick cannot be published.
+//	LastJobError string // LastJobError is the error of the schedule's latest dead job, unless one has succeeded since.
+//	State State // One of active, paused, overdue, failing, shadowed, unknown. paused: see paused, or ticks wait for a paused process. overdue: a tick is more than a minute late. failing: see error and last_job_error.
+//	Dropped *Dropped // Dropped is nil unless ticks were dropped within the last day. It does not affect State.
 type ScheduleStatus = schedule.Status
 
 // ScheduleQuery selects schedules for [Client.Schedules].
@@ -49,13 +49,13 @@ type ScheduleStatus = schedule.Status
 // Its fields are:
 //
 //	Process string
-//	Type    string
-//	Text    string // Text is a part of the name, in any case.
-//	Source  Source
-//	Paused  *bool
-//	Limit   int    // Limit defaults to 100 more than the config has.
-//	Cursor  string // Cursor is Next of the previous page.
-//	Where   string // Where has conditions on the payload and meta, as in tracking.Query.
+//	Type string
+//	Text string // Text is a part of the name, in any case.
+//	Source Source
+//	Paused *bool
+//	Limit int // Limit defaults to 100 more than the config has.
+//	Cursor string // Cursor is Next of the previous page.
+//	Where string // Where has conditions on the payload and meta, as in tracking.Query.
 type ScheduleQuery = schedule.Query
 
 // SchedulePage is one page of [Client.Schedules].
@@ -63,7 +63,7 @@ type ScheduleQuery = schedule.Query
 // Its fields are:
 //
 //	Schedules []ScheduleStatus
-//	Next      string // Next is empty on the last page.
+//	Next string // Next is empty on the last page.
 type SchedulePage = schedule.Page
 
 // CreateSchedule adds a schedule to the state store, outside any transaction of [Client.WithTx].

@@ -12,8 +12,8 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // ErrDuplicate means that a job was not published because its [Unique] key is taken. The

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
 func TestTicksDuringAPauseAreDroppedAndShown(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // service is an application with the default prefixes, whose processes and job types start with its name.

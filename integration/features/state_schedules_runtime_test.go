@@ -17,10 +17,10 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/processes/admin"
-	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/transport/all"
 	"github.com/goconsumer/consumer/transport/redis"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 const everySecond = "schedules:\n  tick: {every: 1s, process: play, type: play.job, payload: {n: 1}}\n"

@@ -15,8 +15,8 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/transport"
 )
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
@@ -32,7 +31,7 @@ type Deps struct {
 	}
 	Queues  interface{ Samples() host.Samples }
 	Waiting interface {
-		Read(ctx context.Context, process string) (*snapshot.Waiting, error)
+		Read(ctx context.Context, process string) (*core.Waiting, error)
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 var everyMinute = schedule.Schedule{Name: "s", Every: time.Minute, Process: "a", Type: "t"}

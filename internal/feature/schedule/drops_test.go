@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // addBoth defines the schedules "config" and "runtime" alike, and returns the config's part.

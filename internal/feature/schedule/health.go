@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
 // maxUnhealthy bounds the run-time schedules that Unhealthy reads.

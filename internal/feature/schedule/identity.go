@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // storedName is the name under which the store has the state of a schedule of the config. It includes the queue,

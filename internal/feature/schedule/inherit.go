@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
 // Releases before 1.0 stored the state of a config's schedule under its bare name. A schedule inherits that state when a

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
 const defaultPageSize = 100 // beyond the schedules of the config

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
 // record is a run-time schedule as the catalog keeps it.

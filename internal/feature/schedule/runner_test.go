@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // threeHosts is three hosts with one store and one broker. Its clock starts at midnight.

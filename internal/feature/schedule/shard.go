@@ -8,8 +8,8 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // shard groups the run-time schedules that have one destination. Each shard has its own due times, so

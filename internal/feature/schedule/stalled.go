@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
 // stalledAfter is how long a shard may be due before it counts as having no host.

@@ -16,7 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/access"
-	"github.com/goconsumer/consumer/processes/schedule"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/tracking"
 )
 

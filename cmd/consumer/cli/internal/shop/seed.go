@@ -10,8 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/wiring"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // Seed stores a made-up week of history and some run-time schedules. Call it before the hosts run.

@@ -10,8 +10,8 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/wiring"
-	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // scheduleFlags holds the flags that define a schedule.

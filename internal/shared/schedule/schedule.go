@@ -1,4 +1,4 @@
-// Package schedule, for applications, defines periodic jobs and computes when they are due.
+// Package schedule defines periodic jobs and computes when they are due.
 //
 // Hosts publish them: see the schedules section of the config file, consumer.WithSchedule and
 // consumer.Client.CreateSchedule.
