@@ -39,13 +39,13 @@ func (c *Client) Job(ctx context.Context, id string) (tracking.Job, error) {
 
 // Jobs returns a page of jobs, newest first by default.
 func (c *Client) Jobs(ctx context.Context, query tracking.Query) (tracking.Page, error) {
-	return readJobs(c, func(j *manage.Jobs) (tracking.Page, error) { return j.List(ctx, query) })
+	return readJobs(c, func(j *manage.Jobs) (tracking.Page, error) { return j.Queries.List(ctx, query) })
 }
 
 // Counts returns the number of tracked jobs by state. An empty queue or type matches all. It is needed for
 // finished jobs, or those of one type. For the size of a queue, use [Client.Overview].
 func (c *Client) Counts(ctx context.Context, queue, jobType string) (map[tracking.State]int64, error) {
-	return readJobs(c, func(j *manage.Jobs) (map[tracking.State]int64, error) { return j.Counts(ctx, queue, jobType) })
+	return readJobs(c, func(j *manage.Jobs) (map[tracking.State]int64, error) { return j.Queries.Counts(ctx, queue, jobType) })
 }
 
 // Logs returns the log of a job, oldest line first.
@@ -61,13 +61,13 @@ func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-
 		if err != nil {
 			return nil, err
 		}
-		return jobs.In(c.queue).Subscribe(ctx, filter)
+		return jobs.In(c.queue).Queries.Subscribe(ctx, filter)
 	})
 }
 
 // Tracker returns the client's tracker, which has further reads.
 func (c *Client) Tracker() (*tracking.Tracker, error) {
-	return readJobs(c, func(j *manage.Jobs) (*tracking.Tracker, error) { return &tracking.Tracker{Reader: j.Tracker}, nil })
+	return readJobs(c, func(j *manage.Jobs) (*tracking.Tracker, error) { return &tracking.Tracker{Reader: j.Queries}, nil })
 }
 
 // Wait blocks until a job has finished, and decodes its result into result unless that is

@@ -120,15 +120,15 @@ func (f *family) addRedisStore() {
 func unrecordedInStore(ctx context.Context, _ probe) (int64, error) {
 	rdb := dial(os.Getenv(storeVariable))
 	defer rdb.Close()
-	tracker := track.New(redis.NewTrackingStore(rdb, ""), tracking.Options{})
-	counts, err := tracker.Counts(ctx, "", "")
+	tracker := track.New(redis.NewTrackingStore(rdb, ""), tracking.Options{}, nil)
+	counts, err := tracker.Queries.Counts(ctx, "", "")
 	var unfinished int64
 	for state, count := range counts {
 		if state != tracking.StateComplete {
 			unfinished += count
 		}
 	}
-	return unfinished, errors.Join(err, tracker.Close(ctx))
+	return unfinished, errors.Join(err, tracker.Drain(ctx))
 }
 
 type brokerWithStore struct {

@@ -102,13 +102,13 @@ func page(ctx context.Context, env environment, t trial, c contender) (values, e
 		return nil, err
 	}
 	rdb := env.probe.(*redisProbe).rdb
-	tracker := track.New(redis.NewTrackingStore(rdb, ""), tracking.Options{})
-	defer func() { _ = tracker.Close(ctx) }() // it has nothing to write
+	tracker := track.New(redis.NewTrackingStore(rdb, ""), tracking.Options{}, nil)
+	defer func() { _ = tracker.Drain(ctx) }() // it has nothing to write
 	const size = 50
 	millis := make([]float64, 500)
 	for i := range millis {
 		begin := time.Now()
-		found, err := tracker.List(ctx, tracking.Query{Limit: size, Cursor: strconv.Itoa(size + 1 + i*t.Jobs/len(millis))})
+		found, err := tracker.Queries.List(ctx, tracking.Query{Limit: size, Cursor: strconv.Itoa(size + 1 + i*t.Jobs/len(millis))})
 		if err != nil || len(found.Jobs) != size {
 			return nil, errors.Join(err, fmt.Errorf("a page has %d jobs", len(found.Jobs)))
 		}

@@ -133,7 +133,7 @@ func (c *client) connect() {
 // awaitRecords gives hosts the time to end the records of jobs that are gone. The model reports those that are left.
 func (c *client) awaitRecords(ctx context.Context) {
 	for deadline := time.Now().Add(2 * time.Minute); c.tracked() && time.Now().Before(deadline); time.Sleep(time.Second) {
-		counts, err := c.jobs.Counts(ctx, "", "")
+		counts, err := c.jobs.Queries.Counts(ctx, "", "")
 		unfinished := counts[tracking.StateInactive] + counts[tracking.StateActive] + counts[tracking.StateDelayed] + counts[tracking.StateFailed]
 		if err == nil && unfinished == 0 {
 			return

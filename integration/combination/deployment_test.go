@@ -163,7 +163,7 @@ func (d *deployment) drain() {
 		for _, queue := range d.processes {
 			d.AwaitEmpty(queue, time.Minute)
 		}
-		counts, err := jobs.Counts(d.T.Context(), "", "")
+		counts, err := jobs.Queries.Counts(d.T.Context(), "", "")
 		busy := err != nil || slices.ContainsFunc(tracking.States(), func(s tracking.State) bool { return !s.Finished() && counts[s] > 0 })
 		for key, value := range d.stateKeys() {
 			feature, _, _ := strings.Cut(key, ":")
@@ -185,7 +185,7 @@ func (d *deployment) logLeftovers(jobs *manage.Jobs) {
 	}
 	d.T.Logf("state keys: %q", d.stateKeys())
 	for _, state := range slices.DeleteFunc(tracking.States(), tracking.State.Finished) {
-		page, err := jobs.List(d.T.Context(), tracking.Query{State: state})
+		page, err := jobs.Queries.List(d.T.Context(), tracking.Query{State: state})
 		text, _ := json.Marshal(page)
 		d.T.Logf("%s records: %s (%v)", state, text, err)
 	}

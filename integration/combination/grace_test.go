@@ -128,9 +128,9 @@ func (r *rivals) losses() (hosts, runs int) {
 			hosts++
 		}
 	}
-	reader := track.New(r.Records, tracking.Options{})
-	defer reader.Close(r.T.Context())
-	job, err := reader.Get(r.T.Context(), r.broker.Held("p").IDs()[0])
+	reader := track.New(r.Records, tracking.Options{}, nil)
+	defer reader.Drain(r.T.Context())
+	job, err := reader.Queries.Get(r.T.Context(), r.broker.Held("p").IDs()[0])
 	testenv.Must(r.T, err)
 	return hosts, len(filter(job.Attempts, func(a tracking.Attempt) bool { return a.Outcome == jobrecord.OutcomeLost }))
 }

@@ -50,7 +50,7 @@ func (c *client) retryHeldJobs(ctx context.Context) {
 			for _, key := range stats.Keys.Blocked {
 				if key.Held {
 					// The next round repeats it after an error. A job that is never freed keeps its queue from draining.
-					_ = c.jobs.In(process).Resume(ctx, key.JobID)
+					_ = c.jobs.In(process).Actions.Resume(ctx, key.JobID)
 				}
 			}
 		}

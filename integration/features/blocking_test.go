@@ -127,8 +127,8 @@ func TestAJobThatFailsForGoodHoldsItsKeyUntilItIsRetriedOrCancelled(t *testing.T
 }
 
 func (l *lab) openTracker() *track.Tracker {
-	tracker := track.New(redis.NewTrackingStore(l.Store.Client(), ""), tracking.Options{})
-	l.T.Cleanup(func() { tracker.Close(context.Background()) })
+	tracker := track.New(redis.NewTrackingStore(l.Store.Client(), ""), tracking.Options{}, nil)
+	l.T.Cleanup(func() { tracker.Drain(context.Background()) })
 	return tracker
 }
 
@@ -139,8 +139,8 @@ func TestAHeldJobCanBeRetriedWhateverHasBecomeOfItsRecord(t *testing.T) {
 		"lost": func(l *lab) { testenv.Must(l.T, l.Store.Client().FlushAll(l.T.Context()).Err()) },
 		"moved here late": func(l *lab) {
 			tracker := l.openTracker()
-			testenv.Must(l.T, tracker.Moved(l.T.Context(), "play", "other", []string{"bad"}))
-			testenv.Must(l.T, tracker.Moved(l.T.Context(), "other", "play", []string{"bad"}))
+			testenv.Must(l.T, tracker.Actions.Moved(l.T.Context(), "play", "other", []string{"bad"}))
+			testenv.Must(l.T, tracker.Actions.Moved(l.T.Context(), "other", "play", []string{"bad"}))
 		},
 		"published again": func(l *lab) { l.Publish("bad", `{}`, consumer.Key("k")) },
 	} {
@@ -155,7 +155,7 @@ func TestAHeldJobCanBeRetriedWhateverHasBecomeOfItsRecord(t *testing.T) {
 			spoil(l)
 			tracker := l.openTracker()
 			e2e.Eventually(t, limit, "the record says that the job blocks its key", func() bool {
-				job, err := tracker.Get(t.Context(), "bad")
+				job, err := tracker.Queries.Get(t.Context(), "bad")
 				return err == nil && job.BlocksKey()
 			})
 			l.command("jobs", "retry", "bad")

@@ -75,19 +75,21 @@ func TestAJobThatIsRescheduledAsItStartsCommitsOnce(t *testing.T) {
 		driver, err := postgres.Open(l.URL(), postgres.Options{})
 		testenv.Must(t, err)
 		defer driver.Close(t.Context())
-		tracker := track.New(tracking.NewPostgresStore(driver), tracking.Options{})
-		defer tracker.Close(t.Context())
+		tracker := track.New(tracking.NewPostgresStore(driver), tracking.Options{}, nil)
+		defer tracker.Drain(t.Context())
 		id := l.Publish(`--payload={"commit":true}`, "--delay=1h")
 		l.work()
-		testenv.Must(t, tracker.Republish(t.Context(), id, func(ctx context.Context, _ tracking.Job, next *core.Job) error {
-			// The worker admits the job as it would have just before the lock.
-			l.DB.Exec("UPDATE consumer_tracking_records SET marker = NULL")
-			l.DB.Exec("UPDATE consumer_jobs SET due_at = '2001-01-01'")
-			e2e.Eventually(t, limit, "the old job has had its turn", func() bool { return l.DB.IsEmpty("consumer_jobs WHERE due_at = '2001-01-01'") })
-			l.insert(string(next.Append(nil)), 0)
-			tracker.Published(ctx, "play", core.Outgoing{Job: next})
-			return nil
-		}))
+		ctx := t.Context()
+		locked, err := tracker.Actions.Lock(ctx, id)
+		testenv.Must(t, err)
+		next := locked.Replacements[0].Next
+		// The worker admits the job as it would have just before the lock.
+		l.DB.Exec("UPDATE consumer_tracking_records SET marker = NULL")
+		l.DB.Exec("UPDATE consumer_jobs SET due_at = '2001-01-01'")
+		e2e.Eventually(t, limit, "the old job has had its turn", func() bool { return l.DB.IsEmpty("consumer_jobs WHERE due_at = '2001-01-01'") })
+		l.insert(string(next.Append(nil)), 0)
+		tracker.Recorder.Published(ctx, "play", core.Outgoing{Job: next})
+		testenv.Must(t, locked.FinishOne(ctx, nil))
 		l.AwaitEmpty("play", limit)
 		l.wantEffects(id)
 	})
@@ -98,24 +100,26 @@ func TestARetriedJobThatStartsAtOnceIsNotPostponed(t *testing.T) {
 		driver, err := postgres.Open(l.URL(), postgres.Options{})
 		testenv.Must(t, err)
 		defer driver.Close(t.Context())
-		tracker := track.New(tracking.NewPostgresStore(driver), tracking.Options{})
-		defer tracker.Close(t.Context())
+		tracker := track.New(tracking.NewPostgresStore(driver), tracking.Options{}, nil)
+		defer tracker.Drain(t.Context())
 		l.work()
 		first := l.Publish(`--payload={"commit":true}`) // from then on, the process confirms its runs
 		l.AwaitState("complete", first)
 		id := l.Publish(`--payload={"commit":true}`, "--delay=1h")
-		testenv.Must(t, tracker.Republish(t.Context(), id, func(ctx context.Context, _ tracking.Job, next *core.Job) error {
-			l.insert(string(next.Append(nil)), 0)
-			tracker.Published(ctx, "play", core.Outgoing{Job: next})
-			e2e.Eventually(t, limit, "the new job has started", func() bool {
-				record, err := tracker.Get(ctx, id)
-				return err == nil && len(record.Attempts) > 0
-			})
-			time.Sleep(100 * time.Millisecond) // for the worker to see the lock
-			return nil
-		}))
+		ctx := t.Context()
+		locked, err := tracker.Actions.Lock(ctx, id)
+		testenv.Must(t, err)
+		next := locked.Replacements[0].Next
+		l.insert(string(next.Append(nil)), 0)
+		tracker.Recorder.Published(ctx, "play", core.Outgoing{Job: next})
+		e2e.Eventually(t, limit, "the new job has started", func() bool {
+			record, err := tracker.Queries.Get(ctx, id)
+			return err == nil && len(record.Attempts) > 0
+		})
+		time.Sleep(100 * time.Millisecond) // for the worker to see the lock
+		testenv.Must(t, locked.FinishOne(ctx, nil))
 		l.AwaitState("complete", id)
-		record, err := tracker.Get(t.Context(), id)
+		record, err := tracker.Queries.Get(t.Context(), id)
 		testenv.Must(t, err)
 		if len(record.Attempts) != 1 {
 			t.Errorf("the attempts are %+v, want one", record.Attempts)

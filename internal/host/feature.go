@@ -75,6 +75,8 @@ type Attachment struct {
 	Flush func(context.Context)
 	// Finish ends the feature's background work and makes its last writes; see Roles.Finish. It may be called again.
 	Finish func(context.Context) error
+	// Close frees what the feature has opened. It is called once, after the last Finish and before the drivers are closed.
+	Close func()
 }
 
 // DeadLetterStore keeps dead letters outside the transport of their process.
@@ -102,6 +104,14 @@ func (f *Features) finish(ctx context.Context, logger *slog.Logger) {
 		}
 		if err := a.Finish(ctx); err != nil {
 			logger.Warn("feature.close_failed", "feature", a.Name, "error", Masked(err))
+		}
+	}
+}
+
+func (f *Features) close() {
+	for _, a := range slices.Backward(f.list) {
+		if a.Close != nil {
+			a.Close()
 		}
 	}
 }

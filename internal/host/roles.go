@@ -113,6 +113,7 @@ func (r *Roles) Close() {
 		return
 	}
 	r.Finish()
+	r.Features.close()
 	r.Stores.close()
 	r.Publishers.pool.close()
 	r.Connections.drivers.close()

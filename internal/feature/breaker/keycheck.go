@@ -62,7 +62,7 @@ func (b *Breakers) hasRecords(ctx context.Context, p *config.Process, jobType st
 	}
 	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
 	defer cancel()
-	counts, _ := tracker.Counts(ctx, p.Name, jobType) // Without an answer, the type is unknown.
+	counts, _ := tracker.Queries.Counts(ctx, p.Name, jobType) // Without an answer, the type is unknown.
 	for _, n := range counts {
 		if n > 0 {
 			return true

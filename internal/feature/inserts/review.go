@@ -42,7 +42,7 @@ func (r *review) run(ctx context.Context) error {
 	}
 	duplicates, failed := r.publish(ctx)
 	if r.recorded {
-		err := r.tracker.Flush(ctx)
+		err := r.tracker.Recorder.Flush(ctx)
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func (r *review) add(ctx context.Context, position int, stored transport.StoredJ
 	if !r.needsPublish(job) || !r.isPublishable(out) {
 		r.unchanged = append(r.unchanged, position)
 		if r.tracker != nil {
-			r.tracker.Published(ctx, r.process.Name, out)
+			r.tracker.Recorder.Published(ctx, r.process.Name, out)
 			r.recorded = true
 		}
 		return true
@@ -129,10 +129,10 @@ func (r *review) recordEarly(ctx context.Context, msgs []core.Message) {
 	for _, m := range msgs {
 		job, err := r.process.Format.Decode(m.Body)
 		if err == nil && job.Meta.String("publishId") != "" {
-			r.tracker.Published(ctx, r.process.Name, core.Outgoing{Job: job, Delay: m.Delay})
+			r.tracker.Recorder.Published(ctx, r.process.Name, core.Outgoing{Job: job, Delay: m.Delay})
 		}
 	}
-	_ = r.tracker.Flush(ctx) // The tracker logs an error, and repeats the write.
+	_ = r.tracker.Recorder.Flush(ctx) // The tracker logs an error, and repeats the write.
 }
 
 // Close implements core.PublishPort.

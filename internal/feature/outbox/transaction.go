@@ -55,7 +55,7 @@ func (f *Feature) publisherIn(ctx context.Context, tx database.Tx, name string) 
 		if err := f.Publishers.VerifyProducer(ctx); err != nil {
 			return nil, err
 		}
-		extensions = append(extensions, f.Tracker.TxExtension(process.Name))
+		extensions = append(extensions, f.Tracker.Recorder.TxExtension(process.Name))
 	}
 	return f.Publishers.PublisherThrough(process, port, extensions), nil
 }

@@ -41,7 +41,7 @@ func (c changes) findStale(ctx context.Context, change *host.Change) error {
 	if change.Place != host.InQueue {
 		return nil
 	}
-	areCancelled, err := c.tracker.AreCancelled(ctx, change.Process, change.Olds())
+	areCancelled, err := c.tracker.Queries.AreCancelled(ctx, change.Process, change.Olds())
 	for i, job := range change.Jobs {
 		job.IsStale = job.IsStale || areCancelled[i]
 	}
@@ -49,7 +49,7 @@ func (c changes) findStale(ctx context.Context, change *host.Change) error {
 }
 
 func (c changes) discard(ctx context.Context, change *host.Change) error {
-	return c.tracker.Emptied(ctx, change.Process, change.Olds())
+	return c.tracker.Actions.Emptied(ctx, change.Process, change.Olds())
 }
 
 func (c changes) erase(ctx context.Context, change *host.Change) error {
@@ -57,7 +57,7 @@ func (c changes) erase(ctx context.Context, change *host.Change) error {
 	case change.KeepsRecords:
 		return nil
 	case change.Place == host.InDeadLetters:
-		return c.tracker.In(change.Process).Purged(ctx, change.Olds())
+		return c.tracker.In(change.Process).Actions.Purged(ctx, change.Olds())
 	}
 	return c.discard(ctx, change)
 }
@@ -65,10 +65,10 @@ func (c changes) erase(ctx context.Context, change *host.Change) error {
 // recordReplays returns no error of the store, because the workers record the jobs when they are delivered.
 func (c changes) recordReplays(ctx context.Context, change *host.Change) error {
 	for _, job := range change.Jobs {
-		c.tracker.Published(ctx, change.Target, core.Outgoing{Job: job.New})
+		c.tracker.Recorder.Published(ctx, change.Target, core.Outgoing{Job: job.New})
 	}
 	if c.tracker.Healthy() {
-		_ = c.tracker.Flush(ctx) // It is logged, and repeated in the background.
+		_ = c.tracker.Recorder.Flush(ctx) // It is logged, and repeated in the background.
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (c changes) recordEdits(ctx context.Context, change *host.Change) (err erro
 		return c.recordReplays(ctx, change)
 	}
 	for _, job := range change.Jobs {
-		err = errors.Join(err, c.tracker.Edited(ctx, change.Process, job.Old, job.New))
+		err = errors.Join(err, c.tracker.Actions.Edited(ctx, change.Process, job.Old, job.New))
 	}
 	return err
 }
@@ -91,7 +91,7 @@ func (c changes) followMove(ctx context.Context, change *host.Change) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, moveWait)
 	defer cancel()
-	err := storehealth.Retry(ctx, func() error { return c.tracker.Moved(ctx, change.Process, change.Target, ids) }, nil)
+	err := storehealth.Retry(ctx, func() error { return c.tracker.Actions.Moved(ctx, change.Process, change.Target, ids) }, nil)
 	if err != nil {
 		return fmt.Errorf("the records of the last %d moved jobs still name %s: %w", len(ids), change.Process, err)
 	}

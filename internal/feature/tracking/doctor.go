@@ -33,7 +33,7 @@ func diagnoseRetention(ctx context.Context, tracker *track.Tracker, c *host.Chec
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	warning, _ := tracker.RetentionWarning(ctx, 0) // The check of the store reports an error.
+	warning, _ := tracker.Retention.RetentionWarning(ctx, 0) // The check of the store reports an error.
 	if warning != "" {
 		c.Add("tracking", transport.SeverityWarning, warning, "records are deleted early at maxmemory, and without it they fill the machine", config.RetentionAdvice)
 	}

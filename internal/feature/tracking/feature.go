@@ -88,7 +88,7 @@ func New(deps Deps) (*Feature, error) {
 	options := cfg.Options
 	options.Logger = cmp.Or(options.Logger, f.Logger())
 	f.program = &trackerHost{feature: f, worked: map[string]bool{}}
-	f.Tracker = track.New(store, options).WithHost(f.program)
+	f.Tracker = track.New(store, options, f.program)
 	f.closeStore = closeStore
 	f.workers = &workerCheck{feature: f, tracker: f.Tracker}
 	f.Stores.WriteErrors().Watch(f.Tracker, "tracking")
@@ -127,18 +127,28 @@ func (f *Feature) Attachment() host.Attachment {
 	a.Changes = changes{tracker: tracker}.answer
 	a.Verify = tracker.Check
 	f.Reconciler.Join(readyRecords{feature: f, tracker: tracker}.participant())
-	a.Flush = func(ctx context.Context) { _ = tracker.FlushOutcomes(ctx) } // Close tries again, and its error is logged.
+	a.Flush = func(ctx context.Context) { _ = tracker.Recorder.FlushOutcomes(ctx) } // Finish tries again, and its error is logged.
 	unfinished := &trimmer{feature: f, tracker: tracker, limit: cmp.Or(max(cfg.Options.MaxComplete, 0), recordstore.DefaultMaxComplete)}
 	a.Extend = func(p *config.Process) core.Extension {
-		x := f.program.viewFor(tracker, p).Extension(p.Name)
+		x := tracker.Recorder.ExtensionAt(p.Name, f.program.placeOf(p))
 		record := x.Publish
 		x.Publish = func(next core.PublishFunc) core.PublishFunc { return unfinished.intercept(p.Name, record(next)) }
 		return x
 	}
 	a.Metrics = func() []host.Metric { return metrics(tracker) }
+	a.Start = func(context.Context) (stop func()) { return tracker.KeepRunning() }
+	release := func() {}
+	if f.Role() == host.RoleClient { // It may be the only program that maintains the records, and its owner closes it.
+		release = tracker.KeepRunning()
+	}
 	a.Finish = func(ctx context.Context) error {
+		release()
 		unfinished.wait()
-		return errors.Join(tracker.Close(ctx), f.closeStore())
+		return tracker.Drain(ctx)
+	}
+	a.Close = func() {
+		tracker.Close()
+		_ = f.closeStore() // Nothing is left to write.
 	}
 	return a
 }

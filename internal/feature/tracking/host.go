@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
@@ -91,17 +90,3 @@ func (h *trackerHost) hasWorker(process string) bool {
 	}
 	return h.worked[process]
 }
-
-// viewFor returns the tracker of an engine or a publisher. Those keep their address while a reload changes the config.
-func (h *trackerHost) viewFor(tracker *track.Tracker, process *config.Process) *track.Tracker {
-	return tracker.WithHost(pinnedHost{trackerHost: h, place: h.placeOf(process)})
-}
-
-// pinnedHost is asked about one process only.
-type pinnedHost struct {
-	*trackerHost
-	place jobrecord.Place
-}
-
-// Locate implements jobrecord.Host.
-func (h pinnedHost) Locate(string) jobrecord.Place { return h.place }

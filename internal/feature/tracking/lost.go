@@ -35,7 +35,7 @@ func (r readyRecords) participant() reconcile.Participant {
 
 func (r readyRecords) processes(ctx context.Context) (names []string) {
 	hasOld := func(process string) bool {
-		page, _ := r.tracker.List(ctx, tracking.Query{Process: process, State: tracking.StateInactive, Ascending: true, Limit: 1})
+		page, _ := r.tracker.Queries.List(ctx, tracking.Query{Process: process, State: tracking.StateInactive, Ascending: true, Limit: 1})
 		return len(page.Jobs) > 0 && time.Since(page.Jobs[0].CreatedAt).Abs() > reconcile.Interval
 	}
 	// One call answers for all processes of a host that keeps up.
@@ -54,7 +54,7 @@ func (r readyRecords) overdue(ctx context.Context, process string, before time.T
 	query := tracking.Query{Process: process, State: tracking.StateInactive, Ascending: true, MaxBytes: maxPageBytes}
 	for limit > 0 {
 		query.Limit = min(limit, track.MaxPageSize)
-		page, err := r.tracker.List(ctx, query)
+		page, err := r.tracker.Queries.List(ctx, query)
 		for _, record := range page.Jobs {
 			job := jobOf(record)
 			if job.Due.Before(before) {
@@ -90,7 +90,7 @@ func (r readyRecords) act(ctx context.Context, survey *reconcile.Survey, jobs []
 			suspects = append(suspects, job.ID)
 		}
 	}
-	lost, _ := r.tracker.MarkLost(ctx, gone)
+	lost, _ := r.tracker.Retention.MarkLost(ctx, gone)
 	if len(lost) > 0 {
 		r.feature.Logger().Warn("tracking.jobs_lost", "process", survey.Process, "jobs", len(lost), "detail", "they have left their queue without a recorded outcome")
 	}

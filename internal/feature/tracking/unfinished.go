@@ -47,7 +47,7 @@ func (t *trimmer) intercept(process string, next core.PublishFunc) core.PublishF
 func (t *trimmer) trim(process string) {
 	ctx, cancel := context.WithTimeout(context.Background(), trimTimeout)
 	defer cancel()
-	counts, err := t.tracker.Counts(ctx, process, "")
+	counts, err := t.tracker.Queries.Counts(ctx, process, "")
 	surplus := counts[tracking.StateInactive] - int64(t.limit)
 	if err != nil || surplus <= 0 {
 		return
@@ -56,7 +56,7 @@ func (t *trimmer) trim(process string) {
 	// The count of a long queue can be an estimate.
 	surplus -= 2 * backlog
 	if isKnown && surplus > 0 {
-		_ = t.tracker.ForgetReady(ctx, process, surplus)
+		_ = t.tracker.Retention.ForgetReady(ctx, process, surplus)
 	}
 }
 

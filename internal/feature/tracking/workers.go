@@ -159,6 +159,6 @@ func (c *workerCheck) hasWorkers(ctx context.Context, p *config.Process) bool {
 
 // mayHaveRecorded finds the workers that share the tracking store, but not the state store.
 func (c *workerCheck) mayHaveRecorded(ctx context.Context, p *config.Process) bool {
-	counts, err := c.tracker.Counts(ctx, p.Name, "")
+	counts, err := c.tracker.Queries.Counts(ctx, p.Name, "")
 	return err != nil || counts[tracking.StateActive]+counts[tracking.StateFailed]+counts[tracking.StateComplete]+counts[tracking.StateDead] > 0
 }

@@ -98,7 +98,7 @@ func (f *Feature) allowedByRecords(ctx context.Context, process string, stats *c
 	if tracker == nil || !tracker.Healthy() {
 		return math.MaxInt64
 	}
-	recorded, err := tracker.Counts(ctx, process, "")
+	recorded, err := tracker.Queries.Counts(ctx, process, "")
 	if err != nil {
 		return math.MaxInt64
 	}

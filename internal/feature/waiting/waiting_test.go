@@ -104,7 +104,7 @@ func TestPostponedJobsKeepTheirAgeAndCount(t *testing.T) {
 			t.Errorf("the latest job has waited %s", waited)
 		}
 		if tracker := sim.Part[*trackingfeature.Feature](l.client).Tracker; tracker != nil {
-			counts, err := tracker.Counts(t.Context(), "p", "")
+			counts, err := tracker.Queries.Counts(t.Context(), "p", "")
 			if err != nil || counts[tracking.StateDelayed] != 50 {
 				t.Errorf("the records are %v, %v", counts, err)
 			}

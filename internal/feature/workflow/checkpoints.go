@@ -35,7 +35,7 @@ func (w *Workflows) readCheckpoints(ctx context.Context, h *model.Header) (check
 	for _, step := range failed {
 		var record tracking.Job
 		if w.Tracker != nil {
-			record, err = w.Tracker.Get(ctx, step.JobID)
+			record, err = w.Tracker.Queries.Get(ctx, step.JobID)
 		}
 		if err != nil && !errors.Is(err, tracking.ErrNotFound) {
 			return nil, err

@@ -129,12 +129,12 @@ func TestTrackingAndWorkflowsLearnOfEachOthersCancellations(t *testing.T) {
 		r.Config, r.Features = rigConfig+"tracking: {store: memory}", []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(New, fleet.New, addresses.New, reconcile.New, tracing.New)}
 		r.connect(host.RoleClient)
 		r.submit("job", newStep("a"))
-		testenv.Must(t, r.w.Tracker.Cancel(r.ctx, r.step("job", "a").JobID))
+		testenv.Must(t, r.w.Tracker.Actions.Cancel(r.ctx, r.step("job", "a").JobID))
 		equal(t, "step", r.step("job", "a").State, model.StepCancelled)
 
 		r.submit("workflow", newStep("a"))
 		testenv.Must(t, r.w.Cancel(r.ctx, "workflow", false))
-		record, err := r.w.Tracker.Get(r.ctx, r.step("workflow", "a").JobID)
+		record, err := r.w.Tracker.Queries.Get(r.ctx, r.step("workflow", "a").JobID)
 		testenv.Must(t, err)
 		equal(t, "record", record.State, tracking.StateDiscarded)
 	})

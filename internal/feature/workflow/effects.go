@@ -83,7 +83,7 @@ func (w *Workflows) withdraw(ctx context.Context, e model.Effects) {
 		jobs[i] = &core.Job{}
 		identify(withdrawn, jobs[i])
 	}
-	_ = w.Tracker.Withdraw(ctx, jobs, e.Began) // the tracker logs its outages
+	_ = w.Tracker.Actions.Withdraw(ctx, jobs, e.Began) // the tracker logs its outages
 }
 
 func (w *Workflows) log(notices []model.Notice) {

@@ -70,7 +70,7 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 		if meets || err != nil || w.Tracker == nil {
 			break
 		}
-		err = w.Tracker.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]track.Ref) error {
+		err = w.Tracker.Queries.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]track.Ref) error {
 			meets = true
 			return nil
 		}, func(reason error) {

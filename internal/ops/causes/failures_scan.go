@@ -225,7 +225,7 @@ func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget
 	query.Limit = track.MaxPageSize
 	query.MaxBytes = failingPageBytes
 	for {
-		page, err := s.jobs.List(ctx, query)
+		page, err := s.jobs.Queries.List(ctx, query)
 		if err != nil {
 			return err
 		}

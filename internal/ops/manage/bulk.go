@@ -141,7 +141,7 @@ func (b *bulk) count(ctx context.Context, s tracking.Selection, q tracking.Query
 	if s.IDs != nil || q != counted || b.opts.Limit > 0 {
 		return b.countEach(ctx, s)
 	}
-	counts, err := b.Counts(ctx, q.Process, q.Type)
+	counts, err := b.Queries.Counts(ctx, q.Process, q.Type)
 	for _, state := range b.action.statesOf(s) {
 		if n := int(counts[state]); n > 0 && (q.State == "" || q.State == state) {
 			b.report.States[state] = n
@@ -183,7 +183,7 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 	if b.search != nil {
 		err = b.search.selectRecords(ctx, s, limited)
 	} else {
-		err = b.Select(ctx, s, b.action.statesOf(s), limited, b.skip)
+		err = b.Queries.Select(ctx, s, b.action.statesOf(s), limited, b.skip)
 	}
 	if errors.Is(err, errLimit) {
 		return nil
@@ -247,21 +247,10 @@ func (b *bulk) change(ctx context.Context, refs []track.Ref) (err error) {
 	var errs []error
 	switch b.action {
 	case ActionRetry:
-		var brokerErr error
-		errs, err = b.RepublishAll(ctx, refs, func(ctx context.Context, batch []track.Replacement) []error {
-			errs, stepErr := b.publishAll(ctx, host.Retry, batch, 0)
-			if isBrokerError(stepErr) {
-				brokerErr = stepErr
-			}
-			if i := slices.IndexFunc(errs, isBrokerError); i >= 0 {
-				brokerErr = errs[i]
-			}
-			return errs
-		})
-		err = cmp.Or(brokerErr, err)
+		errs, err = b.replaceAll(ctx, refs)
 		b.noteWithdrawn(ctx, refs, errs)
 	case ActionCancel:
-		errs, err = b.CancelAll(ctx, refs)
+		errs, err = b.Actions.CancelAll(ctx, refs)
 		err = cmp.Or(err, newLibraryJobs(b.service, b.Tracker, refs...).cancelRecords(ctx))
 		b.noteWithdrawn(ctx, refs, errs)
 	case ActionRemove:

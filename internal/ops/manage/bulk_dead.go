@@ -88,7 +88,7 @@ func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *
 	b.fail(report.TooLarge, errors.New("a dead letter exceeds the max_size of its process"))
 	b.fail(report.Unreadable, errors.New("a dead letter is unreadable"))
 	b.fail(report.Doubled, errors.New("a job was published, but its dead letter may remain"))
-	return cmp.Or(ctx.Err(), err, b.Flush(ctx))
+	return cmp.Or(ctx.Err(), err, b.Recorder.Flush(ctx))
 }
 
 // purgeLetters removes each record after its dead letter, so that a failed call can be repeated.

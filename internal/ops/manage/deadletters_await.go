@@ -40,7 +40,7 @@ func (d *DeadLetters) awaitNamed(ctx context.Context, filter deadletter.Filter) 
 	defer cancel()
 	var dead []track.Ref
 	selection := tracking.Selection{Process: d.Process.Name, IDs: ids}
-	_ = tracker.Select(lookup, selection, []tracking.State{tracking.StateDead}, func(refs []track.Ref) error {
+	_ = tracker.Queries.Select(lookup, selection, []tracking.State{tracking.StateDead}, func(refs []track.Ref) error {
 		dead = append(dead, refs...)
 		return nil
 	}, nil)

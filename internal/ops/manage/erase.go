@@ -52,7 +52,7 @@ func (e *erasure) recordedChange(place host.Place, process string) host.Change {
 // the jobs by them. It returns one error per job, and the error of a store or broker.
 func (e *erasure) remove(ctx context.Context, tracker *track.Tracker, refs []track.Ref) ([]error, error) {
 	failAll := func(err error) ([]error, error) { return slices.Repeat([]error{err}, len(refs)), err }
-	removal, err := tracker.BeginRemoval(ctx, refs)
+	removal, err := tracker.Actions.BeginRemoval(ctx, refs)
 	if err == nil {
 		err = newLibraryJobs(e.service, tracker, refs...).cancelRecords(ctx)
 	}

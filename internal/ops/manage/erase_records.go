@@ -35,7 +35,7 @@ func (c *contentSearch) removeNotices(ctx context.Context) error {
 		inPayload = append(inPayload, "payload."+condition.String())
 	}
 	notices := tracking.Selection{Process: c.selection.Process, Type: jobmeta.NoticeType, Where: strings.Join(inPayload, " ")}
-	return c.bulk.Select(ctx, notices, tracking.States(), func(refs []track.Ref) error {
+	return c.bulk.Queries.Select(ctx, notices, tracking.States(), func(refs []track.Ref) error {
 		var handled []string
 		for _, ref := range refs {
 			if ref.State.Finished() {
@@ -69,7 +69,7 @@ func (c *contentSearch) selectRecords(ctx context.Context, s tracking.Selection,
 		return visit(refs)
 	}
 	var roundErr error
-	err := c.bulk.Select(ctx, s, tracking.States(), choose, func(reason error) {
+	err := c.bulk.Queries.Select(ctx, s, tracking.States(), choose, func(reason error) {
 		unchecked, isUnchecked := errors.AsType[uncheckedJob](reason)
 		if !isUnchecked {
 			c.bulk.skip(reason)

@@ -86,7 +86,7 @@ func (c *contentSearch) processNames(ctx context.Context) (names []string, err e
 		return []string{c.selection.Process}, nil
 	}
 	if c.bulk.Tracker != nil {
-		names, err = c.bulk.Tracker.Processes(ctx)
+		names, err = c.bulk.Tracker.Queries.Processes(ctx)
 	}
 	for _, process := range c.service.Config().Processes {
 		names = append(names, process.Name)
@@ -172,7 +172,7 @@ func (c *contentSearch) removeMessages(ctx context.Context, process string) erro
 	}
 	c.metWorker = true
 	if c.bulk.Tracker != nil {
-		err = c.bulk.In(process).Withdraw(ctx, slices.Collect(maps.Values(undeleted)), time.Time{})
+		err = c.bulk.In(process).Actions.Withdraw(ctx, slices.Collect(maps.Values(undeleted)), time.Time{})
 	}
 	if err == nil {
 		held, err = matching.untilDropped(ctx)

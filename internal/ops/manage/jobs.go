@@ -79,7 +79,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 			return report.Replayed, cmp.Or(err, report.Refusal)
 		})
 		if found || err != nil {
-			return cmp.Or(err, j.Flush(ctx))
+			return cmp.Or(err, j.Recorder.Flush(ctx))
 		}
 	}
 	if job.State == tracking.StateInactive {
@@ -210,11 +210,11 @@ func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
 
 func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	ref, err := j.RefOf(ctx, id)
+	ref, err := j.Actions.RefOf(ctx, id)
 	if err != nil {
 		return err
 	}
-	job, err := j.Tracker.Resolve(ctx, id)
+	job, err := j.Tracker.Queries.Resolve(ctx, id)
 	if job.State == tracking.StateDead || job.Reason == jobrecord.ReasonLost {
 		_, err = j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			if err := letters.awaitNamed(ctx, filter); err != nil {

@@ -33,7 +33,7 @@ func (j *Jobs) resume(ctx context.Context, id string, delay time.Duration) error
 	if err != nil {
 		return err
 	}
-	return j.Resume(ctx, id)
+	return j.Actions.Resume(ctx, id)
 }
 
 // resumeAll is resume for a batch.
@@ -46,7 +46,7 @@ func (b *bulk) resumeAll(ctx context.Context, refs []track.Ref) error {
 	}
 	ctx, cancel := finishing(ctx)
 	defer cancel()
-	errs, err := b.ResumeAll(ctx, refs)
+	errs, err := b.Actions.ResumeAll(ctx, refs)
 	return b.tally(refs, errs, err)
 }
 

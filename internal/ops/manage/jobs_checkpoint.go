@@ -63,7 +63,7 @@ func (j *Jobs) replacedEnvelope(ctx context.Context, current tracking.Job, next 
 	if !mayLackCheckpoint(current) {
 		return &old, nil
 	}
-	recorded, err := j.Tracker.In(current.Process).Get(ctx, current.ID)
+	recorded, err := j.Tracker.In(current.Process).Queries.Get(ctx, current.ID)
 	if err != nil {
 		return nil, err
 	}

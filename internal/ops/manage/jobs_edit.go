@@ -36,7 +36,7 @@ func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	return j.In(record.Process).Resume(ctx, id)
+	return j.In(record.Process).Actions.Resume(ctx, id)
 }
 
 // rewrite looks under the key that the new payload gives, so an edit cannot take a job out of its order.

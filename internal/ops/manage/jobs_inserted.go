@@ -15,10 +15,10 @@ import (
 
 // Get is Tracker.Get. A finished job may have been inserted again.
 func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
-	job, err := j.Tracker.Get(ctx, id)
+	job, err := j.Tracker.Queries.Get(ctx, id)
 	mayBeInserted := errors.Is(err, tracking.ErrNotFound) || job.State.Finished()
 	if mayBeInserted && j.service.Inserts.ReviewJobs(ctx, j.Tracker, cmp.Or(job.Process, j.process), id) {
-		job, err = j.Tracker.Get(ctx, id)
+		job, err = j.Tracker.Queries.Get(ctx, id)
 	}
 	return j.withStoredCheckpoint(ctx, job), err
 }
@@ -26,7 +26,7 @@ func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
 // Resolve is Tracker.Resolve.
 func (j *Jobs) Resolve(ctx context.Context, id string) (track.Resolved, error) {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	return j.Tracker.Resolve(ctx, id)
+	return j.Tracker.Queries.Resolve(ctx, id)
 }
 
 // Cancel is Tracker.Cancel.
@@ -38,7 +38,7 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 	if err := j.checkWorkersOf(ctx, id); err != nil {
 		return err
 	}
-	err := j.Tracker.Cancel(ctx, id)
+	err := j.Tracker.Actions.Cancel(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -47,9 +47,9 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 
 // Logs is Tracker.Logs.
 func (j *Jobs) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) {
-	lines, err := j.Tracker.Logs(ctx, id)
+	lines, err := j.Tracker.Queries.Logs(ctx, id)
 	if errors.Is(err, tracking.ErrNotFound) && j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id) {
-		return j.Tracker.Logs(ctx, id)
+		return j.Tracker.Queries.Logs(ctx, id)
 	}
 	return lines, err
 }
@@ -57,7 +57,7 @@ func (j *Jobs) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) 
 // waitForRecord is Tracker.Wait.
 func (j *Jobs) waitForRecord(ctx context.Context, id string) (tracking.Job, error) {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	return j.Tracker.Wait(ctx, id)
+	return j.Tracker.Queries.Wait(ctx, id)
 }
 
 // listingReviewTime keeps a listing quick beside a large backlog of inserted jobs.

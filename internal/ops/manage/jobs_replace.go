@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -12,30 +13,57 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// replace gives one job a new publish. adjust may refuse that or change the envelope, and returns its delay.
-func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adjust func(tracking.Job, *core.Job) (time.Duration, error)) error {
+// adjustment may refuse a replacement or change its envelope, and returns its delay.
+type adjustment func(current tracking.Job, next *core.Job) (time.Duration, error)
+
+// replace gives one job a new publish: it locks the record, publishes, and then unlocks it.
+func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adjust adjustment) error {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	replaced := newLibraryJobs(j.service, j.Tracker)
-	var commitErr error
-	err := j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
-		delay, err := adjust(current, next)
-		if err != nil {
-			return err
-		}
-		if !current.State.Finished() {
-			if err := j.checkWorkers(ctx, track.Ref{Process: current.Process, State: current.State}); err != nil {
-				return err
-			}
-			replaced.add(track.Ref{ID: id, Process: current.Process})
-		}
-		var errs []error
-		errs, commitErr = j.publishAll(ctx, kind, []track.Replacement{{Current: current, Next: next}}, delay)
-		return errs[0]
-	})
-	if err == nil {
-		replaced.eraseStale(ctx)
+	locked, err := j.Actions.Lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	limited, cancel := context.WithDeadline(ctx, locked.Deadline)
+	defer cancel()
+	job := locked.Replacements[0]
+	publishErr, commitErr := j.publishOne(limited, kind, job, adjust)
+	err = locked.FinishOne(ctx, publishErr)
+	if err == nil && !job.Current.State.Finished() {
+		newLibraryJobs(j.service, j.Tracker, track.Ref{ID: id, Process: job.Current.Process}).eraseStale(ctx)
 	}
 	return cmp.Or(unlessResumed(err), commitErr)
+}
+
+// publishOne is publishAll for a replacement that has yet to be adjusted and checked.
+func (j *Jobs) publishOne(ctx context.Context, kind host.ChangeKind, job track.Replacement, adjust adjustment) (err, stepErr error) {
+	delay, err := adjust(job.Current, job.Next)
+	if err == nil && !job.Current.State.Finished() {
+		err = j.checkWorkers(ctx, track.Ref{Process: job.Current.Process, State: job.Current.State})
+	}
+	if err != nil {
+		return err, nil
+	}
+	errs, stepErr := j.publishAll(ctx, kind, []track.Replacement{job}, delay)
+	return errs[0], stepErr
+}
+
+// replaceAll is replace for a retry of selected jobs. It returns one error per job, and that of the broker or store.
+func (j *Jobs) replaceAll(ctx context.Context, refs []track.Ref) ([]error, error) {
+	locked, err := j.Actions.LockAll(ctx, refs)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(refs)), err
+	}
+	limited, cancel := context.WithDeadline(ctx, locked.Deadline)
+	defer cancel()
+	publishErrs, brokerErr := j.publishAll(limited, host.Retry, locked.Replacements, 0)
+	if !isBrokerError(brokerErr) {
+		brokerErr = nil
+	}
+	if i := slices.IndexFunc(publishErrs, isBrokerError); i >= 0 {
+		brokerErr = publishErrs[i]
+	}
+	errs, err := locked.Finish(ctx, publishErrs)
+	return errs, cmp.Or(brokerErr, err)
 }
 
 // publishAll sends replacements. It returns one error for each, and that of a step. After an error of the commit alone,
@@ -111,5 +139,5 @@ func (j *Jobs) replacer(ctx context.Context, to string) (*core.Publisher, error)
 		return nil, err
 	}
 	port = host.DirectPort(port)
-	return core.NewPublisher(host.LimitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(j.Extension(process.Name))), nil
+	return core.NewPublisher(host.LimitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(j.Recorder.Extension(process.Name))), nil
 }

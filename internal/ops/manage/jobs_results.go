@@ -94,7 +94,7 @@ func (r *Results) openIDs() []string {
 // After an error the next round tries again.
 func (r *Results) collect(ctx context.Context, ids []string) {
 	unfinished := map[string]bool{}
-	err := r.jobs.Select(ctx, tracking.Selection{IDs: ids, Process: r.jobs.process}, ActionCancel.states(), func(refs []track.Ref) error {
+	err := r.jobs.Queries.Select(ctx, tracking.Selection{IDs: ids, Process: r.jobs.process}, ActionCancel.states(), func(refs []track.Ref) error {
 		for _, ref := range refs {
 			unfinished[ref.ID] = true
 		}

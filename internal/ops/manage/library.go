@@ -81,7 +81,7 @@ func (l *libraryJobs) eachRecorded(ctx context.Context, visit func(recordKeeper,
 // cancelRecords spares a job that the application has added since the cancellation.
 func (l *libraryJobs) cancelRecords(ctx context.Context) error {
 	return l.eachRecorded(ctx, func(keeper recordKeeper, b core.Binding, jobs []*core.Job) error {
-		areCancelled, err := l.tracker.AreCancelled(ctx, b.Process, jobs)
+		areCancelled, err := l.tracker.Queries.AreCancelled(ctx, b.Process, jobs)
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (l *libraryJobs) eraseStaleOf(ctx context.Context, name string) error {
 			return false
 		}
 		var areCancelled []bool
-		areCancelled, outage = l.tracker.AreCancelled(ctx, name, []*core.Job{job})
+		areCancelled, outage = l.tracker.Queries.AreCancelled(ctx, name, []*core.Job{job})
 		return areCancelled[0]
 	}}
 	_, err := stale.run(ctx)
@@ -138,7 +138,7 @@ func (j *Jobs) showCancellation(ctx context.Context, id string) error {
 		if process.Library == "" || !isInScope {
 			continue
 		}
-		_, err := j.Tracker.In(process.Name).Get(ctx, id)
+		_, err := j.Tracker.In(process.Name).Queries.Get(ctx, id)
 		if !errors.Is(err, tracking.ErrNotFound) {
 			cancelled.add(track.Ref{ID: id, Process: process.Name})
 		}

@@ -50,7 +50,7 @@ func (j *Jobs) recordUnseen(ctx context.Context, name string, ids ...string) err
 
 // isUnseen is also true for a finished job, because the application may have added its id again.
 func (j *Jobs) isUnseen(ctx context.Context, process, id string) bool {
-	job, err := j.Tracker.In(process).Get(ctx, id)
+	job, err := j.Tracker.In(process).Queries.Get(ctx, id)
 	return errors.Is(err, tracking.ErrNotFound) || job.State.Finished()
 }
 
@@ -64,11 +64,11 @@ func (j *Jobs) recordWaiting(ctx context.Context, process *config.Process, selec
 	record := func(stored transport.StoredJob) bool {
 		job, err := parser.Parse(ctx, stored.Delivery())
 		if err == nil && selects(job.ID) {
-			j.Published(ctx, process.Name, core.Outgoing{Job: job, Delay: max(time.Until(stored.Due), 0)})
+			j.Recorder.Published(ctx, process.Name, core.Outgoing{Job: job, Delay: max(time.Until(stored.Due), 0)})
 		}
 		return false
 	}
 	prepare := func([]transport.StoredJob) error { return nil }
 	_, err = queue.Erase(ctx, j.service.Binding(process), transport.Erasure{Matches: record, Prepare: prepare})
-	return errors.Join(err, j.Flush(ctx))
+	return errors.Join(err, j.Recorder.Flush(ctx))
 }

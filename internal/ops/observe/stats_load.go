@@ -57,7 +57,7 @@ func countActive(ctx context.Context, s *wiring.Service, process string) *int64 
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.CountTimeout)
 	defer cancel()
-	counts, err := tracker.Counts(ctx, process, "")
+	counts, err := tracker.Queries.Counts(ctx, process, "")
 	if err != nil {
 		return nil
 	}

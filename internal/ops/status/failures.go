@@ -135,11 +135,11 @@ func (f *facts) areDeadLettersOfOtherTypes(ctx context.Context, record *outcome.
 		return false
 	}
 	tracker := f.service.Tracker
-	own, err := tracker.Counts(ctx, record.Process, record.Type)
+	own, err := tracker.Queries.Counts(ctx, record.Process, record.Type)
 	if err != nil || own[tracking.StateDead] > 0 {
 		return false
 	}
-	all, err := tracker.Counts(ctx, record.Process, "")
+	all, err := tracker.Queries.Counts(ctx, record.Process, "")
 	return err == nil && all[tracking.StateDead] >= *letters
 }
 
@@ -149,7 +149,7 @@ func (f *facts) trackedState(ctx context.Context, process, id string) (state tra
 	if tracker == nil || id == "" || f.trackingStore().down != nil {
 		return "", false
 	}
-	job, err := tracker.In(process).Get(ctx, id)
+	job, err := tracker.In(process).Queries.Get(ctx, id)
 	if err != nil || job.Process != process {
 		return "", errors.Is(err, tracking.ErrNotFound)
 	}

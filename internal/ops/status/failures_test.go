@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -72,7 +73,12 @@ func TestRemovedDeadJobsEndBesideThoseOfAnotherType(t *testing.T) {
 		testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
 		sim.Advance(2 * countLag)
 		tracker := s.operator.Tracker
-		testenv.Must(s.t, tracker.Remove(t.Context(), "a"))
+		ref, err := tracker.Actions.RefOf(t.Context(), "a")
+		testenv.Must(s.t, err)
+		removal, err := tracker.Actions.BeginRemoval(t.Context(), []track.Ref{ref})
+		testenv.Must(s.t, err)
+		errs, err := removal.Finish(t.Context())
+		testenv.Must(s.t, errors.Join(errs[0], err))
 		s.expect("warning jobs_dead report", "warning jobs_dead report") // Its dead letter is still there.
 		s.broker.inspect = func(_ context.Context, _ core.Binding, stats *core.QueueStats) error {
 			stats.Dead = new(int64(1))
@@ -111,7 +117,7 @@ func TestJobThatKeepsFailingStaysListedBetweenItsRetries(t *testing.T) {
 		problem := s.expect("warning jobs_failing report").Problems[0]
 		s.contains(problem.Message+" "+problem.Command, "11 times so far: NameError: x consumer jobs show a")
 		tracker := s.operator.Tracker
-		testenv.Must(s.t, tracker.Cancel(t.Context(), "a"))
+		testenv.Must(s.t, tracker.Actions.Cancel(t.Context(), "a"))
 		s.expect()
 	})
 }

@@ -43,7 +43,7 @@ func missingJobs(ctx context.Context, f *facts, tracker *track.Tracker) (jobs []
 	}
 	for _, report := range reports {
 		for _, id := range report.Value.IDs {
-			job, err := tracker.In(report.Value.Process).Get(ctx, id)
+			job, err := tracker.In(report.Value.Process).Queries.Get(ctx, id)
 			if err != nil && !errors.Is(err, tracking.ErrNotFound) {
 				return jobs, err
 			}
@@ -59,7 +59,7 @@ func missingJobs(ctx context.Context, f *facts, tracker *track.Tracker) (jobs []
 
 // recentlyLost reads the verdicts from the newest discarded records, where no state store has them.
 func recentlyLost(ctx context.Context, tracker *track.Tracker) ([]tracking.Job, error) {
-	newest, err := tracker.List(ctx, tracking.Query{State: tracking.StateDiscarded})
+	newest, err := tracker.Queries.List(ctx, tracking.Query{State: tracking.StateDiscarded})
 	return slices.DeleteFunc(newest.Jobs, func(job tracking.Job) bool { return !isRecentlyLost(job) }), err
 }
 

@@ -29,7 +29,7 @@ func TestJobThatLeavesItsQueueWithoutAnOutcomeIsAProblem(t *testing.T) {
 				problem := s.expect("warning jobs_lost mail").Problems[0]
 				tracker := s.operator.Tracker
 				words := strings.Fields(problem.Remedy)
-				testenv.Must(s.t, tracker.Cancel(t.Context(), words[len(words)-1]))
+				testenv.Must(s.t, tracker.Actions.Cancel(t.Context(), words[len(words)-1]))
 				s.expect()
 			})
 		})

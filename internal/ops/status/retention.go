@@ -16,7 +16,7 @@ func fillingStore(ctx context.Context, f *facts) ([]Problem, error) {
 	if tracker == nil || store.down != nil || store.full {
 		return nil, nil
 	}
-	warning, err := tracker.RetentionWarning(ctx, forecastShare)
+	warning, err := tracker.Retention.RetentionWarning(ctx, forecastShare)
 	if warning == "" {
 		return nil, err
 	}

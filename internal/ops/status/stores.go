@@ -98,7 +98,7 @@ func probeTracking(ctx context.Context, s *wiring.Service) storeHealth {
 	}
 	err := tracker.Check(ctx)
 	if err == nil {
-		health.full, err = tracker.StoreFull(ctx)
+		health.full, err = tracker.Retention.IsStoreFull(ctx)
 	}
 	return health.judge(err)
 }

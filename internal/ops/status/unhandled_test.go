@@ -26,7 +26,7 @@ func TestOneJobThatWaitsForAHandlerIsReportedAfterTheBacklogWarning(t *testing.T
 				sim.Advance(3 * time.Hour)
 				s.expect("warning jobs_failing report")
 				tracker := s.operator.Tracker
-				testenv.Must(t, tracker.Cancel(t.Context(), "a"))
+				testenv.Must(t, tracker.Actions.Cancel(t.Context(), "a"))
 				s.expect()
 			})
 		})

@@ -86,7 +86,7 @@ func (m *Marker) Replaces(s *Subject) bool {
 	return slices.ContainsFunc(m.Cancelled, isOld) && !slices.ContainsFunc(m.Cancelled, isCurrent)
 }
 
-// HoldsBack reports whether a delivery must wait, because Republish may be about to cancel it. The replacement
+// HoldsBack reports whether a delivery must wait, because a republication may be about to cancel it. The replacement
 // need not: its revision is no earlier than the lock.
 func (m *Marker) HoldsBack(s *Subject) bool {
 	return m != nil && m.LockedUntil.After(time.Now()) && s.Revision < m.LockedUntil.Add(-RepublishTimeout).UnixMicro()

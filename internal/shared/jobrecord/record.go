@@ -86,7 +86,7 @@ type Record struct {
 	CancelBelow int64
 	Outstanding []int64 // cancelled revisions that are still at the broker
 
-	// LockedUntil is set while Republish publishes a new revision. Cancels and other republishes are refused until then.
+	// LockedUntil is set while a republication publishes a new revision. Other changes are refused until then.
 	LockedUntil time.Time
 
 	// EarlierResult is the result of an earlier revision. A publish that is skipped as a duplicate inherits it.

@@ -23,7 +23,7 @@ func combinationMutants() []mutant {
 			old: "then return not cleansUp(s) end", new: "then return false end",
 		},
 		{
-			bug: "combination: a job is acknowledged before its record is stored", file: "internal/feature/tracking/track/outcome.go", pkg: pkg, test: test, says: violation,
+			bug: "combination: a job is acknowledged before its record is stored", file: "internal/feature/tracking/track/recorder_outcome.go", pkg: pkg, test: test, says: violation,
 			old: "	areRecorded := true\n", new: "	areRecorded := true\n	tickets = nil\n",
 		},
 	}

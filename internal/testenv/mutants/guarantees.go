@@ -10,8 +10,8 @@ func guaranteeMutants() []mutant {
 			old: "to store) error {\n", new: "to store) error {\n\tif a.failing.Load() {\n\t\treturn nil\n\t}\n",
 		},
 		{
-			bug: "guarantees: a slow store counts as down", file: "internal/feature/tracking/track/stage.go", pkg: combination, test: "TestVirtualClock/slow", says: violation,
-			old: "!h.required && h.lookups.Outage() >= outageWait }", new: "!h.required && (h.isSlow() || h.lookups.Outage() >= outageWait) }",
+			bug: "guarantees: a slow store counts as down", file: "internal/feature/tracking/track/recorder_stage.go", pkg: combination, test: "TestVirtualClock/slow", says: violation,
+			old: "!h.required && h.recorder.health.lookups.Outage() >= outageWait }", new: "!h.required && (h.recorder.health.isSlow() || h.recorder.health.lookups.Outage() >= outageWait) }",
 		},
 		{
 			bug: "guarantees: a suspect starts on its first admission", file: "core/engine_admitter_batch.go", pkg: "./core", test: "TestASuspectThatIsStoppedWhileItWaitsDoesNotRun",

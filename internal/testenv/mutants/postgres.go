@@ -26,8 +26,8 @@ func postgresMutants() []mutant {
 			old:  " AND NOT finished RETURNING", new: " RETURNING",
 		},
 		{
-			bug: "PostgreSQL: a job commits while it is rescheduled", file: "internal/feature/tracking/track/confirm.go", pkg: pkg, test: "TestAJobThatIsRescheduledAsItStartsCommitsOnce",
-			old: "if n.IsLocked(time.Now())", new: "if n.IsLocked(time.Now().Add(time.Hour))",
+			bug: "PostgreSQL: a job commits while it is rescheduled", file: "internal/feature/tracking/track/recorder_confirm.go", pkg: pkg, test: "TestAJobThatIsRescheduledAsItStartsCommitsOnce",
+			old: "if entry.IsLocked(time.Now())", new: "if entry.IsLocked(time.Now().Add(time.Hour))",
 		},
 		{
 			bug: "PostgreSQL: a stalled call gets one patrol", file: "internal/pgsql/pgxdb/watchdog.go", pkg: "./internal/state/table", test: "TestPostgres",

@@ -27,12 +27,12 @@ func ruleFaults() []mutant {
 			new: "Verdict: VerdictDone, Outcome: OutcomeDeferred, Error: text, Next: &next,",
 		},
 		{
-			says: "cancel", bug: "admission ignores cancellations", file: "internal/feature/tracking/track/stage.go",
-			old: "\t\treturn nil\n\t}\n\th.applyMarkers(markers, runs)\n",
-			new: "\t\treturn nil\n\t}\n\th.applyMarkers(markers, runs[:0])\n",
+			says: "cancel", bug: "admission ignores cancellations", file: "internal/feature/tracking/track/recorder_stage.go",
+			old: "\t\treturn nil\n\t}\n\th.recorder.applyMarkers(markers, runs)\n",
+			new: "\t\treturn nil\n\t}\n\th.recorder.applyMarkers(markers, runs[:0])\n",
 		},
 		{
-			says: "action", bug: "a reschedule overlooks a start", file: "internal/feature/tracking/track/republish_start.go",
+			says: "action", bug: "a reschedule overlooks a start", file: "internal/feature/tracking/track/actions_republish_start.go",
 			old: "if mayBeStarting && !wait.Sleep(ctx, lag) {",
 			new: "if mayBeStarting && !wait.Sleep(ctx, 0*lag) {",
 		},
@@ -162,7 +162,7 @@ func ruleFaults() []mutant {
 			new: "t.decision.Verdict == VerdictDone",
 		},
 		{
-			says: "record", bug: "only the last outcome of a batch is recorded", file: "internal/feature/tracking/track/outcome.go",
+			says: "record", bug: "only the last outcome of a batch is recorded", file: "internal/feature/tracking/track/recorder_outcome.go",
 			old: "\t\tr.finish(false)\n",
 			new: "\t\tif i == len(runs)-1 {\n\t\t\tr.finish(false)\n\t\t}\n",
 		},

@@ -27,7 +27,7 @@ func (a *API) streamEvents(ctx context.Context, in *eventsInput, out *eventWrite
 	if err != nil {
 		return err
 	}
-	events, err := jobs.Subscribe(ctx, tracking.EventFilter{JobID: in.Job, Process: in.Process, After: cmp.Or(in.LastEventID, in.After)})
+	events, err := jobs.Queries.Subscribe(ctx, tracking.EventFilter{JobID: in.Job, Process: in.Process, After: cmp.Or(in.LastEventID, in.After)})
 	if err != nil {
 		return err
 	}

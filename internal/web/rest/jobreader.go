@@ -32,7 +32,7 @@ func (r *jobReader) fill(ctx context.Context) error {
 		query := r.query
 		query.Limit = min(query.Limit, chunkJobs)
 		query.MaxBytes = chunkBytes
-		found, err := r.jobs.List(ctx, query)
+		found, err := r.jobs.Queries.List(ctx, query)
 		if err != nil {
 			return err
 		}

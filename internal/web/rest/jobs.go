@@ -90,11 +90,11 @@ func (a *API) addJobs() {
 	streamJobs[pageJob](a, operation("GET /jobs", "list-jobs", "List and search jobs"), listJobs)
 	readJobs(a, operation("GET /job-counts", "count-jobs", "Count jobs by state"),
 		func(ctx context.Context, jobs *manage.Jobs, in *JobScope) (map[tracking.State]int64, error) {
-			return jobs.Counts(ctx, in.Process, in.Type)
+			return jobs.Queries.Counts(ctx, in.Process, in.Type)
 		})
 	readJobs(a, operation("GET /job-types", "list-job-types", "List the types of the tracked jobs"),
 		func(ctx context.Context, jobs *manage.Jobs, _ *none) ([]string, error) {
-			types, err := jobs.Types(ctx)
+			types, err := jobs.Queries.Types(ctx)
 			return list(types), err
 		})
 	readJobs(a, operation("GET /jobs/{id}", "get-job", "Get a job"),

@@ -92,7 +92,7 @@ func findKueJob(ctx context.Context, jobs *manage.Jobs, id string) (tracking.Job
 	grant := grantOf(ctx)
 	seq, invalid := strconv.ParseUint(id, 10, 53)
 	if invalid == nil && grant.Has(access.Read) {
-		job, err := jobs.GetBySeq(ctx, int64(seq))
+		job, err := jobs.Queries.GetBySeq(ctx, int64(seq))
 		if !errors.Is(err, tracking.ErrNotFound) && (err != nil || grant.Covers(job.Process)) {
 			return job, jobs.In(job.Process), err
 		}
@@ -106,11 +106,11 @@ func findKueJob(ctx context.Context, jobs *manage.Jobs, id string) (tracking.Job
 }
 
 func kueStats(r *http.Request, jobs *manage.Jobs) (any, error) {
-	counts, err := jobs.Counts(r.Context(), "", "")
+	counts, err := jobs.Queries.Counts(r.Context(), "", "")
 	if err != nil {
 		return nil, err
 	}
-	work, err := jobs.WorkTime(r.Context())
+	work, err := jobs.Queries.WorkTime(r.Context())
 	body := map[string]int64{"workTime": work.Milliseconds()}
 	for state, n := range counts {
 		body[string(kueState(state))+"Count"] += n
@@ -123,12 +123,12 @@ func kueTypeStats(r *http.Request, jobs *manage.Jobs) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	counts, err := jobs.Counts(r.Context(), "", r.PathValue("type"))
+	counts, err := jobs.Queries.Counts(r.Context(), "", r.PathValue("type"))
 	return map[string]int{"count": total(counts, states)}, err
 }
 
 func kueTypes(r *http.Request, jobs *manage.Jobs) (any, error) {
-	types, err := jobs.Types(r.Context())
+	types, err := jobs.Queries.Types(r.Context())
 	return list(types), err
 }
 

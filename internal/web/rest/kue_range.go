@@ -80,7 +80,7 @@ func kueList(r *http.Request, jobs *manage.Jobs) (any, error) {
 }
 
 func (r kueRange) each(ctx context.Context, jobs *manage.Jobs, visit func(tracking.Job) error) error {
-	counts, err := jobs.Counts(ctx, "", r.jobType)
+	counts, err := jobs.Queries.Counts(ctx, "", r.jobType)
 	start, end := r.bounds(total(counts, r.states))
 	query := tracking.Query{Type: r.jobType, Ascending: r.ascending, Offset: start, Limit: end - start}
 	switch {

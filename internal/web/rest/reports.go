@@ -26,11 +26,11 @@ type resultReport struct {
 func (a *API) addReports() {
 	changeJob(a, operation("PUT /jobs/{id}/progress", "set-job-progress", "Report an unfinished job's progress"),
 		func(ctx context.Context, jobs *manage.Jobs, in *jobInput[progressReport]) error {
-			return jobs.SetProgress(ctx, in.ID, in.Body.Done, in.Body.Total, in.Body.Data)
+			return jobs.Actions.SetProgress(ctx, in.ID, in.Body.Done, in.Body.Total, in.Body.Data)
 		})
 	changeJob(a, operation("POST /jobs/{id}/logs", "add-job-log", "Append a line to an unfinished job's log"),
 		func(ctx context.Context, jobs *manage.Jobs, in *jobInput[logReport]) error {
-			return jobs.AddLog(ctx, in.ID, in.Body.Text)
+			return jobs.Actions.AddLog(ctx, in.ID, in.Body.Text)
 		})
 	register(a, operation("PUT /jobs/{id}/result", "set-job-result", "Store an unfinished job's result"),
 		func(ctx context.Context, in *jobInput[resultReport]) (*none, error) {
@@ -52,7 +52,7 @@ func (a *API) setResult(ctx context.Context, in *jobInput[resultReport]) error {
 	}
 	jobs, err := manage.JobsOf(a.service)
 	if err == nil {
-		err = scoped(jobs, in).SetResult(ctx, in.ID, in.Body.Result)
+		err = scoped(jobs, in).Actions.SetResult(ctx, in.ID, in.Body.Result)
 	}
 	if isStep {
 		return nil // the record is a copy: tracking may be off, and has a lower size limit

@@ -31,7 +31,7 @@ func (placesHost) HeldIDs(context.Context, string) (map[string]bool, error) {
 func (placesHost) WantsNotices(string) bool                           { return false }
 func (placesHost) Release(context.Context, []*jobrecord.Cancellation) {}
 
-func (f *fixture) usePlaces(l locator) { f.Tracker = f.WithHost(placesHost{l}) }
+func (f *fixture) usePlaces(l locator) { f.host.set(placesHost{l}) }
 
 func TestRecordHasTheAddressWhereItsJobWasLastSeen(t *testing.T) {
 	withRig(t, tracking.Options{}, func(t *testing.T, r *rig) {

@@ -47,7 +47,7 @@ func TestCloseReportsUpdatesThatAnOutageHasKept(t *testing.T) {
 		r.backend.fail("Modify")
 		r.publishThrough(foreignJob("j"))
 		time.Sleep(time.Second)
-		wantError(t, r.Close(context.Background()), errDown)
+		wantError(t, r.Drain(context.Background()), errDown)
 	})
 }
 
@@ -55,7 +55,7 @@ func TestFailureAfterCloseIsNoOutage(t *testing.T) {
 	withRig(t, tracking.Options{}, func(t *testing.T, r *rig) {
 		r.backend.fail("Modify")
 		r.Published(r.ctx, "p", core.Outgoing{Job: foreignJob("j")})
-		wantError(t, r.Close(context.Background()), errDown)
+		wantError(t, r.Drain(context.Background()), errDown)
 		equal(t, "warnings", r.logged("tracking.store_down"), 0)
 	})
 }

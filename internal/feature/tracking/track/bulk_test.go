@@ -104,7 +104,8 @@ func testStaleMessagesAreForgotten(t *testing.T, f *fixture) {
 	f.record("gone", 0)
 	testenv.Must(t, f.store.modify(f.ctx, []string{"gone"}, func(n *jobrecord.Entry) {
 		past := time.Now().Add(-time.Minute)
-		testenv.Must(t, f.cancel(n.Records[0], past))
+		testenv.Must(t, f.beginCancel(n.Records[0], past))
+		n.Records[0].MarkCancelled(past)
 		f.rules.Touch(n.Records[0], past)
 	}))
 	f.record("live", 0)

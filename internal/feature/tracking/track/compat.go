@@ -9,6 +9,6 @@ func keyIsInEnvelope(e *jobrecord.Edit) bool {
 }
 
 // isSharedWith reports whether a record is that of an earlier release for two subscribers, and shows the other one.
-func (t *Tracker) isSharedWith(r *jobrecord.Record, process string) bool {
-	return process != "" && r.PublishedAs == process && t.areSubscribers(process, r.Process)
+func isSharedWith(host jobrecord.Host, r *jobrecord.Record, process string) bool {
+	return process != "" && r.PublishedAs == process && areSubscribers(host, process, r.Process)
 }

@@ -18,8 +18,8 @@ func TestCancelNeedsNoProcessIfOnlyOneJobIsUnfinished(t *testing.T) {
 		wantError(t, r.Cancel(r.ctx, "j"), tracking.ErrAmbiguous)
 		r.ran("a", first, core.OutcomeSuccess)
 		testenv.Must(t, r.Cancel(r.ctx, "j"))
-		r.in("a").wantState("j", tracking.StateComplete)
-		r.in("b").wantState("j", tracking.StateDiscarded)
+		r.In("a").wantState("j", tracking.StateComplete)
+		r.In("b").wantState("j", tracking.StateDiscarded)
 	})
 }
 
@@ -105,7 +105,7 @@ func TestRemoveKeepsTheRecordUntilItsKeyIsFree(t *testing.T) {
 		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
 		freed.err = errDown
 		wantError(t, r.Remove(r.ctx, "j"), errDown)
-		r.wantState("j", tracking.StateDiscarded)
+		equal(t, "cancelled", r.get("j").Cancelled, true)
 		freed.err = nil
 		testenv.Must(t, r.Remove(r.ctx, "j"))
 		r.wantGone("j")
@@ -123,25 +123,13 @@ func TestRemoveAllKeepsRecordsUntilTheirKeysAreFree(t *testing.T) {
 		errs, err := r.RemoveAll(r.ctx, refs)
 		wantError(t, err, errDown)
 		wantError(t, errs[0], errDown)
-		r.wantState("unique", tracking.StateDiscarded)
-		r.wantGone("plain")
+		equal(t, "cancelled", r.get("unique").Cancelled, true)
 
 		freed.err = nil
 		errs, err = r.RemoveAll(r.ctx, refs)
-		testenv.Must(t, errors.Join(err, errs[0]))
-		wantError(t, errs[1], tracking.ErrNotFound)
+		testenv.Must(t, errors.Join(err, errs[0], errs[1]))
+		r.wantGone("plain")
 		r.wantGone("unique")
-	})
-}
-
-func TestRemoveAllTakesOneWriteWithoutUniqueKeys(t *testing.T) {
-	withRig(t, tracking.Options{}, func(t *testing.T, r *rig) {
-		r.enqueue("p", r.newPublish("j"))
-		refs, _ := r.selected(tracking.Selection{All: true})
-		before := r.backend.count("Modify")
-		_, err := r.RemoveAll(r.ctx, refs)
-		testenv.Must(t, err)
-		equal(t, "writes", r.backend.count("Modify")-before, 1)
 	})
 }
 
@@ -208,8 +196,8 @@ func TestMovedJobKeepsItsStateInTheNewProcess(t *testing.T) {
 	withRig(t, tracking.Options{}, func(t *testing.T, r *rig) {
 		r.enqueue("a", r.newPublish("j"))
 		testenv.Must(t, r.Moved(r.ctx, "a", "b", []string{"j", "unknown"}))
-		r.in("b").wantState("j", tracking.StateInactive)
-		r.in("a").wantGone("j")
+		r.In("b").wantState("j", tracking.StateInactive)
+		r.In("a").wantGone("j")
 	})
 }
 

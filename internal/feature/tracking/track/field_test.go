@@ -64,7 +64,7 @@ func (x indexed) finishBuild() {
 func (x indexed) maintain() {
 	if x.store.Database() == nil {
 		x.indexer.pruneAt = time.Time{}
-		x.indexer.maintain()
+		x.indexer.maintain(x.ctx)
 	}
 }
 
@@ -234,7 +234,7 @@ func testBuildKeepsANewerTerm(t *testing.T, f *fixture) {
 	x := f.withIndex()
 	x.finishBuild()
 	x.enqueue("p", x.order("j", "1"))
-	old, err := x.loadKey(x.ctx, "j")
+	old, err := x.store.loadKey(x.ctx, "j")
 	testenv.Must(t, err)
 	x.enqueue("p", x.order("j", "2"))
 	late := recordstore.Posting{Listed: recordstore.Listed{Key: "j", Seq: old.Seq}, Envelope: old.Envelope, Term: termOf("1e0")}
@@ -316,8 +316,8 @@ func BenchmarkWhere(b *testing.B) {
 	for _, index := range [][]string{nil, {"payload.orderId"}} {
 		b.Run(fmt.Sprint("fields=", len(index)), func(b *testing.B) {
 			ctx, client := b.Context(), connect(b, testredis.Start(b).URL())
-			tracker := New(redisstore.New(client, ""), tracking.Options{Index: index})
-			defer func() { testenv.Must(b, tracker.Close(ctx)) }()
+			tracker := fixtureOf(New(redisstore.New(client, ""), tracking.Options{Index: index}, nil))
+			defer func() { testenv.Must(b, tracker.Drain(ctx)) }()
 			if tracker.indexer != nil {
 				testenv.Must(b, tracker.indexer.build(ctx, tracker.indexer.fields[0], time.Now().Add(time.Hour)))
 			}

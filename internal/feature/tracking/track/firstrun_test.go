@@ -122,7 +122,7 @@ func (c *pathComparison) report(u *update) {
 	byRules := c.store
 	database := c.mirror.second.Database()
 	if database != nil && u.isFirstRun() {
-		refused, err := database.WriteFirstRuns(c.ctx, []recordstore.FirstRun{c.firstRun(u, now)}, now)
+		refused, err := database.WriteFirstRuns(c.ctx, []recordstore.FirstRun{c.buffer.firstRun(u, now)}, now)
 		testenv.Must(c.t, err)
 		c.refused += len(refused)
 		if len(refused) == 0 {

@@ -68,7 +68,7 @@ func TestSuccessesAreEvictedFirst(t *testing.T) {
 		f.finishMany(50, core.OutcomeDiscarded, 4000)
 		for range 40 {
 			f.finishMany(50, core.OutcomeSuccess, 4000)
-			f.makeSpace(f.ctx)
+			f.space.makeSpace(f.ctx)
 		}
 		equal(f.t, "dead and discarded", []int64{f.countOf(tracking.StateDead), f.countOf(tracking.StateDiscarded)}, []int64{50, 50})
 		kept := f.countOf(tracking.StateComplete)
@@ -87,7 +87,7 @@ func TestSuccessesAreEvictedFirst(t *testing.T) {
 
 		testenv.Must(t, client.ConfigSet(f.ctx, "maxmemory", "1").Err())
 		for range 30 {
-			f.makeSpace(f.ctx)
+			f.space.makeSpace(f.ctx)
 		}
 		equal(t, "dead records once no success is left", f.countOf(tracking.StateDead), 0)
 	})

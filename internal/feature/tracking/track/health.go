@@ -1,7 +1,8 @@
 package track
 
 import (
-	"context"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
@@ -10,54 +11,67 @@ import (
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
-// Dropped is the number of updates that did not fit into the write buffer or a full store.
-func (t *Tracker) Dropped() int64 { return t.dropped.Load() }
+// health follows the calls to the store. It makes the lookups of markers itself, because their delay is part of it.
+type health struct {
+	writeerr.Reporter
 
-// Healthy reports whether the latest write and marker lookup succeeded.
-func (t *Tracker) Healthy() bool { return !t.lookups.Down() && !t.writes.Down() }
+	store entryStore
+	log   *slog.Logger
 
-// Check tests the connection to the store and its permissions. It changes no data.
-func (t *Tracker) Check(ctx context.Context) error { return storeError(t.store.Check(ctx)) }
+	lookups, writes callStatus
+	// dropped counts the updates that did not fit into the write buffer or a full store.
+	dropped atomic.Int64
+	// lookupTime is the duration of the latest lookup that got an answer.
+	lookupTime atomic.Int64
+	// slowLookups counts the consecutive lookups that were slow.
+	slowLookups atomic.Int64
+	checkedAt   atomic.Int64 // Unix milliseconds; see isCheckDue
+	// isDraining is set during Tracker.Drain, whose errors go to its caller and are no outage.
+	isDraining atomic.Bool
+}
+
+func newHealth(store entryStore, log *slog.Logger) *health {
+	return &health{store: store, log: log, lookups: callStatus{operation: "lookup"}, writes: callStatus{operation: "write"}}
+}
+
+func (h *health) isUp() bool { return !h.lookups.Down() && !h.writes.Down() }
 
 // checkInterval is a little less than the interval at which an idle engine checks its stages.
 const checkInterval = 1900 * time.Millisecond
 
 // isCheckDue lets the idle engines of an OS process share one check of a healthy store.
-func (t *Tracker) isCheckDue() bool {
-	now, last := time.Now().UnixMilli(), t.checkedAt.Load()
-	return t.lookups.Down() || (now-last >= checkInterval.Milliseconds() && t.checkedAt.CompareAndSwap(last, now))
+func (h *health) isCheckDue() bool {
+	now, last := time.Now().UnixMilli(), h.checkedAt.Load()
+	return h.lookups.Down() || (now-last >= checkInterval.Milliseconds() && h.checkedAt.CompareAndSwap(last, now))
 }
 
 // skipCheck lets another successful read stand in for the next check, but not for the first.
-func (t *Tracker) skipCheck(now time.Time) {
-	if t.checkedAt.Load() != 0 {
-		t.checkedAt.Store(now.UnixMilli())
+func (h *health) skipCheck(now time.Time) {
+	if h.checkedAt.Load() != 0 {
+		h.checkedAt.Store(now.UnixMilli())
 	}
 }
 
-// health is the status of one kind of store call. A replica, for example, refuses writes but
+// callStatus is the status of one kind of store call. A replica, for example, refuses writes but
 // still answers lookups.
-type health struct {
+type callStatus struct {
 	operation string
 	storehealth.Status
 	outage warn.Outage
 }
 
-// writeErrorReporter lets a host report refused writes and slow lookups.
-type writeErrorReporter = writeerr.Reporter //nolint:unused // Another package calls its promoted method.
-
 // observe records the result of a store call and logs an outage.
-func (t *Tracker) observe(h *health, err error, began time.Time) {
-	if t.running.Err() != nil {
+func (h *health) observe(call *callStatus, err error, began time.Time) {
+	if err != nil && h.isDraining.Load() {
 		return
 	}
-	if h == &t.writes {
-		writeerr.Report(t, writeerr.Store, err)
+	if call == &h.writes {
+		writeerr.Report(h, writeerr.Store, err)
 	}
-	h.Observe(err, began)
+	call.Observe(err, began)
 	if err != nil {
-		h.outage.Failed(t.options.Logger).Warn("tracking.store_down", "operation", h.operation, "error", mask.URL(err.Error()))
+		call.outage.Failed(h.log).Warn("tracking.store_down", "operation", call.operation, "error", mask.URL(err.Error()))
 		return
 	}
-	h.outage.Ended(t.options.Logger).Info("tracking.store_up", "operation", h.operation, "dropped", t.Dropped())
+	call.outage.Ended(h.log).Info("tracking.store_up", "operation", call.operation, "dropped", h.dropped.Load())
 }

@@ -62,7 +62,7 @@ func TestALookupOnADeadConnectionIsNoOutage(t *testing.T) {
 			return errDown
 		})
 		began := time.Now()
-		testenv.Must(t, errorOf(r.lookUp(r.ctx, []string{"j"})))
+		testenv.Must(t, errorOf(r.health.lookUp(r.ctx, []string{"j"})))
 		equal(t, "time of the lookup", time.Since(began), 2*storeTimeout)
 		time.Sleep(outageWait)
 		equal(t, "healthy", r.Healthy(), true)
@@ -165,7 +165,7 @@ func TestAJobThatIsLockedDuringItsAdmissionIsAdmittedAgain(t *testing.T) {
 				})
 			}()
 			time.Sleep(10 * time.Millisecond)
-			current.host.watch()
+			current.host.watch(current.ctx)
 		}
 		admittedAt = time.Now()
 		return nil

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -31,9 +34,23 @@ func wantError(t testing.TB, got, want error) {
 // fixture is a tracker with shortcuts that fail the test.
 type fixture struct {
 	*Tracker
+	*Recorder
+	*Queries
+	*Actions
+	*Retention
+	// These are in several parts.
+	store   entryStore
+	options tracking.Options
+	rules   *jobrecord.Rules
+	health  *health
+	space   *space
+	host    *changingHost
+
 	t   *testing.T
 	ctx context.Context
 	log *messageLog
+	// release lets the loops end.
+	release func()
 }
 
 // messageLog is a slog.Handler that counts each message.
@@ -63,9 +80,92 @@ func (f *fixture) logged(message string) int {
 func newFixture(t *testing.T, store tracking.Store, options tracking.Options) *fixture {
 	log := &messageLog{Handler: slog.DiscardHandler, counts: map[string]int{}}
 	options.Logger = slog.New(log)
-	f := &fixture{Tracker: New(store, options), t: t, ctx: t.Context(), log: log}
-	t.Cleanup(func() { testenv.Must(t, f.Close(context.Background())) })
+	host := &changingHost{}
+	host.set(noHost{})
+	f := fixtureOf(New(store, options, host))
+	f.host, f.t, f.ctx, f.log = host, t, t.Context(), log
+	f.release = f.KeepRunning()
+	t.Cleanup(func() {
+		f.release()
+		testenv.Must(t, f.Drain(context.Background()))
+		f.Close()
+	})
 	return f
+}
+
+func fixtureOf(t *Tracker) *fixture {
+	return &fixture{
+		Tracker: t, Recorder: t.Recorder, Queries: t.Queries, Actions: t.Actions, Retention: t.Retention,
+		store: t.store, options: t.Recorder.options, rules: t.Recorder.rules, health: t.health, space: t.Recorder.space,
+	}
+}
+
+// In returns the view of one process.
+func (f *fixture) In(process string) *fixture {
+	view := *f
+	view.Queries = f.Queries.In(process)
+	view.Actions = f.Actions.In(process)
+	return &view
+}
+
+// changingHost lets a test replace the host of a tracker.
+type changingHost struct {
+	current atomic.Pointer[jobrecord.Host]
+}
+
+func (h *changingHost) set(host jobrecord.Host)               { h.current.Store(&host) }
+func (h *changingHost) get() jobrecord.Host                   { return *h.current.Load() }
+func (h *changingHost) Locate(process string) jobrecord.Place { return h.get().Locate(process) }
+func (h *changingHost) WantsNotices(process string) bool      { return h.get().WantsNotices(process) }
+func (h *changingHost) Release(ctx context.Context, jobs []*jobrecord.Cancellation) {
+	h.get().Release(ctx, jobs)
+}
+
+func (h *changingHost) HeldIDs(ctx context.Context, process string) (map[string]bool, error) {
+	return h.get().HeldIDs(ctx, process)
+}
+
+// Republish takes one job through the steps of a Republication.
+func (f *fixture) Republish(ctx context.Context, id string, publish func(context.Context, tracking.Job, *core.Job) error) error {
+	locked, err := f.Lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithDeadline(ctx, locked.Deadline)
+	defer cancel()
+	return locked.FinishOne(ctx, publish(ctx, locked.Replacements[0].Current, locked.Replacements[0].Next))
+}
+
+// RepublishAll is Republish for selected jobs.
+func (f *fixture) RepublishAll(ctx context.Context, refs []Ref, publish func(context.Context, []Replacement) []error) ([]error, error) {
+	locked, err := f.LockAll(ctx, refs)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(refs)), err
+	}
+	if len(locked.Replacements) == 0 {
+		return locked.Finish(ctx, nil)
+	}
+	return locked.Finish(ctx, publish(ctx, locked.Replacements))
+}
+
+// Remove takes one job through the steps of a Removal.
+func (f *fixture) Remove(ctx context.Context, id string) error {
+	return f.forEachSubscriber(ctx, id, func(a *Actions, ctx context.Context, id string) error {
+		ref, err := a.RefOf(ctx, id)
+		if err != nil {
+			return err
+		}
+		return oneError(f.RemoveAll(ctx, []Ref{ref}))
+	})
+}
+
+// RemoveAll is Remove for selected jobs.
+func (f *fixture) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
+	removal, err := f.BeginRemoval(ctx, refs)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(refs)), err
+	}
+	return removal.Finish(ctx)
 }
 
 func newJob(id, jobType, payload string) *core.Job {

@@ -49,7 +49,7 @@ func TestPublisherGivesEachPublishItsOwnIdentity(t *testing.T) {
 func TestEnvelopeIsStoredWithoutDefaultsAndShownWithItsIdentity(t *testing.T) {
 	withRig(t, tracking.Options{}, func(t *testing.T, r *rig) {
 		job := r.enqueue("p", r.newPublish("j", "tenantId", "acme"))
-		stored, err := r.loadKey(r.ctx, "j")
+		stored, err := r.store.loadKey(r.ctx, "j")
 		testenv.Must(t, err)
 		equal(t, "start of the envelope", string(stored.Envelope[:8]), `{"jobId"`)
 		equal(t, "meta", string(r.get("j").Meta), string(job.Meta.JSON()))
@@ -81,8 +81,8 @@ func TestRecordFollowsItsReplayToAnotherProcess(t *testing.T) {
 		job := r.newPublish("j")
 		r.ran("a", job, core.OutcomeDead)
 		r.enqueue("b", replayOf(job))
-		r.in("a").wantGone("j")
-		equal(t, "attempts", len(r.in("b").get("j").Attempts), 1)
+		r.In("a").wantGone("j")
+		equal(t, "attempts", len(r.In("b").get("j").Attempts), 1)
 	})
 }
 
@@ -92,8 +92,8 @@ func TestReplayJoinsTheRecordThatItsProcessAlreadyHas(t *testing.T) {
 		r.ran("a", job, core.OutcomeDead)
 		r.ran("b", r.newPublish("j"), core.OutcomeSuccess)
 		r.enqueue("b", replayOf(job))
-		r.in("a").wantState("j", tracking.StateDead)
-		r.in("b").wantState("j", tracking.StateInactive)
+		r.In("a").wantState("j", tracking.StateDead)
+		r.In("b").wantState("j", tracking.StateInactive)
 	})
 }
 
@@ -104,12 +104,12 @@ func TestPublisherAndWorkerMayNameOneQueueDifferently(t *testing.T) {
 		r.ran("worker", fast, core.OutcomeSuccess)
 		r.enqueue("client", fast)
 		for _, id := range []string{"publish first", "run first"} {
-			r.in("client").wantState(id, tracking.StateComplete)
+			r.In("client").wantState(id, tracking.StateComplete)
 			refs, _ := r.selected(tracking.Selection{IDs: []string{id}, Process: "client"})
 			equal(t, "selected", len(refs), 1)
 
 			r.enqueue("client", r.newPublish(id))
-			r.in("worker").wantState(id, tracking.StateInactive)
+			r.In("worker").wantState(id, tracking.StateInactive)
 		}
 	})
 }

@@ -26,30 +26,30 @@ const (
 // indexer brings into the indexes of fields what their writers have not: earlier records, and the
 // writes and deletions of programs that do not name the field. Several hosts may do so at once.
 type indexer struct {
-	*Tracker
-	fields []jobmatch.Field
+	store   entryStore
+	options tracking.Options
+	fields  []jobmatch.Field
 
 	// Only maintain uses these.
 	pruneAt time.Time
 	outage  warn.Outage
 }
 
-// startIndexer does nothing unless the options name a field.
-func (t *Tracker) startIndexer() {
-	fields, err := recordstore.IndexedFields(t.options.Index, t.options.OmitPayloads)
+// newIndexer returns nil unless the options name a field that the store needs help with. Otherwise all writes must go
+// through the indexer's store.
+func newIndexer(store recordstore.Backend, options tracking.Options) *indexer {
+	fields, err := recordstore.IndexedFields(options.Index, options.OmitPayloads)
 	if err != nil {
-		t.options.Logger.Error("tracking.index_unavailable", "error", err.Error())
+		options.Logger.Error("tracking.index_unavailable", "error", err.Error())
 	}
-	if len(fields) == 0 || t.store.Database() != nil { // A database maintains its own indexes.
-		return
+	if len(fields) == 0 || store.Database() != nil { // A database maintains its own indexes.
+		return nil
 	}
-	t.store = entryStore{newIndexingBackend(t.store.Backend, fields)}
-	t.indexer = &indexer{Tracker: t, fields: fields}
-	t.every(indexInterval, t.indexer.maintain)
+	return &indexer{store: entryStore{newIndexingBackend(store, fields)}, options: options, fields: fields}
 }
 
-func (x *indexer) maintain() {
-	ctx, cancel := context.WithTimeout(x.running, indexTimeout)
+func (x *indexer) maintain(running context.Context) {
+	ctx, cancel := context.WithTimeout(running, indexTimeout)
 	defer cancel()
 	prunes := !time.Now().Before(x.pruneAt)
 	if prunes {
@@ -61,7 +61,7 @@ func (x *indexer) maintain() {
 		if err == nil && prunes {
 			err = x.prune(ctx, field, until)
 		}
-		if err != nil && x.running.Err() == nil {
+		if err != nil && running.Err() == nil {
 			x.outage.Failed(x.options.Logger).Warn("tracking.index_unavailable", "field", field.Name, "error", err.Error(), "detail", "filters on the field read every record")
 		}
 	}
@@ -144,7 +144,7 @@ func (x *indexer) buildStep(ctx context.Context, field jobmatch.Field, c *record
 
 // index lists some records. One that changes meanwhile is left to its writer, or counts as missed.
 func (x *indexer) index(ctx context.Context, field jobmatch.Field, keys []string) error {
-	records, err := x.loadKeys(ctx, keys)
+	records, err := x.store.loadKeys(ctx, keys)
 	if err != nil {
 		return err
 	}
@@ -164,7 +164,7 @@ func (x *indexer) prune(ctx context.Context, field jobmatch.Field, until time.Ti
 		if err != nil {
 			return err
 		}
-		records, err := x.loadListed(ctx, sample)
+		records, err := x.store.loadListed(ctx, sample)
 		if err != nil || len(records) == len(sample) {
 			return err
 		}

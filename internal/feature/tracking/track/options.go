@@ -27,3 +27,11 @@ func withDefaults(o tracking.Options) tracking.Options {
 
 // loadBatch is how many records one call reads, so that their payloads total at most 4 MiB.
 func loadBatch(o *tracking.Options) int { return min(max(4<<20/o.MaxValueSize, 4), 256) }
+
+func rulesOf(o tracking.Options) *jobrecord.Rules {
+	rules := &jobrecord.Rules{Default: o.Retention, ByState: map[jobrecord.State]time.Duration{}}
+	for state, retention := range o.StateRetention {
+		rules.ByState[jobrecord.State(state)] = retention
+	}
+	return rules
+}

@@ -63,6 +63,11 @@ func (m mirror) ForgetStale(ctx context.Context, process string, before time.Tim
 	return m.second.ForgetStale(ctx, process, before)
 }
 
+func (m mirror) EraseErrors(ctx context.Context, ids recordstore.IDSet) error {
+	testenv.Must(m.t, m.Backend.EraseErrors(ctx, ids))
+	return m.second.EraseErrors(ctx, ids)
+}
+
 // agree returns what both stores answer.
 func agree[T any](m mirror, name string, ask func(recordstore.Backend) (T, error)) T {
 	m.t.Helper()

@@ -73,7 +73,7 @@ func useEveryStatement(x indexed, id string) {
 	ordinary := x.order(id+" run", "-2")
 	x.enqueue("p", ordinary)
 	x.ran("p", ordinary, core.OutcomeSuccess)
-	p := x.in("p")
+	p := x.In("p")
 	p.ran("p", job, core.OutcomeRequeued)
 	testenv.Must(x.t, p.AddLog(x.ctx, id, "line"))
 	p.logTexts(id)
@@ -99,8 +99,8 @@ func BenchmarkPostgres(b *testing.B) {
 	for _, batch := range []int{64, 512} {
 		b.Run(fmt.Sprint("batch=", batch), func(b *testing.B) {
 			db := newDatabase(b, server)
-			f := &fixture{Tracker: New(tracking.NewPostgresStore(db), tracking.Options{}), ctx: b.Context()}
-			defer func() { testenv.Must(b, f.Close(f.ctx)) }()
+			f := &fixture{Tracker: New(tracking.NewPostgresStore(db), tracking.Options{}, nil), ctx: b.Context()}
+			defer func() { testenv.Must(b, f.Drain(f.ctx)) }()
 			jobs := make([]*core.Job, b.N)
 			for i := range jobs {
 				jobs[i] = f.order(jobid.New(), strconv.Itoa(i))
@@ -114,15 +114,15 @@ func BenchmarkPostgres(b *testing.B) {
 						updates[i] = updateOf(job)
 					}
 					if !updates[0].IsPublish() {
-						testenv.Must(b, errorOf(f.lookUp(f.ctx, idsOfJobs(some))))
+						testenv.Must(b, errorOf(f.health.lookUp(f.ctx, idsOfJobs(some))))
 					}
-					testenv.Must(b, f.write(f.ctx, updates))
+					testenv.Must(b, f.buffer.write(f.ctx, updates))
 				}
 				b.ReportMetric(float64((ownCPU(b)-client).Microseconds())/float64(b.N), phase+"-client-µs/job")
 				b.ReportMetric(float64((serverCPU(b, db)-server).Microseconds())/float64(b.N), phase+"-server-µs/job")
 			}
 			measure("publish", func(job *core.Job) *update {
-				return &update{Update: jobrecord.Update{Subject: f.subjectOf("orders", job), At: time.Now()}}
+				return &update{Update: jobrecord.Update{Subject: f.subjectOf(f.siteOf("orders"), job), At: time.Now()}}
 			})
 			size, _ := strconv.ParseFloat(db.column(b, "SELECT pg_total_relation_size('{schema}.consumer_tracking_records')::text")[0], 64)
 			b.ReportMetric(size/float64(b.N), "B/job")
@@ -139,14 +139,14 @@ func BenchmarkPostgres(b *testing.B) {
 			timed("counts", func() error { return errorOf(f.Counts(f.ctx, "", "")) })
 			last := f.order("last", "1")
 			last.Type = "rare"
-			testenv.Must(b, f.write(f.ctx, []*update{f.runUpdate("orders", last, core.OutcomeSuccess)}))
+			testenv.Must(b, f.buffer.write(f.ctx, []*update{f.runUpdate("orders", last, core.OutcomeSuccess)}))
 			timed("rare-type", func() error { return errorOf(f.List(f.ctx, tracking.Query{Type: "rare"})) })
 			timed("where", func() error { return errorOf(f.List(f.ctx, tracking.Query{Where: "payload.orderId=none"})) })
 			timed("page", func() error { return errorOf(f.List(f.ctx, tracking.Query{State: tracking.StateComplete})) })
 
 			began := time.Now()
 			for db.count(b, "records") > 0 {
-				f.expireRecords(time.Now().Add(2 * day))
+				f.expireRecords(f.ctx, time.Now().Add(2*day))
 			}
 			b.ReportMetric(float64(b.N)/time.Since(began).Seconds(), "expired/s")
 		})

@@ -75,10 +75,10 @@ func testLockedRecordHoldsUpNoOther(t *testing.T, db database) {
 	if err == nil || !strings.Contains(err.Error(), `has locked the record of job "7"`) {
 		t.Errorf("a cancellation returned %v", err)
 	}
-	equal(t, "written while it is locked", f.writeParked(f.ctx), false)
+	equal(t, "written while it is locked", f.buffer.writeParked(f.ctx), false)
 
 	testenv.Must(t, session.Rollback(f.ctx))
-	equal(t, "written afterwards", f.writeParked(f.ctx), true)
+	equal(t, "written afterwards", f.buffer.writeParked(f.ctx), true)
 	equal(t, "complete jobs, and buffered bytes", []int64{countOf(f, tracking.StateComplete), int64(f.buffer.bytes)}, []int64{20, 0})
 }
 

@@ -65,7 +65,7 @@ func testValuesKeepTheirBytes(t *testing.T, db database) {
 		outcome.Result = job.Payload
 		outcome.Progress = newProgress(1, 2, job.Payload)
 		f.send(outcome)
-		stored, err := f.loadKey(f.ctx, id)
+		stored, err := f.store.loadKey(f.ctx, id)
 		testenv.Must(t, err)
 		equal(t, "envelope", string(stored.Envelope), string(outcome.StoredEnvelope()))
 		equal(t, "values", []string{string(stored.Result), string(stored.Progress.Data)}, []string{string(job.Payload), string(job.Payload)})

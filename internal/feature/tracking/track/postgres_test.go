@@ -81,10 +81,8 @@ func (d database) buildIndexes(t testing.TB, names ...string) {
 // withoutLoops returns a tracker that calls its store only when the test says so.
 func withoutLoops(t *testing.T, store tracking.Store, options tracking.Options) *fixture {
 	f := newFixture(t, store, options)
-	f.stop()
-	f.loops.Wait()
-	testenv.Must(t, f.writer.Close(t.Context()))
-	f.running = t.Context()
+	f.Tracker.background.stop(t.Context())
+	t.Cleanup(f.Tracker.background.resume)
 	return f
 }
 
@@ -152,7 +150,7 @@ func testReadersMissNothingOfManyWriters(t *testing.T, db database) {
 				err := modifyUntilUnlocked(f, idsOfJobs(jobs), round%2 == 0, func(n *jobrecord.Entry) {
 					if n.Empty() {
 						job := jobs[slices.Index(idsOfJobs(jobs), n.ID)]
-						f.rules.Apply(n, &jobrecord.Update{Subject: f.subjectOf("p", job), At: time.Now()}, time.Now())
+						f.rules.Apply(n, &jobrecord.Update{Subject: f.subjectOf(f.siteOf("p"), job), At: time.Now()}, time.Now())
 					}
 					n.Records[0].Attempt, n.Records[0].Changed = n.Records[0].Attempt+1, true
 				})
@@ -283,7 +281,7 @@ func testLateCommitIsNotMissed(t *testing.T, db database) {
 	f := newFixture(t, tracking.NewPostgresStore(db), tracking.Options{})
 	events := f.subscribe(tracking.EventFilter{})
 	late := f.order("late", "1")
-	records := newPublishRecords(&hooks{Tracker: f.Tracker, process: "p"}, []core.Outgoing{{Job: late}})
+	records := newPublishRecords(&hooks{recorder: f.Recorder, site: f.siteOf("p")}, []core.Outgoing{{Job: late}})
 	statements, _ := pgstore.Insert(records, []core.Message{{ID: late.ID}})
 	tx := pgsql.Begin(db.connect(t))
 	defer tx.Close()

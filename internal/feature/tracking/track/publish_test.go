@@ -80,7 +80,7 @@ func TestRefusedPublishKeepsARecordThatHasChanged(t *testing.T) {
 				job := foreignJob("j")
 				r.publishElsewhere(job, nil, func() {})
 				change(r, job)
-				r.queuePublish(r.ctx, "p", core.Outgoing{Job: job}, jobrecord.PublishRefused)
+				r.queuePublish(r.ctx, r.siteOf("p"), core.Outgoing{Job: job}, jobrecord.PublishRefused)
 				r.wantState("j", state)
 				r.wantDropped([]*core.Job{job}, state == tracking.StateDiscarded)
 			})
@@ -127,7 +127,7 @@ func testRefusedPublishLeavesNoRecord(t *testing.T, f *fixture) {
 
 func testUpdateAfterARefusalInTheSameWrite(t *testing.T, f *fixture) {
 	publish := func(job *core.Job, status jobrecord.PublishStatus) *update {
-		u := &update{Update: f.publishUpdate("p", core.Outgoing{Job: job})}
+		u := &update{Update: f.publishUpdate(f.siteOf("p"), core.Outgoing{Job: job})}
 		u.Status = status
 		return u
 	}
@@ -138,13 +138,13 @@ func testUpdateAfterARefusalInTheSameWrite(t *testing.T, f *fixture) {
 	for name, follower := range followers {
 		for _, isWritten := range []bool{false, true} {
 			job := f.newPublish(fmt.Sprint(name, isWritten))
-			f.queue(publish(job, jobrecord.PublishConfirmed))
+			f.buffer.add(publish(job, jobrecord.PublishConfirmed))
 			if isWritten {
 				testenv.Must(t, f.Flush(f.ctx))
 			}
-			f.queue(publish(job, jobrecord.PublishRefused))
+			f.buffer.add(publish(job, jobrecord.PublishRefused))
 			last := follower(job)
-			f.queue(last)
+			f.buffer.add(last)
 			equal(t, job.ID+": the record shows the last update", f.resolve(job.ID).Describes(last.Job), true)
 		}
 	}

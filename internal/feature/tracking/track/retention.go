@@ -1,176 +1,142 @@
 package track
 
 import (
-	"cmp"
 	"context"
-	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/recordstore"
+	"github.com/goconsumer/consumer/internal/base/leasetime"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 const (
-	// maxScanPause is the longest time between two looks at the oldest record of an index.
-	maxScanPause = time.Minute
-	// skipPause is added for each record that a scan read and kept, which bounds the load.
-	skipPause = 2 * time.Millisecond
+	maintenanceInterval = 500 * time.Millisecond
+	dueBatch            = 512
 
-	// A database handles this many records in a statement, and passes over keptPerPause in one skipPause.
-	firstExpireBatch, expireBatch = 64, 5000
-	keptPerPause                  = 50
-	// lockedPause is how long a host leaves the expiry to another one that it has found at work.
-	lockedPause = 2 * time.Second
+	// A tracker that has written nothing for idleAfter sends fewer commands, which hosted plans bill.
+	idleAfter               = 5 * time.Second
+	idleMaintenanceInterval = 2 * maintenanceInterval
+	// It then looks for new processes, and at least so often for free memory.
+	idleCheckInterval = 8 * time.Second
+	// activeListInterval is how often a tracker that writes looks for new processes.
+	activeListInterval = idleCheckInterval / 4
+	// fillRate is the assumed speed at which other programs fill the store, in bytes a second.
+	fillRate = 8 << 20
 )
 
-var (
-	// finishedStates are in the order in which a full store evicts them.
-	finishedStates = [...]tracking.State{tracking.StateComplete, tracking.StateDiscarded, tracking.StateDead}
-	expiringStates = append(finishedStates[:], tracking.StateInactive)
-)
+// Retention does what time does to records: it promotes due jobs, ends the leases of silent workers, and deletes
+// finished records by their age, their number and the store's free memory.
+type Retention struct {
+	store    entryStore
+	options  tracking.Options
+	rules    *jobrecord.Rules
+	health   *health
+	space    *space
+	recorder *Recorder
 
-// expireRecords deletes the records whose retention has ended.
-func (t *Tracker) expireRecords(now time.Time) {
-	t.maintenanceMu.Lock()
-	defer t.maintenanceMu.Unlock()
-	ctx, cancel := context.WithTimeout(t.running, storeTimeout)
+	// contact follows the rounds of maintenance.
+	contact       leasetime.Contact
+	hasHandledDue atomic.Bool
+
+	// Only maintain uses these. They are the times at which it last did each of its tasks.
+	activeAt, ranAt, checkedAt, listedAt time.Time
+
+	mu         sync.Mutex // guards the fields below
+	scans      map[retentionScan]scanState
+	surplus    map[string]surplusPass
+	superseded map[string]supersededPass
+}
+
+// maintain is one round of maintenance: it promotes due records, reclaims those whose lease has
+// expired, and expires old ones. After an error they are still due, so a later round handles them.
+func (rt *Retention) maintain(ctx context.Context) {
+	now := time.Now()
+	if rt.space.wrote.Swap(false) {
+		rt.activeAt = now
+	}
+	active := now.Sub(rt.activeAt) < idleAfter
+	scanDue := rt.hasScanDue(now)
+	if !active && !scanDue && now.Sub(rt.ranAt) < idleMaintenanceInterval {
+		return
+	}
+	rt.ranAt = now
+
+	untilFull := time.Duration(rt.space.headroom.Load()/fillRate) * time.Second
+	if active || now.Sub(rt.checkedAt) >= min(max(untilFull, 2*idleMaintenanceInterval), idleCheckInterval) {
+		rt.checkedAt = now
+		rt.space.makeSpace(ctx)
+	}
+	found, err := rt.handleDue(ctx, now)
+	if found {
+		rt.activeAt = now
+	}
+	if err == nil {
+		rt.health.skipCheck(now)
+	}
+	listInterval := idleCheckInterval
+	if active {
+		listInterval = min(activeListInterval, rt.rules.Retention(jobrecord.StateComplete))
+	}
+	if err == nil && (scanDue || now.Sub(rt.listedAt) >= listInterval) {
+		rt.listedAt = now
+		rt.expireRecords(ctx, now)
+	}
+	if err == nil {
+		rt.expireSurplus(ctx, now, rt.activeAt)
+	}
+}
+
+// handleDue handles the records whose delay, lease or time as a marker has ended.
+func (rt *Retention) handleDue(ctx context.Context, now time.Time) (found bool, err error) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	for more := true; more && err == nil; {
+		var n int
+		n, err = rt.handleDueBatch(ctx, now)
+		found, more = found || n > 0, n == dueBatch
+	}
+	return found, err
+}
+
+// handleDueOnce is for a command, which ends before its first round of maintenance. Unless a host runs, its due jobs
+// would still be recorded as delayed.
+func (rt *Retention) handleDueOnce(ctx context.Context, now time.Time) {
+	if !rt.hasHandledDue.Swap(true) {
+		_, _ = rt.handleDueBatch(ctx, now)
+	}
+}
+
+func (rt *Retention) handleDueBatch(ctx context.Context, now time.Time) (int, error) {
+	rt.hasHandledDue.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	processes, _ := t.store.Processes(ctx)
-	scans := map[retentionScan]scanState{}
-	for _, process := range processes {
-		t.mu.Lock()
-		hosted := t.hosted[process]
-		t.mu.Unlock()
-		for _, state := range expiringStates {
-			scan := retentionScan{process: process, state: state}
-			if hosted {
-				scan.retention = t.rules.Retention(jobrecord.State(state))
-			}
-			progress := t.scans[scan]
-			for !progress.resumeAt.After(now) && t.scanStep(ctx, scan, &progress, now) == nil {
-			}
-			scans[scan] = progress
-		}
-	}
-	t.scans = scans
-}
-
-// retentionScan deletes the expired records of one index, oldest first. This needs no timer per
-// record, and applies a changed retention to existing records.
-type retentionScan struct {
-	process string
-	state   tracking.State
-	// retention is 0 unless this tracker's workers run the process. Any
-	// other tracker may have other options, and uses the time in each record.
-	retention time.Duration
-}
-
-type scanState struct {
-	after int64 // sequence number reached in the current pass
-	kept  int
-	// through is the sequence number at which a pass in a database ends, or 0.
-	through int64
-	// earliest is the first expiry among the records that this pass has kept.
-	earliest time.Time
-	resumeAt time.Time
-}
-
-// scanStep handles one batch. At the end of a pass it sets the time of the next.
-func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState, now time.Time) error {
-	if s.after == 0 && scan.state == tracking.StateInactive && scan.retention > 0 {
-		_ = t.store.ForgetStale(ctx, scan.process, now.Add(-scan.retention)) // repeated in the next pass
-	}
-	if s.after == 0 {
-		s.earliest = now.Add(min(t.rules.Retention(jobrecord.State(scan.state)), maxScanPause))
-	}
-	expire := t.expireListed
-	if t.store.Database() != nil {
-		expire = t.expireInDatabase
-	}
-	last, err := expire(ctx, scan, s, now)
-	if err == nil && last {
-		*s = scanState{resumeAt: jobrecord.Later(s.earliest, now.Add(time.Duration(s.kept+1)*skipPause))}
-	}
-	return err
-}
-
-// expireListed reads each record of a batch. It reports whether the pass has ended.
-func (t *Tracker) expireListed(ctx context.Context, scan retentionScan, s *scanState, now time.Time) (last bool, err error) {
-	limit := loadBatch(&t.options)
-	found, err := t.store.scan(ctx, tracking.Query{Process: scan.process, State: scan.state, Ascending: true, Limit: limit}, s.after)
+	rt.contact.Try()
+	ids, err := rt.store.Due(ctx, now, dueBatch)
 	if err != nil {
-		return false, err
+		return 0, err
 	}
-	metYoung, err := t.expireEach(ctx, scan, s, now, found)
-	if err != nil || metYoung || len(found) < limit {
-		return true, err
+	if !rt.health.writes.Down() {
+		rt.contact.Succeed(heartbeatInterval)
 	}
-	s.after = found[len(found)-1].Seq
-	return false, nil
-}
-
-// expireEach reports whether a record was so young that no later one can have expired.
-func (t *Tracker) expireEach(ctx context.Context, scan retentionScan, s *scanState, now time.Time, found []recordstore.Listed) (metYoung bool, err error) {
-	err = t.modifyListed(ctx, found, scan.state, func(e *jobrecord.Edit) {
-		retention := cmp.Or(scan.retention, e.Due.Sub(e.RetainedSince()))
-		expiry := e.RetainedSince().Add(retention)
-		switch {
-		case !expiry.After(now):
-			e.Due = now
-			t.rules.Expire(e, now, t.contact.Unbroken(heartbeatInterval))
-			return
-		case expiry.Before(s.earliest):
-			s.earliest = expiry
-		}
-		if e.CreatedAt.Add(retention).After(now) {
-			metYoung = true
-		} else {
-			s.kept++
-		}
-	})
-	return metYoung, err
-}
-
-// expireInDatabase is expireListed for a store that deletes most records by itself.
-func (t *Tracker) expireInDatabase(ctx context.Context, scan retentionScan, s *scanState, now time.Time) (last bool, err error) {
-	expiry := recordstore.Expiry{
-		Process: scan.process, State: string(scan.state), After: s.after, Through: s.through, Limit: expireBatch,
-		Now: now, Retention: scan.retention,
-	}
-	if s.after == 0 { // Most passes find nothing.
-		expiry.Limit = firstExpireBatch
-	}
-	result, err := t.store.Database().Expire(ctx, expiry)
-	if err != nil {
-		return false, err
-	}
-	if !result.GotLock {
-		s.earliest = now.Add(lockedPause)
-		return true, nil
-	}
-	for part := range slices.Chunk(result.Left, dueBatch) {
-		_, err = t.expireEach(ctx, scan, s, now, part)
-		if err != nil {
-			return false, err
-		}
-	}
-	if !result.Earliest.IsZero() && result.Earliest.Before(s.earliest) {
-		s.earliest = result.Earliest
-	}
-	s.kept += result.Kept / keptPerPause
-	s.after = result.Last
-	return result.IsLast, nil
-}
-
-// modifyListed edits those of the listed records that are still in a state.
-func (t *Tracker) modifyListed(ctx context.Context, found []recordstore.Listed, state tracking.State, fn func(*jobrecord.Edit)) error {
-	keys := keysOf(found)
-	return t.store.modify(ctx, distinct(idsOf(keys)), func(n *jobrecord.Entry) {
+	reachableFor := rt.contact.Unbroken(heartbeatInterval)
+	return len(ids), rt.store.modify(ctx, ids, func(n *jobrecord.Entry) {
+		// The store has listed the id as due, even if none of its records has a due time.
+		n.HadDue = true
 		for _, e := range n.Records {
-			if e.Visible() && tracking.State(e.State) == state && (len(n.Records) == 1 || slices.Contains(keys, e.Key())) {
-				fn(e)
-			}
+			rt.rules.Expire(e, now, reachableFor)
 		}
 	})
+}
+
+func (rt *Retention) hasScanDue(now time.Time) bool {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	for _, scan := range rt.scans {
+		if !scan.resumeAt.After(now) {
+			return true
+		}
+	}
+	return false
 }

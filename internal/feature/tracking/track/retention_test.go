@@ -11,7 +11,7 @@ import (
 )
 
 // hostProcess makes a tracker's retention apply to the process p, as its first delivery does.
-func (f *fixture) hostProcess() { (&hooks{Tracker: f.Tracker, process: "p"}).runsOf(nil) }
+func (f *fixture) hostProcess() { (&hooks{recorder: f.Recorder, site: f.siteOf("p")}).runsOf(nil) }
 
 func TestChangedRetentionAppliesOnlyThroughAWorker(t *testing.T) {
 	withRig(t, tracking.Options{}, func(t *testing.T, r *rig) {

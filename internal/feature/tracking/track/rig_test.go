@@ -152,7 +152,7 @@ func (f *fixture) enqueue(process string, job *core.Job) *core.Job {
 // runUpdate returns what a worker reports about a new run of a job. An empty outcome is its start.
 func (f *fixture) runUpdate(process string, job *core.Job, outcome core.Outcome) *update {
 	now := f.uniqueNow()
-	u := &update{Update: jobrecord.Update{Subject: f.subjectOf(process, job), At: now, Ran: true, Attempt: jobrecord.Attempt{Number: job.Attempt, StartedAt: now, Version: 1}}}
+	u := &update{Update: jobrecord.Update{Subject: f.subjectOf(f.siteOf(process), job), At: now, Ran: true, Attempt: jobrecord.Attempt{Number: job.Attempt, StartedAt: now, Version: 1}}}
 	u.RunID = now.UnixMicro()
 	if outcome != "" {
 		u.Attempt.Outcome, u.Attempt.FinishedAt = outcome, now
@@ -193,13 +193,6 @@ func (f *fixture) wantGone(id string) {
 	f.t.Helper()
 	_, err := f.Get(f.ctx, id)
 	wantError(f.t, err, tracking.ErrNotFound)
-}
-
-// in returns the view of one process.
-func (f *fixture) in(process string) *fixture {
-	view := *f
-	view.Tracker = f.In(process)
-	return &view
 }
 
 // rewrite replaces the stored bytes of an entry and nothing else.
@@ -243,11 +236,8 @@ func (h *releasingHost) Release(_ context.Context, jobs []*jobrecord.Cancellatio
 }
 
 func (f *fixture) watchKeys() *releasingHost {
-	host := &releasingHost{placesHost: placesHost{f.host}}
-	if f.host == nil {
-		host.locator = places{}
-	}
-	f.Tracker = f.WithHost(host)
+	host := &releasingHost{placesHost: placesHost{f.host.get()}}
+	f.host.set(host)
 	return host
 }
 
@@ -262,8 +252,8 @@ func (f *fixture) publishThrough(jobs ...*core.Job) {
 }
 
 // maintainAt is a whole round of maintenance at another time.
-func (t *Tracker) maintainAt(now time.Time) {
-	if _, err := t.handleDue(now); err == nil {
-		t.expireRecords(now)
+func (f *fixture) maintainAt(now time.Time) {
+	if _, err := f.handleDue(f.ctx, now); err == nil {
+		f.expireRecords(f.ctx, now)
 	}
 }

@@ -16,10 +16,7 @@ const goneAfter = 10 * time.Second
 // many of the delayed jobs wait for a retry. After an error, stats is unchanged.
 func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error) {
 	now := time.Now()
-	// A command ends before its first round of maintenance. Unless a host runs, its due jobs would still be recorded as delayed.
-	if !t.hasHandledDue.Swap(true) {
-		_, _ = t.handleDueBatch(ctx, now)
-	}
+	t.Retention.handleDueOnce(ctx, now)
 	due, notDue, err := t.store.CountStale(ctx, process, now)
 	if err != nil {
 		return 0, storeError(err)

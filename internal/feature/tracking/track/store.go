@@ -1,23 +1,16 @@
 package track
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
-
-// StoreName returns the kind of the store and its prefix. Unlike its address, that is the same for all programs that share it.
-func (t *Tracker) StoreName() string { return t.store.Name() }
-
-// Uses reports whether store has the tracker's records: the same server, database, and schema or prefix.
-// A host asks this about a store from Go code.
-func (t *Tracker) Uses(store tracking.Store) bool {
-	location := t.store.Location()
-	return location != "" && location == store.Location()
-}
 
 // entryStore reads the entries of a backend. editor.go changes them.
 type entryStore struct{ recordstore.Backend }
@@ -94,3 +87,74 @@ func keysOf(listed []recordstore.Listed) []string {
 	}
 	return keys
 }
+
+// lockedTries outlast a slow commit of another host. A store waits a moment in each.
+const lockedTries = 4
+
+// modify calls fn for each of the distinct ids and stores each entry atomically. After a conflict
+// with another writer it calls fn again with the newer entry. fn must not keep pointers to the
+// entry or its records, because their memory is reused.
+func (s entryStore) modify(ctx context.Context, ids []string, fn func(*jobrecord.Entry)) error {
+	for tries := 1; ; tries++ {
+		err := recordstore.ModifyEntries(ctx, s.Backend, ids, false, fn)
+		locked, isLocked := errors.AsType[*recordstore.LockedError](err)
+		if !isLocked || tries == lockedTries {
+			return err
+		}
+		ids = locked.IDs
+	}
+}
+
+// loadKey returns a visible record with its envelope.
+func (s entryStore) loadKey(ctx context.Context, key string) (*jobrecord.Record, error) {
+	records, err := s.load(ctx, []string{key})
+	if len(records) == 0 || !records[0].Visible() {
+		return nil, cmp.Or(storeError(err), notFound(jobrecord.IDOf(key)))
+	}
+	return records[0], nil
+}
+
+// loadKeys returns the visible records among keys, with their envelopes.
+func (s entryStore) loadKeys(ctx context.Context, keys []string) (map[string]*jobrecord.Record, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	records, err := s.load(ctx, keys)
+	byKey := make(map[string]*jobrecord.Record, len(records))
+	for _, r := range records {
+		if r.Visible() {
+			byKey[r.Key()] = r
+		}
+	}
+	return byKey, storeError(err)
+}
+
+// modifyListed edits those of the listed records that are still in a state.
+func (s entryStore) modifyListed(ctx context.Context, found []recordstore.Listed, state tracking.State, fn func(*jobrecord.Edit)) error {
+	keys := keysOf(found)
+	return s.modify(ctx, distinct(idsOf(keys)), func(n *jobrecord.Entry) {
+		for _, e := range n.Records {
+			if e.Visible() && tracking.State(e.State) == state && (len(n.Records) == 1 || slices.Contains(keys, e.Key())) {
+				fn(e)
+			}
+		}
+	})
+}
+
+func (s entryStore) eraseErrors(ctx context.Context, ids recordstore.IDSet) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	return storeError(s.EraseErrors(ctx, ids))
+}
+
+// idsOf returns the job id in each key.
+func idsOf(keys []string) []string {
+	ids := make([]string, len(keys))
+	for i, key := range keys {
+		ids[i] = jobrecord.IDOf(key)
+	}
+	return ids
+}
+
+func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }

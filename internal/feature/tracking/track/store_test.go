@@ -88,14 +88,14 @@ func (f *fixture) record(id string, delay time.Duration) {
 func (f *fixture) runOf(id string, attempt int, outcome core.Outcome) (start, end *update) {
 	job, now := newJob(id, "t", "{}"), f.uniqueNow()
 	job.Attempt = attempt
-	start = &update{Update: jobrecord.Update{Subject: f.subjectOf("p", job), At: now, Ran: true, Attempt: jobrecord.Attempt{Number: attempt, StartedAt: now, Version: 1}}}
+	start = &update{Update: jobrecord.Update{Subject: f.subjectOf(f.siteOf("p"), job), At: now, Ran: true, Attempt: jobrecord.Attempt{Number: attempt, StartedAt: now, Version: 1}}}
 	end = new(*start)
 	end.Attempt.Outcome, end.Attempt.FinishedAt, end.Attempt.Version = outcome, now.Add(time.Second), 2
 	end.RunAt, end.Logs = now.Add(time.Hour), []jobrecord.LogLine{newLogLine(attempt, strconv.Itoa(attempt))}
 	return start, end
 }
 
-func (f *fixture) send(updates ...*update) { testenv.Must(f.t, f.write(f.ctx, updates)) }
+func (f *fixture) send(updates ...*update) { testenv.Must(f.t, f.buffer.write(f.ctx, updates)) }
 
 // maintainAfter runs maintenance as if d had passed.
 func (f *fixture) maintainAfter(d time.Duration) {
@@ -160,8 +160,8 @@ func testRecordsOfOneID(t *testing.T, f *fixture) {
 	f.ran("a", f.newPublish("j"), core.OutcomeSuccess)
 	waiting := f.enqueue("b", newJob("j", "other", `["b"]`))
 	testenv.Must(t, f.In("b").AddLog(f.ctx, "j", "line"))
-	equal(t, "payloads", []string{string(f.in("a").get("j").Payload), string(f.in("b").get("j").Payload)}, []string{"{}", `["b"]`})
-	equal(t, "logs", [][]string{f.in("a").logTexts("j"), f.in("b").logTexts("j")}, [][]string{nil, {"line"}})
+	equal(t, "payloads", []string{string(f.In("a").get("j").Payload), string(f.In("b").get("j").Payload)}, []string{"{}", `["b"]`})
+	equal(t, "logs", [][]string{f.In("a").logTexts("j"), f.In("b").logTexts("j")}, [][]string{nil, {"line"}})
 	wantError(t, errorOf(f.Resolve(f.ctx, "j")), tracking.ErrAmbiguous)
 
 	f.maintainAfter(2 * day)

@@ -52,14 +52,14 @@ func checkSubscribersInAnyOrder(f *fixture) {
 		f.usePlaces(topic{isOneConfig: i%2 == 0})
 		job := f.newPublish(fmt.Sprint("event", i))
 		updates := []*update{
-			{Update: f.publishUpdate("billing", core.Outgoing{Job: job})},
+			{Update: f.publishUpdate(f.siteOf("billing"), core.Outgoing{Job: job})},
 			f.runUpdate("billing", job, core.OutcomeRequeued), f.runUpdate("billing", job, core.OutcomeDead), f.runUpdate("mail", job, core.OutcomeSuccess),
 		}
 		for _, position := range random.Perm(len(updates)) {
 			f.send(updates[position])
 		}
-		f.in("billing").wantState(job.ID, tracking.StateDead)
-		f.in("mail").wantState(job.ID, tracking.StateComplete)
+		f.In("billing").wantState(job.ID, tracking.StateDead)
+		f.In("mail").wantState(job.ID, tracking.StateComplete)
 		equal(f.t, "attempts without a process", len(f.get(job.ID).Attempts), 2)
 		_, err := f.Wait(f.ctx, job.ID)
 		wantError(f.t, err, tracking.ErrFailed)
@@ -84,7 +84,7 @@ func TestNamesForOneQueueShareARecord(t *testing.T) {
 		for _, name := range []string{"invoices", "producer"} {
 			job := r.enqueue(name, r.newPublish(name))
 			r.ran("billing", job, core.OutcomeSuccess)
-			r.in(name).wantState(name, tracking.StateComplete)
+			r.In(name).wantState(name, tracking.StateComplete)
 
 			cancelled := r.enqueue(name, r.newPublish("cancelled by "+name))
 			testenv.Must(t, r.In(name).Cancel(r.ctx, cancelled.ID))
@@ -108,7 +108,7 @@ func checkCancellationsOfSubscribers(f *fixture) {
 				f.ran("billing", job, core.OutcomeDiscarded)
 				f.wantDroppedIn("mail", job, scope == "")
 				f.ran("mail", job, core.OutcomeRequeued)
-				equal(f.t, "mail has discarded "+job.ID, f.in("mail").get(job.ID).State == tracking.StateDiscarded, scope == "")
+				equal(f.t, "mail has discarded "+job.ID, f.In("mail").get(job.ID).State == tracking.StateDiscarded, scope == "")
 			}
 		}
 	}

@@ -47,7 +47,7 @@ func (f *fixture) finishMany(n int, outcome core.Outcome, payloadBytes int) (ids
 		ids = append(ids, job.ID)
 	}
 	for batch := range slices.Chunk(updates, 50) {
-		testenv.Must(f.t, f.write(f.ctx, batch))
+		testenv.Must(f.t, f.buffer.write(f.ctx, batch))
 	}
 	return ids
 }
@@ -62,7 +62,7 @@ func (f *fixture) countOf(state tracking.State) int64 {
 func (f *fixture) expireSurplusAfter(d time.Duration) {
 	now := time.Now().Add(d)
 	for range 30 {
-		f.expireSurplus(now, now)
+		f.expireSurplus(f.ctx, now, now)
 	}
 }
 
@@ -162,14 +162,14 @@ func TestLateJobsOutliveThoseThatEndedBeforeThem(t *testing.T) {
 
 func TestMaxCompleteAlsoBoundsSupersededRecords(t *testing.T) {
 	withRig(t, tracking.Options{MaxComplete: 10}, func(t *testing.T, r *rig) {
-		r.mu.Lock()
+		r.Recorder.mu.Lock()
 		r.hosted["p"] = true
-		r.mu.Unlock()
+		r.Recorder.mu.Unlock()
 		r.finishMany(3, core.OutcomeDiscarded, 1)
 		for i := range 499 {
 			u := r.runUpdate("p", r.newPublish(strconv.Itoa(i)), core.OutcomeDiscarded)
 			u.Attempt.Error = duplicate.SupersededBy + "last"
-			testenv.Must(t, r.write(r.ctx, []*update{u}))
+			testenv.Must(t, r.buffer.write(r.ctx, []*update{u}))
 		}
 		time.Sleep(time.Minute)
 		counts, err := r.Counts(r.ctx, "p", "")

@@ -5,152 +5,138 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/leasetime"
-	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/recordstore"
+	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
-	"github.com/goconsumer/consumer/internal/state/storehealth"
-	"github.com/goconsumer/consumer/internal/state/writer"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // storeTimeout bounds one call that no caller is waiting for.
 const storeTimeout = 2 * time.Second
 
-// Tracker records jobs in a Store, and reads and controls them. It is safe for
-// concurrent use. Any number of trackers may share a store.
+// Tracker holds the four parts of tracking on one store. They are safe for concurrent use, and any number of trackers
+// may share a store.
 type Tracker struct {
-	*shared
-	host  jobrecord.Host // nil unless WithHost has made the view
-	scope string         // the process that ids refer to; "" = any
-	// actsForAll marks a view whose scope the request has not named.
-	actsForAll bool
+	Recorder  *Recorder
+	Queries   *Queries
+	Actions   *Actions
+	Retention *Retention
+
+	// Reporter lets a host report refused writes and slow lookups.
+	*writeerr.Reporter
+
+	store      entryStore
+	health     *health
+	background *background
+
+	markDrained, markClosed context.CancelFunc
 }
 
-// shared is what the views of a Tracker have in common.
-type shared struct {
-	writeErrorReporter //nolint:unused // Another package calls its promoted method.
-
-	store entryStore
-	// backend is the store without the indexer, for the records that travel with their jobs.
-	backend recordstore.Backend
-	tables  tableCheck
-	options tracking.Options
-	rules   jobrecord.Rules
-	worker  string
-	indexer *indexer // nil if no field is indexed
-
-	running context.Context // ends at Close
-	stop    context.CancelFunc
-	loops   sync.WaitGroup
-	writer  *writer.Writer
-	// bufferStream writes the updates that no caller waits for.
-	bufferStream, parkedStream *writer.Stream
-
-	clock   atomic.Int64
-	dropped atomic.Int64
-	// lookupTime is the duration of the latest lookup that got an answer.
-	lookupTime atomic.Int64
-	// slowLookups counts the consecutive lookups that were slow.
-	slowLookups atomic.Int64
-	// wrote reports a write since the last round of maintenance, which clears it.
-	wrote atomic.Bool
-	// publishing counts the publishes in progress.
-	publishing    atomic.Int64
-	hasHandledDue atomic.Bool
-	checkedAt     atomic.Int64 // Unix milliseconds; see isCheckDue
-	lookups       health
-	writes        health
-	space         space
-	// contact follows the rounds of maintenance.
-	contact leasetime.Contact
-
-	maintenanceMu sync.Mutex // guards scans, surplus and superseded
-	scans         map[retentionScan]scanState
-	surplus       map[string]surplusPass
-	superseded    map[string]supersededPass
-
-	mu     sync.Mutex // guards the fields below and those of each run
-	buffer buffer
-	runs   map[*core.Job]*run // the jobs that this OS process holds
-	hosted map[string]bool    // the processes that it runs
-}
-
-// New starts a tracker. It does not wait for the store. Call Close when done.
-func New(store tracking.Store, options tracking.Options) *Tracker {
-	// The host name is only a label, so an error does not matter.
-	host, _ := os.Hostname()
-	t := &Tracker{shared: &shared{
-		store: entryStore{store}, backend: store, options: withDefaults(options), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
-		writer: writer.New(), runs: map[*core.Job]*run{},
-		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
-	}}
-	t.rules = jobrecord.Rules{Default: t.options.Retention, ByState: map[jobrecord.State]time.Duration{}}
-	for state, retention := range t.options.StateRetention {
-		t.rules.ByState[jobrecord.State(state)] = retention
+// New returns a tracker without contacting the store. host may be nil.
+func New(backend tracking.Store, options tracking.Options, host jobrecord.Host) *Tracker {
+	options = withDefaults(options)
+	rules := rulesOf(options)
+	if host == nil {
+		host = noHost{}
 	}
-	t.running, t.stop = context.WithCancel(context.Background())
-	t.bufferStream = t.writer.Stream(writer.Policy{Rest: writeDelay, MaxRetry: writeRetryDelay}, t.writeAged)
-	t.parkedStream = t.writer.Stream(writer.Policy{Delay: writeRetryDelay}, t.retryParked)
-	t.startIndexer()
-	t.every(watchInterval, t.watch)
-	times := &maintenanceTimes{activeAt: time.Now()}
-	t.every(maintenanceInterval, func() { t.maintain(times) })
-	return t
+	store := entryStore{backend}
+	indexer := newIndexer(backend, options)
+	if indexer != nil {
+		store = indexer.store
+	}
+	background := newBackground()
+	health := newHealth(store, options.Logger)
+	space := &space{store: store, rules: rules, log: options.Logger}
+	buffer := newBuffer(store, rules, health, space, background)
+	hostname, _ := os.Hostname() // It is only a label.
+
+	recorder := &Recorder{
+		store: store, options: options, rules: rules, host: host, health: health, space: space, buffer: buffer, background: background,
+		worker: fmt.Sprintf("%s:%d", hostname, os.Getpid()), mu: &buffer.mu, runs: map[*core.Job]*run{}, hosted: map[string]bool{},
+	}
+	retention := &Retention{
+		store: store, options: options, rules: rules, health: health, space: space, recorder: recorder,
+		activeAt: time.Now(), surplus: map[string]surplusPass{}, superseded: map[string]supersededPass{},
+	}
+	closed, markClosed := context.WithCancel(context.Background())
+	drained, markDrained := context.WithCancel(closed)
+	queries := &Queries{
+		store: store, options: options, host: host, health: health, recorder: recorder, indexer: indexer,
+		drained: drained, closed: closed,
+	}
+	actions := &Actions{store: store, options: options, rules: rules, host: host, recorder: recorder}
+
+	background.addLoop(watchInterval, recorder.watch)
+	background.addLoop(maintenanceInterval, retention.maintain)
+	if indexer != nil {
+		background.addLoop(indexInterval, indexer.maintain)
+	}
+	return &Tracker{
+		Recorder: recorder, Queries: queries, Actions: actions, Retention: retention,
+		Reporter: &health.Reporter, store: store, health: health, background: background, markDrained: markDrained, markClosed: markClosed,
+	}
 }
 
-// Close stops the tracker and writes the buffered updates. Stop workers and publishers first.
-func (t *Tracker) Close(ctx context.Context) error {
-	t.stop()
-	t.loops.Wait()
-	_ = t.writer.Close(ctx) // The last writes follow here, because they have an order and their errors go to the caller.
-	err := t.flushAtExit(ctx)
-	if err == nil && !t.writeParked(ctx) {
+// In returns a view of t in which a job id refers to the job of one process. Without it, an id
+// that several processes use reads as the newest job, and is ErrAmbiguous for Wait and changes.
+// Of the subscribers of one event, reads and Wait use the one that it was published to, and Cancel covers all.
+func (t *Tracker) In(process string) *Tracker {
+	scoped := *t
+	scoped.Queries = t.Queries.In(process)
+	scoped.Actions = t.Actions.In(process)
+	return &scoped
+}
+
+// KeepRunning keeps the loops of maintenance going until release is called. Otherwise they end soon after the tracker's
+// last publish or job, and start again with the next.
+func (t *Tracker) KeepRunning() (release func()) { return t.background.hold() }
+
+// Drain ends the background work and writes the buffered updates. Stop workers first. The tracker then has no goroutine
+// or timer, unless KeepRunning is in force. It can still be used, and drained again. The first call also ends the subscriptions.
+func (t *Tracker) Drain(ctx context.Context) error {
+	t.markDrained()
+	t.background.stop(ctx)
+	defer t.background.resume()
+	t.health.isDraining.Store(true)
+	defer t.health.isDraining.Store(false)
+	err := t.Recorder.flushAtExit(ctx)
+	if err == nil && !t.Recorder.buffer.writeParked(ctx) {
 		return storeError(errors.New("open transactions have locked some records, so their latest updates are lost"))
 	}
 	return err
 }
 
-// flushAtExit tries longer in a worker. The record of a publish is also written by its job's worker.
-func (t *Tracker) flushAtExit(ctx context.Context) error {
-	t.mu.Lock()
-	isWorker := len(t.hosted) > 0
-	t.mu.Unlock()
-	if !isWorker {
-		return t.Flush(ctx)
-	}
-	return storehealth.RetryAtExit(ctx, func() error { return t.Flush(ctx) })
+// Close ends the subscriptions and the calls of Wait. Call it after the last Drain, and before the store is closed.
+func (t *Tracker) Close() { t.markClosed() }
+
+// Healthy reports whether the latest write and marker lookup succeeded.
+func (t *Tracker) Healthy() bool { return t.health.isUp() }
+
+// Dropped is the number of updates that did not fit into the write buffer or a full store.
+func (t *Tracker) Dropped() int64 { return t.health.dropped.Load() }
+
+// Check tests the connection to the store and its permissions. It changes no data.
+func (t *Tracker) Check(ctx context.Context) error { return storeError(t.store.Check(ctx)) }
+
+// StoreName returns the kind of the store and its prefix. Unlike its address, that is the same for all programs that share it.
+func (t *Tracker) StoreName() string { return t.store.Name() }
+
+// Uses reports whether store has the tracker's records: the same server, database, and schema or prefix.
+// A host asks this about a store from Go code.
+func (t *Tracker) Uses(store tracking.Store) bool {
+	location := t.store.Location()
+	return location != "" && location == store.Location()
 }
 
-// In returns a view of t in which a job id refers to the job of one process. Without it, an id
-// that several processes use reads as the newest job, and is ErrAmbiguous for Wait and changes.
-// Of the subscribers of one event, reads and Wait use the one that it was published to, and Cancel and Remove cover all.
-func (t *Tracker) In(process string) *Tracker {
-	return &Tracker{shared: t.shared, host: t.host, scope: process}
-}
+// noHost is the host of a tracker that knows no config and no broker.
+type noHost struct{}
 
-func (t *Tracker) every(interval time.Duration, task func()) {
-	t.loops.Go(func() {
-		for wait.Sleep(t.running, interval) {
-			task()
-		}
-	})
-}
+func (noHost) Locate(string) jobrecord.Place                      { return jobrecord.Place{} }
+func (noHost) WantsNotices(string) bool                           { return false }
+func (noHost) Release(context.Context, []*jobrecord.Cancellation) {}
 
-// uniqueNow returns the time in whole microseconds, later at every call. It identifies
-// revisions and runs even where the clock is coarse.
-func (t *Tracker) uniqueNow() time.Time {
-	now := time.Now().UnixMicro()
-	for {
-		last := t.clock.Load()
-		next := max(now, last+1)
-		if t.clock.CompareAndSwap(last, next) {
-			return time.UnixMicro(next)
-		}
-	}
+func (noHost) HeldIDs(context.Context, string) (map[string]bool, error) {
+	return nil, errors.ErrUnsupported
 }

@@ -1,7 +1,11 @@
 package track
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
@@ -59,4 +63,44 @@ func encodable(raw json.RawMessage) json.RawMessage {
 		return nil
 	}
 	return raw
+}
+
+// jobFrom returns the envelope of the publish that r shows. loaded is the same record as it was read later, or nil if it
+// is gone. The error is ErrWrongState if a later publish has replaced the envelope meanwhile.
+func jobFrom(r, loaded *jobrecord.Record) (*core.Job, error) {
+	if loaded == nil {
+		return nil, notFound(r.ID)
+	}
+	if want, got := r.Current(), loaded.Current(); want == nil || got == nil || !want.Matches(&got.Identity) {
+		return nil, publishedAgain(r.ID)
+	}
+	job, err := core.Decode(loaded.Envelope)
+	if err != nil {
+		return nil, fmt.Errorf("read stored job %q: %w", r.ID, err)
+	}
+	return job, nil
+}
+
+func newest(records []*jobrecord.Edit) *jobrecord.Edit {
+	return slices.MaxFunc(records, func(a, b *jobrecord.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
+}
+
+// onlyRecord returns the record that a request means. One process has several only after a move, or for CloudEvents.
+func onlyRecord(n *jobrecord.Entry, records []*jobrecord.Edit) (*jobrecord.Edit, error) {
+	var processes []string
+	for _, e := range records {
+		processes = append(processes, e.Process)
+	}
+	processes = distinct(processes)
+	switch len(processes) {
+	case 0:
+		return nil, notFound(n.ID)
+	case 1:
+		return newest(records), nil
+	}
+	err := fmt.Errorf("%w: job %q is in %s; name the process", tracking.ErrAmbiguous, n.ID, strings.Join(processes, " and "))
+	if areOfOneEvent(records) {
+		return nil, subscribersError{err, processes}
+	}
+	return nil, err
 }

@@ -58,7 +58,7 @@ func TestWaitSaysThatTheOutcomeOfALostJobIsUnknown(t *testing.T) {
 		for _, reason := range []string{jobrecord.ReasonLost, jobrecord.ReasonEmptied} {
 			u := r.runUpdate("p", r.newPublish(reason), core.OutcomeDiscarded)
 			u.Reason = reason
-			testenv.Must(t, r.write(r.ctx, []*update{u}))
+			testenv.Must(t, r.buffer.write(r.ctx, []*update{u}))
 			_, err := r.Wait(r.ctx, reason)
 			wantError(t, err, tracking.ErrFailed)
 			equal(t, "unknown if "+reason, errors.Is(err, tracking.ErrOutcomeUnknown), reason == jobrecord.ReasonLost)

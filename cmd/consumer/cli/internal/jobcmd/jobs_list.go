@@ -68,7 +68,7 @@ func collectJobs(ctx context.Context, jobs *manage.Jobs, q tracking.Query, limit
 	all, unchecked := []tracking.Job{}, 0
 	for {
 		q.Limit = min(limit-len(all), track.MaxPageSize)
-		page, err := jobs.List(ctx, q)
+		page, err := jobs.Queries.List(ctx, q)
 		all = append(all, page.Jobs...)
 		q.Cursor = page.Next
 		unchecked += page.Unchecked
