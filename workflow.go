@@ -184,7 +184,7 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 		if err != nil {
 			return "", err
 		}
-		id, _, err := workflows.Submit(ctx, workflow.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps})
+		id, _, err := workflows.Submitter.Submit(ctx, workflow.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps})
 		return id, err
 	})
 }

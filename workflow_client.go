@@ -145,7 +145,7 @@ type StepPage = model.StepPage
 
 // Workflow describes a workflow. An unknown id is tracking.ErrNotFound.
 func (c *Client) Workflow(ctx context.Context, id string) (WorkflowStatus, error) {
-	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowStatus, error) { return w.Get(ctx, id) })
+	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowStatus, error) { return w.Read.Get(ctx, id) })
 }
 
 // WaitWorkflow returns when a workflow has ended or ctx has. A failed workflow is not an error:
@@ -156,18 +156,18 @@ func (c *Client) WaitWorkflow(ctx context.Context, id string) (WorkflowStatus, e
 		if err != nil {
 			return WorkflowStatus{}, err
 		}
-		return workflows.Wait(ctx, id)
+		return workflows.Read.Wait(ctx, id)
 	})
 }
 
 // Workflows returns a page of the stored workflows, newest first.
 func (c *Client) Workflows(ctx context.Context, query WorkflowQuery) (WorkflowPage, error) {
-	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowPage, error) { return w.List(ctx, query) })
+	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowPage, error) { return w.Read.List(ctx, query) })
 }
 
 // WorkflowSteps returns a page of a workflow's steps.
 func (c *Client) WorkflowSteps(ctx context.Context, id string, query StepQuery) (StepPage, error) {
-	return onWorkflows(c, func(w *workflow.Workflows) (StepPage, error) { return w.Steps(ctx, id, query) })
+	return onWorkflows(c, func(w *workflow.Workflows) (StepPage, error) { return w.Read.Steps(ctx, id, query) })
 }
 
 // CancelWorkflow cancels a workflow's queued steps and the contexts of its running handlers. Steps

@@ -39,7 +39,7 @@ func (s Signals) answerUntilEnd(ctx context.Context, client *consumer.Client, id
 	}
 	watched, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	status, err := workflows.Watch(watched, id, func(status model.Status) {
+	status, err := workflows.Read.Watch(watched, id, func(status model.Status) {
 		if status.Counts.Awaiting == 0 {
 			return
 		}
@@ -55,7 +55,7 @@ func (s Signals) answerUntilEnd(ctx context.Context, client *consumer.Client, id
 }
 
 func (s Signals) answer(ctx context.Context, client *consumer.Client, workflows *workflow.Workflows, id string) error {
-	page, err := workflows.Steps(ctx, id, model.StepQuery{State: model.StepAwaiting})
+	page, err := workflows.Read.Steps(ctx, id, model.StepQuery{State: model.StepAwaiting})
 	if err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ processes: {p: {transport: broker, queue: p, concurrency: 1, handler_timeout: 1h
 		flows, err := r.owner.Service.Workflows.Ready()
 		testenv.Must(t, err)
 		step := workflow.Step{Name: "only", Process: "p", Outgoing: core.Outgoing{Job: &core.Job{Type: "long", Payload: []byte("{}")}}}
-		_, _, err = flows.Submit(t.Context(), workflow.Definition{Steps: []workflow.Step{step}})
+		_, _, err = flows.Submitter.Submit(t.Context(), workflow.Definition{Steps: []workflow.Step{step}})
 		testenv.Must(t, err)
 	} else {
 		r.push("job", "long")

@@ -97,7 +97,7 @@ func (c *client) performOnQueue(ctx context.Context, e *event) (err error) {
 // readLastKeys removes the workflows, and gives hosts a minute to free the keys of jobs that are gone.
 func (c *client) readLastKeys(ctx context.Context) {
 	for _, ended := range []workflowmodel.State{workflowmodel.Succeeded, workflowmodel.Failed, workflowmodel.Cancelled} {
-		err := c.flows.EachEnded(ctx, ended, 0, func(ids []string) error {
+		err := c.flows.Read.EachEnded(ctx, ended, 0, func(ids []string) error {
 			for _, id := range ids {
 				testenv.Must(c.t, c.flows.Remove(ctx, id))
 			}

@@ -116,7 +116,7 @@ func (c *client) performOnWorkflow(ctx context.Context, e *event) error {
 	case actRetryWorkflow:
 		return c.flows.Retry(ctx, id)
 	default:
-		page, err := c.flows.Steps(ctx, id, workflowmodel.StepQuery{Name: e.target.Step})
+		page, err := c.flows.Read.Steps(ctx, id, workflowmodel.StepQuery{Name: e.target.Step})
 		if err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (c *client) submit(ctx context.Context, e *event) error {
 		}
 		definition.Steps = append(definition.Steps, next)
 	}
-	_, _, err := c.flows.Submit(ctx, definition)
+	_, _, err := c.flows.Submitter.Submit(ctx, definition)
 	return err
 }
 
@@ -165,7 +165,7 @@ func (c *client) awaitWorkflows(ctx context.Context) {
 		limit = 20 * state.LeaseTime
 	}
 	for reports, since := 0, time.Now(); time.Since(since) < limit; time.Sleep(time.Second) {
-		if page, err := c.flows.List(ctx, workflowmodel.Query{State: workflowmodel.Running}); err == nil && len(page.Workflows) == 0 {
+		if page, err := c.flows.Read.List(ctx, workflowmodel.Query{State: workflowmodel.Running}); err == nil && len(page.Workflows) == 0 {
 			return
 		}
 		if n := countRuns(c.env.reports()); n != reports {
@@ -177,12 +177,12 @@ func (c *client) awaitWorkflows(ctx context.Context) {
 func (c *client) readWorkflows(ctx context.Context) {
 	for _, w := range c.workflows {
 		var err error
-		w.status, err = c.flows.Get(ctx, w.id)
+		w.status, err = c.flows.Read.Get(ctx, w.id)
 		if errors.Is(err, tracking.ErrNotFound) {
 			continue
 		}
 		testenv.Must(c.t, err)
-		page, err := c.flows.Steps(ctx, w.id, workflowmodel.StepQuery{})
+		page, err := c.flows.Read.Steps(ctx, w.id, workflowmodel.StepQuery{})
 		testenv.Must(c.t, err)
 		w.stored, w.states, w.records = true, map[string]workflowmodel.StepStatus{}, map[string]tracking.Job{}
 		for _, s := range page.Steps {

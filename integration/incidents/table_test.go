@@ -50,7 +50,7 @@ var errTable = core.Fail(fmt.Errorf("no such table for %q", secret))
 
 func submit(s *site, operator *workflow.Workflows, name, process string) {
 	steps := []workflow.Step{{Name: "first", Process: process, Outgoing: newJob(process)}}
-	_, _, _ = operator.Submit(s.ctx, workflow.Definition{Name: name, Steps: steps}) // It fails while the store is down.
+	_, _, _ = operator.Submitter.Submit(s.ctx, workflow.Definition{Name: name, Steps: steps}) // It fails while the store is down.
 }
 
 var incidents = []incident{

@@ -60,12 +60,12 @@ type claimStore interface {
 }
 
 // Forget frees each key that its claim's job has marked done.
-func (s *Store) Forget(ctx context.Context, claims ...Claim) error {
+func (l *Leases) Forget(ctx context.Context, claims ...Claim) error {
 	// A delayed outcome may be about to mark the key done.
-	if err := s.Flush(ctx); err != nil {
+	if err := l.Flush(ctx); err != nil {
 		return err
 	}
-	return s.forget(ctx, claims...)
+	return l.store.forget(ctx, claims...)
 }
 
 // TakeTurn reports whether this host is to do some upkeep for the fleet, which the others then leave alone for a time.

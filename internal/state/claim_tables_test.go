@@ -34,7 +34,7 @@ func TestKeysInTablesAnswerLikeScripts(t *testing.T) {
 				freed, err := s.FreeDone(t.Context(), claims...)
 				return "free" + call, freed, err
 			case 3:
-				return "forget" + call, nil, s.Forget(t.Context(), claims...)
+				return "forget" + call, nil, s.Leases.Forget(t.Context(), claims...)
 			case 4:
 				return "transfer" + call, nil, s.Transfer(t.Context(), 3*time.Second, claims...)
 			}

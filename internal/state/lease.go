@@ -24,8 +24,9 @@ const (
 	maxDelayed = 20_000
 )
 
-// leases are the keys that this OS process holds.
-type leases struct {
+// Leases are the keys that this OS process holds in a store, and the outcomes that it has yet to write.
+type Leases struct {
+	store   *Store
 	renewal *keeper.Renewal
 	// delayed holds outcomes that could not be written. Hold fails until they are, which
 	// bounds their number.
@@ -39,14 +40,14 @@ type leases struct {
 	retaken []Claim
 }
 
-func (s *Store) initLeases() {
-	l := &s.leases
-	l.heldByOwner = map[string]Claim{}
-	l.renewal = s.Renewal(RenewalInterval, s.renewKeys)
+func newLeases(s *Store) *Leases {
+	l := &Leases{store: s, heldByOwner: map[string]Claim{}}
+	l.renewal = s.Renewal(RenewalInterval, l.renewKeys)
 	// A command must not wait at its exit only to free leases.
 	hasSuccess := func() bool { return slices.ContainsFunc(l.delayed.Pending(), func(c Claim) bool { return c.TTL > 0 }) }
-	finish := func(ctx context.Context, claims []Claim) error { return s.Finish(ctx, claims...) }
-	l.delayed = writer.NewQueue(s.writer, writer.Policy{MustArrive: hasSuccess}, writer.Bounds{Pending: maxDelayed, Batch: maxDelayed / 10}, finish)
+	finish := func(ctx context.Context, claims []Claim) error { return l.store.Finish(ctx, claims...) }
+	l.delayed = writer.NewQueue(l.store.writer, writer.Policy{MustArrive: hasSuccess}, writer.Bounds{Pending: maxDelayed, Batch: maxDelayed / 10}, finish)
+	return l
 }
 
 // NewOwner returns a Claim.Owner. Use a new one for each call of Hold.
@@ -54,15 +55,15 @@ func NewOwner() string { return strconv.FormatUint(rand.Uint64(), 36) }
 
 // Hold is Acquire for leases that the store renews until Commit, Release or Abandon. After an
 // error nothing is held. It is for publishers, so it ignores a grace period.
-func (s *Store) Hold(ctx context.Context, claims ...Claim) ([]Status, error) {
-	return s.hold(ctx, claims, func() ([]Status, error) { return s.Acquire(ctx, LeaseTime, claims...) })
+func (l *Leases) Hold(ctx context.Context, claims ...Claim) ([]Status, error) {
+	return l.hold(ctx, claims, func() ([]Status, error) { return l.store.Acquire(ctx, LeaseTime, claims...) })
 }
 
 // HoldWith is Hold for jobs that are about to run; see Grant. acquire takes the leases, and may change the owners.
-func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) (statuses []Status, err error) {
+func (l *Leases) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) (statuses []Status, err error) {
 	isHeld := false
-	err = s.Grant(func() (err error) {
-		statuses, err = s.hold(ctx, claims, acquire)
+	err = l.store.Grant(func() (err error) {
+		statuses, err = l.hold(ctx, claims, acquire)
 		isHeld = err == nil
 		return err
 	})
@@ -70,17 +71,16 @@ func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]
 		return statuses, nil
 	}
 	if isHeld {
-		s.Release(ctx, claims...)
+		l.Release(ctx, claims...)
 	}
 	return nil, err
 }
 
-func (s *Store) hold(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) ([]Status, error) {
-	if err := s.Flush(ctx); err != nil {
+func (l *Leases) hold(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) ([]Status, error) {
+	if err := l.Flush(ctx); err != nil {
 		return nil, err
 	}
 	statuses, err := acquire()
-	l := &s.leases
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.renewal.Start()
@@ -95,11 +95,10 @@ func (s *Store) hold(ctx context.Context, claims []Claim, acquire func() ([]Stat
 }
 
 // Abandon lets leases expire.
-func (s *Store) Abandon(claims ...Claim) { s.stopRenewing(claims) }
+func (l *Leases) Abandon(claims ...Claim) { l.stopRenewing(claims) }
 
 // stopRenewing returns the claims whose keys are to be freed, if a renewal under way may take them again.
-func (s *Store) stopRenewing(claims []Claim) (atRisk []Claim) {
-	l := &s.leases
+func (l *Leases) stopRenewing(claims []Claim) (atRisk []Claim) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range claims {
@@ -112,71 +111,71 @@ func (s *Store) stopRenewing(claims []Claim) (atRisk []Claim) {
 }
 
 // freeAgain must follow the write of the claims' outcomes, which may need the leases.
-func (s *Store) freeAgain(claims []Claim) {
-	s.leases.mu.Lock()
-	defer s.leases.mu.Unlock()
-	if s.leases.renewing {
-		s.leases.retaken = append(s.leases.retaken, claims...)
+func (l *Leases) freeAgain(claims []Claim) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.renewing {
+		l.retaken = append(l.retaken, claims...)
 	} else {
-		s.FinishLater(claims...)
+		l.FinishLater(claims...)
 	}
 }
 
 // Release is Finish for held leases. If the store fails, it is repeated in the background.
-func (s *Store) Release(ctx context.Context, claims ...Claim) {
-	s.ReleaseWith(claims, func() error { return s.Finish(ctx, claims...) })
+func (l *Leases) Release(ctx context.Context, claims ...Claim) {
+	l.ReleaseWith(claims, func() error { return l.store.Finish(ctx, claims...) })
 }
 
 // ReleaseWith is Release for a script that frees the leases as part of its work. During an outage
 // that script does not run, and the leases are freed later.
-func (s *Store) ReleaseWith(claims []Claim, free func() error) {
-	atRisk := s.stopRenewing(claims)
-	if s.health.Down() || free() != nil {
-		s.FinishLater(claims...)
+func (l *Leases) ReleaseWith(claims []Claim, free func() error) {
+	atRisk := l.stopRenewing(claims)
+	if l.store.health.Down() || free() != nil {
+		l.FinishLater(claims...)
 	}
-	s.freeAgain(atRisk)
+	l.freeAgain(atRisk)
 }
 
 // Commit is Release that waits through a short outage, for outcomes that must survive a crash.
-func (s *Store) Commit(ctx context.Context, claims ...Claim) {
-	atRisk := s.stopRenewing(claims)
-	if err := s.finishThroughOutage(ctx, claims); err != nil {
-		s.unrecorded.Failed(s.log).Warn("state.not_recorded", "jobId", claims[0].JobID, "jobs", len(claims), "error", err.Error())
-		s.FinishLater(claims...)
+func (l *Leases) Commit(ctx context.Context, claims ...Claim) {
+	atRisk := l.stopRenewing(claims)
+	if err := l.finishThroughOutage(ctx, claims); err != nil {
+		l.store.unrecorded.Failed(l.store.log).Warn("state.not_recorded", "jobId", claims[0].JobID, "jobs", len(claims), "error", err.Error())
+		l.FinishLater(claims...)
 	}
-	s.freeAgain(atRisk)
+	l.freeAgain(atRisk)
 }
 
-func (s *Store) finishThroughOutage(ctx context.Context, claims []Claim) error {
-	return storehealth.Retry(ctx, func() error { return s.Finish(ctx, claims...) }, s.health.Prolonged)
+func (l *Leases) finishThroughOutage(ctx context.Context, claims []Claim) error {
+	return storehealth.Retry(ctx, func() error { return l.store.Finish(ctx, claims...) }, l.store.health.Prolonged)
 }
 
 // Record is Commit for owned keys that another OS process may have taken. No Hold limits their
 // number, so during a long outage it drops some, and those keys expire by themselves.
-func (s *Store) Record(ctx context.Context, claims ...Claim) {
-	if s.health.Prolonged() || s.finishThroughOutage(ctx, claims) != nil {
-		s.FinishSoon(claims...)
+func (l *Leases) Record(ctx context.Context, claims ...Claim) {
+	if l.store.health.Prolonged() || l.finishThroughOutage(ctx, claims) != nil {
+		l.FinishSoon(claims...)
 	}
 }
 
 // FinishSoon is FinishLater for outcomes that may be dropped during a long outage.
-func (s *Store) FinishSoon(claims ...Claim) { s.leases.delayed.Offer(claims...) }
+func (l *Leases) FinishSoon(claims ...Claim) { l.delayed.Offer(claims...) }
 
 // FinishLater queues outcomes, which are written in the background, or before the next Hold.
-func (s *Store) FinishLater(claims ...Claim) { s.leases.delayed.Add(claims...) }
+func (l *Leases) FinishLater(claims ...Claim) { l.delayed.Add(claims...) }
 
 // Confirm is a core.Stage.Confirm for the outcomes of Commit, Record and Release. During an outage it leaves them to
 // the background writer, so that it does not delay the jobs of other stages.
-func (s *Store) Confirm(ctx context.Context, _ []*core.Ticket) error {
-	if s.health.Down() && s.leases.delayed.Len() > 0 {
+func (l *Leases) Confirm(ctx context.Context, _ []*core.Ticket) error {
+	if l.store.health.Down() && l.delayed.Len() > 0 {
 		return storeError{errors.New("the keys of finished jobs cannot be written")}
 	}
-	return s.Flush(ctx)
+	return l.Flush(ctx)
 }
 
 // Flush writes the delayed outcomes, or waits for the call that does.
-func (s *Store) Flush(ctx context.Context) error {
-	err := s.leases.delayed.Flush(ctx)
+func (l *Leases) Flush(ctx context.Context) error {
+	err := l.delayed.Flush(ctx)
 	if err != nil && ctx.Err() != nil {
 		return storeError{ctx.Err()}
 	}

@@ -11,8 +11,7 @@ import (
 var errContested = errors.New("another owner has the key")
 
 // renewKeys renews the held keys. The store logs its errors.
-func (s *Store) renewKeys(ctx context.Context) error {
-	l := &s.leases
+func (l *Leases) renewKeys(ctx context.Context) error {
 	defer l.endRenewal()
 	var contested error
 	err := RenewBatch(ctx, l.beginRenewal(), func(ctx context.Context, held []Claim) error {
@@ -24,19 +23,19 @@ func (s *Store) renewKeys(ctx context.Context) error {
 				claims = append(claims, Claim{Key: c.Key, Owner: c.Owner})
 			}
 		}
-		statuses, err := s.Acquire(ctx, LeaseTime, claims...)
+		statuses, err := l.store.Acquire(ctx, LeaseTime, claims...)
 		if err != nil {
 			return err
 		}
 		if slices.ContainsFunc(statuses, func(status Status) bool { return !status.Acquired && !status.Done }) {
 			contested = errContested
 		}
-		return s.Transfer(ctx, LeaseTime, owned...)
+		return l.store.Transfer(ctx, LeaseTime, owned...)
 	})
 	return errors.Join(err, contested)
 }
 
-func (l *leases) beginRenewal() []Claim {
+func (l *Leases) beginRenewal() []Claim {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.heldByOwner) == 0 {
@@ -46,7 +45,7 @@ func (l *leases) beginRenewal() []Claim {
 	return slices.Collect(maps.Values(l.heldByOwner))
 }
 
-func (l *leases) endRenewal() {
+func (l *Leases) endRenewal() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.renewing = false

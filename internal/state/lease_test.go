@@ -36,12 +36,12 @@ func TestRenewalKeepsTheOutcomeOfALeaseThatEndsMeanwhile(t *testing.T) {
 		end  func(context.Context, *state.Store)
 		want state.Status
 	}{
-		"success":                  {func(ctx context.Context, s *state.Store) { s.Commit(ctx, done) }, state.Status{Done: true, JobID: "a"}},
-		"failure beside successes": {func(ctx context.Context, s *state.Store) { s.Commit(ctx, lease) }, state.Status{Acquired: true}},
-		"release":                  {func(ctx context.Context, s *state.Store) { s.Release(ctx, lease) }, state.Status{Acquired: true}},
-		"abandoned":                {func(_ context.Context, s *state.Store) { s.Abandon(lease) }, state.Status{Holder: lease.Owner}},
+		"success":                  {func(ctx context.Context, s *state.Store) { s.Leases.Commit(ctx, done) }, state.Status{Done: true, JobID: "a"}},
+		"failure beside successes": {func(ctx context.Context, s *state.Store) { s.Leases.Commit(ctx, lease) }, state.Status{Acquired: true}},
+		"release":                  {func(ctx context.Context, s *state.Store) { s.Leases.Release(ctx, lease) }, state.Status{Acquired: true}},
+		"abandoned":                {func(_ context.Context, s *state.Store) { s.Leases.Abandon(lease) }, state.Status{Holder: lease.Owner}},
 		"handover": {func(ctx context.Context, s *state.Store) {
-			s.ReleaseWith([]state.Claim{lease}, func() error { return s.Transfer(ctx, state.LeaseTime, handover) })
+			s.Leases.ReleaseWith([]state.Claim{lease}, func() error { return s.Transfer(ctx, state.LeaseTime, handover) })
 		}, state.Status{Holder: "next"}},
 	} {
 		for order, latency := range map[string]time.Duration{"before the renewal": 0, "after the renewal": 5 * renewalLatency} {
@@ -63,7 +63,7 @@ func rivalAfter(t *testing.T, lease state.Claim, end func(*state.Store)) state.S
 	db, log := new(table.Memory), slog.New(slog.DiscardHandler)
 	store := state.New(state.OnTables(distantDB{db}), log)
 	defer store.Close(t.Context())
-	_, err := store.Hold(t.Context(), lease)
+	_, err := store.Leases.Hold(t.Context(), lease)
 	if err != nil {
 		t.Fatal(err)
 	}

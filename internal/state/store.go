@@ -74,7 +74,7 @@ type Store struct {
 	name    string // prefix of its log events
 	isRoot  bool   // it is not from Separate or Quiet
 	log     *slog.Logger
-	leases  leases
+	Leases  *Leases
 
 	health     storehealth.Status
 	outage     warn.Outage
@@ -111,7 +111,7 @@ func NewWithWriter(backend Backend, w *writer.Writer, log *slog.Logger) *Store {
 
 func newStore(c *common, name string, log *slog.Logger) *Store {
 	s := &Store{common: c, tables: c.backend.Tables(), name: name, log: log}
-	s.initLeases()
+	s.Leases = newLeases(s)
 	if s.HasTables() {
 		s.claimStore = claimTables{s}
 	} else {
@@ -313,7 +313,7 @@ func (s *Store) Close(ctx context.Context) error { return errors.Join(s.Drain(ct
 func (s *Store) Drain(ctx context.Context) error {
 	s.grace.close()
 	defer context.AfterFunc(ctx, s.keeper.Close)()
-	s.leases.renewal.End()
+	s.Leases.renewal.End()
 	s.keeper.Close()
 	return s.writer.Close(ctx)
 }

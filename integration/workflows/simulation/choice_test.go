@@ -94,7 +94,7 @@ var chargeAndShip = []string{`charge custom "idempotencyKey":"order-7"`, "ship o
 // submitOriginal runs chargeAndShip under another id than w.
 func (s *simulation) submitOriginal() {
 	s.work()
-	_, _, err := s.workflows.Submit(s.T.Context(), workflow.Definition{ID: "original", Steps: s.steps(chargeAndShip...)})
+	_, _, err := s.workflows.Submitter.Submit(s.T.Context(), workflow.Definition{ID: "original", Steps: s.steps(chargeAndShip...)})
 	testenv.Must(s.T, err)
 }
 

@@ -92,7 +92,7 @@ func TestEveryWorkflowEnds(t *testing.T) {
 		s.q.Pause("q")
 		s.work()
 		time.Sleep(time.Second) // its first poll finds no workflow
-		_, _, err := s.workflows.Submit(t.Context(), workflow.Definition{ID: "w", Timeout: time.Minute, Steps: s.steps("a ok q", "b ok <a always", "c ok <b always q")})
+		_, _, err := s.workflows.Submitter.Submit(t.Context(), workflow.Definition{ID: "w", Timeout: time.Minute, Steps: s.steps("a ok q", "b ok <a always", "c ok <b always q")})
 		testenv.Must(t, err)
 		if status := s.after(time.Minute+soon, model.Running, "b"); !status.Stopping {
 			t.Errorf("got %+v", status)
@@ -106,7 +106,7 @@ func TestEveryWorkflowEnds(t *testing.T) {
 		s.submit("a fail", "b ok <a")
 		s.after(9*time.Minute, model.Failed, "a")
 		s.ran(time.Minute+soon, "")
-		if _, err := s.workflows.Get(t.Context(), "w"); !errors.Is(err, tracking.ErrNotFound) || len(s.State.Snapshot()) > 0 {
+		if _, err := s.workflows.Read.Get(t.Context(), "w"); !errors.Is(err, tracking.ErrNotFound) || len(s.State.Snapshot()) > 0 {
 			t.Errorf("%v, and the store has %v", err, s.State.Snapshot())
 		}
 		s.submit("a slow") // the old job must not count for the new workflow

@@ -76,7 +76,7 @@ func TestGraphs(t *testing.T) {
 	simulate(t, "the same id again", "", func(t *testing.T, s *simulation) {
 		s.work()
 		s.submit("a ok")
-		if _, created, err := s.workflows.Submit(t.Context(), workflow.Definition{ID: "w", Steps: s.steps("a ok")}); created || err != nil {
+		if _, created, err := s.workflows.Submitter.Submit(t.Context(), workflow.Definition{ID: "w", Steps: s.steps("a ok")}); created || err != nil {
 			t.Errorf("created: %t, %v", created, err)
 		}
 		s.after(soon, model.Succeeded, "a")
@@ -209,7 +209,7 @@ func TestAddedSteps(t *testing.T) {
 		s.work()
 		s.submit("split custom", "mail ok <split", "log ok <split")
 		time.Sleep(soon)
-		graph, err := s.workflows.Graph(t.Context(), "w")
+		graph, err := s.workflows.Read.Graph(t.Context(), "w")
 		testenv.Must(t, err)
 		var edges []string
 		for _, e := range graph.Edges {

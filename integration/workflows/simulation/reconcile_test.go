@@ -133,7 +133,7 @@ func TestStalledWorkflows(t *testing.T) {
 		s.reconfigure(renameP...)
 		s.work()
 		status := s.after(time.Minute, model.Running, "a")
-		page, err := s.workflows.List(t.Context(), model.Query{Stalled: true})
+		page, err := s.workflows.Read.List(t.Context(), model.Query{Stalled: true})
 		testenv.Must(t, err)
 		if status.StalledProcess != "p" || page.Stalled != 1 || len(page.Workflows) != 1 {
 			t.Fatalf("got %+v in %+v", status, page)
@@ -236,7 +236,7 @@ func TestFinishedWorkflowsCanBeRemoved(t *testing.T) {
 			want   int
 		}{{model.Failed, 0, false, 0}, {model.Succeeded, 2 * time.Minute, false, 0}, {model.Succeeded, 0, true, 1}, {model.Succeeded, time.Second, false, 1}} {
 			removed := 0
-			err := s.workflows.EachEnded(t.Context(), c.state, c.minAge, func(ids []string) error {
+			err := s.workflows.Read.EachEnded(t.Context(), c.state, c.minAge, func(ids []string) error {
 				removed += len(ids)
 				if c.dryRun || len(ids) == 0 {
 					return nil

@@ -32,7 +32,7 @@ func TestAnIDThatAnotherDefinitionHasTakenIsAnError(t *testing.T) {
 			"more steps":      {Definition: workflow.Definition{Steps: s.steps("a custom", "b ok", "c ok <a", "added ok")}},
 		} {
 			c.ID = "w"
-			_, created, err := s.workflows.Submit(t.Context(), c.Definition)
+			_, created, err := s.workflows.Submitter.Submit(t.Context(), c.Definition)
 			if created || (err == nil) != c.isRepeat || errors.Is(err, tracking.ErrWrongState) == c.isRepeat {
 				t.Errorf("%s: created: %t, error: %v", name, created, err)
 			}

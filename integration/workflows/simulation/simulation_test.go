@@ -173,7 +173,7 @@ func (s *simulation) steps(lines ...string) (steps []workflow.Step) {
 
 func (s *simulation) submit(lines ...string) {
 	s.T.Helper()
-	_, _, err := s.workflows.Submit(s.T.Context(), workflow.Definition{ID: "w", Steps: s.steps(lines...)})
+	_, _, err := s.workflows.Submitter.Submit(s.T.Context(), workflow.Definition{ID: "w", Steps: s.steps(lines...)})
 	testenv.Must(s.T, err)
 }
 
@@ -181,7 +181,7 @@ func (s *simulation) submit(lines ...string) {
 func (s *simulation) after(d time.Duration, state model.State, ran string) model.Status {
 	s.T.Helper()
 	s.ran(d, ran)
-	status, err := s.workflows.Get(s.T.Context(), "w")
+	status, err := s.workflows.Read.Get(s.T.Context(), "w")
 	testenv.Must(s.T, err)
 	if status.State != state {
 		s.T.Fatalf("got %+v, want %s", status, state)
@@ -228,7 +228,7 @@ func numbered(n int, line string) (lines []string) {
 
 func (s *simulation) step(name string) model.StepStatus {
 	s.T.Helper()
-	page, err := s.workflows.Steps(s.T.Context(), "w", model.StepQuery{Name: name, Results: true})
+	page, err := s.workflows.Read.Steps(s.T.Context(), "w", model.StepQuery{Name: name, Results: true})
 	testenv.Must(s.T, err)
 	return page.Steps[0]
 }

@@ -119,7 +119,7 @@ func (cc *crashCounter) count(ctx context.Context, messages []*jobrun.Custody) e
 	for _, c := range messages {
 		all = append(all, claimsOf(c)...)
 	}
-	err := cc.store.Flush(ctx)
+	err := cc.store.Leases.Flush(ctx)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (cc *crashCounter) GiveUp(c *jobrun.Custody, isGone bool) {
 	if c.Value == nil { // A first delivery was lost. A claim with a TTL marks its key as done.
 		survived := cc.claims(c.Message, 0)[0]
 		survived.TTL = retention
-		cc.store.FinishSoon(survived)
+		cc.store.Leases.FinishSoon(survived)
 		return
 	}
 	claims := claimsOf(c)
@@ -188,5 +188,5 @@ func (cc *crashCounter) GiveUp(c *jobrun.Custody, isGone bool) {
 			claims[i].TTL = time.Millisecond
 		}
 	}
-	cc.store.FinishSoon(claims...)
+	cc.store.Leases.FinishSoon(claims...)
 }

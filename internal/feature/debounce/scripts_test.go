@@ -24,7 +24,7 @@ func TestOnlyAConfirmedNewerJobSupersedes(t *testing.T) {
 				t.Fatal(err)
 			}
 			lease := state.Claim{Key: k.storeKey(job) + leaseSuffix, Owner: ownerOf(verdicts[0].sequence, "token")}
-			store.Release(t.Context(), lease)
+			store.Leases.Release(t.Context(), lease)
 			return verdicts[0]
 		}
 		for seed := range uint64(5) {

@@ -49,7 +49,7 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 		claims[i] = state.Claim{Key: jobs[i].key + leaseSuffix, Owner: ownerOf(jobs[i].sequence, tokens[i])}
 	}
 	var verdicts []verdict
-	_, err = store.HoldWith(ctx, claims, func() (_ []state.Status, err error) {
+	_, err = store.Leases.HoldWith(ctx, claims, func() (_ []state.Status, err error) {
 		verdicts, err = storeOn(store).admit(ctx, jobs, tokens)
 		statuses := make([]state.Status, len(verdicts))
 		for i, v := range verdicts {
@@ -103,7 +103,7 @@ func takeClaims(tickets ...*core.Ticket) (claims []state.Claim) {
 
 func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
 	if store, err := k.open(); err == nil {
-		store.Release(ctx, takeClaims(tickets...)...)
+		store.Leases.Release(ctx, takeClaims(tickets...)...)
 	}
 }
 
@@ -121,7 +121,7 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		l, held := ticket.Value.(*lease)
 		switch {
 		case end.Abandoned: // the next run must not start at once beside the abandoned handler
-			store.Abandon(takeClaims(ticket)...)
+			store.Leases.Abandon(takeClaims(ticket)...)
 		case held && changes:
 			described.owner = l.Owner
 			freed = append(freed, l.Claim)
@@ -131,8 +131,8 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 			ends = append(ends, described)
 		}
 	}
-	store.ReleaseWith(freed, func() error { return storeOn(store).finish(ctx, ends) }) // the store logs an error
-	store.Release(ctx, takeClaims(tickets...)...)
+	store.Leases.ReleaseWith(freed, func() error { return storeOn(store).finish(ctx, ends) }) // the store logs an error
+	store.Leases.Release(ctx, takeClaims(tickets...)...)
 }
 
 // endOf reports false for a delivery that changes nothing: its job is superseded, or will return

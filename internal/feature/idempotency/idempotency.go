@@ -98,7 +98,7 @@ func (f *Feature) Forget(ctx context.Context, process *config.Process, jobs []*c
 	if err != nil {
 		return err
 	}
-	return store.Forget(ctx, claims...)
+	return store.Leases.Forget(ctx, claims...)
 }
 
 // keys are the idempotency keys of one process. A ticket's value is the *state.Claim that it holds.
@@ -124,7 +124,7 @@ func keysOf(p *config.Process) *keys {
 
 func (k *keys) extension(store *state.Store) core.Extension {
 	k.store = store
-	stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, Confirm: store.Confirm, WorkKey: k.keyOf}
+	stage := &core.Stage{Admit: k.admit, Release: k.release, Commit: k.freeStandIns, Complete: k.complete, Confirm: store.Leases.Confirm, WorkKey: k.keyOf}
 	return core.Extension{Stage: stage, Listener: k.listen}
 }
 
@@ -157,7 +157,7 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 			}
 		}
 	}
-	statuses, err := k.store.HoldWith(ctx, claims, func() ([]state.Status, error) {
+	statuses, err := k.store.Leases.HoldWith(ctx, claims, func() ([]state.Status, error) {
 		err := k.store.Transfer(ctx, state.LeaseTime, resumed...)
 		if err != nil {
 			return nil, err
@@ -227,7 +227,7 @@ func (k *keys) handOver(ctx context.Context, f *freeing) {
 	if len(f.paused) == 0 {
 		return
 	}
-	k.store.ReleaseWith(f.paused, func() error {
+	k.store.Leases.ReleaseWith(f.paused, func() error {
 		return errors.Join(k.store.Transfer(ctx, state.LeaseTime, f.inPlace...), k.store.Transfer(ctx, standInLease, f.behindBacklog...))
 	})
 }
@@ -240,13 +240,13 @@ func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
 			f.pause(claim, ticket.Job(), k.isOrdered(ticket))
 		}
 	}
-	k.store.Release(ctx, f.ended...)
+	k.store.Leases.Release(ctx, f.ended...)
 	k.handOver(ctx, &f)
 }
 
 func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	f := freeing{ended: make([]state.Claim, 0, len(tickets))}
-	finish := k.store.Release
+	finish := k.store.Leases.Release
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		end := ticket.Completion()
@@ -258,14 +258,14 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		case !held:
 			continue
 		case end.Abandoned: // the retry must not start at once beside the abandoned handler
-			k.store.Abandon(*claim)
+			k.store.Leases.Abandon(*claim)
 			continue
 		case end.Outcome == core.OutcomeSuccess && k.marking.isDelegated(ticket.Job()):
-			k.store.Abandon(*claim) // The key is done already.
+			k.store.Leases.Abandon(*claim) // The key is done already.
 			continue
 		case end.Outcome == core.OutcomeSuccess:
 			claim.TTL = k.ttl
-			finish = k.store.Commit
+			finish = k.store.Leases.Commit
 		case end.Verdict == core.VerdictRelease && !end.Lost:
 			f.pause(claim, cmp.Or(end.Checkpointed, ticket.Job()), k.isOrdered(ticket))
 			continue
@@ -292,7 +292,7 @@ func (k *keys) freeStandIns(ctx context.Context, tickets []*core.Ticket) error {
 		}
 	}
 	if len(claims) > 0 {
-		k.store.Release(ctx, claims...) // after an error, the store frees them later
+		k.store.Leases.Release(ctx, claims...) // after an error, the store frees them later
 	}
 	return nil
 }
@@ -308,6 +308,6 @@ func (k *keys) listen(ev *core.Event) {
 	if isLateSuccess && k.counts(ev.Job) && !k.marking.isDelegated(ev.Job) {
 		claim := k.claim(ev.Job)
 		claim.TTL = k.ttl
-		k.store.FinishLater(claim)
+		k.store.Leases.FinishLater(claim)
 	}
 }

@@ -75,7 +75,7 @@ func (w *watcher) freeKeys(ctx context.Context, process string, jobs []*core.Job
 			} else {
 				done := state.Claim{Key: storeKey(process, job), JobID: job.ID}
 				former := state.Claim{Key: formerKey(process, job), JobID: job.ID}
-				calls.Go(func() { errs[i] = shared.Forget(ctx, done, former) })
+				calls.Go(func() { errs[i] = shared.Leases.Forget(ctx, done, former) })
 			}
 		}
 		calls.Wait()

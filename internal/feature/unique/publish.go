@@ -121,7 +121,7 @@ func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased
 	var statuses []state.Status
 	err := k.store.Responsive()
 	if err == nil {
-		statuses, err = k.store.Hold(ctx, claimsOf(pending)...)
+		statuses, err = k.store.Leases.Hold(ctx, claimsOf(pending)...)
 	}
 	if err == nil {
 		err = k.listLeased(ctx, pending, statuses)
@@ -172,8 +172,8 @@ func (k keys) listLeased(ctx context.Context, pending []*candidate, statuses []s
 	}
 	err := k.watch(ctx, changes...)
 	if err != nil {
-		k.store.Abandon(leases...)
-		k.store.FinishLater(leases...)
+		k.store.Leases.Abandon(leases...)
+		k.store.Leases.FinishLater(leases...)
 	}
 	return err
 }
@@ -189,7 +189,7 @@ func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.P
 		}
 	}
 	// This has an effect only after a panic, which skips the Commit below.
-	defer k.store.Abandon(claimsOf(free)...)
+	defer k.store.Leases.Abandon(claimsOf(free)...)
 	for i, err := range next(ctx, jobs) {
 		if err != nil {
 			*free[i].err = err
@@ -202,7 +202,7 @@ func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.P
 	}
 	ctx, cancel := wait.WithGrace(ctx, 500*time.Millisecond, state.LeaseTime)
 	defer cancel()
-	k.store.Commit(ctx, claimsOf(free)...)
+	k.store.Leases.Commit(ctx, claimsOf(free)...)
 	if errors.Is(failed, core.ErrTooLarge) { // the waiting jobs are not too large, so they get another error
 		return core.ErrNotSent
 	}

@@ -58,13 +58,13 @@ func (f *Feature) Attachment() host.Attachment {
 			stage = &core.Stage{Applies: hasOwner, Complete: func(ctx context.Context, tickets []*core.Ticket) {
 				if store, err := f.Stores.State(); err == nil { // otherwise no key was taken
 					claims, changes := outcomes(tickets, p, f.Queues.Subscribers(p.Name), f.IsTracked)
-					store.Record(ctx, claims...)
+					store.Leases.Record(ctx, claims...)
 					_ = w.apply(ctx, changes...) // the changes stay pending if this fails
 				}
 			}}
 			stage.Confirm = func(ctx context.Context, tickets []*core.Ticket) error {
 				if store, err := f.Stores.State(); err == nil {
-					return store.Confirm(ctx, tickets)
+					return store.Leases.Confirm(ctx, tickets)
 				}
 				return nil
 			}

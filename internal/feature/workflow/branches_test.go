@@ -151,7 +151,7 @@ func testLongSkip(f *flow) {
 	f.end(run, model.EventSucceeded)
 	f.wantLate("long0", approval, model.EndedBySkip)
 	f.succeed("short", "join")
-	status, err := f.w.Get(f.Context(), f.id)
+	status, err := f.w.Read.Get(f.Context(), f.id)
 	testenv.Must(f.T, err)
 	equal(f.T, "state", status.State, model.Succeeded)
 	equal(f.T, "counts", status.Counts, model.Counts{Total: length + 4, Succeeded: 3, Skipped: length + 1})

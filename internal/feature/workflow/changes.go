@@ -50,7 +50,7 @@ func (w *Workflows) failCancelled(ctx context.Context, c *host.Change) error {
 			events = append(events, failure(model.JobRef{Ref: r}, model.EventCancelled, jobrun.ReasonCancelled, jobrun.ErrCancelled.Error()))
 		}
 	}
-	return w.record(ctx, "", events)
+	return w.driver.record(ctx, "", events)
 }
 
 func raiseRevisions(_ context.Context, c *host.Change) error {
@@ -68,7 +68,7 @@ func raiseRevision(job *core.Job) {
 // followReplacements fails the change of a step that it cannot record, because cancelling the old job would fail that
 // step. The first of its two jobs then runs.
 func (w *Workflows) followReplacements(ctx context.Context, c *host.Change) error {
-	err := w.record(ctx, "", queuedEvents(c, model.EventReplaced, ""))
+	err := w.driver.record(ctx, "", queuedEvents(c, model.EventReplaced, ""))
 	for _, job := range stepsOf(c) {
 		job.Err = err
 	}
@@ -79,7 +79,7 @@ func (w *Workflows) followMove(ctx context.Context, c *host.Change) error {
 	if c.Place != host.InQueue || w.StateConfig().State == nil {
 		return nil
 	}
-	return w.record(ctx, c.Target, queuedEvents(c, model.EventMoved, c.Target))
+	return w.driver.record(ctx, c.Target, queuedEvents(c, model.EventMoved, c.Target))
 }
 
 // queuedEvents returns an event for each step whose new job is now at the broker.
@@ -107,7 +107,7 @@ func (w *Workflows) failErased(ctx context.Context, c *host.Change) error {
 	if c.Place != host.InQueue {
 		return nil
 	}
-	return w.record(ctx, c.Process, droppedEvents(c, jobrun.ReasonCancelled, jobrun.ErrCancelled.Error()))
+	return w.driver.record(ctx, c.Process, droppedEvents(c, jobrun.ReasonCancelled, jobrun.ErrCancelled.Error()))
 }
 
 // emptying fails the steps of jobs that are deleted from one queue. That releases cleanup steps, of
@@ -138,7 +138,7 @@ func (e *emptying) fail(ctx context.Context, c *host.Change) error {
 		delete(next.Released, c.Process)
 	}
 	events := droppedEvents(c, jobrecord.ReasonEmptied, "its queue was emptied")
-	err := e.recordWith(ctx, c.Process, events, func(first model.Effects) { e.driveWith(ctx, first, hold) })
+	err := e.driver.recordWith(ctx, c.Process, events, func(first model.Effects) { e.driver.driveWith(ctx, first, hold) })
 	if err != nil {
 		return fmt.Errorf("fail workflow steps: %w", err)
 	}
@@ -151,7 +151,7 @@ func (e *emptying) publishHeld(ctx context.Context, c *host.Change) {
 	for _, job := range slices.SortedFunc(maps.Keys(e.held), compareJobs) {
 		events = append(events, model.Event{JobRef: job, Kind: model.EventDeleted})
 	}
-	_ = e.recordWith(ctx, c.Process, events, func(first model.Effects) { e.drive(ctx, first) })
+	_ = e.driver.recordWith(ctx, c.Process, events, func(first model.Effects) { e.driver.drive(ctx, first) })
 }
 
 func compareJobs(a, b model.JobRef) int {

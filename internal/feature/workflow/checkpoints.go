@@ -19,9 +19,9 @@ import (
 // envelope of a step, so the retry adds them as it publishes.
 type checkpoints map[string]json.RawMessage
 
-func (w *Workflows) readCheckpoints(ctx context.Context, h *model.Header) (checkpoints, error) {
+func (r *Reader) readCheckpoints(ctx context.Context, h *model.Header) (checkpoints, error) {
 	var failed []model.StepStatus
-	err := w.scan(ctx, h.Run, allIndexes(h), model.StepParts{}, func(s model.StoredStep) bool {
+	err := r.scan(ctx, h.Run, allIndexes(h), model.StepParts{}, func(s model.StoredStep) bool {
 		if !s.Signal && (s.State == model.StepFailed || s.State == model.StepCancelled) {
 			failed = append(failed, s.StepStatus)
 		}
@@ -34,8 +34,8 @@ func (w *Workflows) readCheckpoints(ctx context.Context, h *model.Header) (check
 	unrecorded, processes := map[string]bool{}, map[string]bool{}
 	for _, step := range failed {
 		var record tracking.Job
-		if w.Tracker != nil {
-			record, err = w.Tracker.Queries.Get(ctx, step.JobID)
+		if r.Tracker != nil {
+			record, err = r.Tracker.Queries.Get(ctx, step.JobID)
 		}
 		if err != nil && !errors.Is(err, tracking.ErrNotFound) {
 			return nil, err
@@ -47,7 +47,7 @@ func (w *Workflows) readCheckpoints(ctx context.Context, h *model.Header) (check
 		}
 	}
 	for process := range processes {
-		for _, letters := range w.Queues.AllDeadStores(ctx, process) {
+		for _, letters := range r.Queues.AllDeadStores(ctx, process) {
 			// The letters come oldest first, so that of the latest failure wins.
 			err := deadops.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
 				if unrecorded[e.ID] && e.Record.Job != nil {

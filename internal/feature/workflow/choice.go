@@ -53,7 +53,7 @@ func (w *Workflows) markDone(ctx context.Context, runs ...*Run) error {
 		return nil
 	}
 	// Only the store knows of the steps that an earlier attempt or a REST call has added.
-	stored, err := w.stepsIfStored(ctx, keyed, model.StepParts{Added: true})
+	stored, err := w.Read.stepsIfStored(ctx, keyed, model.StepParts{Added: true})
 	if err != nil {
 		return err
 	}
@@ -75,14 +75,14 @@ func (w *Workflows) markDone(ctx context.Context, runs ...*Run) error {
 }
 
 // stepsIfStored leaves out the steps of deleted workflows.
-func (w *Workflows) stepsIfStored(ctx context.Context, steps []model.Ref, wanted model.StepParts) (map[model.Ref]model.StoredStep, error) {
+func (r *Reader) stepsIfStored(ctx context.Context, steps []model.Ref, wanted model.StepParts) (map[model.Ref]model.StoredStep, error) {
 	byRun := map[string][]int{}
 	for _, step := range steps {
 		byRun[step.Run] = append(byRun[step.Run], step.Index)
 	}
 	found := map[model.Ref]model.StoredStep{}
 	for run, indexes := range byRun {
-		err := w.scan(ctx, run, union(nil, indexes), wanted, func(s model.StoredStep) bool {
+		err := r.scan(ctx, run, union(nil, indexes), wanted, func(s model.StoredStep) bool {
 			found[model.Ref{Run: run, Index: s.Index}] = s
 			return true
 		})
@@ -102,7 +102,7 @@ func (r *Run) saveLateSuccess(ctx context.Context) error {
 	result := r.result
 	r.mu.Unlock()
 	if result != "" {
-		err := r.workflows.record(ctx, "", []model.Event{{JobRef: r.JobRef, Kind: model.EventResult, Value: result}})
+		err := r.workflows.driver.record(ctx, "", []model.Event{{JobRef: r.JobRef, Kind: model.EventResult, Value: result}})
 		if err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func (s stage) duplicatesAmong(tickets []*core.Ticket) (runs []*Run) {
 
 // repeatChoices gives each duplicate the skips and the result of its original.
 func (w *Workflows) repeatChoices(ctx context.Context, duplicates ...*Run) error {
-	err := w.readSeparateChoices(ctx, duplicates)
+	err := w.Read.readSeparateChoices(ctx, duplicates)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (w *Workflows) repeatChoices(ctx context.Context, duplicates ...*Run) error
 	for i, r := range duplicates {
 		originals[i], _ = refOf(r.doneBy)
 	}
-	stored, err := w.stepsIfStored(ctx, originals, model.StepParts{Result: true})
+	stored, err := w.Read.stepsIfStored(ctx, originals, model.StepParts{Result: true})
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (r *Run) warnOfSharedKey(original model.Ref, originalName string) {
 		return
 	}
 	id, name := r.Names()
-	r.workflows.warnings.Warn("key.shared", "the step has not run, because another step of its workflow has the same idempotency key",
+	r.workflows.Submitter.warnings.Warn("key.shared", "the step has not run, because another step of its workflow has the same idempotency key",
 		"workflowId", id, "step", name, "original", originalName, "fix", "put the step's name into the key")
 }
 
@@ -165,7 +165,7 @@ func (r *Run) repeatResult(original model.StoredStep) {
 	r.mu.Unlock()
 	if original.Index == 0 {
 		id, name := r.Names()
-		r.workflows.warnings.Warn("workflow.result_missing", "the step is a duplicate of one in a deleted workflow, so it has no result",
+		r.workflows.Submitter.warnings.Warn("workflow.result_missing", "the step is a duplicate of one in a deleted workflow, so it has no result",
 			"workflowId", id, "step", name, "fix", "keep workflows for as long as idempotency.ttl")
 	}
 }

@@ -9,19 +9,19 @@ import (
 
 // readSeparateChoices is for duplicates whose idempotency key has no note. Releases before 1.0 stored a choice
 // as a done key of its own, with the names in place of a job id.
-func (w *Workflows) readSeparateChoices(ctx context.Context, duplicates []*Run) error {
+func (r *Reader) readSeparateChoices(ctx context.Context, duplicates []*Run) error {
 	var runs []*Run
 	var claims []state.Claim
-	for _, r := range duplicates {
-		if r.doneChoice == "" {
-			runs = append(runs, r)
-			claims = append(claims, state.Claim{Key: state.Key("skips", r.doneBy, r.job.Meta.Text("idempotencyKey")), Owner: r.owner})
+	for _, run := range duplicates {
+		if run.doneChoice == "" {
+			runs = append(runs, run)
+			claims = append(claims, state.Claim{Key: state.Key("skips", run.doneBy, run.job.Meta.Text("idempotencyKey")), Owner: run.owner})
 		}
 	}
 	if len(runs) == 0 {
 		return nil
 	}
-	shared, err := w.Stores.State()
+	shared, err := r.Stores.State()
 	if err != nil {
 		return err
 	}

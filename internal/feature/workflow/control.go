@@ -15,7 +15,7 @@ import (
 
 // Cancel stops a workflow. Unless force is set, it waits for running steps and runs cleanup steps.
 func (w *Workflows) Cancel(ctx context.Context, id string, force bool) error {
-	h, err := w.header(ctx, id)
+	h, err := w.Read.header(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (w *Workflows) Retry(ctx context.Context, id string) error {
 
 // RetryWith is Retry with options.
 func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions) error {
-	h, err := w.header(ctx, id)
+	h, err := w.Read.header(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions)
 	}
 	var kept checkpoints
 	if err == nil && opts.KeepCheckpoint {
-		kept, err = w.readCheckpoints(ctx, h)
+		kept, err = w.Read.readCheckpoints(ctx, h)
 	}
 	if err == nil {
 		_, err = w.control(ctx, h, c, kept)
@@ -84,7 +84,7 @@ func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions)
 // oldProcess returns the process that a retry names, or else one on which it would stall, or "".
 func (w *Workflows) oldProcess(ctx context.Context, h *model.Header, opts RetryOptions) (string, error) {
 	if opts.OldProcess != "" {
-		page, err := w.Steps(ctx, h.ID, model.StepQuery{Process: opts.OldProcess, Limit: 1})
+		page, err := w.Read.Steps(ctx, h.ID, model.StepQuery{Process: opts.OldProcess, Limit: 1})
 		if err == nil && len(page.Steps) == 0 {
 			err = invalid("workflow %s has no step of process %s", model.Quote(h.ID), model.Quote(opts.OldProcess))
 		}
@@ -93,7 +93,7 @@ func (w *Workflows) oldProcess(ctx context.Context, h *model.Header, opts RetryO
 	if h.StalledProcess != "" || h.FailedStep == "" {
 		return h.StalledProcess, nil
 	}
-	page, err := w.Steps(ctx, h.ID, model.StepQuery{Name: h.FailedStep})
+	page, err := w.Read.Steps(ctx, h.ID, model.StepQuery{Name: h.FailedStep})
 	if err != nil {
 		return "", err
 	}
@@ -166,7 +166,7 @@ func (w *Workflows) control(ctx context.Context, h *model.Header, c model.Comman
 	case why != "":
 		return 0, host.Errorf(tracking.ErrWrongState, "workflow %s has already %s", model.Quote(h.ID), why)
 	}
-	w.driveWith(ctx, e, func(next *model.Effects) {
+	w.driver.driveWith(ctx, e, func(next *model.Effects) {
 		reassigned += next.Reassigned
 		kept.addTo(next)
 	})
@@ -175,19 +175,19 @@ func (w *Workflows) control(ctx context.Context, h *model.Header, c model.Comman
 
 // Remove deletes a workflow that has ended, with its results.
 func (w *Workflows) Remove(ctx context.Context, id string) error {
-	h, err := w.header(ctx, id)
+	h, err := w.Read.header(ctx, id)
 	if err != nil {
 		return err
 	}
-	return w.remove(ctx, h)
+	return w.driver.remove(ctx, h)
 }
 
 // EachEnded visits the ids of the workflows in a final state that ended at least minAge ago, a page at a time.
-func (w *Workflows) EachEnded(ctx context.Context, state model.State, minAge time.Duration, visit func(ids []string) error) error {
+func (r *Reader) EachEnded(ctx context.Context, state model.State, minAge time.Duration, visit func(ids []string) error) error {
 	if state == model.Running || !slices.Contains(model.States(), state) {
 		return invalid("state must be succeeded, failed or cancelled, not %s", model.Quote(string(state)))
 	}
-	st, err := w.open()
+	st, err := r.open()
 	if err != nil {
 		return err
 	}
@@ -210,8 +210,8 @@ func (w *Workflows) EachEnded(ctx context.Context, state model.State, minAge tim
 	}
 }
 
-func (w *Workflows) remove(ctx context.Context, h *model.Header) error {
-	st, err := w.open()
+func (d *driver) remove(ctx context.Context, h *model.Header) error {
+	st, err := d.open()
 	for runs := []string{h.Run}; err == nil && len(runs) > 0; {
 		var e model.Effects
 		e, err = st.Remove(ctx, runs)

@@ -75,7 +75,7 @@ func TestRemoveAllTakesOnlyOldWorkflowsInAFinalState(t *testing.T) {
 			testenv.Must(t, err)
 			equal(t, "removed", removed, 1)
 		}
-		wantError(t, errorOf(r.w.Get(r.ctx, "old")), tracking.ErrNotFound, "")
+		wantError(t, errorOf(r.w.Read.Get(r.ctx, "old")), tracking.ErrNotFound, "")
 		r.wantState(0, "young", model.Succeeded)
 	})
 }
@@ -144,7 +144,7 @@ func TestCountsLeaveOutTheJobsOfCancelledStepsUntilTheQueueIsIdle(t *testing.T) 
 	withRig(t, func(t *testing.T, r *rig) {
 		recount := func(ready, delayed int64) []int64 {
 			stats := core.QueueStats{Ready: &ready, Delayed: &delayed}
-			r.w.recount(r.ctx, "p", &stats)
+			r.w.Read.recount(r.ctx, "p", &stats)
 			return []int64{*stats.Ready, *stats.Delayed}
 		}
 		r.submit("w", newStep("a"), newStep("b").delayed(time.Hour))
@@ -155,13 +155,13 @@ func TestCountsLeaveOutTheJobsOfCancelledStepsUntilTheQueueIsIdle(t *testing.T) 
 		equal(t, "counts after an idle queue", recount(5, 5), []int64{5, 4})
 
 		var unknown core.QueueStats
-		r.w.recount(r.ctx, "p", &unknown)
+		r.w.Read.recount(r.ctx, "p", &unknown)
 		equal(t, "unknown counts", unknown, core.QueueStats{})
 	})
 }
 
 func (r *rig) removeAll(state model.State, minAge time.Duration, dryRun bool) (found int, err error) {
-	err = r.w.EachEnded(r.ctx, state, minAge, func(ids []string) (err error) {
+	err = r.w.Read.EachEnded(r.ctx, state, minAge, func(ids []string) (err error) {
 		found += len(ids)
 		for i := 0; i < len(ids) && err == nil && !dryRun; i++ {
 			err = r.w.Remove(r.ctx, ids[i])

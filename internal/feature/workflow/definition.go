@@ -81,7 +81,7 @@ type prepared struct {
 
 // prepare checks steps and puts each after those that it needs. It also returns the needs that are
 // not among the steps, each with a step that has it.
-func (w *Workflows) prepare(h *model.Header, steps []Step) (ordered []prepared, outside map[string]string, err error) {
+func (sub *Submitter) prepare(h *model.Header, steps []Step) (ordered []prepared, outside map[string]string, err error) {
 	positions, needs := make(map[string]int, len(steps)), 0
 	for i, step := range steps {
 		_, repeated := positions[step.Name]
@@ -104,7 +104,7 @@ func (w *Workflows) prepare(h *model.Header, steps []Step) (ordered []prepared, 
 	}
 	ordered = make([]prepared, len(order))
 	for i, position := range order {
-		ordered[i], err = w.prepareStep(h, steps[position])
+		ordered[i], err = sub.prepareStep(h, steps[position])
 		if err != nil {
 			return nil, nil, StepError(steps[position].Name, err)
 		}
@@ -124,7 +124,7 @@ func prepareSignal(h *model.Header, step Step, when model.When) (prepared, error
 	return p, checkName("its name", step.Name)
 }
 
-func (w *Workflows) prepareStep(h *model.Header, step Step) (p prepared, err error) {
+func (sub *Submitter) prepareStep(h *model.Header, step Step) (p prepared, err error) {
 	when := cmp.Or(step.When, model.WhenSucceeded)
 	err = checkWhen(when)
 	if err != nil {
@@ -133,7 +133,7 @@ func (w *Workflows) prepareStep(h *model.Header, step Step) (p prepared, err err
 	if step.Signal != nil {
 		return prepareSignal(h, step, when)
 	}
-	process, err := w.Process(step.Process)
+	process, err := sub.Process(step.Process)
 	if err != nil {
 		return p, err
 	}
@@ -143,10 +143,10 @@ func (w *Workflows) prepareStep(h *model.Header, step Step) (p prepared, err err
 		return p, errors.New("a workflow step cannot be unique (meta.uniqueKey) or debounced (meta.debounceKey), because another job could take its place")
 	case step.Delay >= h.Timeout:
 		return p, fmt.Errorf("its delay of %s is not less than the workflow's timeout of %s", step.Delay, h.Timeout)
-	case process.Isolation == processes.IsolationOS && w.StateConfig().State.Transport == "":
+	case process.Isolation == processes.IsolationOS && sub.StateConfig().State.Transport == "":
 		return p, fmt.Errorf("process %s has isolation: os, whose children do not share state.store: memory", process.Name)
 	}
-	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name), w.Publishers.CheckJob(process, step.Outgoing)); err != nil {
+	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name), sub.Publishers.CheckJob(process, step.Outgoing)); err != nil {
 		return p, err
 	}
 	p = prepared{Plan: model.Plan{When: when, Process: process.Name, Name: step.Name, JobType: job.Type}, needs: step.Needs}

@@ -110,7 +110,7 @@ func (u *unrepeated) UnmarshalJSON(text []byte) error {
 }
 
 // Parse reads a Document.
-func (w *Workflows) Parse(document []byte) (Definition, error) {
+func (sub *Submitter) Parse(document []byte) (Definition, error) {
 	if err := checkDocumentCounts(document); err != nil {
 		return Definition{}, err
 	}
@@ -131,12 +131,12 @@ func (w *Workflows) Parse(document []byte) (Definition, error) {
 	case min(d.TimeoutMS, d.RetentionMS) < 0 || int64(max(d.TimeoutMS, d.RetentionMS)) > maxDuration.Milliseconds():
 		return Definition{}, invalid("timeout_ms and retention_ms must be between 0 and 10 years")
 	}
-	steps, err := w.ParseSteps(d.Steps)
+	steps, err := sub.ParseSteps(d.Steps)
 	return Definition{d.ID, d.Name, time.Duration(d.TimeoutMS) * time.Millisecond, time.Duration(d.RetentionMS) * time.Millisecond, steps}, err
 }
 
 // ParseSteps reads an object of StepDocuments, in its order.
-func (w *Workflows) ParseSteps(object []byte) (steps []Step, err error) {
+func (sub *Submitter) ParseSteps(object []byte) (steps []Step, err error) {
 	if err := checkCounts(object); err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func (w *Workflows) ParseSteps(object []byte) (steps []Step, err error) {
 		if err := decoder.Decode(&d); err != nil {
 			return nil, StepError(name, explainJSON(err))
 		}
-		step, err := w.stepOf(name, d)
+		step, err := sub.stepOf(name, d)
 		if err != nil {
 			return nil, StepError(name, err)
 		}
@@ -164,7 +164,7 @@ func (w *Workflows) ParseSteps(object []byte) (steps []Step, err error) {
 	return steps, nil
 }
 
-func (w *Workflows) stepOf(name string, d StepDocument) (Step, error) {
+func (sub *Submitter) stepOf(name string, d StepDocument) (Step, error) {
 	if d.Signal != nil {
 		return signalStepOf(name, d)
 	}
@@ -180,7 +180,7 @@ func (w *Workflows) stepOf(name string, d StepDocument) (Step, error) {
 		return Step{}, err
 	}
 	if d.Process == "" {
-		process, err := jobrequest.ProcessFor(w.Config(), d.Type)
+		process, err := jobrequest.ProcessFor(sub.Config(), d.Type)
 		if err != nil {
 			return Step{}, err
 		}

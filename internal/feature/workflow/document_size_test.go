@@ -35,8 +35,8 @@ func TestTooManyNeedsOrMetaAreRefusedBeforeTheyAreDecoded(t *testing.T) {
 		`step "a": meta has more than 100 members`:         stepsWithMeta(maxMetaMembers + 1),
 	} {
 		// The decoder would refuse the unknown member first.
-		_, whole := w.Parse([]byte(` {"unknown": 1, "steps": ` + steps + `}`))
-		_, added := w.ParseSteps([]byte(steps))
+		_, whole := w.Submitter.Parse([]byte(` {"unknown": 1, "steps": ` + steps + `}`))
+		_, added := w.Submitter.ParseSteps([]byte(steps))
 		for _, err := range []error{whole, added} {
 			if !errors.Is(err, host.ErrInvalid) || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %s", err, want)

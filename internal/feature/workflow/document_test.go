@@ -48,9 +48,9 @@ var invalidDocuments = map[string]string{
 }
 
 func submitDocument(t *testing.T, w *Workflows, document string) (id string, err error) {
-	d, err := w.Parse([]byte(document))
+	d, err := w.Submitter.Parse([]byte(document))
 	if err == nil {
-		id, _, err = w.Submit(t.Context(), d)
+		id, _, err = w.Submitter.Submit(t.Context(), d)
 	}
 	if err != nil && !errors.Is(err, host.ErrInvalid) && !errors.Is(err, host.ErrUnknownProcess) && !errors.Is(err, core.ErrTooLarge) {
 		t.Errorf("%.80s: %v has no class", document, err)
@@ -71,7 +71,7 @@ func TestInvalidDocumentsChangeNothing(t *testing.T) {
 	for i := range steps {
 		steps[i].Name = strconv.Itoa(i)
 	}
-	if _, _, err := w.Submit(t.Context(), Definition{Steps: steps}); err == nil || err.Error() != `step "200000": a workflow has at most 200000 steps` {
+	if _, _, err := w.Submitter.Submit(t.Context(), Definition{Steps: steps}); err == nil || err.Error() != `step "200000": a workflow has at most 200000 steps` {
 		t.Errorf("got %v", err)
 	}
 	if len(memory.Snapshot()) > 0 || broker.Held("p").Waiting() > 0 {
@@ -109,9 +109,9 @@ func FuzzSubmittedDocumentsAreStoredWhole(f *testing.F) {
 		if err != nil {
 			return
 		}
-		d, _ := w.Parse([]byte(document))
+		d, _ := w.Submitter.Parse([]byte(document))
 		for _, step := range d.Steps {
-			page, err := w.Steps(t.Context(), id, model.StepQuery{Name: step.Name})
+			page, err := w.Read.Steps(t.Context(), id, model.StepQuery{Name: step.Name})
 			testenv.Must(t, err)
 			if got := page.Steps[0]; got.Type != step.Job.Type || got.NeedCount != len(slices.Compact(slices.Sorted(slices.Values(step.Needs)))) {
 				t.Errorf("got %+v for %+v", got, step)

@@ -31,25 +31,25 @@ type earlyAdmission struct {
 func (a earlyAdmission) expired() bool { return time.Since(a.asked) >= earlyWait }
 
 // recordAndAdmit is record for a single event of a process, which may get an early admission.
-func (w *Workflows) recordAndAdmit(ctx context.Context, st model.Store, process string, e model.Event) error {
+func (d *driver) recordAndAdmit(ctx context.Context, st model.Store, process string, e model.Event) error {
 	owner := state.NewOwner()
 	effects, err := st.Record(ctx, process, []model.Event{e}, owner)
 	if effects.Early != nil {
-		w.early.add(*effects.Early, earlyAdmission{process: process, owner: owner, asked: effects.Began})
-		w.earlyReports.Wake()
+		d.early.add(*effects.Early, earlyAdmission{process: process, owner: owner, asked: effects.Began})
+		d.earlyReports.Wake()
 	}
-	w.driveLater(effects)
+	d.driveLater(effects)
 	return err
 }
 
 // reportEarly runs while there are early admissions. If the store misses a report, its step counts
 // as running until it is delivered or its lease expires.
-func (w *Workflows) reportEarly(ctx context.Context) error {
-	events, more := w.early.takeDecided(w.earlyReports.IsClosing())
+func (d *driver) reportEarly(ctx context.Context) error {
+	events, more := d.early.takeDecided(d.earlyReports.IsClosing())
 	if more {
-		w.earlyReports.Wake()
+		d.earlyReports.Wake()
 	}
-	w.recordIfUp(ctx, "", events)
+	d.recordIfUp(ctx, "", events)
 	return nil
 }
 

@@ -16,22 +16,22 @@ const publishWait = time.Second
 
 // drive carries out effects and does the remaining work, until none is left or the store fails.
 // Hosts take over the rest when its leases expire.
-func (w *Workflows) drive(ctx context.Context, e model.Effects) {
-	w.driveWith(ctx, e, func(*model.Effects) {})
+func (d *driver) drive(ctx context.Context, e model.Effects) {
+	d.driveWith(ctx, e, func(*model.Effects) {})
 }
 
 // driveWith is drive that first shows each of the effects to see, which may change them.
-func (w *Workflows) driveWith(ctx context.Context, e model.Effects, see func(*model.Effects)) {
-	st, err := w.open()
+func (d *driver) driveWith(ctx context.Context, e model.Effects, see func(*model.Effects)) {
+	st, err := d.open()
 	for err == nil {
 		see(&e)
-		w.log(e.Notices)
-		w.withdraw(ctx, e)
+		d.log(e.Notices)
+		d.withdraw(ctx, e)
 		if len(e.More) == 0 {
-			w.publishAll(ctx, e.Released, publishTimeout) // a command may exit next
+			d.publishAll(ctx, e.Released, publishTimeout) // a command may exit next
 			return
 		}
-		if !w.publishAll(ctx, e.Released, publishWait) {
+		if !d.publishAll(ctx, e.Released, publishWait) {
 			return
 		}
 		e, err = st.Advance(ctx, e.More)
@@ -39,23 +39,23 @@ func (w *Workflows) driveWith(ctx context.Context, e model.Effects, see func(*mo
 }
 
 // driveLater is drive in the background.
-func (w *Workflows) driveLater(e model.Effects) {
+func (d *driver) driveLater(e model.Effects) {
 	if len(e.More)+len(e.Withdrawn) > 0 {
-		w.spawn(func() { w.drive(w.work.Context(), e) })
+		d.spawn(func() { d.drive(d.work.Context(), e) })
 		return
 	}
-	w.log(e.Notices)
+	d.log(e.Notices)
 	for process, steps := range e.Released {
-		w.spawn(func() { w.publish(process, steps) })
+		d.spawn(func() { d.publish(process, steps) })
 	}
 }
 
 // publishAll waits for the publishes up to limit. It reports false if the caller must stop.
-func (w *Workflows) publishAll(ctx context.Context, byProcess map[string][]model.Released, limit time.Duration) bool {
+func (d *driver) publishAll(ctx context.Context, byProcess map[string][]model.Released, limit time.Duration) bool {
 	done := make(chan struct{}, len(byProcess))
 	for process, steps := range byProcess {
-		started := w.spawn(func() {
-			w.publish(process, steps)
+		started := d.spawn(func() {
+			d.publish(process, steps)
 			done <- struct{}{}
 		})
 		if !started {
@@ -74,8 +74,8 @@ func (w *Workflows) publishAll(ctx context.Context, byProcess map[string][]model
 }
 
 // withdraw cancels the records of withdrawn jobs. After an error, that happens at their delivery.
-func (w *Workflows) withdraw(ctx context.Context, e model.Effects) {
-	if w.Tracker == nil || len(e.Withdrawn) == 0 || !w.Tracker.Healthy() {
+func (d *driver) withdraw(ctx context.Context, e model.Effects) {
+	if d.Tracker == nil || len(e.Withdrawn) == 0 || !d.Tracker.Healthy() {
 		return
 	}
 	jobs := make([]*core.Job, len(e.Withdrawn))
@@ -83,14 +83,14 @@ func (w *Workflows) withdraw(ctx context.Context, e model.Effects) {
 		jobs[i] = &core.Job{}
 		identify(withdrawn, jobs[i])
 	}
-	_ = w.Tracker.Actions.Withdraw(ctx, jobs, e.Began) // the tracker logs its outages
+	_ = d.Tracker.Actions.Withdraw(ctx, jobs, e.Began) // the tracker logs its outages
 }
 
-func (w *Workflows) log(notices []model.Notice) {
-	if w.Role() == host.RoleClient { // it has caused them, and shows the state itself
+func (d *driver) log(notices []model.Notice) {
+	if d.Role() == host.RoleClient { // it has caused them, and shows the state itself
 		return
 	}
-	logger := w.Logger()
+	logger := d.Logger()
 	counts, first := map[model.Notice]int{}, map[model.Notice]string{}
 	for _, n := range notices {
 		if n.Kind == model.NoticeEnded {
@@ -106,7 +106,7 @@ func (w *Workflows) log(notices []model.Notice) {
 		case model.NoticeLost:
 			logger.Warn("workflow.step_lost", "process", group.Detail, "steps", n, "workflowId", first[group], "detail", "no worker or queue has the job")
 		case model.NoticeMissing:
-			logger.Error("workflow.missing", "steps", n, "workflowId", w.workflowIDOf(first[group]),
+			logger.Error("workflow.missing", "steps", n, "workflowId", d.runs.workflowIDOf(first[group]),
 				"detail", "a step has succeeded, but the state store has lost its workflow or it was removed, so no further step runs")
 		default:
 			logger.Warn("workflow.stalled", "process", group.Detail, "workflows", n, "workflowId", first[group], "fix", host.Stall{Process: group.Detail}.Fix())

@@ -28,7 +28,7 @@ func (w *Workflows) EraseMatching(ctx context.Context, e *host.Erasure, state mo
 	var ids []string
 	unchecked := 0
 	for q := (model.Query{State: state, Where: e.Where, Limit: maxPage}); ; {
-		page, err := w.List(ctx, q)
+		page, err := w.Read.List(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -113,14 +113,14 @@ func isRefusal(err error) bool {
 
 // addJobs adds the jobs of a workflow's steps.
 func (w *Workflows) addJobs(ctx context.Context, id string, jobs host.OwnedJobs, mayRun bool) error {
-	h, err := w.header(ctx, id)
+	h, err := w.Read.header(ctx, id)
 	if err != nil {
 		return err
 	}
 	if h.State == model.Running && !mayRun {
 		return stillRunning(id)
 	}
-	return w.scan(ctx, h.Run, allIndexes(h), model.StepParts{}, func(s model.StoredStep) bool {
+	return w.Read.scan(ctx, h.Run, allIndexes(h), model.StepParts{}, func(s model.StoredStep) bool {
 		if !s.Signal {
 			jobs.IDs[s.JobID] = true
 			jobs.MayWait[s.Process] = jobs.MayWait[s.Process] || s.State != model.StepSucceeded

@@ -14,14 +14,14 @@ import (
 const maxErrorBytes = 1024
 
 // record stores events and has the steps that they release published. It is safe to repeat.
-func (w *Workflows) record(ctx context.Context, process string, events []model.Event) error {
-	return w.recordWith(ctx, process, events, w.driveLater)
+func (d *driver) record(ctx context.Context, process string, events []model.Event) error {
+	return d.recordWith(ctx, process, events, d.driveLater)
 }
 
 // recordWith is record that leaves the effects to handle.
-func (w *Workflows) recordWith(ctx context.Context, process string, events []model.Event, handle func(model.Effects)) error {
+func (d *driver) recordWith(ctx context.Context, process string, events []model.Event, handle func(model.Effects)) error {
 	for len(events) > 0 {
-		st, err := w.open()
+		st, err := d.open()
 		if err != nil {
 			return err
 		}
@@ -37,10 +37,10 @@ func (w *Workflows) recordWith(ctx context.Context, process string, events []mod
 }
 
 // recordIfUp is for events that the next delivery of the job, or reconciliation, makes up for.
-func (w *Workflows) recordIfUp(ctx context.Context, process string, events []model.Event) {
-	st, err := w.open()
+func (d *driver) recordIfUp(ctx context.Context, process string, events []model.Event) {
+	st, err := d.open()
 	if err == nil && st.Up(ctx) {
-		_ = w.record(ctx, process, events) // the store logs it
+		_ = d.record(ctx, process, events) // the store logs it
 	}
 }
 
@@ -59,7 +59,7 @@ func (w *Workflows) SetResult(ctx context.Context, jobID string, value json.RawM
 	if err := checkResult(value); err != nil {
 		return err
 	}
-	step, err := w.step(ctx, r, model.StepParts{})
+	step, err := w.Read.step(ctx, r, model.StepParts{})
 	switch {
 	case errors.Is(err, tracking.ErrNotFound):
 		return host.Errorf(tracking.ErrNotFound, "no workflow has a step with the job id %s", model.Quote(jobID))
@@ -70,5 +70,5 @@ func (w *Workflows) SetResult(ctx context.Context, jobID string, value json.RawM
 	case len(value) == 0:
 		return nil
 	}
-	return w.record(ctx, "", []model.Event{{JobRef: model.JobRef{Ref: r}, Kind: model.EventResult, Value: string(value)}})
+	return w.driver.record(ctx, "", []model.Event{{JobRef: model.JobRef{Ref: r}, Kind: model.EventResult, Value: string(value)}})
 }

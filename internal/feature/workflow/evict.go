@@ -18,7 +18,7 @@ const (
 
 // evict deletes the oldest finished workflows while the store is nearly full, and returns their number.
 // An operator may still want to retry a failed or cancelled one, so those go only when it is full.
-func (w *Workflows) evict(ctx context.Context, st model.Store) (evicted int) {
+func (d *driver) evict(ctx context.Context, st model.Store) (evicted int) {
 	for _, state := range []model.State{model.Succeeded, model.Cancelled, model.Failed} {
 		needsRoom := func() bool {
 			bytes, full, err := st.FreeSpace(ctx)
@@ -29,7 +29,7 @@ func (w *Workflows) evict(ctx context.Context, st model.Store) (evicted int) {
 		}
 		oldest, _, _ := st.Headers(ctx, model.Listing{State: state, Oldest: true, Limit: evictBatch - evicted}) // the store logs an error
 		for _, h := range oldest {
-			if h.Now.Sub(h.FinishedAt) < minKept || w.remove(ctx, h) != nil {
+			if h.Now.Sub(h.FinishedAt) < minKept || d.remove(ctx, h) != nil {
 				continue
 			}
 			evicted++
@@ -41,17 +41,17 @@ func (w *Workflows) evict(ctx context.Context, st model.Store) (evicted int) {
 			break
 		}
 	}
-	if evicted > 0 && w.isDue(&w.evictLoggedAt, evictLogInterval) {
-		w.Logger().Warn("workflows.evicting", "detail", "the state store is nearly full, so the oldest finished workflows are deleted early",
+	if evicted > 0 && d.isDue(&d.evictLoggedAt, evictLogInterval) {
+		d.Logger().Warn("workflows.evicting", "detail", "the state store is nearly full, so the oldest finished workflows are deleted early",
 			"fix", "raise maxmemory, lower workflows.retention or store smaller results")
 	}
 	return evicted
 }
 
 // isDue reports whether an interval has passed since a time, and if so sets that time to now.
-func (w *Workflows) isDue(last *time.Time, interval time.Duration) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *driver) isDue(last *time.Time, interval time.Duration) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if time.Since(*last) < interval {
 		return false
 	}

@@ -6,7 +6,6 @@ package workflow
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -26,40 +25,24 @@ import (
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
-// closeWait is how long finish waits for publishes. Other hosts repeat the rest.
-const closeWait = time.Second
-
-// Workflows has the operations on the workflows of one program.
+// Workflows changes the workflows of a program. Its parts call only those that are listed before them.
 type Workflows struct {
+	*source
+	Read      *Reader
+	runs      *runs
+	driver    *driver
+	poller    *poller
+	Submitter *Submitter
+}
+
+// source gives all parts their dependencies and the store.
+type source struct {
 	Deps
-	changed chan struct{} // wakes an idle poller
-	inUse   atomic.Bool   // A workflow may be stored, so the poller needs no waking.
-	metrics metrics
-	// confirmed has the published steps that the store has not been told of.
-	confirmed *writer.Queue[publishedSteps]
-
 	// work has the context of the background work.
-	work       wait.Scope
-	background sync.WaitGroup
+	work wait.Scope
 
-	mu     sync.Mutex
-	store  model.Store // nil until the first use
-	closed bool
-	// failedAt has the time of the latest failed publish of each process. A successful publish removes it.
-	failedAt map[string]time.Time
-	// dead caches the latest search of each process's dead letters.
-	dead          map[string]deadSteps
-	evictLoggedAt time.Time
-
-	warnings     *warn.Log
-	runs         runs
-	early        earlyAdmissions
-	earlyReports *writer.Stream
-
-	reconciler *reconcile.Reconciler
-	watched    atomic.Pointer[[]string]
-	// workersReportedAt belongs to the poller.
-	workersReportedAt time.Time
+	opening sync.Mutex
+	store   model.Store // nil until the first use
 }
 
 // Deps are the parts of a program that the feature uses.
@@ -97,35 +80,33 @@ type Deps struct {
 
 // New returns the workflows of a program.
 func New(deps Deps) *Workflows {
-	w := &Workflows{
-		Deps: deps, warnings: warn.New(deps.Logger()), changed: make(chan struct{}, 1),
-		failedAt: map[string]time.Time{}, dead: map[string]deadSteps{},
-	}
-	writes := deps.Stores.Writer()
-	w.confirmed = writer.NewQueue(writes, writer.Policy{Delay: confirmDelay}, writer.Bounds{Pending: maxUnconfirmed, Batch: maxUnconfirmed}, w.confirmAll)
-	w.earlyReports = writes.Stream(writer.Policy{Delay: earlyWait}, w.reportEarly)
-	w.watched.Store(new([]string))
+	s := &source{Deps: deps}
+	w := &Workflows{source: s, Read: &Reader{s}, runs: &runs{source: s}}
+	w.driver = newDriver(s, w.runs)
+	w.poller = &poller{source: s, driver: w.driver, changed: make(chan struct{}, 1)}
+	w.poller.watched.Store(new([]string))
+	w.Submitter = &Submitter{source: s, read: w.Read, driver: w.driver, poller: w.poller, warnings: warn.New(deps.Logger())}
 	return w
 }
 
 // Attachment runs the steps of workflows in every process. List it after idempotency.
 func (w *Workflows) Attachment() host.Attachment {
-	w.reconciler = w.Reconciler.Join(w.participant())
+	w.poller.reconciler = w.Reconciler.Join(w.poller.participant())
 	if w.Idempotency != nil {
 		w.Idempotency.Marking.Delegate(isStep)
 	}
-	a := host.FollowConfig(w.Settings, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
-	a.Finish = w.finish
-	a.Stalls = w.stalls
-	a.Jobs = host.CountHooks{Recount: w.recount}
+	a := host.FollowConfig(w.Settings, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poller.poll)
+	a.Finish = w.driver.finish
+	a.Stalls = w.Read.stalls
+	a.Jobs = host.CountHooks{Recount: w.Read.recount}
 	a.Changes = w.answerChange
-	a.Metrics = w.metrics.read
+	a.Metrics = w.poller.metrics.read
 	a.Extend = func(p *config.Process) core.Extension {
 		steps := stage{Workflows: w, process: p.Name}
 		if w.Idempotency != nil {
 			steps.idempotentIn = p
 		}
-		return core.Extension{Stage: steps.hooks(), Middleware: w.middleware}
+		return core.Extension{Stage: steps.hooks(), Middleware: w.runs.middleware}
 	}
 	return a
 }
@@ -137,42 +118,17 @@ func (w *Workflows) Ready() (*Workflows, error) {
 }
 
 // open returns a store with its own health, so that errors here never delay a job that is no step.
-func (w *Workflows) open() (model.Store, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.store != nil {
-		return w.store, nil
+func (s *source) open() (model.Store, error) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.store != nil {
+		return s.store, nil
 	}
-	shared, err := w.Stores.HostsState("workflows")
+	shared, err := s.Stores.HostsState("workflows")
 	if err == nil {
-		w.store = storeOn(shared.Separate("workflows"))
+		s.store = storeOn(shared.Separate("workflows"))
 	}
-	return w.store, err
-}
-
-// spawn runs f in the background. During finish it reports false instead.
-func (w *Workflows) spawn(f func()) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.closed {
-		w.background.Go(f)
-	}
-	return !w.closed
-}
-
-func (w *Workflows) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, closeWait)
-	defer cancel()
-	defer context.AfterFunc(ctx, w.work.Cancel)()
-	w.mu.Lock()
-	w.closed = true
-	w.mu.Unlock()
-	w.background.Wait()
-	w.work.Renew()
-	w.mu.Lock()
-	w.closed = false
-	w.mu.Unlock()
-	return nil
+	return s.store, err
 }
 
 func storeOn(shared *state.Store) model.Store {

@@ -51,7 +51,7 @@ func (f *flow) remove() {
 // timeout of a signal step in milliseconds.
 func (f *flow) parse(lines ...string) []Step {
 	f.Helper()
-	steps, err := f.w.ParseSteps(stepsJSON(lines...))
+	steps, err := f.w.Submitter.ParseSteps(stepsJSON(lines...))
 	testenv.Must(f.T, err)
 	return steps
 }
@@ -83,7 +83,7 @@ func stepsJSON(lines ...string) []byte {
 
 func (f *flow) submit(lines ...string) {
 	f.Helper()
-	_, _, err := f.w.Submit(f.Context(), Definition{ID: f.id, Steps: f.parse(lines...)})
+	_, _, err := f.w.Submitter.Submit(f.Context(), Definition{ID: f.id, Steps: f.parse(lines...)})
 	testenv.Must(f.T, err)
 }
 
@@ -105,7 +105,7 @@ func (f *flow) job(name string) *core.Job {
 func (f *flow) drive(e model.Effects, err error) model.Effects {
 	f.Helper()
 	testenv.Must(f.T, err)
-	f.w.drive(f.Context(), e)
+	f.w.driver.drive(f.Context(), e)
 	return e
 }
 
@@ -166,14 +166,14 @@ func (f *flow) pollUntil(name string, state model.StepState) {
 	eventually(f.T, func() bool {
 		a, err := f.w.store.Poll(f.Context())
 		testenv.Must(f.T, err)
-		f.w.maintain(f.Context(), f.w.store, a)
+		f.w.poller.maintain(f.Context(), f.w.store, a)
 		return f.step(name).State == state
 	})
 }
 
 func (f *flow) step(name string) model.StepStatus {
 	f.Helper()
-	page, err := f.w.Steps(f.Context(), f.id, model.StepQuery{Name: name, Results: true})
+	page, err := f.w.Read.Steps(f.Context(), f.id, model.StepQuery{Name: name, Results: true})
 	testenv.Must(f.T, err)
 	return page.Steps[0]
 }
@@ -181,9 +181,9 @@ func (f *flow) step(name string) model.StepStatus {
 // want checks the state of the workflow and those of its steps, as in "running: succeeded awaiting".
 func (f *flow) want(states string) model.Status {
 	f.Helper()
-	status, err := f.w.Get(f.Context(), f.id)
+	status, err := f.w.Read.Get(f.Context(), f.id)
 	testenv.Must(f.T, err)
-	page, err := f.w.Steps(f.Context(), f.id, model.StepQuery{})
+	page, err := f.w.Read.Steps(f.Context(), f.id, model.StepQuery{})
 	testenv.Must(f.T, err)
 	got := string(status.State) + ":"
 	for _, step := range page.Steps {

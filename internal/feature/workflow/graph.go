@@ -25,13 +25,13 @@ type vertex struct {
 }
 
 // Graph reads every step of a workflow, and folds those of the same shape.
-func (w *Workflows) Graph(ctx context.Context, id string) (model.Graph, error) {
-	h, err := w.header(ctx, id)
+func (r *Reader) Graph(ctx context.Context, id string) (model.Graph, error) {
+	h, err := r.header(ctx, id)
 	if err != nil {
 		return model.Graph{}, err
 	}
 	vertices := make([]vertex, 1, h.Counts.Total+1)
-	err = w.scan(ctx, h.Run, allIndexes(h), model.StepParts{Needs: true}, func(s model.StoredStep) bool {
+	err = r.scan(ctx, h.Run, allIndexes(h), model.StepParts{Needs: true}, func(s model.StoredStep) bool {
 		p := model.Plan{When: s.When, Process: s.Process, Name: s.Name, Parent: s.ParentIndex, JobType: s.Type}
 		vertices = append(vertices, vertex{Plan: p, state: s.State, needs: s.NeedIndexes})
 		return true

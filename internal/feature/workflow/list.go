@@ -28,11 +28,14 @@ func notFound(id string) error {
 	return host.Errorf(tracking.ErrNotFound, "no workflow has the id %s", model.Quote(id))
 }
 
-func (w *Workflows) header(ctx context.Context, id string) (*model.Header, error) {
+// Reader answers questions about workflows. It changes no data.
+type Reader struct{ *source }
+
+func (r *Reader) header(ctx context.Context, id string) (*model.Header, error) {
 	if id == "" {
 		return nil, notFound(id)
 	}
-	st, err := w.open()
+	st, err := r.open()
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +46,7 @@ func (w *Workflows) header(ctx context.Context, id string) (*model.Header, error
 	if h == nil {
 		return nil, notFound(id)
 	}
-	isServed, err := w.isServed(ctx, h, h.Counts.Total)
+	isServed, err := r.isServed(ctx, h, h.Counts.Total)
 	if err == nil && !isServed {
 		return nil, notFound(id)
 	}
@@ -51,25 +54,25 @@ func (w *Workflows) header(ctx context.Context, id string) (*model.Header, error
 }
 
 // Get describes a workflow.
-func (w *Workflows) Get(ctx context.Context, id string) (model.Status, error) {
-	h, err := w.header(ctx, id)
+func (r *Reader) Get(ctx context.Context, id string) (model.Status, error) {
+	h, err := r.header(ctx, id)
 	if err != nil {
 		return model.Status{}, err
 	}
-	w.explainStalls(ctx, h)
+	r.explainStalls(ctx, h)
 	return h.Status, nil
 }
 
 // Wait returns when a workflow has ended, and waits through outages. If ctx ends first, it returns
 // the last status with the context's error.
-func (w *Workflows) Wait(ctx context.Context, id string) (model.Status, error) {
-	return w.Watch(ctx, id, func(model.Status) {})
+func (r *Reader) Wait(ctx context.Context, id string) (model.Status, error) {
+	return r.Watch(ctx, id, func(model.Status) {})
 }
 
 // Watch is Wait that passes each status of the running workflow to seen.
-func (w *Workflows) Watch(ctx context.Context, id string, seen func(model.Status)) (last model.Status, err error) {
+func (r *Reader) Watch(ctx context.Context, id string, seen func(model.Status)) (last model.Status, err error) {
 	for began := time.Now(); ; {
-		status, err := w.Get(ctx, id)
+		status, err := r.Get(ctx, id)
 		switch {
 		case err == nil && status.State != model.Running:
 			return status, nil
@@ -86,7 +89,7 @@ func (w *Workflows) Watch(ctx context.Context, id string, seen func(model.Status
 }
 
 // List returns a page of workflows.
-func (w *Workflows) List(ctx context.Context, q model.Query) (model.Page, error) {
+func (r *Reader) List(ctx context.Context, q model.Query) (model.Page, error) {
 	selected := model.Listing{State: q.State, Stalled: q.Stalled, Awaiting: q.Awaiting, Limit: cmp.Or(q.Limit, 50)}
 	if q.State != "" && !slices.Contains(model.States(), q.State) {
 		return model.Page{}, invalid("state must be running, succeeded, failed or cancelled, not %s", model.Quote(string(q.State)))
@@ -104,22 +107,22 @@ func (w *Workflows) List(ctx context.Context, q model.Query) (model.Page, error)
 	if q.Cursor != "" {
 		selected.Before = time.UnixMicro(cursor)
 	}
-	st, err := w.open()
+	st, err := r.open()
 	if err != nil {
 		return model.Page{}, err
 	}
 	if q.Where != "" {
-		return w.listWhere(ctx, q)
+		return r.listWhere(ctx, q)
 	}
 	if q.Text != "" {
-		return w.search(ctx, st, selected, jobmatch.NewSearch(q.Text))
+		return r.search(ctx, st, selected, jobmatch.NewSearch(q.Text))
 	}
-	return w.fill(ctx, st, selected)
+	return r.fill(ctx, st, selected)
 }
 
 // fill makes up for the workflows that a request may not see, with up to searchPages further pages.
-func (w *Workflows) fill(ctx context.Context, st model.Store, q model.Listing) (model.Page, error) {
-	page, err := w.list(ctx, st, q)
+func (r *Reader) fill(ctx context.Context, st model.Store, q model.Listing) (model.Page, error) {
+	page, err := r.list(ctx, st, q)
 	for read := 1; err == nil && access.Served(ctx) != nil && read < searchPages; read++ {
 		if page.Next == "" || len(page.Workflows) >= q.Limit {
 			break
@@ -129,7 +132,7 @@ func (w *Workflows) fill(ctx context.Context, st model.Store, q model.Listing) (
 		rest.Before = time.UnixMicro(cursor)
 		rest.Limit -= len(page.Workflows)
 		var more model.Page
-		more, err = w.list(ctx, st, rest)
+		more, err = r.list(ctx, st, rest)
 		page.Workflows = append(page.Workflows, more.Workflows...)
 		page.Next = more.Next
 	}
@@ -137,11 +140,11 @@ func (w *Workflows) fill(ctx context.Context, st model.Store, q model.Listing) (
 }
 
 // search filters the pages of a listing until it has enough matches, or has read searchPages.
-func (w *Workflows) search(ctx context.Context, st model.Store, q model.Listing, text jobmatch.Search) (model.Page, error) {
+func (r *Reader) search(ctx context.Context, st model.Store, q model.Listing, text jobmatch.Search) (model.Page, error) {
 	found, limit := []model.Status{}, q.Limit
 	q.Limit = searchPageSize
 	for read := 1; ; read++ {
-		page, err := w.list(ctx, st, q)
+		page, err := r.list(ctx, st, q)
 		if err != nil {
 			return model.Page{}, err
 		}
@@ -163,12 +166,12 @@ func (w *Workflows) search(ctx context.Context, st model.Store, q model.Listing,
 	}
 }
 
-func (w *Workflows) list(ctx context.Context, st model.Store, q model.Listing) (model.Page, error) {
+func (r *Reader) list(ctx context.Context, st model.Store, q model.Listing) (model.Page, error) {
 	oldest, counts, err := st.Headers(ctx, model.Listing{Active: true, Oldest: true, Limit: 1})
 	if err != nil {
 		return model.Page{}, err
 	}
-	w.explainStalls(ctx, oldest...)
+	r.explainStalls(ctx, oldest...)
 	page := model.Page{Workflows: []model.Status{}, Totals: counts.ByState, Stalled: counts.Stalled, Awaiting: counts.Awaiting}
 	noHost := len(oldest) > 0 && oldest[0].Stalled != "" && oldest[0].StalledProcess == ""
 	if noHost {
@@ -185,9 +188,9 @@ func (w *Workflows) list(ctx context.Context, st model.Store, q model.Listing) (
 		headers = headers[:limit]
 		page.Next = strconv.FormatInt(headers[limit-1].CreatedAt.UnixMicro(), 10)
 	}
-	w.explainStalls(ctx, headers...)
+	r.explainStalls(ctx, headers...)
 	for _, h := range headers {
-		isServed, err := w.isServed(ctx, h, firstSteps)
+		isServed, err := r.isServed(ctx, h, firstSteps)
 		if err != nil {
 			return model.Page{}, err
 		}

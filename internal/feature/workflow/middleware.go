@@ -9,8 +9,8 @@ import (
 
 // intercept calls store with the steps as the program's publish middleware leaves them. The middleware
 // runs now and not when a step is released, because the definition holds the payloads until then.
-func (w *Workflows) intercept(ctx context.Context, steps []Step, store func(context.Context, []Step) error) error {
-	if !w.Publishers.Intercepts() {
+func (sub *Submitter) intercept(ctx context.Context, steps []Step, store func(context.Context, []Step) error) error {
+	if !sub.Publishers.Intercepts() {
 		return store(ctx, steps)
 	}
 	copies := slices.Clone(steps)
@@ -24,5 +24,5 @@ func (w *Workflows) intercept(ctx context.Context, steps []Step, store func(cont
 		copies[i].Job = &job
 		jobs = append(jobs, host.NewJob{Job: &job, Queue: step.Process})
 	}
-	return w.Publishers.Create(ctx, jobs, func(ctx context.Context) error { return store(ctx, copies) })
+	return sub.Publishers.Create(ctx, jobs, func(ctx context.Context) error { return store(ctx, copies) })
 }

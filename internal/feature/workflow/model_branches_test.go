@@ -47,7 +47,7 @@ func (s *modelStep) awaitedNeeds() []string {
 // signal picks any signal step, whatever its state.
 func (m *referenceModel) signal() {
 	s := teststate.Pick(m.Rand, m.signals...)
-	indexes, err := m.w.indexes(m.Context(), m.h.Run, s.Name)
+	indexes, err := m.w.Read.indexes(m.Context(), m.h.Run, s.Name)
 	testenv.Must(m.T, err)
 	for _, index := range indexes {
 		m.apply(m.store.Signal(m.Context(), model.Ref{Run: m.h.Run, Index: index}, model.Signal{Rejection: model.Flag(s.fails, "no")}))
@@ -55,7 +55,7 @@ func (m *referenceModel) signal() {
 }
 
 func (m *referenceModel) isAwaiting() bool {
-	status, err := m.w.Get(m.Context(), m.h.ID)
+	status, err := m.w.Read.Get(m.Context(), m.h.ID)
 	testenv.Must(m.T, err)
 	return status.Counts.Awaiting > 0
 }

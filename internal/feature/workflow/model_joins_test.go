@@ -73,7 +73,7 @@ func (m *referenceModel) compare(steps []*modelStep) (begun []int) {
 	for _, s := range steps {
 		m.endRace(s)
 	}
-	page, err := m.w.Steps(m.Context(), m.h.ID, model.StepQuery{})
+	page, err := m.w.Read.Steps(m.Context(), m.h.ID, model.StepQuery{})
 	testenv.Must(m.T, err)
 	end := model.Succeeded
 	for i, s := range steps {
@@ -93,7 +93,7 @@ func (m *referenceModel) compare(steps []*modelStep) (begun []int) {
 		}
 	}
 	if len(begun) == 0 {
-		status, err := m.w.Get(m.Context(), m.h.ID)
+		status, err := m.w.Read.Get(m.Context(), m.h.ID)
 		testenv.Must(m.T, err)
 		equal(m.T, "end of "+m.h.ID, status.State, end)
 	}
@@ -106,7 +106,7 @@ func (m *referenceModel) endStep(s *modelStep, step model.Ref) {
 		m.settle(m.store.Signal(m.Context(), step, model.Signal{Rejection: model.Flag(s.fails, "no")}))
 		return
 	}
-	skipped, err := m.w.indexes(m.Context(), m.h.Run, s.skips...)
+	skipped, err := m.w.Read.indexes(m.Context(), m.h.Run, s.skips...)
 	testenv.Must(m.T, err)
 	e := model.Event{JobRef: model.JobRef{Ref: step}, Kind: model.EventSucceeded, Skipped: skipped}
 	if s.fails {
@@ -123,9 +123,9 @@ func playJoins(t *testing.T, w *Workflows, st model.Store, seed uint64) {
 	for _, s := range steps {
 		definitions = append(definitions, s.Step)
 	}
-	ordered, _, err := w.prepare(m.h, definitions)
+	ordered, _, err := w.Submitter.prepare(m.h, definitions)
 	testenv.Must(t, err)
-	m.settle(w.submit(t.Context(), m.h, ordered, model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}))
+	m.settle(w.Submitter.submit(t.Context(), m.h, ordered, model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}))
 	for begun := m.compare(steps); len(begun) > 0; begun = m.compare(steps) {
 		i := teststate.Pick(m.Rand, begun...)
 		m.endStep(steps[i], model.Ref{Run: m.h.Run, Index: i + 1})

@@ -184,7 +184,7 @@ func (m *referenceModel) run(c copyOfJob) {
 	c.step.owner = c.Owner
 	m.running = append(m.running, c)
 	if m.state(c.step) != model.StepCancelled { // an early admission can be cancelled
-		testenv.Must(m.T, m.w.add(m.Context(), m.h, c.Index, m.shuffled(c.step.adds)))
+		testenv.Must(m.T, m.w.Submitter.add(m.Context(), m.h, c.Index, m.shuffled(c.step.adds)))
 		c.step.added = true
 	}
 }
@@ -205,7 +205,7 @@ func (m *referenceModel) finish() {
 		}
 	}
 	process, owner := []string{"p", "another"}[m.IntN(2)], state.NewOwner()
-	skipped, err := m.w.indexes(m.Context(), m.h.Run, c.step.skips...)
+	skipped, err := m.w.Read.indexes(m.Context(), m.h.Run, c.step.skips...)
 	testenv.Must(m.T, err)
 	e, err := m.store.Record(m.Context(), process, []model.Event{{JobRef: c.JobRef, Owner: c.Owner, Kind: kind, Skipped: skipped}}, owner)
 	c.step.succeeded = c.step.succeeded || m.state(c.step) == model.StepSucceeded
@@ -231,7 +231,7 @@ func (m *referenceModel) reportEarly() {
 }
 
 func (m *referenceModel) state(s *modelStep) model.StepState {
-	stored, err := m.w.lookUp(m.Context(), m.h.Run, []string{s.Name})
+	stored, err := m.w.Read.lookUp(m.Context(), m.h.Run, []string{s.Name})
 	testenv.Must(m.T, err)
 	return stored[s.Name].State
 }
@@ -268,9 +268,9 @@ func (m *referenceModel) play(actions int) model.Status {
 			m.queued = append(m.queued, c)
 		}
 	}
-	status, err := m.w.Get(m.Context(), m.h.ID)
+	status, err := m.w.Read.Get(m.Context(), m.h.ID)
 	testenv.Must(m.T, err)
-	page, err := m.w.Steps(m.Context(), m.h.ID, model.StepQuery{Limit: maxPage})
+	page, err := m.w.Read.Steps(m.Context(), m.h.ID, model.StepQuery{Limit: maxPage})
 	testenv.Must(m.T, err)
 	var counts model.Counts
 	for _, s := range page.Steps {
@@ -297,9 +297,9 @@ func playModel(t *testing.T, w *Workflows, small model.Store, seed uint64, exten
 			t.Log("seed", seed, "extended", extended)
 		}
 	}()
-	steps, _, err := w.prepare(m.h, m.shuffled(m.generate(nil, 1+m.IntN(10), 2)))
+	steps, _, err := w.Submitter.prepare(m.h, m.shuffled(m.generate(nil, 1+m.IntN(10), 2)))
 	testenv.Must(t, err)
-	m.apply(w.submit(t.Context(), m.h, steps, model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}))
+	m.apply(w.Submitter.submit(t.Context(), m.h, steps, model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}))
 	m.play(int(seed%2) * 6)
 	for _, s := range m.steps {
 		s.fails = false

@@ -2,9 +2,11 @@ package workflow
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
 	"github.com/goconsumer/consumer/internal/host"
@@ -18,35 +20,48 @@ const (
 	reconcilePause = 100 * time.Millisecond
 )
 
+// poller takes over the work whose leases have expired, while a host runs.
+type poller struct {
+	*source
+	driver  *driver
+	changed chan struct{} // wakes an idle poller
+	inUse   atomic.Bool   // A workflow may be stored, so the poller needs no waking.
+	metrics metrics
+
+	reconciler        *reconcile.Reconciler
+	watched           atomic.Pointer[[]string]
+	workersReportedAt time.Time
+}
+
 // poll does a host's share of what no caller is responsible for: timeouts, deletion, expired leases
 // and reconciliation.
-func (w *Workflows) poll(ctx context.Context, hasState bool) error {
+func (p *poller) poll(ctx context.Context, hasState bool) error {
 	if !hasState {
 		return nil
 	}
-	st, err := w.open()
+	st, err := p.open()
 	if err != nil {
 		return nil //nolint:nilerr // submitting and running steps report it
 	}
 
-	w.Stores.Poll(ctx, 0, w.changed, func() time.Duration { return w.pollOnce(ctx, st) })
+	p.Stores.Poll(ctx, 0, p.changed, func() time.Duration { return p.pollOnce(ctx, st) })
 	return nil
 }
 
 // noteUse wakes an idle poller.
-func (w *Workflows) noteUse() {
-	if !w.inUse.Swap(true) {
-		notify.Wake(w.changed)
+func (p *poller) noteUse() {
+	if !p.inUse.Swap(true) {
+		notify.Wake(p.changed)
 	}
 }
 
 // pollOnce returns the time until the next poll.
-func (w *Workflows) pollOnce(ctx context.Context, st model.Store) time.Duration {
+func (p *poller) pollOnce(ctx context.Context, st model.Store) time.Duration {
 	polled := st
 	// A submit during the call must wake the poller, because the reply may lack its workflow.
-	wasInUse := w.inUse.Swap(false)
+	wasInUse := p.inUse.Swap(false)
 	if !wasInUse {
-		if age, wasEmpty := w.Stores.WasEmpty(tablestore.UsageTable()); wasEmpty {
+		if age, wasEmpty := p.Stores.WasEmpty(tablestore.UsageTable()); wasEmpty {
 			return idlePollInterval - age
 		}
 		// A host without workflows logs no outage of theirs.
@@ -55,22 +70,22 @@ func (w *Workflows) pollOnce(ctx context.Context, st model.Store) time.Duration 
 	a, err := polled.Poll(ctx)
 	staysInUse := err != nil && wasInUse
 	if a != nil || staysInUse {
-		w.inUse.Store(true)
+		p.inUse.Store(true)
 		select {
-		case <-w.changed: // The next poll comes soon anyway.
+		case <-p.changed: // The next poll comes soon anyway.
 		default:
 		}
 	}
 	switch {
 	case a != nil:
-		w.watchQueues(ctx, st, a.Watched)
-		return w.maintain(ctx, st, a)
+		p.watchQueues(ctx, st, a.Watched)
+		return p.maintain(ctx, st, a)
 	case staysInUse:
 		return pollInterval
 	}
-	w.watchQueues(ctx, st, nil)
-	w.metrics.latest.Store(nil)
-	if w.StateConfig().State.Transport == "" { // Only this program can store a workflow.
+	p.watchQueues(ctx, st, nil)
+	p.metrics.latest.Store(nil)
+	if p.StateConfig().State.Transport == "" { // Only this program can store a workflow.
 		return host.UntilWoken
 	}
 	return idlePollInterval
@@ -78,46 +93,46 @@ func (w *Workflows) pollOnce(ctx context.Context, st model.Store) time.Duration 
 
 // maintain works through an agenda, and returns the time until the next poll. The store logs its
 // errors, and that poll repeats the work.
-func (w *Workflows) maintain(ctx context.Context, st model.Store, a *model.Agenda) (pause time.Duration) {
+func (p *poller) maintain(ctx context.Context, st model.Store, a *model.Agenda) (pause time.Duration) {
 	pause = pollInterval
-	if a.ByState[model.Succeeded]+a.ByState[model.Failed]+a.ByState[model.Cancelled] > 0 && w.evict(ctx, st) == evictBatch {
+	if a.ByState[model.Succeeded]+a.ByState[model.Failed]+a.ByState[model.Cancelled] > 0 && p.driver.evict(ctx, st) == evictBatch {
 		pause = 0
 	}
-	if w.timeOutSteps(ctx, st, a.TimedOut) {
+	if p.driver.timeOutSteps(ctx, st, a.TimedOut) {
 		pause = 0
 	}
 	if len(a.Due) > 0 {
 		e, err := st.Maintain(ctx, a.DueOnce())
-		w.driveLater(e)
+		p.driver.driveLater(e)
 		if err == nil {
 			pause = 0
 		}
 	}
 	if a.MustReconcile {
 		e, _ := st.Reconcile(ctx, a.ToReconcile, len(a.ToReconcile) < model.MaxReconciledRuns)
-		w.driveLater(e)
+		p.driver.driveLater(e)
 		if e.Reconciling {
 			pause = min(pause, reconcilePause)
 		}
 	}
-	unpublished, err := st.Unpublished(ctx, w.publishLimits())
+	unpublished, err := st.Unpublished(ctx, p.driver.publishLimits())
 	if err == nil {
-		w.metrics.latest.Store(&figures{Agenda: a, unpublished: unpublished})
+		p.metrics.latest.Store(&figures{Agenda: a, unpublished: unpublished})
 	}
-	if w.publishExpired(ctx, st, unpublished) {
+	if p.driver.publishExpired(ctx, st, unpublished) {
 		pause = 0
 	}
 	return pause
 }
 
 // publishLimits returns the number of steps to take for each process: none if a publish has just failed.
-func (w *Workflows) publishLimits() map[string]int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *driver) publishLimits() map[string]int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	limits := map[string]int{}
-	for _, process := range w.Config().Processes {
+	for _, process := range d.Config().Processes {
 		limits[process.Name] = model.CallSteps
-		if time.Since(w.failedAt[process.Name]) < publishRetry {
+		if time.Since(d.failedAt[process.Name]) < publishRetry {
 			limits[process.Name] = 0
 		}
 	}
@@ -126,7 +141,7 @@ func (w *Workflows) publishLimits() map[string]int {
 
 // publishExpired takes over the steps that their publishers have not confirmed, and reports whether
 // there were any.
-func (w *Workflows) publishExpired(ctx context.Context, st model.Store, unpublished map[string]model.UnpublishedSteps) (took bool) {
+func (d *driver) publishExpired(ctx context.Context, st model.Store, unpublished map[string]model.UnpublishedSteps) (took bool) {
 	all := map[string][]model.Released{}
 	for process, pending := range unpublished {
 		if len(pending.Expired) == 0 {
@@ -138,8 +153,8 @@ func (w *Workflows) publishExpired(ctx context.Context, st model.Store, unpublis
 			all[to] = append(all[to], steps...)
 		}
 		e.Released = nil
-		w.driveLater(e)
+		d.driveLater(e)
 	}
-	w.publishAll(ctx, all, publishWait)
+	d.publishAll(ctx, all, publishWait)
 	return took
 }

@@ -29,7 +29,7 @@ func (s limitedStore) FreeSpace(ctx context.Context) (bytes int64, full bool, er
 }
 
 func (r *rig) storedIDs() (ids []string) {
-	page, err := r.w.List(r.ctx, model.Query{})
+	page, err := r.w.Read.List(r.ctx, model.Query{})
 	testenv.Must(r.T, err)
 	for _, status := range page.Workflows {
 		ids = append(ids, status.ID)
@@ -46,11 +46,11 @@ func TestEvictionTakesTheOldestSucceededWorkflowsAndFailedOnesOnlyFromAFullStore
 		time.Sleep(minKept)
 		r.submit("young")
 
-		r.w.evict(r.ctx, limitedStore{Store: r.w.store, room: 3})
+		r.w.driver.evict(r.ctx, limitedStore{Store: r.w.store, room: 3})
 		equal(t, "with room for three", r.storedIDs(), []string{"young", "old", "failed"})
-		equal(t, "evicted", r.w.evict(r.ctx, limitedStore{Store: r.w.store}), 1)
+		equal(t, "evicted", r.w.driver.evict(r.ctx, limitedStore{Store: r.w.store}), 1)
 		equal(t, "nearly full", r.storedIDs(), []string{"young", "failed"})
-		r.w.evict(r.ctx, limitedStore{Store: r.w.store, strict: true})
+		r.w.driver.evict(r.ctx, limitedStore{Store: r.w.store, strict: true})
 		equal(t, "full", r.storedIDs(), []string{"young"})
 		equal(t, "warnings", r.Log.Count("workflows.evicting"), 1)
 	})
@@ -84,12 +84,12 @@ func TestSubmissionToAFullStoreEvictsFinishedWorkflows(t *testing.T) {
 func (r *rig) pollOnce(st model.Store) time.Duration {
 	a, err := st.Poll(r.ctx)
 	testenv.Must(r.T, err)
-	return r.w.maintain(r.ctx, st, a)
+	return r.w.poller.maintain(r.ctx, st, a)
 }
 
 func TestPollIsRepeatedAtOnceAfterWork(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		_, _, err := r.w.Submit(r.ctx, Definition{ID: "late", Timeout: time.Second, Steps: []Step{newStep("a")}})
+		_, _, err := r.w.Submitter.Submit(r.ctx, Definition{ID: "late", Timeout: time.Second, Steps: []Step{newStep("a")}})
 		testenv.Must(t, err)
 		equal(t, "pause without work", r.pollOnce(r.w.store), pollInterval)
 		time.Sleep(time.Second + time.Millisecond)
@@ -120,7 +120,7 @@ func TestHostPollsOnlyWithAStateSection(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 		defer cancel()
-		equal(t, "calls", r.storeCalls(func() { testenv.Must(t, r.w.poll(ctx, false)) }), 0)
+		equal(t, "calls", r.storeCalls(func() { testenv.Must(t, r.w.poller.poll(ctx, false)) }), 0)
 	})
 }
 
@@ -133,7 +133,7 @@ func TestIdleHostFindsWorkflowsOfOthersAndOnlyThenLogsOutages(t *testing.T) {
 
 		r.State.Down.Store(false)
 		r.broker.Pause("p")
-		_, _, err := r.w.Submit(r.ctx, Definition{ID: "w", Timeout: time.Second, Steps: []Step{newStep("a")}})
+		_, _, err := r.w.Submitter.Submit(r.ctx, Definition{ID: "w", Timeout: time.Second, Steps: []Step{newStep("a")}})
 		testenv.Must(t, err)
 		r.wantState(idlePollInterval, "w", model.Failed)
 		r.State.Down.Store(true)
@@ -146,12 +146,12 @@ func TestTimeoutOfAWorkflowWithAbandonedWorkSparesItsCleanup(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		cleanup := newStep("cleanup", "a")
 		cleanup.When = model.WhenAlways
-		_, _, err := r.w.Submit(r.ctx, Definition{ID: "w", Timeout: time.Minute, Steps: []Step{newStep("a"), cleanup}})
+		_, _, err := r.w.Submitter.Submit(r.ctx, Definition{ID: "w", Timeout: time.Minute, Steps: []Step{newStep("a"), cleanup}})
 		testenv.Must(t, err)
-		h, err := r.w.header(r.ctx, "w")
+		h, err := r.w.Read.header(r.ctx, "w")
 		testenv.Must(t, err)
 		sim.Advance(time.Minute)
-		r.w.maintain(r.ctx, r.w.store, &model.Agenda{Due: []string{h.Run, h.Run}})
+		r.w.poller.maintain(r.ctx, r.w.store, &model.Agenda{Due: []string{h.Run, h.Run}})
 		equal(t, "state of the cleanup", r.step("w", "cleanup").State, model.StepQueued)
 	})
 }

@@ -13,7 +13,7 @@ const firstSteps = 16
 
 // isServed reports whether a request may see a workflow, judging by up to limit steps: one of them is in a served process,
 // or none has a job. One that is stalled on a process that nobody runs is everybody's, or no operator could reassign it.
-func (w *Workflows) isServed(ctx context.Context, h *model.Header, limit int) (bool, error) {
+func (r *Reader) isServed(ctx context.Context, h *model.Header, limit int) (bool, error) {
 	if access.Served(ctx) == nil || h.StalledProcess != "" {
 		return true, nil
 	}
@@ -25,7 +25,7 @@ func (w *Workflows) isServed(ctx context.Context, h *model.Header, limit int) (b
 	}
 	total := min(limit, h.Counts.Total)
 	for from, to := 1, firstSteps; from <= total && !hasServed; from, to = to+1, total {
-		err := w.scan(ctx, h.Run, indexesFrom(from, min(to, total)), model.StepParts{}, visit)
+		err := r.scan(ctx, h.Run, indexesFrom(from, min(to, total)), model.StepParts{}, visit)
 		if errors.Is(err, model.ErrJustDeleted) {
 			return false, nil
 		}
@@ -44,13 +44,13 @@ func indexesFrom(first, last int) (indexes []int) {
 }
 
 // RunsOnly reports whether allowed accepts the process and job type of every step that has a job. It reads all steps.
-func (w *Workflows) RunsOnly(ctx context.Context, id string, allowed func(process, jobType string) bool) (bool, error) {
-	h, err := w.header(ctx, id)
+func (r *Reader) RunsOnly(ctx context.Context, id string, allowed func(process, jobType string) bool) (bool, error) {
+	h, err := r.header(ctx, id)
 	if err != nil {
 		return false, err
 	}
 	only := true
-	err = w.scan(ctx, h.Run, allIndexes(h), model.StepParts{}, func(s model.StoredStep) bool {
+	err = r.scan(ctx, h.Run, allIndexes(h), model.StepParts{}, func(s model.StoredStep) bool {
 		only = only && (s.Signal || allowed(s.Process, s.Type))
 		return only
 	})
@@ -58,11 +58,11 @@ func (w *Workflows) RunsOnly(ctx context.Context, id string, allowed func(proces
 }
 
 // ProcessOfStep returns the process of the step that has a job id, or "" for another job.
-func (w *Workflows) ProcessOfStep(ctx context.Context, jobID string) (string, error) {
-	r, ok := refOf(jobID)
+func (r *Reader) ProcessOfStep(ctx context.Context, jobID string) (string, error) {
+	ref, ok := refOf(jobID)
 	if !ok {
 		return "", nil
 	}
-	step, err := w.step(ctx, r, model.StepParts{})
+	step, err := r.step(ctx, ref, model.StepParts{})
 	return step.Process, err
 }

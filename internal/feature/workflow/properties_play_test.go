@@ -169,9 +169,9 @@ func playSeed(t *testing.T, w *Workflows, seed uint64) (histories []*history) {
 			history:        &history{steps: a.steps, original: original}, running: map[*authoredStep]*Run{},
 		}
 		p.h = &model.Header{Status: model.Status{ID: newRun()}, Run: newRun(), Timeout: 24 * time.Hour}
-		ordered, _, err := w.prepare(p.h, submitted)
+		ordered, _, err := w.Submitter.prepare(p.h, submitted)
 		testenv.Must(t, err)
-		p.settle(w.submit(t.Context(), p.h, ordered, model.Submission{ID: p.h.ID, Timeout: p.h.Timeout, Retention: time.Hour}))
+		p.settle(w.Submitter.submit(t.Context(), p.h, ordered, model.Submission{ID: p.h.ID, Timeout: p.h.Timeout, Retention: time.Hour}))
 		p.playFrom("submit")
 		if p.history.end == model.Failed && p.IntN(2) == 0 {
 			p.retry()
@@ -250,7 +250,7 @@ func (p *player) act(s *authoredStep, stored model.StoredStep) string {
 
 func (p *player) noteApproval(s *authoredStep, step model.Ref) {
 	p.approved = s
-	late, err := p.w.missedRace(p.Context(), p.h.ID, step, false)
+	late, err := p.w.Read.missedRace(p.Context(), p.h.ID, step, false)
 	testenv.Must(p.T, err)
 	if late != nil {
 		p.tooLateFor = late.Race
@@ -271,7 +271,7 @@ func (p *player) startJob(s *authoredStep, job model.JobRef) string {
 		return "is a duplicate"
 	}
 	p.settle(p.store.Admit(p.Context(), "p", []model.Delivery{{JobRef: job, Owner: r.owner}}))
-	testenv.Must(p.T, p.w.add(p.Context(), p.h, job.Index, definitionsOf(s.adds)))
+	testenv.Must(p.T, p.w.Submitter.add(p.Context(), p.h, job.Index, definitionsOf(s.adds)))
 	p.running[s] = r
 	return "starts"
 }

@@ -26,19 +26,19 @@ const (
 )
 
 // publish sends steps to their broker and ends their leases.
-func (w *Workflows) publish(process string, steps []model.Released) {
+func (d *driver) publish(process string, steps []model.Released) {
 	var jobs []core.Outgoing
 	var sent, confirmed, failed []model.JobRef
 	var refused []model.Event
-	for _, step := range w.failDeadLettered(process, steps) {
+	for _, step := range d.failDeadLettered(process, steps) {
 		if out, err := outgoing(step); err != nil {
 			refused = append(refused, notPublished(step.JobRef, err))
 		} else {
 			jobs, sent = append(jobs, out), append(sent, step.JobRef)
 		}
 	}
-	ctx, cancel := context.WithTimeout(w.work.Context(), publishTimeout)
-	errs := w.Publishers.ForwardAlone(ctx, process, jobs)
+	ctx, cancel := context.WithTimeout(d.work.Context(), publishTimeout)
+	errs := d.Publishers.ForwardAlone(ctx, process, jobs)
 	cancel()
 	var cause error
 	for i, job := range sent {
@@ -54,11 +54,11 @@ func (w *Workflows) publish(process string, steps []model.Released) {
 			}
 		}
 	}
-	w.notePublish(process, cause)
+	d.notePublish(process, cause)
 	// After an error of these calls, the leases expire and the steps are published again.
-	w.confirmed.Offer(publishedSteps{process: process, jobs: confirmed})
-	w.confirm(w.work.Context(), process, failed, publishRetry)
-	_ = w.record(w.work.Context(), process, refused)
+	d.confirmed.Offer(publishedSteps{process: process, jobs: confirmed})
+	d.confirm(d.work.Context(), process, failed, publishRetry)
+	_ = d.record(d.work.Context(), process, refused)
 }
 
 type publishedSteps struct {
@@ -67,35 +67,35 @@ type publishedSteps struct {
 }
 
 // confirmAll joins confirmations, which saves a call for each step of a chain.
-func (w *Workflows) confirmAll(ctx context.Context, published []publishedSteps) error {
+func (d *driver) confirmAll(ctx context.Context, published []publishedSteps) error {
 	byProcess := map[string][]model.JobRef{}
 	for _, p := range published {
 		byProcess[p.process] = append(byProcess[p.process], p.jobs...)
 	}
 	for process, jobs := range byProcess {
-		w.confirm(ctx, process, jobs, 0)
+		d.confirm(ctx, process, jobs, 0)
 	}
 	return nil
 }
 
-func (w *Workflows) confirm(ctx context.Context, process string, jobs []model.JobRef, retryAfter time.Duration) {
-	if st, err := w.open(); err == nil {
+func (d *driver) confirm(ctx context.Context, process string, jobs []model.JobRef, retryAfter time.Duration) {
+	if st, err := d.open(); err == nil {
 		_ = st.Confirm(ctx, process, jobs, retryAfter)
 	}
 }
 
 // notePublish logs the first of a series of failures.
-func (w *Workflows) notePublish(process string, cause error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *driver) notePublish(process string, cause error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if cause == nil {
-		delete(w.failedAt, process)
+		delete(d.failedAt, process)
 		return
 	}
-	if _, logged := w.failedAt[process]; !logged && !errors.Is(cause, host.ErrUnknownProcess) {
-		w.Logger().Warn("workflow.publish_failed", "process", process, "error", host.Masked(cause))
+	if _, logged := d.failedAt[process]; !logged && !errors.Is(cause, host.ErrUnknownProcess) {
+		d.Logger().Warn("workflow.publish_failed", "process", process, "error", host.Masked(cause))
 	}
-	w.failedAt[process] = time.Now()
+	d.failedAt[process] = time.Now()
 }
 
 // outgoing builds the job.

@@ -137,7 +137,7 @@ func testManyRaces(f *flow) {
 	f.signal("go0", approval)
 	f.signal("go1", approval)
 	f.succeed("start")
-	status, err := f.w.Get(f.Context(), f.id)
+	status, err := f.w.Read.Get(f.Context(), f.id)
 	testenv.Must(f.T, err)
 	equal(f.T, "counts", status.Counts, model.Counts{Total: len(lines), Succeeded: 3, Queued: races, Skipped: races})
 }

@@ -25,10 +25,10 @@ func TestInvalidQueriesAreRefusedWithoutTheStore(t *testing.T) {
 		for text, q := range map[string]model.Query{
 			"state must be": {State: "done"}, "only running": {State: model.Failed, Stalled: true}, "the limit": {Limit: maxPage + 1}, "the cursor": {Cursor: "x"},
 		} {
-			wantError(t, errorOf(r.w.List(r.ctx, q)), host.ErrInvalid, text)
+			wantError(t, errorOf(r.w.Read.List(r.ctx, q)), host.ErrInvalid, text)
 		}
-		wantError(t, errorOf(r.w.Steps(r.ctx, "w", model.StepQuery{State: "done"})), host.ErrInvalid, "state must be")
-		wantError(t, errorOf(r.w.Get(r.ctx, "")), tracking.ErrNotFound, "")
+		wantError(t, errorOf(r.w.Read.Steps(r.ctx, "w", model.StepQuery{State: "done"})), host.ErrInvalid, "state must be")
+		wantError(t, errorOf(r.w.Read.Get(r.ctx, "")), tracking.ErrNotFound, "")
 	})
 }
 
@@ -36,10 +36,10 @@ func TestReadsReportEachFailedStoreCall(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a"), newStep("b", "a"))
 		for name, read := range map[string]func() error{
-			"Get":   func() error { return errorOf(r.w.Get(r.ctx, "w")) },
-			"List":  func() error { return errorOf(r.w.List(r.ctx, model.Query{})) },
-			"Graph": func() error { return errorOf(r.w.Graph(r.ctx, "w")) },
-			"Steps": func() error { return errorOf(r.w.Steps(r.ctx, "w", model.StepQuery{NeededBy: "b"})) },
+			"Get":   func() error { return errorOf(r.w.Read.Get(r.ctx, "w")) },
+			"List":  func() error { return errorOf(r.w.Read.List(r.ctx, model.Query{})) },
+			"Graph": func() error { return errorOf(r.w.Read.Graph(r.ctx, "w")) },
+			"Steps": func() error { return errorOf(r.w.Read.Steps(r.ctx, "w", model.StepQuery{NeededBy: "b"})) },
 		} {
 			for n, failed := 1, true; failed; n++ {
 				hasFailed := r.State.FailCall(n)
@@ -55,7 +55,7 @@ func TestStepsAreFilteredAndPaged(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a"), newStep("b").in("q"), newStep("c", "a", "b"))
 		names := func(q model.StepQuery) (names []string, next string) {
-			page, err := r.w.Steps(r.ctx, "w", q)
+			page, err := r.w.Read.Steps(r.ctx, "w", q)
 			testenv.Must(t, err)
 			for _, step := range page.Steps {
 				names = append(names, step.Name+"<"+strings.Join(step.Needs, ","))
@@ -68,7 +68,7 @@ func TestStepsAreFilteredAndPaged(t *testing.T) {
 		equal(t, "first page", got, []string{"a<", "b<"})
 		got, _ = names(model.StepQuery{Cursor: next})
 		equal(t, "second page", got, []string{"c<a,b"})
-		wantError(t, errorOf(r.w.Steps(r.ctx, "w", model.StepQuery{Name: "x"})), tracking.ErrNotFound, `no step named "x"`)
+		wantError(t, errorOf(r.w.Read.Steps(r.ctx, "w", model.StepQuery{Name: "x"})), tracking.ErrNotFound, `no step named "x"`)
 	})
 }
 
@@ -87,7 +87,7 @@ func TestWaitReturnsTheLastStatusWhenItsContextEnds(t *testing.T) {
 		r.submit("w", newStep("a"))
 		ctx, cancel := context.WithTimeout(r.ctx, 50*time.Millisecond)
 		defer cancel()
-		status, err := r.w.Wait(ctx, "w")
+		status, err := r.w.Read.Wait(ctx, "w")
 		wantError(t, err, context.DeadlineExceeded, "")
 		equal(t, "state", status.State, model.Running)
 	})
@@ -97,7 +97,7 @@ func TestWorkflowsAreStalledWhileNoHostRuns(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		wantStalls := func(message string) {
 			t.Helper()
-			equal(t, "stalls", r.w.stalls(r.ctx), []host.Stall{{Message: message + " stalled, because no host is running"}})
+			equal(t, "stalls", r.w.Read.stalls(r.ctx), []host.Stall{{Message: message + " stalled, because no host is running"}})
 		}
 		r.submit("first", newStep("a"))
 		time.Sleep(2 * unattendedAfter)
@@ -107,7 +107,7 @@ func TestWorkflowsAreStalledWhileNoHostRuns(t *testing.T) {
 		wantStalls("2 workflows are")
 
 		r.submit("young", newStep("a"))
-		page, err := r.w.List(r.ctx, model.Query{Stalled: true})
+		page, err := r.w.Read.List(r.ctx, model.Query{Stalled: true})
 		testenv.Must(t, err)
 		equal(t, "listed and counted", []int{len(page.Workflows), page.Stalled}, []int{2, 3})
 	})
@@ -176,7 +176,7 @@ func TestNoMetricsAreReportedBeforeTheFirstPoll(t *testing.T) {
 
 func TestEmptyListTakesNoCallToDescribeWorkflows(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		equal(t, "calls", r.storeCalls(func() { testenv.Must(t, errorOf(r.w.List(r.ctx, model.Query{}))) }), 2)
+		equal(t, "calls", r.storeCalls(func() { testenv.Must(t, errorOf(r.w.Read.List(r.ctx, model.Query{}))) }), 2)
 	})
 }
 
@@ -184,7 +184,7 @@ func TestOnlyStalledWorkflowsTakeUpAPageOfThem(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("first", newStep("a"))
 		r.submit("second", newStep("a"))
-		page, err := r.w.List(r.ctx, model.Query{Stalled: true, Limit: 1})
+		page, err := r.w.Read.List(r.ctx, model.Query{Stalled: true, Limit: 1})
 		testenv.Must(t, err)
 		equal(t, "cursor", page.Next, "")
 	})
@@ -197,11 +197,11 @@ func TestWorkflowsAreSearchedByIDAndName(t *testing.T) {
 		for i := range searchPageSize {
 			r.submit(fmt.Sprint("other-", i), newStep("a"))
 		}
-		_, _, err := r.w.Submit(r.ctx, Definition{ID: "named", Name: "Nightly import", Steps: []Step{newStep("a")}})
+		_, _, err := r.w.Submitter.Submit(r.ctx, Definition{ID: "named", Name: "Nightly import", Steps: []Step{newStep("a")}})
 		testenv.Must(t, err)
 		var pages []string
 		for q := (model.Query{Text: "IMPORT", Limit: 2}); len(pages) == 0 || q.Cursor != ""; {
-			page, err := r.w.List(r.ctx, q)
+			page, err := r.w.Read.List(r.ctx, q)
 			testenv.Must(t, err)
 			var ids []string
 			for _, status := range page.Workflows {

@@ -24,11 +24,11 @@ const (
 )
 
 // participant has no list of jobs, because the store compares the due times of its steps with those of a report.
-func (w *Workflows) participant() reconcile.Participant {
+func (p *poller) participant() reconcile.Participant {
 	return reconcile.Participant{
-		Processes: func(context.Context) []string { return *w.watched.Load() },
+		Processes: func(context.Context) []string { return *p.watched.Load() },
 		Act: func(ctx context.Context, survey *reconcile.Survey, _ []reconcile.Job) {
-			st, err := w.open()
+			st, err := p.open()
 			if err == nil {
 				report := model.QueueReport{Process: survey.Process, IdleAt: survey.GoneBefore(IsStepID), EmptyAt: survey.OldestReadyDue()}
 				_ = st.Report(ctx, []model.QueueReport{report}) // The store logs its errors.
@@ -38,14 +38,14 @@ func (w *Workflows) participant() reconcile.Participant {
 }
 
 // watchQueues hands the processes that due steps wait for to the reconciler, and tells the store which of them have a worker.
-func (w *Workflows) watchQueues(ctx context.Context, st model.Store, names []string) {
-	w.watched.Store(&names)
-	if len(names) == 0 || time.Since(w.workersReportedAt) < reconcile.Interval {
+func (p *poller) watchQueues(ctx context.Context, st model.Store, names []string) {
+	p.watched.Store(&names)
+	if len(names) == 0 || time.Since(p.workersReportedAt) < reconcile.Interval {
 		return
 	}
-	w.workersReportedAt = time.Now()
-	w.reconciler.Wake()
-	workers, _ := w.Fleet.ReadWorkers(ctx)
+	p.workersReportedAt = time.Now()
+	p.reconciler.Wake()
+	workers, _ := p.Fleet.ReadWorkers(ctx)
 	var reports []model.QueueReport
 	for _, name := range names {
 		hasWorker := slices.ContainsFunc(workers, func(worker fleet.Worker) bool { return worker.Process == name })
@@ -62,11 +62,11 @@ type deadSteps struct {
 
 // failDeadLettered fails the lost steps that have a dead letter, and returns the other steps. The
 // broker writes one after a TTL or a length limit, and so does a host that knows no workflows.
-func (w *Workflows) failDeadLettered(process string, steps []model.Released) []model.Released {
+func (d *driver) failDeadLettered(process string, steps []model.Released) []model.Released {
 	if !slices.ContainsFunc(steps, func(step model.Released) bool { return step.Lost }) {
 		return steps
 	}
-	causes := w.deadStepsOf(process)
+	causes := d.deadStepsOf(process)
 	var dead model.Effects
 	var events []model.Event
 	dead.Began = time.Now()
@@ -78,33 +78,33 @@ func (w *Workflows) failDeadLettered(process string, steps []model.Released) []m
 		}
 		return found
 	})
-	if w.record(w.work.Context(), process, events) == nil { // otherwise their leases expire
-		w.withdraw(w.work.Context(), dead)
+	if d.record(d.work.Context(), process, events) == nil { // otherwise their leases expire
+		d.withdraw(d.work.Context(), dead)
 	}
 	return steps
 }
 
-func (w *Workflows) deadStepsOf(process string) map[model.JobRef]model.Attempt {
-	w.mu.Lock()
-	known := w.dead[process]
-	w.mu.Unlock()
+func (d *driver) deadStepsOf(process string) map[model.JobRef]model.Attempt {
+	d.mu.Lock()
+	known := d.dead[process]
+	d.mu.Unlock()
 	if time.Since(known.searched) < deadSearchLifetime {
 		return known.causes
 	}
-	causes := w.searchDeadLetters(process)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	maps.DeleteFunc(w.dead, func(_ string, d deadSteps) bool { return time.Since(d.searched) >= deadSearchLifetime })
-	w.dead[process] = deadSteps{searched: time.Now(), causes: causes}
+	causes := d.searchDeadLetters(process)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.dead, func(_ string, found deadSteps) bool { return time.Since(found.searched) >= deadSearchLifetime })
+	d.dead[process] = deadSteps{searched: time.Now(), causes: causes}
 	return causes
 }
 
 // searchDeadLetters ignores errors. A step that it misses is published again.
-func (w *Workflows) searchDeadLetters(process string) map[model.JobRef]model.Attempt {
-	ctx, cancel := context.WithTimeout(w.work.Context(), deadSearchTimeout)
+func (d *driver) searchDeadLetters(process string) map[model.JobRef]model.Attempt {
+	ctx, cancel := context.WithTimeout(d.work.Context(), deadSearchTimeout)
 	defer cancel()
 	causes := map[model.JobRef]model.Attempt{}
-	for _, letters := range w.Queues.AllDeadStores(ctx, process) {
+	for _, letters := range d.Queues.AllDeadStores(ctx, process) {
 		_ = deadops.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
 			if r := e.Record; r.Job != nil && isStep(r.Job) {
 				causes[jobRefOf(r.Job)] = model.Attempt{Number: r.Job.Attempt, Ended: r.At, Reason: r.Reason, Err: errtext.Cut(r.Error, maxErrorBytes)}
@@ -122,9 +122,9 @@ const (
 
 // recount removes the jobs of cancelled steps from the counts of a process. With tracking, the
 // tracker does that.
-func (w *Workflows) recount(ctx context.Context, process string, stats *core.QueueStats) {
-	st, err := w.open()
-	if err != nil || w.Tracker != nil || stats.Ready == nil {
+func (r *Reader) recount(ctx context.Context, process string, stats *core.QueueStats) {
+	st, err := r.open()
+	if err != nil || r.Tracker != nil || stats.Ready == nil {
 		return
 	}
 	st = st.Quietly() // The operator of a queue may have no access to the store.

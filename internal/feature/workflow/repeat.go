@@ -13,15 +13,15 @@ import (
 
 // checkRepeat accepts a submission whose id is taken, if the stored workflow has the same name and the same graph of
 // job types and processes. Payloads are not compared: a repeat may have a new time or ciphertext in them.
-func (w *Workflows) checkRepeat(ctx context.Context, id, name string, steps []prepared) error {
-	st, err := w.open()
+func (sub *Submitter) checkRepeat(ctx context.Context, id, name string, steps []prepared) error {
+	st, err := sub.open()
 	if err != nil {
 		return err
 	}
 	h, err := st.Header(ctx, id)
 	isSame := false
 	if h != nil && h.Name == name && h.Counts.Total >= len(steps) {
-		isSame, err = w.hasSteps(ctx, h, steps)
+		isSame, err = sub.hasSteps(ctx, h, steps)
 	}
 	wasDeleted := errors.Is(err, model.ErrJustDeleted) || (err == nil && h == nil)
 	switch {
@@ -34,11 +34,11 @@ func (w *Workflows) checkRepeat(ctx context.Context, id, name string, steps []pr
 }
 
 // hasSteps reports whether a workflow was submitted with these steps, in any order.
-func (w *Workflows) hasSteps(ctx context.Context, h *model.Header, steps []prepared) (bool, error) {
+func (sub *Submitter) hasSteps(ctx context.Context, h *model.Header, steps []prepared) (bool, error) {
 	var stored []model.StoredStep
 	names := map[int]string{}
 	// The submitted steps come first. One more shows whether the submission was larger.
-	err := w.scan(ctx, h.Run, indexesFrom(1, min(len(steps)+1, h.Counts.Total)), model.StepParts{Needs: true}, func(s model.StoredStep) bool {
+	err := sub.read.scan(ctx, h.Run, indexesFrom(1, min(len(steps)+1, h.Counts.Total)), model.StepParts{Needs: true}, func(s model.StoredStep) bool {
 		if s.ParentIndex == 0 {
 			stored = append(stored, s)
 			names[s.Index] = s.Name

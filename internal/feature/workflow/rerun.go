@@ -81,7 +81,7 @@ func (r *Run) obstacle(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	step, err := r.workflows.step(ctx, r.Ref, model.StepParts{Fallback: true})
+	step, err := r.workflows.Read.step(ctx, r.Ref, model.StepParts{Fallback: true})
 	if err != nil {
 		return "", err
 	}

@@ -63,7 +63,7 @@ func (r *rig) work(handler core.Handler) *sim.Host {
 // submit also waits until the store knows that the first steps are published.
 func (r *rig) submit(id string, steps ...Step) {
 	r.T.Helper()
-	_, _, err := r.w.Submit(r.ctx, Definition{ID: id, Steps: steps})
+	_, _, err := r.w.Submitter.Submit(r.ctx, Definition{ID: id, Steps: steps})
 	testenv.Must(r.T, err)
 	sim.Advance(2 * confirmDelay)
 }
@@ -85,7 +85,7 @@ func (r *rig) end(kind model.EventKind, value string) {
 	for _, job := range r.take() {
 		events = append(events, model.Event{JobRef: jobRefOf(job), Kind: kind, Value: value, Ended: &model.Attempt{Number: 1}})
 	}
-	testenv.Must(r.T, r.w.record(r.ctx, "p", events))
+	testenv.Must(r.T, r.w.driver.record(r.ctx, "p", events))
 	sim.Advance(2 * confirmDelay)
 }
 
@@ -100,7 +100,7 @@ func (r *rig) startStep() *Run {
 
 func (r *rig) status(id string) model.Status {
 	r.T.Helper()
-	status, err := r.w.Get(r.ctx, id)
+	status, err := r.w.Read.Get(r.ctx, id)
 	testenv.Must(r.T, err)
 	return status
 }
@@ -113,7 +113,7 @@ func (r *rig) wantState(after time.Duration, id string, want model.State) {
 
 func (r *rig) step(id, name string) model.StepStatus {
 	r.T.Helper()
-	page, err := r.w.Steps(r.ctx, id, model.StepQuery{Name: name, Results: true})
+	page, err := r.w.Read.Steps(r.ctx, id, model.StepQuery{Name: name, Results: true})
 	testenv.Must(r.T, err)
 	return page.Steps[0]
 }

@@ -77,9 +77,9 @@ func RunOf(ctx context.Context) *Run {
 	return r
 }
 
-func (w *Workflows) middleware(next core.Handler) core.Handler {
+func (rs *runs) middleware(next core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
-		r := w.registered(ctx, job)
+		r := rs.registered(ctx, job)
 		if r == nil {
 			return next(ctx, job)
 		}
@@ -127,7 +127,7 @@ func (r *Run) parseSteps(object json.RawMessage) ([]Step, error) {
 	if object == nil || string(object) == "null" {
 		return nil, nil
 	}
-	steps, err := r.workflows.ParseSteps(object)
+	steps, err := r.workflows.Submitter.ParseSteps(object)
 	if err != nil {
 		return nil, core.Fail(err)
 	}
@@ -202,7 +202,7 @@ func (r *Run) Add(ctx context.Context, steps []Step) error {
 	}
 	h, err := r.header(ctx)
 	if err == nil {
-		err = r.workflows.add(ctx, h, r.Index, steps)
+		err = r.workflows.Submitter.add(ctx, h, r.Index, steps)
 	}
 	return AsResult(err)
 }
@@ -210,11 +210,11 @@ func (r *Run) Add(ctx context.Context, steps []Step) error {
 // Result returns the result of a step that has succeeded, or nil if it has none.
 func (r *Run) Result(ctx context.Context, name string) (json.RawMessage, error) {
 	id, _ := r.Names()
-	index, err := r.workflows.indexOf(ctx, &model.Header{Status: model.Status{ID: id}, Run: r.Run}, name)
+	index, err := r.workflows.Read.indexOf(ctx, &model.Header{Status: model.Status{ID: id}, Run: r.Run}, name)
 	if err != nil {
 		return nil, AsResult(err)
 	}
-	step, err := r.workflows.step(ctx, model.Ref{Run: r.Run, Index: index}, model.StepParts{Result: true})
+	step, err := r.workflows.Read.step(ctx, model.Ref{Run: r.Run, Index: index}, model.StepParts{Result: true})
 	switch {
 	case err != nil:
 		return nil, AsResult(err)
@@ -237,9 +237,9 @@ func (r *Run) Needs(ctx context.Context) iter.Seq2[model.StepStatus, error] {
 
 func (r *Run) neededSteps(ctx context.Context) iter.Seq2[model.StoredStep, error] {
 	return func(yield func(model.StoredStep, error) bool) {
-		indexes, err := r.workflows.neededBy(ctx, r.Run, r.Index)
+		indexes, err := r.workflows.Read.neededBy(ctx, r.Run, r.Index)
 		if err == nil {
-			err = r.workflows.scan(ctx, r.Run, indexes, model.StepParts{Attempt: true, Result: true}, func(s model.StoredStep) bool { return yield(s, nil) })
+			err = r.workflows.Read.scan(ctx, r.Run, indexes, model.StepParts{Attempt: true, Result: true}, func(s model.StoredStep) bool { return yield(s, nil) })
 		}
 		if err != nil {
 			yield(model.StoredStep{}, AsResult(err))
@@ -249,7 +249,7 @@ func (r *Run) neededSteps(ctx context.Context) iter.Seq2[model.StoredStep, error
 
 func (r *Run) header(ctx context.Context) (*model.Header, error) {
 	id, _ := r.Names()
-	h, err := r.workflows.header(ctx, id)
+	h, err := r.workflows.Read.header(ctx, id)
 	if err == nil && h.Run != r.Run {
 		return nil, notFound(id)
 	}

@@ -23,7 +23,7 @@ func TestAddedStepNeedsItsParent(t *testing.T) {
 		run := r.startStep()
 		equal(t, "calls to add nothing", r.storeCalls(func() { testenv.Must(t, run.Add(r.ctx, nil)) }), 0)
 		testenv.Must(t, run.Add(r.ctx, []Step{newStep("x")}))
-		page, err := r.w.Steps(r.ctx, "w", model.StepQuery{NeededBy: "x"})
+		page, err := r.w.Read.Steps(r.ctx, "w", model.StepQuery{NeededBy: "x"})
 		testenv.Must(t, err)
 		equal(t, "needs", len(page.Steps), 1)
 

@@ -19,6 +19,8 @@ const watchInterval = 500 * time.Millisecond
 
 // runs are the admitted steps of this OS process.
 type runs struct {
+	*source
+
 	mu      sync.Mutex
 	byJob   map[*core.Job]*Run
 	renewal *keeper.Renewal
@@ -26,48 +28,48 @@ type runs struct {
 	stopWatching context.CancelFunc
 }
 
-func (w *Workflows) register(st model.Store, admitted []*Run) {
-	w.runs.mu.Lock()
-	defer w.runs.mu.Unlock()
-	if w.runs.byJob == nil {
-		w.runs.byJob = map[*core.Job]*Run{}
-		w.runs.renewal = st.Renewal(state.RenewalInterval, w.renew)
+func (rs *runs) register(st model.Store, admitted []*Run) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.byJob == nil {
+		rs.byJob = map[*core.Job]*Run{}
+		rs.renewal = st.Renewal(state.RenewalInterval, rs.renew)
 	}
 	for _, r := range admitted {
-		w.runs.byJob[r.job] = r
+		rs.byJob[r.job] = r
 	}
-	if w.runs.stopWatching == nil && len(admitted) > 0 {
-		ctx, stop := context.WithCancel(w.work.Context())
-		w.runs.stopWatching = stop
-		w.runs.renewal.Start()
-		go w.Stores.Poll(ctx, watchInterval, nil, func() time.Duration { return w.watch(ctx) })
+	if rs.stopWatching == nil && len(admitted) > 0 {
+		ctx, stop := context.WithCancel(rs.work.Context())
+		rs.stopWatching = stop
+		rs.renewal.Start()
+		go rs.Stores.Poll(ctx, watchInterval, nil, func() time.Duration { return rs.watch(ctx) })
 	}
 }
 
-func (w *Workflows) unregister(tickets []*core.Ticket) {
-	w.runs.mu.Lock()
-	defer w.runs.mu.Unlock()
+func (rs *runs) unregister(tickets []*core.Ticket) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	for _, ticket := range tickets {
-		delete(w.runs.byJob, ticket.Job())
+		delete(rs.byJob, ticket.Job())
 	}
 }
 
 // registered returns the run that ctx's handler is for, or nil.
-func (w *Workflows) registered(ctx context.Context, job *core.Job) *Run {
+func (rs *runs) registered(ctx context.Context, job *core.Job) *Run {
 	if !IsStepID(job.ID) {
 		return nil
 	}
 	delivered := core.DeliveredJob(ctx)
-	w.runs.mu.Lock()
-	defer w.runs.mu.Unlock()
-	return w.runs.byJob[delivered]
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return rs.byJob[delivered]
 }
 
 // workflowIDOf returns "" for a run of which no step is admitted here.
-func (w *Workflows) workflowIDOf(run string) string {
-	w.runs.mu.Lock()
-	defer w.runs.mu.Unlock()
-	for job, r := range w.runs.byJob {
+func (rs *runs) workflowIDOf(run string) string {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for job, r := range rs.byJob {
 		if r.Run == run {
 			return job.Meta.String(idMember)
 		}
@@ -76,51 +78,51 @@ func (w *Workflows) workflowIDOf(run string) string {
 }
 
 // watch cancels the admitted steps whose workflows are cancelled, and returns the time until the next look.
-func (w *Workflows) watch(ctx context.Context) time.Duration {
-	all := w.admitted()
+func (rs *runs) watch(ctx context.Context) time.Duration {
+	all := rs.admitted()
 	deliveries := make([]model.Delivery, len(all))
 	for i, r := range all {
 		deliveries[i].JobRef = r.JobRef
 	}
 	var cancelled []*Run
-	_ = w.check(ctx, deliveries, func(position int) { cancelled = append(cancelled, all[position]) }) // The store logs its errors.
-	w.runs.mu.Lock()
-	defer w.runs.mu.Unlock()
+	_ = rs.check(ctx, deliveries, func(position int) { cancelled = append(cancelled, all[position]) }) // The store logs its errors.
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	for _, r := range cancelled {
-		if w.runs.byJob[r.job] == r { // otherwise its ticket may be complete
+		if rs.byJob[r.job] == r { // otherwise its ticket may be complete
 			r.cancel()
 		}
 	}
-	if len(w.runs.byJob) == 0 {
-		w.runs.renewal.Stop()
-		w.runs.stopWatching()
-		w.runs.stopWatching = nil
+	if len(rs.byJob) == 0 {
+		rs.renewal.Stop()
+		rs.stopWatching()
+		rs.stopWatching = nil
 	}
 	return watchInterval
 }
 
-func (w *Workflows) admitted() []*Run {
-	w.runs.mu.Lock()
-	defer w.runs.mu.Unlock()
-	return slices.Collect(maps.Values(w.runs.byJob))
+func (rs *runs) admitted() []*Run {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return slices.Collect(maps.Values(rs.byJob))
 }
 
 // renew keeps the steps of one workflow together, because they share a lock.
-func (w *Workflows) renew(ctx context.Context) error {
+func (rs *runs) renew(ctx context.Context) error {
 	byWorkflow := map[string][]model.Delivery{}
-	w.runs.mu.Lock()
-	for _, r := range w.runs.byJob {
+	rs.mu.Lock()
+	for _, r := range rs.byJob {
 		byWorkflow[r.Run] = append(byWorkflow[r.Run], model.Delivery{JobRef: r.JobRef, Owner: r.owner})
 	}
-	w.runs.mu.Unlock()
+	rs.mu.Unlock()
 	return state.RenewBatch(ctx, slices.Collect(maps.Values(byWorkflow)), func(ctx context.Context, part [][]model.Delivery) error {
-		return w.check(ctx, slices.Concat(part...), func(int) {})
+		return rs.check(ctx, slices.Concat(part...), func(int) {})
 	})
 }
 
 // check calls cancelled with the position of each delivery that is cancelled, and renews those with an owner.
-func (w *Workflows) check(ctx context.Context, deliveries []model.Delivery, cancelled func(position int)) error {
-	st, err := w.open()
+func (rs *runs) check(ctx context.Context, deliveries []model.Delivery, cancelled func(position int)) error {
+	st, err := rs.open()
 	if err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ func (w *Workflows) Signal(ctx context.Context, id, name string, s Signal) (Rece
 	if err != nil {
 		return Receipt{}, err
 	}
-	st, step, err := w.locate(ctx, id, name)
+	st, step, err := w.Read.locate(ctx, id, name)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -97,15 +97,15 @@ func (w *Workflows) Signal(ctx context.Context, id, name string, s Signal) (Rece
 		return Receipt{}, invalid("step %s runs a job, and only a step with the member signal waits for one", model.Quote(name))
 	}
 	// Even a refused call may have applied the timeout of the step, and so released others.
-	w.drive(ctx, e)
-	after, readErr := w.step(ctx, step, model.StepParts{Attempt: true})
+	w.driver.drive(ctx, e)
+	after, readErr := w.Read.step(ctx, step, model.StepParts{Attempt: true})
 	if why != "" && why != model.RefusedRepeated {
 		return Receipt{}, signalError(id, name, model.EndedBy(why), after.StepStatus)
 	}
 	receipt := Receipt{State: after.State, Repeated: why == model.RefusedRepeated}
 	var late *SignalError
 	if readErr == nil && s.Reject == "" {
-		late, readErr = w.missedRace(ctx, id, step, receipt.Repeated)
+		late, readErr = w.Read.missedRace(ctx, id, step, receipt.Repeated)
 	}
 	if late != nil {
 		return Receipt{}, late
@@ -120,23 +120,23 @@ func (w *Workflows) Signal(ctx context.Context, id, name string, s Signal) (Rece
 
 // TimeOut ends the wait of a step that has a timeout as if that had passed. It is for users' tests.
 func (w *Workflows) TimeOut(ctx context.Context, id, name string) error {
-	_, step, err := w.locate(ctx, id, name)
+	_, step, err := w.Read.locate(ctx, id, name)
 	if err != nil {
 		return err
 	}
-	return w.record(ctx, "", []model.Event{{JobRef: model.JobRef{Ref: step}, Kind: model.EventTimedOut, Value: "early"}})
+	return w.driver.record(ctx, "", []model.Event{{JobRef: model.JobRef{Ref: step}, Kind: model.EventTimedOut, Value: "early"}})
 }
 
-func (w *Workflows) locate(ctx context.Context, id, name string) (model.Store, model.Ref, error) {
-	h, err := w.header(ctx, id)
+func (r *Reader) locate(ctx context.Context, id, name string) (model.Store, model.Ref, error) {
+	h, err := r.header(ctx, id)
 	if err != nil {
 		return nil, model.Ref{}, err
 	}
-	index, err := w.indexOf(ctx, h, name)
+	index, err := r.indexOf(ctx, h, name)
 	if err != nil {
 		return nil, model.Ref{}, err
 	}
-	st, err := w.open()
+	st, err := r.open()
 	return st, model.Ref{Run: h.Run, Index: index}, err
 }
 
@@ -178,7 +178,7 @@ func printable(sender string) string {
 }
 
 // timeOutSteps reports whether it has applied any timeouts. The store logs an error, and the next poll lists them again.
-func (w *Workflows) timeOutSteps(ctx context.Context, st model.Store, steps []model.Ref) bool {
+func (d *driver) timeOutSteps(ctx context.Context, st model.Store, steps []model.Ref) bool {
 	if len(steps) == 0 {
 		return false
 	}
@@ -187,6 +187,6 @@ func (w *Workflows) timeOutSteps(ctx context.Context, st model.Store, steps []mo
 		events[i] = model.Event{JobRef: model.JobRef{Ref: step}, Kind: model.EventTimedOut}
 	}
 	e, err := st.Record(ctx, "", events, "")
-	w.driveLater(e)
+	d.driveLater(e)
 	return err == nil
 }

@@ -12,13 +12,13 @@ const maxRaceSteps = 5000
 
 // missedRace returns the error for an accepted signal whose race a fallback has vetoed, or nil. The stores end the
 // step as for any signal, because other steps may wait for that. A veto is final, so it can be read afterwards.
-func (w *Workflows) missedRace(ctx context.Context, id string, step model.Ref, isRepeat bool) (*SignalError, error) {
-	h, err := w.header(ctx, id)
+func (r *Reader) missedRace(ctx context.Context, id string, step model.Ref, isRepeat bool) (*SignalError, error) {
+	h, err := r.header(ctx, id)
 	if err != nil || h.Run != step.Run || h.Counts.Failed == 0 || h.Counts.Total > maxRaceSteps {
 		return nil, err
 	}
 	graph := storedGraph{}
-	err = w.scan(ctx, h.Run, allIndexes(h), model.StepParts{Attempt: true, Needs: true}, func(s model.StoredStep) bool {
+	err = r.scan(ctx, h.Run, allIndexes(h), model.StepParts{Attempt: true, Needs: true}, func(s model.StoredStep) bool {
 		graph[s.Index] = s
 		return true
 	})

@@ -61,7 +61,7 @@ func testRepeatAfterAVeto(f *flow) {
 	f.signal("paid", approval)
 	signalledAt := f.step("paid").SignalledAt
 	for now := signalledAt; !now.After(signalledAt.Add(time.Millisecond)); {
-		h, err := f.w.header(f.Context(), f.id)
+		h, err := f.w.Read.header(f.Context(), f.id)
 		testenv.Must(f.T, err)
 		now = h.Now
 	}

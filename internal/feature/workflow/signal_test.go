@@ -154,7 +154,7 @@ func testTimeoutWithoutAHost(f *flow) {
 	f.submit("approve signal=20", "remind <approve fallback")
 	due := f.step("approve").TimeoutAt
 	eventually(f.T, func() bool {
-		h, err := f.w.header(f.Context(), f.id)
+		h, err := f.w.Read.header(f.Context(), f.id)
 		return err == nil && h.Now.After(due)
 	})
 	f.wantLate("approve", approval, model.EndedByTimeout)
@@ -196,7 +196,7 @@ func testTimeout(f *flow) {
 
 func testWorkflowTimeoutEndsAWait(f *flow) {
 	steps := f.parse("approve signal=0", "remind <approve fallback")
-	_, _, err := f.w.Submit(f.Context(), Definition{ID: f.id, Timeout: 20 * time.Millisecond, Steps: steps})
+	_, _, err := f.w.Submitter.Submit(f.Context(), Definition{ID: f.id, Timeout: 20 * time.Millisecond, Steps: steps})
 	testenv.Must(f.T, err)
 	f.pollUntil("approve", model.StepCancelled)
 	f.want("failed: cancelled skipped")
@@ -305,9 +305,9 @@ func TestBadSignalStepsAndBranchesNameTheCause(t *testing.T) {
 
 		a + `"b": {"type": "t", "when": "fallback", "needs": ["a"]}, "s": {"type": "t", "needs": ["a", "b"]}`: "give it when: any",
 	} {
-		d, err := w.Parse([]byte(`{"steps": {` + steps + `}}`))
+		d, err := w.Submitter.Parse([]byte(`{"steps": {` + steps + `}}`))
 		if err == nil {
-			_, _, err = w.Submit(t.Context(), d)
+			_, _, err = w.Submitter.Submit(t.Context(), d)
 		}
 		wantError(t, err, host.ErrInvalid, cause)
 		wantError(t, err, host.ErrInvalid, `step "s"`)
@@ -323,11 +323,11 @@ func TestLongWaitIsNeitherLostNorStalledAndOutlastsAllHosts(t *testing.T) {
 		const day = 24 * time.Hour
 		wantWaiting := func() {
 			t.Helper()
-			page, err := r.w.List(r.ctx, model.Query{Awaiting: true})
+			page, err := r.w.Read.List(r.ctx, model.Query{Awaiting: true})
 			testenv.Must(t, err)
 			equal(t, "awaiting and stalled workflows", []int{len(page.Workflows), page.Awaiting, page.Stalled}, []int{1, 1, 0})
 			equal(t, "stall", page.Workflows[0].Stalled, "")
-			equal(t, "stalls", len(r.w.stalls(r.ctx)), 0)
+			equal(t, "stalls", len(r.w.Read.stalls(r.ctx)), 0)
 			equal(t, "warnings", r.Log.Count("workflow.step_lost")+r.Log.Count("workflow.stalled"), 0)
 		}
 		r.submit("w", newStep("quote"), signalStep("approve", 7*day, "quote"), newStep("ship", "approve"))
@@ -369,14 +369,14 @@ func TestWaitingWorkflowsAddNoCallsAndAreListedWithTheRunningOnes(t *testing.T) 
 		r.submit("active", newStep("a"))
 		r.submit("both", newStep("a"), signalStep("approve", 0))
 		r.submit("parked", signalStep("approve", 0))
-		page, err := r.w.List(r.ctx, model.Query{State: model.Running, Limit: 4})
+		page, err := r.w.Read.List(r.ctx, model.Query{State: model.Running, Limit: 4})
 		testenv.Must(t, err)
 		var ids []string
 		for _, status := range page.Workflows {
 			ids = append(ids, status.ID)
 		}
 		equal(t, "running", ids, []string{"parked", "both", "active", "400"})
-		wantError(t, errorOf(r.w.List(r.ctx, model.Query{State: model.Failed, Awaiting: true})), host.ErrInvalid, "awaiting")
+		wantError(t, errorOf(r.w.Read.List(r.ctx, model.Query{State: model.Failed, Awaiting: true})), host.ErrInvalid, "awaiting")
 	})
 }
 

@@ -70,12 +70,12 @@ func (r *Run) dependants(ctx context.Context, names []string) ([]int, error) {
 	if len(names) > MaxSkipped {
 		return nil, errTooManySkipped
 	}
-	indexes, err := r.workflows.indexes(ctx, r.Run, names...)
+	indexes, err := r.workflows.Read.indexes(ctx, r.Run, names...)
 	if err != nil {
 		return nil, err
 	}
 	refusals := make(map[string]error, len(indexes))
-	err = r.workflows.scan(ctx, r.Run, indexes, model.StepParts{Needs: true}, func(s model.StoredStep) bool {
+	err = r.workflows.Read.scan(ctx, r.Run, indexes, model.StepParts{Needs: true}, func(s model.StoredStep) bool {
 		refusals[s.Name] = r.checkSkip(s)
 		return true
 	})

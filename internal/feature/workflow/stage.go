@@ -56,14 +56,14 @@ func (s stage) runOf(ticket *core.Ticket) *Run {
 // stop the jobs that are no steps.
 func (s stage) admit(ctx context.Context, tickets []*core.Ticket) error {
 	st, openErr := s.open()
-	s.noteUse()
+	s.poller.noteUse()
 	var others []*Run
 	for _, ticket := range tickets {
 		r := s.runOf(ticket)
-		if owner, ok := s.early.use(s.process, r.JobRef); ok {
+		if owner, ok := s.driver.early.use(s.process, r.JobRef); ok {
 			r.owner = owner
 			r.mayOwn = true
-			s.register(st, []*Run{r})
+			s.runs.register(st, []*Run{r})
 		} else {
 			others = append(others, r)
 		}
@@ -99,8 +99,8 @@ func (s stage) admitPart(ctx context.Context, st model.Store, runs []*Run) error
 	for _, refused := range e.Refusals {
 		runs[refused.Position].refuse(refused)
 	}
-	s.register(st, slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.mayOwn }))
-	s.driveLater(e)
+	s.runs.register(st, slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.mayOwn }))
+	s.driver.driveLater(e)
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (r *Run) refuse(refused model.Refusal) {
 
 // release ends the leases of steps that have to wait after all.
 func (s stage) release(ctx context.Context, tickets []*core.Ticket) {
-	s.unregister(tickets)
+	s.runs.unregister(tickets)
 	var events []model.Event
 	for _, ticket := range tickets {
 		r := s.runOf(ticket)
@@ -144,7 +144,7 @@ func (s stage) release(ctx context.Context, tickets []*core.Ticket) {
 			events = append(events, model.Event{JobRef: r.JobRef, Owner: r.owner, Kind: model.EventReturned, Queued: &model.QueuedJob{Attempt: r.job.Attempt}})
 		}
 	}
-	s.recordIfUp(ctx, s.process, events)
+	s.driver.recordIfUp(ctx, s.process, events)
 }
 
 // recheck cancels the steps of a bulk batch whose workflows were cancelled while it filled.
@@ -168,7 +168,7 @@ func (s stage) areCancelled(ctx context.Context, tickets []*core.Ticket) ([]bool
 	for i, ticket := range tickets {
 		deliveries[i].JobRef = jobRefOf(ticket.Job())
 	}
-	err := s.check(ctx, deliveries, func(position int) { cancelled[position] = true })
+	err := s.runs.check(ctx, deliveries, func(position int) { cancelled[position] = true })
 	return cancelled, err
 }
 
@@ -213,9 +213,9 @@ func (s stage) recordOutcomes(ctx context.Context, tickets []*core.Ticket) error
 	case !st.Up(ctx):
 		return errStoreDown
 	case len(events) == 1: // a busy worker admits its steps in batches anyway
-		return s.recordAndAdmit(ctx, st, s.process, events[0])
+		return s.driver.recordAndAdmit(ctx, st, s.process, events[0])
 	}
-	return s.record(ctx, s.process, events)
+	return s.driver.record(ctx, s.process, events)
 }
 
 // finalEvent returns the event that a decision is for its step, or "" if the job will be delivered again.
@@ -243,7 +243,7 @@ func finalEvent(end core.Completion) model.EventKind {
 // complete tells the store when the jobs that return to the broker are due, and which withdrawn
 // jobs have left it.
 func (s stage) complete(ctx context.Context, tickets []*core.Ticket) {
-	s.unregister(tickets)
+	s.runs.unregister(tickets)
 	var events []model.Event
 	for _, ticket := range tickets {
 		r, end := s.runOf(ticket), ticket.Completion()
@@ -255,7 +255,7 @@ func (s stage) complete(ctx context.Context, tickets []*core.Ticket) {
 			events = append(events, model.Event{JobRef: r.JobRef, Kind: model.EventDropped})
 		}
 	}
-	s.recordIfUp(ctx, s.process, events)
+	s.driver.recordIfUp(ctx, s.process, events)
 }
 
 func (r *Run) event(kind model.EventKind, end core.Completion) model.Event {

@@ -22,10 +22,10 @@ func isUnattended(h *model.Header) bool {
 
 // explainStalls sets Status.Stalled. Hosts mark a workflow that waits for a process without a
 // worker. Without any host nothing does, and the reader has to notice.
-func (w *Workflows) explainStalls(ctx context.Context, headers ...*model.Header) {
+func (r *Reader) explainStalls(ctx context.Context, headers ...*model.Header) {
 	noHost := slices.ContainsFunc(headers, isUnattended)
 	if noHost {
-		workers, _ := w.Fleet.ReadWorkers(ctx) // A host that has just started may not have reconciled yet.
+		workers, _ := r.Fleet.ReadWorkers(ctx) // A host that has just started may not have reconciled yet.
 		noHost = len(workers) == 0
 	}
 	for _, h := range headers {
@@ -39,18 +39,18 @@ func (w *Workflows) explainStalls(ctx context.Context, headers ...*model.Header)
 	}
 }
 
-func (w *Workflows) stalls(ctx context.Context) []host.Stall {
-	all, _ := w.Stalls(ctx) // the checks of the store report an error
+func (r *Reader) stalls(ctx context.Context) []host.Stall {
+	all, _ := r.Stalls(ctx) // the checks of the store report an error
 	return all
 }
 
 // Stalls reports the processes that workflows are stalled on.
-func (w *Workflows) Stalls(ctx context.Context) (all []host.Stall, err error) {
-	st, err := w.open()
+func (r *Reader) Stalls(ctx context.Context) (all []host.Stall, err error) {
+	st, err := r.open()
 	if err != nil {
 		return nil, err
 	}
-	page, err := w.list(ctx, st.Quietly(), model.Listing{Stalled: true, Limit: maxPage})
+	page, err := r.list(ctx, st.Quietly(), model.Listing{Stalled: true, Limit: maxPage})
 	byProcess := map[string]int{}
 	for _, status := range page.Workflows {
 		byProcess[status.StalledProcess]++

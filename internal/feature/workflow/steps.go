@@ -16,16 +16,16 @@ import (
 const shownNeeds = 20
 
 // scan calls visit for each step until it returns false.
-func (w *Workflows) scan(ctx context.Context, run string, indexes []int, wanted model.StepParts, visit func(model.StoredStep) bool) error {
-	st, err := w.open()
+func (r *Reader) scan(ctx context.Context, run string, indexes []int, wanted model.StepParts, visit func(model.StoredStep) bool) error {
+	st, err := r.open()
 	if err != nil {
 		return err
 	}
 	return st.Steps(ctx, run, indexes, wanted, visit)
 }
 
-func (w *Workflows) step(ctx context.Context, r model.Ref, wanted model.StepParts) (step model.StoredStep, err error) {
-	err = w.scan(ctx, r.Run, []int{r.Index}, wanted, func(s model.StoredStep) bool {
+func (r *Reader) step(ctx context.Context, ref model.Ref, wanted model.StepParts) (step model.StoredStep, err error) {
+	err = r.scan(ctx, ref.Run, []int{ref.Index}, wanted, func(s model.StoredStep) bool {
 		step = s
 		return true
 	})
@@ -33,8 +33,8 @@ func (w *Workflows) step(ctx context.Context, r model.Ref, wanted model.StepPart
 }
 
 // indexes returns the indexes of the named steps that exist.
-func (w *Workflows) indexes(ctx context.Context, run string, names ...string) ([]int, error) {
-	st, err := w.open()
+func (r *Reader) indexes(ctx context.Context, run string, names ...string) ([]int, error) {
+	st, err := r.open()
 	if err != nil {
 		return nil, err
 	}
@@ -42,8 +42,8 @@ func (w *Workflows) indexes(ctx context.Context, run string, names ...string) ([
 	return slices.DeleteFunc(indexes, func(index int) bool { return index == 0 }), err
 }
 
-func (w *Workflows) indexOf(ctx context.Context, h *model.Header, name string) (int, error) {
-	indexes, err := w.indexes(ctx, h.Run, name)
+func (r *Reader) indexOf(ctx context.Context, h *model.Header, name string) (int, error) {
+	indexes, err := r.indexes(ctx, h.Run, name)
 	if err != nil {
 		return 0, err
 	}
@@ -54,13 +54,13 @@ func (w *Workflows) indexOf(ctx context.Context, h *model.Header, name string) (
 }
 
 // lookUp returns the named steps that exist.
-func (w *Workflows) lookUp(ctx context.Context, run string, names []string) (map[string]model.StoredStep, error) {
-	indexes, err := w.indexes(ctx, run, names...)
+func (r *Reader) lookUp(ctx context.Context, run string, names []string) (map[string]model.StoredStep, error) {
+	indexes, err := r.indexes(ctx, run, names...)
 	if err != nil {
 		return nil, err
 	}
 	found := map[string]model.StoredStep{}
-	return found, w.scan(ctx, run, indexes, model.StepParts{}, func(s model.StoredStep) bool {
+	return found, r.scan(ctx, run, indexes, model.StepParts{}, func(s model.StoredStep) bool {
 		found[s.Name] = s
 		return true
 	})
@@ -68,8 +68,8 @@ func (w *Workflows) lookUp(ctx context.Context, run string, names []string) (map
 
 // neededBy returns the indexes of a step's needs and of all that they have added, in ascending
 // order. For an added step they include the step that added it, but not its siblings.
-func (w *Workflows) neededBy(ctx context.Context, run string, index int) ([]int, error) {
-	own, err := w.step(ctx, model.Ref{Run: run, Index: index}, model.StepParts{Needs: true})
+func (r *Reader) neededBy(ctx context.Context, run string, index int) ([]int, error) {
+	own, err := r.step(ctx, model.Ref{Run: run, Index: index}, model.StepParts{Needs: true})
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (w *Workflows) neededBy(ctx context.Context, run string, index int) ([]int,
 	}
 	for level := slices.Collect(model.IndexesOf(own.NeedIndexes)); len(level) > 0; {
 		var added []int
-		err := w.scan(ctx, run, level, model.StepParts{Added: true}, func(s model.StoredStep) bool {
+		err := r.scan(ctx, run, level, model.StepParts{Added: true}, func(s model.StoredStep) bool {
 			added = slices.AppendSeq(added, model.IndexesOf(s.Added))
 			return true
 		})
@@ -95,7 +95,7 @@ func (w *Workflows) neededBy(ctx context.Context, run string, index int) ([]int,
 }
 
 // Steps returns a page of a workflow's steps.
-func (w *Workflows) Steps(ctx context.Context, id string, q model.StepQuery) (model.StepPage, error) {
+func (r *Reader) Steps(ctx context.Context, id string, q model.StepQuery) (model.StepPage, error) {
 	limit := cmp.Or(q.Limit, 100)
 	after, err := checkPage(limit, q.Cursor)
 	if err != nil {
@@ -104,11 +104,11 @@ func (w *Workflows) Steps(ctx context.Context, id string, q model.StepQuery) (mo
 	if q.State != "" && !slices.Contains(model.StepStates(), q.State) {
 		return model.StepPage{}, invalid("state must be one of %v, not %s", model.StepStates(), model.Quote(string(q.State)))
 	}
-	h, err := w.header(ctx, id)
+	h, err := r.header(ctx, id)
 	if err != nil {
 		return model.StepPage{}, err
 	}
-	indexes, err := w.selected(ctx, h, q)
+	indexes, err := r.selected(ctx, h, q)
 	if err != nil {
 		return model.StepPage{}, err
 	}
@@ -116,7 +116,7 @@ func (w *Workflows) Steps(ctx context.Context, id string, q model.StepQuery) (mo
 	var found []model.StoredStep
 	size := 0
 	indexes = slices.DeleteFunc(indexes, func(index int) bool { return int64(index) <= after })
-	err = w.scan(ctx, h.Run, indexes, model.StepParts{Attempt: true, Result: q.Results, Needs: true}, func(s model.StoredStep) bool {
+	err = r.scan(ctx, h.Run, indexes, model.StepParts{Attempt: true, Result: q.Results, Needs: true}, func(s model.StoredStep) bool {
 		if cmp.Or(q.State, s.State) != s.State || cmp.Or(q.Process, s.Process) != s.Process || cmp.Or(q.Type, s.Type) != s.Type {
 			return true
 		}
@@ -129,12 +129,12 @@ func (w *Workflows) Steps(ctx context.Context, id string, q model.StepQuery) (mo
 		return true
 	})
 	if err == nil {
-		page.Steps, err = w.withNames(ctx, h.Run, found)
+		page.Steps, err = r.withNames(ctx, h.Run, found)
 	}
 	return page, err
 }
 
-func (w *Workflows) selected(ctx context.Context, h *model.Header, q model.StepQuery) ([]int, error) {
+func (r *Reader) selected(ctx context.Context, h *model.Header, q model.StepQuery) ([]int, error) {
 	name := cmp.Or(q.Name, q.NeededBy)
 	switch {
 	case name == "":
@@ -142,11 +142,11 @@ func (w *Workflows) selected(ctx context.Context, h *model.Header, q model.StepQ
 	case q.Name != "" && q.NeededBy != "":
 		return nil, invalid("select steps by name or by the step that needs them, not by both")
 	}
-	index, err := w.indexOf(ctx, h, name)
+	index, err := r.indexOf(ctx, h, name)
 	if err != nil || q.Name != "" {
 		return []int{index}, err
 	}
-	return w.neededBy(ctx, h.Run, index)
+	return r.neededBy(ctx, h.Run, index)
 }
 
 func allIndexes(h *model.Header) []int {
@@ -154,7 +154,7 @@ func allIndexes(h *model.Header) []int {
 }
 
 // withNames adds the names of the needs and of the parents.
-func (w *Workflows) withNames(ctx context.Context, run string, steps []model.StoredStep) ([]model.StepStatus, error) {
+func (r *Reader) withNames(ctx context.Context, run string, steps []model.StoredStep) ([]model.StepStatus, error) {
 	shown, names := make([][]int, len(steps)), map[int]string{}
 	for i, s := range steps {
 		names[s.ParentIndex] = ""
@@ -166,7 +166,7 @@ func (w *Workflows) withNames(ctx context.Context, run string, steps []model.Sto
 		}
 	}
 	delete(names, 0) // step 0 stands for the submission
-	err := w.scan(ctx, run, slices.Sorted(maps.Keys(names)), model.StepParts{}, func(s model.StoredStep) bool {
+	err := r.scan(ctx, run, slices.Sorted(maps.Keys(names)), model.StepParts{}, func(s model.StoredStep) bool {
 		names[s.Index] = s.Name
 		return true
 	})

@@ -37,7 +37,7 @@ func succeedAll(t *testing.T, w *Workflows, bodies [][]byte, result func(i int) 
 		testenv.Must(t, err)
 		events = append(events, model.Event{JobRef: jobRefOf(job), Kind: model.EventSucceeded, Value: result(i)})
 	}
-	testenv.Must(t, w.record(t.Context(), "p", events))
+	testenv.Must(t, w.driver.record(t.Context(), "p", events))
 }
 
 func eventually(t *testing.T, done func() bool) {
@@ -64,7 +64,7 @@ func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
 func playLargeWorkflow(t *testing.T, backend state.Backend, stored func() int) {
 	const n, large = 2600, 12
 	w, broker := open(t, backend)
-	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(n), Retention: time.Millisecond})
+	id, _, err := w.Submitter.Submit(t.Context(), Definition{Steps: fanOut(n), Retention: time.Millisecond})
 	testenv.Must(t, err)
 	eventually(t, func() bool { return len(broker.Held("p").Ready) == n })
 	result := func(i int) string {
@@ -83,7 +83,7 @@ func playLargeWorkflow(t *testing.T, backend state.Backend, stored func() int) {
 	inline := rawjson.MemberMap(described.Meta.Get(needsMember))
 	count, size := len(inline), len(inline)*MaxResultSize
 	for cursor := described.Meta.String(needsNextMember); cursor != ""; {
-		page, err := w.Steps(t.Context(), id, model.StepQuery{NeededBy: "last", Results: true, Limit: maxPage, Cursor: cursor})
+		page, err := w.Read.Steps(t.Context(), id, model.StepQuery{NeededBy: "last", Results: true, Limit: maxPage, Cursor: cursor})
 		testenv.Must(t, err)
 		for _, step := range page.Steps {
 			count, size = count+1, size+len(step.Result)
@@ -95,7 +95,7 @@ func playLargeWorkflow(t *testing.T, backend state.Backend, stored func() int) {
 	}
 
 	succeedAll(t, w, broker.Held("p").Ready[n:], result)
-	w.spawn(func() { _ = w.poll(t.Context(), true) })
+	w.driver.spawn(func() { _ = w.poller.poll(t.Context(), true) })
 	eventually(t, func() bool { return stored() == 0 })
 }
 
@@ -107,14 +107,14 @@ func TestListPagesAndMetrics(t *testing.T) {
 func testListPagesAndMetrics(t *testing.T, backend state.Backend) {
 	w, _ := open(t, backend)
 	for i := range 5 {
-		_, _, err := w.Submit(t.Context(), Definition{ID: strconv.Itoa(i), Steps: fanOut(0)[:i%2]})
+		_, _, err := w.Submitter.Submit(t.Context(), Definition{ID: strconv.Itoa(i), Steps: fanOut(0)[:i%2]})
 		testenv.Must(t, err)
 	}
 	testenv.Must(t, w.Cancel(t.Context(), "3", false))
 	for state, want := range map[model.State]string{"": "4 3 2 1 0", model.Succeeded: "4 2 0", model.Running: "1", model.Cancelled: "3", model.Failed: ""} {
 		var ids []string
 		for q := (model.Query{State: state, Limit: 2}); ; {
-			page, err := w.List(t.Context(), q)
+			page, err := w.Read.List(t.Context(), q)
 			testenv.Must(t, err)
 			for _, status := range page.Workflows {
 				ids = append(ids, status.ID)
@@ -131,10 +131,10 @@ func testListPagesAndMetrics(t *testing.T, backend state.Backend) {
 	if err := w.Cancel(t.Context(), "0", false); !errors.Is(err, tracking.ErrWrongState) {
 		t.Errorf("cancelling a finished workflow: %v", err)
 	}
-	w.spawn(func() { _ = w.poll(t.Context(), true) })
-	eventually(t, func() bool { return w.metrics.latest.Load() != nil })
+	w.driver.spawn(func() { _ = w.poller.poll(t.Context(), true) })
+	eventually(t, func() bool { return w.poller.metrics.latest.Load() != nil })
 	var got []string
-	for _, m := range w.metrics.read() {
+	for _, m := range w.poller.metrics.read() {
 		got = append(got, fmt.Sprint(m.Name, " ", cmp.Or(m.Labels["state"], m.Labels["process"], "stalled"), "=", m.Value))
 	}
 	slices.Sort(got)
@@ -150,17 +150,17 @@ func TestFullStoreRefusesSubmissionsAndFinishesWorkflows(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
 	w, broker := open(t, state.NewRedis(server, "test", true))
-	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)})
+	id, _, err := w.Submitter.Submit(t.Context(), Definition{Steps: fanOut(1)})
 	testenv.Must(t, err)
 	testenv.Must(t, server.ConfigSet(t.Context(), "maxmemory", "1").Err())
-	if _, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)}); !errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), "OOM") {
+	if _, _, err := w.Submitter.Submit(t.Context(), Definition{Steps: fanOut(1)}); !errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), "OOM") {
 		t.Errorf("got %v", err)
 	}
 	for i := range 2 {
 		eventually(t, func() bool { return len(broker.Held("p").Ready) == i+1 })
 		succeedAll(t, w, broker.Held("p").Ready[i:], strconv.Itoa)
 	}
-	if status, err := w.Get(t.Context(), id); err != nil || status.State != model.Succeeded {
+	if status, err := w.Read.Get(t.Context(), id); err != nil || status.State != model.Succeeded {
 		t.Errorf("got %+v, %v", status, err)
 	}
 }
@@ -169,11 +169,11 @@ func TestAnotherFormatVersionIsRefused(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
 	w, _ := open(t, state.NewRedis(server, "test", false))
-	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)})
+	id, _, err := w.Submitter.Submit(t.Context(), Definition{Steps: fanOut(1)})
 	testenv.Must(t, err)
 	run := server.HGet(t.Context(), "test:v1:{workflows}:ids", id).Val()
 	testenv.Must(t, server.HSet(t.Context(), "test:v1:{workflows}:run:"+run, "version", 4).Err())
-	_, err = w.Get(t.Context(), id)
+	_, err = w.Read.Get(t.Context(), id)
 	for _, err := range []error{err, w.Cancel(t.Context(), id, true)} {
 		if err == nil || !strings.Contains(err.Error(), "format version 4") {
 			t.Errorf("got %v", err)

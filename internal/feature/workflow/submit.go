@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -24,20 +25,29 @@ import (
 
 const runLength = 20
 
+// Submitter checks and stores new workflows, and the steps that are added to them.
+type Submitter struct {
+	*source
+	read     *Reader
+	driver   *driver
+	poller   *poller
+	warnings *warn.Log
+}
+
 // Submit stores a workflow and publishes its first steps. It changes nothing if the id is stored, and fails
 // with tracking.ErrWrongState if that workflow has another definition.
 // Once the workflow is stored there is no error, because hosts publish what is left.
-func (w *Workflows) Submit(ctx context.Context, d Definition) (id string, created bool, err error) {
-	err = w.intercept(ctx, d.Steps, func(ctx context.Context, steps []Step) (err error) {
+func (sub *Submitter) Submit(ctx context.Context, d Definition) (id string, created bool, err error) {
+	err = sub.intercept(ctx, d.Steps, func(ctx context.Context, steps []Step) (err error) {
 		d.Steps = steps
-		id, created, err = w.submitDefinition(ctx, d)
+		id, created, err = sub.submitDefinition(ctx, d)
 		return err
 	})
 	return id, created, err
 }
 
-func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id string, created bool, err error) {
-	defaults := w.Config().Workflows
+func (sub *Submitter) submitDefinition(ctx context.Context, d Definition) (id string, created bool, err error) {
+	defaults := sub.Config().Workflows
 	id = cmp.Or(d.ID, "workflow"+strings.TrimPrefix(jobid.New(), "job"))
 	h := &model.Header{Status: model.Status{ID: id}, Run: newRun(), Timeout: cmp.Or(d.Timeout, defaults.Timeout, config.DefaultWorkflowTimeout)}
 	retention := cmp.Or(d.Retention, defaults.Retention, config.DefaultWorkflowRetention)
@@ -47,45 +57,45 @@ func (w *Workflows) submitDefinition(ctx context.Context, d Definition) (id stri
 	if min(h.Timeout, retention) < time.Millisecond || max(h.Timeout, retention) > maxDuration {
 		return "", false, invalid("the timeout and the retention must be between 1 ms and 10 years")
 	}
-	trace, endSpan := w.Tracing.StartWorkflow(ctx, id, d.Name)
+	trace, endSpan := sub.Tracing.StartWorkflow(ctx, id, d.Name)
 	defer endSpan()
 	h.Trace = trace
-	steps, outside, err := w.prepare(h, d.Steps)
+	steps, outside, err := sub.prepare(h, d.Steps)
 	if err == nil && len(outside) > 0 {
 		err = unknownNeed(outside, d.Steps)
 	}
 	if err != nil {
 		return "", false, err
 	}
-	w.logWarningsOf(id, d.Steps)
-	e, err := w.submit(ctx, h, steps, model.Submission{ID: id, Info: model.Info{Name: d.Name, Trace: trace}, Timeout: h.Timeout, Retention: retention})
-	w.noteUse()
+	sub.logWarningsOf(id, d.Steps)
+	e, err := sub.submit(ctx, h, steps, model.Submission{ID: id, Info: model.Info{Name: d.Name, Trace: trace}, Timeout: h.Timeout, Retention: retention})
+	sub.poller.noteUse()
 	switch {
 	case err != nil:
 		return id, false, err
 	case e.Refused() == model.RefusedExists:
-		return id, false, w.checkRepeat(ctx, id, d.Name, steps)
+		return id, false, sub.checkRepeat(ctx, id, d.Name, steps)
 	case e.Refused() != "":
 		return id, false, host.Errorf(core.ErrUnavailable, "the submission stalled for a minute and was deleted: submit it again")
 	}
-	w.drive(ctx, e)
+	sub.driver.drive(ctx, e)
 	return id, true, nil
 }
 
 // submit stores the steps of a new workflow. If the store is full, it first deletes finished ones.
-func (w *Workflows) submit(ctx context.Context, h *model.Header, steps []prepared, sub model.Submission) (model.Effects, error) {
-	st, err := w.open()
+func (sub *Submitter) submit(ctx context.Context, h *model.Header, steps []prepared, submission model.Submission) (model.Effects, error) {
+	st, err := sub.open()
 	if err != nil {
 		return model.Effects{}, err
 	}
 	for _, step := range steps {
-		if !step.IsSignal() && !slices.Contains(sub.Processes, step.Process) {
-			sub.Processes = append(sub.Processes, step.Process)
+		if !step.IsSignal() && !slices.Contains(submission.Processes, step.Process) {
+			submission.Processes = append(submission.Processes, step.Process)
 		}
 	}
-	e, err := write(ctx, st, model.Addition{Run: h.Run, Submission: new(sub)}, steps, map[string]int{})
-	if state.IsFull(err) && w.evict(ctx, st) > 0 {
-		return write(ctx, st, model.Addition{Run: h.Run, Submission: new(sub)}, steps, map[string]int{})
+	e, err := write(ctx, st, model.Addition{Run: h.Run, Submission: new(submission)}, steps, map[string]int{})
+	if state.IsFull(err) && sub.driver.evict(ctx, st) > 0 {
+		return write(ctx, st, model.Addition{Run: h.Run, Submission: new(submission)}, steps, map[string]int{})
 	}
 	return e, err
 }
@@ -97,34 +107,34 @@ func newRun() string {
 }
 
 // Add adds steps to the running step named parent. It ignores those that parent has added before.
-func (w *Workflows) Add(ctx context.Context, id, parent string, steps []Step) error {
-	h, err := w.header(ctx, id)
+func (sub *Submitter) Add(ctx context.Context, id, parent string, steps []Step) error {
+	h, err := sub.read.header(ctx, id)
 	if err != nil {
 		return err
 	}
-	index, err := w.indexOf(ctx, h, parent)
+	index, err := sub.read.indexOf(ctx, h, parent)
 	if err != nil {
 		return err
 	}
-	return w.add(ctx, h, index, steps)
+	return sub.add(ctx, h, index, steps)
 }
 
-func (w *Workflows) add(ctx context.Context, h *model.Header, parent int, steps []Step) error {
-	return w.intercept(ctx, steps, func(ctx context.Context, steps []Step) error { return w.storeAdded(ctx, h, parent, steps) })
+func (sub *Submitter) add(ctx context.Context, h *model.Header, parent int, steps []Step) error {
+	return sub.intercept(ctx, steps, func(ctx context.Context, steps []Step) error { return sub.storeAdded(ctx, h, parent, steps) })
 }
 
-func (w *Workflows) storeAdded(ctx context.Context, h *model.Header, parent int, steps []Step) error {
-	ordered, outside, err := w.prepare(h, steps)
+func (sub *Submitter) storeAdded(ctx context.Context, h *model.Header, parent int, steps []Step) error {
+	ordered, outside, err := sub.prepare(h, steps)
 	if err != nil {
 		return err
 	}
-	st, err := w.open()
+	st, err := sub.open()
 	if err != nil {
 		return err
 	}
-	w.logAddedWarnings(ctx, h, parent, steps)
+	sub.logAddedWarnings(ctx, h, parent, steps)
 	for {
-		fresh, indexes, err := w.resolve(ctx, h, parent, ordered, outside)
+		fresh, indexes, err := sub.resolve(ctx, h, parent, ordered, outside)
 		if err != nil || len(fresh) == 0 {
 			return err
 		}
@@ -144,12 +154,12 @@ func (w *Workflows) storeAdded(ctx context.Context, h *model.Header, parent int,
 }
 
 // resolve returns the steps that are not stored yet, and the indexes of the stored ones that they may need.
-func (w *Workflows) resolve(ctx context.Context, h *model.Header, parent int, steps []prepared, outside map[string]string) (fresh []prepared, indexes map[string]int, err error) {
+func (sub *Submitter) resolve(ctx context.Context, h *model.Header, parent int, steps []prepared, outside map[string]string) (fresh []prepared, indexes map[string]int, err error) {
 	names := slices.Sorted(maps.Keys(outside))
 	for _, step := range steps {
 		names = append(names, step.Name)
 	}
-	stored, err := w.lookUp(ctx, h.Run, names)
+	stored, err := sub.read.lookUp(ctx, h.Run, names)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -19,9 +19,9 @@ import (
 
 func TestSubmitKeepsTheClassOfEachError(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		_, _, err := r.w.Submit(r.ctx, Definition{Timeout: time.Microsecond})
+		_, _, err := r.w.Submitter.Submit(r.ctx, Definition{Timeout: time.Microsecond})
 		wantError(t, err, host.ErrInvalid, "between 1 ms and 10 years")
-		_, _, err = r.w.Submit(r.ctx, Definition{Steps: []Step{newStep("a").in("unknown")}})
+		_, _, err = r.w.Submitter.Submit(r.ctx, Definition{Steps: []Step{newStep("a").in("unknown")}})
 		wantError(t, err, host.ErrUnknownProcess, `step "a"`)
 		equal(t, "also invalid", errors.Is(err, host.ErrInvalid), false)
 	})
@@ -37,7 +37,7 @@ func TestDocumentErrorsSayWhatIsWrong(t *testing.T) {
 			"ends before the closing brace": `{"steps":{`,
 			"more than 100 members":         `{"steps":{"a":{"type":"t","meta":{` + strings.Join(meta, ",") + `}}}}`,
 		} {
-			wantError(t, errorOf(r.w.Parse([]byte(document))), host.ErrInvalid, text)
+			wantError(t, errorOf(r.w.Submitter.Parse([]byte(document))), host.ErrInvalid, text)
 		}
 	})
 }
@@ -56,9 +56,9 @@ func TestOutcomeReleasesAllDependantsWithoutAHost(t *testing.T) {
 
 func TestClosedClientLeavesItsPublishesToTheHosts(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		testenv.Must(t, r.w.finish(r.ctx))
+		testenv.Must(t, r.w.driver.finish(r.ctx))
 		began := time.Now()
-		_, _, err := r.w.Submit(r.ctx, Definition{ID: "w", Steps: fanOut(3 * model.CallSteps)})
+		_, _, err := r.w.Submitter.Submit(r.ctx, Definition{ID: "w", Steps: fanOut(3 * model.CallSteps)})
 		testenv.Must(t, err)
 		equal(t, "wait", time.Since(began), 0)
 		equal(t, "all steps are released", r.status("w").Counts.Queued == 3*model.CallSteps, false)
@@ -70,7 +70,7 @@ func TestPublishThatEndsDuringCloseIsStillConfirmed(t *testing.T) {
 		r.submit("w", newStep("a"), newStep("b", "a"))
 		r.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Stall: closeWait / 2})
 		r.end(model.EventSucceeded, "")
-		testenv.Must(t, r.w.finish(r.ctx))
+		testenv.Must(t, r.w.driver.finish(r.ctx))
 		testenv.Must(t, r.w.Stores.Writer().Close(r.ctx))
 		unpublished, err := r.w.store.Unpublished(r.ctx, map[string]int{"p": 1})
 		testenv.Must(t, err)
@@ -85,7 +85,7 @@ func TestEachSeriesOfFailedPublishesIsLoggedOnceAndPausesTheNext(t *testing.T) {
 			r.submit("", newStep("a"))
 			r.submit("", newStep("a"))
 			equal(t, "warnings", r.Log.Count("workflow.publish_failed"), series+1)
-			equal(t, "limits", r.w.publishLimits(), map[string]int{"p": 0, "q": model.CallSteps})
+			equal(t, "limits", r.w.driver.publishLimits(), map[string]int{"p": 0, "q": model.CallSteps})
 			restore()
 			r.submit("", newStep("a"))
 		}
@@ -105,7 +105,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.State.Down.Store(true)
 		for range 2 {
-			wantError(t, errorOf(r.w.Get(r.ctx, "w")), core.ErrUnavailable, "")
+			wantError(t, errorOf(r.w.Read.Get(r.ctx, "w")), core.ErrUnavailable, "")
 		}
 		equal(t, "lines", r.Log.Count("workflows.unavailable"), 1)
 	})
@@ -122,13 +122,13 @@ func TestCallsRememberTheKeysOfProcesses(t *testing.T) {
 func TestDeadLettersAreSearchedOnlyForLostStepsAndNotForEachOne(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a"))
-		equal(t, "searches", len(r.w.dead), 0)
+		equal(t, "searches", len(r.w.driver.dead), 0)
 		lost := []model.Released{{Lost: true}}
-		r.w.failDeadLettered("p", lost)
-		first := r.w.dead["p"].searched
+		r.w.driver.failDeadLettered("p", lost)
+		first := r.w.driver.dead["p"].searched
 		time.Sleep(deadSearchLifetime / 2)
-		r.w.failDeadLettered("p", lost)
-		equal(t, "time of the search", r.w.dead["p"].searched, first)
+		r.w.driver.failDeadLettered("p", lost)
+		equal(t, "time of the search", r.w.driver.dead["p"].searched, first)
 	})
 }
 
@@ -144,7 +144,7 @@ func TestLostStepWithADeadLetterFailsInsteadOfRunningAgain(t *testing.T) {
 
 		lost := []model.Released{{JobRef: jobRefOf(jobs[0]), Lost: true}, {JobRef: jobRefOf(jobs[1]), Lost: true}}
 		want := []model.Released{lost[1]}
-		equal(t, "steps to publish", r.w.failDeadLettered("p", lost), want)
+		equal(t, "steps to publish", r.w.driver.failDeadLettered("p", lost), want)
 		equal(t, "reason", r.step("w", "dead").Reason, "expired")
 	})
 }

@@ -151,16 +151,16 @@ func (s *tracedStep) trace() (passed uint) {
 	return needs.hidden &^ (s.stopping | s.expected)
 }
 
-func (w *Workflows) logWarningsOf(id string, steps []Step) {
-	w.logWarnings(id, rejectionWarnings(steps))
+func (sub *Submitter) logWarningsOf(id string, steps []Step) {
+	sub.logWarnings(id, rejectionWarnings(steps))
 	for _, warning := range timeoutWarnings(steps) {
-		w.warnings.Warn("workflow.timeout_vetoes", warning, "workflowId", id)
+		sub.warnings.Warn("workflow.timeout_vetoes", warning, "workflowId", id)
 	}
 }
 
-func (w *Workflows) logWarnings(id string, warnings []string) {
+func (sub *Submitter) logWarnings(id string, warnings []string) {
 	for _, warning := range warnings {
-		w.warnings.Warn("workflow.ignores_rejection", warning, "workflowId", id)
+		sub.warnings.Warn("workflow.ignores_rejection", warning, "workflowId", id)
 	}
 }
 

@@ -13,14 +13,14 @@ const maxTracedSteps = 200
 
 // logAddedWarnings also traces the stored graph. The rejection of an added step counts as one of its parent, and
 // of the steps that have added that.
-func (w *Workflows) logAddedWarnings(ctx context.Context, h *model.Header, parent int, added []Step) {
-	w.logWarningsOf(h.ID, added)
+func (sub *Submitter) logAddedWarnings(ctx context.Context, h *model.Header, parent int, added []Step) {
+	sub.logWarningsOf(h.ID, added)
 	if !hasSignal(added) || h.Counts.Total > maxTracedSteps {
 		return
 	}
 	stored := map[int]model.StoredStep{}
 	// A store that fails here also fails the addition.
-	_ = w.scan(ctx, h.Run, allIndexes(h), model.StepParts{Needs: true}, func(s model.StoredStep) bool {
+	_ = sub.read.scan(ctx, h.Run, allIndexes(h), model.StepParts{Needs: true}, func(s model.StoredStep) bool {
 		stored[s.Index] = s
 		return true
 	})
@@ -39,7 +39,7 @@ func (w *Workflows) logAddedWarnings(ctx context.Context, h *model.Header, paren
 		graph = append(graph, step)
 		children[s.ParentIndex] = append(children[s.ParentIndex], step)
 	}
-	w.logWarnings(h.ID, rejectionWarnings(graph))
+	sub.logWarnings(h.ID, rejectionWarnings(graph))
 
 	// An added fallback replaces the rejected step, so its parent succeeds, and so do the steps that have added that.
 	signal, fallback := handledRejection(added)
@@ -49,7 +49,7 @@ func (w *Workflows) logAddedWarnings(ctx context.Context, h *model.Header, paren
 			signal, fallback = handledRejection(siblings)
 			continue
 		}
-		w.logWarnings(h.ID, addedFallbackWarnings(siblings, stored[ancestor].Name, signal, fallback))
+		sub.logWarnings(h.ID, addedFallbackWarnings(siblings, stored[ancestor].Name, signal, fallback))
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // listWhere is List for a query with conditions. It filters one page of the largest size.
-func (w *Workflows) listWhere(ctx context.Context, q model.Query) (model.Page, error) {
+func (r *Reader) listWhere(ctx context.Context, q model.Query) (model.Page, error) {
 	where, limit := q.Where, cmp.Or(q.Limit, 50)
 	conditions, err := jobmatch.ParseWhere(where)
 	if err != nil {
@@ -23,14 +23,14 @@ func (w *Workflows) listWhere(ctx context.Context, q model.Query) (model.Page, e
 	}
 	q.Where = ""
 	q.Limit = maxPage
-	page, err := w.List(ctx, q)
+	page, err := r.List(ctx, q)
 	found := []model.Status{}
 	for _, status := range page.Workflows {
 		if len(found) == limit {
 			page.Next = strconv.FormatInt(found[limit-1].CreatedAt.UnixMicro(), 10)
 			break
 		}
-		meets, err := w.meets(ctx, status.ID, where, conditions)
+		meets, err := r.meets(ctx, status.ID, where, conditions)
 		switch {
 		case meets:
 			found = append(found, status)
@@ -47,14 +47,14 @@ func (w *Workflows) listWhere(ctx context.Context, q model.Query) (model.Page, e
 // meets reports whether the job of a step meets the conditions, whose text is where. The tracking record
 // stands in for a job that the workflow has dropped. The error is tracking.ErrUnchecked if that is gone too and the
 // workflow is running, or if it has results but no job is stored in either place.
-func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jobmatch.Condition) (meets bool, _ error) {
-	h, err := w.header(ctx, id)
+func (r *Reader) meets(ctx context.Context, id, where string, conditions []jobmatch.Condition) (meets bool, _ error) {
+	h, err := r.header(ctx, id)
 	if err != nil {
 		return false, err
 	}
 	var dropped []string
 	var hasCompared, hasResults, lacksOrdinaryJob, lacksRecord bool
-	err = w.scan(ctx, h.Run, allIndexes(h), model.StepParts{Job: true, Result: true}, func(s model.StoredStep) bool {
+	err = r.scan(ctx, h.Run, allIndexes(h), model.StepParts{Job: true, Result: true}, func(s model.StoredStep) bool {
 		hasResults = hasResults || len(s.Result) > 0
 		job, missing := core.Decode([]byte(s.Envelope))
 		if missing == nil {
@@ -67,10 +67,10 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 		return !meets
 	})
 	for ids := range slices.Chunk(dropped, track.MaxSelectedIDs) {
-		if meets || err != nil || w.Tracker == nil {
+		if meets || err != nil || r.Tracker == nil {
 			break
 		}
-		err = w.Tracker.Queries.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]track.Ref) error {
+		err = r.Tracker.Queries.Select(ctx, tracking.Selection{IDs: ids, Where: where}, tracking.States(), func([]track.Ref) error {
 			meets = true
 			return nil
 		}, func(reason error) {
@@ -79,7 +79,7 @@ func (w *Workflows) meets(ctx context.Context, id, where string, conditions []jo
 			lacksRecord = lacksRecord || isUnknown
 		})
 	}
-	mayGoOn := h.State == model.Running && lacksOrdinaryJob && (lacksRecord || w.Tracker == nil)
+	mayGoOn := h.State == model.Running && lacksOrdinaryJob && (lacksRecord || r.Tracker == nil)
 	mayKeepData := !hasCompared && hasResults && len(dropped) > 0
 	if err == nil && !meets && (mayGoOn || mayKeepData) {
 		return false, track.ErrUnchecked

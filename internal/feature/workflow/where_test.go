@@ -16,7 +16,7 @@ func TestAFilterFindsWorkflowsWithoutTheRecordsOfTheSteps(t *testing.T) {
 			r.end(model.EventSucceeded, result)
 		}
 		r.w.Tracker = nil
-		page, err := r.w.List(r.ctx, model.Query{State: model.Succeeded, Where: "payload.customer=7"})
+		page, err := r.w.Read.List(r.ctx, model.Query{State: model.Succeeded, Where: "payload.customer=7"})
 		testenv.Must(t, err)
 		equal(t, "workflows that cannot be compared", page.Unchecked, 0)
 		equal(t, "matches", len(page.Workflows), 2)

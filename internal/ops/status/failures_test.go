@@ -162,7 +162,7 @@ func TestFailedWorkflowEndsWithItsRetry(t *testing.T) {
 			return workflow.Step{Name: name, Process: process, Outgoing: core.Outgoing{Job: job}}
 		}
 		steps := []workflow.Step{step("a", "report", "flaky"), step("b", "mail", "minute")}
-		_, _, err = workflows.Submit(t.Context(), workflow.Definition{ID: "w", Name: "import", Steps: steps})
+		_, _, err = workflows.Submitter.Submit(t.Context(), workflow.Definition{ID: "w", Name: "import", Steps: steps})
 		testenv.Must(s.t, err)
 		sim.Advance(10 * time.Second)
 		s.expect("warning jobs_dead report") // The workflow has not ended yet.
@@ -252,7 +252,7 @@ func TestFailedWorkflowsAreCountedForAWhile(t *testing.T) {
 			job, err := core.NewJob("flaky", nil)
 			testenv.Must(s.t, err)
 			steps := []workflow.Step{{Name: "a", Process: "report", Outgoing: core.Outgoing{Job: job}}}
-			_, _, err = workflows.Submit(t.Context(), workflow.Definition{Name: name, Steps: steps})
+			_, _, err = workflows.Submitter.Submit(t.Context(), workflow.Definition{Name: name, Steps: steps})
 			testenv.Must(s.t, err)
 			sim.Advance(10 * time.Second)
 		}

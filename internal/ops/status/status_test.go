@@ -298,7 +298,7 @@ func TestWorkflowWithoutAWorkerIsStalled(t *testing.T) {
 		testenv.Must(s.t, err)
 		job, err := core.NewJob("quick", nil)
 		testenv.Must(s.t, err)
-		_, _, err = workflows.Submit(t.Context(), workflow.Definition{Steps: []workflow.Step{{Name: "a", Process: "report", Outgoing: core.Outgoing{Job: job}}}})
+		_, _, err = workflows.Submitter.Submit(t.Context(), workflow.Definition{Steps: []workflow.Step{{Name: "a", Process: "report", Outgoing: core.Outgoing{Job: job}}}})
 		testenv.Must(s.t, err)
 		sim.Advance(5 * time.Minute)
 		s.expect("critical no_worker report")

@@ -37,7 +37,7 @@ func (f *facts) workflowStatus(ctx context.Context, id string) (_ model.Status, 
 	if workflows == nil {
 		return model.Status{}, false
 	}
-	status, err := workflows.Get(ctx, id)
+	status, err := workflows.Read.Get(ctx, id)
 	return status, err == nil
 }
 
@@ -46,7 +46,7 @@ func stalledWorkflows(ctx context.Context, f *facts) (problems []Problem, _ erro
 	if workflows == nil {
 		return nil, err
 	}
-	stalls, err := workflows.Stalls(ctx)
+	stalls, err := workflows.Read.Stalls(ctx)
 	for _, stall := range stalls {
 		var concerned []string
 		if stall.Process != "" {
@@ -73,7 +73,7 @@ func failedWorkflows(ctx context.Context, f *facts) (problems []Problem, _ error
 	if workflows == nil {
 		return nil, err
 	}
-	failed, err := workflows.List(ctx, model.Query{State: model.Failed, Limit: maxFailedWorkflows})
+	failed, err := workflows.Read.List(ctx, model.Query{State: model.Failed, Limit: maxFailedWorkflows})
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func groupFailed(all []model.Status) (groups []*failedGroup, recent int) {
 // failed job those are all, so that a token for some processes does not learn the workflow's name.
 func (f *facts) explainWorkflow(ctx context.Context, workflows *workflow.Workflows, status model.Status) (cause string, processes []string) {
 	if status.FailedStep != "" {
-		found, err := workflows.Steps(ctx, status.ID, model.StepQuery{Name: status.FailedStep})
+		found, err := workflows.Read.Steps(ctx, status.ID, model.StepQuery{Name: status.FailedStep})
 		if err == nil && len(found.Steps) == 1 && !found.Steps[0].Signal {
 			step := found.Steps[0]
 			cause = cmp.Or(f.recordedCause(step.Process, "", step.JobID), errtext.Cause(step.Error), step.Reason)

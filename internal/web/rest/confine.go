@@ -185,7 +185,7 @@ func (a *API) processOfJob(ctx context.Context, r *http.Request, named string) (
 	}
 	if workflows, err := a.service.Workflows.Ready(); err == nil && workflow.IsStepID(id) && strings.HasSuffix(r.Pattern, "/result") {
 		// The result goes to the workflow, which needs no tracking.
-		process, err := workflows.ProcessOfStep(ctx, id)
+		process, err := workflows.Read.ProcessOfStep(ctx, id)
 		isInOtherProcess := err == nil && !slices.Contains(candidates, process)
 		if errors.Is(err, tracking.ErrNotFound) || isInOtherProcess {
 			return "", noSuchJob(id)
@@ -270,7 +270,7 @@ func (a *API) checkWorkflow(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	own, err := workflows.RunsOnly(ctx, id, func(process, jobType string) bool { return grant.Covers(process) && grant.CoversType(jobType) })
+	own, err := workflows.Read.RunsOnly(ctx, id, func(process, jobType string) bool { return grant.Covers(process) && grant.CoversType(jobType) })
 	isOutOfReach := err == nil && !own
 	if errors.Is(err, tracking.ErrNotFound) || isOutOfReach {
 		return problem(http.StatusNotFound, "%s, and no workflow with the id %q runs only there", describeLimit(grant), id)

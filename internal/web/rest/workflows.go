@@ -65,7 +65,7 @@ func (a *API) addWorkflows() {
 	onWorkflows(a, operation("GET /workflows", "list-workflows", "List workflows, newest first"), listWorkflows)
 	onWorkflows(a, operation("GET /workflows/{id}", "get-workflow", "Get a workflow"),
 		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (model.Status, error) {
-			return w.Get(ctx, in.ID)
+			return w.Read.Get(ctx, in.ID)
 		})
 	wait := operation("GET /workflows/{id}/wait", "wait-for-workflow", "Get a workflow once it has ended or the timeout has passed")
 	wait.Middlewares = append(wait.Middlewares, a.trackWait)
@@ -79,7 +79,7 @@ func (a *API) addWorkflows() {
 	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/steps", "list-workflow-steps", "List a workflow's steps")), listSteps)
 	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/graph", "get-workflow-graph", "Get a workflow's graph, with like steps folded")),
 		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (model.Graph, error) {
-			graph, err := w.Graph(ctx, in.ID)
+			graph, err := w.Read.Graph(ctx, in.ID)
 			graph.Nodes = list(graph.Nodes)
 			graph.Edges = list(graph.Edges)
 			return graph, err
@@ -89,7 +89,7 @@ func (a *API) addWorkflows() {
 			if err := w.Cancel(ctx, in.ID, in.Body != nil && in.Body.Force); err != nil {
 				return model.Status{}, err
 			}
-			return w.Get(ctx, in.ID)
+			return w.Read.Get(ctx, in.ID)
 		})
 	onWorkflows(a, untimed(operation("POST /workflows/{id}/retry", "retry-workflow", "Run a workflow's failed, cancelled and stalled steps again")), retryWorkflow)
 	onWorkflows(a, untimed(operation("DELETE /workflows/{id}", "delete-workflow", "Delete a workflow that has ended, and get its last status")), a.deleteWorkflow)
@@ -111,7 +111,7 @@ func listWorkflows(ctx context.Context, w *workflow.Workflows, in *listWorkflows
 	if err != nil {
 		return model.Page{}, err
 	}
-	found, err := w.List(ctx, model.Query{State: in.State, Stalled: in.Stalled, Awaiting: in.Awaiting, Text: in.Text, Where: where, Limit: in.Limit, Cursor: in.Cursor})
+	found, err := w.Read.List(ctx, model.Query{State: in.State, Stalled: in.Stalled, Awaiting: in.Awaiting, Text: in.Text, Where: where, Limit: in.Limit, Cursor: in.Cursor})
 	found.Workflows = list(found.Workflows)
 	return found, err
 }
@@ -124,11 +124,11 @@ func retryWorkflow(ctx context.Context, w *workflow.Workflows, in *retryWorkflow
 	if err := w.RetryWith(ctx, in.ID, opts); err != nil {
 		return model.Status{}, err
 	}
-	return w.Get(ctx, in.ID)
+	return w.Read.Get(ctx, in.ID)
 }
 
 func (a *API) deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (model.Status, error) {
-	status, err := w.Get(ctx, in.ID)
+	status, err := w.Read.Get(ctx, in.ID)
 	if err != nil {
 		return status, err
 	}
@@ -137,7 +137,7 @@ func (a *API) deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *Wor
 }
 
 func listSteps(ctx context.Context, w *workflow.Workflows, in *listStepsInput) (model.StepPage, error) {
-	found, err := w.Steps(ctx, in.ID, model.StepQuery{
+	found, err := w.Read.Steps(ctx, in.ID, model.StepQuery{
 		Name: in.Name, NeededBy: in.NeededBy, State: in.State, Process: in.Process, Type: in.Type,
 		Results: in.Results, Limit: in.Limit, Cursor: in.Cursor,
 	})
@@ -148,14 +148,14 @@ func listSteps(ctx context.Context, w *workflow.Workflows, in *listStepsInput) (
 func waitForWorkflow(ctx context.Context, w *workflow.Workflows, in *waitWorkflowInput) (model.Status, error) {
 	poll, cancel := context.WithTimeout(ctx, time.Duration(in.TimeoutMS)*time.Millisecond)
 	defer cancel()
-	status, err := w.Wait(poll, in.ID)
+	status, err := w.Read.Wait(poll, in.ID)
 	switch {
 	case err == nil:
 		return status, nil
 	case ctx.Err() != nil:
 		return status, problem(http.StatusServiceUnavailable, "the wait was interrupted: repeat the request")
 	case poll.Err() != nil:
-		return w.Get(ctx, in.ID)
+		return w.Read.Get(ctx, in.ID)
 	}
 	return status, err
 }

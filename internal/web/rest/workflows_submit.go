@@ -97,14 +97,14 @@ func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutpu
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	definition, err := workflows.Parse(in.RawBody)
+	definition, err := workflows.Submitter.Parse(in.RawBody)
 	if err == nil {
 		err = a.checkSteps(ctx, definition.Steps)
 	}
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	id, created, err := workflows.Submit(ctx, definition)
+	id, created, err := workflows.Submitter.Submit(ctx, definition)
 	audit.From(ctx).Describe("id", id)
 	switch {
 	case err != nil && statusOf(err) == http.StatusBadGateway && id != "":
@@ -130,17 +130,17 @@ func (a *API) addSteps(ctx context.Context, w *workflow.Workflows, in *addStepsI
 	if err != nil {
 		return model.Status{}, err
 	}
-	steps, err := w.ParseSteps(body.Steps)
+	steps, err := w.Submitter.ParseSteps(body.Steps)
 	if err == nil {
 		err = a.checkSteps(ctx, steps)
 	}
 	if err == nil {
-		err = w.Add(ctx, in.ID, body.Parent, steps)
+		err = w.Submitter.Add(ctx, in.ID, body.Parent, steps)
 	}
 	if err != nil {
 		return model.Status{}, err
 	}
-	return w.Get(ctx, in.ID)
+	return w.Read.Get(ctx, in.ID)
 }
 
 // decodeAddedSteps refuses unknown members, and repeated ones, which would drop steps.

@@ -54,7 +54,7 @@ func (r *Restock) Submit(ctx context.Context, service *wiring.Service) error {
 		return err
 	}
 	for n := 0; ctx.Err() == nil; n++ {
-		definition, err := workflows.Parse([]byte(restockDocument))
+		definition, err := workflows.Submitter.Parse([]byte(restockDocument))
 		if err != nil {
 			return fmt.Errorf("parse the sample workflow: %w", err)
 		}
@@ -62,7 +62,7 @@ func (r *Restock) Submit(ctx context.Context, service *wiring.Service) error {
 		if n%restockFailEvery == 0 {
 			r.failing.Store(definition.ID)
 		}
-		if _, _, err := workflows.Submit(ctx, definition); err != nil && ctx.Err() == nil {
+		if _, _, err := workflows.Submitter.Submit(ctx, definition); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("submit a sample workflow: %w", err)
 		}
 		_ = sleep(ctx, restockInterval) // the loop checks ctx

@@ -89,7 +89,7 @@ func changingWorkflow(p *app.Program, cmd *cobra.Command, change func(*workflow.
 			if err := change(workflows, cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			status, err := workflows.Get(cmd.Context(), args[0])
+			status, err := workflows.Read.Get(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

@@ -72,7 +72,7 @@ func collectWorkflows(ctx context.Context, workflows *workflow.Workflows, q mode
 	all, more, err = collectPages(limit, func(cursor string, size int) ([]model.Status, string, error) {
 		q.Cursor = cursor
 		q.Limit = size
-		page, err := workflows.List(ctx, q)
+		page, err := workflows.Read.List(ctx, q)
 		unchecked += page.Unchecked
 		return page.Workflows, page.Next, err
 	})

@@ -103,7 +103,7 @@ func endedWorkflowStates() []model.State {
 // removeEndedWorkflows passes over a workflow that has just been retried.
 func removeEndedWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflow.Workflows, e *host.Erasure, flags workflowRemovalFlags) (matching int, err error) {
 	ctx, state := cmd.Context(), model.State(flags.state)
-	err = workflows.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
+	err = workflows.Read.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
 		matching += len(ids)
 		return nil
 	})
@@ -115,7 +115,7 @@ func removeEndedWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflo
 		return 0, err
 	}
 	p.Change().Start()
-	return matching, workflows.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
+	return matching, workflows.Read.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
 		_, err := workflows.Erase(ctx, e, ids)
 		return err
 	})

@@ -56,12 +56,12 @@ func workflowsShowCommand(p *app.Program) *cobra.Command {
 }
 
 func showWorkflow(cmd *cobra.Command, workflows *workflow.Workflows, id string, state model.StepState, limit int, output app.OutputFlag) error {
-	status, err := workflows.Get(cmd.Context(), id)
+	status, err := workflows.Read.Get(cmd.Context(), id)
 	if err != nil {
 		return err
 	}
 	steps, more, err := collectPages(limit, func(cursor string, size int) ([]model.StepStatus, string, error) {
-		page, err := workflows.Steps(cmd.Context(), id, model.StepQuery{State: state, Results: output == app.OutputJSON, Limit: size, Cursor: cursor})
+		page, err := workflows.Read.Steps(cmd.Context(), id, model.StepQuery{State: state, Results: output == app.OutputJSON, Limit: size, Cursor: cursor})
 		return page.Steps, page.Next, err
 	})
 	if err != nil {
@@ -75,7 +75,7 @@ func showWorkflow(cmd *cobra.Command, workflows *workflow.Workflows, id string, 
 }
 
 func showStep(cmd *cobra.Command, workflows *workflow.Workflows, id, name string, output app.OutputFlag) error {
-	page, err := workflows.Steps(cmd.Context(), id, model.StepQuery{Name: name, Results: true})
+	page, err := workflows.Read.Steps(cmd.Context(), id, model.StepQuery{Name: name, Results: true})
 	if err != nil {
 		return err
 	}

@@ -70,13 +70,13 @@ func submitWorkflow(p *app.Program, cmd *cobra.Command, workflows *workflow.Work
 	if err != nil {
 		return err
 	}
-	definition, err := workflows.Parse(document)
+	definition, err := workflows.Submitter.Parse(document)
 	if err != nil {
 		return app.UsageErrorf("%s: %w", inputName(file), err)
 	}
 	definition.ID = cmp.Or(flags.id, definition.ID)
 	definition.Timeout = cmp.Or(flags.timeout, definition.Timeout)
-	id, created, err := workflows.Submit(ctx, definition)
+	id, created, err := workflows.Submitter.Submit(ctx, definition)
 	switch {
 	case errors.Is(err, host.ErrInvalid), errors.Is(err, host.ErrUnknownProcess), errors.Is(err, core.ErrTooLarge):
 		return app.UsageErrorf("%s: %w", inputName(file), err)
@@ -112,14 +112,14 @@ func awaitWorkflow(ctx context.Context, workflows *workflow.Workflows, id string
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(timeout, math.MaxInt64))
 	defer cancel()
 	var reported string
-	status, err := workflows.Watch(limited, id, func(s model.Status) {
+	status, err := workflows.Read.Watch(limited, id, func(s model.Status) {
 		if s.Stalled != "" && reported == "" {
 			stalled(s.Stalled)
 		}
 		reported = s.Stalled
 	})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		status, err = workflows.Get(ctx, id)
+		status, err = workflows.Read.Get(ctx, id)
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
