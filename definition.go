@@ -37,8 +37,6 @@ func (d Definition[P]) With(options ...PublishOption) Definition[P] {
 
 // Publish stores a job, waits for the broker to confirm it and returns its id. After an error the job may be
 // stored all the same; see [Client.Publish].
-//
-//go:noinline
 func (d Definition[P]) Publish(ctx context.Context, c *Client, payload P, options ...PublishOption) (id string, err error) {
 	return c.Publish(ctx, d.queue, d.jobType, payload, joinOptions(d.defaults, options)...)
 }
@@ -58,16 +56,12 @@ func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
 //
 // The subscribers of an event each define its type for their own queue. None of them runs a handler that is
 // defined for another. Any other handler also runs the jobs of its type that wait in the worker's other queues.
-//
-//go:noinline
 func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error, middleware ...Middleware) {
 	defineHandler(w, d.queue, d.jobType, (*P)(nil), func(r *core.Registry) error { return d.Register(r, handler, middleware...) })
 }
 
 // HandleBulk registers a handler that takes up to options.Size jobs at once, or those that have arrived within
 // options.Wait. It returns one result for all jobs, [BulkErrors] or [Split].
-//
-//go:noinline
 func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
 	defineHandler(w, d.queue, d.jobType, (*P)(nil), func(r *core.Registry) error {
 		return core.HandleBulk(r, d.jobType, options, handler, middleware...)
@@ -76,8 +70,6 @@ func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(c
 
 // Register adds the handler to a registry, for programs that already have one.
 // Others use [Definition.Handle].
-//
-//go:noinline
 func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, P) error, middleware ...Middleware) error {
 	return core.Handle(r, d.jobType, handler, middleware...)
 }
@@ -85,19 +77,16 @@ func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, 
 // The compiler copies generic code into each package that defines a job, so these parts of it are kept apart.
 // nilPayload is a nil pointer to the payload type.
 
-//go:noinline
 func defineHandler(w *Worker, queue, jobType string, nilPayload any, add func(*core.Registry) error) {
 	handlers.Of(w).NotePayload(reflect.TypeOf(nilPayload).Elem())
 	handlers.Of(w).Define(queue, jobType, add)
 }
 
-//go:noinline
 func registerHandler(w *Worker, nilPayload any, add func(*core.Registry) error) {
 	handlers.Of(w).NotePayload(reflect.TypeOf(nilPayload).Elem())
 	handlers.Of(w).Register(add)
 }
 
-//go:noinline
 func joinOptions(defaults, options []PublishOption) []PublishOption {
 	return slices.Concat(defaults, options)
 }

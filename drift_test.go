@@ -130,8 +130,8 @@ func TestGoAndYAMLSettingsGiveTheSameProcess(t *testing.T) {
 	for keys, queue := range sameSettings {
 		cfg, err := config.Parse("consumer.yaml", fmt.Appendf(nil, file, keys), options)
 		got := newProcess(queue, "q", drivertest.NewMemory(drivertest.Shape{}).Open(), nil)
-		if err != nil || queue.validate(got) != nil {
-			t.Errorf("%s: YAML gives %v, Go gives %v", keys, err, queue.validate(got))
+		if err != nil || validateQueue(queue, got) != nil {
+			t.Errorf("%s: YAML gives %v, Go gives %v", keys, err, validateQueue(queue, got))
 			continue
 		}
 		want := cfg.Process("q")

@@ -25,7 +25,8 @@ const driverTransport = "default"
 type opener struct {
 	*settings
 	// features are attached outside those that every program has.
-	features []wiring.Extra
+	features  []wiring.Extra
+	databases databases.Options
 
 	// Extensions set these. Each may be nil.
 	notifier     wiring.Extra
@@ -37,13 +38,13 @@ type opener struct {
 
 func newOpener(options []Option) *opener {
 	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}}
-	s.sql.databases = map[string]*database.DB{}
 	for _, apply := range options {
 		apply(s)
 	}
 	o := &opener{settings: s, newHost: (*host.Runner).NewHostOfGoHandlers}
-	for _, extension := range s.extensions {
-		extension.(func(*opener))(o)
+	o.databases.Given = map[string]*database.DB{}
+	for _, extend := range s.extensions {
+		extend.(func(*opener))(o)
 	}
 	return o
 }
@@ -68,7 +69,7 @@ func (o *opener) openDriver(driver core.Driver, role host.Role) (*wiring.Service
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		process := newProcess(o.queues[name], name, driver, o.logger)
-		if err := o.queues[name].validate(process); err != nil {
+		if err := validateQueue(o.queues[name], process); err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)
 		}
 		cfg.Processes = append(cfg.Processes, process)
@@ -111,7 +112,7 @@ func (o *opener) loadFile(path string, transports []transport.Transport, partial
 	}
 	o.notifier = webhook.Feature(nil)
 	o.newHost = (*host.Runner).NewHost
-	return config.Load(path, config.Options{Transports: transports, Formats: o.formats, Partial: partial, Databases: o.sql.drivers})
+	return config.Load(path, config.Options{Transports: transports, Formats: o.formats, Partial: partial, Databases: o.databases.Drivers})
 }
 
 func (o *opener) open(cfg *config.Config, options host.Options) (*wiring.Service, error) {
@@ -126,7 +127,7 @@ func (o *opener) open(cfg *config.Config, options host.Options) (*wiring.Service
 	}
 	options.Logger = o.logger
 	options.Registry = o.registry
-	parts := wiring.Options{Options: options, Databases: databases.Options{Drivers: o.sql.drivers, Given: o.sql.databases}, Outer: o.features}
+	parts := wiring.Options{Options: options, Databases: o.databases, Outer: o.features}
 	for _, optional := range []wiring.Extra{o.notifier, o.exporter} {
 		if optional != nil {
 			parts.Inner = append(parts.Inner, optional)

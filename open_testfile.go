@@ -15,7 +15,7 @@ import (
 
 // UseTestFile is called by consumertest.Config, which cannot name this type.
 func (s *settings) UseTestFile(path string, transports []transport.Transport) {
-	extend(s, func(o *opener) {
+	s.extensions = append(s.extensions, func(o *opener) {
 		o.openTestFile = func(driver core.Driver, role host.Role) (*wiring.Service, error) {
 			return o.openFileOn(driver, path, transports, role)
 		}

@@ -3,6 +3,7 @@ package consumer
 import (
 	"cmp"
 	"log/slog"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
@@ -30,19 +31,23 @@ type settings struct {
 	noFleet     bool
 	state       *stateSettings    // nil = the default
 	tracking    *trackingSettings // nil = the default
-	sql         sqlSettings
 	notify      notifySettings
+	// pollInterval replaces that of the outbox, unless it is zero.
+	pollInterval time.Duration
 
-	// extensions bring code that programs without their option do not link. Each hides a func(*opener).
+	// Each of the extensions hides a func(*opener).
 	extensions []any
 }
 
-// extend adds an extension. An option that calls it needs //go:noinline.
-func extend(s *settings, extension func(*opener)) { s.extensions = append(s.extensions, extension) }
+// extension returns an option whose code other programs must not link, or whose data has a large type. An exported
+// function that calls it must not be inlined.
+func extension(extend func(*opener)) Option {
+	return func(s *settings) { s.extensions = append(s.extensions, extend) }
+}
 
 // UseExporter is called by metrics.WithMetrics with a wiring.Extra.
 func (s *settings) UseExporter(feature any) {
-	extend(s, func(o *opener) { o.exporter = feature.(wiring.Extra) })
+	s.extensions = append(s.extensions, func(o *opener) { o.exporter = feature.(wiring.Extra) })
 }
 
 // WithLogger sets the logger. The default is slog.Default().

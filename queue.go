@@ -221,7 +221,7 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.RetryUnregistered = q.RetryUnregistered
 	spec.SkipUnregistered = q.SkipUnregistered
 	spec.FailUnregistered = q.FailUnregistered
-	spec.Decoder, _ = q.decoder() // validate reports the error
+	spec.Decoder, _ = q.decoder() // validateQueue reports the error
 	spec.Accept = q.Accept
 	spec.Options = q.DriverOptions
 	spec.LogSuccess = q.LogSuccess

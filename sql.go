@@ -63,44 +63,43 @@ const (
 	sqlDeadLettersOption = "WithSQLDeadLetters"
 )
 
-type sqlSettings struct {
-	databases map[string]*database.DB // by option
-	drivers   []database.Driver
-	// pollInterval replaces that of the outbox, unless it is zero.
-	pollInterval time.Duration
-}
-
 // WithOutbox makes a Worker relay the outbox table of db, for all queues. The pool stays yours.
+//
+//go:noinline
 func WithOutbox(db *database.DB) Option {
-	return func(s *settings) { s.sql.databases[outboxOption] = db }
+	return extension(func(o *opener) { o.databases.Given[outboxOption] = db })
 }
 
 // WithOutboxPollInterval sets the longest time between two reads of an idle outbox. The
 // default is 100 ms.
 func WithOutboxPollInterval(interval time.Duration) Option {
-	return func(s *settings) { s.sql.pollInterval = interval }
+	return func(s *settings) { s.pollInterval = interval }
 }
 
 // WithSQLDeadLetters keeps the dead letters of a Worker's queues in db instead of at the
 // broker, and makes a Client read them there. The pool stays yours.
+//
+//go:noinline
 func WithSQLDeadLetters(db *database.DB) Option {
-	return func(s *settings) { s.sql.databases[sqlDeadLettersOption] = db }
+	return extension(func(o *opener) { o.databases.Given[sqlDeadLettersOption] = db })
 }
 
 // WithDatabaseDrivers lets [LoadWorker] and [LoadClient] open the databases of the config
 // file. Pass postgres.Driver(), mysql.Driver() or both.
+//
+//go:noinline
 func WithDatabaseDrivers(drivers ...database.Driver) Option {
-	return func(s *settings) { s.sql.drivers = append(s.sql.drivers, drivers...) }
+	return extension(func(o *opener) { o.databases.Drivers = append(o.databases.Drivers, drivers...) })
 }
 
 // configureSQL applies and checks the options of this file.
 func (o *opener) configureSQL(cfg *config.Config, role host.Role) error {
-	for option, db := range o.sql.databases {
+	for option, db := range o.databases.Given {
 		if db == nil || db.Pool == nil {
 			return core.Setupf("%s: the database is nil", option)
 		}
 	}
-	if db := o.sql.databases[outboxOption]; db != nil {
+	if db := o.databases.Given[outboxOption]; db != nil {
 		cfg.Outbox = config.Outbox{Database: config.Database{Name: outboxOption, Dialect: db.Dialect}, PollInterval: config.DefaultPollInterval}
 	}
 	for _, process := range cfg.Processes {
@@ -114,21 +113,21 @@ func (o *opener) configureSQL(cfg *config.Config, role host.Role) error {
 			return core.Setupf("queue %s: DeadLetter cannot be combined with WithSQLDeadLetters", name)
 		}
 	}
-	if o.sql.pollInterval == 0 {
+	if o.pollInterval == 0 {
 		return nil
 	}
-	if err := checkValue("WithOutboxPollInterval", "outbox.poll_interval", o.sql.pollInterval); err != nil {
+	if err := checkValue("WithOutboxPollInterval", "outbox.poll_interval", o.pollInterval); err != nil {
 		return core.Setupf("%s", err)
 	}
 	if cfg.Outbox == (config.Outbox{}) {
 		return core.Setupf("WithOutboxPollInterval requires WithOutbox, or an outbox in the config file")
 	}
-	cfg.Outbox.PollInterval = o.sql.pollInterval
+	cfg.Outbox.PollInterval = o.pollInterval
 	return nil
 }
 
 func (o *opener) useSQLDeadLetters(process *config.Process) {
-	if db := o.sql.databases[sqlDeadLettersOption]; db != nil {
+	if db := o.databases.Given[sqlDeadLettersOption]; db != nil {
 		process.DeadLetter.Driver = config.DeadSQL
 		process.DeadDatabase = config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
 	}

@@ -71,10 +71,10 @@ func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 //
 //go:noinline
 func WithNotify(url string) Option {
-	return func(s *settings) {
-		s.notify.url = &url
-		extend(s, func(o *opener) { o.notifier = webhook.Feature(nil) })
-	}
+	return extension(func(o *opener) {
+		o.notify.url = &url
+		o.notifier = webhook.Feature(nil)
+	})
 }
 
 // WithNotifyDetails lets the posts of [WithNotify] quote errors, keys and job ids, which may name your customers.

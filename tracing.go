@@ -21,7 +21,5 @@ func WithTracing(provider trace.TracerProvider) Option {
 		}
 		return service.Tracing.Attach(provider), nil
 	}
-	return func(s *settings) {
-		extend(s, func(o *opener) { o.features = slices.Insert(o.features, 0, feature) })
-	}
+	return extension(func(o *opener) { o.features = slices.Insert(o.features, 0, feature) })
 }

@@ -68,8 +68,8 @@ func fieldOf(key string) string {
 	return ""
 }
 
-// validate checks q and the process that was made of it.
-func (q QueueConfig) validate(process *config.Process) error {
+// validateQueue checks q and the process that was made of it. It is no method, because QueueConfig must not lead to the config.
+func validateQueue(q QueueConfig, process *config.Process) error {
 	decoder, err := q.decoder()
 	switch {
 	case err != nil:

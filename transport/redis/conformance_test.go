@@ -274,7 +274,7 @@ func (h *redisHarness) Expire(t testing.TB, d core.Driver) {
 	for _, s := range p.sources {
 		id := s.leases.Current().ID
 		h.raw(s.queue.Keys.Leases).ZAdd(context.Background(), s.queue.Keys.Leases, z(1, id))
-		rescuer := lease.NewManager(&broker.Queue{Server: other.pool, Keys: s.queue.Keys}, nil, quick.Lease, quick.Block)
+		rescuer := lease.NewManager(&broker.Queue{Pool: other.pool, Keys: s.queue.Keys}, nil, quick.Lease, quick.Block)
 		if _, _, err := rescuer.Requeue(context.Background(), id, lease.Crashed, math.MaxInt64); err != nil {
 			t.Fatal(err)
 		}

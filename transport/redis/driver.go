@@ -163,7 +163,7 @@ func (d *Driver) resolve(b core.Binding) (*broker.Queue, Options, error) {
 	if err := cmp.Or(err, b.Validate(), d.checkKeys(b.Queue, o.KeyStyle, k)); err != nil {
 		return nil, o, err
 	}
-	return &broker.Queue{Server: d.pool, Binding: b, Keys: k, WaitReplicas: o.WaitReplicas, HasRecords: o.Records, Prefix: o.Prefix}, o, nil
+	return &broker.Queue{Pool: d.pool, Binding: b, Keys: k, WaitReplicas: o.WaitReplicas, HasRecords: o.Records, Prefix: o.Prefix}, o, nil
 }
 
 func (d *Driver) checkKeys(queue string, style KeyStyle, k *keyspace.Keys) error {

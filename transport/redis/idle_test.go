@@ -237,7 +237,7 @@ func TestWakeUpsArriveWithoutTracking(t *testing.T) {
 
 func TestWatchEndsWhenItCannotBeTrusted(t *testing.T) {
 	t.Parallel()
-	arm := func(w *fixture) broker.Watcher {
+	arm := func(w *fixture) *broker.Watch {
 		w.Helper()
 		watch := w.driver(Options{}).pool.NewWatch(w.keys.Slot)
 		w.eventually("it is armed", func() bool {
@@ -246,7 +246,7 @@ func TestWatchEndsWhenItCannotBeTrusted(t *testing.T) {
 		})
 		return watch
 	}
-	wantChange := func(w *fixture, watch broker.Watcher) {
+	wantChange := func(w *fixture, watch *broker.Watch) {
 		w.Helper()
 		w.eventually("it reports a change", func() bool { return len(watch.Changed()) == 1 && !watch.Quiet() })
 	}

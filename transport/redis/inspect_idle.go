@@ -17,7 +17,7 @@ type idleCounts struct {
 	sources int // guarded by the lock of idleQueues
 
 	mu     sync.Mutex
-	watch  broker.Watcher
+	watch  *broker.Watch
 	counts counts // valid while watch is quiet
 	busy   bool   // the latest counts had jobs, so the next are unlikely to last
 }

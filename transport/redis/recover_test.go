@@ -70,7 +70,7 @@ func TestRecoveryRequeuesInOrderAndCountsCrashes(t *testing.T) {
 func TestRecoveryRequeuesThousandsInOneCall(t *testing.T) {
 	t.Parallel()
 	w := newLeveled(t)
-	leases := lease.NewManager(&broker.Queue{Server: w.driver(quick).pool, Keys: w.keys}, nil, quick.Lease, quick.Block)
+	leases := lease.NewManager(&broker.Queue{Pool: w.driver(quick).pool, Keys: w.keys}, nil, quick.Lease, quick.Block)
 	in := make([]any, 4800)
 	for i := range in {
 		in[i] = job(fmt.Sprintf("j%05d", i))

@@ -120,7 +120,7 @@ func (f *queueFinder) step(ctx context.Context, scope searchScope) (found []brok
 }
 
 func (f *queueFinder) queue(naming keyspace.Naming) *broker.Queue {
-	return &broker.Queue{Server: f.pool, Binding: core.Binding{Queue: naming.Queue}, Keys: keyspace.New(naming)}
+	return &broker.Queue{Pool: f.pool, Binding: core.Binding{Queue: naming.Queue}, Keys: keyspace.New(naming)}
 }
 
 func containsQueue(all []keyspace.Naming, n keyspace.Naming) bool {

@@ -74,7 +74,7 @@ func Seconds(d time.Duration) string {
 // NewBlockingConn returns a connection for commands that block for up to timeout. It
 // connects on first use. setup, if not nil, runs after each connect.
 func NewBlockingConn(q *Queue, timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {
-	return poolOf(q).newBlockingConn(q.Keys.Slot, timeout, interrupt, setup)
+	return q.newBlockingConn(q.Keys.Slot, timeout, interrupt, setup)
 }
 
 func (p *Pool) newBlockingConn(slot int, timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {

@@ -22,7 +22,7 @@ func (p *Pool) LimitBurst(connections int) {
 // Refusal returns the error with which a server at maxclients greets a new connection, or nil. go-redis takes it for
 // the reply to HELLO, and then reports only that the connection has closed.
 func (q *Queue) Refusal(ctx context.Context) error {
-	conn, _, err := poolOf(q).dial(ctx, q.Keys.Slot)
+	conn, _, err := q.dial(ctx, q.Keys.Slot)
 	if err != nil {
 		return nil //nolint:nilerr // The caller knows that the server does not answer.
 	}
@@ -33,5 +33,5 @@ func (q *Queue) Refusal(ctx context.Context) error {
 	if !bytes.HasPrefix(greeting, []byte("-"+writeerr.MaxClientsReply)) {
 		return nil
 	}
-	return writeerr.Mark(writeerr.NoConnections, fmt.Errorf("redis at %s answered: %s", poolOf(q).Endpoint, greeting[1:]))
+	return writeerr.Mark(writeerr.NoConnections, fmt.Errorf("redis at %s answered: %s", q.Endpoint, greeting[1:]))
 }

@@ -14,17 +14,9 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 )
 
-// Server is a *Pool, without the fields and methods that lead to go-redis's client; see "Weight" in DESIGN.md.
-type Server interface {
-	Wrap(op string, err error) error
-	WrapSetup(op string, err error) error
-	AsSetup(err error) error
-	NewWatch(slot int) Watcher
-}
-
 // Queue is an immutable handle for sending commands to the server that has a queue's keys.
 type Queue struct {
-	Server
+	*Pool
 	Binding      core.Binding
 	Keys         *keyspace.Keys
 	WaitReplicas int // replicas that must acknowledge Write and Eval
@@ -33,41 +25,27 @@ type Queue struct {
 	Prefix     string
 }
 
-func poolOf(q *Queue) *Pool { return q.Server.(*Pool) }
-
-func clientOf(q *Queue) *goredis.Client { return poolOf(q).ForSlot(q.Keys.Slot) }
-
 // Client returns the client of the queue's current master.
-//
-//go:noinline
-func (q *Queue) Client() goredis.Cmdable { return clientOf(q) }
+func (q *Queue) Client() goredis.Cmdable { return q.ForSlot(q.Keys.Slot) }
 
 // Do sends a command for which Client has no method.
-//
-//go:noinline
 func (q *Queue) Do(ctx context.Context, args ...any) *goredis.Cmd {
-	return clientOf(q).Do(ctx, args...)
+	return q.ForSlot(q.Keys.Slot).Do(ctx, args...)
 }
 
 // Masters is Pool.Masters for the queue's server.
-//
-//go:noinline
 func (q *Queue) Masters() (masters []goredis.Cmdable) {
-	for _, master := range poolOf(q).Masters() {
+	for _, master := range q.Pool.Masters() {
 		masters = append(masters, master)
 	}
 	return masters
 }
 
 // IsOnCluster reports whether the queue's server is a Cluster.
-//
-//go:noinline
-func (q *Queue) IsOnCluster() bool { return poolOf(q).Endpoint.Mode == Cluster }
+func (q *Queue) IsOnCluster() bool { return q.Endpoint.Mode == Cluster }
 
 // Address names the queue's server in messages.
-//
-//go:noinline
-func (q *Queue) Address() string { return poolOf(q).Endpoint.String() }
+func (q *Queue) Address() string { return q.Endpoint.String() }
 
 // Denial returns a *core.SetupError for an error that has the rules to grant. It does not wrap the server's reply,
 // to which AsSetup would add further advice.
@@ -78,10 +56,8 @@ func (q *Queue) Denial(op string, denial error) error {
 
 // Colocated reports whether one script can access both queues: they share a database
 // and, on a Cluster, a hash slot.
-//
-//go:noinline
 func (q *Queue) Colocated(other *Queue) bool {
-	a, b := poolOf(q).Endpoint, poolOf(other).Endpoint
+	a, b := q.Endpoint, other.Endpoint
 	return a.Mode == b.Mode && a.Master == b.Master && slices.Equal(a.Hosts, b.Hosts) &&
 		a.Options.DB == b.Options.DB && (a.Mode != Cluster || q.Keys.Slot == other.Keys.Slot)
 }

@@ -31,17 +31,10 @@ type recentReply struct {
 	err     error
 }
 
-// findRecent keeps the pool out of Share, which its callers compile.
-//
-//go:noinline
-func findRecent(q *Queue, key recentKey, maxAge time.Duration) (reply *recentReply, isNew bool) {
-	return poolOf(q).recent.find(key, maxAge)
-}
-
 // Share returns the result of ask, or that of a successful call for the same request and client that
 // began within maxAge. Callers must not change the result.
 func Share[T any](ctx context.Context, q *Queue, client goredis.Cmdable, request string, maxAge time.Duration, ask func() (T, error)) (T, error) {
-	reply, isNew := findRecent(q, recentKey{client: client, request: request}, maxAge)
+	reply, isNew := q.recent.find(recentKey{client: client, request: request}, maxAge)
 	if isNew {
 		defer close(reply.done)
 		value, err := ask()

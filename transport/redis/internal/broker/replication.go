@@ -91,12 +91,12 @@ func (q *Queue) CheckReplicas(ctx context.Context) error {
 	if q.WaitReplicas == 0 {
 		return nil
 	}
-	got, err := clientOf(q).Wait(ctx, q.WaitReplicas, replicaTimeout).Result()
+	got, err := q.ForSlot(q.Keys.Slot).Wait(ctx, q.WaitReplicas, replicaTimeout).Result()
 	if LacksWait(err) {
-		return core.Setupf("redis at %s does not have the command WAIT: %s", poolOf(q).Endpoint, NoWaitFix)
+		return core.Setupf("redis at %s does not have the command WAIT: %s", q.Endpoint, NoWaitFix)
 	}
 	if err == nil && got < int64(q.WaitReplicas) {
-		return fmt.Errorf("redis at %s has only %d of %d replicas in sync (wait_replicas): connect replicas or ask for fewer", poolOf(q).Endpoint, got, q.WaitReplicas)
+		return fmt.Errorf("redis at %s has only %d of %d replicas in sync (wait_replicas): connect replicas or ask for fewer", q.Endpoint, got, q.WaitReplicas)
 	}
 	return q.Wrap("wait for replicas", err)
 }

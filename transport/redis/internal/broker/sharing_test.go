@@ -18,7 +18,7 @@ func TestShareReusesOnlyRecentSuccesses(t *testing.T) {
 		calls := 0
 		want := func(request string, fail error, result int) {
 			t.Helper()
-			got, err := Share(t.Context(), &Queue{Server: p}, nil, request, time.Second, func() (int, error) {
+			got, err := Share(t.Context(), &Queue{Pool: p}, nil, request, time.Second, func() (int, error) {
 				calls++
 				return calls, fail
 			})

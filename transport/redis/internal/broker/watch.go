@@ -36,16 +36,6 @@ type Watch struct {
 	closed bool
 }
 
-// Watcher is a *Watch, as Server is a *Pool.
-type Watcher interface {
-	Arm(ctx context.Context, keys ...string) (existing int64, err error)
-	Add(ctx context.Context, keys ...string) error
-	Quiet() bool
-	Changed() <-chan struct{}
-	Forget()
-	Close()
-}
-
 // watchSet holds the watches of a pool and their connections. Its lock is taken after the router's.
 type watchSet struct {
 	mu   sync.Mutex
@@ -55,7 +45,7 @@ type watchSet struct {
 }
 
 // NewWatch returns a watch for keys in a hash slot. The caller closes it.
-func (p *Pool) NewWatch(slot int) Watcher {
+func (p *Pool) NewWatch(slot int) *Watch {
 	w := &Watch{pool: p, slot: slot, changed: make(chan struct{}, 1)}
 	p.watches.mu.Lock()
 	defer p.watches.mu.Unlock()

@@ -36,7 +36,7 @@ type Receiver struct {
 	watcher *listWatcher
 	turns   *turns // nil unless the queue is keyed
 	// processing watches the processing list. While it is quiet, that list is still empty.
-	processing broker.Watcher
+	processing *broker.Watch
 
 	// ctx is the context of claims, whose reply must be read even if Receive is cancelled.
 	ctx      context.Context

@@ -92,7 +92,7 @@ func (p *Promoter) Run(ctx context.Context) {
 }
 
 // mayRest reports whether no job is due within restTime, and the watch will report a new one.
-func (p *Promoter) mayRest(ctx context.Context, watch broker.Watcher) bool {
+func (p *Promoter) mayRest(ctx context.Context, watch *broker.Watch) bool {
 	if !watch.Quiet() {
 		if _, err := watch.Arm(ctx, p.Queue.Keys.Delay); err != nil {
 			return false

@@ -28,7 +28,7 @@ type Reporter struct {
 	core.Notices
 	queue *broker.Queue
 
-	pauseWatch broker.Watcher
+	pauseWatch *broker.Watch
 	recheck    chan struct{} // capacity 1
 
 	mu     sync.Mutex // held during Notices.State, so that statuses arrive in order
