@@ -3,14 +3,11 @@ package observe
 import (
 	"context"
 	"fmt"
-	"maps"
+	"io"
 	"net"
 	"net/http"
-	"slices"
-
-	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
+	"strconv"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -62,48 +59,43 @@ func (h *hostScraper) read(ctx context.Context) map[string]*hostMetrics {
 	if h == nil {
 		return nil
 	}
-	families := h.gather(ctx)
-	if families == nil {
-		return nil
-	}
 	views := map[string]*hostMetrics{}
-	for _, family := range families {
-		for _, metric := range family.GetMetric() {
-			labels := map[string]string{}
-			for _, label := range metric.GetLabel() {
-				labels[label.GetName()] = label.GetValue()
-			}
-			view := views[labels["process"]]
-			if view == nil {
-				view = &hostMetrics{}
-				views[labels["process"]] = view
-			}
-			switch family.GetName() {
-			case "consumer_jobs_total":
-				view.totals.AddOutcome(core.Outcome(labels["outcome"]), metric.GetCounter().GetValue())
-			case "consumer_job_wait_seconds":
-				addHistogram(&view.totals.Wait, metric.GetHistogram())
-			case "consumer_job_duration_seconds":
-				addHistogram(&view.totals.Run, metric.GetHistogram())
-			case "consumer_queue_in_flight":
-				view.inFlight = new(int64(metric.GetGauge().GetValue()))
-			case "consumer_inflight":
-				view.running = new(int64(metric.GetGauge().GetValue()))
-			case "consumer_queue_delayed":
-				view.delayed = new(int64(metric.GetGauge().GetValue()))
-			}
+	isHost := false
+	for line := range strings.Lines(h.scrape(ctx)) {
+		s, ok := parseSample(line)
+		if !ok {
+			continue
+		}
+		view := views[s.labels["process"]]
+		if view == nil {
+			view = &hostMetrics{}
+			views[s.labels["process"]] = view
+		}
+		switch s.name {
+		case "consumer_jobs_total":
+			isHost = true
+			view.totals.AddOutcome(core.Outcome(s.labels["outcome"]), s.value)
+		case "consumer_job_wait_seconds_sum":
+			view.totals.Wait.Seconds += s.value
+		case "consumer_job_wait_seconds_count":
+			view.totals.Wait.Count += uint64(s.value)
+		case "consumer_job_duration_seconds_sum":
+			view.totals.Run.Seconds += s.value
+		case "consumer_job_duration_seconds_count":
+			view.totals.Run.Count += uint64(s.value)
+		case "consumer_queue_in_flight":
+			view.inFlight = new(int64(s.value))
+		case "consumer_inflight":
+			view.running = new(int64(s.value))
+		case "consumer_queue_delayed":
+			view.delayed = new(int64(s.value))
 		}
 	}
 	// The serve command has only the queue gauges, and says nothing about the work of a host.
-	if !slices.ContainsFunc(families, func(f *dto.MetricFamily) bool { return f.GetName() == "consumer_jobs_total" }) {
+	if !isHost {
 		return nil
 	}
 	return views
-}
-
-func addHistogram(total *host.Durations, h *dto.Histogram) {
-	total.Seconds += h.GetSampleSum()
-	total.Count += h.GetSampleCount()
 }
 
 // AdminAddress returns the address to dial for a local host's listen address.
@@ -115,22 +107,49 @@ func AdminAddress(listen string) string {
 	return listen
 }
 
-// gather returns the host's metric families, or nil if the scrape fails.
-func (h *hostScraper) gather(ctx context.Context) []*dto.MetricFamily {
+// scrape returns the host's metrics in the Prometheus text format, or "" if that fails.
+func (h *hostScraper) scrape(ctx context.Context) string {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, h.url, nil)
 	if err != nil {
-		return nil
+		return ""
 	}
 	req.Header.Set("Authorization", "Bearer "+h.token)
 	resp, err := h.client.Do(req)
 	if err != nil {
-		return nil
+		return ""
 	}
 	defer func() { _ = resp.Body.Close() }()
-	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(resp.Body)
+	text, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK {
-		return nil
+		return ""
 	}
-	return slices.Collect(maps.Values(families))
+	return string(text)
+}
+
+// metricSample is a line such as consumer_inflight{process="orders"} 3.
+type metricSample struct {
+	name   string
+	labels map[string]string
+	value  float64
+}
+
+// parseSample reads a line with labels, as a host writes it. The parser of Prometheus would link Protobuf into every program.
+func parseSample(line string) (s metricSample, ok bool) {
+	name, rest, hasLabels := strings.Cut(line, "{")
+	if !hasLabels || strings.HasPrefix(line, "#") {
+		return s, false
+	}
+	s = metricSample{name: name, labels: map[string]string{}}
+	for !strings.HasPrefix(rest, "}") {
+		label, after, _ := strings.Cut(rest, "=")
+		quoted, err := strconv.QuotedPrefix(after)
+		if err != nil {
+			return s, false
+		}
+		s.labels[label], _ = strconv.Unquote(quoted) // QuotedPrefix has checked it.
+		rest = strings.TrimPrefix(after[len(quoted):], ",")
+	}
+	value, err := strconv.ParseFloat(strings.TrimSpace(rest[1:]), 64)
+	s.value = value
+	return s, err == nil
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport/all"
 )
@@ -124,5 +126,22 @@ consumer_queue_delayed{process="c"} 6
 	}
 	if newHostScraper(nil) != nil || newHostScraper(&config.Admin{Listen: "127.0.0.1:0"}) != nil {
 		t.Error("an unknown address is scraped")
+	}
+}
+
+func TestHostScraperReadsWhatAHostExports(t *testing.T) {
+	t.Parallel()
+	const process = "a \"b\", c=}\\\né"
+	exporter := metrics.New()
+	for _, cost := range []time.Duration{time.Second, 2 * time.Second} {
+		exporter.Listener()(&core.Event{Kind: eventkind.Started, Process: process, Wait: 2 * cost})
+		exporter.Listener()(&core.Event{Kind: eventkind.Finished, Process: process, Type: `{x="y"}`, Outcome: core.OutcomeSuccess, Cost: cost})
+	}
+	server := httptest.NewServer(exporter.Handler())
+	defer server.Close()
+	view := newHostScraper(&config.Admin{Listen: strings.TrimPrefix(server.URL, "http://")}).read(t.Context())[process]
+	wait, run := host.Durations{Seconds: 6, Count: 2}, host.Durations{Seconds: 3, Count: 2}
+	if view == nil || view.totals.Settled != 2 || view.totals.Wait != wait || view.totals.Run != run {
+		t.Errorf("got %+v", view)
 	}
 }
