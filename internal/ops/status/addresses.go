@@ -23,7 +23,7 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	errs := make([]error, len(found))
 	for i, process := range f.config.Processes {
 		if len(f.onlyProcesses) == 0 || f.covers(process) {
-			checking.Go(func() { found[i], errs[i] = f.jobsLeftBehind(ctx, process) })
+			checking.Go(func() { found[i], errs[i] = jobsLeftBehind(ctx, f.service, process) })
 		}
 	}
 	checking.Wait()
@@ -38,8 +38,8 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	return problems, cmp.Or(errs...)
 }
 
-func (f *facts) jobsLeftBehind(ctx context.Context, process *config.Process) (problems []Problem, _ error) {
-	s := f.service
+func jobsLeftBehind(ctx context.Context, service *wiring.Service, process *config.Process) (problems []Problem, _ error) {
+	s := service
 	all, err := s.Addresses.Previous(ctx, process)
 	for _, old := range all {
 		if old.IsServed {

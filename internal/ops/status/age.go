@@ -21,29 +21,29 @@ type backlogHistory struct {
 // wait of the jobs that have finished last, or the time for which jobs have been due since, if that is longer.
 func estimateAge(ctx context.Context, f *facts, q queue) (age time.Duration, known bool) {
 	if orZero(q.Ready) == 0 { // The jobs are in workers, which may have received them just now.
-		return f.stalledFor(ctx, q), true
+		return q.stalledFor(ctx), true
 	}
 	if q.WaitSeconds != nil {
 		return seconds(*q.WaitSeconds), true
 	}
-	found := f.readBacklogHistory(ctx, q)
+	found := q.readBacklogHistory(ctx)
 	return max(found.stalled, found.lastWait), found.known
 }
 
 // stalledFor is backlogHistory.stalled, or 0 if that is unknown.
-func (f *facts) stalledFor(ctx context.Context, q queue) time.Duration {
+func (q queue) stalledFor(ctx context.Context) time.Duration {
 	if q.due() == 0 || orZero(q.Rate)+orZero(q.FailureRate) > 0 {
 		return 0
 	}
-	return f.readBacklogHistory(ctx, q).stalled
+	return q.readBacklogHistory(ctx).stalled
 }
 
-func (f *facts) readBacklogHistory(ctx context.Context, q queue) (sum backlogHistory) {
-	if f.stateStore().down != nil {
+func (q queue) readBacklogHistory(ctx context.Context) (sum backlogHistory) {
+	if q.facts.stateStore().down != nil {
 		return sum
 	}
 	for _, period := range []string{"5m", "1h", "1d"} {
-		timeline, err := f.service.History.Read(ctx, history.Query{Range: period, Process: q.Process})
+		timeline, err := q.facts.service.History.Read(ctx, history.Query{Range: period, Process: q.Process})
 		if err != nil {
 			break
 		}

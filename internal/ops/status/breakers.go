@@ -39,7 +39,7 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if n < 0 {
 			n = len(all)
 		}
-		problem := f.breakerProblem(all[:n])
+		problem := breakerProblem(f, all[:n])
 		if n == 1 {
 			state, _ := f.trackedState(ctx, all[0].Process, all[0].JobID)
 			if state != "" {
@@ -66,7 +66,7 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 }
 
 // breakerProblem describes the open breakers of one process. An outage comes before an operator's pause.
-func (f *facts) breakerProblem(open []breaker.Status) Problem {
+func breakerProblem(f *facts, open []breaker.Status) Problem {
 	s := open[max(slices.IndexFunc(open, func(s breaker.Status) bool { return s.Cause != breaker.ByOperator }), 0)]
 	problem := Problem{
 		Severity: criticalIf(s.Cause == breaker.ByFailures), Subject: s.Process, Processes: []string{s.Process}, Since: s.Since,
@@ -89,7 +89,7 @@ func (f *facts) breakerProblem(open []breaker.Status) Problem {
 		problem.Remedy = "close it when these jobs may run"
 	}
 	if s.Detail != "" {
-		problem.Message += ": " + f.describeDetail(s)
+		problem.Message += ": " + describeDetail(f, s)
 	}
 	if len(open) > 1 {
 		problem.add(fmt.Sprintf(" (%s open too)", count(int64(len(open)-1), "other is", "others are")))
@@ -98,7 +98,7 @@ func (f *facts) breakerProblem(open []breaker.Status) Problem {
 }
 
 // describeDetail leaves out the values in a handler's error, which may come from a payload.
-func (f *facts) describeDetail(s breaker.Status) string {
+func describeDetail(f *facts, s breaker.Status) string {
 	if s.Cause == breaker.ByOperator {
 		return shorten(s.Detail)
 	}

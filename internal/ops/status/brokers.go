@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/base/writeerr"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -38,16 +39,16 @@ func brokersDown(ctx context.Context, f *facts) (problems []Problem, unknown err
 		failed := slices.DeleteFunc(slices.Clone(b.queues), func(q queue) bool { return q.Err == nil })
 		switch {
 		case b.isDown():
-			problems = append(problems, f.brokerOutage(b, f.diagnose(ctx, b.name, failed[0].Err)))
+			problems = append(problems, brokerOutage(f, b, diagnose(ctx, f.service, b.name, failed[0].Err)))
 		case f.lacksStandby(b.name):
-			problems = append(problems, f.brokerOutage(b, pgsql.ErrNoStandby))
+			problems = append(problems, brokerOutage(f, b, pgsql.ErrNoStandby))
 		case len(failed) > 0: // For example, one node of a cluster or the store of the dead letters has failed.
 			problems = append(problems, Problem{
 				Severity: Warning, Subject: b.name, Processes: namesOf(failed),
 				Message: fmt.Sprintf("transport %s answers, but counting the jobs of %s fails: %s", b.name, processNames(failed), describe(failed[0].Err)),
 				Remedy:  remedyOf(failed[0].Err), Page: page("processes"), Command: command("doctor", "--process="+failed[0].Process),
 				brief:  fmt.Sprintf("transport %s answers, but counting the jobs of %s fails", b.name, processNames(failed)),
-				hidden: !slices.ContainsFunc(failed, func(q queue) bool { return !f.isDeadLetterStoreDown(q) }),
+				hidden: !slices.ContainsFunc(failed, func(q queue) bool { return !q.isDeadLetterStoreDown() }),
 			})
 		}
 	}
@@ -58,16 +59,16 @@ func brokersDown(ctx context.Context, f *facts) (problems []Problem, unknown err
 	return problems, unknown
 }
 
-func (f *facts) brokerOutage(b broker, err error) Problem {
+func brokerOutage(f *facts, b broker, err error) Problem {
 	title := "the broker of transport " + b.name
 	cause := writeerr.CauseOf(err)
 	problem := Problem{
 		Severity: Critical, Subject: b.name, Processes: namesOf(b.queues), Message: title + " is unavailable",
 		Remedy: remedyOf(err), Page: page("processes"), Command: command("doctor", "--process="+b.queues[0].Process),
-		outage: f.outageOf(b.name, cause),
+		outage: outageOf(f.config, b.name, cause),
 	}
 	if cause == writeerr.Unreachable {
-		problem.Message = f.cannotReach(title)
+		problem.Message = cannotReach(f.service, title)
 	}
 	if cause == writeerr.NoConnections {
 		problem.Message = title + noConnectionLeft
@@ -75,7 +76,7 @@ func (f *facts) brokerOutage(b broker, err error) Problem {
 	others := f.othersFetching(b.name)
 	if others > 0 && (cause == writeerr.Unreachable || cause == writeerr.Unknown) {
 		problem.Severity = Warning
-		problem.Message = f.cannotReach(title) + ", while " + count(others, "other host can", "other hosts can")
+		problem.Message = cannotReach(f.service, title) + ", while " + count(others, "other host can", "other hosts can")
 	}
 	problem.say(problem.Message, describe(err))
 	return problem
@@ -89,19 +90,19 @@ func (f *facts) isBrokerDown(name string) bool {
 	return slices.ContainsFunc(f.brokers(), func(b broker) bool { return b.name == name && b.isDown() })
 }
 
-func (f *facts) outageOf(transport string, cause writeerr.Cause) outage {
-	return outage{user: "the queues of transport " + transport, server: serverOf(f.config, transport), cause: cause, broker: true}
+func outageOf(cfg *config.Config, transport string, cause writeerr.Cause) outage {
+	return outage{user: "the queues of transport " + transport, server: serverOf(cfg, transport), cause: cause, broker: true}
 }
 
 // isDeadLetterStoreDown reports whether the dead letters of a queue are on the server of a store that is down.
-func (f *facts) isDeadLetterStoreDown(q queue) bool {
-	server := cmp.Or(addressOf(q.config.DeadDatabase.URL), serverOf(f.config, q.config.DeadLetter.Transport))
-	return server != "" && slices.ContainsFunc(f.stores(), func(store storeHealth) bool { return store.down != nil && store.server == server })
+func (q queue) isDeadLetterStoreDown() bool {
+	server := cmp.Or(addressOf(q.config.DeadDatabase.URL), serverOf(q.facts.config, q.config.DeadLetter.Transport))
+	return server != "" && slices.ContainsFunc(q.facts.stores(), func(store storeHealth) bool { return store.down != nil && store.server == server })
 }
 
 // brokerProblems returns the ids of the problems that keep the broker of a process from taking jobs.
-func (f *facts) brokerProblems(name string) []string {
-	process := f.config.Process(name)
+func brokerProblems(cfg *config.Config, name string) []string {
+	process := cfg.Process(name)
 	if process == nil {
 		return nil
 	}

@@ -39,7 +39,7 @@ func brokersFull(_ context.Context, f *facts) (problems []Problem, unknown error
 			Severity: Critical, Subject: name, Processes: processes, Since: since,
 			Message: brief + ": " + describe(refusal), brief: brief,
 			Remedy: remedyOf(refusal), Page: page("dead-letters"), Command: command("doctor", "--process="+processes[0]),
-			outage: f.outageOf(name, cause),
+			outage: outageOf(f.config, name, cause),
 		})
 	}
 	return problems, unknown

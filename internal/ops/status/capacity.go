@@ -18,12 +18,12 @@ type bottleneck struct{ fact, remedy, command string }
 
 // explainBottleneck replaces the advice to add capacity, and reports whether it has found a cause other than too few
 // workers. age is the wait of the oldest job, or 0.
-func (f *facts) explainBottleneck(ctx context.Context, problem *Problem, q queue, age time.Duration) bool {
+func (q queue) explainBottleneck(ctx context.Context, problem *Problem, age time.Duration) bool {
 	if q.config == nil {
 		return false
 	}
-	fewWorkers := f.fewWorkers(q)
-	candidates := []bottleneck{f.sharedWorkers(q), f.lowOverride(q), f.urgentJobs(ctx, q, age), fewWorkers}
+	fewWorkers := q.fewWorkers()
+	candidates := []bottleneck{q.sharedWorkers(), q.lowOverride(), q.urgentJobs(ctx, age), fewWorkers}
 	i := slices.IndexFunc(candidates, func(b bottleneck) bool { return b.fact != "" })
 	if i < 0 {
 		return false
@@ -36,8 +36,8 @@ func (f *facts) explainBottleneck(ctx context.Context, problem *Problem, q queue
 	return candidates[i] != fewWorkers
 }
 
-func (f *facts) lowOverride(q queue) bottleneck {
-	overview, _ := f.hosts()
+func (q queue) lowOverride() bottleneck {
+	overview, _ := q.facts.hosts()
 	for _, o := range overview.Overrides {
 		if o.Process == q.Process && o.Concurrency > 0 && o.Concurrency < q.config.Concurrency {
 			return bottleneck{
@@ -51,11 +51,11 @@ func (f *facts) lowOverride(q queue) bottleneck {
 }
 
 // urgentJobs notices that the jobs which finish are much younger than the oldest one.
-func (f *facts) urgentJobs(ctx context.Context, q queue, age time.Duration) bottleneck {
+func (q queue) urgentJobs(ctx context.Context, age time.Duration) bottleneck {
 	if q.config.Priority != core.PriorityLevels || q.Keys != nil || q.isHeldBack() {
 		return bottleneck{}
 	}
-	for _, point := range slices.Backward(f.samplesWithin(ctx, q, age)) {
+	for _, point := range slices.Backward(q.samplesWithin(ctx, age)) {
 		if point.WaitSeconds == nil {
 			continue
 		}
@@ -71,16 +71,16 @@ func (f *facts) urgentJobs(ctx context.Context, q queue, age time.Duration) bott
 }
 
 // poolsOf returns the handlers of a process that have a fixed number of resident workers.
-func (f *facts) poolsOf(process string) []config.Handler {
-	return slices.DeleteFunc(f.config.HandlersOf(process), func(h config.Handler) bool { return h.Worker == nil || h.Worker.Socket != "" })
+func poolsOf(cfg *config.Config, process string) []config.Handler {
+	return slices.DeleteFunc(cfg.HandlersOf(process), func(h config.Handler) bool { return h.Worker == nil || h.Worker.Socket != "" })
 }
 
 func capacityOf(pool config.Handler) int { return pool.Worker.Count * max(pool.Worker.Concurrency, 1) }
 
 // fewWorkers finds a process whose resident workers are fewer than its concurrency.
-func (f *facts) fewWorkers(q queue) bottleneck {
-	pools := f.poolsOf(q.Process)
-	overview, _ := f.hosts()
+func (q queue) fewWorkers() bottleneck {
+	pools := poolsOf(q.facts.config, q.Process)
+	overview, _ := q.facts.hosts()
 	for _, h := range overview.Hosts {
 		p, runs := liveProcess(h, q.Process)
 		if runs && len(pools) > 0 && p.Busy > 0 && p.Busy == p.Slots && p.Slots < p.Replicas*p.Concurrency {
@@ -94,11 +94,11 @@ func (f *facts) fewWorkers(q queue) bottleneck {
 }
 
 // sharedWorkers finds a process that has free slots, but whose resident workers run the jobs of other processes.
-func (f *facts) sharedWorkers(q queue) bottleneck {
-	if !f.usesSharedWorkers(q.Process) {
+func (q queue) sharedWorkers() bottleneck {
+	if !usesSharedWorkers(q.facts.config, q.Process) {
 		return bottleneck{}
 	}
-	overview, _ := f.hosts()
+	overview, _ := q.facts.hosts()
 	for _, h := range overview.Hosts {
 		own, runs := liveProcess(h, q.Process)
 		if !runs || own.Busy >= own.Slots {
@@ -106,13 +106,13 @@ func (f *facts) sharedWorkers(q queue) bottleneck {
 		}
 		busy := 0
 		for _, p := range h.Processes {
-			if f.usesSharedWorkers(p.Process) {
+			if usesSharedWorkers(q.facts.config, p.Process) {
 				busy += p.Busy
 			}
 		}
-		for _, pool := range f.poolsOf(q.Process) {
+		for _, pool := range poolsOf(q.facts.config, q.Process) {
 			i := slices.IndexFunc(h.Longest, func(job fleet.HostJob) bool {
-				return job.Process != q.Process && f.usesSharedWorkers(job.Process) && glob.Match(pool.Pattern, job.Type)
+				return job.Process != q.Process && usesSharedWorkers(q.facts.config, job.Process) && glob.Match(pool.Pattern, job.Type)
 			})
 			if i < 0 || busy < capacityOf(pool) {
 				continue
@@ -130,7 +130,7 @@ func (f *facts) sharedWorkers(q queue) bottleneck {
 }
 
 // usesSharedWorkers is false for child processes, which start their own.
-func (f *facts) usesSharedWorkers(name string) bool {
-	process := f.config.Process(name)
-	return process != nil && process.Isolation != processes.IsolationOS && !f.config.HasOwnHandlers(name)
+func usesSharedWorkers(cfg *config.Config, name string) bool {
+	process := cfg.Process(name)
+	return process != nil && process.Isolation != processes.IsolationOS && !cfg.HasOwnHandlers(name)
 }

@@ -45,7 +45,7 @@ func (f *facts) awaitMeters() {
 }
 
 // readMeters returns the usage of each transport whose driver has a meter.
-func (f *facts) readMeters(ctx context.Context) map[string]connlimit.Usage {
+func readMeters(ctx context.Context, f *facts) map[string]connlimit.Usage {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	usages := map[string]connlimit.Usage{}
@@ -71,7 +71,7 @@ func (f *facts) readMeters(ctx context.Context) map[string]connlimit.Usage {
 func scarceConnections(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	servers := slices.Concat(f.limitedTransports(ctx), f.limitedDatabases(ctx))
+	servers := slices.Concat(limitedTransports(ctx, f), limitedDatabases(ctx, f))
 	usages := make([]connlimit.Usage, len(servers))
 	var reading sync.WaitGroup
 	for i, server := range servers {
@@ -88,7 +88,7 @@ func scarceConnections(ctx context.Context, f *facts) (problems []Problem, _ err
 		isListed[limit] = true
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: server.name, Incident: "server:" + digest(server.address),
-			Message: fmt.Sprintf("%s is running out of connections: %s%s", server.title, usage, f.ourShare(ctx, server, usage)),
+			Message: fmt.Sprintf("%s is running out of connections: %s%s", server.title, usage, ourShare(ctx, f, server, usage)),
 			Remedy:  server.remedy, Page: page("hosts"), Command: command("doctor"),
 		})
 	}
@@ -96,7 +96,7 @@ func scarceConnections(ctx context.Context, f *facts) (problems []Problem, _ err
 }
 
 // ourShare asks the hosts if the server cannot tell.
-func (f *facts) ourShare(ctx context.Context, server limitedServer, usage connlimit.Usage) string {
+func ourShare(ctx context.Context, f *facts, server limitedServer, usage connlimit.Usage) string {
 	if usage.Ours > 0 {
 		return fmt.Sprintf(", and consumer holds %d of them", usage.Ours)
 	}
@@ -112,7 +112,7 @@ func (f *facts) ourShare(ctx context.Context, server limitedServer, usage connli
 	return fmt.Sprintf(", and the listed hosts hold %d of them", min(held, usage.Used))
 }
 
-func (f *facts) limitedTransports(ctx context.Context) (servers []limitedServer) {
+func limitedTransports(ctx context.Context, f *facts) (servers []limitedServer) {
 	drivers := f.service.Stores.ServersOf(f.covers)
 	for _, name := range slices.Sorted(maps.Keys(drivers)) {
 		server := limitedServer{name: name, title: "the server of transport " + name, address: serverOf(f.config, name)}
@@ -136,7 +136,7 @@ func (f *facts) limitedTransports(ctx context.Context) (servers []limitedServer)
 	return servers
 }
 
-func (f *facts) limitedDatabases(ctx context.Context) (servers []limitedServer) {
+func limitedDatabases(ctx context.Context, f *facts) (servers []limitedServer) {
 	for _, entry := range f.databasesInUse() {
 		db, err := f.service.Databases.Open(entry)
 		if err != nil || db.Dialect != sqldb.Postgres {

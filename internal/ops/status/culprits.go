@@ -13,12 +13,12 @@ import (
 func hostOf(h fleet.HostStatus) outcome.Host { return outcome.Host{Name: h.Name, PID: h.PID} }
 
 // culprits returns the live hosts on which most attempts of a type fail, if the other hosts get its jobs done.
-func (f *facts) culprits(record *outcome.Failures, all failureRate) (hosts []outcome.Host) {
+func (record failureRecord) culprits(all failureRate) (hosts []outcome.Host) {
 	byHost := map[outcome.Host][]outcome.Tally{}
 	for _, t := range record.Tallies {
 		byHost[t.Host] = append(byHost[t.Host], t)
 	}
-	overview, _ := f.hosts()
+	overview, _ := record.facts.hosts()
 	hasHealthyHost := false
 	completedElsewhere := all.completed
 	for _, h := range overview.Hosts {
@@ -61,7 +61,8 @@ func DescribeHosts(ctx context.Context, s *wiring.Service) (fleet.Overview, erro
 	reports, _ := f.reports()
 	rates, _ := f.rates()
 	for _, record := range reports.Types {
-		for _, culprit := range f.culprits(record, rates[typeKey(record.Process, record.Type)]) {
+		culprits := failureRecord{record, f}.culprits(rates[typeKey(record.Process, record.Type)])
+		for _, culprit := range culprits {
 			degrade(&overview, culprit, record.Process, fmt.Sprintf("fails the jobs of type %q, which succeed on other hosts", record.Type))
 		}
 	}

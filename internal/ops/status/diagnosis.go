@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // poolProbeTimeout fits between the time limits of a sample and of the whole check.
@@ -30,11 +31,11 @@ type silentDatabase interface {
 }
 
 // diagnose replaces the error of a server that has not answered, if a new connection shows the cause.
-func (f *facts) diagnose(ctx context.Context, transport string, cause error) error {
+func diagnose(ctx context.Context, service *wiring.Service, transport string, cause error) error {
 	if rootCause(writeerr.CauseOf(cause)) != writeerr.Unreachable {
 		return cause
 	}
-	driver, _ := f.service.Connections.CurrentDriver(transport) // Without a driver there is no pool.
+	driver, _ := service.Connections.CurrentDriver(transport) // Without a driver there is no pool.
 	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)
 	defer cancel()
 	// A refusal closes the connection, so a timeout has another cause.
@@ -55,7 +56,7 @@ func (f *facts) diagnose(ctx context.Context, transport string, cause error) err
 	if database.LacksStandby(ctx) {
 		return pgsql.ErrNoStandby
 	}
-	return cmp.Or(f.tableLock(ctx, transport), cause)
+	return cmp.Or(tableLock(ctx, service, transport), cause)
 }
 
 var remedies = map[writeerr.Cause]string{
@@ -78,8 +79,8 @@ func remedyOf(err error) string {
 }
 
 // cannotReach claims no more than one host can know, because it may be the one that is cut off.
-func (f *facts) cannotReach(server string) string {
-	return fmt.Sprintf("host %s cannot reach %s", f.service.Machine(), server)
+func cannotReach(service *wiring.Service, server string) string {
+	return fmt.Sprintf("host %s cannot reach %s", service.Machine(), server)
 }
 
 // othersFetching counts the other hosts that report to be fetching from a transport. It is 0 unless this program is a host.

@@ -47,15 +47,16 @@ type facts struct {
 	resumeCommands func() (map[string]string, error)
 }
 
-// queue is a process with its statistics.
+// queue is a process with its statistics. Its methods explain a backlog.
 type queue struct {
 	observe.ProcessStats
 	config *config.Process
+	facts  *facts
 }
 
 func newFacts(ctx context.Context, s *wiring.Service, sample Sampler) *facts {
 	f := &facts{service: s, config: s.Config()}
-	f.meters = wait.Once(func() map[string]connlimit.Usage { return f.readMeters(ctx) })
+	f.meters = wait.Once(func() map[string]connlimit.Usage { return readMeters(ctx, f) })
 	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, s) })
 	f.trackingStore = wait.Once(func() storeHealth { return probeTracking(ctx, s) })
 	f.stores = wait.Once(func() []storeHealth { return probeStores(ctx, f) })
@@ -70,17 +71,17 @@ func newFacts(ctx context.Context, s *wiring.Service, sample Sampler) *facts {
 		}
 		return overview, err
 	})
-	f.queues = wait.Once(func() []queue { return f.readQueues(ctx, sample) })
+	f.queues = wait.Once(func() []queue { return readQueues(ctx, f, sample) })
 	f.breakers = onceOrError(func() ([]breaker.Status, error) { return readBreakers(ctx, f) })
 	f.schedules = onceOrError(func() (unhealthySchedules, error) { return readSchedules(ctx, f) })
 	f.reports = onceOrError(func() (outcome.Reports, error) { return readReports(ctx, f) })
 	f.writeProbes = wait.Once(func() map[string]error { return probeWrites(ctx, f) })
-	f.failures = onceOrError(f.ownFailures)
+	f.failures = onceOrError(func() ([]*outcome.Failures, error) { return readOwnFailures(f) })
 	f.deadJobs = onceOrError(func() ([]Problem, error) { return deadJobs(ctx, f) })
 	f.blocks = onceOrError(func() ([]block, error) { return readBlocks(ctx, f) })
 	f.rates = onceOrError(func() (map[string]failureRate, error) { return readFailureRates(ctx, f) })
-	f.unserved = onceOrError(f.withoutWorker)
-	f.resumeCommands = onceOrError(f.pauses)
+	f.unserved = onceOrError(func() (map[string]bool, error) { return readWithoutWorker(f) })
+	f.resumeCommands = onceOrError(func() (map[string]string, error) { return readPauses(f) })
 	return f
 }
 
@@ -112,17 +113,17 @@ func (f *facts) queueOf(process string) queue {
 			return q
 		}
 	}
-	return queue{}
+	return queue{facts: f}
 }
 
 // readQueues covers the enabled processes, and the others that a listed host runs.
-func (f *facts) readQueues(ctx context.Context, sample Sampler) (queues []queue) {
+func readQueues(ctx context.Context, f *facts, sample Sampler) (queues []queue) {
 	samples := f.service.Queues.FreshSamples()
 	sampled := map[string]bool{}
 	add := func(all []observe.ProcessStats) {
 		for _, stats := range all {
 			if process := f.config.Process(stats.Process); process != nil { // nil after a reload
-				queues, sampled[stats.Process] = append(queues, queue{stats, process}), true
+				queues, sampled[stats.Process] = append(queues, queue{stats, process, f}), true
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -26,8 +27,8 @@ const (
 	blip = time.Minute
 )
 
-// ownFailures leaves out the processes of other applications that share the store.
-func (f *facts) ownFailures() ([]*outcome.Failures, error) {
+// readOwnFailures leaves out the processes of other applications that share the store.
+func readOwnFailures(f *facts) ([]*outcome.Failures, error) {
 	all, err := f.reports()
 	isForeign := func(record *outcome.Failures) bool { return !f.isOwn(record.Process) }
 	return slices.DeleteFunc(slices.Clone(all.Types), isForeign), err
@@ -38,24 +39,31 @@ func typeKey(process, jobType string) string { return process + ":" + jobType }
 
 func deadJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	all, err := f.failures()
-	for _, record := range all {
+	for _, failures := range all {
+		record := failureRecord{failures, f}
 		i := slices.IndexFunc(record.Dead, func(job outcome.Failure) bool { return f.isStillDead(ctx, record.Process, job) })
-		if i >= 0 && !f.areDeadLettersOfOtherTypes(ctx, record) {
-			problems = append(problems, f.deathProblem(record, record.Dead[i]))
+		if i >= 0 && !record.areDeadLettersOfOtherTypes(ctx) {
+			problems = append(problems, record.deathProblem(record.Dead[i]))
 		}
 	}
 	return problems, err
 }
 
-func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) Problem {
+// failureRecord has the recent failures of one process and job type. Its methods explain them.
+type failureRecord struct {
+	*outcome.Failures
+	facts *facts
+}
+
+func (record failureRecord) deathProblem(latest outcome.Failure) Problem {
 	key := typeKey(record.Process, record.Type)
-	rates, _ := f.rates() // The check of failing jobs reports the error.
+	rates, _ := record.facts.rates() // The check of failing jobs reports the error.
 	problem := Problem{
 		Severity: criticalIf(rates[key].isTotal()), Subject: record.Process, Processes: []string{record.Process}, Type: record.Type,
 		Remedy:  "remove the cause, then replay or purge them",
 		Page:    page("failures", "process", record.Process),
 		Command: command("failures", "--process="+record.Process),
-		key:     key, deadJobs: record.DeadJobs(), cause: latest.Cause, sizes: deathSizes(record), isTotal: rates[key].hasTotalShare(),
+		key:     key, deadJobs: record.DeadJobs(), cause: latest.Cause, sizes: deathSizes(record.Failures), isTotal: rates[key].hasTotalShare(),
 	}
 	// The message names the cause that has begun last among those of many jobs, so that routine deaths cannot hide it.
 	share := "the latest"
@@ -71,8 +79,8 @@ func (f *facts) deathProblem(record *outcome.Failures, latest outcome.Failure) P
 	problem.brief = fmt.Sprintf("%s of type %s died in process %s within %s",
 		count(problem.deadJobs, "job", "jobs"), strconv.Quote(record.Type), record.Process, span(outcome.DeathWindow))
 	problem.Message = fmt.Sprintf("%s, %s with: %s", problem.brief, share, problem.cause)
-	problem.blame(f.culprits(record, rates[key]))
-	if !f.keepsDeadLetters(record.Process) {
+	problem.blame(record.culprits(rates[key]))
+	if !keepsDeadLetters(record.facts.config, record.Process) {
 		problem.Remedy = "remove the cause; these jobs are only in the log"
 	} else if latest.JobID != "" && latest.Cause == problem.cause {
 		problem.Command = showCommand("dlq", latest.JobID, "--process="+record.Process)
@@ -101,8 +109,8 @@ func deathSizes(record *outcome.Failures) map[string]int64 {
 	return sizes
 }
 
-func (f *facts) keepsDeadLetters(name string) bool {
-	process := f.config.Process(name)
+func keepsDeadLetters(cfg *config.Config, name string) bool {
+	process := cfg.Process(name)
 	return process == nil || process.DeadLetter.Driver != processes.DeadLogOnly
 }
 
@@ -118,7 +126,7 @@ func (f *facts) isStillDead(ctx context.Context, process string, job outcome.Fai
 	if state == tracking.StateComplete || state == tracking.StateDiscarded {
 		return false
 	}
-	if time.Since(job.At) < countLag || !f.keepsDeadLetters(process) {
+	if time.Since(job.At) < countLag || !keepsDeadLetters(f.config, process) {
 		return true
 	}
 	q := f.queueOf(process)
@@ -127,14 +135,14 @@ func (f *facts) isStillDead(ctx context.Context, process string, job outcome.Fai
 
 // areDeadLettersOfOtherTypes reports whether the dead jobs of a type have been removed, while their process still has
 // others. A missing record alone proves nothing, so the records must account for every dead letter.
-func (f *facts) areDeadLettersOfOtherTypes(ctx context.Context, record *outcome.Failures) bool {
+func (record failureRecord) areDeadLettersOfOtherTypes(ctx context.Context) bool {
 	latest := record.Dead[0]
-	_, gone := f.trackedState(ctx, record.Process, latest.JobID)
-	letters := f.queueOf(record.Process).Dead
-	if !gone || letters == nil || time.Since(latest.At) < countLag || !f.keepsDeadLetters(record.Process) {
+	_, gone := record.facts.trackedState(ctx, record.Process, latest.JobID)
+	letters := record.facts.queueOf(record.Process).Dead
+	if !gone || letters == nil || time.Since(latest.At) < countLag || !keepsDeadLetters(record.facts.config, record.Process) {
 		return false
 	}
-	tracker := f.service.Tracker
+	tracker := record.facts.service.Tracker
 	own, err := tracker.Queries.Counts(ctx, record.Process, record.Type)
 	if err != nil || own[tracking.StateDead] > 0 {
 		return false
@@ -173,9 +181,10 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	all, err := f.failures()
 	rates, ratesErr := f.rates()
 	jobsByIncident := map[string]int64{}
-	for _, record := range all {
+	for _, failures := range all {
+		record := failureRecord{failures, f}
 		rate := rates[typeKey(record.Process, record.Type)]
-		message, example, jobs := f.describeFailing(ctx, record, rate)
+		message, example, jobs := record.describeFailing(ctx, rate)
 		if message == "" {
 			continue
 		}
@@ -187,13 +196,13 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			Page:    page("processes"),
 			Command: command("history", "--process="+record.Process, "--type="+record.Type),
 			key:     typeKey(record.Process, record.Type),
-			hidden:  f.explainsFailures(record, example.Cause), isTotal: rate.hasTotalShare(), patience: patienceFor(example, rate),
+			hidden:  record.explainsFailures(example.Cause), isTotal: rate.hasTotalShare(), patience: patienceFor(example, rate),
 		}
 		jobsByIncident[problem.Incident] += jobs
 		if rate.isHigh() { // A size that appears is news, so a job that fails as a routine cannot delay that post.
-			problem.sizes = map[string]int64{"failing jobs": max(jobsBehind(rate.peakRetried, record), minFailures)}
+			problem.sizes = map[string]int64{"failing jobs": max(jobsBehind(rate.peakRetried, record.Failures), minFailures)}
 		}
-		problem.blame(f.culprits(record, rate))
+		problem.blame(record.culprits(rate))
 		key, _ := f.queueOf(record.Process).blockedKey()
 		if key.Held {
 			problem.Remedy = "remove the cause, then retry the jobs that hold their keys"
@@ -234,31 +243,31 @@ func jobsBehind(retries int64, record *outcome.Failures) int64 {
 }
 
 // describeFailing returns no message if the retries of a type are harmless. jobs estimates how many are failing.
-func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, rate failureRate) (message string, example outcome.Failure, jobs int64) {
+func (record failureRecord) describeFailing(ctx context.Context, rate failureRate) (message string, example outcome.Failure, jobs int64) {
 	subject := fmt.Sprintf("type %s in process %s", strconv.Quote(record.Type), record.Process)
-	failsOnOneHost := rate.retried >= minFailures && len(f.culprits(record, rate)) > 0
-	if (rate.isHigh() || failsOnOneHost) && len(record.Retried) > 0 && !f.hasRecovered(ctx, record) {
+	failsOnOneHost := rate.retried >= minFailures && len(record.culprits(rate)) > 0
+	if (rate.isHigh() || failsOnOneHost) && len(record.Retried) > 0 && !record.hasRecovered(ctx) {
 		message = fmt.Sprintf("jobs of %s are failing, in %d of the last %d attempts", subject, rate.failed, rate.attempts)
-		return message, record.Retried[0], jobsBehind(rate.retried, record)
+		return message, record.Retried[0], jobsBehind(rate.retried, record.Failures)
 	}
 	for _, job := range record.Repeated {
 		// Where retries are routine, some jobs fail a few times by chance.
 		mayBeChance := job.Attempt < outcome.ManyAttempts && rate.retried >= minFailures && rate.completed > 0
-		if !mayBeChance && f.isStillFailing(ctx, record.Process, job) {
+		if !mayBeChance && record.facts.isStillFailing(ctx, record.Process, job) {
 			return fmt.Sprintf("a job of %s keeps failing, %d times so far", subject, job.Attempt), job, 1
 		}
 	}
-	message, example = f.describeStreaks(ctx, record, rate, subject)
+	message, example = record.describeStreaks(ctx, rate, subject)
 	return message, example, outcome.StreakJobs
 }
 
 // hasRecovered reports whether a type has not failed for a minute, and the job that failed last has succeeded.
-func (f *facts) hasRecovered(ctx context.Context, record *outcome.Failures) bool {
+func (record failureRecord) hasRecovered(ctx context.Context) bool {
 	latest := record.Retried[0]
 	if time.Since(latest.At) < time.Minute {
 		return false
 	}
-	state, _ := f.trackedState(ctx, record.Process, latest.JobID)
+	state, _ := record.facts.trackedState(ctx, record.Process, latest.JobID)
 	return state == tracking.StateComplete
 }
 
@@ -312,20 +321,20 @@ func (f *facts) isStillFailing(ctx context.Context, name string, job outcome.Fai
 }
 
 // explainsFailures reports whether another problem has the same cause as the retries of a type.
-func (f *facts) explainsFailures(record *outcome.Failures, cause string) bool {
+func (record failureRecord) explainsFailures(cause string) bool {
 	key := typeKey(record.Process, record.Type)
-	dead, _ := f.deadJobs()
+	dead, _ := record.facts.deadJobs()
 	if slices.ContainsFunc(dead, func(p Problem) bool { return p.key == key && p.cause == cause }) {
 		return true
 	}
-	blocks, _ := f.blocks()
+	blocks, _ := record.facts.blocks()
 	if slices.ContainsFunc(blocks, func(b block) bool { return b.process == record.Process && b.jobType == record.Type }) {
 		return true
 	}
-	breakers, _ := f.breakers()
+	breakers, _ := record.facts.breakers()
 	for _, b := range breakers {
 		isOfType := b.Cause == breaker.ByFailures && b.By == "type" && b.Key == record.Type
-		if b.Process == record.Process && (isOfType || f.breakerCause(b, b.Detail) == cause) {
+		if b.Process == record.Process && (isOfType || record.facts.breakerCause(b, b.Detail) == cause) {
 			return true
 		}
 	}

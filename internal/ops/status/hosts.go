@@ -154,7 +154,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 		}
 		if !t.lasting {
 			problem.hidden = down[t.transport]
-			problem.explainedBy = append(f.storeProblems(name), idOf("broker_full", t.transport))
+			problem.explainedBy = append(storeProblems(f.config, name), idOf("broker_full", t.transport))
 		}
 		problems = append(problems, problem)
 	}

@@ -30,7 +30,7 @@ func stalledOutbox(ctx context.Context, f *facts) (problems []Problem, _ error) 
 		return nil, fmt.Errorf("the outbox cannot be read: %w", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(backlogs)) {
-		problem := f.outboxProblem(name, backlogs[name])
+		problem := outboxProblem(f, name, backlogs[name])
 		if problem.Message != "" {
 			problems = append(problems, problem)
 		}
@@ -46,7 +46,7 @@ func stalledOutbox(ctx context.Context, f *facts) (problems []Problem, _ error) 
 }
 
 // outboxProblem has no message if the backlog is harmless.
-func (f *facts) outboxProblem(name string, backlog outbox.Backlog) Problem {
+func outboxProblem(f *facts, name string, backlog outbox.Backlog) Problem {
 	problem := Problem{
 		Severity: Warning, Incident: "outbox", Subject: name, Processes: []string{name},
 		Page: page("processes"), Command: command("doctor"),

@@ -24,7 +24,7 @@ type spread struct {
 }
 
 // spreadOf returns the zero value for a queue without partitions.
-func (f *facts) spreadOf(q queue) (s spread) {
+func (q queue) spreadOf() (s spread) {
 	partitions := observe.PartitionsOf(q.ProcessStats)
 	if partitions == 0 || orZero(q.Running) == 0 {
 		return s
@@ -32,7 +32,7 @@ func (f *facts) spreadOf(q queue) (s spread) {
 	s.partitions = partitions
 	s.hasWaiting = orZero(q.Lag) > *q.Running
 	s.hasFullHost = q.config.Ordering == core.OrderingPartition && *q.Running >= int64(partitions)
-	overview, _ := f.hosts()
+	overview, _ := q.facts.hosts()
 	for _, h := range overview.Hosts {
 		p, runs := liveProcess(h, q.Process)
 		if !runs || p.State != string(processes.StateRunning) {

@@ -27,9 +27,9 @@ type heldWork struct {
 	isReported bool
 }
 
-func (f *facts) heldWorkOf(q queue) (held heldWork) {
+func (q queue) heldWorkOf() (held heldWork) {
 	for _, reason := range orZero(q.Waiting).Reasons {
-		by, holds := f.holderOf(q, reason.Reason)
+		by, holds := q.holderOf(reason.Reason)
 		if !holds {
 			continue
 		}
@@ -52,14 +52,14 @@ func (f *facts) heldWorkOf(q queue) (held heldWork) {
 }
 
 // holderOf reports whether jobs wait on purpose for this reason. by is the setting that selects them, or "" for all.
-func (f *facts) holderOf(q queue, reason string) (by string, holds bool) {
+func (q queue) holderOf(reason string) (by string, holds bool) {
 	switch reason {
 	case ratelimit.Reason:
 		return q.config.RateLimit.By, true
 	case concurrency.Reason:
 		return q.config.ConcurrencyLimit.By, true
 	case breaker.Reason:
-		return q.config.CircuitBreaker.By, f.hasOpenBreaker(q.Process)
+		return q.config.CircuitBreaker.By, q.facts.hasOpenBreaker(q.Process)
 	}
 	return "", false
 }
@@ -88,7 +88,7 @@ func (q queue) freeJobs(held heldWork) int64 {
 func (q queue) runsNoHandler() bool { return q.Running != nil && *q.Running == 0 }
 
 // ageOfFreeJobs returns for how long the oldest of them has been due. isExact is false for an estimate.
-func (f *facts) ageOfFreeJobs(ctx context.Context, q queue, held heldWork) (age time.Duration, known, isExact bool) {
+func (q queue) ageOfFreeJobs(ctx context.Context, held heldWork) (age time.Duration, known, isExact bool) {
 	holdsNone := held.ready+held.inWorker == 0
 	if holdsNone && q.OldestSeconds != nil && orZero(q.Ready) > 0 {
 		return seconds(*q.OldestSeconds), true, true
@@ -101,10 +101,10 @@ func (f *facts) ageOfFreeJobs(ctx context.Context, q queue, held heldWork) (age 
 		return seconds(oldest[i].OldestSeconds), true, true
 	}
 	// The jobs that a limit lets through have waited long too, so their wait says nothing while slots are free.
-	if q.isHeldBack() && f.hasIdleSlots(q.Process) && !holdsNone {
+	if q.isHeldBack() && q.facts.hasIdleSlots(q.Process) && !holdsNone {
 		return 0, true, false
 	}
-	age, known = estimateAge(ctx, f, q)
+	age, known = estimateAge(ctx, q.facts, q)
 	return age, known, false
 }
 
@@ -126,12 +126,12 @@ func liveProcess(h fleet.HostStatus, name string) (_ fleet.HostProcess, found bo
 }
 
 // hasKnownStop reports whether another problem already says that no job of a queue can start.
-func (f *facts) hasKnownStop(q queue) bool {
+func (q queue) hasKnownStop() bool {
 	// If the hosts are unknown, every old backlog is listed.
-	unserved, _ := f.unserved()
-	resume, _ := f.resumeCommands()
-	waitsForStore := q.config.NeedsState() && f.stateStore().down != nil
-	return unserved[q.Process] || resume[q.Process] != "" || waitsForStore || f.hasOnlyFailingHosts(q.Process)
+	unserved, _ := q.facts.unserved()
+	resume, _ := q.facts.resumeCommands()
+	waitsForStore := q.config.NeedsState() && q.facts.stateStore().down != nil
+	return unserved[q.Process] || resume[q.Process] != "" || waitsForStore || q.facts.hasOnlyFailingHosts(q.Process)
 }
 
 func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
@@ -141,35 +141,35 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if q.due() == 0 || q.config.BacklogWarning == 0 {
 			continue
 		}
-		held := f.heldWorkOf(q)
+		held := q.heldWorkOf()
 		free := q.freeJobs(held)
-		if f.hasKnownStop(q) || (free == 0 && held.isReported) {
+		if q.hasKnownStop() || (free == 0 && held.isReported) {
 			problems = append(problems, Problem{Subject: q.Process, hidden: true})
 			continue
 		}
 		// No limit is meant to hold jobs behind one that hangs.
 		if q.waitingFor(concurrency.Reason).Jobs > 0 {
-			job, hangs := f.hungJob(ctx, q)
+			job, hangs := q.hungJob(ctx)
 			if hangs {
-				problems = append(problems, f.backlogProblem(ctx, q, seconds(job.RunningSeconds), true))
+				problems = append(problems, q.backlogProblem(ctx, seconds(job.RunningSeconds), true))
 				continue
 			}
 		}
-		if problem, isOutrun := f.outrunLimit(ctx, q); isOutrun && !held.isReported {
+		if problem, isOutrun := q.outrunLimit(ctx); isOutrun && !held.isReported {
 			problems = append(problems, problem)
 			continue
 		}
 		if free == 0 {
 			continue
 		}
-		age, known, isExact := f.ageOfFreeJobs(ctx, q, held)
+		age, known, isExact := q.ageOfFreeJobs(ctx, held)
 		if !known && orZero(q.Ready) > 0 {
 			ageless = append(ageless, q)
 		}
-		isOld := age > q.config.BacklogWarning && !f.mayHaveBeenRunning(ctx, q)
-		waitsForPartition := age > idlePatience && f.spreadOf(q).lacksPartitions()
+		isOld := age > q.config.BacklogWarning && !q.mayHaveBeenRunning(ctx)
+		waitsForPartition := age > idlePatience && q.spreadOf().lacksPartitions()
 		if isOld || waitsForPartition {
-			problems = append(problems, f.backlogProblem(ctx, q, age, isExact))
+			problems = append(problems, q.backlogProblem(ctx, age, isExact))
 		}
 	}
 	if queuesErr == nil && len(ageless) > 0 {
@@ -178,7 +178,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	return problems, queuesErr
 }
 
-func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, isExact bool) Problem {
+func (q queue) backlogProblem(ctx context.Context, age time.Duration, isExact bool) Problem {
 	problem := Problem{
 		Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Since: ago(age),
 		Message: fmt.Sprintf("process %s has %s", q.Process, q.backlog()),
@@ -190,20 +190,20 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 	if !isExact {
 		problem.add(", and jobs wait for about " + span(age))
 	}
-	if q.runsNoHandler() && f.stalledFor(ctx, q) > q.config.BacklogWarning {
+	if q.runsNoHandler() && q.stalledFor(ctx) > q.config.BacklogWarning {
 		problem.Severity = Critical
 		problem.add("; no job is running or has finished in that time")
 		problem.Remedy = "look at the hosts of this process and at their logs"
 		problem.Command = command("hosts")
 	}
-	hasBottleneck := f.explainBottleneck(ctx, &problem, q, age)
-	spread := f.spreadOf(q)
+	hasBottleneck := q.explainBottleneck(ctx, &problem, age)
+	spread := q.spreadOf()
 	spread.explain(&problem)
-	reason := f.reasonOfHosts(q.Process, age)
+	reason := q.facts.reasonOfHosts(q.Process, age)
 	if reason != "" {
 		problem.Message += "; " + reason
 	}
-	job, hangs := f.hungJob(ctx, q)
+	job, hangs := q.hungJob(ctx)
 	switch {
 	case hangs:
 		problem.Message += fmt.Sprintf("; job %s of type %s has been running for %s", strconv.Quote(job.ID), strconv.Quote(job.Type), span(seconds(job.RunningSeconds)))
@@ -215,15 +215,15 @@ func (f *facts) backlogProblem(ctx context.Context, q queue, age time.Duration, 
 			"fix or cancel them; if they are few, " + problem.Remedy
 	case q.Blocked != "":
 		problem.Remedy = "make that transaction commit or abort"
-	case q.waitingFor(breaker.Reason).Jobs > 0 && !f.hasOpenBreaker(q.Process):
+	case q.waitingFor(breaker.Reason).Jobs > 0 && !q.facts.hasOpenBreaker(q.Process):
 		problem.Severity = Warning
 		problem.Remedy = "wait: the breaker has closed, and its jobs return within two minutes"
-	case problem.Severity == Warning && orZero(q.Running) > 0 && f.stalledFor(ctx, q) > q.config.BacklogWarning:
+	case problem.Severity == Warning && orZero(q.Running) > 0 && q.stalledFor(ctx) > q.config.BacklogWarning:
 		problem.add("; none of its running jobs has finished in that time")
 		problem.Remedy = "if they hang, cancel them or restart their hosts; otherwise " + problem.Remedy
 		problem.Command = command("hosts")
 	case problem.Severity == Warning:
-		f.noteShrinking(ctx, &problem, q, hasBottleneck || spread.lacksPartitions())
+		q.noteShrinking(ctx, &problem, hasBottleneck || spread.lacksPartitions())
 	}
 	return problem
 }

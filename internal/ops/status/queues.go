@@ -101,8 +101,8 @@ func (f *facts) countedQueues() (counted []queue, _ error) {
 	return counted, nil
 }
 
-// withoutWorker returns the processes that no live host runs.
-func (f *facts) withoutWorker() (map[string]bool, error) {
+// readWithoutWorker returns the processes that no live host runs.
+func readWithoutWorker(f *facts) (map[string]bool, error) {
 	overview, err := f.allHosts()
 	if err != nil && !errors.Is(err, errOneHost) {
 		return nil, err
@@ -155,8 +155,8 @@ func queuesWithoutWorker(ctx context.Context, f *facts) (problems []Problem, _ e
 	return problems, cmp.Or(hostsErr, queuesErr)
 }
 
-// pauses returns the command that ends the pause of each process that no host fetches from.
-func (f *facts) pauses() (resume map[string]string, _ error) {
+// readPauses returns the command that ends the pause of each process that no host fetches from.
+func readPauses(f *facts) (resume map[string]string, _ error) {
 	overview, err := f.hosts()
 	resume = map[string]string{}
 	for _, q := range f.queues() {

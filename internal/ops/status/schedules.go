@@ -85,7 +85,7 @@ func failingSchedules(_ context.Context, f *facts) ([]Problem, error) {
 			return Problem{
 				Severity: Critical, Message: fmt.Sprintf("schedule %s cannot publish its jobs: %s", status.Name, shorten(status.Error)),
 				Remedy: "remove the cause; a host then publishes the due ticks", Command: command("schedules", "show", status.Name),
-				explainedBy: f.brokerProblems(status.Process),
+				explainedBy: brokerProblems(f.config, status.Process),
 			}
 		}
 		return Problem{

@@ -148,10 +148,10 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 		if store.down == nil {
 			continue
 		}
-		cause := f.diagnose(ctx, store.transport, store.down)
+		cause := diagnose(ctx, f.service, store.transport, store.down)
 		event := store.title + " is down"
 		if writeerr.CauseOf(cause) == writeerr.Unreachable {
-			event = f.cannotReach(store.title)
+			event = cannotReach(f.service, store.title)
 		}
 		if writeerr.CauseOf(cause) == writeerr.NoConnections {
 			event = store.title + noConnectionLeft
@@ -191,12 +191,12 @@ func storesFull(_ context.Context, f *facts) (problems []Problem, unknown error)
 }
 
 // storeProblems returns the ids of the problems of the stores that the jobs of a process may wait for.
-func (f *facts) storeProblems(name string) (ids []string) {
+func storeProblems(cfg *config.Config, name string) (ids []string) {
 	subjects := []string{"state"}
-	if f.config.Tracking != nil && f.config.Tracking.OnOutage != tracking.OutageRun {
+	if cfg.Tracking != nil && cfg.Tracking.OnOutage != tracking.OutageRun {
 		subjects = append(subjects, "tracking")
 	}
-	if process := f.config.Process(name); process != nil && process.DeadDatabase.Name != "" {
+	if process := cfg.Process(name); process != nil && process.DeadDatabase.Name != "" {
 		subjects = append(subjects, process.DeadDatabase.Name)
 	}
 	for _, subject := range subjects {

@@ -11,19 +11,19 @@ import (
 )
 
 // describeStreaks returns a message if many jobs of a type wait for a distant retry, or are only ever deferred.
-func (f *facts) describeStreaks(ctx context.Context, record *outcome.Failures, rate failureRate, subject string) (message string, example outcome.Failure) {
+func (record failureRecord) describeStreaks(ctx context.Context, rate failureRate, subject string) (message string, example outcome.Failure) {
 	// Among many hosts, some have always seen a failure last. So short streaks add up only while nothing succeeds.
-	example, found := f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool {
+	example, found := record.exampleOfStreaks(ctx, func(s outcome.Streak) bool {
 		return !s.IsDeferred && (len(s.Jobs) == outcome.StreakJobs || !rate.hasJustCompleted)
 	})
 	if found {
 		return fmt.Sprintf("at least %d jobs of %s have failed in a row, and wait for their retries", outcome.StreakJobs, subject), example
 	}
-	process := f.config.Process(record.Process)
-	if process == nil || process.BacklogWarning == 0 || f.explainsDeferrals(record) {
+	process := record.facts.config.Process(record.Process)
+	if process == nil || process.BacklogWarning == 0 || record.explainsDeferrals() {
 		return "", outcome.Failure{}
 	}
-	example, found = f.exampleOfStreaks(ctx, record, func(s outcome.Streak) bool { return s.IsDeferred })
+	example, found = record.exampleOfStreaks(ctx, func(s outcome.Streak) bool { return s.IsDeferred })
 	if !found {
 		return "", outcome.Failure{}
 	}
@@ -34,10 +34,10 @@ func (f *facts) describeStreaks(ctx context.Context, record *outcome.Failures, r
 }
 
 // exampleOfStreaks returns an unfinished job if the selected streaks have enough jobs together.
-func (f *facts) exampleOfStreaks(ctx context.Context, record *outcome.Failures, selects func(outcome.Streak) bool) (_ outcome.Failure, found bool) {
+func (record failureRecord) exampleOfStreaks(ctx context.Context, selects func(outcome.Streak) bool) (_ outcome.Failure, found bool) {
 	jobs := map[uint32]bool{}
 	for _, streak := range record.Streaks {
-		if !selects(streak) || !f.isStillFailing(ctx, record.Process, streak.Latest) {
+		if !selects(streak) || !record.facts.isStillFailing(ctx, record.Process, streak.Latest) {
 			continue
 		}
 		for _, job := range streak.Jobs {
@@ -51,8 +51,8 @@ func (f *facts) exampleOfStreaks(ctx context.Context, record *outcome.Failures, 
 }
 
 // explainsDeferrals reports whether a breaker is open, or a job of the type runs, for whose lock the others may wait.
-func (f *facts) explainsDeferrals(record *outcome.Failures) bool {
+func (record failureRecord) explainsDeferrals() bool {
 	const minRun = 10 * time.Second
 	isAtWork := func(job fleet.HostJob) bool { return job.Type == record.Type && seconds(job.RunningSeconds) >= minRun }
-	return f.hasOpenBreaker(record.Process) || slices.ContainsFunc(f.longJobs(record.Process), isAtWork)
+	return record.facts.hasOpenBreaker(record.Process) || slices.ContainsFunc(record.facts.longJobs(record.Process), isAtWork)
 }

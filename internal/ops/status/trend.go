@@ -13,8 +13,8 @@ import (
 )
 
 // samplesWithin returns the steps of the history that have a backlog and start within a period, the oldest first.
-func (f *facts) samplesWithin(ctx context.Context, q queue, period time.Duration) []history.TimelinePoint {
-	if f.stateStore().down != nil {
+func (q queue) samplesWithin(ctx context.Context, period time.Duration) []history.TimelinePoint {
+	if q.facts.stateStore().down != nil {
 		return nil
 	}
 	query := history.Query{Range: "1d", Process: q.Process}
@@ -24,7 +24,7 @@ func (f *facts) samplesWithin(ctx context.Context, q queue, period time.Duration
 	case period <= time.Hour:
 		query.Range = "1h"
 	}
-	timeline, _ := f.service.History.Read(ctx, query) // Without the history there is no trend.
+	timeline, _ := q.facts.service.History.Read(ctx, query) // Without the history there is no trend.
 	return slices.DeleteFunc(timeline.Points, func(p history.TimelinePoint) bool { return p.Ready == nil || timeline.To.Sub(p.At) > period })
 }
 
@@ -32,11 +32,11 @@ func (f *facts) samplesWithin(ctx context.Context, q queue, period time.Duration
 const soonGone = 6
 
 // noteShrinking keeps a backlog from being posted if it will soon be gone.
-func (f *facts) noteShrinking(ctx context.Context, problem *Problem, q queue, hasBottleneck bool) {
+func (q queue) noteShrinking(ctx context.Context, problem *Problem, hasBottleneck bool) {
 	period := max(q.config.BacklogWarning, time.Minute)
 	due := q.due()
 	perSecond := 0.0
-	for _, sample := range f.samplesWithin(ctx, q, period) {
+	for _, sample := range q.samplesWithin(ctx, period) {
 		elapsed := time.Since(sample.At)
 		if elapsed >= period/2 { // A shorter period would take the pause between two bursts for a trend.
 			perSecond = max(perSecond, float64(*sample.Ready+orZero(sample.Running)-due)/elapsed.Seconds())
@@ -59,14 +59,14 @@ func (f *facts) noteShrinking(ctx context.Context, problem *Problem, q queue, ha
 
 // mayHaveBeenRunning reports whether the oldest jobs were in a worker within backlog_warning. A job keeps its due time
 // when it is recovered after a crash, so its age includes its run.
-func (f *facts) mayHaveBeenRunning(ctx context.Context, q queue) bool {
+func (q queue) mayHaveBeenRunning(ctx context.Context) bool {
 	limit := q.config.BacklogWarning
 	if orZero(q.Ready) > 0 {
 		allInWorkers := func(p history.TimelinePoint) bool { return *p.Ready == 0 && orZero(p.Running) > 0 }
-		return slices.ContainsFunc(f.samplesWithin(ctx, q, limit), allInWorkers)
+		return slices.ContainsFunc(q.samplesWithin(ctx, limit), allInWorkers)
 	}
 	// The jobs still count as in flight until the lease of a host that is lost or replaced has expired.
-	overview, _ := f.hosts()
+	overview, _ := q.facts.hosts()
 	return slices.ContainsFunc(overview.Hosts, func(h fleet.HostStatus) bool {
 		changedAt := h.StartedAt
 		if h.Health == fleet.HealthLost {
@@ -80,13 +80,13 @@ func (f *facts) mayHaveBeenRunning(ctx context.Context, q queue) bool {
 const shortestTrend = 30 * time.Second
 
 // outrunLimit finds a limit that lets fewer jobs through than arrive. A batch waits long too, but its backlog shrinks.
-func (f *facts) outrunLimit(ctx context.Context, q queue) (_ Problem, found bool) {
+func (q queue) outrunLimit(ctx context.Context) (_ Problem, found bool) {
 	waited := seconds(max(orZero(q.Waiting).OldestSeconds, orZero(q.OldestSeconds)))
 	isLimited := q.waitingFor(concurrency.Reason).Jobs+q.waitingFor(ratelimit.Reason).Jobs > 0
 	if !isLimited || waited <= max(q.config.BacklogWarning, shortestTrend) {
 		return Problem{}, false
 	}
-	samples := f.samplesWithin(ctx, q, waited)
+	samples := q.samplesWithin(ctx, waited)
 	if len(samples) < 3 {
 		return Problem{}, false
 	}

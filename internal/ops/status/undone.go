@@ -27,7 +27,7 @@ func undoneWork(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			problem := expiryProblem(record, expired, completed)
 			problem.Severity = criticalIf(isCommon && share >= totalFailedShare)
 			problem.isTotal = share >= totalFailedShare
-			f.explainBottleneck(ctx, &problem, f.queueOf(record.Process), 0)
+			f.queueOf(record.Process).explainBottleneck(ctx, &problem, 0)
 			problems = append(problems, problem)
 		}
 		if len(record.Stalls) > 0 {
@@ -35,7 +35,7 @@ func undoneWork(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			problems = append(problems, stallProblem(record.Process, record.Type, oldest, "has saved the same checkpoint"))
 		}
 	}
-	for _, problem := range f.endlessJobs(ctx) {
+	for _, problem := range endlessJobs(ctx, f) {
 		if !slices.ContainsFunc(problems, func(p Problem) bool { return p.key == problem.key }) {
 			problems = append(problems, problem)
 		}
@@ -75,7 +75,7 @@ func stallProblem(process, jobType string, stall outcome.Stall, symptom string) 
 }
 
 // endlessJobs finds the jobs that hang beside free slots, and that no time limit will end.
-func (f *facts) endlessJobs(ctx context.Context) (problems []Problem) {
+func endlessJobs(ctx context.Context, f *facts) (problems []Problem) {
 	overview, _ := f.hosts()
 	for _, h := range overview.Hosts {
 		for _, job := range h.Longest {
@@ -83,7 +83,7 @@ func (f *facts) endlessJobs(ctx context.Context) (problems []Problem) {
 			if h.Health == fleet.HealthLost || process == nil || process.HandlerTimeout >= 0 || process.BacklogWarning == 0 {
 				continue
 			}
-			if hangs, isCertain := f.judgeRun(ctx, process, job); hangs && isCertain {
+			if hangs, isCertain := judgeRun(ctx, f.service, process, job); hangs && isCertain {
 				stall := outcome.Stall{Host: hostOf(h), JobID: job.ID, Since: ago(withoutProgress(job)), At: time.Now()}
 				problem := stallProblem(job.Process, job.Type, stall, "has made no progress")
 				problem.explainedBy = []string{idOf("slots_busy", job.Process)}

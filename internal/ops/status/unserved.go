@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // restartTime lets the workers of another config restart, during which their queue looks unknown.
@@ -34,8 +35,8 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 			continue
 		}
 		isRecent := q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime
-		mayRestart := isRecent && !f.isOfRenamedProcess(ctx, q)
-		if mayRestart || f.isOfAnotherProject(q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
+		mayRestart := isRecent && !isOfRenamedProcess(ctx, f.service, q)
+		if mayRestart || isOfAnotherProject(f.config, q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
 			continue
 		}
 		remedy := q.Remedy()
@@ -55,13 +56,13 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 }
 
 // isOfRenamedProcess reports whether the group of a queue is that of a process which hosts of this store have run.
-func (f *facts) isOfRenamedProcess(ctx context.Context, q observe.UnservedQueue) bool {
-	at := address.Address{Kind: f.service.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
-	return q.Group != "" && f.service.Addresses.WasDefaultGroup(ctx, at)
+func isOfRenamedProcess(ctx context.Context, service *wiring.Service, q observe.UnservedQueue) bool {
+	at := address.Address{Kind: service.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
+	return q.Group != "" && service.Addresses.WasDefaultGroup(ctx, at)
 }
 
 // isOfAnotherProject reports whether init has named a queue for another project, whose own status covers it.
-func (f *facts) isOfAnotherProject(queue string) bool {
-	extendsOwn := slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool { return strings.HasPrefix(queue, p.Queue) })
+func isOfAnotherProject(cfg *config.Config, queue string) bool {
+	extendsOwn := slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool { return strings.HasPrefix(queue, p.Queue) })
 	return strings.HasPrefix(queue, config.ProjectPrefix) && !extendsOwn
 }

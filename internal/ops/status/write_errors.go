@@ -95,9 +95,9 @@ func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ erro
 			brief:   fmt.Sprintf("jobs cannot be published to transport %s from %s", endpoint.Name, hostNames(e.hosts)),
 			Remedy:  "restore the connection of those hosts to the broker, or remove the cause of its refusal",
 			Page:    page("hosts"), Command: command("doctor", "--process="+e.Subject),
-			key: endpoint.Name + ":publish", explainedBy: f.brokerProblems(e.Subject),
+			key: endpoint.Name + ":publish", explainedBy: brokerProblems(f.config, e.Subject),
 		}
-		if lock := f.tableLock(ctx, endpoint.Name); lock != nil {
+		if lock := tableLock(ctx, f.service, endpoint.Name); lock != nil {
 			problem.Message += "; " + lock.Error()
 			problem.Remedy = tableLockRemedy
 		}
