@@ -12,7 +12,9 @@ import (
 // addHealth adds the routes for probes and scrapers. They need no token, unless some token is for
 // some processes only: its owner could otherwise read about the others by leaving it out.
 func addHealth(mux *http.ServeMux, gate *gate, api *rest.API, metrics http.Handler) {
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, r *http.Request) { serveLive(w, api.Status(), gate.visibleTo(api, r)) })
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, r *http.Request) {
+		serveLive(w, api.Hosted.Status(), gate.visibleTo(api, r))
+	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { serveReady(w, api, gate.visibleTo(api, r)) })
 	if metrics == nil {
 		return
@@ -38,9 +40,9 @@ func (g *gate) visibleTo(api *rest.API, r *http.Request) func(process string) bo
 
 // serveReady returns 200 only if every hosted process is subscribed and fetching, or paused.
 func serveReady(w http.ResponseWriter, api *rest.API, visible func(process string) bool) {
-	all := api.Processes()
+	all := api.Hosted.Processes()
 	// A host without processes does no work, so it is not ready.
-	ready := len(all) > 0 || !api.Hosting()
+	ready := len(all) > 0 || !api.Hosted.Hosting()
 	for _, process := range all {
 		ready = ready && process.Ready
 	}

@@ -40,15 +40,19 @@ type Options struct {
 
 // API is the HTTP handler. It does no work between requests.
 type API struct {
+	Hosted    *Hosted
+	confiner  *confiner
+	publisher *publisher
+	monitor   *monitor
+
 	opts    Options
 	service *wiring.Service
 	mux     router
 	huma    huma.API
 	streams streams
 	// waits has the open long polls.
-	waits   streams
-	sampler sampler
-	trail   *audit.Trail
+	waits streams
+	trail *audit.Trail
 	// routes has the patterns of the routes, written like the keys of rules.
 	routes  []string
 	actions map[string]string // operation ids by route
@@ -66,6 +70,10 @@ func New(opts Options) *API {
 	} else {
 		a.trail = audit.New(opts.Logger, func() *host.Stores { return nil })
 	}
+	a.Hosted = &Hosted{given: opts.Host, service: a.service}
+	a.confiner = &confiner{service: a.service}
+	a.publisher = &publisher{service: a.service, confiner: a.confiner, hosted: a.Hosted}
+	a.monitor = &monitor{service: a.service, confiner: a.confiner, hosted: a.Hosted}
 	a.mux = router{http.NewServeMux(), a}
 	a.jobLists = make(slots, maxJobLists)
 	a.deadLists = make(slots, maxDeadLists)
@@ -76,26 +84,26 @@ func New(opts Options) *API {
 	a.mux.ServeMux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		WriteProblem(w, http.StatusNotFound, "there is no route "+r.Method+" "+r.URL.Path)
 	})
-	a.addProcesses()
+	addProcesses(a)
 	if a.service != nil {
-		a.addConfig()
-		a.addStats()
-		a.addJobs()
-		a.addBatch()
-		a.addWait()
-		a.addReports()
-		a.addEvents()
-		a.addDeadLetters()
-		a.addSchedules()
-		a.addHosts()
-		a.addHistory()
-		a.addFailures()
-		a.addBulk()
-		a.addLimits()
-		a.addBreakers()
-		a.addWorkflows()
-		a.addAudit()
-		a.addKue()
+		addConfig(a)
+		addStats(a)
+		addJobs(a)
+		addBatch(a)
+		addWait(a)
+		addReports(a)
+		addEvents(a)
+		addDeadLetters(a)
+		addSchedules(a)
+		addHosts(a)
+		addHistory(a)
+		addFailures(a)
+		addBulk(a)
+		addLimits(a)
+		addBreakers(a)
+		addWorkflows(a)
+		addAudit(a)
+		addKue(a)
 	}
 	return a
 }
@@ -180,7 +188,7 @@ type none struct{}
 func register[In, Out any](a *API, op huma.Operation, fn func(context.Context, *In) (*Out, error)) {
 	described := op.Method != http.MethodGet && !rules[op.Method+" "+op.Path].summed
 	huma.Register(a.huma, op, func(ctx context.Context, in *In) (*Out, error) {
-		err := a.confineInput(ctx, in)
+		err := a.confiner.confineInput(ctx, in)
 		if described {
 			describeInput(audit.From(ctx), in)
 		}
@@ -202,7 +210,7 @@ func handle[In, Out any](a *API, op huma.Operation, fn func(context.Context, *In
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		a.narrowOutput(ctx, &out)
+		a.confiner.narrowOutput(ctx, &out)
 		return &struct{ Body Out }{out}, nil
 	})
 }

@@ -25,7 +25,7 @@ type auditInput struct {
 	Paging
 }
 
-func (a *API) addAudit() {
+func addAudit(a *API) {
 	handle(a, a.jobLists.limit(operation("GET /audit", "list-audit-entries", "List recent changes and refused tokens, newest first")),
 		func(ctx context.Context, in *auditInput) (audit.Page, error) {
 			return a.trail.List(ctx, audit.Query{Kind: in.Kind, Text: in.Text, Limit: in.Limit, Cursor: in.Cursor})
@@ -57,7 +57,7 @@ func (a *API) audited(w http.ResponseWriter, r *http.Request, route string, chan
 	err = response.err()
 	isOperator := grantOf(r.Context()).Has(access.Operate) && !rules[route].summed
 	if changes && isOperator {
-		a.expireSamples()
+		a.monitor.expireSamples()
 	}
 }
 

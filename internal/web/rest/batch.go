@@ -38,10 +38,10 @@ type batchItem struct {
 	Error       *huma.ErrorModel `json:"error,omitempty" doc:"Absent if the broker confirmed the job."`
 }
 
-func (a *API) addBatch() {
+func addBatch(a *API) {
 	op := a.carriesJobs(operation("POST /jobs/batch", "create-jobs", "Publish several jobs"))
 	op.Middlewares = append(op.Middlewares, limitBatch)
-	handle(a, op, a.createBatch)
+	handle(a, op, a.publisher.createBatch)
 }
 
 // limitBatch refuses too many jobs before huma decodes and validates each of them, which
@@ -60,12 +60,12 @@ func limitBatch(call huma.Context, next func(huma.Context)) {
 
 // createBatch publishes nothing if a job is invalid. Otherwise it sends one batch per
 // process, concurrently, so that an unreachable broker fails only its own jobs.
-func (a *API) createBatch(ctx context.Context, in *struct{ Body newBatch }) (batchResult, error) {
+func (pub *publisher) createBatch(ctx context.Context, in *struct{ Body newBatch }) (batchResult, error) {
 	items := make([]batchItem, len(in.Body.Jobs))
 	batches, indexes := map[string][]core.Outgoing{}, map[string][]int{}
 	checked := make([]publication, len(in.Body.Jobs))
 	for i, job := range in.Body.Jobs {
-		p, err := a.prepare(grantOf(ctx), job)
+		p, err := pub.prepare(grantOf(ctx), job)
 		if err != nil {
 			return batchResult{}, fmt.Errorf("body.jobs[%d]: %w", i, err)
 		}
@@ -74,13 +74,13 @@ func (a *API) createBatch(ctx context.Context, in *struct{ Body newBatch }) (bat
 		batches[p.process] = append(batches[p.process], p.Outgoing)
 		indexes[p.process] = append(indexes[p.process], i)
 	}
-	if err := a.claimIDs(ctx, checked...); err != nil {
+	if err := pub.confiner.claimIDs(ctx, checked...); err != nil {
 		return batchResult{}, err
 	}
 	var publishing sync.WaitGroup
 	for process, batch := range batches {
 		publishing.Go(func() {
-			for i, err := range a.service.Publishers.Publish(ctx, process, batch) {
+			for i, err := range pub.service.Publishers.Publish(ctx, process, batch) {
 				if err != nil {
 					failure := publishProblem(batch[i].Job.ID, err)
 					failure.Detail = errtext.Cut(failure.Detail, maxItemError)

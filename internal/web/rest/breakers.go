@@ -32,7 +32,7 @@ type breakerInput struct {
 	Body *breakerChange
 }
 
-func (a *API) addBreakers() {
+func addBreakers(a *API) {
 	handle(a, operation("GET /breakers", "list-breakers", "List the circuit breakers that are open, recovering or held closed"), a.listBreakers)
 	handle(a, operation("POST /processes/{name}/breakers/open", "open-breaker", "Pause the jobs of one key on all hosts"),
 		func(ctx context.Context, in *breakerInput) (breaker.Status, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/access"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type info struct {
@@ -46,7 +47,7 @@ type transport struct {
 	URL  string `json:"url" doc:"With secrets masked."`
 }
 
-func (a *API) addConfig() {
+func addConfig(a *API) {
 	handle(a, operation("GET /info", "get-info", "Get the server's mode and features"), a.info)
 	handle(a, operation("GET /handlers", "list-handlers", "List handlers and the processes that use them"), a.handlers)
 	handle(a, operation("GET /transports", "list-transports", "List transports"), a.transports)
@@ -96,8 +97,8 @@ func (a *API) transports(context.Context, *none) ([]transport, error) {
 
 // configured finds a process in the config. A Go client may accept any name, but a
 // request must not reach queues that the program did not declare.
-func (a *API) configured(name string) (*config.Process, error) {
-	cfg := a.service.Config()
+func configured(service *wiring.Service, name string) (*config.Process, error) {
+	cfg := service.Config()
 	if process := cfg.Process(name); process != nil {
 		return process, nil
 	}

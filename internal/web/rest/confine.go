@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -26,8 +27,13 @@ import (
 // newJobGrace is a little longer than a wait gives a job to appear in the tracking store.
 const newJobGrace = 4 * time.Second
 
+// confiner keeps a request to the processes and job types of its token.
+type confiner struct {
+	service *wiring.Service // may be nil
+}
+
 // confine checks the path and the query of a request.
-func (a *API) confine(r *http.Request, how limit) error {
+func (c *confiner) confine(r *http.Request, how limit) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	grant := grantOf(ctx)
@@ -47,7 +53,7 @@ func (a *API) confine(r *http.Request, how limit) error {
 	case byQuery:
 		process, err = oneProcess(grant, process)
 	case byJob:
-		process, err = a.processOfJob(ctx, r, process)
+		process, err = c.processOfJob(ctx, r, process)
 	case noProcess, byWorkflow, bySchedule, byInput, byOutput:
 		return nil
 	}
@@ -58,7 +64,7 @@ func (a *API) confine(r *http.Request, how limit) error {
 }
 
 // confineInput checks the decoded input of an operation, and fills in its process.
-func (a *API) confineInput(ctx context.Context, input any) (err error) {
+func (c *confiner) confineInput(ctx context.Context, input any) (err error) {
 	grant := grantOf(ctx)
 	if in, ok := input.(*eventsInput); ok && in.Job == "" && !grant.Has(access.Read) {
 		return forbidden("token %s may follow only one job: add ?job=ID, or give it the scope read", grant.Name)
@@ -74,19 +80,19 @@ func (a *API) confineInput(ctx context.Context, input any) (err error) {
 	}
 	switch in := input.(type) {
 	case *struct{ Body newJob }:
-		err = a.confineJob(grant, &in.Body)
+		err = c.confineJob(grant, &in.Body)
 	case *struct{ Body newBatch }:
 		for i := range in.Body.Jobs {
-			if err := a.confineJob(grant, &in.Body.Jobs[i]); err != nil {
+			if err := c.confineJob(grant, &in.Body.Jobs[i]); err != nil {
 				return fmt.Errorf("body.jobs[%d]: %w", i, err)
 			}
 		}
 	case *struct{ Body newSchedule }:
-		in.Body.Process, err = a.ownDestination(grant, in.Body.Process, in.Body.Type)
+		in.Body.Process, err = c.ownDestination(grant, in.Body.Process, in.Body.Type)
 	case *saveScheduleInput:
-		in.Body.Process, err = a.ownDestination(grant, in.Body.Process, in.Body.Type)
+		in.Body.Process, err = c.ownDestination(grant, in.Body.Process, in.Body.Type)
 	case *bulkInput:
-		err = a.confineSelection(ctx, &in.Body)
+		err = c.confineSelection(ctx, &in.Body)
 	case *changeDeadInput[replayRequest]:
 		err = checkProcesses(grant, in.Body.To)
 	case *editDeadInput:
@@ -99,13 +105,13 @@ func (a *API) confineInput(ctx context.Context, input any) (err error) {
 	return err
 }
 
-func (a *API) confineJob(grant access.Grant, job *newJob) (err error) {
-	job.Process, err = a.ownDestination(grant, job.Process, job.Type)
+func (c *confiner) confineJob(grant access.Grant, job *newJob) (err error) {
+	job.Process, err = c.ownDestination(grant, job.Process, job.Type)
 	return err
 }
 
 // confineSelection checks the selection first, because the added process would count as a filter.
-func (a *API) confineSelection(ctx context.Context, s *jobSelection) error {
+func (c *confiner) confineSelection(ctx context.Context, s *jobSelection) error {
 	selection, err := s.parse()
 	if err != nil {
 		return err
@@ -117,7 +123,7 @@ func (a *API) confineSelection(ctx context.Context, s *jobSelection) error {
 	if err != nil {
 		return err
 	}
-	jobs, err := manage.JobsOf(a.service)
+	jobs, err := manage.JobsOf(c.service)
 	if err != nil {
 		return err
 	}
@@ -159,17 +165,17 @@ func oneProcess(grant access.Grant, name string) (string, error) {
 }
 
 // ownConfig returns the config with only the processes of a token.
-func (a *API) ownConfig(grant access.Grant) *config.Config {
-	all := a.service.Config()
+func (c *confiner) ownConfig(grant access.Grant) *config.Config {
+	all := c.service.Config()
 	return &config.Config{Path: all.Path, Processes: covered(grant, all.Processes, func(p *config.Process) string { return p.Name })}
 }
 
 // ownDestination returns the named process, or else the only one of a limited token that takes the type.
-func (a *API) ownDestination(grant access.Grant, name, jobType string) (string, error) {
+func (c *confiner) ownDestination(grant access.Grant, name, jobType string) (string, error) {
 	if name != "" || !grant.Limited() {
 		return name, checkProcesses(grant, name)
 	}
-	process, err := jobrequest.ProcessFor(a.ownConfig(grant), jobType)
+	process, err := jobrequest.ProcessFor(c.ownConfig(grant), jobType)
 	if err != nil {
 		return "", err
 	}
@@ -177,13 +183,13 @@ func (a *API) ownDestination(grant access.Grant, name, jobType string) (string, 
 }
 
 // processOfJob returns the process in which a request about one job may look for it.
-func (a *API) processOfJob(ctx context.Context, r *http.Request, named string) (string, error) {
+func (c *confiner) processOfJob(ctx context.Context, r *http.Request, named string) (string, error) {
 	grant, id := grantOf(ctx), r.PathValue("id")
 	candidates := grant.Processes
 	if named != "" {
 		candidates = []string{named}
 	}
-	if workflows, err := a.service.Workflows.Ready(); err == nil && workflow.IsStepID(id) && strings.HasSuffix(r.Pattern, "/result") {
+	if workflows, err := c.service.Workflows.Ready(); err == nil && workflow.IsStepID(id) && strings.HasSuffix(r.Pattern, "/result") {
 		// The result goes to the workflow, which needs no tracking.
 		process, err := workflows.Read.ProcessOfStep(ctx, id)
 		isInOtherProcess := err == nil && !slices.Contains(candidates, process)
@@ -192,7 +198,7 @@ func (a *API) processOfJob(ctx context.Context, r *http.Request, named string) (
 		}
 		return process, err
 	}
-	jobs, err := manage.JobsOf(a.service)
+	jobs, err := manage.JobsOf(c.service)
 	if err != nil {
 		return "", err
 	}
@@ -261,12 +267,12 @@ func awaitProcess(ctx context.Context, jobs *manage.Jobs, id string, candidates 
 }
 
 // checkWorkflow hides a workflow that has a step whose process or type the token lacks.
-func (a *API) checkWorkflow(ctx context.Context, id string) error {
+func (c *confiner) checkWorkflow(ctx context.Context, id string) error {
 	grant := grantOf(ctx)
 	if !grant.Limited() && !grant.LimitsTypes() {
 		return nil
 	}
-	workflows, err := a.service.Workflows.Ready()
+	workflows, err := c.service.Workflows.Ready()
 	if err != nil {
 		return err
 	}
@@ -278,9 +284,9 @@ func (a *API) checkWorkflow(ctx context.Context, id string) error {
 	return err
 }
 
-func (a *API) checkSchedule(ctx context.Context, method, name string) error {
+func (c *confiner) checkSchedule(ctx context.Context, method, name string) error {
 	grant := grantOf(ctx)
-	status, err := a.service.Schedules.Get(ctx, name)
+	status, err := c.service.Schedules.Get(ctx, name)
 	unknown := errors.Is(err, schedule.ErrUnknown)
 	switch {
 	case unknown && method == http.MethodPut:

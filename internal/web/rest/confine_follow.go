@@ -61,12 +61,12 @@ func checkReach(grant access.Grant, scope access.Scope, job tracking.Job) error 
 }
 
 // checkJobRoute is checkReach for the job in a request's path. A wait checks the job that it returns.
-func (a *API) checkJobRoute(r *http.Request) error {
+func (c *confiner) checkJobRoute(r *http.Request) error {
 	grant, scope, id := grantOf(r.Context()), scopeForAnyJob(r), r.PathValue("id")
 	if reachesAllJobs(grant, scope) || (isSecretID(id) && !grant.LimitsTypes()) {
 		return nil
 	}
-	jobs, err := manage.JobsOf(a.service)
+	jobs, err := manage.JobsOf(c.service)
 	if err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ func dropTrustedMeta(job *core.Job) (dropped []string) {
 }
 
 // checkNewJob applies to every job that a request describes: a single one, a step, or that of a schedule.
-func (a *API) checkNewJob(grant access.Grant, process string, job *core.Job) error {
+func (c *confiner) checkNewJob(grant access.Grant, process string, job *core.Job) error {
 	if grant.IsFull() {
 		return nil
 	}
@@ -64,17 +64,17 @@ func (a *API) checkNewJob(grant access.Grant, process string, job *core.Job) err
 			return forbidden("token %s may not use %q as an id or idempotency key: it has the form of a schedule's or workflow's job", grant.Name, id)
 		}
 	}
-	return a.checkType(grant, process, job.Type)
+	return c.checkType(grant, process, job.Type)
 }
 
 // checkType refuses a job type that the token lacks, or that belongs to a process which it lacks.
 // The second rule is needed because a process without types runs every registered handler.
-func (a *API) checkType(grant access.Grant, process, jobType string) error {
+func (c *confiner) checkType(grant access.Grant, process, jobType string) error {
 	if !grant.CoversType(jobType) {
 		return forbidden("%s, not for type %q", describeTypes(grant), jobType)
 	}
 	foreign := false
-	for _, p := range a.service.Config().Processes {
+	for _, p := range c.service.Config().Processes {
 		switch {
 		case p.Name == process && listsType(p, jobType):
 			return nil
@@ -94,7 +94,7 @@ func listsType(p *config.Process, jobType string) bool {
 }
 
 // checkSteps is dropTrustedMeta and checkNewJob for the steps of a workflow, whose processes the token must have.
-func (a *API) checkSteps(ctx context.Context, steps []workflow.Step) error {
+func (c *confiner) checkSteps(ctx context.Context, steps []workflow.Step) error {
 	grant := grantOf(ctx)
 	for _, step := range steps {
 		if step.Signal != nil {
@@ -104,7 +104,7 @@ func (a *API) checkSteps(ctx context.Context, steps []workflow.Step) error {
 			return forbidden("%s, and step %q runs in another process", describeLimit(grant), step.Name)
 		}
 		dropTrustedMeta(step.Job)
-		if err := a.checkNewJob(grant, step.Process, step.Job); err != nil {
+		if err := c.checkNewJob(grant, step.Process, step.Job); err != nil {
 			return fmt.Errorf("step %q: %w", step.Name, err)
 		}
 	}
@@ -112,7 +112,7 @@ func (a *API) checkSteps(ctx context.Context, steps []workflow.Step) error {
 }
 
 // checkReplay is checkType for dead letters that get another payload or another process.
-func (a *API) checkReplay(ctx context.Context, dead *manage.DeadLetters, filter deadletter.Filter, process string) error {
+func (c *confiner) checkReplay(ctx context.Context, dead *manage.DeadLetters, filter deadletter.Filter, process string) error {
 	grant := grantOf(ctx)
 	if !grant.Limited() {
 		return nil
@@ -120,7 +120,7 @@ func (a *API) checkReplay(ctx context.Context, dead *manage.DeadLetters, filter 
 	var refusal error
 	err := dead.Select(ctx, filter, func(e *deadletter.Entry) error {
 		if e.Record.Job != nil {
-			refusal = a.checkType(grant, process, e.Record.Job.Type)
+			refusal = c.checkType(grant, process, e.Record.Job.Type)
 		}
 		if refusal != nil {
 			return deadletter.ErrEnough
@@ -137,9 +137,9 @@ func (a *API) checkReplay(ctx context.Context, dead *manage.DeadLetters, filter 
 // It marks the jobs as the token's, so that the token can repeat the publish and follow them.
 //
 // Publishing does not depend on the tracking store, so an id that cannot be looked up is accepted.
-func (a *API) claimIDs(ctx context.Context, batch ...publication) error {
+func (c *confiner) claimIDs(ctx context.Context, batch ...publication) error {
 	grant := grantOf(ctx)
-	jobs, err := manage.JobsOf(a.service)
+	jobs, err := manage.JobsOf(c.service)
 	if err != nil || reachesAllJobs(grant, access.Operate) {
 		return nil //nolint:nilerr // Without tracking, there is no record to replace.
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // DeadFilter holds the filters of the dlq commands, as query parameters or body members.
@@ -81,13 +82,14 @@ type (
 	}
 )
 
-func (a *API) addDeadLetters() {
+func addDeadLetters(a *API) {
+	handlers := &deadLetterHandlers{a.service, a.confiner, a.deadLists}
 	const path = "/processes/{name}/dead-letters"
-	handleList[page[manage.DeadEntry]](a, operation("GET "+path, "list-dead-letters", "List dead letters, oldest first"), a.deadLists, a.listDead)
-	handle(a, a.deadLists.limit(operation("GET "+path+"/{id}", "get-dead-letter", "Get a dead letter with its job")), a.getDead)
-	handleDeadAction(a, operation("POST "+path+"/replay", "replay-dead-letters", "Publish dead letters again"), a.replayDead)
-	handleDeadAction(a, operation("POST "+path+"/purge", "purge-dead-letters", "Delete dead letters"), a.purgeDead)
-	handle(a, a.carriesJobs(untimed(operation("POST "+path+"/{id}/replay", "edit-dead-letter", "Replay one dead letter with another payload"))), a.editDead)
+	handleList[page[manage.DeadEntry]](a, operation("GET "+path, "list-dead-letters", "List dead letters, oldest first"), a.deadLists, handlers.listDead)
+	handle(a, a.deadLists.limit(operation("GET "+path+"/{id}", "get-dead-letter", "Get a dead letter with its job")), handlers.getDead)
+	handleDeadAction(a, operation("POST "+path+"/replay", "replay-dead-letters", "Publish dead letters again"), handlers.replayDead)
+	handleDeadAction(a, operation("POST "+path+"/purge", "purge-dead-letters", "Delete dead letters"), handlers.purgeDead)
+	handle(a, a.carriesJobs(untimed(operation("POST "+path+"/{id}/replay", "edit-dead-letter", "Replay one dead letter with another payload"))), handlers.editDead)
 }
 
 func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
@@ -120,16 +122,22 @@ func (s DeadSelection) parse() (deadletter.Filter, error) {
 	return filter, err
 }
 
+type deadLetterHandlers struct {
+	service   *wiring.Service
+	confiner  *confiner
+	deadLists slots
+}
+
 // openDead checks a request and opens the dead letters that it is about.
-func (a *API) openDead(ctx context.Context, name string, parse func() (deadletter.Filter, error)) (*manage.DeadLetters, deadletter.Filter, error) {
+func (h *deadLetterHandlers) openDead(ctx context.Context, name string, parse func() (deadletter.Filter, error)) (*manage.DeadLetters, deadletter.Filter, error) {
 	filter, err := parse()
 	if err == nil {
-		_, err = a.configured(name)
+		_, err = configured(h.service, name)
 	}
 	if err != nil {
 		return nil, filter, err
 	}
-	dead, err := manage.OpenDeadLetters(ctx, a.service, name)
+	dead, err := manage.OpenDeadLetters(ctx, h.service, name)
 	if err == nil {
 		dead.Log = true
 	}
@@ -138,12 +146,12 @@ func (a *API) openDead(ctx context.Context, name string, parse func() (deadlette
 
 // listDead uses the number of matches to skip as its cursor, because a broker's queue can
 // only be read from its start.
-func (a *API) listDead(ctx context.Context, in *listDeadInput, out *listWriter) error {
+func (h *deadLetterHandlers) listDead(ctx context.Context, in *listDeadInput, out *listWriter) error {
 	skip, err := strconv.ParseUint(cmp.Or(in.Cursor, "0"), 10, 30)
 	if err != nil {
 		return badRequest("cursor %q is not from a previous page", in.Cursor)
 	}
-	dead, filter, err := a.openDead(ctx, in.Name, in.parse)
+	dead, filter, err := h.openDead(ctx, in.Name, in.parse)
 	if err != nil {
 		return err
 	}
@@ -160,8 +168,8 @@ func (a *API) listDead(ctx context.Context, in *listDeadInput, out *listWriter) 
 	})
 }
 
-func (a *API) getDead(ctx context.Context, in *getDeadInput) (detail manage.DeadDetail, err error) {
-	dead, filter, err := a.openDead(ctx, in.Name, DeadFilter{ID: in.ID}.parse)
+func (h *deadLetterHandlers) getDead(ctx context.Context, in *getDeadInput) (detail manage.DeadDetail, err error) {
+	dead, filter, err := h.openDead(ctx, in.Name, DeadFilter{ID: in.ID}.parse)
 	if err != nil {
 		return detail, err
 	}
@@ -175,23 +183,23 @@ func (a *API) getDead(ctx context.Context, in *getDeadInput) (detail manage.Dead
 	return detail, err
 }
 
-func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest], progress func(deadReport)) (deadReport, error) {
+func (h *deadLetterHandlers) replayDead(ctx context.Context, in *changeDeadInput[replayRequest], progress func(deadReport)) (deadReport, error) {
 	if in.Body.DryRun {
-		if err := a.deadLists.acquire(ctx); err != nil {
+		if err := h.deadLists.acquire(ctx); err != nil {
 			return deadReport{}, err
 		}
-		defer a.deadLists.release()
+		defer h.deadLists.release()
 	}
-	target, err := a.configured(cmp.Or(in.Body.To, in.Name))
+	target, err := configured(h.service, cmp.Or(in.Body.To, in.Name))
 	if err != nil {
 		return deadReport{}, err
 	}
-	dead, filter, err := a.openDead(ctx, in.Name, in.Body.parse)
+	dead, filter, err := h.openDead(ctx, in.Name, in.Body.parse)
 	if err != nil {
 		return deadReport{}, err
 	}
 	if target.Name != in.Name {
-		if err := a.checkReplay(ctx, dead, filter, target.Name); err != nil {
+		if err := h.confiner.checkReplay(ctx, dead, filter, target.Name); err != nil {
 			return deadReport{}, err
 		}
 	}
@@ -213,15 +221,15 @@ func replayReport(r deadletter.Report) deadReport {
 	return report
 }
 
-func (a *API) editDead(ctx context.Context, in *editDeadInput) (deadReport, error) {
-	dead, _, err := a.openDead(ctx, in.Name, DeadFilter{}.parse)
+func (h *deadLetterHandlers) editDead(ctx context.Context, in *editDeadInput) (deadReport, error) {
+	dead, _, err := h.openDead(ctx, in.Name, DeadFilter{}.parse)
 	if err == nil {
-		_, err = a.configured(cmp.Or(in.Body.To, in.Name))
+		_, err = configured(h.service, cmp.Or(in.Body.To, in.Name))
 	}
 	if err != nil {
 		return deadReport{}, err
 	}
-	if err := a.checkReplay(ctx, dead, deadletter.Filter{ID: in.ID}, cmp.Or(in.Body.To, in.Name)); err != nil {
+	if err := h.confiner.checkReplay(ctx, dead, deadletter.Filter{ID: in.ID}, cmp.Or(in.Body.To, in.Name)); err != nil {
 		return deadReport{}, err
 	}
 	edit := manage.DeadEdit{ID: in.ID, Payload: in.Body.Payload, To: in.Body.To, DropCheckpoint: in.Body.DropCheckpoint}
@@ -238,14 +246,14 @@ func (a *API) editDead(ctx context.Context, in *editDeadInput) (deadReport, erro
 	return deadReport{Count: 1}, err
 }
 
-func (a *API) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection], progress func(deadReport)) (deadReport, error) {
+func (h *deadLetterHandlers) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection], progress func(deadReport)) (deadReport, error) {
 	if in.Body.DryRun {
-		if err := a.deadLists.acquire(ctx); err != nil {
+		if err := h.deadLists.acquire(ctx); err != nil {
 			return deadReport{}, err
 		}
-		defer a.deadLists.release()
+		defer h.deadLists.release()
 	}
-	dead, filter, err := a.openDead(ctx, in.Name, in.Body.parse)
+	dead, filter, err := h.openDead(ctx, in.Name, in.Body.parse)
 	if err != nil {
 		return deadReport{}, err
 	}

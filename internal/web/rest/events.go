@@ -18,7 +18,7 @@ type eventsInput struct {
 	LastEventID string `header:"Last-Event-ID" doc:"Overrides after."`
 }
 
-func (a *API) addEvents() {
+func addEvents(a *API) {
 	handleStream[tracking.Event](a, operation("GET /events", "stream-events", "Receive the job events of all hosts"), a.streamEvents)
 }
 

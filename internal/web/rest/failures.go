@@ -22,7 +22,7 @@ type failuresInput struct {
 	MaxScan int    `query:"max_scan" default:"100000" minimum:"1" maximum:"1000000" doc:"Read at most this many dead letters per process, and as many failing jobs."`
 }
 
-func (a *API) addFailures() {
+func addFailures(a *API) {
 	op := operation("GET /failures", "list-failures", "Group failing and dead jobs by cause")
 	op.Description = "Reads the dead letters on every call, for up to 8 seconds, so do not poll it. " +
 		"To replay or purge a group, pass its id as cause and its dead count as limit."
@@ -36,7 +36,7 @@ func (a *API) listFailures(ctx context.Context, in *failuresInput) (report cause
 		return report, badRequest("since: %s", err)
 	}
 	if in.Process != "" {
-		if _, err := a.configured(in.Process); err != nil {
+		if _, err := configured(a.service, in.Process); err != nil {
 			return report, err
 		}
 		query.Processes = []string{in.Process}

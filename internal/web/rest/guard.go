@@ -95,18 +95,18 @@ func (a *API) authorize(r *http.Request, rule rule) error {
 		return coversAllTypes(grant)
 	}
 	if grant.Limited() {
-		if err := a.confine(r, rule.limit); err != nil {
+		if err := a.confiner.confine(r, rule.limit); err != nil {
 			return err
 		}
 	}
-	return a.confineByID(r, rule.limit)
+	return a.confiner.confineByID(r, rule.limit)
 }
 
 // confineByID checks the job, workflow or schedule that the path of a request names.
-func (a *API) confineByID(r *http.Request, how limit) error {
+func (c *confiner) confineByID(r *http.Request, how limit) error {
 	grant := grantOf(r.Context())
 	if how == byJob {
-		return a.checkJobRoute(r)
+		return c.checkJobRoute(r)
 	}
 	if !grant.Limited() && !grant.LimitsTypes() {
 		return nil
@@ -114,10 +114,10 @@ func (a *API) confineByID(r *http.Request, how limit) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	if how == byWorkflow {
-		return a.checkWorkflow(ctx, r.PathValue("id"))
+		return c.checkWorkflow(ctx, r.PathValue("id"))
 	}
 	if how == bySchedule {
-		return a.checkSchedule(ctx, r.Method, r.PathValue("name"))
+		return c.checkSchedule(ctx, r.Method, r.PathValue("name"))
 	}
 	return nil
 }

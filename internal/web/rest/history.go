@@ -14,7 +14,7 @@ type historyQuery struct {
 	ProcessPoints bool   `query:"process_points" doc:"Add the points of each process."`
 }
 
-func (a *API) addHistory() {
+func addHistory(a *API) {
 	handle(a, operation("GET /history", "get-history", "Get throughput, failures, backlog and timings over time"),
 		func(ctx context.Context, in *historyQuery) (history.Timeline, error) {
 			return a.service.History.Read(ctx, history.Query(*in))

@@ -82,10 +82,10 @@ type stateChange struct {
 	State tracking.State `json:"state" enum:"inactive,discarded" doc:"inactive retries the job; discarded cancels it."`
 }
 
-func (a *API) addJobs() {
+func addJobs(a *API) {
 	create := a.carriesJobs(operation("POST /jobs", "create-job", "Publish a job"))
 	create.DefaultStatus = http.StatusCreated
-	handle(a, create, a.createJob)
+	handle(a, create, a.publisher.createJob)
 
 	streamJobs[pageJob](a, operation("GET /jobs", "list-jobs", "List and search jobs"), listJobs)
 	readJobs(a, operation("GET /job-counts", "count-jobs", "Count jobs by state"),

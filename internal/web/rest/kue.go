@@ -17,9 +17,9 @@ import (
 
 // addKue adds the routes of Kue and Vert.x Kue. They bypass huma, because OpenAPI cannot
 // describe their range paths and their clients send members that must be ignored.
-func (a *API) addKue() {
-	a.kueRoute("POST /kue/job", http.StatusOK, a.kueCreate)     // Kue
-	a.kueRoute("PUT /kue/job", http.StatusCreated, a.kueCreate) // Vert.x Kue
+func addKue(a *API) {
+	a.kueRoute("POST /kue/job", http.StatusOK, a.publisher.kueCreate)     // Kue
+	a.kueRoute("PUT /kue/job", http.StatusCreated, a.publisher.kueCreate) // Vert.x Kue
 	for pattern, fn := range map[string]kueHandler{
 		"GET /kue/stats":                     kueStats,
 		"GET /kue/job/types":                 kueTypes,

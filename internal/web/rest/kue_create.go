@@ -48,28 +48,28 @@ type kueCreated struct {
 }
 
 // kueCreate publishes one job or an array of jobs. It checks all before it publishes any.
-func (a *API) kueCreate(r *http.Request) (any, error) {
+func (pub *publisher) kueCreate(r *http.Request) (any, error) {
 	requests, isArray, err := readKueJobs(r.Body)
 	if err != nil {
 		return nil, err
 	}
 	batch := make([]publication, len(requests))
 	for i, request := range requests {
-		process, err := a.ownDestination(grantOf(r.Context()), r.URL.Query().Get("process"), request.Type)
+		process, err := pub.confiner.ownDestination(grantOf(r.Context()), r.URL.Query().Get("process"), request.Type)
 		if err == nil {
-			batch[i], err = a.prepare(grantOf(r.Context()), request.newJob(process))
+			batch[i], err = pub.prepare(grantOf(r.Context()), request.newJob(process))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("job %d: %w", i+1, err)
 		}
 	}
 	for i, p := range batch {
-		if err := a.publish(r.Context(), p); err != nil {
+		if err := pub.publish(r.Context(), p); err != nil {
 			return nil, fmt.Errorf("stopped after %d of %d jobs: %w", i, len(batch), err)
 		}
 		audit.From(r.Context()).Count(i + 1)
 	}
-	created := a.kueIDs(r.Context(), batch)
+	created := pub.kueIDs(r.Context(), batch)
 	if isArray {
 		return created, nil
 	}
@@ -77,10 +77,10 @@ func (a *API) kueCreate(r *http.Request) (any, error) {
 }
 
 // kueIDs never fails: the jobs are published, and an error would make the client repeat them.
-func (a *API) kueIDs(ctx context.Context, batch []publication) []kueCreated {
+func (pub *publisher) kueIDs(ctx context.Context, batch []publication) []kueCreated {
 	ctx, cancel := context.WithTimeout(ctx, kueIDTimeout)
 	defer cancel()
-	jobs, disabled := manage.JobsOf(a.service)
+	jobs, disabled := manage.JobsOf(pub.service)
 	created := make([]kueCreated, len(batch))
 	for i, p := range batch {
 		created[i] = kueCreated{kueMessage{"job created"}, p.Job.ID, p.Job.ID, p.attemptLimit}

@@ -14,7 +14,7 @@ type limitList struct {
 	Items []concurrency.Usage `json:"items" nullable:"false"`
 }
 
-func (a *API) addLimits() {
+func addLimits(a *API) {
 	handle(a, operation("GET /limits", "list-limits", "List concurrency limits with their busiest keys"), a.listLimits)
 }
 

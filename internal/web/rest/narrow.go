@@ -15,7 +15,7 @@ import (
 
 // narrowOutput removes the processes that a token lacks from a response. output is a pointer. What
 // it points to may be shared with other requests, so slices are copied.
-func (a *API) narrowOutput(ctx context.Context, output any) {
+func (c *confiner) narrowOutput(ctx context.Context, output any) {
 	grant := grantOf(ctx)
 	if !grant.Limited() {
 		return
@@ -41,7 +41,7 @@ func (a *API) narrowOutput(ctx context.Context, output any) {
 		}
 		*out = slices.DeleteFunc(*out, func(h handler) bool { return len(h.Processes) == 0 })
 	case *[]transport:
-		own := a.ownConfig(grant).Processes
+		own := c.ownConfig(grant).Processes
 		*out = slices.DeleteFunc(*out, func(t transport) bool {
 			return !slices.ContainsFunc(own, func(p *config.Process) bool { return p.Transport == t.Name })
 		})

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -48,31 +49,37 @@ type NamePath struct {
 	Name string `path:"name"`
 }
 
+// Hosted reads and controls the processes that this program runs.
+type Hosted struct {
+	given   Host            // nil: the service's host
+	service *wiring.Service // may be nil
+}
+
 // host returns nil if this program runs no processes, or does not run them yet.
-func (a *API) host() Host {
-	if a.opts.Host == nil && a.service != nil && a.service.Runner.Host() != nil {
-		return a.service.Runner.Host().Manager()
+func (h *Hosted) host() Host {
+	if h.given == nil && h.service != nil && h.service.Runner.Host() != nil {
+		return h.service.Runner.Host().Manager()
 	}
-	return a.opts.Host
+	return h.given
 }
 
 // Hosting reports whether this program is meant to run processes.
-func (a *API) Hosting() bool {
-	return a.host() != nil || a.service == nil || a.service.Role() == host.RoleHost
+func (h *Hosted) Hosting() bool {
+	return h.host() != nil || h.service == nil || h.service.Role() == host.RoleHost
 }
 
 // Status returns the status of the hosted processes.
-func (a *API) Status() []processes.ProcessStatus {
-	if host := a.host(); host != nil {
+func (h *Hosted) Status() []processes.ProcessStatus {
+	if host := h.host(); host != nil {
 		return host.Status()
 	}
 	return nil
 }
 
 // Processes returns the health of the hosted processes.
-func (a *API) Processes() []Process {
+func (h *Hosted) Processes() []Process {
 	all := []Process{}
-	for _, s := range a.Status() {
+	for _, s := range h.Status() {
 		all = append(all, Process{
 			Process: s.Name, Transport: s.Transport, Queue: s.Queue,
 			State: string(s.State), Ready: s.Ready, Paused: s.State == processes.StatePaused, Reason: s.Reason,
@@ -84,8 +91,8 @@ func (a *API) Processes() []Process {
 	return all
 }
 
-func (a *API) process(name string) (Process, error) {
-	for _, process := range a.Processes() {
+func (h *Hosted) process(name string) (Process, error) {
+	for _, process := range h.Processes() {
 		if process.Process == name {
 			return process, nil
 		}
@@ -98,22 +105,22 @@ func processOperation(route, id, summary string) huma.Operation {
 	return untimed(operation(route, id, summary))
 }
 
-func (a *API) addProcesses() {
+func addProcesses(a *API) {
 	handle(a, processOperation("GET /processes", "list-processes", "List the processes that this host runs"),
-		func(context.Context, *none) ([]Process, error) { return a.Processes(), nil })
+		func(context.Context, *none) ([]Process, error) { return a.Hosted.Processes(), nil })
 	handle(a, processOperation("GET /processes/{name}", "get-process", "Get a process that this host runs"),
-		func(_ context.Context, in *NamePath) (Process, error) { return a.process(in.Name) })
-	a.addCommand("start", "Start a stopped or failed process on this host", Host.Start)
-	a.addCommand("stop", "Stop a process gracefully on this host", Host.Stop)
-	a.addCommand("restart", "Restart a process gracefully on this host", Host.Restart)
-	a.addPause("pause", "Stop fetching jobs on all hosts; see scope in the answer", (*fleet.Feature).Pause, Host.Pause)
-	a.addPause("resume", "End the pause of a process", (*fleet.Feature).Resume, Host.Resume)
+		func(_ context.Context, in *NamePath) (Process, error) { return a.Hosted.process(in.Name) })
+	addCommand(a, "start", "Start a stopped or failed process on this host", Host.Start)
+	addCommand(a, "stop", "Stop a process gracefully on this host", Host.Stop)
+	addCommand(a, "restart", "Restart a process gracefully on this host", Host.Restart)
+	addPause(a, "pause", "Stop fetching jobs on all hosts; see scope in the answer", (*fleet.Feature).Pause, Host.Pause)
+	addPause(a, "resume", "End the pause of a process", (*fleet.Feature).Resume, Host.Resume)
 }
 
-func (a *API) addCommand(command, summary string, run func(Host, string) error) {
+func addCommand(a *API, command, summary string, run func(Host, string) error) {
 	op := processOperation("POST /processes/{name}/"+command, command+"-process", summary)
 	handle(a, op, func(ctx context.Context, in *NamePath) (Process, error) {
-		process, err := a.onHost(in.Name, func(h Host) error { return run(h, in.Name) })
+		process, err := a.Hosted.onHost(in.Name, func(h Host) error { return run(h, in.Name) })
 		if err != nil {
 			return Process{}, err
 		}
@@ -126,8 +133,8 @@ func (a *API) addCommand(command, summary string, run func(Host, string) error) 
 }
 
 // onHost returns a process after a command to this host.
-func (a *API) onHost(name string, run func(Host) error) (Process, error) {
-	host := a.host()
+func (h *Hosted) onHost(name string, run func(Host) error) (Process, error) {
+	host := h.host()
 	if host == nil {
 		return Process{}, &procerr.UnknownProcessError{Name: name}
 	}
@@ -135,15 +142,15 @@ func (a *API) onHost(name string, run func(Host) error) (Process, error) {
 	if err != nil {
 		return Process{}, err
 	}
-	return a.process(name)
+	return h.process(name)
 }
 
 // addPause takes the command for a Host without a service, whose scope is unknown.
-func (a *API) addPause(command, summary string, change fleet.ChangeFunc, withoutService func(Host, context.Context, string) error) {
+func addPause(a *API, command, summary string, change fleet.ChangeFunc, withoutService func(Host, context.Context, string) error) {
 	op := processOperation("POST /processes/{name}/"+command, command+"-process", summary)
 	handle(a, op, func(ctx context.Context, in *NamePath) (Process, error) {
 		if a.service == nil {
-			return a.onHost(in.Name, func(h Host) error { return withoutService(h, ctx, in.Name) })
+			return a.Hosted.onHost(in.Name, func(h Host) error { return withoutService(h, ctx, in.Name) })
 		}
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
@@ -151,16 +158,16 @@ func (a *API) addPause(command, summary string, change fleet.ChangeFunc, without
 		if err != nil {
 			return Process{}, err
 		}
-		return a.afterPause(result), nil
+		return a.Hosted.afterPause(result), nil
 	})
 }
 
 // afterPause also describes a process that other hosts run.
-func (a *API) afterPause(result fleet.Override) Process {
-	process, err := a.process(result.Process)
+func (h *Hosted) afterPause(result fleet.Override) Process {
+	process, err := h.process(result.Process)
 	if err != nil {
 		process = Process{Process: result.Process, State: "not_hosted"}
-		if configured := a.service.Config().Process(result.Process); configured != nil {
+		if configured := h.service.Config().Process(result.Process); configured != nil {
 			process.Transport = configured.Transport
 			process.Queue = configured.Queue
 		}

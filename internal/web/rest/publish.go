@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/shared/access"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -68,17 +69,24 @@ type publication struct {
 	chosenID     bool // the request has named the id
 }
 
-func (a *API) createJob(ctx context.Context, in *struct{ Body newJob }) (createdJob, error) {
-	p, err := a.prepare(grantOf(ctx), in.Body)
+// publisher checks and publishes the new jobs of a request.
+type publisher struct {
+	service  *wiring.Service
+	confiner *confiner
+	hosted   *Hosted
+}
+
+func (pub *publisher) createJob(ctx context.Context, in *struct{ Body newJob }) (createdJob, error) {
+	p, err := pub.prepare(grantOf(ctx), in.Body)
 	if err != nil {
 		return createdJob{}, err
 	}
-	if err := a.claimIDs(ctx, p); err != nil {
+	if err := pub.confiner.claimIDs(ctx, p); err != nil {
 		return createdJob{}, err
 	}
 	audit.From(ctx).Describe("process", p.process)
 	audit.From(ctx).Describe("id", p.Job.ID)
-	if err := a.publish(ctx, p); err != nil {
+	if err := pub.publish(ctx, p); err != nil {
 		return createdJob{}, publishProblem(p.Job.ID, err)
 	}
 	return createdJob{p.Job.ID, p.process, p.attemptLimit}, nil
@@ -104,36 +112,36 @@ func publishProblem(id string, err error) *huma.ErrorModel {
 	return p
 }
 
-func (a *API) publish(ctx context.Context, p publication) error {
-	return errors.Join(a.service.Publishers.Publish(ctx, p.process, []core.Outgoing{p.Outgoing})...)
+func (pub *publisher) publish(ctx context.Context, p publication) error {
+	return errors.Join(pub.service.Publishers.Publish(ctx, p.process, []core.Outgoing{p.Outgoing})...)
 }
 
 // prepare checks a request without contacting a broker.
-func (a *API) prepare(grant access.Grant, n newJob) (publication, error) {
+func (pub *publisher) prepare(grant access.Grant, n newJob) (publication, error) {
 	job, err := n.job()
 	if err != nil {
 		return publication{}, badRequest("%s", err)
 	}
-	process, err := a.destination(n)
+	process, err := pub.destination(n)
 	if err != nil {
 		return publication{}, err
 	}
 	dropTrustedMeta(job)
-	if err := a.checkNewJob(grant, process.Name, job); err != nil {
+	if err := pub.confiner.checkNewJob(grant, process.Name, job); err != nil {
 		return publication{}, err
 	}
 	out := core.Outgoing{Job: job, Delay: time.Duration(n.DelayMS) * time.Millisecond}
 	p := publication{Outgoing: out, process: process.Name, chosenID: n.ID != ""}
-	if a.knowsPolicy(process) {
+	if pub.knowsPolicy(process) {
 		p.attemptLimit, err = attemptLimit(process, job)
 	}
-	return p, cmp.Or(err, a.service.Publishers.CheckJob(process, out))
+	return p, cmp.Or(err, pub.service.Publishers.CheckJob(process, out))
 }
 
 // knowsPolicy is false for a queue that a Go client declared without a retry policy.
-func (a *API) knowsPolicy(process *config.Process) bool {
+func (pub *publisher) knowsPolicy(process *config.Process) bool {
 	return process.Retry != (core.RetryPolicy{}) ||
-		slices.ContainsFunc(a.Status(), func(s processes.ProcessStatus) bool { return s.Name == process.Name })
+		slices.ContainsFunc(pub.hosted.Status(), func(s processes.ProcessStatus) bool { return s.Name == process.Name })
 }
 
 // attemptLimit returns the limit that a job's worker will apply.
@@ -179,9 +187,9 @@ func (n newJob) job() (*core.Job, error) {
 }
 
 // destination is the named process, or else the only enabled one that takes the job's type.
-func (a *API) destination(n newJob) (*config.Process, error) {
+func (pub *publisher) destination(n newJob) (*config.Process, error) {
 	if n.Process != "" {
-		return a.configured(n.Process)
+		return configured(pub.service, n.Process)
 	}
-	return jobrequest.ProcessFor(a.service.Config(), n.Type)
+	return jobrequest.ProcessFor(pub.service.Config(), n.Type)
 }

@@ -23,7 +23,7 @@ type resultReport struct {
 }
 
 // addReports adds the routes through which an HTTP handler reports on its job.
-func (a *API) addReports() {
+func addReports(a *API) {
 	changeJob(a, operation("PUT /jobs/{id}/progress", "set-job-progress", "Report an unfinished job's progress"),
 		func(ctx context.Context, jobs *manage.Jobs, in *jobInput[progressReport]) error {
 			return jobs.Actions.SetProgress(ctx, in.ID, in.Body.Done, in.Body.Total, in.Body.Data)

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type scheduleStatus struct{ schedule.Status }
@@ -58,12 +59,13 @@ type scheduleRun struct {
 	JobID string `json:"job_id"`
 }
 
-func (a *API) addSchedules() {
-	handle(a, operation("GET /schedules", "list-schedules", "List schedules with their last and next runs"), a.listSchedules)
+func addSchedules(a *API) {
+	handlers := &scheduleHandlers{a.service, a.confiner, a.publisher}
+	handle(a, operation("GET /schedules", "list-schedules", "List schedules with their last and next runs"), handlers.listSchedules)
 	create := operation("POST /schedules", "create-schedule", "Create a runtime schedule")
 	create.DefaultStatus = http.StatusCreated
 	handle(a, create, func(ctx context.Context, in *struct{ Body newSchedule }) (scheduleStatus, error) {
-		return a.defineSchedule(ctx, in.Body.Name, in.Body.ScheduleDefinition, a.service.Schedules.Create)
+		return handlers.defineSchedule(ctx, in.Body.Name, in.Body.ScheduleDefinition, a.service.Schedules.Create)
 	})
 	handle(a, operation("GET /schedules/{name}", "get-schedule", "Get a schedule"),
 		func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
@@ -72,7 +74,7 @@ func (a *API) addSchedules() {
 		})
 	handle(a, operation("PUT /schedules/{name}", "save-schedule", "Create or replace a runtime schedule; a pause stays"),
 		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
-			return a.defineSchedule(ctx, in.Name, in.Body, a.service.Schedules.SaveKeepingAttempts)
+			return handlers.defineSchedule(ctx, in.Name, in.Body, a.service.Schedules.SaveKeepingAttempts)
 		})
 	register(a, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
 		func(ctx context.Context, in *NamePath) (*none, error) {
@@ -81,8 +83,8 @@ func (a *API) addSchedules() {
 			}
 			return &none{}, nil
 		})
-	handle(a, operation("POST /schedules/{name}/pause", "pause-schedule", "Pause a schedule on all hosts"), a.pauseSchedule(true))
-	handle(a, operation("POST /schedules/{name}/resume", "resume-schedule", "Resume a schedule with its next tick"), a.pauseSchedule(false))
+	handle(a, operation("POST /schedules/{name}/pause", "pause-schedule", "Pause a schedule on all hosts"), handlers.pauseSchedule(true))
+	handle(a, operation("POST /schedules/{name}/resume", "resume-schedule", "Resume a schedule with its next tick"), handlers.pauseSchedule(false))
 	handle(a, operation("POST /schedules/{name}/run", "run-schedule", "Publish a schedule's job now"),
 		func(ctx context.Context, in *NamePath) (scheduleRun, error) {
 			id, err := a.service.Schedules.Run(ctx, in.Name)
@@ -90,7 +92,13 @@ func (a *API) addSchedules() {
 		})
 }
 
-func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (scheduleList, error) {
+type scheduleHandlers struct {
+	service   *wiring.Service
+	confiner  *confiner
+	publisher *publisher
+}
+
+func (h *scheduleHandlers) listSchedules(ctx context.Context, in *listSchedulesInput) (scheduleList, error) {
 	where, err := joinWhere(in.Where)
 	if err != nil {
 		return scheduleList{}, err
@@ -99,7 +107,7 @@ func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (schedu
 	if in.State != "" {
 		query.Paused = new(in.State == "paused")
 	}
-	found, err := a.service.Schedules.List(ctx, query)
+	found, err := h.service.Schedules.List(ctx, query)
 	if errors.Is(err, host.ErrInvalid) {
 		return scheduleList{}, err
 	}
@@ -113,10 +121,10 @@ func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (schedu
 	return body, nil
 }
 
-func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinition,
+func (h *scheduleHandlers) defineSchedule(ctx context.Context, name string, d ScheduleDefinition,
 	store func(context.Context, schedule.Schedule) (schedule.Status, error),
 ) (scheduleStatus, error) {
-	process, err := a.destination(newJob{Process: d.Process, Type: d.Type})
+	process, err := h.publisher.destination(newJob{Process: d.Process, Type: d.Type})
 	if err != nil {
 		return scheduleStatus{}, err
 	}
@@ -140,16 +148,16 @@ func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinit
 	for _, name := range dropTrustedMeta(job) {
 		delete(entry.Meta, name)
 	}
-	if err := a.checkNewJob(grantOf(ctx), process.Name, job); err != nil {
+	if err := h.confiner.checkNewJob(grantOf(ctx), process.Name, job); err != nil {
 		return scheduleStatus{}, err
 	}
 	status, err := store(ctx, entry)
 	return scheduleStatus{status}, scheduleProblem(err)
 }
 
-func (a *API) pauseSchedule(paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
+func (h *scheduleHandlers) pauseSchedule(paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
 	return func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
-		status, err := a.service.Schedules.SetPaused(ctx, in.Name, paused)
+		status, err := h.service.Schedules.SetPaused(ctx, in.Name, paused)
 		return scheduleStatus{status}, scheduleProblem(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -44,17 +45,25 @@ type sampler struct {
 	isOutdated atomic.Bool
 }
 
-func (a *API) addStats() {
-	a.addStatus()
+func addStats(a *API) {
+	addStatus(a)
 	handle(a, operation("GET /stats", "get-stats", "Get queue depths and rates"),
-		func(ctx context.Context, _ *none) (stats, error) { return a.sample(ctx), nil })
-	handleStream[stats](a, operation("GET /stats/stream", "stream-stats", "Receive statistics every second"), a.streamStats)
+		func(ctx context.Context, _ *none) (stats, error) { return a.monitor.sample(ctx), nil })
+	handleStream[stats](a, operation("GET /stats/stream", "stream-stats", "Receive statistics every second"), a.monitor.streamStats)
 }
 
-func (a *API) streamStats(ctx context.Context, _ *none, out *eventWriter) error {
+// monitor serves the statistics and the status from shared samples.
+type monitor struct {
+	service  *wiring.Service
+	confiner *confiner
+	hosted   *Hosted
+	sampler  sampler
+}
+
+func (m *monitor) streamStats(ctx context.Context, _ *none, out *eventWriter) error {
 	for out.comment() {
-		sample := a.sample(ctx)
-		a.narrowOutput(ctx, &sample)
+		sample := m.sample(ctx)
+		m.confiner.narrowOutput(ctx, &sample)
 		if !out.send("", "stats", sample) {
 			break
 		}
@@ -67,8 +76,8 @@ func (a *API) streamStats(ctx context.Context, _ *none, out *eventWriter) error 
 	return nil
 }
 
-func (a *API) sample(ctx context.Context) stats {
-	s := &a.sampler
+func (m *monitor) sample(ctx context.Context) stats {
+	s := &m.sampler
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	age := time.Since(s.last.At)
@@ -77,14 +86,14 @@ func (a *API) sample(ctx context.Context) stats {
 		return s.last
 	}
 	states := map[string]string{}
-	for _, status := range a.Status() {
+	for _, status := range m.hosted.Status() {
 		states[status.Name] = string(status.State)
 	}
-	shown := slices.DeleteFunc(slices.Clone(a.service.Config().Processes), func(p *config.Process) bool {
+	shown := slices.DeleteFunc(slices.Clone(m.service.Config().Processes), func(p *config.Process) bool {
 		return !p.Enabled && states[p.Name] == ""
 	})
 	if hosted := len(states) > 0; age > maxRateSpan || hosted != s.hosted || !slices.Equal(shown, s.observed) {
-		s.observer = observe.NewObserver(a.service, a.service.Queues.Samples(), shown)
+		s.observer = observe.NewObserver(m.service, m.service.Queues.Samples(), shown)
 		s.observed = shown
 		s.hosted = hosted
 	}
@@ -104,10 +113,10 @@ func (a *API) sample(ctx context.Context) stats {
 }
 
 // expireSamples lets operators see the effect of their action at once. One that fails may have had some.
-func (a *API) expireSamples() {
-	if a.service != nil {
-		a.service.Queues.Samples().Expire()
-		a.sampler.isOutdated.Store(true)
+func (m *monitor) expireSamples() {
+	if m.service != nil {
+		m.service.Queues.Samples().Expire()
+		m.sampler.isOutdated.Store(true)
 	}
 }
 

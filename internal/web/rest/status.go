@@ -30,14 +30,14 @@ type silenceRequest struct {
 
 type silenceInput struct{ Body silenceRequest }
 
-func (a *API) addStatus() {
-	handle(a, operation("GET /status", "get-status", "List the problems that need an operator"), a.status)
-	handle(a, operation("POST /status/silence", "silence-incident", "Stop the posts about an incident for a time"), a.silence)
+func addStatus(a *API) {
+	handle(a, operation("GET /status", "get-status", "List the problems that need an operator"), a.monitor.status)
+	handle(a, operation("POST /status/silence", "silence-incident", "Stop the posts about an incident for a time"), a.monitor.silence)
 }
 
-func (a *API) silence(ctx context.Context, in *silenceInput) (status.Incident, error) {
-	incident, err := webhook.Silence(ctx, a.service, in.Body.ID, time.Duration(in.Body.ForMs)*time.Millisecond)
-	cache := &a.sampler.status
+func (m *monitor) silence(ctx context.Context, in *silenceInput) (status.Incident, error) {
+	incident, err := webhook.Silence(ctx, m.service, in.Body.ID, time.Duration(in.Body.ForMs)*time.Millisecond)
+	cache := &m.sampler.status
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	cache.isStale = true
@@ -60,20 +60,20 @@ func (c *statusCache) replace(next status.Summary) {
 	})
 }
 
-func (a *API) status(ctx context.Context, _ *none) (status.Summary, error) {
-	cache := &a.sampler.status
+func (m *monitor) status(ctx context.Context, _ *none) (status.Summary, error) {
+	cache := &m.sampler.status
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if cache.isStale || time.Since(cache.last.At) >= statusInterval {
 		// A client that leaves must not spoil the result for the others.
 		ctx = context.WithoutCancel(ctx)
-		cache.replace(webhook.Annotate(ctx, a.service, status.Check(ctx, a.service, a.sampledStats)))
+		cache.replace(webhook.Annotate(ctx, m.service, status.Check(ctx, m.service, m.sampledStats)))
 	}
 	return cache.last, nil
 }
 
-func (a *API) sampledStats(ctx context.Context) (all []observe.ProcessStats) {
-	for _, queue := range a.sample(ctx).Processes {
+func (m *monitor) sampledStats(ctx context.Context) (all []observe.ProcessStats) {
+	for _, queue := range m.sample(ctx).Processes {
 		all = append(all, queue.ProcessStats)
 	}
 	return all

@@ -24,7 +24,7 @@ type waitInput struct {
 	TimeoutMS int `query:"timeout_ms" default:"15000" minimum:"1" maximum:"15000"`
 }
 
-func (a *API) addWait() {
+func addWait(a *API) {
 	a.waits.limit = maxWaits
 	op := operation("GET /jobs/{id}/wait", "wait-for-job", "Get a job once it has finished or the timeout has passed")
 	op.Middlewares = append(op.Middlewares, a.trackWait)

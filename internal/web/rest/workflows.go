@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // WorkflowPath is a workflow id in a route.
@@ -59,9 +60,10 @@ type workflowCancellation struct {
 	Force bool `json:"force,omitempty" doc:"Also cancel the always and failed steps, and do not wait for running handlers."`
 }
 
-func (a *API) addWorkflows() {
-	a.addWorkflowDefinitions()
-	a.addWorkflowSignals()
+func addWorkflows(a *API) {
+	handlers := &workflowHandlers{a.service, a.confiner}
+	addWorkflowDefinitions(a)
+	addWorkflowSignals(a)
 	onWorkflows(a, operation("GET /workflows", "list-workflows", "List workflows, newest first"), listWorkflows)
 	onWorkflows(a, operation("GET /workflows/{id}", "get-workflow", "Get a workflow"),
 		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (model.Status, error) {
@@ -74,7 +76,7 @@ func (a *API) addWorkflows() {
 		if err != nil {
 			return status, err
 		}
-		return status, a.checkWorkflow(ctx, in.ID) // steps may have been added meanwhile
+		return status, a.confiner.checkWorkflow(ctx, in.ID) // steps may have been added meanwhile
 	})
 	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/steps", "list-workflow-steps", "List a workflow's steps")), listSteps)
 	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/graph", "get-workflow-graph", "Get a workflow's graph, with like steps folded")),
@@ -92,7 +94,7 @@ func (a *API) addWorkflows() {
 			return w.Read.Get(ctx, in.ID)
 		})
 	onWorkflows(a, untimed(operation("POST /workflows/{id}/retry", "retry-workflow", "Run a workflow's failed, cancelled and stalled steps again")), retryWorkflow)
-	onWorkflows(a, untimed(operation("DELETE /workflows/{id}", "delete-workflow", "Delete a workflow that has ended, and get its last status")), a.deleteWorkflow)
+	onWorkflows(a, untimed(operation("DELETE /workflows/{id}", "delete-workflow", "Delete a workflow that has ended, and get its last status")), handlers.deleteWorkflow)
 }
 
 // onWorkflows registers an operation that needs a state store and answers with JSON.
@@ -127,12 +129,17 @@ func retryWorkflow(ctx context.Context, w *workflow.Workflows, in *retryWorkflow
 	return w.Read.Get(ctx, in.ID)
 }
 
-func (a *API) deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (model.Status, error) {
+type workflowHandlers struct {
+	service  *wiring.Service
+	confiner *confiner
+}
+
+func (h *workflowHandlers) deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (model.Status, error) {
 	status, err := w.Read.Get(ctx, in.ID)
 	if err != nil {
 		return status, err
 	}
-	_, err = manage.EraseWith(ctx, a.service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, in.ID) })
+	_, err = manage.EraseWith(ctx, h.service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, in.ID) })
 	return status, err
 }
 

@@ -23,7 +23,7 @@ type workflowSignal struct {
 	Sender string          `json:"sender,omitempty" maxLength:"100" doc:"The person on whose behalf the caller sends it. The step shows both."`
 }
 
-func (a *API) addWorkflowSignals() {
+func addWorkflowSignals(a *API) {
 	op := untimed(operation("POST /workflows/{id}/signal", "signal-workflow-step", "Approve or reject a step that waits for a signal"))
 	op.MaxBodyBytes = maxSignalBytes
 	onWorkflows(a, op, signalStep)

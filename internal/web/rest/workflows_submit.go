@@ -47,15 +47,16 @@ type addedSteps struct {
 	Steps  json.RawMessage `json:"steps"`
 }
 
-func (a *API) addWorkflowDefinitions() {
+func addWorkflowDefinitions(a *API) {
+	handlers := &workflowHandlers{a.service, a.confiner}
 	submit := definitionOperation("POST /workflows", "submit-workflow", "Submit a workflow")
 	submit.DefaultStatus = http.StatusCreated
-	register(a, submit, a.submitWorkflow)
+	register(a, submit, handlers.submitWorkflow)
 	documented := a.documentDefinition(submit, reflect.TypeFor[workflow.Document]())
 	documented.Responses["200"] = &huma.Response{Description: "The id was stored before", Content: documented.Responses["201"].Content}
 
 	add := definitionOperation("POST /workflows/{id}/steps", "add-workflow-steps", "Add steps on behalf of a running step")
-	onWorkflows(a, add, a.addSteps)
+	onWorkflows(a, add, handlers.addSteps)
 	a.documentDefinition(add, reflect.TypeFor[addedSteps]())
 }
 
@@ -92,14 +93,14 @@ func (a *API) documentDefinition(op huma.Operation, body reflect.Type) *huma.Ope
 	return documented
 }
 
-func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutput, error) {
-	workflows, err := a.service.Workflows.Ready()
+func (h *workflowHandlers) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutput, error) {
+	workflows, err := h.service.Workflows.Ready()
 	if err != nil {
 		return nil, problemOf(err)
 	}
 	definition, err := workflows.Submitter.Parse(in.RawBody)
 	if err == nil {
-		err = a.checkSteps(ctx, definition.Steps)
+		err = h.confiner.checkSteps(ctx, definition.Steps)
 	}
 	if err != nil {
 		return nil, problemOf(err)
@@ -119,20 +120,20 @@ func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutpu
 		return &submitOutput{http.StatusCreated, submitted}, nil
 	}
 	audit.From(ctx).Count(0)
-	if err := a.checkWorkflow(ctx, id); err != nil && statusOf(err) == http.StatusNotFound {
+	if err := h.confiner.checkWorkflow(ctx, id); err != nil && statusOf(err) == http.StatusNotFound {
 		return nil, problem(http.StatusConflict, "the workflow id %q is taken: choose another", id)
 	}
 	return &submitOutput{http.StatusOK, submitted}, nil
 }
 
-func (a *API) addSteps(ctx context.Context, w *workflow.Workflows, in *addStepsInput) (model.Status, error) {
+func (h *workflowHandlers) addSteps(ctx context.Context, w *workflow.Workflows, in *addStepsInput) (model.Status, error) {
 	body, err := decodeAddedSteps(in.RawBody)
 	if err != nil {
 		return model.Status{}, err
 	}
 	steps, err := w.Submitter.ParseSteps(body.Steps)
 	if err == nil {
-		err = a.checkSteps(ctx, steps)
+		err = h.confiner.checkSteps(ctx, steps)
 	}
 	if err == nil {
 		err = w.Submitter.Add(ctx, in.ID, body.Parent, steps)
