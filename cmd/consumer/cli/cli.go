@@ -137,7 +137,7 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 				case <-done:
 				case <-time.After(haltGrace - auditGrace):
 					limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditGrace)
-					prog.EndAudit(limited, &app.SignalError{Signal: sig}, true)
+					prog.Audit.End(limited, &app.SignalError{Signal: sig}, true)
 					cancel()
 				}
 				return app.ExitCode(&app.SignalError{Signal: sig})
@@ -151,7 +151,7 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 const coldShutdownEnv = "CONSUMER_COLD_SHUTDOWN"
 
 func coldShutdown(p *app.Program) (grace time.Duration, isSet bool) {
-	text, _ := p.LookupEnv(coldShutdownEnv)
+	text, _ := p.Process.LookupEnv(coldShutdownEnv)
 	grace, err := time.ParseDuration(text)
 	return grace, err == nil
 }

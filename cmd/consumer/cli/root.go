@@ -31,7 +31,7 @@ func run(ctx context.Context, p *app.Program) int {
 	err := p.RegisterHandlers()
 	if err == nil {
 		err = app.Interrupted(ctx, root.ExecuteContext(ctx))
-		p.EndAudit(context.WithoutCancel(ctx), err, ctx.Err() != nil)
+		p.Audit.End(context.WithoutCancel(ctx), err, ctx.Err() != nil)
 	}
 	if err == nil {
 		err = results.Err
@@ -81,7 +81,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 			if err := p.OpenLog(); err != nil {
 				return err
 			}
-			if p.ShowsPlainLog(cmd) {
+			if p.Process.ShowsPlainLog(cmd) {
 				p.Logger = slog.New(p.PlainHandler(cmd))
 			}
 			if err := p.ReadURL(cmd); err != nil {

@@ -74,7 +74,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	}
 	// A broker can dead-letter a waiting job by itself, for example after a TTL.
 	if job.State == tracking.StateDead || job.State == tracking.StateInactive || job.Reason == jobrecord.ReasonLost {
-		found, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
+		found, err := withDeadLetter(ctx, j.service, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			report, err := letters.Replay(ctx, "", filter, deadops.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
 			return report.Replayed, cmp.Or(err, report.Refusal)
 		})
@@ -103,8 +103,8 @@ func alreadyIn(job tracking.Job) error {
 
 // checkKeepsPlace refuses to replace an ordered job that is ready by one that is ready too. That would not
 // run sooner, and the later jobs of its order would overtake it.
-func (j *Jobs) checkKeepsPlace(current tracking.Job, next *core.Job, delay time.Duration) error {
-	process := j.service.Config().Process(current.Process)
+func checkKeepsPlace(service *wiring.Service, current tracking.Job, next *core.Job, delay time.Duration) error {
+	process := service.Config().Process(current.Process)
 	if process == nil || current.State != tracking.StateInactive || delay > 0 {
 		return nil
 	}
@@ -216,7 +216,7 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 	}
 	job, err := j.Tracker.Queries.Resolve(ctx, id)
 	if job.State == tracking.StateDead || job.Reason == jobrecord.ReasonLost {
-		_, err = j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
+		_, err = withDeadLetter(ctx, j.service, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			if err := letters.awaitNamed(ctx, filter); err != nil {
 				return 0, err
 			}
@@ -232,8 +232,8 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 
 // withDeadLetter calls use, which returns the number of matches, with a filter for the job's dead
 // letter. It reports false if there is none, or if the dead letters cannot be read.
-func (j *Jobs) withDeadLetter(ctx context.Context, job track.Resolved, use func(*DeadLetters, deadletter.Filter) (int, error)) (bool, error) {
-	all, unreachable := allDeadLetters(ctx, j.service, job.Process)
+func withDeadLetter(ctx context.Context, service *wiring.Service, job track.Resolved, use func(*DeadLetters, deadletter.Filter) (int, error)) (bool, error) {
+	all, unreachable := allDeadLetters(ctx, service, job.Process)
 	for _, letters := range all {
 		n, err := use(letters, deadletter.Filter{ID: job.ID, Where: samePublish{job}, Limit: 1})
 		if n > 0 || err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -38,7 +39,7 @@ func envelopeOf(job tracking.Job) (*core.Job, error) {
 
 // withStoredCheckpoint returns job with the checkpoint from the state store, if the job is unfinished and its record may
 // lack that checkpoint. Otherwise, and after an error, it returns job unchanged.
-func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) tracking.Job {
+func withStoredCheckpoint(ctx context.Context, service *wiring.Service, job tracking.Job) tracking.Job {
 	if job.State.Finished() || job.Payload == nil || !mayLackCheckpoint(job) {
 		return job
 	}
@@ -46,7 +47,7 @@ func (j *Jobs) withStoredCheckpoint(ctx context.Context, job tracking.Job) track
 	if err != nil {
 		return job
 	}
-	value, found := j.service.Checkpoints.Stored(ctx, job.Process, envelope)
+	value, found := service.Checkpoints.Stored(ctx, job.Process, envelope)
 	if found {
 		job.Checkpoint = value
 	}

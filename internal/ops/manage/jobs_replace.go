@@ -95,7 +95,7 @@ func (j *Jobs) replacementOf(ctx context.Context, r track.Replacement, delay tim
 	job := &host.ChangedJob{New: r.Next, Delay: delay, HasLostRun: mayLackCheckpoint(r.Current)}
 	job.Err = j.resumeInPlace(ctx, r.Current, r.Next, delay)
 	if job.Err == nil {
-		job.Err = j.checkKeepsPlace(r.Current, r.Next, delay)
+		job.Err = checkKeepsPlace(j.service, r.Current, r.Next, delay)
 	}
 	if job.Err == nil {
 		job.Old, job.Err = j.replacedEnvelope(ctx, r.Current, r.Next)

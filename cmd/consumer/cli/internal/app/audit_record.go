@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -66,7 +67,7 @@ func (p *Program) BeginAudit(cmd *cobra.Command, args []string) {
 	}
 	a := &auditedCommand{}
 	a.trail = audit.New(p.Logger, a.stores)
-	a.change = a.trail.Begin(audit.KindChange, p.Caller(), CommandName(cmd))
+	a.change = a.trail.Begin(audit.KindChange, p.Process.Caller(), CommandName(cmd))
 	a.change.Describe("args", args...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		values := []string{flag.Value.String()}
@@ -78,11 +79,11 @@ func (p *Program) BeginAudit(cmd *cobra.Command, args []string) {
 		}
 	})
 	cmd.SetContext(audit.With(cmd.Context(), a.change))
-	p.auditing.Store(a)
+	p.Audit.command.Store(a)
 }
 
 // Caller names the OS user and the machine for the audit trail.
-func (p *Program) Caller() audit.Caller {
+func (p Process) Caller() audit.Caller {
 	name := "uid " + strconv.Itoa(os.Getuid()) // a container's user may have no name
 	if current, err := user.Current(); err == nil {
 		name = current.Username
@@ -96,9 +97,14 @@ func (p *Program) Caller() audit.Caller {
 	return audit.Caller{Via: audit.ViaCLI, User: name, Address: machine}
 }
 
+// Audit holds the entry of the running command.
+type Audit struct {
+	command atomic.Pointer[auditedCommand] // set while a command that changes something runs
+}
+
 // Change returns the change that the command makes, or nil.
-func (p *Program) Change() *audit.Change {
-	a := p.auditing.Load()
+func (slot *Audit) Change() *audit.Change {
+	a := slot.command.Load()
 	if a == nil {
 		return nil
 	}
@@ -108,7 +114,7 @@ func (p *Program) Change() *audit.Change {
 // auditIn stores the command's entry in the state store of cfg. It opens a service of its own,
 // because the command closes its service before its outcome is known.
 func (p *Program) auditIn(cfg *config.Config) {
-	a := p.auditing.Load()
+	a := p.Audit.command.Load()
 	if a == nil {
 		return
 	}
@@ -133,9 +139,9 @@ func (a *auditedCommand) stores() *host.Stores {
 	return nil
 }
 
-// EndAudit records the outcome of the command. One that was not understood or not confirmed is left out.
-func (p *Program) EndAudit(ctx context.Context, err error, cancelled bool) {
-	a := p.auditing.Swap(nil)
+// End records the outcome of the command. One that was not understood or not confirmed is left out.
+func (slot *Audit) End(ctx context.Context, err error, cancelled bool) {
+	a := slot.command.Swap(nil)
 	if a == nil {
 		return
 	}

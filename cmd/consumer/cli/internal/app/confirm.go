@@ -14,7 +14,7 @@ var errNotConfirmed = errors.New("nothing was changed")
 
 // Confirm asks before a command destroys or reruns jobs. Without a terminal it needs yes. The question
 // has no question mark, as in "Cancel 4 jobs".
-func (p *Program) Confirm(cmd *cobra.Command, yes bool, question string) error {
+func (p Process) Confirm(cmd *cobra.Command, yes bool, question string) error {
 	if yes {
 		cmd.PrintErrln(question + ".")
 		return nil
@@ -38,10 +38,10 @@ func (p *Program) Confirm(cmd *cobra.Command, yes bool, question string) error {
 }
 
 // CanAsk reports whether somebody could answer a question.
-func (p *Program) CanAsk() bool { return IsTerminal(p.Process.Stdin) }
+func (p Process) CanAsk() bool { return IsTerminal(p.Stdin) }
 
 // IsInteractive reports whether all three streams are terminals. Only then does a command ask if scripts may run
 // it without --yes. A script that is started at a terminal inherits stdin, but usually redirects the output.
-func (p *Program) IsInteractive() bool {
-	return p.CanAsk() && IsTerminal(p.Process.Stdout) && IsTerminal(p.Process.Stderr)
+func (p Process) IsInteractive() bool {
+	return p.CanAsk() && IsTerminal(p.Stdout) && IsTerminal(p.Stderr)
 }

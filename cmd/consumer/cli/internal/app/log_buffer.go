@@ -38,11 +38,11 @@ func (p *Program) Stderr() io.Writer {
 }
 
 // reportDroppedLines is the wiring.Extra that makes them a problem.
-func (p *Program) reportDroppedLines(s *wiring.Service) (host.Attachment, error) {
-	if p.logBuffer == nil {
+func (b *bufferedLog) reportDroppedLines(s *wiring.Service) (host.Attachment, error) {
+	if b == nil {
 		return host.Attachment{}, nil
 	}
-	stop := p.logBuffer.OnDrop(func() { s.Stores.WriteErrors().Note(writeerr.Log, "", errLogUnread) })
+	stop := b.OnDrop(func() { s.Stores.WriteErrors().Note(writeerr.Log, "", errLogUnread) })
 	return host.Attachment{Name: "log", Finish: func(context.Context) error {
 		stop()
 		return nil

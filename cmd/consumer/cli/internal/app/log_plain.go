@@ -16,9 +16,9 @@ import (
 
 // ShowsPlainLog reports whether a person reads the stderr of a command that ends by itself, and has not asked
 // for logs.
-func (p *Program) ShowsPlainLog(cmd *cobra.Command) bool {
+func (p Process) ShowsPlainLog(cmd *cobra.Command) bool {
 	asksForLogs := cmd.Flags().Changed("log-format") || cmd.Flags().Changed("log-level")
-	return IsTerminal(p.Process.Stderr) && !KeepsRunning(cmd) && !asksForLogs
+	return IsTerminal(p.Stderr) && !KeepsRunning(cmd) && !asksForLogs
 }
 
 // PlainHandler writes the log as remarks for a person at a terminal.

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +28,7 @@ type Program struct {
 
 	handlers *handlers.Set // nil without Options.Handlers
 
-	auditing atomic.Pointer[auditedCommand] // set while a command that changes something runs
+	Audit Audit
 
 	ConfigPath string
 	AppConfig  string

@@ -23,7 +23,7 @@ type Progress struct {
 // StartProgress shows a bar if stderr is a terminal. label describes a finished item, for
 // example "replayed". If count fails there is no bar; the command reports the error itself.
 func (p *Program) StartProgress(label string, count func() (int64, error)) *Progress {
-	b := &Progress{change: p.Change()}
+	b := &Progress{change: p.Audit.Change()}
 	if !IsTerminal(p.Process.Stderr) {
 		return b
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 // LookupEnv reads the environment that the program was given.
-func (p *Program) LookupEnv(key string) (string, bool) {
-	for _, kv := range slices.Backward(p.Process.Env) {
+func (p Process) LookupEnv(key string) (string, bool) {
+	for _, kv := range slices.Backward(p.Env) {
 		if k, v, ok := strings.Cut(kv, "="); ok && k == key {
 			return v, true
 		}
@@ -58,7 +58,7 @@ func (p *Program) LoadHostedWith(application []byte, embedded bool) (*config.Con
 }
 
 func (p *Program) loadConfigWith(options config.Options) (*config.Config, error) {
-	options.LookupEnv = p.LookupEnv
+	options.LookupEnv = p.Process.LookupEnv
 	options.Transports = p.Transports()
 	options.Databases = p.Opts.Databases
 	options.Formats = p.Formats()
@@ -72,8 +72,8 @@ func (p *Program) loadConfigWith(options config.Options) (*config.Config, error)
 // loadFile loads the config file. Beside an application's config, a file that nobody has named may be missing,
 // or may belong to another host.
 func (p *Program) loadFile(options config.Options) (*config.Config, error) {
-	path := config.FindPath(p.ConfigPath, p.LookupEnv)
-	variable, _ := p.LookupEnv("CONSUMER_CONFIG")
+	path := config.FindPath(p.ConfigPath, p.Process.LookupEnv)
+	variable, _ := p.Process.LookupEnv("CONSUMER_CONFIG")
 	isOptional := options.Application != nil && p.ConfigPath == "" && variable == ""
 	if isOptional && IsMissing(path) {
 		return config.Parse(path, nil, options)
@@ -110,8 +110,8 @@ func (p *Program) ServiceOptions(role host.Role) wiring.Options {
 	options := wiring.Options{
 		Role: role, Transports: p.Transports(), Formats: p.Formats(), Registry: p.Opts.Registry, Logger: p.Logger,
 		Databases: databases.Options{Drivers: p.Opts.Databases},
-		Outer:     []wiring.Extra{p.tracing},
-		Inner:     []wiring.Extra{p.reportDroppedLines, webhook.Feature(nil), wiring.OnRoles(metrics.Feature)},
+		Outer:     []wiring.Extra{p.Opts.tracing},
+		Inner:     []wiring.Extra{p.logBuffer.reportDroppedLines, webhook.Feature(nil), wiring.OnRoles(metrics.Feature)},
 	}
 	if p.handlers != nil {
 		options.Hooks = &p.handlers.Hooks

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // manifestTimeout bounds the wait for the store of --url.
@@ -38,7 +40,8 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 	}
 	name := CommandName(cmd)
 	url := p.URLs[0]
-	kind, _ := p.Transports().Find(url)
+	store := urlStore{urls: p.URLs, transports: p.Transports(), logger: p.Logger}
+	kind, _ := store.transports.Find(url)
 	switch {
 	case !takesURL(name):
 		return UsageErrorf("%s needs settings that only the service's program has, so it takes no --url; these commands do: %s",
@@ -51,11 +54,11 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 		return UsageErrorf("--url is not the URL of a PostgreSQL, and only that has tables to migrate")
 	case name == "db migrate": // There may be no tables to read yet.
 		p.View = &manifest.View{Config: manifest.StoreConfig(url)}
-		return p.checkSchema(cmd.Context(), false)
+		return store.checkSchema(cmd.Context(), false)
 	}
-	view, err := p.readManifests(cmd.Context())
+	view, err := store.readManifests(cmd.Context())
 	if code := pgsql.Code(err); code == pgsql.CodeNoTable || code == pgsql.CodeNoSchema {
-		return p.checkSchema(cmd.Context(), true)
+		return store.checkSchema(cmd.Context(), true)
 	}
 	if err != nil {
 		return BrokerError(fmt.Errorf("read the queues of %s: %w", mask.URL(url), err))
@@ -68,12 +71,19 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 	return nil
 }
 
-func (p *Program) readManifests(ctx context.Context) (*manifest.View, error) {
-	brokers, err := p.otherBrokers()
+// urlStore is the server of the first --url.
+type urlStore struct {
+	urls       []string
+	transports transport.Set
+	logger     *slog.Logger
+}
+
+func (s urlStore) readManifests(ctx context.Context) (*manifest.View, error) {
+	brokers, err := s.otherBrokers()
 	if err != nil {
 		return nil, err
 	}
-	service, err := wiring.Build(manifest.StoreConfig(p.URLs[0], brokers...), wiring.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
+	service, err := wiring.Build(manifest.StoreConfig(s.urls[0], brokers...), wiring.Options{Role: host.RoleClient, Transports: s.transports, Logger: s.logger})
 	if err != nil {
 		return nil, err
 	}
@@ -85,9 +95,9 @@ func (p *Program) readManifests(ctx context.Context) (*manifest.View, error) {
 
 // checkSchema refuses a URL that misses the schema with the service's tables, because a migration would create a second
 // set. lacksTables is set for a command that has failed for want of them.
-func (p *Program) checkSchema(ctx context.Context, lacksTables bool) error {
-	cfg := manifest.StoreConfig(p.URLs[0])
-	service, err := host.Open(cfg, host.Options{Role: host.RoleClient, Transports: p.Transports(), Logger: p.Logger})
+func (s urlStore) checkSchema(ctx context.Context, lacksTables bool) error {
+	cfg := manifest.StoreConfig(s.urls[0])
+	service, err := host.Open(cfg, host.Options{Role: host.RoleClient, Transports: s.transports, Logger: s.logger})
 	if err != nil {
 		return err
 	}
@@ -99,7 +109,7 @@ func (p *Program) checkSchema(ctx context.Context, lacksTables bool) error {
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
 	others, _ := pgsql.SchemasOutOfPath(ctx, db) // The command reports a server that fails.
-	url := mask.URL(p.URLs[0])
+	url := mask.URL(s.urls[0])
 	switch {
 	case len(others) > 0:
 		return core.Setupf("%s does not lead to the tables of consumer in that database: add search_path=%s to the URL, or name another schema for new ones",
@@ -111,9 +121,9 @@ func (p *Program) checkSchema(ctx context.Context, lacksTables bool) error {
 }
 
 // otherBrokers names each further --url after its kind.
-func (p *Program) otherBrokers() (brokers []processes.Endpoint, _ error) {
-	for _, url := range p.URLs[1:] {
-		kind, isKnown := p.Transports().Find(url)
+func (s urlStore) otherBrokers() (brokers []processes.Endpoint, _ error) {
+	for _, url := range s.urls[1:] {
+		kind, isKnown := s.transports.Find(url)
 		isRepeated := slices.ContainsFunc(brokers, func(other processes.Endpoint) bool { return other.Name == kind.Name })
 		if !isKnown || isRepeated {
 			return nil, UsageErrorf("each further --url must be that of a different kind of broker, and %s is not", mask.URL(url))

@@ -19,11 +19,11 @@ const spanFlushTimeout = 3 * time.Second
 
 // tracing uses the SDK that the program has installed, or else the OTEL_* variables. Invalid
 // variables only turn tracing off, because they are often set for a whole cluster.
-func (p *Program) tracing(s *wiring.Service) (host.Attachment, error) {
+func (o Options) tracing(s *wiring.Service) (host.Attachment, error) {
 	if installed, ok := otel.GetTracerProvider().(*sdk.TracerProvider); ok {
 		return s.Tracing.Attach(installed), nil
 	}
-	provider, err := otlp.NewProvider(context.Background(), cmp.Or(p.Opts.Name, "consumer"))
+	provider, err := otlp.NewProvider(context.Background(), cmp.Or(o.Name, "consumer"))
 	if err != nil {
 		s.Logger().Error("tracing.disabled", "error", host.Masked(err))
 	}

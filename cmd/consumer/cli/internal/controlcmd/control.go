@@ -95,7 +95,7 @@ func controlCommand(p *app.Program, action, short string) *cobra.Command {
 				continue
 			}
 			done = append(done, result)
-			p.Change().Count(len(done))
+			p.Audit.Change().Count(len(done))
 		}
 		if *output == app.OutputJSON {
 			return errors.Join(app.WriteJSON(cmd.OutOrStdout(), done), failed)

@@ -94,7 +94,7 @@ func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.C
 			errs[i] = fmt.Errorf("process %s: %w", named[i], FleetError(err))
 		}
 	}
-	p.Change().Count(len(done))
+	p.Audit.Change().Count(len(done))
 	output := app.OutputFlag(cmd.Flags().Lookup("output").Value.String())
 	return errors.Join(errors.Join(errs...), app.Render(cmd, output, done, printText))
 }

@@ -67,7 +67,7 @@ func replicaCommand(p *app.Program) *cobra.Command {
 	cmd.Flags().String("process", "", "the process")
 	cmd.Flags().Int("replica", 0, "the replica's number")
 	cmd.PersistentPreRunE = func(*cobra.Command, []string) error {
-		if mark, _ := p.LookupEnv(replicaEnv); mark == "" {
+		if mark, _ := p.Process.LookupEnv(replicaEnv); mark == "" {
 			return app.UsageErrorf("replica is started by run for processes with isolation: os; use run")
 		}
 		_ = os.Unsetenv(replicaEnv) // handler commands must not inherit it

@@ -73,7 +73,7 @@ func openDLQChange(p *app.Program, cmd *cobra.Command, flags *dlqChangeFlags, fi
 // jobs commands.
 func (d *dlqChange) asksUser() bool {
 	listsIDs := d.flags.id != "" || len(d.flags.ids) > 0
-	return !d.flags.yes && !d.flags.dryRun && !listsIDs && d.program.IsInteractive()
+	return !d.flags.yes && !d.flags.dryRun && !listsIDs && d.program.Process.IsInteractive()
 }
 
 // confirm counts the selected dead letters and asks, unless there are none. With a filter it counts by
@@ -92,11 +92,11 @@ func (d *dlqChange) confirm(action, suffix string, dryRun func() (int, error)) (
 		return false, app.BrokerError(err)
 	}
 	if count == 0 {
-		d.program.Change().Report(0, 0, 0, nil)
+		d.program.Audit.Change().Report(0, 0, 0, nil)
 		return false, nil
 	}
 	question := fmt.Sprintf("%s %s of process %s %s", action, app.Counted(count, "dead letter", "dead letters"), d.Process.Name, suffix)
-	return true, d.program.Confirm(d.cmd, false, question)
+	return true, d.program.Process.Confirm(d.cmd, false, question)
 }
 
 // printReport prints the report as JSON, or else a sentence that starts with its count.

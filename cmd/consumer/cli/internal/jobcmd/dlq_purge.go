@@ -31,7 +31,7 @@ In a script, it purges without asking if it has a filter. Without a filter, it n
 			return err
 		}
 		mustAsk := filter.IsEmpty() && !flags.yes && !flags.dryRun
-		if mustAsk && !p.CanAsk() {
+		if mustAsk && !p.Process.CanAsk() {
 			return app.UsageErrorf("without a filter, purge removes every dead letter of the process: add --yes to confirm")
 		}
 		d, err := openDLQChange(p, cmd, &flags, filter)

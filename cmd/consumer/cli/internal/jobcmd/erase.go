@@ -41,7 +41,7 @@ If it fails or is interrupted, run it again.`,
 		defer service.Close()
 		if !dryRun && !yes {
 			expected, incomplete := manage.Erase(cmd.Context(), service, where, true)
-			err = p.Confirm(cmd, false, "Erase "+app.AtLeast(incomplete != nil)+describeErasure(expected))
+			err = p.Process.Confirm(cmd, false, "Erase "+app.AtLeast(incomplete != nil)+describeErasure(expected))
 		}
 		if err != nil {
 			return err

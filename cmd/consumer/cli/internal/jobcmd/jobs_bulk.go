@@ -53,13 +53,13 @@ func runAction(p *app.Program, cmd *cobra.Command, flags actionFlags, action bul
 	isLimit := !expected.Incomplete && !isUnseen
 	if expected.Done == 0 && isLimit {
 		defer ExplainKept(p, expected.Kept)
-		p.Change().Report(0, expected.Skipped, expected.Failed, nil)
+		p.Audit.Change().Report(0, expected.Skipped, expected.Failed, nil)
 		return action.report(cmd, flags, expected, nil)
 	}
 	if expected.Skipped > 0 {
 		cmd.PrintErrf("%s will be skipped; first cause: %s\n", app.Counted(expected.Skipped, "job", "jobs"), app.OneLine(expected.Detail, math.MaxInt))
 	}
-	if err := p.Confirm(cmd, flags.yes, action.label+" "+action.describe(expected)); err != nil {
+	if err := p.Process.Confirm(cmd, flags.yes, action.label+" "+action.describe(expected)); err != nil {
 		return err
 	}
 	limit := expected.Done

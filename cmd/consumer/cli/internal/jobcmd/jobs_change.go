@@ -66,7 +66,7 @@ func jobsChangeCommand(p *app.Program, c jobsChange) *cobra.Command {
 			Process: q.Process, Type: q.Type, TypePattern: q.TypePattern, State: q.State, Priority: q.Priority,
 			Text: q.Text, Cause: q.Cause, Where: q.Where, Since: q.Since, Until: q.Until, All: *all,
 		}
-		if flags.yes || !p.CanAsk() {
+		if flags.yes || !p.Process.CanAsk() {
 			takeTypeLiterally(p, &s)
 		}
 		if len(ids) > 0 {
@@ -114,7 +114,7 @@ func applyToEach(ctx context.Context, p *app.Program, jobs *manage.Jobs, ids []s
 		err := c.one(jobs, ctx, id)
 		if err == nil {
 			report.Done++
-			p.Change().Count(report.Done)
+			p.Audit.Change().Count(report.Done)
 			_, err = fmt.Fprintln(out, c.done, app.OneLine(id, math.MaxInt))
 		}
 		if err == nil {

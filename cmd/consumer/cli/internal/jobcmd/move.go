@@ -82,11 +82,11 @@ func moveJobs(p *app.Program, cmd *cobra.Command, flags moveFlags, output app.Ou
 	flags.Progress = func(r move.Report) { bar.At(r.Total(), r.Total()) }
 	var notes []string
 	flags.Note = func(note string) { notes = append(notes, note) }
-	p.Change().Start()
+	p.Audit.Change().Start()
 	report, err := flags.run(cmd.Context(), service, flags.Options)
-	p.Change().Count(report.Total())
+	p.Audit.Change().Count(report.Total())
 	if report.Incomplete && !flags.DryRun {
-		p.Change().AtLeast()
+		p.Audit.Change().AtLeast()
 	}
 	bar.End()
 	for _, note := range notes {

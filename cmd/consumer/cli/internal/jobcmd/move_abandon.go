@@ -35,11 +35,11 @@ func abandonAddresses(p *app.Program, cmd *cobra.Command, service *wiring.Servic
 	case flags.DryRun:
 		text = "would abandon " + places
 	default:
-		err = p.Confirm(cmd, flags.yes, "Give up the jobs in "+places)
+		err = p.Process.Confirm(cmd, flags.yes, "Give up the jobs in "+places)
 		if err != nil {
 			return err
 		}
-		p.Change().Start()
+		p.Audit.Change().Start()
 		given, err = move.Abandon(cmd.Context(), service, flags.process, false)
 		if err != nil {
 			return err

@@ -52,7 +52,7 @@ The command shows their number and asks for confirmation. Stop the workers of th
 			return app.BrokerError(err)
 		}
 		if result.Records > 0 && !dryRun {
-			err = p.Confirm(cmd, yes, "Run "+result.describe()+" again")
+			err = p.Process.Confirm(cmd, yes, "Run "+result.describe()+" again")
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ The command shows their number and asks for confirmation. Stop the workers of th
 		if err != nil {
 			return app.BrokerError(err)
 		}
-		p.Change().Report(int(result.Records), 0, 0, nil)
+		p.Audit.Change().Report(int(result.Records), 0, 0, nil)
 		return app.Render(cmd, *output, result, printRewound)
 	}
 	return cmd

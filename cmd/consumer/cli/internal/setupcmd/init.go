@@ -56,8 +56,8 @@ RabbitMQ and Kafka, and compose.yaml has all four brokers.`,
 				}
 				opts.Broker = broker
 			}
-			opts.Listen, _ = p.LookupEnv("CONSUMER_LISTEN")
-			opts.VirtualEnv, _ = p.LookupEnv("VIRTUAL_ENV")
+			opts.Listen, _ = p.Process.LookupEnv("CONSUMER_LISTEN")
+			opts.VirtualEnv, _ = p.Process.LookupEnv("VIRTUAL_ENV")
 			dir := cmp.Or(cmd.Flags().Arg(0), ".")
 			result, err := scaffold.Write(dir, opts)
 			if *output == app.OutputJSON {

@@ -47,7 +47,7 @@ Queued steps are published again. A step still runs once, and the command is saf
 			if err == nil {
 				report.Schedules, err = service.Schedules.Reassign(cmd.Context(), report.From, report.To)
 			}
-			p.Change().Count(report.Workflows + report.Schedules)
+			p.Audit.Change().Count(report.Workflows + report.Schedules)
 			if err != nil && report.Workflows+report.Schedules == 0 {
 				return err
 			}

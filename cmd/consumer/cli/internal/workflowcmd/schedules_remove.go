@@ -45,7 +45,7 @@ func schedulesRemoveCommand(p *app.Program) *cobra.Command {
 			return app.UsageErrorf("a schedule name cannot be combined with --where")
 		}
 		removed, err := removeSchedules(p, cmd, where, yes)
-		p.Change().Count(removed)
+		p.Audit.Change().Count(removed)
 		if err != nil && removed == 0 {
 			return err
 		}
@@ -67,7 +67,7 @@ func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool)
 	if err != nil || len(page.Schedules) == 0 {
 		return 0, app.BrokerError(err)
 	}
-	err = p.Confirm(cmd, yes, "Delete "+app.Counted(len(page.Schedules), "schedule", "schedules"))
+	err = p.Process.Confirm(cmd, yes, "Delete "+app.Counted(len(page.Schedules), "schedule", "schedules"))
 	if err != nil {
 		return 0, err
 	}

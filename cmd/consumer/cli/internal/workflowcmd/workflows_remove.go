@@ -69,7 +69,7 @@ func workflowsRemoveCommand(p *app.Program) *cobra.Command {
 				report.Removed = matching
 			}
 			defer jobcmd.ExplainKept(p, report.Kept)
-			p.Change().Count(report.Removed)
+			p.Audit.Change().Count(report.Removed)
 			if err != nil && report.Removed == 0 {
 				return err
 			}
@@ -110,11 +110,11 @@ func removeEndedWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflo
 	if err != nil || flags.dryRun || matching == 0 {
 		return matching, err
 	}
-	err = p.Confirm(cmd, flags.yes, "Delete "+app.Counted(matching, flags.state+" workflow", flags.state+" workflows"))
+	err = p.Process.Confirm(cmd, flags.yes, "Delete "+app.Counted(matching, flags.state+" workflow", flags.state+" workflows"))
 	if err != nil {
 		return 0, err
 	}
-	p.Change().Start()
+	p.Audit.Change().Start()
 	return matching, workflows.Read.EachEnded(ctx, state, flags.olderThan, func(ids []string) error {
 		_, err := workflows.Erase(ctx, e, ids)
 		return err
@@ -135,11 +135,11 @@ func removeMatchingWorkflows(p *app.Program, cmd *cobra.Command, workflows *work
 	if flags.dryRun || len(found) == 0 {
 		return len(found), incomplete
 	}
-	err = p.Confirm(cmd, flags.yes, "Cancel and delete "+app.Counted(len(found), "workflow", "workflows"))
+	err = p.Process.Confirm(cmd, flags.yes, "Cancel and delete "+app.Counted(len(found), "workflow", "workflows"))
 	if err != nil {
 		return 0, err
 	}
-	p.Change().Start()
+	p.Audit.Change().Start()
 	return len(found), workflows.EraseMatching(ctx, e, model.State(flags.state))
 }
 

@@ -43,7 +43,7 @@ nothing. If the wait has ended in another way, the exit code is 1.`,
 		if f.Changed("result") && value == "" {
 			return app.UsageErrorf("--result is empty")
 		}
-		signal := workflow.Signal{Result: []byte(value), Reject: *reject, Sender: p.Caller().Name()}
+		signal := workflow.Signal{Result: []byte(value), Reject: *reject, Sender: p.Process.Caller().Name()}
 		return withWorkflows(p, func(workflows *workflow.Workflows) error {
 			receipt, err := workflows.Signal(cmd.Context(), args[0], args[1], signal)
 			if errors.Is(err, host.ErrInvalid) || errors.Is(err, core.ErrTooLarge) {
