@@ -7,7 +7,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
@@ -75,53 +74,6 @@ func (c *Client) Context(ctx context.Context) context.Context {
 		return ctx
 	}
 	return service.Context(ctx)
-}
-
-// Stats returns the size of a queue. Numbers that the broker does not report are nil. Use it where you
-// poll often and need no rates or times, and otherwise [Client.Overview].
-func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
-	return onService(c, func(service *wiring.Service) (core.QueueStats, error) {
-		return observe.Stats(ctx, service, queue)
-	})
-}
-
-// QueueOverview holds the numbers of one queue that consumer stats prints. A nil number is unknown.
-//
-// Its fields are:
-//
-//	Process          string
-//	Transport        string
-//	Queue            string
-//	Ready            *int64
-//	Delayed          *int64 // Includes retrying.
-//	Retrying         *int64 // Delayed jobs that wait after a failed attempt. Null without tracking.
-//	Running          *int64 // Handlers that run on live hosts. Null if no host tells.
-//	InFlight         *int64 // Held by a worker: running, prefetched or waiting for a limit.
-//	Dead             *int64
-//	OldestSeconds    *float64
-//	Lag              *int64
-//	Blocked          string         // Why no worker can receive some of the ready jobs, if the broker is the cause.
-//	Waiting          *core.Waiting  // The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown.
-//	Keys             *core.KeyStats // Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis, or a strict order on Kafka.
-//	Scope            string         // One of fleet, host. Whose jobs the rates and times cover. Absent if no host reports them.
-//	FailureRate      *float64       // Failed attempts per second.
-//	WaitSeconds      *float64       // Mean time from due to start.
-//	RunSeconds       *float64       // Mean run time of the handler.
-//	DeadRate         *float64       // The part of rate that is dead jobs.
-//	Rate             *float64       // Completed, discarded and dead jobs per second.
-//	Paused           *bool
-//	SampleAgeSeconds *float64 // Time since the jobs were counted.
-//	Err              error    // why the broker query failed
-//	Missing          bool     // there is no such queue
-type QueueOverview = observe.ProcessStats
-
-// Overview returns the sizes, current rates and mean times of queues, by default of the config
-// file's processes that are enabled or that a host runs. Rates cover all workers that share the state store.
-// If a broker fails, the error comes with the result, whose Err fields say which queues it affects.
-func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOverview, error) {
-	return onService(c, func(service *wiring.Service) ([]QueueOverview, error) {
-		return observe.Overview(ctx, service, queues)
-	})
 }
 
 // Close frees the client's connections. It does nothing for the client of a worker.

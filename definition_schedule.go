@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
@@ -37,7 +38,7 @@ type payloadWithOptions struct {
 func (p payloadWithOptions) MarshalJSON() ([]byte, error) { return rawjson.Marshal(p.payload) }
 
 // applyOptions turns the options of [Definition.Schedule] into fields. Those that are already set win.
-func applyOptions(service *wiring.Service, entry Schedule) (Schedule, error) {
+func applyOptions(service *wiring.Service, entry schedule.Schedule) (schedule.Schedule, error) {
 	carried, hasOptions := entry.Payload.(payloadWithOptions)
 	if !hasOptions {
 		return entry, nil

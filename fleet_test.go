@@ -10,6 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/testenv/behind"
 )
 
 func TestWorkerWithoutASharedStoreControlsItself(t *testing.T) {
@@ -21,11 +23,11 @@ func TestWorkerWithoutASharedStoreControlsItself(t *testing.T) {
 		done, client := make(chan error), worker.Client()
 		go func() { done <- worker.Run(ctx) }()
 		synctest.Wait()
-		expect := func(_ consumer.FleetOverride, err error) func(busy, slots, overrides int) consumer.Fleet {
-			return func(busy, slots, overrides int) consumer.Fleet {
+		expect := func(_ consumer.FleetOverride, err error) func(busy, slots, overrides int) fleet.Overview {
+			return func(busy, slots, overrides int) fleet.Overview {
 				t.Helper()
 				time.Sleep(20 * time.Second)
-				got, hostsErr := client.Hosts(ctx)
+				got, hostsErr := behind.Hosts(ctx, client)
 				if err != nil || hostsErr != nil || got.Scope != "host" || len(got.Hosts) != 1 || len(got.Overrides) != overrides ||
 					got.Hosts[0].Health != "ok" || got.Hosts[0].Busy != busy || got.Hosts[0].Slots != slots {
 					t.Fatalf("got %+v, want %d of %d slots and %d overrides; errors: %v, %v", got, busy, slots, overrides, err, hostsErr)
@@ -59,7 +61,7 @@ func TestWorkerWithoutASharedStoreControlsItself(t *testing.T) {
 func TestClientWithoutASharedStoreCannotReachHosts(t *testing.T) {
 	client := consumer.NewClient(drivertest.NewMemory(drivertest.Shape{}).Open())
 	defer client.Close()
-	_, listErr := client.Hosts(t.Context())
+	_, listErr := behind.Hosts(t.Context(), client)
 	_, pauseErr := client.PauseAllHosts(t.Context(), "q")
 	if !errors.Is(listErr, errors.ErrUnsupported) || !errors.Is(pauseErr, errors.ErrUnsupported) {
 		t.Errorf("got %v and %v", listErr, pauseErr)

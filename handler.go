@@ -9,19 +9,6 @@ import (
 )
 
 // Job is a job with its id, attempt number and meta.
-//
-// Its fields are:
-//
-//	V           int64           // envelope version; defaults to 1; not validated
-//	ID          string          // jobId
-//	Type        string          // jobType
-//	Payload     json.RawMessage // a JSON object or array
-//	Meta        Meta
-//	Attempt     int    // one-based
-//	MaxAttempts int    // 0 = use the process's retry policy
-//	CreatedAt   int64  // Unix seconds; 0 is valid; Created also reads other units
-//	Format      Format // the format that Append writes; "" = FormatJob
-//	Optional    bool   // set by a Decoder: without a handler, the job is skipped instead of dead-lettered
 type Job = core.Job
 
 // Handler runs a job whose payload is still JSON.
@@ -43,12 +30,6 @@ func Handle[P any](w *Worker, pattern string, handler func(context.Context, P) e
 }
 
 // BulkOptions say when a bulk handler is called.
-//
-// Its fields are:
-//
-//	Size     int           // Size is the most jobs in one call. The default is 100.
-//	Wait     time.Duration // Wait is how long the first job waits for others. The default is 100 ms.
-//	MaxBytes int           // MaxBytes is the most bytes of encoded jobs in one call. A larger job runs alone. A replica fetches about this much for each slot. The default is 1 MiB.
 type BulkOptions = core.BulkOptions
 
 // BulkJob is one job of a bulk call.

@@ -42,21 +42,32 @@ func (w *Worker) OnFinalFailure(report func(context.Context, FinalFailure)) {
 	})
 }
 
-// NewJob embeds a *[Job] that nothing has stored yet. A workflow step and a run-time schedule have no ID.
-//
-// Its fields are:
-//
-//	*core.Job        // embedded
-//	Queue     string // With a config file, it is the name of the process.
-type NewJob = host.NewJob
+// NewJob is a job that nothing has stored yet. A workflow step and a run-time schedule have no ID.
+type NewJob struct {
+	// Middleware may replace the job's Payload and change its Meta.
+	*Job
+	// Queue is the name of the queue, or with a config file that of the process.
+	Queue string
+}
 
-// PublishFunc is a func(ctx context.Context, jobs []NewJob) error that stores new jobs.
-type PublishFunc = host.PublishFunc
+// PublishFunc stores new jobs.
+type PublishFunc func(ctx context.Context, jobs []NewJob) error
 
-// PublishMiddleware is a func(next PublishFunc) PublishFunc. It may change the payload and the meta of
+// PublishMiddleware wraps the storing of new jobs. It may change the payload and the meta of
 // the jobs. It then calls next once with the same jobs, or returns an error to refuse them all. Once it has
 // called next, the publisher gets the result of that call.
-type PublishMiddleware = host.PublishMiddleware
+type PublishMiddleware func(next PublishFunc) PublishFunc
+
+func hostMiddlewareOf(middleware PublishMiddleware) host.PublishMiddleware {
+	return func(next host.PublishFunc) host.PublishFunc {
+		publish := middleware(func(ctx context.Context, jobs []NewJob) error {
+			return next(ctx, convertAll(jobs, func(j NewJob) host.NewJob { return host.NewJob(j) }))
+		})
+		return func(ctx context.Context, jobs []host.NewJob) error {
+			return publish(ctx, convertAll(jobs, func(j host.NewJob) NewJob { return NewJob(j) }))
+		}
+	}
+}
 
 // Use wraps the creation of every job in middleware. The first is outermost. On the client of a worker,
 // it also covers the jobs of that worker's handlers and schedules. Call it during setup: it is not safe
@@ -64,7 +75,9 @@ type PublishMiddleware = host.PublishMiddleware
 //
 // The middleware sees a job once, before anything stores it. So it sees a workflow's steps when they
 // are submitted or added, and a run-time schedule when it is saved. It sees no retry and no replay.
-func (c *Client) Use(middleware ...PublishMiddleware) { hooksOf(c).UseForPublishing(middleware...) }
+func (c *Client) Use(middleware ...PublishMiddleware) {
+	hooksOf(c).UseForPublishing(convertAll(middleware, hostMiddlewareOf)...)
+}
 
 func hooksOf(c *Client) *host.Hooks {
 	if c.commandHooks != nil {

@@ -8,16 +8,17 @@ import (
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
-// KeyUsage is the load on one key of a [ConcurrencyLimit], across all workers: the jobs that are
-// Running, those Waiting in a worker, and those Postponed at the broker.
-//
-// Its fields are:
-//
-//	Key       string // The job type or meta value, cut to 100 bytes. Empty without by, and for jobs that lack the value.
-//	Running   int    // Jobs that have a permit.
-//	Waiting   int    // Jobs that wait for a permit in a worker.
-//	Postponed int    // Jobs that were postponed at the broker. Jobs that no worker has seen are not counted.
-type KeyUsage = concurrency.KeyUsage
+// KeyUsage is the load on one key of a [ConcurrencyLimit], across all workers.
+type KeyUsage struct {
+	// The job type or the value of the key, cut to 100 bytes. Empty without By, and for jobs that lack the value.
+	Key string `json:"key"`
+	// Jobs that have a permit.
+	Running int `json:"running"`
+	// Jobs that wait for a permit in a worker.
+	Waiting int `json:"waiting"`
+	// Jobs that were postponed at the broker. Jobs that no worker has seen are not counted.
+	Postponed int `json:"postponed"`
+}
 
 // BusiestKeys returns up to 50 keys of a queue's [ConcurrencyLimit] that have jobs, busiest first.
 // A key can take a second to appear. The client needs the limit in its own configuration;
@@ -31,6 +32,6 @@ func (c *Client) BusiestKeys(ctx context.Context, queue string) ([]KeyUsage, err
 		if err != nil {
 			return nil, err
 		}
-		return all[0].Keys, nil
+		return convertAll(all[0].Keys, func(k concurrency.KeyUsage) KeyUsage { return KeyUsage(k) }), nil
 	})
 }

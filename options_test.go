@@ -17,7 +17,9 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/behind"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -146,8 +148,8 @@ func TestWithoutFleetTurnsOffHostsAndHistory(t *testing.T) {
 		worker := newWorker(consumer.WithoutFleet())
 		consumer.Handle(worker, "t", closeNothing)
 		defer start(t, worker)()
-		_, hostsErr := worker.Client().Hosts(t.Context())
-		_, historyErr := worker.Client().History(t.Context(), consumer.HistoryQuery{})
+		_, hostsErr := behind.Hosts(t.Context(), worker.Client())
+		_, historyErr := behind.History(t.Context(), worker.Client(), history.Query{})
 		if !errors.Is(hostsErr, errors.ErrUnsupported) || !errors.Is(historyErr, errors.ErrUnsupported) {
 			t.Errorf("got %v and %v", hostsErr, historyErr)
 		}

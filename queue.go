@@ -38,27 +38,9 @@ const (
 type Decoder = core.Decoder
 
 // Mapping takes the fields of a job from the parts of a message.
-//
-// Its fields are:
-//
-//	Type        string            // Type is the source of the job's type. If it has no value, the format's own type or the default job type applies. A raw message has its route as its type if neither Type nor that default is set.
-//	ID          string            // ID is the source of the job's ID. If it has no value, the format's own ID or a derived one applies.
-//	Payload     string            // Payload replaces the payload. A value other than an object or array becomes {"value": …}. A message that has a body but lacks this source cannot be decoded.
-//	Meta        map[string]string // Meta has the source of each meta member. A member whose source has no value is left out.
-//	Retries     string            // Retries is the source of the most retries that the producer allows: a number, or false for none.
-//	ContentType string            // ContentType is the source of a raw body's content type. If it has a value, only a type of JSON makes the body JSON, and a broken one cannot be decoded.
 type Mapping = format.Mapping
 
 // Origin is the message that a job was decoded from.
-//
-// Its fields are:
-//
-//	Body       []byte    // nil for a null value, and otherwise not nil, even if it is empty
-//	Route      string    // topic, routing key or list
-//	Key        string    // may be binary; "" = none
-//	Timestamp  time.Time // zero if the message has none
-//	Headers    Fields
-//	Properties Fields // fields of the broker's protocol, such as content_type or offset
 type Origin = core.Origin
 
 // OriginFrom returns the original message of the running job. It returns nil for a job that was published
@@ -72,12 +54,6 @@ func OriginFrom(ctx context.Context) *Origin {
 }
 
 // Restart is the backoff for restarting a crashed replica.
-//
-// Its fields are:
-//
-//	Initial time.Duration // initial backoff; default 200ms
-//	Max     time.Duration // maximum backoff; default 5s
-//	Limit   int           // default 5; negative = no limit
 type Restart = processes.Restart
 
 // Recycle restarts a replica gracefully after a number of jobs or a time. Zero means never.

@@ -13,15 +13,6 @@ import (
 //
 // In a [QueueConfig], a field that is not set keeps its default, as a missing key does in a config file: 25 attempts over more
 // than two days, with delays that double from 1 s up to 6 h, and a jitter of 0.2. For zero, use [NoDelay] and [NoJitter].
-//
-// Its fields are:
-//
-//	Type        RetryType     // "" = exponential
-//	MaxAttempts int           // number of attempts, including the first; 0 = 25
-//	BaseDelay   time.Duration // delay before the second attempt; 0 = at once, but see consumer.RetryPolicy
-//	Multiplier  float64       // exponential growth factor, at least 1; 0 = 2
-//	MaxDelay    time.Duration // cap before jitter; 0 = 6 h
-//	Jitter      float64       // adds up to this share of the delay; 0 = none, but see consumer.RetryPolicy
 type RetryPolicy = core.RetryPolicy
 
 // The values of RetryPolicy.Type.

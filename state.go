@@ -40,22 +40,6 @@ type ConcurrencyLimit struct {
 	By string
 }
 
-// Schedule publishes a job periodically. See [WithSchedule].
-//
-// Its fields are:
-//
-//	Name        string        // Name identifies the schedule across hosts and is part of each job id.
-//	Cron        string        // Cron has five fields, or six with leading seconds, or is a shortcut such as @daily.
-//	Timezone    string        // Timezone is the IANA name of the zone that Cron refers to. The default is UTC.
-//	Every       time.Duration // Every is a whole number of seconds. Ticks are its multiples since the Unix epoch.
-//	Missed      Missed        // Missed defaults to MissedLatest.
-//	Process     string        // Process is the process, or without a config file the queue, that receives the jobs.
-//	Type        string
-//	Payload     any // Payload must encode to a JSON object or array. The default is {}.
-//	Meta        map[string]any
-//	MaxAttempts int // MaxAttempts lowers the limit of the retry policy, unless it is 0.
-type Schedule = schedule.Schedule
-
 // stateTransport names the driver of WithState. No config file can use this name.
 const stateTransport = "(state)"
 
@@ -175,7 +159,7 @@ func (o *opener) configureSchedules(cfg *config.Config) error {
 		if entry.Process == "" && len(o.consume) > 1 {
 			return core.Setupf("schedule %s: set Schedule.Process to one of the worker's queues: %s", entry.Name, strings.Join(o.consume, ", "))
 		}
-		cfg.Schedules = append(cfg.Schedules, entry)
+		cfg.Schedules = append(cfg.Schedules, internalSchedule(entry))
 	}
 	return nil
 }
@@ -186,7 +170,7 @@ func checkSchedules(cfg *config.Config, anyQueue bool) error {
 		switch {
 		case err != nil:
 			return core.Setupf("schedule %q: %s", entry.Name, err)
-		case slices.ContainsFunc(cfg.Schedules[:i], func(other Schedule) bool { return other.Name == entry.Name }):
+		case slices.ContainsFunc(cfg.Schedules[:i], func(other schedule.Schedule) bool { return other.Name == entry.Name }):
 			return core.Setupf("schedule %q is defined twice", entry.Name)
 		case !anyQueue && cfg.Process(entry.Process) == nil:
 			return core.Setupf("schedule %q: no process is named %q: %s", entry.Name, entry.Process, host.KnownProcesses(cfg))

@@ -2,59 +2,85 @@ package consumer
 
 import (
 	"context"
+	"time"
 
-	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
-// Types that describe what needs an operator.
-type (
-	// StatusSummary is the result of [Client.Status].
-	//
-	// Its fields are:
-	//
-	//	Status    string // One of ok, unknown, warning, critical. The highest severity. unknown: no problem was found, but something could not be checked.
-	//	At        time.Time
-	//	Problems  []Problem  // Critical ones first, and causes before their effects.
-	//	Incidents []Incident // The same problems, with one entry for each cause.
-	//	Unchecked []Unchecked
-	StatusSummary = status.Summary
-	// Problem is one thing that is wrong, with its remedy.
-	//
-	// Its fields are:
-	//
-	//	ID            string   // The same for as long as the problem lasts, on every host.
-	//	Kind          string   // Such as no_worker. The manual lists the kinds.
-	//	Severity      string   // One of warning, critical. critical: work has stopped.
-	//	Subject       string   // The name of the process, queue, schedule, workflow, host, transport or store.
-	//	Processes     []string // Those that it concerns. Absent if it concerns all.
-	//	Message       string
-	//	Remedy        string
-	//	Page          string    // The dashboard's page for it, such as #/hosts.
-	//	Command       string    // A shell command that fixes it or shows its details.
-	//	Type          string    // The job type, if it concerns only one.
-	//	Incident      string    // The same for the problems that have one cause.
-	//	Since         time.Time // The earliest time at which it is known to have existed.
-	//	SilencedUntil time.Time // Set while an operator has stopped the posts about its incident.
-	Problem = status.Problem
-	// Incident stands for the problems that have one cause.
-	//
-	// Its fields are:
-	//
-	//	Problem  Problem  // embedded
-	//	Problems []string // The ids of all its problems.
-	Incident = status.Incident
-	// Unchecked names kinds of problems that may exist without being listed.
-	//
-	// Its fields are:
-	//
-	//	Kinds  []string
-	//	Reason string
-	Unchecked = status.Unchecked
-)
+// StatusSummary is the result of [Client.Status].
+type StatusSummary struct {
+	// The highest severity: "ok", "warning" or "critical". It is "unknown" if there is no problem, but something could not be checked.
+	Status string    `json:"status"`
+	At     time.Time `json:"at"`
+	// Critical ones first, and causes before their effects.
+	Problems []Problem `json:"problems"`
+	// The same problems, with one entry for each cause.
+	Incidents []Incident  `json:"incidents"`
+	Unchecked []Unchecked `json:"unchecked"`
+}
+
+func statusSummaryOf(in status.Summary) StatusSummary {
+	return StatusSummary{
+		Status: in.Status, At: in.At, Problems: convertAll(in.Problems, problemOf), Incidents: convertAll(in.Incidents, incidentOf),
+		Unchecked: convertAll(in.Unchecked, func(u status.Unchecked) Unchecked { return Unchecked(u) }),
+	}
+}
+
+// Problem is one thing that is wrong, with its remedy.
+type Problem struct {
+	// The same for as long as the problem lasts, on every host.
+	ID string `json:"id"`
+	// Such as no_worker. The manual lists the kinds.
+	Kind string `json:"kind"`
+	// It is "critical" if work has stopped, and otherwise "warning".
+	Severity string `json:"severity"`
+	// The name of the process, queue, schedule, workflow, host, transport or store.
+	Subject string `json:"subject,omitempty"`
+	// Those that it concerns. Nil if it concerns all.
+	Processes []string `json:"processes,omitempty"`
+	Message   string   `json:"message"`
+	Remedy    string   `json:"remedy"`
+	// The dashboard's page for it, such as #/hosts.
+	Page string `json:"page"`
+	// A shell command that fixes it or shows its details.
+	Command string `json:"command"`
+	// The job type, if it concerns only one.
+	Type string `json:"job_type,omitempty"`
+	// The same for the problems that have one cause.
+	Incident string `json:"incident"`
+
+	// The earliest time at which it is known to have existed.
+	Since time.Time `json:"since,omitzero"`
+	// Set while an operator has stopped the posts about its incident.
+	SilencedUntil time.Time `json:"silenced_until,omitzero"`
+}
+
+func problemOf(in status.Problem) Problem {
+	return Problem{
+		ID: in.ID, Kind: in.Kind, Severity: in.Severity, Subject: in.Subject, Processes: in.Processes, Message: in.Message,
+		Remedy: in.Remedy, Page: in.Page, Command: in.Command, Type: in.Type, Incident: in.Incident, Since: in.Since,
+		SilencedUntil: in.SilencedUntil,
+	}
+}
+
+// Incident stands for the problems that have one cause. It is the first of them, with a message that names the others.
+type Incident struct {
+	Problem
+	// The ids of all its problems.
+	Problems []string `json:"problems"`
+}
+
+func incidentOf(in status.Incident) Incident {
+	return Incident{Problem: problemOf(in.Problem), Problems: in.Problems}
+}
+
+// Unchecked names kinds of problems that may exist without being listed.
+type Unchecked struct {
+	Kinds  []string `json:"kinds"`
+	Reason string   `json:"reason"`
+}
 
 // Status lists the problems of the declared queues, hosts, schedules, workflows and stores, as
 // consumer status does. It returns within eight seconds. A server that is down is a problem in the
@@ -62,90 +88,6 @@ type (
 func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 	return onService(c, func(service *wiring.Service) (StatusSummary, error) {
 		summary := webhook.Annotate(ctx, service, status.Check(ctx, service, nil))
-		return summary, ctx.Err()
+		return statusSummaryOf(summary), ctx.Err()
 	})
-}
-
-// WithNotify makes a Worker post JSON to a webhook, such as that of Slack or Mattermost, when an
-// incident of [Client.Status] opens, gets worse or ends. An empty url turns that off.
-//
-//go:noinline
-func WithNotify(url string) Option {
-	return extension(func(o *opener) {
-		o.notify.url = &url
-		o.notifier = webhook.Feature(nil)
-	})
-}
-
-// WithNotifyDetails lets the posts of [WithNotify] quote errors, keys and job ids, which may name your customers.
-func WithNotifyDetails() Option {
-	return func(s *settings) { s.notify.details = new(true) }
-}
-
-// WithoutNotifyDetails keeps errors, keys and job ids out of the posts of [WithNotify]. That is the default,
-// so it only overrides an earlier option or a config file.
-func WithoutNotifyDetails() Option {
-	return func(s *settings) { s.notify.details = new(false) }
-}
-
-// NotifyFormat describes the posts of [WithNotify]. Every field is optional.
-type NotifyFormat struct {
-	// Name is that of the deployment. The default is the first queue.
-	Name string
-	// Dashboard is the URL at which people open the dashboard.
-	Dashboard string
-	// Body replaces the usual JSON. Its strings are templates, as in {"content": "{{.text}}"}.
-	Body string
-	// Severity is the least that is posted: "warning", the default, or "critical".
-	Severity string
-}
-
-// WithNotifyFormat sets what the config keys notify.name, notify.dashboard, notify.body and notify.severity set.
-// It links text/template, which makes a program much larger.
-func WithNotifyFormat(format NotifyFormat) Option {
-	return func(s *settings) {
-		s.notify.format = &format
-		s.notify.parseBody = parseNotifyBody
-	}
-}
-
-// notifySettings replace those of a config file, unless they are nil.
-type notifySettings struct {
-	url     *string
-	details *bool
-	format  *NotifyFormat
-	// parseBody is set with format, so that other programs do not link text/template.
-	parseBody func(text string) (config.NotifyBody, error)
-}
-
-func parseNotifyBody(text string) (config.NotifyBody, error) {
-	return config.NewNotifyBody(text), config.CheckNotifyBody(text)
-}
-
-func (o *opener) configureNotify(cfg *config.Config) error {
-	if url := o.notify.url; url != nil {
-		if err := config.CheckNotifyURL(*url); err != nil {
-			return core.Setupf("the URL of WithNotify %s", err)
-		}
-		cfg.NotifyURL = *url
-	}
-	if o.notify.details != nil {
-		cfg.NotifyDetails = *o.notify.details
-	}
-	format := o.notify.format
-	if format == nil {
-		return nil
-	}
-	if err := config.CheckNotifyURL(format.Dashboard); err != nil {
-		return core.Setupf("NotifyFormat.Dashboard %s", err)
-	}
-	body, err := o.notify.parseBody(format.Body)
-	if err != nil {
-		return core.Setupf("NotifyFormat.Body %s", err)
-	}
-	if format.Severity != "" && format.Severity != status.Warning && format.Severity != status.Critical {
-		return core.Setupf("NotifyFormat.Severity must be warning or critical, not %q", format.Severity)
-	}
-	cfg.NotifyFormat = config.NotifyFormat{Name: format.Name, Dashboard: format.Dashboard, Body: body, Severity: format.Severity}
-	return nil
 }

@@ -26,22 +26,22 @@ type Workflow struct {
 }
 
 // When says after which outcome of the steps that it needs a step runs.
-type When = model.When
+type When string
 
 // The conditions of a step. By default it runs if all the steps that it needs have succeeded.
 const (
 	// WhenAlways runs a step once they have ended in any way.
-	WhenAlways = model.WhenAlways
+	WhenAlways When = "always"
 	// WhenFailed runs a step if one of them failed, was cancelled, or was skipped because of a failure.
-	WhenFailed = model.WhenFailed
+	WhenFailed When = "failed"
 	// WhenFallback runs a step if one of them failed, and in its place: that failure does not fail the workflow.
-	WhenFallback = model.WhenFallback
+	WhenFallback When = "fallback"
 	// WhenAny joins branches. It runs a step once they have ended, if at least one succeeded and the step
 	// also waits for a fallback of each that failed.
-	WhenAny = model.WhenAny
+	WhenAny When = "any"
 	// WhenFirst runs a step as soon as one of them has succeeded. On its other branches, the steps that
 	// still wait for a signal or a delay are skipped, unless a step outside the race needs them.
-	WhenFirst = model.WhenFirst
+	WhenFirst When = "first"
 )
 
 // Steps is a part of a workflow: one step, a [Chain] or a [Batch]. The zero value is empty.
@@ -139,7 +139,7 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 		return nil // the steps so far are enough for the error that names the limit
 	}
 	if step.signal != nil {
-		b.steps = append(b.steps, workflow.Step{Name: step.name, Needs: needs, When: when, Signal: step.signal})
+		b.steps = append(b.steps, workflow.Step{Name: step.name, Needs: needs, When: model.When(when), Signal: step.signal})
 		return nil
 	}
 	process, err := b.service.Process(step.queue)
@@ -157,7 +157,7 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 	if err != nil {
 		return workflow.StepError(step.name, err)
 	}
-	b.steps = append(b.steps, workflow.Step{Name: step.name, Process: process.Name, Needs: needs, When: when, Outgoing: out})
+	b.steps = append(b.steps, workflow.Step{Name: step.name, Process: process.Name, Needs: needs, When: model.When(when), Outgoing: out})
 	return nil
 }
 

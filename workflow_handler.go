@@ -65,10 +65,18 @@ func decodeStepResult(ctx context.Context, name string, result any) error {
 // NeededSteps yields the steps that the calling handler's step needs, and those that they have added,
 // with their states, errors and results. It leaves Needs, NeedCount and AddedBy empty.
 func NeededSteps(ctx context.Context) iter.Seq2[StepStatus, error] {
-	if run := workflow.RunOf(ctx); run != nil {
-		return run.Needs(ctx)
+	return func(yield func(StepStatus, error) bool) {
+		run := workflow.RunOf(ctx)
+		if run == nil {
+			yield(StepStatus{}, Fail(ErrNotAStep))
+			return
+		}
+		for step, err := range run.Needs(ctx) {
+			if !yield(stepStatusOf(step), err) {
+				return
+			}
+		}
 	}
-	return func(yield func(StepStatus, error) bool) { yield(StepStatus{}, Fail(ErrNotAStep)) }
 }
 
 // AddSteps adds steps to the calling handler's workflow. They need the calling step, and the steps

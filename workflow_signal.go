@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // SignalStep returns a step that runs no job, and waits for [Client.SignalWorkflow] instead. It fails if
@@ -29,36 +30,27 @@ type Signal struct {
 	Sender string
 }
 
-// The values of StepStatus.Reason for a [SignalStep] that has failed.
-const (
-	ReasonSignalRejected = model.ReasonRejected
-	ReasonSignalTimeout  = model.ReasonTimedOut
-)
-
 // SignalError means that something else came before a signal. Unless Race is set, the signal has changed
 // nothing. It matches tracking.ErrWrongState.
-//
-// Its fields are:
-//
-//	WorkflowID string
-//	Step       string
-//	EndedBy    model.EndedBy
-//	Sender     string // Sender and SentAt describe the earlier signal or rejection.
-//	SentAt     time.Time
-//	Race       string // Race names a first step that the signal came too late for. The signal has still ended the wait of its step, and EndedBy describes the failure that has vetoed the race.
-type SignalError = workflow.SignalError
+type SignalError struct {
+	WorkflowID string
+	Step       string
+	// EndedBy names what has ended the wait: "signal", "rejection", "cancellation", "skip", or the "timeout" of the step or its workflow.
+	EndedBy string
+	// Sender and SentAt describe the earlier signal or rejection.
+	Sender string
+	SentAt time.Time
+	// Race names a first step that the signal came too late for. The signal has still ended the wait of its step,
+	// and EndedBy describes the failure that has vetoed the race.
+	Race string
 
-// EndedBy names what has ended the wait of a [SignalStep].
-type EndedBy = model.EndedBy
+	text string
+}
 
-// The ends of a wait. The timeout is that of the step or of its workflow.
-const (
-	EndedBySignal       = model.EndedBySignal
-	EndedByRejection    = model.EndedByRejection
-	EndedByTimeout      = model.EndedByTimeout
-	EndedByCancellation = model.EndedByCancellation
-	EndedBySkip         = model.EndedBySkip
-)
+func (e *SignalError) Error() string { return cmp.Or(e.text, "the signal comes too late") }
+
+// Unwrap returns tracking.ErrWrongState.
+func (e *SignalError) Unwrap() error { return tracking.ErrWrongState }
 
 // SignalWorkflow ends the wait of a [SignalStep]. A step whose needs have not ended keeps the signal.
 // Repeating a signal succeeds and changes nothing, so repeat it after an outage. If the wait has ended
@@ -75,6 +67,12 @@ func (c *Client) SignalWorkflow(ctx context.Context, id, step string, signal Sig
 	sender := cmp.Or(signal.Sender, filepath.Base(os.Args[0]))
 	return changeWorkflow(c, func(w *workflow.Workflows) error {
 		_, err := w.Signal(ctx, id, step, workflow.Signal{Result: result, Reject: signal.Reject, Sender: sender})
+		if late, ok := errors.AsType[*workflow.SignalError](err); ok {
+			return &SignalError{
+				WorkflowID: late.WorkflowID, Step: late.Step, EndedBy: string(late.EndedBy),
+				Sender: late.Sender, SentAt: late.SentAt, Race: late.Race, text: err.Error(),
+			}
+		}
 		return err
 	})
 }

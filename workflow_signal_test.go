@@ -39,7 +39,7 @@ func testClientSignals(t *testing.T) {
 	testenv.Must(t, client.SignalWorkflow(ctx, id, "legal", consumer.Signal{Result: json.RawMessage(result), Sender: "ann"}))
 	err = client.SignalWorkflow(ctx, id, "legal", consumer.Signal{Reject: "no"})
 	late, isLate := errors.AsType[*consumer.SignalError](err)
-	if !isLate || late.EndedBy != consumer.EndedBySignal || late.Sender != "ann" || !errors.Is(err, tracking.ErrWrongState) {
+	if !isLate || late.EndedBy != "signal" || late.Sender != "ann" || !errors.Is(err, tracking.ErrWrongState) {
 		t.Errorf("got %v", err)
 	}
 	waiting, err := client.Workflows(ctx, consumer.WorkflowQuery{Awaiting: true})

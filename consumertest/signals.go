@@ -1,6 +1,7 @@
 package consumertest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"testing"
@@ -39,7 +40,7 @@ func (s Signals) answerUntilEnd(ctx context.Context, client *consumer.Client, id
 	}
 	watched, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	status, err := workflows.Read.Watch(watched, id, func(status model.Status) {
+	_, err = workflows.Read.Watch(watched, id, func(status model.Status) {
 		if status.Counts.Awaiting == 0 {
 			return
 		}
@@ -49,9 +50,10 @@ func (s Signals) answerUntilEnd(ctx context.Context, client *consumer.Client, id
 		}
 	})
 	if watched.Err() != nil {
-		return status, context.Cause(watched)
+		err = context.Cause(watched)
 	}
-	return status, err
+	status, readErr := client.Workflow(context.WithoutCancel(ctx), id)
+	return status, cmp.Or(err, readErr)
 }
 
 func (s Signals) answer(ctx context.Context, client *consumer.Client, workflows *workflow.Workflows, id string) error {

@@ -56,8 +56,8 @@ func TestSignalsChooseTheBranchesOfAWorkflow(t *testing.T) {
 	}{
 		"no approval is needed": {amount: 5, branch: "pay-now"},
 		"approved":              {amount: 500, signals: consumertest.Signals{"approve": {Result: 450}}, branch: "pay-later"},
-		"rejected":              {amount: 500, signals: consumertest.Signals{"approve": {Reject: "no"}}, branch: "decline", reason: consumer.ReasonSignalRejected},
-		"timed out":             {amount: 500, branch: "decline", reason: consumer.ReasonSignalTimeout},
+		"rejected":              {amount: 500, signals: consumertest.Signals{"approve": {Reject: "no"}}, branch: "decline", reason: "signal_rejected"},
+		"timed out":             {amount: 500, branch: "decline", reason: "signal_timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
@@ -227,7 +228,7 @@ func TestRepeatedScheduleTickStaysCancelled(t *testing.T) {
 		s.start(consumer.WithSchedule(entry))
 		time.Sleep(time.Minute + time.Millisecond)
 		before := len(s.broker.Held("play").Ready)
-		s.Cancel(entry.JobID(begin.Add(time.Minute)))
+		s.Cancel(schedule.Schedule{Name: entry.Name}.JobID(begin.Add(time.Minute)))
 		time.Sleep(30 * time.Second)
 		if len(s.broker.Held("play").Ready) == before {
 			t.Fatal("the tick was not repeated")

@@ -93,7 +93,7 @@ func TestThreeHostsPublishEachRunTimeTickOnce(t *testing.T) {
 		hosts, first := startHosts(l, 3), map[string]time.Time{}
 		for i := range 10 {
 			status, err := client.CreateSchedule(t.Context(), consumer.Schedule{
-				Name: fmt.Sprint("c", i), Every: time.Second, Missed: schedule.MissedAll, Process: "play", Type: "play.job",
+				Name: fmt.Sprint("c", i), Every: time.Second, Missed: "all", Process: "play", Type: "play.job",
 			})
 			if err != nil {
 				t.Fatal(err)

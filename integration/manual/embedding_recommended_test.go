@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/behind"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
@@ -40,7 +41,7 @@ func TestRecommendedKeepsBothStoresOnTheDriversServer(t *testing.T) {
 			t.Errorf("the job has %d attempts", job.MaxAttempts)
 		}
 		e2e.Eventually(t, 30*time.Second, "the state store lists the worker", func() bool {
-			overview, err := client.Hosts(t.Context())
+			overview, err := behind.Hosts(t.Context(), client)
 			return err == nil && len(overview.Hosts) == 1
 		})
 	}, "Redis", "PostgreSQL")

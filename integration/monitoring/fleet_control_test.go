@@ -8,18 +8,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 )
 
-func complied(n int) func(consumer.Fleet) bool {
-	return func(f consumer.Fleet) bool {
+func complied(n int) func(fleet.Overview) bool {
+	return func(f fleet.Overview) bool {
 		return len(f.Overrides) == 1 && f.Overrides[0].Hosts == n && f.Overrides[0].Complied == n
 	}
 }
 
-func isPausedOn(n int) func(consumer.Fleet) bool {
-	return func(f consumer.Fleet) bool { return complied(n)(f) && f.Overrides[0].PausedHosts == n }
+func isPausedOn(n int) func(fleet.Overview) bool {
+	return func(f fleet.Overview) bool { return complied(n)(f) && f.Overrides[0].PausedHosts == n }
 }
 
 func TestPauseStopsAllHostsAndThoseThatStartLater(t *testing.T) {
@@ -32,7 +32,7 @@ func TestPauseStopsAllHostsAndThoseThatStartLater(t *testing.T) {
 		ids := l.push(200, `{"ms":100}`)
 		e2e.Eventually(t, hostsLimit, "jobs run", func() bool { return len(l.ReadLedger()) > 0 })
 
-		l.await(first, "both hosts are listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 2 })
+		l.await(first, "both hosts are listed", func(f fleet.Overview) bool { return len(f.Hosts) == 2 })
 		l.expectText(l.Command("pause", "--process=play"), "play: paused on all hosts (")
 		pausedAt := time.Now()
 		l.await(first, "both hosts are paused", isPausedOn(2))
@@ -68,11 +68,11 @@ func TestStopOfOneHostCountsThoseThatStillRun(t *testing.T) {
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		l := newHostsLab(t, b)
 		first, second := l.ready(), l.ready()
-		l.await(first, "both hosts are listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 2 })
+		l.await(first, "both hosts are listed", func(f fleet.Overview) bool { return len(f.Hosts) == 2 })
 		l.Edit("127.0.0.1:0", first.AdminAddr())
 		l.expectText(l.Command("stop", "--process=play"), "1 other host still runs it", " pause --process=play")
 		second.Stop(hostsLimit)
-		l.await(first, "one host is left", func(f consumer.Fleet) bool { return len(f.Hosts) == 1 })
+		l.await(first, "one host is left", func(f fleet.Overview) bool { return len(f.Hosts) == 1 })
 		l.expectText(l.Command("stop", "--process=play"), "no other host runs it")
 	}, "RabbitMQ")
 }
@@ -82,7 +82,7 @@ func TestEachResumeEndsEachPause(t *testing.T) {
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		l := newHostsLab(t, b)
 		host, console := l.ready(), l.serve()
-		l.await(host, "the host is listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 1 })
+		l.await(host, "the host is listed", func(f fleet.Overview) bool { return len(f.Hosts) == 1 })
 		ways := []func(action string){
 			func(action string) { l.Command(action, "--process=play") },
 			func(action string) { l.Command(action, "--all-hosts", "--process=play") },
@@ -107,7 +107,7 @@ func TestPauseDoesNotClaimAFrozenHost(t *testing.T) {
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		l := newHostsLab(t, b)
 		first, frozen := l.ready(), l.ready()
-		l.await(first, "both hosts are listed", func(f consumer.Fleet) bool { return len(f.Hosts) == 2 })
+		l.await(first, "both hosts are listed", func(f fleet.Overview) bool { return len(f.Hosts) == 2 })
 		frozen.Signal(syscall.SIGSTOP)
 		defer frozen.Signal(syscall.SIGCONT)
 		l.expectText(l.Command("pause", "--process=play"), "1 of 1 complied; 1 host is lost")
@@ -144,7 +144,7 @@ func TestConcurrencyChangesWithoutARestart(t *testing.T) {
 		l.push(40, `{"ms":200000}`)
 		expect := func(busy, slots, overrides int) {
 			t.Helper()
-			l.await(host, "the slots are as set", func(f consumer.Fleet) bool {
+			l.await(host, "the slots are as set", func(f fleet.Overview) bool {
 				return len(f.Hosts) == 1 && f.Hosts[0].Busy == busy && f.Hosts[0].Slots == slots && len(f.Overrides) == overrides
 			})
 		}

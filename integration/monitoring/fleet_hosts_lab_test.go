@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -71,7 +71,7 @@ func (l *hostsLab) call(server *e2e.Program, route, body string, wantStatus int)
 }
 
 // await polls the overview until ok accepts it.
-func (l *hostsLab) await(server *e2e.Program, what string, ok func(consumer.Fleet) bool) (last consumer.Fleet) {
+func (l *hostsLab) await(server *e2e.Program, what string, ok func(fleet.Overview) bool) (last fleet.Overview) {
 	l.T.Helper()
 	passed := false
 	defer func() {
@@ -81,7 +81,7 @@ func (l *hostsLab) await(server *e2e.Program, what string, ok func(consumer.Flee
 	}()
 	e2e.Eventually(l.T, hostsLimit, what, func() bool {
 		status, body := e2e.Get(server.AdminAddr(), "/api/v1/hosts")
-		last = consumer.Fleet{}
+		last = fleet.Overview{}
 		return status == http.StatusOK && json.Unmarshal([]byte(body), &last) == nil && ok(last)
 	})
 	passed = true
@@ -89,8 +89,8 @@ func (l *hostsLab) await(server *e2e.Program, what string, ok func(consumer.Flee
 }
 
 // hasHealth accepts an overview whose hosts have these values, in any order.
-func hasHealth(want ...string) func(consumer.Fleet) bool {
-	return func(f consumer.Fleet) bool {
+func hasHealth(want ...string) func(fleet.Overview) bool {
+	return func(f fleet.Overview) bool {
 		var got []string
 		for _, h := range f.Hosts {
 			got = append(got, h.Health)

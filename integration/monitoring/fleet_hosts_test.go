@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -21,7 +21,7 @@ func TestHostsAreListedUntilTheyStopOrAreLost(t *testing.T) {
 	l.await(console, "both hosts report, and serve does not", hasHealth("ok", "ok"))
 	stopped.Stop(hostsLimit)
 	slow := l.push(1, `{"ms":200000}`)[0]
-	h := l.await(console, "one host is left, with a long job", func(f consumer.Fleet) bool {
+	h := l.await(console, "one host is left, with a long job", func(f fleet.Overview) bool {
 		return len(f.Hosts) == 1 && len(f.Hosts[0].Longest) == 1 && f.Hosts[0].Longest[0].RunningSeconds >= 1 && len(f.Warnings) == 0
 	}).Hosts[0]
 	if h.PID != killed.Cmd.Process.Pid || h.Name == "" || h.MemoryBytes < 1<<20 || h.Busy != 1 || h.Slots != 8 || h.Longest[0].ID != slow {
@@ -45,12 +45,12 @@ func TestQueueWithJobsAndNoWorkerIsAWarning(t *testing.T) {
 		host := l.ready()
 		l.call(host, "POST /processes/play/stop", "", http.StatusOK)
 		ids := l.push(2, "{}")
-		l.await(host, "there is a warning", func(f consumer.Fleet) bool {
+		l.await(host, "there is a warning", func(f fleet.Overview) bool {
 			return len(f.Warnings) == 1 && f.Warnings[0].Kind == "no_worker" && f.Warnings[0].Process == "play"
 		})
 		l.call(host, "POST /processes/play/start", "", http.StatusOK)
 		l.AwaitSuccess(hostsLimit, ids...)
-		l.await(host, "the warning is gone", func(f consumer.Fleet) bool { return len(f.Warnings) == 0 })
+		l.await(host, "the warning is gone", func(f fleet.Overview) bool { return len(f.Warnings) == 0 })
 	})
 }
 
@@ -62,7 +62,7 @@ func TestConfigsAreComparedWithoutPerHostSettingsAndSecrets(t *testing.T) {
 	first := l.ready()
 	second := l.Start(l.Binary, []string{"LISTEN=" + e2e.FreeAddress(t), "KEY=second-secret"}, "run", "--process=other")
 	e2e.AwaitReadiness(t, second.AdminAddr(), http.StatusOK, hostsLimit)
-	agree := func(f consumer.Fleet) bool {
+	agree := func(f fleet.Overview) bool {
 		return len(f.Hosts) == 2 && f.Hosts[0].Config == f.Hosts[1].Config && len(f.Warnings) == 0
 	}
 	l.await(first, "the configs agree", agree)
@@ -73,7 +73,7 @@ func TestConfigsAreComparedWithoutPerHostSettingsAndSecrets(t *testing.T) {
 
 	l.Edit("concurrency: 8", "concurrency: 9")
 	second.Signal(syscall.SIGHUP)
-	f := l.await(first, "the configs differ", func(f consumer.Fleet) bool { return len(f.Warnings) == 1 })
+	f := l.await(first, "the configs differ", func(f fleet.Overview) bool { return len(f.Warnings) == 1 })
 	if w := f.Warnings[0]; w.Kind != "config_differs" || len(w.HostIDs) != 1 || !strings.HasSuffix(w.Message, " in processes.play") {
 		t.Errorf("the warning is %+v", w)
 	}
@@ -92,7 +92,7 @@ func TestOutageOfTheStoreIsNotShownAsLostHosts(t *testing.T) {
 	l.AwaitSuccess(hostsLimit, l.push(10, "{}")...)
 	time.Sleep(12 * time.Second) // longer than a host may be silent
 	l.store.Restart()
-	if f := l.await(console, "the store answers", func(consumer.Fleet) bool { return true }); !hasHealth("ok", "ok", "ok")(f) {
+	if f := l.await(console, "the store answers", func(fleet.Overview) bool { return true }); !hasHealth("ok", "ok", "ok")(f) {
 		t.Errorf("the first answer after the outage is %+v", f)
 	}
 	if slices.ContainsFunc(hosts, func(p *e2e.Program) bool { return len(p.Outages("fleet.unavailable")) != 1 }) {

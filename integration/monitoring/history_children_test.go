@@ -3,8 +3,8 @@ package monitoring
 import (
 	"testing"
 
-	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -14,5 +14,5 @@ func TestChildrenCountWithoutAStore(t *testing.T) {
 	l.Extend("isolation: os")
 	l.Push("play", "play.job", 0, 20, payload(`{}`))
 	host := l.Work()
-	e2e.Eventually(t, limit, "the jobs are counted", func() bool { return get[consumer.History](t, host, "/history").Total.Completed == 20 })
+	e2e.Eventually(t, limit, "the jobs are counted", func() bool { return get[history.Timeline](t, host, "/history").Total.Completed == 20 })
 }

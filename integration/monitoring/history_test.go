@@ -10,7 +10,9 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/behind"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis"
@@ -44,7 +46,7 @@ type stats struct {
 	Processes []consumer.QueueOverview
 }
 
-func counts(f consumer.HistoryFigures) string {
+func counts(f history.Figures) string {
 	return fmt.Sprintf("%d completed, %d discarded, %d dead, %d failed", f.Completed, f.Discarded, f.Dead, f.Failed)
 }
 
@@ -79,15 +81,15 @@ func TestThreeHostsCountEachJobOnceAndSurviveARestart(t *testing.T) {
 		for _, run := range l.ReadLedger() {
 			runs[run.Result]++
 		}
-		want := counts(consumer.HistoryFigures{Completed: runs["SUCCESS"], Discarded: runs["DISCARD"], Dead: runs["FAIL"], Failed: runs["FAIL"] + runs["RETRY"]})
+		want := counts(history.Figures{Completed: runs["SUCCESS"], Discarded: runs["DISCARD"], Dead: runs["FAIL"], Failed: runs["FAIL"] + runs["RETRY"]})
 		serve := l.Start(e2e.Worker, nil, "serve")
 		for _, span := range []string{"1h", "1d", "1w"} {
-			h := get[consumer.History](t, serve, "/history?by_type=true&process_points=true&range="+span)
+			h := get[history.Timeline](t, serve, "/history?by_type=true&process_points=true&range="+span)
 			if got := counts(h.Total); got != want || h.Scope != "fleet" || len(h.Types) != 3 || h.Types[0].Type != "play.mail" || len(h.Processes[0].Points) != len(h.Points) {
 				t.Errorf("%s: %s, want %s; scope %s, types %+v", span, got, want, h.Scope, h.Types)
 			}
 		}
-		var mail consumer.History
+		var mail history.Timeline
 		l.Decode(&mail, "history", "--process=play", "--type=play.mail")
 		if mail.Total.Completed != runs["SUCCESS"] || mail.Total.Failed != 0 || mail.Total.RunP95Seconds == nil {
 			t.Errorf("one type: %+v", mail.Total)
@@ -107,7 +109,7 @@ func TestLiveNumbersCoverTheFleet(t *testing.T) {
 	l.Push("play", "play.job", 0, 10_000, payload(`{"ms":100}`))
 	worker, serve := l.Work(), l.Start(e2e.Worker, nil, "serve")
 	e2e.Eventually(t, limit, "serve has a rate, a run time and a backlog", func() bool {
-		s, points := get[stats](t, serve, "/stats"), get[consumer.History](t, serve, "/history?range=5m").Points
+		s, points := get[stats](t, serve, "/stats"), get[history.Timeline](t, serve, "/history?range=5m").Points
 		p, last := s.Processes[0], points[len(points)-1]
 		return s.Scope == "fleet" && p.Scope == "fleet" && *p.Rate > 0 && p.RunSeconds != nil && last.Rate > 0 && last.Ready != nil && *last.Ready > 0
 	})
@@ -125,10 +127,10 @@ func TestLiveNumbersCoverTheFleet(t *testing.T) {
 	if all, err := client.Overview(t.Context()); err != nil || len(all) != 1 || all[0].Scope != "fleet" || *all[0].Ready == 0 {
 		t.Errorf("Overview: %+v, %v", all, err)
 	}
-	if h, err := client.History(t.Context(), consumer.HistoryQuery{}); err != nil || h.Total.Completed == 0 {
+	if h, err := behind.History(t.Context(), client, history.Query{}); err != nil || h.Total.Completed == 0 {
 		t.Errorf("History: %+v, %v", h.Total, err)
 	}
-	if _, err := client.History(t.Context(), consumer.HistoryQuery{Range: "2h"}); !errors.Is(err, consumer.ErrInvalid) {
+	if _, err := behind.History(t.Context(), client, history.Query{Range: "2h"}); !errors.Is(err, consumer.ErrInvalid) {
 		t.Errorf("a wrong range: %v", err)
 	}
 
@@ -148,7 +150,7 @@ func TestWithoutAStoreTheHistoryCoversOneHost(t *testing.T) {
 	l.Push("play", "play.job", 0, 20, payload(`{}`))
 	host := l.Work()
 	e2e.Eventually(t, limit, "the jobs are counted", func() bool {
-		h := get[consumer.History](t, host, "/history")
+		h := get[history.Timeline](t, host, "/history")
 		return h.Scope == "host" && h.Total.Completed == 20
 	})
 	if s := get[stats](t, host, "/stats"); s.Scope != "host" {
@@ -179,7 +181,7 @@ func TestStatsAndBacklogAgreeWithTracking(t *testing.T) {
 	e2e.Eventually(t, limit, "two jobs are delayed, one of them retrying", func() bool {
 		var all []consumer.QueueOverview
 		l.Decode(&all, "stats")
-		points := get[consumer.History](t, host, "/history?range=5m").Points
+		points := get[history.Timeline](t, host, "/history?range=5m").Points
 		sampled := points[len(points)-1].Delayed
 		return *all[0].Delayed == 2 && all[0].Retrying != nil && *all[0].Retrying == 1 && sampled != nil && *sampled == 2
 	})
@@ -216,5 +218,5 @@ func TestCountsWaitForMissingPermissions(t *testing.T) {
 		t.Errorf("stats: %+v", s)
 	}
 	grant("+@all")
-	e2e.Eventually(t, limit, "the jobs are counted", func() bool { return get[consumer.History](t, host, "/history").Total.Completed == 200 })
+	e2e.Eventually(t, limit, "the jobs are counted", func() bool { return get[history.Timeline](t, host, "/history").Total.Completed == 200 })
 }

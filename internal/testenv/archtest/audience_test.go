@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var audience = regexp.MustCompile(`^Package \w+, (for applications|for plug-in authors|for applications and plug-in authors|only for this project),`)
+var audience = regexp.MustCompile(`^Package \w+, (for applications|for plug-in authors|for applications and plug-in authors),`)
 
 // A list of packages shows only the first sentence of each, so that is where a reader chooses what to import.
 func TestPublicPackagesSayWhoImportsThem(t *testing.T) {
@@ -39,3 +39,5 @@ func TestPublicPackagesSayWhoImportsThem(t *testing.T) {
 		}
 	}
 }
+
+func isInternal(directory string) bool { return strings.Contains("/"+directory+"/", "/internal/") }

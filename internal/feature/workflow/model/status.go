@@ -52,7 +52,7 @@ type Counts struct {
 	Awaiting  int `json:"awaiting"`
 }
 
-// AddCount counts n steps in a state. It is no method, because users see Counts.
+// AddCount counts n steps in a state.
 func AddCount(c *Counts, state StepState, n int) {
 	c.Total += n
 	switch state {
