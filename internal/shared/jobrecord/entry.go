@@ -7,18 +7,25 @@ import (
 	"time"
 )
 
-// Entry is the unit that a store reads and writes: the records of one job id. There is one
-// record for each process that the id was published to and for each further subscriber, so nearly always just one.
+// Entry has all records of one job id. A store reads and writes it atomically.
+//
+// It nearly always has one record. It has more if the id was published to several processes, if several subscribers
+// have received it, or if CloudEvents share it. entry_choice.go says which record a new publish joins.
 type Entry struct {
-	ID      string
-	Records []*Edit // the first record is blank if it is unused
+	ID string
+	// Records is never empty in an entry from a store: that of an unknown id has one blank record, without a state.
+	Records []*Edit
 	// HadDue reports that the store had a due time for the entry before the edit.
 	HadDue bool
-	// whole is set in a view that has only the records of one subscriber.
+	// whole is the complete entry if this one is a view from SeenBy, and otherwise nil.
 	whole *Entry
 }
 
-// Key names a record in indexes and in the keys of its envelope and log.
+// SlotSeparator separates the job id from the slot in a record's key. It cannot occur in UTF-8.
+const SlotSeparator = "\xff\x00"
+
+// Key names a record in indexes, and in the keys of its envelope and log. The records of an entry are numbered by
+// their Slot. The key of the first is the job id, and those of the others add the slot.
 func (r *Record) Key() string {
 	if r.Slot == 0 {
 		return r.ID
@@ -26,44 +33,25 @@ func (r *Record) Key() string {
 	return r.ID + SlotSeparator + strconv.Itoa(r.Slot)
 }
 
+// IDOf returns the job id in a record's key.
+func IDOf(key string) string {
+	id, _, _ := strings.Cut(key, SlotSeparator)
+	return id
+}
+
 // At returns the record with a key, or nil.
 func (entry *Entry) At(key string) *Edit {
+	return entry.first(func(e *Edit) bool { return e.State != "" && e.Key() == key })
+}
+
+// first returns nil if no record matches.
+func (entry *Entry) first(matches func(*Edit) bool) *Edit {
 	for _, e := range entry.Records {
-		if e.State != "" && e.Key() == key {
+		if matches(e) {
 			return e
 		}
 	}
 	return nil
-}
-
-// Changed reports whether the store must write the entry.
-func (entry *Entry) Changed() bool {
-	return slices.ContainsFunc(entry.Records, func(e *Edit) bool { return e.Changed })
-}
-
-// IsOnlyPublished reports whether the edit of a new entry was a single publish. Whatever else happens to a job adds an event,
-// a step or a second publish.
-func (entry *Entry) IsOnlyPublished() bool {
-	e := entry.Records[0]
-	hasOneEvent := len(e.Events) == 1 && e.Events[0].Name == EventEnqueue
-	return len(entry.Records) == 1 && hasOneEvent && len(e.Publishes) == 1 && e.Step == 0 && len(e.Attempts) == 0
-}
-
-// Stored reports whether the record exists after the edit.
-func (e *Edit) Stored() bool { return e.State != "" && !e.Deleted }
-
-// Empty reports whether no record exists after the edit.
-func (entry *Entry) Empty() bool { return !slices.ContainsFunc(entry.Records, (*Edit).Stored) }
-
-// Due returns when maintenance next handles the entry, or the zero time. Listed records that
-// can only expire need no such time: retention finds them through their index.
-func (entry *Entry) Due() (due time.Time) {
-	for _, e := range entry.Records {
-		if e.Stored() && (e.Removed || !e.State.expires()) && (due.IsZero() || e.Due.Before(due)) {
-			due = e.Due
-		}
-	}
-	return due
 }
 
 // BelongsTo accepts the publisher's and the worker's name for a queue, which can differ.
@@ -71,90 +59,53 @@ func (r *Record) BelongsTo(process string) bool {
 	return r.Process == process || r.PublishedAs == process
 }
 
-// recordFor returns the record that a new publish to a process joins.
-func (entry *Entry) recordFor(process string) *Edit {
-	i := slices.IndexFunc(entry.Records, func(e *Edit) bool { return e.BelongsTo(process) })
-	if i < 0 {
-		i = slices.IndexFunc(entry.Records, func(e *Edit) bool { return e.Process == "" })
-	}
-	if i >= 0 {
-		return entry.Records[i]
-	}
-	return entry.addRecord()
-}
-
-// maxEventRecords bounds the records of a producer that gives all its events one id.
-const maxEventRecords = 16
-
-// recordForEvent is recordFor for a CloudEvent, whose id is unique only within its source. A new event therefore
-// leaves the records alone that may still need an operator. A retry or replay joins the record that it comes from.
-func (entry *Entry) recordForEvent(u *Update, now time.Time) *Edit {
-	isNew := u.Foreign && u.Job.Meta.Replayed() == 0
-	i := slices.IndexFunc(entry.Records, func(e *Edit) bool {
-		if isNew {
-			hasEnded := !e.Visible() || e.State == StateComplete || e.State == StateDiscarded
-			return hasEnded && (e.Process == "" || e.BelongsTo(u.Process))
-		}
-		isReplayed := e.State == StateDead && e.Revision == u.Revision-1
-		return e.BelongsTo(u.Process) && (isReplayed || e.LockedUntil.After(now))
-	})
-	switch {
-	case i >= 0:
-		return entry.Records[i]
-	case isNew && len(entry.Records) < maxEventRecords:
-		return entry.addRecord()
-	}
-	return entry.recordFor(u.Process)
-}
-
-func (entry *Entry) addRecord() *Edit {
-	if entry.whole != nil {
-		entry.Records = append(entry.Records, entry.whole.addRecord())
-		return entry.Records[len(entry.Records)-1]
-	}
-	e := &Edit{}
-	e.ID = entry.ID
-	e.Slot = entry.Records[len(entry.Records)-1].Slot + 1
-	entry.Records = append(entry.Records, e)
-	return e
-}
-
-// replayedFrom returns the dead record that follows its replay to another process, or nil.
-func (entry *Entry) replayedFrom(u *Update) *Edit {
-	if u.Job.Meta.Replayed() == 0 || len(entry.VisibleIn(u.Process)) > 0 {
-		return nil
-	}
-	for _, e := range entry.Records {
-		if e.State == StateDead && e.Revision == u.Revision-1 {
-			return e
-		}
-	}
-	return nil
-}
-
-// VisibleIn returns the listed records of a process, or of all if it is empty.
+// VisibleIn returns the visible records of a process, or of all if it is empty.
 func (entry *Entry) VisibleIn(process string) []*Edit {
 	return slices.DeleteFunc(slices.Clone(entry.Records), func(e *Edit) bool {
-		return !e.Visible() || (process != "" && !e.BelongsTo(process))
+		isOfAnother := process != "" && !e.BelongsTo(process)
+		return !e.Visible() || isOfAnother
 	})
 }
 
 // IsLocked reports whether a record is being published again.
 func (entry *Entry) IsLocked(now time.Time) bool {
-	for _, e := range entry.Records {
-		if e.LockedUntil.After(now) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(entry.Records, func(e *Edit) bool { return e.LockedUntil.After(now) })
 }
 
-// SlotSeparator follows the job id in the key of every record of an entry but the first, whose key
-// is the id. It cannot occur in UTF-8.
-const SlotSeparator = "\xff\x00"
+// The methods below tell a store what to write after an edit.
 
-// IDOf returns the job id in a record's key.
-func IDOf(key string) string {
-	id, _, _ := strings.Cut(key, SlotSeparator)
-	return id
+// Changed reports whether the store must write the entry.
+func (entry *Entry) Changed() bool {
+	return slices.ContainsFunc(entry.Records, func(e *Edit) bool { return e.Changed })
+}
+
+// Stored reports whether the record exists after the edit. A removed record may still be stored, invisibly, for
+// example to keep a cancellation.
+func (e *Edit) Stored() bool { return e.State != "" && !e.Deleted }
+
+// Empty reports whether no record exists after the edit.
+func (entry *Entry) Empty() bool { return !slices.ContainsFunc(entry.Records, (*Edit).Stored) }
+
+// IsOnlyPublished reports whether the edit of a new entry was a single publish, for which a store has a faster write.
+// Whatever else happens to a job adds an event, a step or a second publish.
+func (entry *Entry) IsOnlyPublished() bool {
+	e := entry.Records[0]
+	hasOneEvent := len(e.Events) == 1 && e.Events[0].Name == EventEnqueue
+	hasNotRun := e.Step == 0 && len(e.Attempts) == 0
+	return len(entry.Records) == 1 && len(e.Publishes) == 1 && hasOneEvent && hasNotRun
+}
+
+// Due returns when maintenance must next handle the entry, or the zero time: at the end of a delay or a lease, or to
+// delete a removed record. Ready and finished records need no such time, because retention finds them in their index.
+func (entry *Entry) Due() (earliest time.Time) {
+	for _, e := range entry.Records {
+		isLeftToRetention := !e.Removed && e.State.expires()
+		if !e.Stored() || isLeftToRetention {
+			continue
+		}
+		if earliest.IsZero() || e.Due.Before(earliest) {
+			earliest = e.Due
+		}
+	}
+	return earliest
 }

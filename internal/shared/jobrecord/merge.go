@@ -97,20 +97,6 @@ func (r *Rules) addLateAttempt(e *Edit, u *Update, now time.Time) {
 	}
 }
 
-// recordForNewPublish chooses or adds the record for a publish that no record lists.
-func (entry *Entry) recordForNewPublish(u *Update, now time.Time) *Edit {
-	// A dead letter that is replayed to another process keeps its record. SeenBy may have left that out, so search the whole entry.
-	allSubscribers := cmp.Or(entry.whole, entry)
-	dead := allSubscribers.replayedFrom(u)
-	switch {
-	case dead != nil:
-		return dead
-	case u.IsEvent: // a CloudEvent
-		return entry.recordForEvent(u, now)
-	}
-	return entry.recordFor(u.Process)
-}
-
 // addPublishOf adds the update's publish to the record's list. The publish becomes current if it is the latest.
 func (r *Rules) addPublishOf(e *Edit, u *Update, now time.Time) *Publish {
 	p := e.addPublish(u.Identity)
