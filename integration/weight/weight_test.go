@@ -63,7 +63,7 @@ func TestAUsersPackageHasASmallObjectFile(t *testing.T) {
 
 func TestOnlyCallersOfGoRedisCompileItsMethods(t *testing.T) {
 	callers := []string{
-		"/internal/recordstore/redisstore", "/internal/state", "/internal/feature/tracking",
+		"/internal/recordstore/redisstore", "/internal/state/redisstate",
 		"/transport/redis", "/transport/redis/embedded",
 	}
 	for name := range strings.FieldsSeq("broker claim deadlist delay doctor health lease library publish settle") {

@@ -13,7 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/state/table"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
 
@@ -153,15 +152,11 @@ func (s *Stores) openStateBackend() (state.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	database, hasTables := server.(SQLDriver)
-	if hasTables {
-		return state.OnTables(table.Postgres{DB: database.StoreDB()}), nil
-	}
 	// Two URLs can name one server, so any queue on Redis counts.
 	mayHoldQueue := slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool {
-		return state.IsRedisDriver(s.connections.given[p.Transport]) || p.Traits.HostsStores
+		return HostsStoresInMemory(s.connections.given[p.Transport]) || p.Traits.HostsStores
 	})
-	return state.OnRedis(server, cfg.State.Prefix, mayHoldQueue), nil
+	return server.(StoreSupplier).StateBackend(cfg.State.Prefix, mayHoldQueue), nil
 }
 
 // WithState builds an extension on the state store. If a reload has added a store that cannot be

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -20,13 +21,29 @@ func sameEndpoint(a, b *config.Config, name string) bool {
 	return before == after
 }
 
-// HostsStores reports whether a driver is for Redis, or an SQLDriver.
-func HostsStores(driver core.Driver) bool {
-	_, hasTables := driver.(SQLDriver)
-	return hasTables || state.IsRedisDriver(driver)
+// StoreSupplier is a driver whose server can hold the stores. Its methods do not contact the server. A server with
+// tables ignores the prefixes.
+type StoreSupplier interface {
+	// StateBackend is closed by its caller. mayHoldQueue means that the server may also have a queue, so the store
+	// must go on working while it is full.
+	StateBackend(prefix string, mayHoldQueue bool) state.Backend
+	// RecordStore returns a store, and the function that frees it.
+	RecordStore(prefix string) (store tracking.Store, release func() error)
 }
 
-// StoreDriver returns the Redis driver or SQLDriver of a transport of cfg, without waiting for the
+// HostsStores reports whether a driver is a StoreSupplier.
+func HostsStores(driver core.Driver) bool {
+	_, suppliesStores := driver.(StoreSupplier)
+	return suppliesStores
+}
+
+// HostsStoresInMemory is HostsStores for a server without tables.
+func HostsStoresInMemory(driver core.Driver) bool {
+	_, hasTables := driver.(SQLDriver)
+	return HostsStores(driver) && !hasTables
+}
+
+// StoreDriver returns the StoreSupplier of a transport of cfg, without waiting for the
 // server. A reload does not close it.
 func (s *Stores) StoreDriver(cfg *config.Config, name string) (core.Driver, error) {
 	endpoint, _ := FindEndpoint(cfg, name)
@@ -39,6 +56,16 @@ func (s *Stores) StoreDriver(cfg *config.Config, name string) (core.Driver, erro
 		return nil, core.Setupf("transport %s is not a Redis or PostgreSQL transport", name)
 	}
 	return driver, nil
+}
+
+// RecordStore returns the tracking store on a transport of StartupConfig, and the function that frees it.
+func (s *Stores) RecordStore(transport, prefix string) (store tracking.Store, release func() error, err error) {
+	server, err := s.StoreDriver(s.StartupConfig(), transport)
+	if err != nil {
+		return nil, nil, err
+	}
+	store, release = server.(StoreSupplier).RecordStore(prefix)
+	return store, release, nil
 }
 
 // StoreCheck describes a feature's store to DiagnoseStore.

@@ -1,12 +1,12 @@
 package state
 
 import (
+	"crypto/sha1" //nolint:gosec // Redis names scripts by this hash
 	"embed"
+	"encoding/hex"
 	"io/fs"
 	"strings"
 	"sync"
-
-	"github.com/redis/go-redis/v9"
 )
 
 //go:embed lua/*.lua
@@ -16,8 +16,6 @@ var sources embed.FS
 const UndeclaredMarker = "\xffundeclared"
 
 // Script is an atomic operation in Lua, for Redis.
-//
-// It holds no type of go-redis, and neither does Store; see "Weight" in DESIGN.md.
 type Script struct {
 	// assembled does its work at the first use. Every command of the binary loads all scripts, and runs few.
 	assembled func() assembly
@@ -27,8 +25,7 @@ type Script struct {
 type assembly struct {
 	keys   []string // suffixes that every call declares
 	source string
-	// hash identifies the script in EVALSHA.
-	hash string
+	hash   string
 }
 
 // LoadScript returns lua/NAME.lua, whose first use panics if it is missing. The file is the body of a
@@ -38,7 +35,7 @@ type assembly struct {
 //	now()                     the store's time in microseconds
 //	set(key, value, ...)      SET, with NX or GET as the first option if used
 //	write(command, key, ...)  a write to a hash or sorted set that needs memory
-//	redis.call(command, ...)  any other command of redisRole
+//	redis.call(command, ...)  any other command of the role in package redisstate
 //	declared(name)            name if the call has declared that key, and otherwise false
 //	lacksKeys()               whether declared has returned false
 //	shared()                  the values of Call.Shared
@@ -66,11 +63,18 @@ func assemble(files fs.FS, name string) assembly {
 		setup, each = "", setup
 	}
 	source := strings.NewReplacer(setupMarker, setup, scriptMarker, each).Replace(frame.String())
-	return assembly{keys: keys, source: source, hash: redis.NewScript(source).Hash()}
+	hash := sha1.Sum([]byte(source)) //nolint:gosec // see the import
+	return assembly{keys: keys, source: source, hash: hex.EncodeToString(hash[:])}
 }
 
 // Source returns the Lua text.
 func (s *Script) Source() string { return s.assembled().source }
+
+// Hash identifies the script in EVALSHA.
+func (s *Script) Hash() string { return s.assembled().hash }
+
+// KeyCount is the number of suffixes that every call declares.
+func (s *Script) KeyCount() int { return len(s.assembled().keys) }
 
 // The first two mark places in the frame.
 const setupMarker, scriptMarker, eachMarker = "-- @setup", "-- @script", "-- @each"

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/redisstate"
 	"github.com/goconsumer/consumer/internal/testenv/luastore"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
@@ -26,7 +27,7 @@ return reply`)
 func TestSimulatedCommandsMatchRedis(t *testing.T) {
 	t.Parallel()
 	memory := state.New(luastore.New(), slog.New(slog.DiscardHandler))
-	redis := state.New(state.NewRedis(testredis.Start(t).Client(), "test", false), slog.New(slog.DiscardHandler))
+	redis := state.New(redisstate.New(testredis.Start(t).Client(), "test", false), slog.New(slog.DiscardHandler))
 	commands := map[string][]string{
 		"string": {"GET", "SET m", "SET m NX", "SET m GET", "SET m NX PX 60000", "DEL", "PEXPIRE 60000", "PEXPIRE 0"},
 		"hash":   {"HSET m n", "HSET m n m n", "HINCRBY m n", "HGET m", "HMGET m m", "HGETALL", "HLEN", "HDEL m m", "DEL"},
@@ -62,7 +63,7 @@ func TestOverdraftWritesCollectionsToAFullServer(t *testing.T) {
 	}
 	count := teststate.Script(`return tostring(write('HINCRBY', key, 'n', 1))`)
 	for _, overdraft := range []bool{false, true} {
-		store := state.New(state.NewRedis(server.Client(), "test", overdraft), slog.New(slog.DiscardHandler))
+		store := state.New(redisstate.New(server.Client(), "test", overdraft), slog.New(slog.DiscardHandler))
 		store.Run(t.Context(), count, state.Call{Key: "k"})
 		if got, err := store.Run(t.Context(), count, state.Call{Key: "k"}); (err == nil) != overdraft || (overdraft && got[0] != "2") {
 			t.Errorf("overdraft %t: got %v, %v", overdraft, got, err)

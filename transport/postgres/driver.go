@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
-	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -107,9 +106,6 @@ func (d *Driver) Migrate(ctx context.Context) error {
 	_, err := pgmigrate.Migrate(ctx, dbOf(d).Shared)
 	return dbOf(d).WrapSetup("migrate", err)
 }
-
-// StoreDB returns the pool on which a host keeps its stores. It is not for applications.
-func (d *Driver) StoreDB() pgsql.DB { return dbOf(d).Stores }
 
 // Close closes the driver's own connections. Close the sources and publishers first.
 func (d *Driver) Close(ctx context.Context) error {

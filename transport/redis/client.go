@@ -77,12 +77,3 @@ func connectionSettings(o *goredis.Options) goredis.Options {
 // Commands time out after three seconds and are not retried, except that go-redis's
 // Cluster client resends a command after a connection error.
 func (d *Driver) NewClient() goredis.UniversalClient { return d.pool.NewClient() }
-
-// SharedClient returns a go-redis client that uses the driver's connections. It is for the state store and the tracking
-// store of a host, and the pool is sized for those two. Applications should call [Driver.NewClient].
-//
-// The caller calls release when it is done. It must not close the client, because that would close the driver's
-// connections. On a Cluster, the client has connections of its own, and release closes them.
-func (d *Driver) SharedClient() (client goredis.UniversalClient, release func() error) {
-	return d.pool.SharedClient()
-}

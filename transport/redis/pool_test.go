@@ -16,7 +16,7 @@ func TestStoresUseTheDriversConnections(t *testing.T) {
 	own, err := d.pool.ForSlot(0).ClientID(t.Context()).Result()
 	testenv.Must(t, err)
 	for range 2 {
-		client, release := d.SharedClient()
+		client, release := d.pool.SharedClient()
 		id, err := client.ClientID(t.Context()).Result()
 		if id != own || err != nil {
 			t.Errorf("a store has connection %d, and the driver %d: %v", id, own, err)
@@ -32,7 +32,7 @@ func TestAPoolGrowsToEachUsersLimitAndShrinksAgain(t *testing.T) {
 	const size = 4
 	d := w.driver(Options{Pool: size})
 	connections := func() int { return strings.Count(w.raw.ClientList(t.Context()).Val(), "name=pooled") }
-	store, _ := d.SharedClient()
+	store, _ := d.pool.SharedClient()
 	var calls sync.WaitGroup
 	for range 3 * size {
 		calls.Go(func() { store.BLPop(t.Context(), time.Minute, "stalled") })
@@ -57,7 +57,7 @@ func TestAPoolGrowsToEachUsersLimitAndShrinksAgain(t *testing.T) {
 func TestACommandWaitsForAnOpenConnectionIfTheServerGrantsNoFurtherOne(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	store, _ := w.driver(Options{}).SharedClient()
+	store, _ := w.driver(Options{}).pool.SharedClient()
 	var calls sync.WaitGroup
 	calls.Go(func() { store.BLPop(t.Context(), time.Minute, "busy") })
 	w.blocked(1)

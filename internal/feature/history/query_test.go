@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/redisstate"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -26,7 +27,7 @@ func TestTypeRowsAreLimitedAndKeepTheTotal(t *testing.T) {
 // BenchmarkFullDay uses a day of one process with the most types, whose times vary widely.
 func BenchmarkFullDay(b *testing.B) {
 	client := testredis.Start(b).Client()
-	store, day := state.New(state.NewRedis(client, "bench", false), discard), resolutions[2]
+	store, day := state.New(redisstate.New(client, "bench", false), discard), resolutions[2]
 	c, random := newCounter(), rand.New(rand.NewPCG(1, 2))
 	for i := range 200 * maxTypes {
 		e := finished(strconv.Itoa(i%maxTypes), core.OutcomeSuccess)

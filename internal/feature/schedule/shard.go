@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // shard groups the run-time schedules that have one destination. Each shard has its own due times, so
@@ -48,7 +47,7 @@ func shardOf(f *Feature, process *config.Process) shard {
 		return shard{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
 	}
 	driver, _ := f.Connections.CurrentDriver(process.Transport) // nil only if the Service is closed
-	onRedis := state.IsRedisDriver(driver)
+	onRedis := host.HostsStoresInMemory(driver)
 	_, onPostgres := driver.(host.SQLDriver)
 	return shard{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}
 }

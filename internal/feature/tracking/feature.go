@@ -17,7 +17,6 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/recordstore"
-	"github.com/goconsumer/consumer/internal/recordstore/redisstore"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
@@ -34,9 +33,9 @@ type Deps struct {
 		DiagnoseStore(context.Context, *host.Checkup, host.StoreCheck)
 		FleetStore() (store *state.Store, shared bool, err error)
 		Poll(ctx context.Context, pause time.Duration, woken <-chan struct{}, step func() time.Duration)
+		RecordStore(transport, prefix string) (store tracking.Store, release func() error, err error)
 		State() (*state.Store, error)
 		StoreDB(cfg *config.Config, transport string) pgsql.DB
-		StoreDriver(cfg *config.Config, name string) (core.Driver, error)
 		WriteErrors() *writeerr.Journal
 	}
 	Publishers interface {
@@ -164,16 +163,7 @@ func (f *Feature) openStore(cfg *config.Tracking) (store tracking.Store, closeSt
 	case cfg.Transport == "":
 		return tracking.NewMemoryStore(), keepOpen, nil
 	}
-	server, err := f.Stores.StoreDriver(f.StartupConfig(), cfg.Transport)
-	if err != nil {
-		return nil, nil, err
-	}
-	database, ok := server.(host.SQLDriver)
-	if ok {
-		return tracking.NewPostgresStore(database), keepOpen, nil
-	}
-	client, release := state.RedisClientOf(server.(state.RedisDriver))
-	return redisstore.New(client, cfg.Prefix), release, nil
+	return f.Stores.RecordStore(cfg.Transport, cfg.Prefix)
 }
 
 // IsOn reports whether a program keeps its records on a transport, with the default prefix.

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/redisstate"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -417,7 +418,7 @@ func TestSignalSurvivesLostAndRepeatedReplies(t *testing.T) {
 func TestAWorkflowOfFormatVersion1GetsTheCurrentOneWithAStepOrASkip(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
-	w, broker := open(t, state.NewRedis(server, "test", false))
+	w, broker := open(t, redisstate.New(server, "test", false))
 	hashOf := func(f *flow) string {
 		return "test:v1:{workflows}:run:" + server.HGet(t.Context(), "test:v1:{workflows}:ids", f.id).Val()
 	}

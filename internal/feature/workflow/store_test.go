@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/redisstate"
 	"github.com/goconsumer/consumer/internal/state/table"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -53,7 +54,7 @@ func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
 	t.Parallel()
 	t.Run("redis", func(t *testing.T) {
 		server := testredis.Start(t).Client()
-		playLargeWorkflow(t, state.NewRedis(server, "test", false), func() int { return int(server.DBSize(t.Context()).Val()) })
+		playLargeWorkflow(t, redisstate.New(server, "test", false), func() int { return int(server.DBSize(t.Context()).Val()) })
 	})
 	t.Run("memory", func(t *testing.T) {
 		db := new(table.Memory)
@@ -149,7 +150,7 @@ func testListPagesAndMetrics(t *testing.T, backend state.Backend) {
 func TestFullStoreRefusesSubmissionsAndFinishesWorkflows(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
-	w, broker := open(t, state.NewRedis(server, "test", true))
+	w, broker := open(t, redisstate.New(server, "test", true))
 	id, _, err := w.Submitter.Submit(t.Context(), Definition{Steps: fanOut(1)})
 	testenv.Must(t, err)
 	testenv.Must(t, server.ConfigSet(t.Context(), "maxmemory", "1").Err())
@@ -168,7 +169,7 @@ func TestFullStoreRefusesSubmissionsAndFinishesWorkflows(t *testing.T) {
 func TestAnotherFormatVersionIsRefused(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
-	w, _ := open(t, state.NewRedis(server, "test", false))
+	w, _ := open(t, redisstate.New(server, "test", false))
 	id, _, err := w.Submitter.Submit(t.Context(), Definition{Steps: fanOut(1)})
 	testenv.Must(t, err)
 	run := server.HGet(t.Context(), "test:v1:{workflows}:ids", id).Val()

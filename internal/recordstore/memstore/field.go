@@ -55,8 +55,12 @@ func (s *Store) updateFields(fields []string, changed *recordstore.Row, before, 
 	}
 }
 
+// fieldIndexes implements recordstore.FieldIndexes under the lock of its store.
+type fieldIndexes struct{ store *Store }
+
 // Coverage implements recordstore.FieldIndexes.
-func (s *Store) Coverage(_ context.Context, field string) (recordstore.Coverage, error) {
+func (x fieldIndexes) Coverage(_ context.Context, field string) (recordstore.Coverage, error) {
+	s := x.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if index, ok := s.fields[field]; ok {
@@ -66,7 +70,8 @@ func (s *Store) Coverage(_ context.Context, field string) (recordstore.Coverage,
 }
 
 // StartBuild implements recordstore.FieldIndexes.
-func (s *Store) StartBuild(_ context.Context, field string) error {
+func (x fieldIndexes) StartBuild(_ context.Context, field string) error {
+	s := x.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.fields[field] == nil {
@@ -77,7 +82,8 @@ func (s *Store) StartBuild(_ context.Context, field string) error {
 }
 
 // AdvanceBuild implements recordstore.FieldIndexes.
-func (s *Store) AdvanceBuild(_ context.Context, field string, c recordstore.Coverage, below int64) (bool, error) {
+func (x fieldIndexes) AdvanceBuild(_ context.Context, field string, c recordstore.Coverage, below int64) (bool, error) {
+	s := x.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	index := s.fields[field]
@@ -89,7 +95,8 @@ func (s *Store) AdvanceBuild(_ context.Context, field string, c recordstore.Cove
 }
 
 // SetTerms implements recordstore.FieldIndexes.
-func (s *Store) SetTerms(_ context.Context, field string, postings []recordstore.Posting) error {
+func (x fieldIndexes) SetTerms(_ context.Context, field string, postings []recordstore.Posting) error {
+	s := x.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range postings {
@@ -102,7 +109,8 @@ func (s *Store) SetTerms(_ context.Context, field string, postings []recordstore
 }
 
 // Find implements recordstore.FieldIndexes.
-func (s *Store) Find(_ context.Context, field string, term recordstore.Term, selected recordstore.Range) (found []recordstore.Listed, err error) {
+func (x fieldIndexes) Find(_ context.Context, field string, term recordstore.Term, selected recordstore.Range) (found []recordstore.Listed, err error) {
+	s := x.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	index := s.fields[field]
@@ -124,19 +132,21 @@ func (s *Store) Find(_ context.Context, field string, term recordstore.Term, sel
 }
 
 // Missed returns none.
-func (*Store) Missed(context.Context, recordstore.Coverage) ([]string, error) { return nil, nil }
+func (fieldIndexes) Missed(context.Context, recordstore.Coverage) ([]string, error) { return nil, nil }
 
 // ClearMissed has nothing to do.
-func (*Store) ClearMissed(context.Context, string, recordstore.Coverage) error { return nil }
+func (fieldIndexes) ClearMissed(context.Context, string, recordstore.Coverage) error { return nil }
 
 // Sample returns none, because it serves to find orphans.
-func (*Store) Sample(context.Context, string, int) ([]recordstore.Listed, error) { return nil, nil }
+func (fieldIndexes) Sample(context.Context, string, int) ([]recordstore.Listed, error) {
+	return nil, nil
+}
 
 // Unlist has nothing to do.
-func (*Store) Unlist(context.Context, string, []recordstore.Listed) error { return nil }
+func (fieldIndexes) Unlist(context.Context, string, []recordstore.Listed) error { return nil }
 
 // FieldIndexes implements recordstore.Backend.
-func (s *Store) FieldIndexes() recordstore.FieldIndexes { return s }
+func (s *Store) FieldIndexes() recordstore.FieldIndexes { return fieldIndexes{store: s} }
 
 // Database implements recordstore.Backend.
 func (*Store) Database() recordstore.Database { return nil }

@@ -46,14 +46,17 @@ func parseFieldMembers(reply *redis.Cmd) ([]recordstore.Listed, error) {
 
 func buildMark(name string, below int64) string { return name + " " + strconv.FormatInt(below, 10) }
 
+// fieldIndexes implements recordstore.FieldIndexes.
+type fieldIndexes struct{ store *store }
+
 // onField runs an operation of fieldScript.
-func (s *store) onField(ctx context.Context, field string, args ...any) *redis.Cmd {
-	keys := []string{s.prefix + keyField + field, s.prefix + keyEvents, s.prefix + keyEnvelopes}
-	return fieldScript.Run(ctx, s.client, keys, args...)
+func (x fieldIndexes) onField(ctx context.Context, field string, args ...any) *redis.Cmd {
+	keys := []string{x.store.prefix + keyField + field, x.store.prefix + keyEvents, x.store.prefix + keyEnvelopes}
+	return fieldScript.Run(ctx, x.store.client, keys, args...)
 }
 
-func (s *store) Coverage(ctx context.Context, field string) (recordstore.Coverage, error) {
-	marks, err := s.onField(ctx, field, "coverage", fieldLifetime.Milliseconds()).StringSlice()
+func (x fieldIndexes) Coverage(ctx context.Context, field string) (recordstore.Coverage, error) {
+	marks, err := x.onField(ctx, field, "coverage", fieldLifetime.Milliseconds()).StringSlice()
 	if len(marks) == 0 {
 		return recordstore.Coverage{}, err
 	}
@@ -62,19 +65,19 @@ func (s *store) Coverage(ctx context.Context, field string) (recordstore.Coverag
 	return recordstore.Coverage{Build: name, Below: below, Missed: marks[1]}, nil
 }
 
-func (s *store) StartBuild(ctx context.Context, field string) error {
+func (x fieldIndexes) StartBuild(ctx context.Context, field string) error {
 	noEvents := codec.Encode(nil, new([]jobrecord.Event), recordstore.EventsLayout)
-	return s.onField(ctx, field, "start", fieldLifetime.Milliseconds(), buildMark(rand.Text(), recordstore.MaxSeq), streamField, noEvents).Err()
+	return x.onField(ctx, field, "start", fieldLifetime.Milliseconds(), buildMark(rand.Text(), recordstore.MaxSeq), streamField, noEvents).Err()
 }
 
-func (s *store) AdvanceBuild(ctx context.Context, field string, c recordstore.Coverage, below int64) (bool, error) {
-	return s.onField(ctx, field, "advance", buildMark(c.Build, c.Below), buildMark(c.Build, below)).Bool()
+func (x fieldIndexes) AdvanceBuild(ctx context.Context, field string, c recordstore.Coverage, below int64) (bool, error) {
+	return x.onField(ctx, field, "advance", buildMark(c.Build, c.Below), buildMark(c.Build, below)).Bool()
 }
 
-func (s *store) Missed(ctx context.Context, c recordstore.Coverage) (ids []string, err error) {
+func (x fieldIndexes) Missed(ctx context.Context, c recordstore.Coverage) (ids []string, err error) {
 	from, to, _ := strings.Cut(c.Missed, " ")
 	for from != to {
-		entries, err := s.client.XRangeN(ctx, s.prefix+keyEvents, from, to, missedPage).Result()
+		entries, err := x.store.client.XRangeN(ctx, x.store.prefix+keyEvents, from, to, missedPage).Result()
 		if err != nil {
 			return nil, err
 		}
@@ -99,43 +102,43 @@ func (s *store) Missed(ctx context.Context, c recordstore.Coverage) (ids []strin
 	return ids, nil
 }
 
-func (s *store) ClearMissed(ctx context.Context, field string, c recordstore.Coverage) error {
+func (x fieldIndexes) ClearMissed(ctx context.Context, field string, c recordstore.Coverage) error {
 	from, to, _ := strings.Cut(c.Missed, " ")
-	return s.onField(ctx, field, "clear", from, to).Err()
+	return x.onField(ctx, field, "clear", from, to).Err()
 }
 
-func (s *store) SetTerms(ctx context.Context, field string, postings []recordstore.Posting) error {
+func (x fieldIndexes) SetTerms(ctx context.Context, field string, postings []recordstore.Posting) error {
 	for part := range slices.Chunk(postings, state.MaxArguments/4) {
 		args := []any{"set"}
 		for _, p := range part {
 			hash := sha1.Sum(p.Envelope) //nolint:gosec // see the import
 			args = append(args, fieldMember(p.Listed), int64(p.Term), hex.EncodeToString(hash[:]))
 		}
-		if err := s.onField(ctx, field, args...).Err(); err != nil {
+		if err := x.onField(ctx, field, args...).Err(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *store) Find(ctx context.Context, field string, term recordstore.Term, r recordstore.Range) ([]recordstore.Listed, error) {
-	found, err := parseFieldMembers(s.onField(ctx, field, "find", r.From, r.Ascending, r.Limit, int64(term), int64(recordstore.TermUnknown)))
+func (x fieldIndexes) Find(ctx context.Context, field string, term recordstore.Term, r recordstore.Range) ([]recordstore.Listed, error) {
+	found, err := parseFieldMembers(x.onField(ctx, field, "find", r.From, r.Ascending, r.Limit, int64(term), int64(recordstore.TermUnknown)))
 	if errors.Is(err, redis.Nil) {
 		return nil, recordstore.ErrNotCovered
 	}
 	return r.First(found), err
 }
 
-func (s *store) Sample(ctx context.Context, field string, limit int) ([]recordstore.Listed, error) {
-	return parseFieldMembers(s.onField(ctx, field, "sample", mathrand.Float64(), limit-1))
+func (x fieldIndexes) Sample(ctx context.Context, field string, limit int) ([]recordstore.Listed, error) {
+	return parseFieldMembers(x.onField(ctx, field, "sample", mathrand.Float64(), limit-1))
 }
 
-func (s *store) Unlist(ctx context.Context, field string, orphans []recordstore.Listed) error {
+func (x fieldIndexes) Unlist(ctx context.Context, field string, orphans []recordstore.Listed) error {
 	members := make([]any, len(orphans))
 	for i, orphan := range orphans {
 		members[i] = fieldMember(orphan)
 	}
-	return s.client.ZRem(ctx, s.prefix+keyField+field, members...).Err()
+	return x.store.client.ZRem(ctx, x.store.prefix+keyField+field, members...).Err()
 }
 
 // addFields updates the indexes of the writer's fields.
@@ -158,6 +161,6 @@ func (c *commit) addFields(fields []string, rows []row) {
 	}
 }
 
-func (s *store) FieldIndexes() recordstore.FieldIndexes { return s }
+func (s *store) FieldIndexes() recordstore.FieldIndexes { return fieldIndexes{store: s} }
 
 func (*store) Database() recordstore.Database { return nil }

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/redisstate"
 )
 
 // Store is a recordstore.Backend.
@@ -33,7 +34,7 @@ func New(client redis.UniversalClient, prefix string) *Store {
 	}
 	role := s.role()
 	refreshing := recordstore.Intercept(s, func(ctx context.Context, call func() error) error {
-		return state.RefreshSlots(ctx, client, role.Explain(call()))
+		return redisstate.RefreshSlots(ctx, client, role.Explain(call()))
 	})
 	return &Store{Backend: refreshing, direct: s}
 }
@@ -60,7 +61,7 @@ const (
 type store struct {
 	client redis.UniversalClient
 	prefix string
-	gauge  state.MemoryGauge
+	gauge  redisstate.MemoryGauge
 	// lookups has a client that waits longer for a reply. A Cluster client has no such view.
 	lookups *store
 }

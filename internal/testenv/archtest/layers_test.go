@@ -114,3 +114,12 @@ func TestARedisProgramImportsNothingHeavy(t *testing.T) {
 		}
 	}
 }
+
+func TestAProgramImportsNoRedisClientUnlessItUsesRedis(t *testing.T) {
+	t.Parallel()
+	for _, imported := range readGraph(t).reachable(".", "consumertest", "tracking", "transport/postgres") {
+		if strings.Contains(imported, "go-redis") {
+			t.Errorf("the root package or transport/postgres depends on %s: let the Redis driver supply what needs it", imported)
+		}
+	}
+}

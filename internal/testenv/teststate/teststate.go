@@ -9,6 +9,7 @@ import (
 	"testing/fstest"
 
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/state/redisstate"
 	"github.com/goconsumer/consumer/internal/state/table"
 	"github.com/goconsumer/consumer/internal/testenv/luastore"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -22,9 +23,9 @@ type backends map[string]func(*testing.T) state.Backend
 func scripted() backends {
 	return backends{
 		"lua":   func(*testing.T) state.Backend { return luastore.New() },
-		"redis": func(t *testing.T) state.Backend { return state.NewRedis(testredis.Start(t).Client(), "test", false) },
+		"redis": func(t *testing.T) state.Backend { return redisstate.New(testredis.Start(t).Client(), "test", false) },
 		"cluster": func(t *testing.T) state.Backend {
-			return state.NewRedis(testredis.StartCluster(t, false).Client(), "test", false)
+			return redisstate.New(testredis.StartCluster(t, false).Client(), "test", false)
 		},
 		"embedded": func(t *testing.T) state.Backend {
 			driver, err := embedded.New(redis.Options{})
@@ -32,7 +33,7 @@ func scripted() backends {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { driver.Close(t.Context()) })
-			return state.NewRedis(driver.NewClient(), "test", false)
+			return redisstate.New(driver.NewClient(), "test", false)
 		},
 	}
 }

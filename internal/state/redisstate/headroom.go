@@ -1,18 +1,18 @@
-package state
+package redisstate
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"math"
-	"strings"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/base/secret"
-	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // unlimitedFor is how long a store trusts that its server has no memory limit.
@@ -70,22 +70,20 @@ func (g *MemoryGauge) memoryInfo(ctx context.Context, client redis.UniversalClie
 	return info["Memory"]
 }
 
-// Headroom is MemoryGauge.Headroom for the server that has a key with a hash tag. Only Redis has a limit.
-func (s *Store) Headroom(ctx context.Context, key string) (bytes int64, full bool, err error) {
-	r, ok := s.backend.(*Redis)
-	if !ok || time.Since(time.UnixMilli(r.unlimitedAt.Load())) < unlimitedFor {
+// Headroom is MemoryGauge.Headroom for the server that has a key with a hash tag.
+func (b *Backend) Headroom(ctx context.Context, key string) (bytes int64, full bool, err error) {
+	if time.Since(time.UnixMilli(b.unlimitedAt.Load())) < unlimitedFor {
 		return math.MaxInt64, false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	bytes, full, err = r.gauge.Headroom(ctx, r.client, r.prefix+key+FenceSuffix)
+	bytes, full, err = b.gauge.Headroom(ctx, b.client, b.prefix+key+state.FenceSuffix)
 	if bytes == math.MaxInt64 {
-		r.unlimitedAt.Store(time.Now().UnixMilli())
+		b.unlimitedAt.Store(time.Now().UnixMilli())
 	}
 	return bytes, full, err
 }
 
-// IsFull reports whether an error means that the store has no memory or disk space left.
-func IsFull(err error) bool {
-	return pgsql.Code(err) == pgsql.CodeDiskFull || (isErrorReply(err) && strings.Contains(err.Error(), "OOM "))
+// parseInt returns 0 for a field that INFO lacks.
+func parseInt(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
 }
