@@ -124,5 +124,9 @@ func TestTheSmallestWorkersLinkOnlyWhatTheyUse(t *testing.T) {
 				t.Errorf("the worker on %s links %s: go build -ldflags=-dumpdep shows the way to %s", name, part, symbol)
 			}
 		}
+		linksPostgresStore := strings.Contains(symbols, module+"/internal/recordstore/pgstore.(*Store).Modify")
+		if linksPostgresStore != (name == "postgres") {
+			t.Errorf("the worker on %s links the PostgreSQL record store: %t", name, linksPostgresStore)
+		}
 	}
 }

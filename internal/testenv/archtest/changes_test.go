@@ -46,8 +46,8 @@ func TestNoChangeGoesAroundThePath(t *testing.T) {
 			}
 			imported := importNamed(file, selector.X)
 			use := path.Base(imported) + "." + selector.Sel.Name
-			// The feature addresses keeps nothing for a job, and says where a move finds them.
-			isFeature := strings.HasPrefix(imported, module+"/internal/feature/") && path.Base(imported) != "addresses"
+			// The feature addresses keeps nothing for a job, and says where a move finds them. A change to records begins in track.
+			isFeature := strings.HasPrefix(imported, module+"/internal/feature/") && !slices.Contains([]string{"addresses", "track"}, path.Base(imported))
 			switch {
 			case changesJobs && isFeature && !slices.Contains(featureCalls, use):
 				t.Errorf("%s uses %s: let the feature answer the change in its changes.go", name, use)

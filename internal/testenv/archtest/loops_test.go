@@ -16,6 +16,8 @@ import (
 var ownLoops = map[string][]string{
 	"a caller waits for the result": {
 		"fleet/control.go", "fleet/overview.go", "jobtypes/jobtypes.go", "unique/publish.go", "workflow/list.go", "workflow/run.go",
+		"tracking/track/actions.go", "tracking/track/actions_republish_start.go", "tracking/track/health_lookup.go",
+		"tracking/track/queries_events.go", "tracking/track/queries_wait.go", "tracking/track/recorder_confirm.go",
 	},
 	"it serves a queue or an application's database": {
 		"inserts/feature.go", "outbox/drain.go", "outbox/metrics.go", "outbox/relay.go", "sqldead/store.go",

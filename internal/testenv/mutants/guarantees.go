@@ -11,7 +11,7 @@ func guaranteeMutants() []mutant {
 		},
 		{
 			bug: "guarantees: a slow store counts as down", file: "internal/feature/tracking/track/recorder_stage.go", pkg: combination, test: "TestVirtualClock/slow", says: violation,
-			old: "!h.required && h.recorder.health.lookups.Outage() >= outageWait }", new: "!h.required && (h.recorder.health.isSlow() || h.recorder.health.lookups.Outage() >= outageWait) }",
+			old: "!h.required && h.recorder.health.lookups.Outage() >= outageWait\n", new: "!h.required && (h.recorder.health.isSlow() || h.recorder.health.lookups.Outage() >= outageWait)\n",
 		},
 		{
 			bug: "guarantees: a suspect starts on its first admission", file: "core/engine_admitter_batch.go", pkg: "./core", test: "TestASuspectThatIsStoppedWhileItWaitsDoesNotRun",
