@@ -210,7 +210,7 @@ func (s *sampler) countInTurn(ctx context.Context, queues []*queue) {
 	}
 }
 
-// count is Service.TakeSample with fewer calls to the stores. It keeps the result.
+// count is Queues.TakeSample with fewer calls to the stores. It keeps the result.
 func (s *sampler) count(ctx context.Context, q *queue) {
 	ctx, cancel := context.WithTimeout(ctx, host.SampleTimeout)
 	defer cancel()

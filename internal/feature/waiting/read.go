@@ -14,7 +14,7 @@ import (
 )
 
 // Read returns the waiting jobs of a process. Jobs that were deleted at the broker count until their
-// return time; Service.Stats leaves them out.
+// return time; Queues.Stats leaves them out.
 func (f *Feature) Read(ctx context.Context, process string) (*core.Waiting, error) {
 	reports, err := f.readReports(ctx, topicOf(process))
 	if err != nil {

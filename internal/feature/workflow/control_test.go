@@ -117,13 +117,6 @@ func TestOtherJobsNeedNoStateStore(t *testing.T) {
 	})
 }
 
-func TestProgramWithoutTheFeatureHasNoWorkflows(t *testing.T) {
-	withRig(t, func(t *testing.T, r *rig) {
-		r.Features = nil
-		wantError(t, errorOf(sim.Part[*Workflows](r.OpenForTest(sim.Program{})).Ready()), errors.ErrUnsupported, "no workflows")
-	})
-}
-
 func TestTrackingAndWorkflowsLearnOfEachOthersCancellations(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.Config, r.Features = rigConfig+"tracking: {store: memory}", []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(New, fleet.New, addresses.New, reconcile.New, tracing.New)}

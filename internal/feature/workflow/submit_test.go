@@ -54,9 +54,9 @@ func TestOutcomeReleasesAllDependantsWithoutAHost(t *testing.T) {
 	})
 }
 
-func TestClosedClientLeavesItsPublishesToTheHosts(t *testing.T) {
+func TestAFinishingClientLeavesItsPublishesToTheHosts(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		testenv.Must(t, r.w.driver.finish(r.ctx))
+		r.w.driver.closed = true
 		began := time.Now()
 		_, _, err := r.w.Submitter.Submit(r.ctx, Definition{ID: "w", Steps: fanOut(3 * model.CallSteps)})
 		testenv.Must(t, err)

@@ -44,7 +44,7 @@ type ProcessStats struct {
 // PartitionsOf returns core.QueueStats.Partitions, which is no part of the statistics that users see.
 func PartitionsOf(s ProcessStats) int { return s.partitions }
 
-// Stats is Service.Stats for an operator, to whom a missing count is not an error.
+// Stats is Queues.Stats for an operator, to whom a missing count is not an error.
 func Stats(ctx context.Context, s *wiring.Service, name string) (core.QueueStats, error) {
 	return orUnknown(s.Queues.Stats(ctx, name))
 }

@@ -63,7 +63,7 @@ func TestNoChangeGoesAroundThePath(t *testing.T) {
 			}
 			method, isMethod := call.Fun.(*ast.SelectorExpr)
 			if isMethod && slices.Contains(recordChanges, method.Sel.Name) {
-				t.Errorf("%s calls %s: use Service.Change, which tells the other features too", name, method.Sel.Name)
+				t.Errorf("%s calls %s: use Features.Change, which tells the other features too", name, method.Sel.Name)
 			}
 		}
 	})

@@ -39,7 +39,7 @@ func TestFeaturesBringNoLoopOfTheirOwn(t *testing.T) {
 		}
 		hasLoop, isAllowed := hasTimedLoop(file), slices.Contains(allowed, short)
 		if hasLoop && !isAllowed {
-			t.Errorf("%s has a timed loop: use Store.Renewal, Service.Writer or Service.Poll", name)
+			t.Errorf("%s has a timed loop: use Store.Renewal, Stores.Writer or Stores.Poll", name)
 		}
 		if isAllowed && !hasLoop {
 			t.Errorf("%s has no timed loop: remove it from ownLoops", name)

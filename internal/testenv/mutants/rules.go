@@ -43,8 +43,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "middleware", bug: "workflow steps skip the publish middleware", file: "internal/feature/workflow/middleware.go",
-			old: "if !w.service.Intercepts() {",
-			new: "if !w.service.Intercepts() || w.service != nil {",
+			old: "if !sub.Publishers.Intercepts() {",
+			new: "if !sub.Publishers.Intercepts() || sub.source != nil {",
 		},
 		{
 			says: "failure report", bug: "a job without attempts left is not reported", file: "core/engine_final_failure.go",

@@ -36,7 +36,7 @@ func workflowMutants() []mutant {
 		},
 		{
 			bug: "workflow: a failed publish is confirmed", file: dir + "publish.go", pkg: simulation, test: "TestFaults",
-			old: "w.confirm(w.ctx, process, failed, publishRetry)", new: "w.confirm(w.ctx, process, failed, 0)",
+			old: "d.confirm(d.work.Context(), process, failed, publishRetry)", new: "d.confirm(d.work.Context(), process, failed, 0)",
 		},
 		{
 			bug: "workflow: two copies of a step run at once", file: dir + "redisstore/lua/admit.lua", pkg: simulation, test: "TestAStepHasOneOwner",
