@@ -110,12 +110,8 @@ func (o *opener) configureState(cfg *config.Config, options *host.Options) error
 	if !o.noStores && host.HostsStores(options.Drivers[driverTransport]) {
 		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
 	}
-	switch {
-	case o.state == nil:
-	case o.state.inMemory:
-		cfg.State = &config.State{}
-	default:
-		if err := useStateDriver(o.state, cfg, options); err != nil {
+	if o.state != nil {
+		if err := useState(o.state, cfg, options); err != nil {
 			return err
 		}
 	}
@@ -133,7 +129,11 @@ func (o *opener) configureState(cfg *config.Config, options *host.Options) error
 	return checkSchedules(cfg, options.Undeclared != nil)
 }
 
-func useStateDriver(state *stateSettings, cfg *config.Config, options *host.Options) error {
+func useState(state *stateSettings, cfg *config.Config, options *host.Options) error {
+	if state.inMemory {
+		cfg.State = &config.State{}
+		return nil
+	}
 	cfg.State = &config.State{Transport: stateTransport, Prefix: cmp.Or(state.prefix, config.DefaultStatePrefix)}
 	if !host.HostsStores(state.driver) {
 		return core.Setupf("WithState needs a Redis or PostgreSQL driver, not %T", state.driver)

@@ -42,7 +42,7 @@ func isNotStored(err error) bool {
 // sentence that names the fix. It stops only the affected process.
 type SetupError struct {
 	Sentence string
-	// Key is the config key to change, such as "fair_by" or "kafka.group", if there is one. With it, a
+	// Key is the config key to change, such as "fair_by" or "DRIVER.lease", if there is one. With it, a
 	// program without a config file names the Go field.
 	Key string
 	Err error // may be nil

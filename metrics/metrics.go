@@ -1,5 +1,5 @@
-// Package metrics exports the metrics of a [consumer.Worker] to Prometheus. It is a package of its own, so
-// that other programs do not link the Prometheus client.
+// Package metrics, for applications, exports the metrics of a [consumer.Worker] to Prometheus. It is a package of
+// its own, so that other programs do not link the Prometheus client.
 package metrics
 
 import (

@@ -92,6 +92,17 @@ func TestOnlyCallersOfGoRedisCompileItsMethods(t *testing.T) {
 	}
 }
 
+func TestTheSmallestWorkersImportOnlyWhatTheyUse(t *testing.T) {
+	for name, otherBroker := range map[string]string{"postgres": "github.com/redis/", "redis": "github.com/jackc/"} {
+		unused := []string{otherBroker, "github.com/prometheus/", "google.golang.org/protobuf/"}
+		for path := range strings.FieldsSeq(runGo(t, "list", "-deps", "./testdata/"+name)) {
+			if slices.ContainsFunc(unused, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+				t.Errorf("the worker on %s imports %s: go list -deps -f '{{.ImportPath}} {{.Imports}}' shows through which package", name, path)
+			}
+		}
+	}
+}
+
 // link returns the size and the symbols of a program in testdata.
 func link(t *testing.T, name string) (size int64, symbols string) {
 	t.Helper()
