@@ -10,14 +10,10 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/base/jsonloss"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
-	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
-
-// MaxCheckpointSize is the size of the largest checkpoint, in bytes of JSON.
-const MaxCheckpointSize = bounds.MaxCheckpointSize
 
 // Errors of saving a checkpoint, for errors.Is.
 var (
@@ -25,7 +21,7 @@ var (
 	// example because the worker is stopping. Return it: the job is requeued without using an attempt.
 	// A handler that goes on has yielded all the same, and its later saves and its result do not count.
 	ErrYield = core.ErrYield
-	// ErrInvalidCheckpoint means that JSON cannot carry the value, or that it is too large. The previous checkpoint stays.
+	// ErrInvalidCheckpoint means that JSON cannot carry the value, or that it has more than 64 KiB. The previous checkpoint stays.
 	ErrInvalidCheckpoint = jobrun.ErrInvalidCheckpoint
 )
 

@@ -12,7 +12,7 @@ import (
 func TestConversionsKeepEveryField(t *testing.T) {
 	t.Parallel()
 	for _, convert := range []any{
-		breakerStatusOf, queueOverviewOf, failureReportOf, statusSummaryOf, scheduleStatusOf, workflowPageOf, stepStatusOf,
+		queueOverviewOf, failureReportOf, statusSummaryOf, scheduleStatusOf, workflowPageOf, stepStatusOf,
 		internalSchedule, internalScheduleQuery, internalWorkflowQuery, internalStepQuery,
 	} {
 		from := reflect.New(reflect.TypeOf(convert).In(0)).Elem()

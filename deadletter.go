@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -37,9 +38,9 @@ func (d DeadLetterConfig) spec(queue string) processes.DeadLetter {
 	}
 	switch {
 	case d.LogOnly:
-		spec.Driver = processes.DeadLogOnly
+		spec.Driver = supervision.DeadLogOnly
 	case d.Redis != nil:
-		spec.Driver = processes.DeadRedisList
+		spec.Driver = supervision.DeadRedisList
 		spec.Transport = deadLetterTransport(queue)
 	}
 	return spec

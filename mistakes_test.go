@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/consumertest"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport/redis"
 )
@@ -107,7 +108,7 @@ func TestADriversSetupErrorNamesItsOptions(t *testing.T) {
 	client := consumer.NewClient(driver, consumer.WithoutStores(), consumer.WithQueue("orders", queue))
 	defer client.Close()
 	_, err = client.Publish(t.Context(), "orders", "a", nil)
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), "(in Go, see redis.Options)") {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), "(in Go, see redis.Options)") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -15,9 +15,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/behind"
 	"github.com/goconsumer/consumer/processes"
@@ -113,7 +113,7 @@ func TestTracingPutsAPublishAndItsAttemptsInTheCallersTrace(t *testing.T) {
 
 func TestTracingWithoutAProviderIsASetupError(t *testing.T) {
 	_, err := newWorker(consumer.WithTracing(nil)).Client().Publish(t.Context(), "q", "t", nil)
-	if !core.IsSetup(err) {
+	if !setuperr.Is(err) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/describe"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -25,7 +26,7 @@ const (
 const (
 	RetryRelaxed = core.RetryRelaxed
 	RetryStrict  = core.RetryStrict
-	RetryHold    = core.RetryHold
+	RetryHold    = keyqueue.RetryHold
 )
 
 // The values of QueueConfig.Format.

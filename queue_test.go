@@ -10,9 +10,9 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/consumertest"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 func TestAPartialRetryPolicyKeepsTheDefaultDelay(t *testing.T) {
@@ -39,7 +39,7 @@ func TestAPartialRetryPolicyKeepsTheDefaultDelay(t *testing.T) {
 func TestInvalidSettingsNameTheirField(t *testing.T) {
 	driver := drivertest.NewMemory(drivertest.Shape{}).Open()
 	check := func(want string, options ...consumer.Option) {
-		if err := consumer.NewWorker(driver, "q", options...).Run(t.Context()); !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
+		if err := consumer.NewWorker(driver, "q", options...).Run(t.Context()); !setuperr.Is(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

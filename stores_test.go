@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/scaffold"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
@@ -118,7 +119,7 @@ func TestRecommendedRefusesToStartWithoutTheStores(t *testing.T) {
 		"put state and tracking into":  fileErr,
 		"leave state and tracking out": conflict,
 	} {
-		if !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
+		if !setuperr.Is(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

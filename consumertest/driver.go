@@ -39,7 +39,7 @@ func (d *driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishP
 }
 
 func (d *driver) RecordTx(ctx context.Context, queue string, jobs []core.Outgoing) []error {
-	return core.NewPublisher(port{driver: d, queue: queue, inTx: true}).PublishBatch(ctx, jobs)
+	return core.NewPublisher(port{driver: d, queue: queue, inTx: true}, core.PublisherConfig{}).PublishBatch(ctx, jobs)
 }
 
 func (*driver) Close(context.Context) error { return nil }

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 type (
@@ -341,7 +342,7 @@ func TestJobCancelledWhileItsBatchFillsDoesNotStart(t *testing.T) {
 func TestBulkCallsKeepTheOrderOfAKey(t *testing.T) {
 	for _, staged := range []bool{false, true} {
 		t.Run(fmt.Sprint("staged ", staged), func(t *testing.T) {
-			onBroker(t, drivertest.Lanes(), func(s *fixture) {
+			onBroker(t, shapes.Lanes(), func(s *fixture) {
 				const jobs = 600
 				var mu sync.Mutex
 				next, busy := map[string]int{}, map[string]bool{}
@@ -445,7 +446,7 @@ func TestBulkCallIsCancelledWithTheLastOfItsJobs(t *testing.T) {
 }
 
 func TestJobsOfAKeyPassTheirMiddlewareInOrder(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.pushKeyed("k", "row", "slow", "quick")
 		r := &bulkRig{BulkOptions: core.BulkOptions{Size: 2}}
 		r.middleware = append(r.middleware, func(next core.Handler) core.Handler {

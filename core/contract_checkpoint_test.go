@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // longJob does some steps of a second, and saves their number after each.
@@ -274,7 +275,7 @@ func TestJobYieldsWhenItsEngineEndsAndUsesNoAttempt(t *testing.T) {
 }
 
 func TestJobsYieldWhenTheirLanesAreRevoked(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		const keys = 8 // enough to use every lane
 		job := &longJob{steps: 20}
 		for key := range keys {
@@ -295,7 +296,7 @@ func TestJobsYieldWhenTheirLanesAreRevoked(t *testing.T) {
 }
 
 func TestYieldedJobStaysAheadOfItsKey(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		job := &longJob{steps: 5}
 		s.pushKeyed("k", "long", "first")
 		s.pushKeyed("k", "short", "second")
@@ -422,7 +423,7 @@ func TestAbandonedRunKeepsItsCheckpointAndCannotSaveAgain(t *testing.T) {
 }
 
 func TestRunThatHasLostItsJobCannotSave(t *testing.T) {
-	onBroker(t, drivertest.Leased(), func(s *fixture) {
+	onBroker(t, shapes.Leased(), func(s *fixture) {
 		refusal := make(chan error, 1)
 		var first sync.Once
 		s.push(envelope("job", "job"))

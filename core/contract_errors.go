@@ -61,9 +61,3 @@ func Setupf(format string, args ...any) error {
 func SetupKeyf(key, format string, args ...any) error {
 	return &SetupError{Sentence: fmt.Sprintf(format, args...), Key: key}
 }
-
-// IsSetup reports whether err is or wraps a *SetupError.
-func IsSetup(err error) bool {
-	_, is := errors.AsType[*SetupError](err)
-	return is
-}

@@ -10,10 +10,12 @@ import (
 // Extension attaches an optional feature, such as tracking or tracing, to one
 // process. Every field may be nil. Of several extensions, the first is outermost.
 type Extension struct {
-	Stage      *Stage             // takes part in admission and completion
-	Middleware Middleware         // wraps every handler, outside the registry's middleware
-	Listener   Listener           // receives the engine's events
-	Publish    PublishInterceptor // wraps every publish to the process's queue
+	Stage      *Stage     // takes part in admission and completion
+	Middleware Middleware // wraps every handler, outside the registry's middleware
+	Listener   Listener   // receives the engine's events
+	// Publish wraps every publish to the process's queue. The jobs it receives are valid and have
+	// their ids. It may change their meta, and may pass only some of them to next.
+	Publish func(next PublishFunc) PublishFunc
 	// Check decides which jobs of a fetched batch run. It returns nil to run them all, or one error per job: nil runs
 	// the job, jobrun.ErrCancelled discards it, and any other error is treated as if the handler had returned it.
 	// Fetching waits for it, so it must limit its own run time. It must not modify the jobs. If it panics, the jobs run.
@@ -41,21 +43,6 @@ type Extension struct {
 // PublishFunc publishes jobs. It returns nil when all are confirmed, and otherwise
 // one error (or nil) per job.
 type PublishFunc func(ctx context.Context, jobs []Outgoing) []error
-
-// PublishInterceptor wraps publishing. The jobs it receives are valid and have
-// their ids. It may change their meta, and may pass only some of them to next.
-type PublishInterceptor func(next PublishFunc) PublishFunc
-
-// WithExtensions installs the extensions' publish interceptors.
-func WithExtensions(extensions ...Extension) PublisherOption {
-	return func(p *Publisher) {
-		for _, x := range slices.Backward(extensions) {
-			if x.Publish != nil {
-				p.publish = x.Publish(p.publish)
-			}
-		}
-	}
-}
 
 func (cfg *EngineConfig) announceStopping() {
 	for _, x := range cfg.Extensions {

@@ -26,8 +26,6 @@ type RetryOrder string
 const (
 	RetryRelaxed RetryOrder = "relaxed" // later jobs overtake a retry
 	RetryStrict  RetryOrder = "strict"  // later jobs wait until it has finished
-	// RetryHold is RetryStrict with EngineConfig.HoldFailed. It is for settings, and never in a Binding.
-	RetryHold RetryOrder = "hold"
 )
 
 // maxKeyBytes is the length of the longest key that a broker stores. Longer keys are hashed.

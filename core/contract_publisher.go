@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
@@ -20,28 +21,28 @@ type Publisher struct {
 	publish   PublishFunc // the method send, wrapped in the interceptors
 }
 
-// PublisherOption configures a Publisher.
-type PublisherOption func(*Publisher)
-
-// WithListeners sends eventkind.Published to listeners, labelled with process, transport and queue.
-func WithListeners(process, transport, queue string, listeners ...Listener) PublisherOption {
-	return func(p *Publisher) {
-		p.event = Event{Kind: eventkind.Published, Process: process, Transport: transport, Queue: queue}
-		p.listeners = append(p.listeners, listeners...)
-	}
-}
-
-// WithFormat sets the wire format, which must match the consumer's. The default is FormatJob.
-func WithFormat(f Format) PublisherOption {
-	return func(p *Publisher) { p.format = f }
+// PublisherConfig configures a Publisher. Every field is optional.
+type PublisherConfig struct {
+	// Format is the wire format, which must match the consumer's. The default is FormatJob.
+	Format Format
+	// Extensions wrap each publish in their Publish. The first is outermost.
+	Extensions []Extension
+	// Listeners get an event for the jobs that are stored, with Process, Transport and Queue as its labels.
+	Listeners                 []Listener
+	Process, Transport, Queue string
 }
 
 // NewPublisher returns a publisher that sends through port.
-func NewPublisher(port PublishPort, options ...PublisherOption) *Publisher {
-	p := &Publisher{port: port}
+func NewPublisher(port PublishPort, cfg PublisherConfig) *Publisher {
+	p := &Publisher{
+		port: port, format: cfg.Format, listeners: cfg.Listeners,
+		event: Event{Kind: eventkind.Published, Process: cfg.Process, Transport: cfg.Transport, Queue: cfg.Queue},
+	}
 	p.publish = p.send
-	for _, option := range options {
-		option(p)
+	for _, x := range slices.Backward(cfg.Extensions) {
+		if x.Publish != nil {
+			p.publish = x.Publish(p.publish)
+		}
 	}
 	return p
 }

@@ -35,7 +35,7 @@ func (p *memoryPort) Close(context.Context) error {
 func TestPublishSendsTheEnvelopeWithItsKeyAndPriority(t *testing.T) {
 	t.Parallel()
 	port := &memoryPort{}
-	publisher := NewPublisher(port)
+	publisher := NewPublisher(port, PublisherConfig{})
 	job, err := NewJob("order.paid", map[string]int{"n": 1})
 	testenv.Must(t, err)
 	testenv.Must(t, job.Meta.Set("partitionKey", "o-1"))
@@ -60,7 +60,7 @@ func TestPublishSendsTheEnvelopeWithItsKeyAndPriority(t *testing.T) {
 func TestPublishAppliesJobDefaults(t *testing.T) {
 	t.Parallel()
 	port := &memoryPort{}
-	publisher := NewPublisher(port)
+	publisher := NewPublisher(port, PublisherConfig{})
 	made := &Job{Type: "t"}
 	testenv.Must(t, publisher.PublishAfter(t.Context(), made, -time.Second))
 	if made.ID == "" || made.V != 1 || made.Attempt != 1 || made.CreatedAt == 0 || string(port.msgs[0].Body) != string(made.Append(nil)) || port.msgs[0].Delay != 0 {
@@ -77,7 +77,7 @@ func TestPublishBatchSendsNothingWhenAJobIsInvalid(t *testing.T) {
 	t.Parallel()
 	port := &memoryPort{}
 	good := &Job{Type: "t"}
-	errs := NewPublisher(port).PublishBatch(t.Context(), []Outgoing{
+	errs := NewPublisher(port, PublisherConfig{}).PublishBatch(t.Context(), []Outgoing{
 		{Job: good}, {}, {Job: &Job{}}, {Job: &Job{Type: "t", Payload: json.RawMessage("7")}}, {Job: &Job{Type: "t", Payload: json.RawMessage(" {} x")}},
 		{Job: &Job{Type: "t", Payload: json.RawMessage(" ")}}, {Job: &Job{Type: "t", Payload: json.RawMessage(" [] ")}},
 	})
@@ -96,14 +96,15 @@ func TestPublishBatchHasAnErrorForEachItem(t *testing.T) {
 	refused := errors.New("refused")
 	port := &memoryPort{errs: []error{nil, refused, nil}}
 	var published []int
-	publisher := NewPublisher(port, WithListeners("p", "r", "orders",
+	publisher := NewPublisher(port, PublisherConfig{Process: "p", Transport: "r", Queue: "orders", Listeners: []Listener{
 		func(*Event) { panic("a listener's own trouble") },
 		func(e *Event) {
 			if e.Kind != eventkind.Published || e.Process != "p" || e.Transport != "r" || e.Queue != "orders" || e.Time.IsZero() {
 				t.Errorf("got %+v", e)
 			}
 			published = append(published, e.N)
-		}))
+		},
+	}})
 	batch := []Outgoing{{Job: &Job{Type: "a"}}, {Job: &Job{Type: "b"}}, {Job: &Job{Type: "c"}}}
 	errs := publisher.PublishBatch(t.Context(), batch)
 	if len(errs) != 3 || errs[0] != nil || !errors.Is(errs[1], refused) || errs[2] != nil {
@@ -126,7 +127,7 @@ func BenchmarkPublish(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	publisher := NewPublisher(discardPort{})
+	publisher := NewPublisher(discardPort{}, PublisherConfig{})
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := publisher.Publish(b.Context(), job); err != nil {
@@ -143,7 +144,7 @@ func (discardPort) Close(context.Context) error                { return nil }
 func TestAnErrorIsUnconfirmedUnlessTheDriverIsCertain(t *testing.T) {
 	lost := errors.New("the reply is lost")
 	for answer, isUnconfirmed := range map[error]bool{lost: true, ErrClosed: true, NotStored(lost): false, ErrTooLarge: false, ErrNotSent: false} {
-		err := NewPublisher(&memoryPort{errs: []error{answer}}).Publish(t.Context(), &Job{Type: "a"})
+		err := NewPublisher(&memoryPort{errs: []error{answer}}, PublisherConfig{}).Publish(t.Context(), &Job{Type: "a"})
 		if !errors.Is(err, answer) || errors.Is(err, publisherr.ErrUnconfirmed) != isUnconfirmed {
 			t.Errorf("%q has become %q", answer, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // scriptedStage records its calls as "admit a b", and lets a test mark the tickets.
@@ -179,7 +180,7 @@ func TestFailingStageMakesJobsWaitAndTheEngineUnready(t *testing.T) {
 }
 
 func TestJobThatWaitedForASlotIsAdmittedAgain(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		var stage scriptedStage
 		s.pushKeyed("k", "quick", "warm")
 		s.start(map[string]core.Handler{"quick": succeed, "slow": work(time.Second)}, stage.install, slots(1))
@@ -205,7 +206,7 @@ func TestSlowAdmissionIsRepeatedOnlyAFewTimes(t *testing.T) {
 }
 
 func TestNoMoreJobsAreAdmittedThanTheSlotsCanStart(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		var stage scriptedStage
 		s.pushJobs(6, "j", "slow")
 		s.start(map[string]core.Handler{"slow": work(time.Second)}, stage.install, slots(1))
@@ -234,7 +235,7 @@ func TestWaitingJobEndsAtItsDeadlineOrWhenItIsCancelled(t *testing.T) {
 }
 
 func TestJobThatExpiresBeforeItsAdmissionTakesNoToken(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		var stage scriptedStage
 		s.pushKeyed("k", "slow", "first")
 		s.start(map[string]core.Handler{"slow": work(time.Second)}, stage.install, slots(1))
@@ -260,7 +261,7 @@ func TestLongWaitsEndInARequeue(t *testing.T) {
 		{"not before a minute", drivertest.Republishing(), core.PriorityNone, 59 * time.Second, 0},
 		{"after a minute", drivertest.Republishing(), core.PriorityNone, 61 * time.Second, 1},
 		{"sooner with priorities", drivertest.Republishing(), core.PriorityLevels, 6 * time.Second, 1},
-		{"never on a lane", drivertest.Lanes(), core.PriorityNone, 61 * time.Second, 0},
+		{"never on a lane", shapes.Lanes(), core.PriorityNone, 61 * time.Second, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			onBroker(t, c.shape, func(s *fixture) {

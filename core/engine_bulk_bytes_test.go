@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // pushSized stores n jobs of a type whose envelopes have exactly size bytes.
@@ -44,7 +45,7 @@ func TestJobAboveMaxBytesRunsAlone(t *testing.T) {
 
 func TestBulkHandlerHoldsAboutMaxBytesPerSlot(t *testing.T) {
 	const concurrency, perCall = 4, 4
-	onBrokers(t, []drivertest.Shape{drivertest.Republishing(), drivertest.UpperBound()}, func(s *fixture) {
+	onBrokers(t, []drivertest.Shape{drivertest.Republishing(), shapes.UpperBound()}, func(s *fixture) {
 		s.pushSized(200, 1000, "r", "row")
 		r := &bulkRig{BulkOptions: core.BulkOptions{MaxBytes: perCall * 1000}, handle: bulkWork(time.Second)}
 		e := r.start(s, slots(concurrency))

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 func TestPostponeCostsNoAttemptAndNoDeferral(t *testing.T) {
@@ -43,7 +44,7 @@ func TestTooLargeJobKeepsItsIDAndType(t *testing.T) {
 
 func TestWaitIsMeasuredFromTheDueTime(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
-		if err := core.NewPublisher(s.pub).PublishAfter(s.Context(), &core.Job{Type: "t"}, 5*time.Second); err != nil {
+		if err := core.NewPublisher(s.pub, core.PublisherConfig{}).PublishAfter(s.Context(), &core.Job{Type: "t"}, 5*time.Second); err != nil {
 			s.Fatal(err)
 		}
 		s.pass(7 * time.Second)
@@ -58,7 +59,7 @@ func TestWaitIsMeasuredFromTheDueTime(t *testing.T) {
 
 func TestBindingWithoutQueueIsASetupError(t *testing.T) {
 	t.Parallel()
-	if _, err := drivertest.NewMemory(drivertest.Republishing()).Open().OpenPublisher(t.Context(), core.Binding{}); !core.IsSetup(err) {
+	if _, err := drivertest.NewMemory(drivertest.Republishing()).Open().OpenPublisher(t.Context(), core.Binding{}); !setuperr.Is(err) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // countingDriver reports a job's counts in the Delivery instead of the body.
@@ -34,7 +34,7 @@ func (k keeping) Receive(ctx context.Context, most int) ([]*core.Delivery, error
 }
 
 func TestDeliveryCountsOverrideTheEnvelope(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.push("no envelope")
 		var seen core.Job
 		s.start(map[string]core.Handler{"job": func(_ context.Context, j *core.Job) error {
@@ -51,7 +51,7 @@ func TestDeliveryCountsOverrideTheEnvelope(t *testing.T) {
 }
 
 func TestDeliveryCrashCountEnforcesMaxCrashes(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.push(envelope("poison", "job"))
 		s.start(map[string]core.Handler{"job": succeed}, func(c *core.EngineConfig) {
 			c.Driver, c.MaxCrashes = countingDriver{Driver: c.Driver, crashes: 3}, 2

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // sceneEnv is the environment variable that selects the broker shape for TestFaultScene, which
@@ -37,7 +38,7 @@ func TestFaultsAtEveryEnginePointLoseNothing(t *testing.T) {
 		if !strings.HasPrefix(string(p), "engine.") {
 			continue
 		}
-		for _, shape := range []drivertest.Shape{drivertest.Republishing(), drivertest.Lanes()} {
+		for _, shape := range []drivertest.Shape{drivertest.Republishing(), shapes.Lanes()} {
 			for _, action := range []string{"fail@1", "fail@1-3", "stall=3s@1-2"} {
 				script := string(p) + "=" + action
 				t.Run(shape.Name+" "+script, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // poisonHandler signals its start and then blocks, simulating a killed process.
@@ -299,7 +300,7 @@ func TestFailedIsolationIsRetried(t *testing.T) {
 }
 
 func TestDisconnectsDuringIsolationDoNotDeadLetter(t *testing.T) {
-	onBrokers(t, []drivertest.Shape{drivertest.Republishing(), drivertest.UpperBound(), drivertest.Lanes()}, func(s *fixture) {
+	onBrokers(t, []drivertest.Shape{drivertest.Republishing(), shapes.UpperBound(), shapes.Lanes()}, func(s *fixture) {
 		s.crashTwice("suspect")
 		runs := 0
 		e := s.start(map[string]core.Handler{"suspect": func(ctx context.Context, j *core.Job) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // stream feeds an engine with jobs of 100 ms, and measures how long they wait before and after their handlers.
@@ -129,7 +130,7 @@ func (s sparingSource) Receive(ctx context.Context, _ int) ([]*core.Delivery, er
 }
 
 func TestShortReceivesDoNotLimitTheRate(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(f *fixture) {
+	onBroker(t, shapes.Lanes(), func(f *fixture) {
 		s := startStream(f, 64, wrapSource(func(source core.Source) core.Source { return sparingSource{source} }))
 		s.send("job", 300, streamGap)
 		s.wantLongest(s.toStart, "job", 300, 0)

@@ -11,12 +11,13 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 var mixedHandlers = map[string]core.Handler{"quick": succeed, "slow": work(time.Second)}
 
 func TestNewWorkersShareSlowJobsPrefetchedAfterQuickOnes(t *testing.T) {
-	onBrokers(t, []drivertest.Shape{drivertest.Republishing(), drivertest.UpperBound(), drivertest.InPlace()}, func(s *fixture) {
+	onBrokers(t, []drivertest.Shape{drivertest.Republishing(), shapes.UpperBound(), shapes.InPlace()}, func(s *fixture) {
 		s.pushJobs(300, "quick", "quick")
 		s.pushJobs(60, "slow", "slow")
 		s.start(mixedHandlers)
@@ -93,7 +94,7 @@ func TestSlowJobsAreNotPrefetched(t *testing.T) {
 }
 
 func TestOrderedJobsAreNotRequeued(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.pushJobs(300, "quick", "quick")
 		s.pushJobs(20, "slow", "slow")
 		s.start(mixedHandlers, func(c *core.EngineConfig) { c.Binding.Ordering, c.Binding.Concurrency = core.OrderingPartition, 1 })
@@ -140,7 +141,7 @@ func (d *pushDriver) want(s *fixture, limits ...int) {
 }
 
 func TestSourcePrefetchFollowsJobDuration(t *testing.T) {
-	onBroker(t, drivertest.UpperBound(), func(s *fixture) {
+	onBroker(t, shapes.UpperBound(), func(s *fixture) {
 		var d pushDriver
 		s.pushJobs(300, "quick", "quick")
 		s.start(mixedHandlers, d.install)
@@ -156,7 +157,7 @@ func TestSourcePrefetchFollowsJobDuration(t *testing.T) {
 }
 
 func TestFixedSourcePrefetchIsLeftAlone(t *testing.T) {
-	onBroker(t, drivertest.UpperBound(), func(s *fixture) {
+	onBroker(t, shapes.UpperBound(), func(s *fixture) {
 		d := pushDriver{fixed: true}
 		s.pushJobs(300, "quick", "quick")
 		s.pushJobs(60, "slow", "slow")

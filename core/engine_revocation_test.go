@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 func TestBatchFetchedDuringARevocationKeepsItsOrder(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		const keys = 8 // enough to use every lane
 		publish := func(jobType string) {
 			var msgs []core.Message

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 func TestFailedSettlementIsRetriedWithoutRerunningTheHandler(t *testing.T) {
@@ -255,7 +256,7 @@ func TestADeadLetterIsStoredAfterTheShutdownTimeout(t *testing.T) {
 }
 
 func TestLostQueuedJobUnblocksItsOrderingKey(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		for _, id := range []string{"first", "second", "third"} {
 			key := "b"
 			if id == "first" {
@@ -281,7 +282,7 @@ func TestLostQueuedJobUnblocksItsOrderingKey(t *testing.T) {
 }
 
 func TestSlowSettlementBlocksOthersOnlyWithOneBatchInFlight(t *testing.T) {
-	one, two := drivertest.UpperBound(), drivertest.UpperBound()
+	one, two := shapes.UpperBound(), shapes.UpperBound()
 	one.Name, one.SettleBatches = "one batch", 1
 	two.Name, two.SettleBatches = "two batches", 2
 	onBrokers(t, []drivertest.Shape{one, two}, func(s *fixture) {
@@ -306,7 +307,7 @@ func TestSlowSettlementBlocksOthersOnlyWithOneBatchInFlight(t *testing.T) {
 }
 
 func TestConcurrentBatchesFinishJobsIndividually(t *testing.T) {
-	onBroker(t, drivertest.UpperBound(), func(s *fixture) {
+	onBroker(t, shapes.UpperBound(), func(s *fixture) {
 		slow := func(body []byte) bool { return strings.Contains(string(body), "slow") }
 		s.m.Inject(drivertest.Fault{Op: drivertest.OpSettle, Match: slow, Stall: time.Minute})
 		s.pushJobs(1, "slow", "job")

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 func TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest(t *testing.T) {
@@ -296,7 +297,7 @@ func TestMissingCapabilityFailsAtStartup(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := newFixture(t, drivertest.InPlace())
+				s := newFixture(t, shapes.InPlace())
 				e := s.start(map[string]core.Handler{"job": succeed}, func(c *core.EngineConfig) { ask(&c.Binding) })
 				<-e.ended
 				var setup *core.SetupError

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // sparing returns a stage that applies to no job, and answers the first run with a Wait.
@@ -52,7 +53,7 @@ func TestFailedRunKeepsItsAttemptAfterAWait(t *testing.T) {
 func TestSparedRunIsAFailureWithItsError(t *testing.T) {
 	for name, ordering := range map[string]core.Ordering{"postponed": core.OrderingNone, "requeued in order": core.OrderingKey} {
 		t.Run(name, func(t *testing.T) {
-			onBroker(t, drivertest.Lanes(), func(s *fixture) {
+			onBroker(t, shapes.Lanes(), func(s *fixture) {
 				var attempt atomic.Int64
 				s.pushKeyed("k", "t", "a", "b")
 				s.start(failingOnce(&attempt), withStage(sparing()), func(c *core.EngineConfig) {

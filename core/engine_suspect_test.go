@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // tenantLimit is a stage that lets one job per tenant run. The tenant is the job's id up to its dash.
@@ -141,7 +142,7 @@ func TestPoisonJobThatWaitsAfterEveryCrashIsDeadLettered(t *testing.T) {
 }
 
 func TestCountedCopyThatHasToWaitIsReplacedAndStillRunsAlone(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.crashTwice("suspect")
 		refuseUntil := time.Now().Add(20 * time.Second)
 		admit := func(_ context.Context, tickets []*core.Ticket) error {
@@ -233,7 +234,7 @@ func TestStaleIsolationDoesNotRunOrSettleTheJob(t *testing.T) {
 }
 
 func TestReplacedSuspectIsNeitherStaleNorFinished(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.crashTwice("suspect")
 		s.start(map[string]core.Handler{"suspect": succeed})
 		s.pass(time.Minute)
@@ -258,7 +259,7 @@ func (m markingSource) MarkAlone(context.Context, *core.Delivery) error {
 }
 
 func TestCountedCopyRunsOnlyAfterItsStartIsRecorded(t *testing.T) {
-	onBroker(t, drivertest.InPlace(), func(s *fixture) {
+	onBroker(t, shapes.InPlace(), func(s *fixture) {
 		s.crashTwice("suspect")
 		marks, marksAtStart := 0, 0
 		handler := func(context.Context, *core.Job) error {
@@ -287,7 +288,7 @@ func TestSuspectRunsAloneOnASourceThatCannotCountCrashes(t *testing.T) {
 func TestCountedCopyGetsItsTurnUnderASlowLimit(t *testing.T) {
 	for key, want := range map[string]int{"tenant": 4, "": 0} {
 		t.Run("wait key "+key, func(t *testing.T) {
-			onBroker(t, drivertest.Lanes(), func(s *fixture) {
+			onBroker(t, shapes.Lanes(), func(s *fixture) {
 				s.crashTwice("suspect")
 				stage := &scriptedStage{mark: func(ticket *core.Ticket) {
 					if ticket.Delivery().Charged && ticket.Value == nil { // another job has just taken the token

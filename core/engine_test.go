@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 func TestInvalidEngineConfigIsNamed(t *testing.T) {
@@ -179,7 +180,7 @@ func TestOnlyALongSuspectMakesAPushSourceReturnItsPrefetch(t *testing.T) {
 }
 
 func TestLeasesOfRunningJobsAreRenewed(t *testing.T) {
-	onBroker(t, drivertest.Leased(), func(s *fixture) {
+	onBroker(t, shapes.Leased(), func(s *fixture) {
 		s.m.Inject(drivertest.Fault{Op: drivertest.OpExtend, Times: 1, Err: errBusy})
 		s.start(map[string]core.Handler{"t": work(time.Minute)})
 		s.pass(10 * time.Second) // an idle engine renews nothing
@@ -304,7 +305,7 @@ func TestSuspendedTimeLimitStartsAgain(t *testing.T) {
 }
 
 func TestRequeuedJobTakesTheLaterJobsOfItsKeyAlong(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.pushKeyed("k", "t", "a", "b", "c")
 		errs := s.pub.Publish(s.Context(), []core.Message{{Key: "k2", Body: []byte(withMeta("suspect", "t", `"crashes":1`))}})
 		if errs != nil {
@@ -325,7 +326,7 @@ func TestRequeuedJobTakesTheLaterJobsOfItsKeyAlong(t *testing.T) {
 }
 
 func TestNothingIsFetchedWhileOrderedJobsReturnToTheBroker(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.pushKeyed("k", "slow", "a", "b")
 		e := s.start(map[string]core.Handler{"slow": work(time.Second)}, orderedByKey)
 		s.pass(100 * time.Millisecond)
@@ -350,7 +351,7 @@ func TestPartitionKeyOfTheEnvelopeOrdersJobsWithoutAMessageKey(t *testing.T) {
 }
 
 func TestFullLaneIsPausedAndResumed(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		for i := range 30 {
 			s.pushKeyed("k", "t", fmt.Sprint(i))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 // ignoreCancel returns a handler that runs for a fixed time, even if cancelled.
@@ -127,7 +128,7 @@ func TestJobTimeoutOverridesProcessTimeout(t *testing.T) {
 }
 
 func TestStuckHandlerBlocksItsOrderingKey(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		keyed := func(id, jobType string) core.Message {
 			body := strings.Replace(envelope(id, jobType), `"meta":{}`, `"meta":{"partitionKey":"k"}`, 1)
 			return core.Message{Body: []byte(body), Key: "k"}
@@ -148,7 +149,7 @@ func TestStuckHandlerBlocksItsOrderingKey(t *testing.T) {
 }
 
 func TestJobExpiresWhileWaitingForItsOrderingKey(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		keyed := func(id string, within time.Duration) core.Message {
 			meta := fmt.Sprintf(`"meta":{"partitionKey":"k","deadline":%d}`, time.Now().Add(within).UnixMilli())
 			return core.Message{Body: []byte(strings.Replace(envelope(id, "job"), `"meta":{}`, meta, 1)), Key: "k"}

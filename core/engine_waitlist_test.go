@@ -9,10 +9,11 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 func TestOrderedJobsWaitInPlace(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		const keys = 4 // more than the unordered jobs that stay in memory for one wait key
 		for key := range keys {
 			id := fmt.Sprint("j-", key)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
 func jobWithKeys(t testing.TB) *core.Job {
@@ -76,7 +77,7 @@ func TestProcessWarnsWhileItsJobsHaveNoKey(t *testing.T) {
 }
 
 func TestOrderThatABrokerKeepsUnaskedNeedsNoKey(t *testing.T) {
-	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+	onBroker(t, shapes.Lanes(), func(s *fixture) {
 		s.pushJobs(5, "job", "job")
 		s.start(map[string]core.Handler{"job": succeed}, orderedByKey)
 		s.pass(time.Minute)

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
@@ -70,7 +69,7 @@ func (m Mapping) Decoder(inner core.Decoder, defaultType string) (core.Decoder, 
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Meta)) {
 		field := fmt.Sprintf("Meta[%q]", name)
-		if err := CheckMetaName(name); err != nil {
+		if err := jobmeta.CheckMappedName(name); err != nil {
 			errs = append(errs, fmt.Errorf("the name of mapping %s %w", field, err))
 		}
 		d.meta = append(d.meta, metaSource{name: name, field: "meta." + name, read: parse(field, cmp.Or(m.Meta[name], " "))})
@@ -79,27 +78,6 @@ func (m Mapping) Decoder(inner core.Decoder, defaultType string) (core.Decoder, 
 		return nil, errors.Join(errs...)
 	}
 	return d, nil
-}
-
-// CheckMetaName returns an error unless a [Mapping] may set the meta member. The error continues a
-// sentence that starts with the name.
-func CheckMetaName(name string) error {
-	switch name {
-	case "":
-		return errors.New("must not be empty")
-	case "dueAt":
-		// A mapped dueAt delays the job.
-		return nil
-	case "uniqueKey", "uniqueForMs", "uniqueUntil", "debounceKey", "debounceMs", "debounceMaxMs":
-		return fmt.Errorf("must not be %s, which only works when consumer publishes a job; use idempotencyKey to drop duplicates", name)
-	}
-	if strings.HasPrefix(name, "workflow") {
-		return errors.New("must not start with workflow, because consumer writes those members itself")
-	}
-	if jobmeta.IsReserved(name) || name == "publishId" {
-		return fmt.Errorf("must not be %s, which consumer writes itself", name)
-	}
-	return nil
 }
 
 // mapper is the decoder of a Mapping. A source that is not mapped is nil.
@@ -166,12 +144,12 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 	case id != "" && meta.Get("idempotencyKey") != nil:
 		meta.Delete("idempotencyKey") // it stood for the format's own ID
 	case id == "" && d.id != nil:
-		reportMissing(ctx, "id", d.mapping.ID)
+		jobmeta.ReportMissing(ctx, "id", d.mapping.ID)
 	}
 	for _, member := range d.meta {
 		value := member.read(m, job)
 		if value.Value == nil {
-			reportMissing(ctx, member.field, d.mapping.Meta[member.name])
+			jobmeta.ReportMissing(ctx, member.field, d.mapping.Meta[member.name])
 			continue
 		}
 		if err := meta.Set(member.name, member.encode(value)); err != nil {
@@ -222,20 +200,6 @@ func (*mapper) text(read source, m *core.Origin, job *core.Job) string {
 		return ""
 	}
 	return textOf(read(m, job))
-}
-
-type missingKey struct{}
-
-// OnMissing returns a context with which a [Mapping] calls report for each id or meta member whose source has
-// no value in the message.
-func OnMissing(ctx context.Context, report func(field, source string)) context.Context {
-	return context.WithValue(ctx, missingKey{}, report)
-}
-
-func reportMissing(ctx context.Context, field, source string) {
-	if report, ok := ctx.Value(missingKey{}).(func(field, source string)); ok {
-		report(field, source)
-	}
 }
 
 // Check implements [Checker].

@@ -15,7 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -174,7 +174,7 @@ func TestBrokerOutageSetsStateRetrying(t *testing.T) {
 		time.Sleep(time.Second)
 		b["m"].Down()
 		time.Sleep(time.Second)
-		if s := m.Status()[0]; s.State != processes.StateRetrying {
+		if s := m.Status()[0]; s.State != supervision.StateRetrying {
 			t.Errorf("it is %+v", s)
 		}
 		if err := stop(); err != nil {
@@ -210,8 +210,8 @@ func TestLongBrokerOutageEndsTheHostAtGiveUpAfter(t *testing.T) {
 				}
 				begin := time.Now()
 				err := <-done
-				if code := procerr.ExitCode(err); code != procerr.ExitUnreachable {
-					t.Errorf("exit code %d (%v), want %d", code, err, procerr.ExitUnreachable)
+				if code := supervision.ExitCode(err); code != supervision.ExitUnreachable {
+					t.Errorf("exit code %d (%v), want %d", code, err, supervision.ExitUnreachable)
 				}
 				if d := time.Since(begin); d < 9*time.Second || d > 12*time.Second {
 					t.Errorf("gave up after %v", d)
@@ -320,7 +320,7 @@ func TestUnsupportedFeatureFailsTheProcess(t *testing.T) {
 		b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
 		m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q", Ordering: core.OrderingKey})
 		err := m.Run(t.Context())
-		if procerr.ExitCode(err) != procerr.ExitConfig || !strings.Contains(err.Error(), "order") || strings.Count(err.Error(), "process p") != 1 {
+		if supervision.ExitCode(err) != supervision.ExitConfig || !strings.Contains(err.Error(), "order") || strings.Count(err.Error(), "process p") != 1 {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -331,7 +331,7 @@ func TestInvalidRetryPolicyFailsPermanently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
 		m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q", Retry: core.RetryPolicy{Multiplier: -1}})
-		if err := m.Run(t.Context()); procerr.ExitCode(err) != procerr.ExitConfig {
+		if err := m.Run(t.Context()); supervision.ExitCode(err) != supervision.ExitConfig {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -356,14 +356,14 @@ func TestTooManyStuckHandlersStopTheirProcessAndAskForARestart(t *testing.T) {
 			processes.Spec{Name: "good", Transport: "m", Queue: "other", Types: []string{"good"}})
 		push(b["m"], "q", 0, 10)
 		stop := start(t, m)
-		within(t, time.Minute, "failed", func() bool { return m.Status()[0].State == processes.StateFailed })
+		within(t, time.Minute, "failed", func() bool { return m.Status()[0].State == supervision.StateFailed })
 		if s := m.Status()[0]; !s.NeedsRestart || s.Ready || !strings.Contains(s.Reason, "max_stuck") || s.Stuck < 3 {
 			t.Errorf("it is %+v", s)
 		}
 		if s := m.Status()[1]; !s.Ready || s.NeedsRestart {
 			t.Errorf("the other is %+v", s)
 		}
-		if err := stop(); procerr.ExitCode(err) != procerr.ExitFailed || !errors.Is(err, jobrun.ErrTooManyStuck) {
+		if err := stop(); supervision.ExitCode(err) != supervision.ExitFailed || !errors.Is(err, jobrun.ErrTooManyStuck) {
 			t.Errorf("stop: %v", err)
 		}
 		close(let)
@@ -393,9 +393,9 @@ func TestDeadLettersGoToTheConfiguredSink(t *testing.T) {
 		own, sunk int
 	}{
 		"auto":                        {processes.DeadLetter{}, 2, 0},
-		"a list on its own transport": {processes.DeadLetter{Driver: processes.DeadRedisList, Transport: "m"}, 2, 0},
-		"a list on another transport": {processes.DeadLetter{Driver: processes.DeadRedisList, Transport: "other"}, 0, 2},
-		"the log only":                {processes.DeadLetter{Driver: processes.DeadLogOnly}, 0, 0},
+		"a list on its own transport": {processes.DeadLetter{Driver: supervision.DeadRedisList, Transport: "m"}, 2, 0},
+		"a list on another transport": {processes.DeadLetter{Driver: supervision.DeadRedisList, Transport: "other"}, 0, 2},
+		"the log only":                {processes.DeadLetter{Driver: supervision.DeadLogOnly}, 0, 0},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -434,8 +434,8 @@ func TestInspectorWithoutAConfigUsesTheBroker(t *testing.T) {
 	t.Parallel()
 	b, ctx := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}, t.Context()
 	// This program has neither the handlers nor a way to start child processes.
-	spec := processes.Spec{Name: "p", Transport: "m", Queue: "q", Types: []string{"other.*"}, Isolation: processes.IsolationOS}
-	spec.DeadLetter.Driver = processes.DeadLogOnly
+	spec := processes.Spec{Name: "p", Transport: "m", Queue: "q", Types: []string{"other.*"}, Isolation: supervision.IsolationOS}
+	spec.DeadLetter.Driver = supervision.DeadLogOnly
 	inspector, err := processes.NewInspector([]processes.Spec{spec}, b.options())
 	if err != nil {
 		t.Fatal(err)
@@ -451,7 +451,7 @@ func TestInspectorWithoutAConfigUsesTheBroker(t *testing.T) {
 		t.Errorf("dead letters that are only logged: %v", err)
 	}
 	err = inspector.Pause(ctx, "none")
-	if _, ok := errors.AsType[*procerr.UnknownProcessError](err); !ok {
+	if _, ok := errors.AsType[*supervision.UnknownProcessError](err); !ok {
 		t.Errorf("unknown process: %v", err)
 	}
 }
@@ -466,7 +466,7 @@ func TestInspectUsesTheBrokerOfTheProcess(t *testing.T) {
 		t.Errorf("got %+v, %v", stats, err)
 	}
 	_, err = m.Inspect(t.Context(), "none")
-	if _, unknown := errors.AsType[*procerr.UnknownProcessError](err); !unknown {
+	if _, unknown := errors.AsType[*supervision.UnknownProcessError](err); !unknown {
 		t.Errorf("unknown process: %v", err)
 	}
 	m.Abort()

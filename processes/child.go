@@ -17,21 +17,11 @@ import (
 	"github.com/goconsumer/consumer/internal/base/workdir"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
-// Child describes how a program re-executes itself to run one replica. The child calls Connect
-// with its standard input and file descriptor 3, runs the replica with IsolationGoroutine, and
-// writes its log to descriptor 4.
-type Child struct {
-	Path  string
-	Args  []string  // the arguments, without the program's name
-	Env   []string  // nil = inherit the parent's
-	Setup []byte    // returned by Link.Setup in the child
-	Log   io.Writer // receives the child's log, one line per Write
-}
-
 // ChildFunc returns the Child that runs a replica.
-type ChildFunc func(s Spec, replica int) (Child, error)
+type ChildFunc func(s Spec, replica int) (supervision.Child, error)
 
 // killMargin is the time between shutdown_timeout and killing the child. It allows for a
 // forced shutdown and the last settlements.
@@ -52,7 +42,7 @@ func (e *childCrashError) Error() string { return e.text }
 // child implements engine for a replica in a separate OS process. It can run only once.
 type child struct {
 	spec            Spec
-	config          Child
+	config          supervision.Child
 	watch           core.Listener
 	relay           func(*core.Event)
 	onRecycleMemory func()
@@ -69,8 +59,8 @@ type child struct {
 	overrideChanged chan struct{} // capacity 1; makes writeCommands send override
 
 	mu       sync.Mutex
-	override Override // last requested state, including a local pause
-	serving  bool     // the child has asked for its override
+	override supervision.Override // last requested state, including a local pause
+	serving  bool                 // the child has asked for its override
 	status   childStatus
 	longest  []snapshot.RunningJob
 	busy     bool
@@ -83,7 +73,7 @@ var _ engine = (*child)(nil)
 // newChild returns an unstarted child. watch receives status changes and the child's events;
 // relay receives only the events. onRecycleMemory is called while the child exceeds
 // recycle.memory.
-func newChild(spec Spec, config Child, watch core.Listener, relay func(*core.Event), onRecycleMemory func(), output *outputLog) *child {
+func newChild(spec Spec, config supervision.Child, watch core.Listener, relay func(*core.Event), onRecycleMemory func(), output *outputLog) *child {
 	c := &child{
 		spec: spec, config: config, watch: watch, relay: relay, onRecycleMemory: onRecycleMemory, output: output,
 		aborting: make(chan struct{}), commands: make(chan command, 64), overrideChanged: make(chan struct{}, 1),

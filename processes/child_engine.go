@@ -4,6 +4,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Status returns the last reported health. The counters below also come from that report.
@@ -22,13 +23,15 @@ func (c *child) Abort() { c.abort.Do(func() { close(c.aborting) }) }
 // WindDown makes the child exit after its running jobs, with no time limit.
 func (c *child) WindDown() { c.send(command{Op: opWindDown}) }
 
-func (c *child) Pause() { c.changeOverride(func(o *Override) { o.Paused = true }) }
+func (c *child) Pause() { c.changeOverride(func(o *supervision.Override) { o.Paused = true }) }
 
-func (c *child) Resume() { c.changeOverride(func(o *Override) { o.Paused = false }) }
+func (c *child) Resume() { c.changeOverride(func(o *supervision.Override) { o.Paused = false }) }
 
-func (c *child) SetConcurrency(n int) { c.changeOverride(func(o *Override) { o.Concurrency = n }) }
+func (c *child) SetConcurrency(n int) {
+	c.changeOverride(func(o *supervision.Override) { o.Concurrency = n })
+}
 
-func (c *child) changeOverride(change func(*Override)) {
+func (c *child) changeOverride(change func(*supervision.Override)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.override

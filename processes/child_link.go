@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 const (
@@ -146,7 +147,7 @@ func (l *Link) readCommands(ctx context.Context, m *Manager, start, stop func())
 		}
 		switch o.Op {
 		case opOverride:
-			m.SetOverrides(map[string]Override{m.current()[0].spec.Name: o.Override})
+			m.SetOverrides(map[string]supervision.Override{m.current()[0].spec.Name: o.Override})
 			start()
 		case opWindDown:
 			m.windDown()
@@ -184,7 +185,7 @@ func (l *Link) reportNow(m *Manager, last *childStatus) {
 	defer l.mu.Unlock()
 	s := m.Status()[0]
 	now := childStatus{
-		Ready: s.Ready, Paused: s.State == StatePaused, Reason: s.Reason,
+		Ready: s.Ready, Paused: s.State == supervision.StatePaused, Reason: s.Reason,
 		Running: s.Running, Held: s.Held, Stuck: s.Stuck, Finished: s.Finished, Slots: s.Slots, Override: s.Override,
 	}
 	r := report{Events: l.events, Longest: l.changedLongest(m, s.Name)}

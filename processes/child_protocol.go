@@ -11,6 +11,8 @@ import (
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Parent and child exchange gob streams over two pipes: commands on the child's standard
@@ -31,9 +33,9 @@ const (
 
 type command struct {
 	Op       op
-	Setup    []byte   // set for opSetup
-	Override Override // set for opOverride
-	Dir      string   // set for opRefresh
+	Setup    []byte               // set for opSetup
+	Override supervision.Override // set for opOverride
+	Dir      string               // set for opRefresh
 }
 
 // report is a message from child to parent. A nil field means no change.
@@ -56,7 +58,7 @@ type childStatus struct {
 	Stuck    int
 	Finished int64
 	Slots    int
-	Override Override
+	Override supervision.Override
 }
 
 // childJobs lists the longest-running jobs. gob cannot tell an empty slice from a missing one.
@@ -89,7 +91,7 @@ func newChildExit(err error) *childExit {
 		return &childExit{}
 	}
 	end := &childExit{Text: err.Error()}
-	end.Setup = core.IsSetup(err)
+	end.Setup = setuperr.Is(err)
 	end.LoginRefused = end.Setup && secret.LocksOut(err)
 	if unsettled, ok := errors.AsType[*jobrun.UnsettledError](err); ok {
 		end.Unsettled = unsettled.IDs

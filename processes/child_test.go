@@ -20,7 +20,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // childMark makes the test binary a child OS process.
@@ -115,7 +115,7 @@ func (l *lockedText) String() string {
 func newParent(t *testing.T, setup string, change ...func(*Spec)) *parent {
 	t.Helper()
 	p := &parent{relayed: map[core.EventKind]int{}}
-	spec := Spec{Name: "p", Transport: "m", Queue: "q", Isolation: IsolationOS, Restart: Restart{Initial: time.Millisecond, Max: 5 * time.Millisecond, Limit: 2}}
+	spec := Spec{Name: "p", Transport: "m", Queue: "q", Isolation: supervision.IsolationOS, Restart: Restart{Initial: time.Millisecond, Max: 5 * time.Millisecond, Limit: 2}}
 	for _, c := range change {
 		c(&spec)
 	}
@@ -127,9 +127,9 @@ func newParent(t *testing.T, setup string, change ...func(*Spec)) *parent {
 		Endpoints: []Endpoint{{Name: "m", URL: "memory://"}},
 		Drivers:   map[string]DriverFunc{"memory": func(Endpoint) (core.Driver, error) { return nil, errors.ErrUnsupported }},
 		Logger:    slog.New(slog.NewTextHandler(&p.log, nil)),
-		Child: func(_ Spec, replica int) (Child, error) {
+		Child: func(_ Spec, replica int) (supervision.Child, error) {
 			setups := strings.Split(setup, "|") // one per replica
-			return Child{Path: path, Args: []string{"child"}, Env: append(os.Environ(), childMark+"=1"), Setup: []byte(setups[min(replica, len(setups)-1)]), Log: &p.log}, nil
+			return supervision.Child{Path: path, Args: []string{"child"}, Env: append(os.Environ(), childMark+"=1"), Setup: []byte(setups[min(replica, len(setups)-1)]), Log: &p.log}, nil
 		},
 		Relayed: []core.Listener{func(e *core.Event) {
 			p.mu.Lock()
@@ -178,13 +178,13 @@ func TestChildSendsReportsAndHandlesCommands(t *testing.T) {
 	p := newParent(t, "200")
 	stop := p.start(t)
 	eventually(t, "all jobs are reported", func() bool { return p.Status()[0].Finished == 200 })
-	if s := p.Status()[0]; !s.Ready || s.State != StateRunning || len(s.PIDs) != 1 || s.PIDs[0] == os.Getpid() {
+	if s := p.Status()[0]; !s.Ready || s.State != supervision.StateRunning || len(s.PIDs) != 1 || s.PIDs[0] == os.Getpid() {
 		t.Errorf("it is %+v", s)
 	}
 	p.current()[0].setPaused(true)
-	eventually(t, "it is paused", func() bool { s := p.Status()[0]; return s.State == StatePaused && s.Ready })
+	eventually(t, "it is paused", func() bool { s := p.Status()[0]; return s.State == supervision.StatePaused && s.Ready })
 	p.current()[0].setPaused(false)
-	eventually(t, "it works again", func() bool { return p.Status()[0].State == StateRunning })
+	eventually(t, "it works again", func() bool { return p.Status()[0].State == supervision.StateRunning })
 	if err := stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
@@ -215,7 +215,7 @@ func TestChildRelaysTheErrorOfAFailure(t *testing.T) {
 func TestIdleChildCrashesAreACrashLoop(t *testing.T) {
 	t.Parallel()
 	err := newParent(t, "idle exit").Run(t.Context())
-	if loop, ok := errors.AsType[*procerr.CrashLoopError](err); !ok || loop.Crashes != 3 || !strings.Contains(err.Error(), "exit status 3") {
+	if loop, ok := errors.AsType[*supervision.CrashLoopError](err); !ok || loop.Crashes != 3 || !strings.Contains(err.Error(), "exit status 3") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -230,7 +230,7 @@ func TestIdleChildCrashesAreToleratedWhileAnotherReplicaWorks(t *testing.T) {
 	})
 	stop := p.start(t)
 	eventually(t, "it was started more often than a crash loop allows", func() bool { return p.Status()[0].Restarts > limit+1 })
-	if s := p.Status()[0]; s.State == StateFailed {
+	if s := p.Status()[0]; s.State == supervision.StateFailed {
 		t.Errorf("it is %+v", s)
 	}
 	_ = stop() // a child may crash during shutdown
@@ -241,7 +241,7 @@ func TestChildCrashDuringAJobIsNotACrashLoop(t *testing.T) {
 	p := newParent(t, "exit")
 	stop := p.start(t)
 	eventually(t, "it was started more often than a crash loop allows", func() bool { return p.Status()[0].Restarts > 4 })
-	if s := p.Status()[0]; s.State == StateFailed {
+	if s := p.Status()[0]; s.State == supervision.StateFailed {
 		t.Errorf("it is %+v", s)
 	}
 	_ = stop() // a child may crash during shutdown
@@ -253,7 +253,7 @@ func TestChildCrashDuringAJobIsNotACrashLoop(t *testing.T) {
 func TestChildSetupErrorIsPermanent(t *testing.T) {
 	t.Parallel()
 	err := newParent(t, "refuse").Run(t.Context())
-	if procerr.ExitCode(err) != procerr.ExitConfig || !strings.Contains(err.Error(), "this child is not set up") {
+	if supervision.ExitCode(err) != supervision.ExitConfig || !strings.Contains(err.Error(), "this child is not set up") {
 		t.Errorf("got %v", err)
 	}
 }

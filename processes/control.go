@@ -3,7 +3,7 @@ package processes
 import (
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Start starts a stopped or failed process. It does nothing to a running one.
@@ -30,7 +30,7 @@ func (m *Manager) control(name string, change func(*slot) error) error {
 	i := slices.IndexFunc(m.slots, func(s *slot) bool { return s.process.spec.Name == name })
 	if i < 0 {
 		m.mu.Unlock()
-		return &procerr.UnknownProcessError{name}
+		return &supervision.UnknownProcessError{name}
 	}
 	s := m.slots[i]
 	if err := m.begin(); err != nil {
@@ -47,7 +47,7 @@ func (m *Manager) control(name string, change func(*slot) error) error {
 // begin registers a control operation, which must end with done. The caller holds mu.
 func (m *Manager) begin() error {
 	if m.running == nil || m.running.Err() != nil || m.closed {
-		return procerr.ErrStopping
+		return supervision.ErrStopping
 	}
 	m.live++
 	return nil
@@ -86,9 +86,9 @@ func (m *Manager) replace(s *slot, next *process) error {
 	old := s.process
 	switch {
 	case m.running.Err() != nil || m.closed:
-		return procerr.ErrStopping
+		return supervision.ErrStopping
 	case s.removed:
-		return &procerr.UnknownProcessError{old.spec.Name}
+		return &supervision.UnknownProcessError{old.spec.Name}
 	}
 	m.unsettled = append(m.unsettled, old.unsettledErrors()...)
 	next.inherit(old)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // setup returns h's Setup with different specs.
@@ -45,7 +45,7 @@ func TestReloadRestartsOnlyChangedProcesses(t *testing.T) {
 		var names []string
 		for _, s := range h.Status() {
 			names = append(names, s.Name)
-			if s.State != StateRunning {
+			if s.State != supervision.StateRunning {
 				t.Errorf("%s is %s", s.Name, s.State)
 			}
 		}
@@ -66,10 +66,10 @@ func TestInvalidReloadChangesNothing(t *testing.T) {
 		synctest.Wait()
 		bad := h.setup(Spec{Name: "a", Concurrency: 9}, Spec{Name: "b"})
 		bad.Specs[1].Transport = "none"
-		if _, err := h.Reload(bad); procerr.ExitCode(err) != procerr.ExitConfig {
+		if _, err := h.Reload(bad); supervision.ExitCode(err) != supervision.ExitConfig {
 			t.Errorf("a faulty setup gave %v", err)
 		}
-		if n := len(h.started("a")); n != 1 || h.state("a").State != StateRunning {
+		if n := len(h.started("a")); n != 1 || h.state("a").State != supervision.StateRunning {
 			t.Errorf("a had %d engines and is %+v", n, h.state("a"))
 		}
 		if err := stop(); err != nil {
@@ -110,14 +110,14 @@ func TestStoppedProcessStaysStoppedUntilStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour) // Run continues without a running process
-		if s := h.state("p"); s.State != StateStopped || s.Ready || len(h.started("p")) != 1 {
+		if s := h.state("p"); s.State != supervision.StateStopped || s.Ready || len(h.started("p")) != 1 {
 			t.Errorf("stopped: %+v", s)
 		}
 		if err := errors.Join(h.Start("p"), h.Start("p")); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if s := h.state("p"); s.State != StateRunning || len(h.started("p")) != 2 {
+		if s := h.state("p"); s.State != supervision.StateRunning || len(h.started("p")) != 2 {
 			t.Errorf("started: %+v", s)
 		}
 		if c := h.started("p")[1].cfg.Binding.Concurrency; c != 2 {
@@ -127,16 +127,16 @@ func TestStoppedProcessStaysStoppedUntilStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if s := h.state("p"); s.State != StateRunning || len(h.started("p")) != 3 || s.Finished != 30 {
+		if s := h.state("p"); s.State != supervision.StateRunning || len(h.started("p")) != 3 || s.Finished != 30 {
 			t.Errorf("restarted: %+v", s)
 		}
-		if _, unknown := errors.AsType[*procerr.UnknownProcessError](h.Restart("q")); !unknown {
+		if _, unknown := errors.AsType[*supervision.UnknownProcessError](h.Restart("q")); !unknown {
 			t.Error("q is not known and was restarted")
 		}
 		if err := stop(); err != nil {
 			t.Errorf("stop: %v", err)
 		}
-		if err := h.Start("p"); !errors.Is(err, procerr.ErrStopping) {
+		if err := h.Start("p"); !errors.Is(err, supervision.ErrStopping) {
 			t.Errorf("a start after the end gave %v", err)
 		}
 	})
@@ -155,7 +155,7 @@ func TestAFailedProcessCanBeStartedAgain(t *testing.T) {
 		h := newHost(t, Options{}, map[string]script{"p": life, "q": works}, Spec{Name: "p"}, Spec{Name: "q"})
 		stop := h.start(t)
 		time.Sleep(time.Hour)
-		if s := h.state("p"); s.State != StateFailed {
+		if s := h.state("p"); s.State != supervision.StateFailed {
 			t.Fatalf("p is %+v", s)
 		}
 		broken = false
@@ -163,7 +163,7 @@ func TestAFailedProcessCanBeStartedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if s := h.state("p"); s.State != StateRunning {
+		if s := h.state("p"); s.State != supervision.StateRunning {
 			t.Errorf("p is %+v", s)
 		}
 		if err := stop(); err != nil { // Start cleared the earlier failure
@@ -272,15 +272,15 @@ func TestPersistentInitErrorFailsTheProcess(t *testing.T) {
 		err  error
 		code int
 	}{
-		"an error":      {errors.New("no database"), procerr.ExitFailed},
-		"a setup error": {&core.SetupError{Sentence: "set DATABASE_URL"}, procerr.ExitConfig},
+		"an error":      {errors.New("no database"), supervision.ExitFailed},
+		"a setup error": {&core.SetupError{Sentence: "set DATABASE_URL"}, supervision.ExitConfig},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				hooks := Hooks{Init: func(context.Context, string) error { return c.err }}
 				h := newHost(t, Options{Hooks: hooks}, map[string]script{"p": works}, Spec{Name: "p"})
-				if err := h.Run(t.Context()); procerr.ExitCode(err) != c.code {
+				if err := h.Run(t.Context()); supervision.ExitCode(err) != c.code {
 					t.Errorf("got %v", err)
 				}
 				if len(h.started("p")) != 0 {
@@ -316,7 +316,7 @@ func TestGiveUpAfterCountsFromTheReloadThatAddedTheProcess(t *testing.T) {
 				}
 				added := time.Now()
 				err := <-done
-				if d := time.Since(added); procerr.ExitCode(err) != procerr.ExitUnreachable || d < time.Minute || d > time.Minute+time.Second {
+				if d := time.Since(added); supervision.ExitCode(err) != supervision.ExitUnreachable || d < time.Minute || d > time.Minute+time.Second {
 					t.Errorf("Run returned %v after %v, want it to give up after a minute", err, d)
 				}
 			})

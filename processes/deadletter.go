@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // deadSink returns the process's external dead-letter sink, creating it on first use. It
@@ -25,7 +26,7 @@ func (p *process) deadSink() (core.DeadSink, error) {
 func (p *process) makeDeadSink() (core.DeadSink, error) {
 	dead := p.spec.DeadLetter
 	switch {
-	case dead.Driver == DeadLogOnly:
+	case dead.Driver == supervision.DeadLogOnly:
 		return deadops.NewLogOnly(p.host.opts.Logger, p.spec.Name), nil
 	case p.host.opts.Resources != nil:
 		return p.host.opts.Resources.DeadSink(p.spec)

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // engine is the part of *core.Engine that a replica uses. child implements it too.
@@ -32,7 +33,7 @@ var _ engine = (*core.Engine)(nil)
 // newEngine returns an in-process or child-process engine and its cleanup function.
 func (r *replica) newEngine(ctx context.Context, recycler *recycler, watch core.Listener) (engine, func(), error) {
 	p := r.process
-	if p.spec.Isolation == IsolationOS {
+	if p.spec.Isolation == supervision.IsolationOS {
 		config, err := p.child(p.spec, r.index)
 		if err != nil {
 			return nil, nil, err
@@ -50,8 +51,10 @@ func (r *replica) newEngine(ctx context.Context, recycler *recycler, watch core.
 	}
 	port = maxsize.Port(port, p.spec.Name, p.spec.MaxSize)
 	extensions := p.extensions()
-	publisher := core.NewPublisher(port, core.WithFormat(p.spec.Format), core.WithExtensions(extensions...),
-		core.WithListeners(p.spec.Name, p.spec.Transport, p.spec.Queue, p.host.opts.Listeners...))
+	publisher := core.NewPublisher(port, core.PublisherConfig{
+		Format: p.spec.Format, Extensions: extensions, Listeners: p.host.opts.Listeners,
+		Process: p.spec.Name, Transport: p.spec.Transport, Queue: p.spec.Queue,
+	})
 	sink, err := p.deadSink()
 	if err != nil {
 		r.closePublisher(publisher)

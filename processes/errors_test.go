@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 func TestLastLineNamesTheProcessAlthoughSeveralConnectionsFailed(t *testing.T) {
 	joined := errors.Join(errors.New("refused"), errors.New("refused"), errors.New("timeout"))
-	err := &procerr.StopError{Processes: []*procerr.ProcessError{
-		{Process: "p", Err: &procerr.GiveUpError{After: time.Second, Reason: joined.Error()}},
+	err := &supervision.StopError{Processes: []*supervision.ProcessError{
+		{Process: "p", Err: &supervision.GiveUpError{After: time.Second, Reason: joined.Error()}},
 		{Process: "p", Err: &jobrun.UnsettledError{Process: "p", IDs: []string{"a"}, Err: joined}},
 	}}
 	want := "process p: gave up after 1s: refused; timeout; " +

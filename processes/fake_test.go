@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // fakeEngine is an engine that runs a script.
@@ -217,7 +218,7 @@ func (h *host) state(process string) ProcessStatus {
 // runs reports whether any process is still running.
 func (h *host) runs() bool {
 	for _, s := range h.Status() {
-		if s.State != StateStopped && s.State != StateFailed {
+		if s.State != supervision.StateStopped && s.State != supervision.StateFailed {
 			return true
 		}
 	}

@@ -7,11 +7,11 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Hooks are optional lifecycle callbacks. They run in the OS process that runs the handlers;
-// with IsolationOS, that is each replica's child. A panic in a hook is logged, and in Init it
+// with supervision.IsolationOS, that is each replica's child. A panic in a hook is logged, and in Init it
 // counts as an error.
 type Hooks struct {
 	// Init runs before the process first subscribes. ctx is cancelled when the process stops.
@@ -72,7 +72,7 @@ func (p *process) hookInit(ctx context.Context) bool {
 			p.fail(err)
 			return false
 		case p.spec.Restart.Limit > 0 && crashes > p.spec.Restart.Limit:
-			p.fail(&procerr.CrashLoopError{Crashes: crashes, Err: err})
+			p.fail(&supervision.CrashLoopError{Crashes: crashes, Err: err})
 			return false
 		}
 		delay := p.spec.Restart.delay(crashes)

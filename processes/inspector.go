@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Inspector gives Go programs the queue operations of the CLI: statistics, pausing and reading dead
@@ -22,7 +23,7 @@ func NewInspector(specs []Spec, opts Options) (*Inspector, error) {
 	for _, s := range specs {
 		// This program need not have the handlers or support child processes.
 		s.Types = nil
-		s.Isolation = IsolationGoroutine
+		s.Isolation = supervision.IsolationGoroutine
 		s.MemoryLimit = 0
 		s.Recycle = Recycle{}
 		plain = append(plain, s)

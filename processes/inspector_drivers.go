@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // driverOperations are the queue operations of a Manager that was built from specs and drivers
@@ -35,7 +36,7 @@ func (d driverOperations) DeadLetters(ctx context.Context, process string) (dead
 	if err != nil {
 		return nil, err
 	}
-	if p.spec.DeadLetter.Driver == DeadLogOnly {
+	if p.spec.DeadLetter.Driver == supervision.DeadLogOnly {
 		return nil, fmt.Errorf("process %s keeps no dead letters (log_only): %w", process, errors.ErrUnsupported)
 	}
 	if sink, err := p.deadSink(); err != nil || sink != nil {

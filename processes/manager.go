@@ -13,7 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/procfs"
 	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // DriverFunc creates the driver for an endpoint. It must not wait for the broker. A
@@ -28,7 +28,7 @@ type Options struct {
 	Registry    *core.Registry        // nil = an empty one
 	Listeners   []core.Listener
 	Hooks       Hooks
-	GiveUpAfter time.Duration // Run fails with a *procerr.GiveUpError if a process is not ready for this long; 0 = never
+	GiveUpAfter time.Duration // Run fails with a *supervision.GiveUpError if a process is not ready for this long; 0 = never
 	Logger      *slog.Logger  // default slog.Default()
 
 	// DeadSink creates a dead-letter sink on the Redis endpoint e, whose driver is d, for a process on another
@@ -40,7 +40,7 @@ type Options struct {
 	// Registries replace Registry for some processes, by name.
 	Registries map[string]*core.Registry
 
-	Child        ChildFunc       // required for IsolationOS
+	Child        ChildFunc       // required for supervision.IsolationOS
 	Relayed      []core.Listener // receive the events of child processes, without Event.Job
 	FirstReplica int             // the index of the replica that a child process runs
 	// Flush is called when a shutdown has stopped all processes, to write what they have left in buffers. Its context
@@ -72,13 +72,13 @@ type Manager struct {
 
 	reloading sync.Mutex // serializes Reload; lock order: reloading, slot.controlMu, mu
 	mu        sync.Mutex
-	setup     Setup                   // Reload replaces it
-	slots     []*slot                 // sorted like the specs
-	running   context.Context         // nil before Run
-	closed    bool                    // Run is returning; no process may start
-	live      int                     // running processes plus control operations in progress
-	changed   chan struct{}           // signals a decrease of live; capacity 1
-	unsettled []*procerr.ProcessError // unsettled jobs of replaced or removed processes
+	setup     Setup                       // Reload replaces it
+	slots     []*slot                     // sorted like the specs
+	running   context.Context             // nil before Run
+	closed    bool                        // Run is returning; no process may start
+	live      int                         // running processes plus control operations in progress
+	changed   chan struct{}               // signals a decrease of live; capacity 1
+	unsettled []*supervision.ProcessError // unsettled jobs of replaced or removed processes
 }
 
 // slot holds the current instance of a named process across restarts and reloads.
@@ -139,7 +139,7 @@ func (m *Manager) newProcesses(setup Setup) ([]*process, error) {
 // Run starts all processes and blocks until they have stopped. Cancelling ctx starts a
 // graceful shutdown: fetching stops, and running jobs have shutdown_timeout to finish. Run
 // also returns after Abort, and when no process is running unless one was stopped by Stop. Its
-// error is nil or a *procerr.StopError. It installs no signal handlers.
+// error is nil or a *supervision.StopError. It installs no signal handlers.
 func (m *Manager) Run(ctx context.Context) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
@@ -173,7 +173,7 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // Started returns a channel that is closed once Run has launched the processes. Until then, Reload,
-// Start, Stop and Restart return procerr.ErrStopping.
+// Start, Stop and Restart return supervision.ErrStopping.
 func (m *Manager) Started() <-chan struct{} { return m.started }
 
 // flush gives Options.Flush what is left of the longest ShutdownTimeout.
@@ -280,13 +280,13 @@ func (m *Manager) watchReadiness(running context.Context) {
 		for _, p := range m.current() {
 			s := p.status()
 			since, known := previous[s.Name] // unknown if a reload has just added it
-			if !known || s.Ready || s.State == StateFailed || s.State == StateStopped {
+			if !known || s.Ready || s.State == supervision.StateFailed || s.State == supervision.StateStopped {
 				lastReady[s.Name] = time.Now()
 				continue
 			}
 			lastReady[s.Name] = since
 			if time.Since(since) >= limit {
-				p.giveUp(&procerr.GiveUpError{After: limit, Reason: s.Reason})
+				p.giveUp(&supervision.GiveUpError{After: limit, Reason: s.Reason})
 				m.stop()
 				return
 			}
@@ -300,5 +300,5 @@ func (m *Manager) find(name string) (*process, error) {
 			return p, nil
 		}
 	}
-	return nil, &procerr.UnknownProcessError{name}
+	return nil, &supervision.UnknownProcessError{name}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 func TestMain(m *testing.M) {
@@ -37,11 +37,11 @@ func TestUnreachableBrokerIsRetriedWithoutAffectingOtherProcesses(t *testing.T) 
 		h := newHost(t, Options{}, map[string]script{"up": works, "down": ends(errDown)}, Spec{Name: "up"}, Spec{Name: "down"})
 		stop := h.start(t)
 		time.Sleep(time.Hour)
-		if s := h.state("up"); s.State != StateRunning || !s.Ready {
+		if s := h.state("up"); s.State != supervision.StateRunning || !s.Ready {
 			t.Errorf("up is %+v", s)
 		}
 		s := h.state("down")
-		if s.State != StateRetrying || s.Ready || s.Reason != "dial redis://:***@10.0.0.1:6379: connection refused" {
+		if s.State != supervision.StateRetrying || s.Ready || s.Reason != "dial redis://:***@10.0.0.1:6379: connection refused" {
 			t.Errorf("down is %+v", s)
 		}
 		// The backoff is 5 s plus up to 20% jitter.
@@ -118,17 +118,17 @@ func TestRunErrorMapsToExitCode(t *testing.T) {
 		a, b      script
 		requested bool // Run returns only after a stop
 		code      int
-		states    [2]State
+		states    [2]supervision.State
 	}{
-		"all stopped as asked":                {works, works, true, procerr.ExitOK, [2]State{StateStopped, StateStopped}},
-		"a job stayed unsettled":              {unsettled, works, true, procerr.ExitFailed, [2]State{StateStopped, StateStopped}},
-		"a crash loop beside a good process":  {crashes, works, true, procerr.ExitFailed, [2]State{StateFailed, StateStopped}},
-		"a setup error beside a good process": {ends(setup), works, true, procerr.ExitOK, [2]State{StateFailed, StateStopped}},
-		"setup errors everywhere":             {ends(setup), ends(setup), false, procerr.ExitConfig, [2]State{StateFailed, StateFailed}},
-		"a setup error and a crash loop":      {ends(setup), crashes, false, procerr.ExitFailed, [2]State{StateFailed, StateFailed}},
-		"too many stuck handlers":             {ends(jobrun.ErrTooManyStuck), ends(jobrun.ErrTooManyStuck), false, procerr.ExitFailed, [2]State{StateFailed, StateFailed}},
-		"a broker that is down":               {ends(errDown), works, true, procerr.ExitOK, [2]State{StateStopped, StateStopped}},
-		"panics":                              {func(context.Context, *fakeEngine) error { panic("boom") }, works, true, procerr.ExitFailed, [2]State{StateFailed, StateStopped}},
+		"all stopped as asked":                {works, works, true, supervision.ExitOK, [2]supervision.State{supervision.StateStopped, supervision.StateStopped}},
+		"a job stayed unsettled":              {unsettled, works, true, supervision.ExitFailed, [2]supervision.State{supervision.StateStopped, supervision.StateStopped}},
+		"a crash loop beside a good process":  {crashes, works, true, supervision.ExitFailed, [2]supervision.State{supervision.StateFailed, supervision.StateStopped}},
+		"a setup error beside a good process": {ends(setup), works, true, supervision.ExitOK, [2]supervision.State{supervision.StateFailed, supervision.StateStopped}},
+		"setup errors everywhere":             {ends(setup), ends(setup), false, supervision.ExitConfig, [2]supervision.State{supervision.StateFailed, supervision.StateFailed}},
+		"a setup error and a crash loop":      {ends(setup), crashes, false, supervision.ExitFailed, [2]supervision.State{supervision.StateFailed, supervision.StateFailed}},
+		"too many stuck handlers":             {ends(jobrun.ErrTooManyStuck), ends(jobrun.ErrTooManyStuck), false, supervision.ExitFailed, [2]supervision.State{supervision.StateFailed, supervision.StateFailed}},
+		"a broker that is down":               {ends(errDown), works, true, supervision.ExitOK, [2]supervision.State{supervision.StateStopped, supervision.StateStopped}},
+		"panics":                              {func(context.Context, *fakeEngine) error { panic("boom") }, works, true, supervision.ExitFailed, [2]supervision.State{supervision.StateFailed, supervision.StateStopped}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -141,10 +141,10 @@ func TestRunErrorMapsToExitCode(t *testing.T) {
 					t.Errorf("ended by itself: %v", ended)
 				}
 				err := stop()
-				if got := procerr.ExitCode(err); got != c.code {
+				if got := supervision.ExitCode(err); got != c.code {
 					t.Errorf("exit code %d (%v), want %d", got, err, c.code)
 				}
-				if got := [2]State{h.state("a").State, h.state("b").State}; got != c.states {
+				if got := [2]supervision.State{h.state("a").State, h.state("b").State}; got != c.states {
 					t.Errorf("states %v, want %v", got, c.states)
 				}
 			})
@@ -163,7 +163,7 @@ func TestStableUptimeResetsTheCrashCount(t *testing.T) {
 		h := newHost(t, Options{}, map[string]script{"p": life}, Spec{Name: "p", Restart: Restart{Limit: 2}})
 		stop := h.start(t)
 		time.Sleep(time.Hour)
-		if s := h.state("p"); s.State == StateFailed || s.Restarts < 50 {
+		if s := h.state("p"); s.State == supervision.StateFailed || s.Restarts < 50 {
 			t.Errorf("after an hour of a crash a minute: %+v", s)
 		}
 		if err := stop(); err != nil {
@@ -195,10 +195,10 @@ func TestStatusReflectsABrokerPauseWhenPauseReturns(t *testing.T) {
 		}}
 		stop := h.start(t)
 		synctest.Wait()
-		if err := h.Pause(t.Context(), "p"); err != nil || h.state("p").State != StatePaused {
+		if err := h.Pause(t.Context(), "p"); err != nil || h.state("p").State != supervision.StatePaused {
 			t.Errorf("paused: %v, %+v", err, h.state("p"))
 		}
-		if err := h.Resume(t.Context(), "p"); err != nil || h.state("p").State != StateRunning {
+		if err := h.Resume(t.Context(), "p"); err != nil || h.state("p").State != supervision.StateRunning {
 			t.Errorf("resumed: %v, %+v", err, h.state("p"))
 		}
 		if err := stop(); err != nil {
@@ -223,24 +223,24 @@ func TestPauseReachesRunningAndLaterEngines(t *testing.T) {
 		h := newHost(t, Options{}, map[string]script{"p": life}, Spec{Name: "p"})
 		stop := h.start(t)
 		synctest.Wait()
-		if _, unknown := errors.AsType[*procerr.UnknownProcessError](h.Pause(t.Context(), "q")); !unknown {
+		if _, unknown := errors.AsType[*supervision.UnknownProcessError](h.Pause(t.Context(), "q")); !unknown {
 			t.Error("Pause must not know q")
 		}
 		if err := h.Pause(t.Context(), "p"); err != nil {
 			t.Fatal(err)
 		}
-		if s := h.state("p"); s.State != StatePaused || !s.Ready {
+		if s := h.state("p"); s.State != supervision.StatePaused || !s.Ready {
 			t.Errorf("paused: %+v", s)
 		}
 		crash <- struct{}{}
 		time.Sleep(time.Minute)
-		if s := h.state("p"); s.State != StatePaused || s.Restarts != 1 {
+		if s := h.state("p"); s.State != supervision.StatePaused || s.Restarts != 1 {
 			t.Errorf("paused and restarted: %+v", s)
 		}
 		if err := h.Resume(t.Context(), "p"); err != nil {
 			t.Fatal(err)
 		}
-		if s := h.state("p"); s.State != StateRunning {
+		if s := h.state("p"); s.State != supervision.StateRunning {
 			t.Errorf("resumed: %+v", s)
 		}
 		if err := stop(); err != nil {
@@ -262,7 +262,7 @@ func TestGivingUpAbortsOnlyUnreadyProcesses(t *testing.T) {
 		h := newHost(t, Options{GiveUpAfter: 10 * time.Second}, map[string]script{"lost": lost, "good": works}, Spec{Name: "lost"}, Spec{Name: "good"})
 		begin := time.Now()
 		err := h.Run(t.Context())
-		if procerr.ExitCode(err) != procerr.ExitUnreachable || err.Error() != "process lost: gave up after 10s: fetching from q does not work: EOF" {
+		if supervision.ExitCode(err) != supervision.ExitUnreachable || err.Error() != "process lost: gave up after 10s: fetching from q does not work: EOF" {
 			t.Errorf("got %v", err)
 		}
 		if d := time.Since(begin); d < 69*time.Second || d > 71*time.Second {
@@ -355,14 +355,14 @@ func TestAStopIsNeverIgnored(t *testing.T) {
 			synctest.Wait()
 			cancel()
 			time.Sleep(2 * time.Second)
-			if s := h.state("p"); s.State != StateStopping || s.Ready {
+			if s := h.state("p"); s.State != supervision.StateStopping || s.Ready {
 				t.Errorf("draining: %+v", s)
 			}
 			begin := time.Now()
 			h.Abort()
 			h.Abort()
 			err := <-done
-			if time.Since(begin) > 0 || procerr.ExitCode(err) != procerr.ExitFailed {
+			if time.Since(begin) > 0 || supervision.ExitCode(err) != supervision.ExitFailed {
 				t.Errorf("abort took %v and gave %v", time.Since(begin), err)
 			}
 			if u, ok := errors.AsType[*jobrun.UnsettledError](err); !ok || u.IDs[0] != "job_1" {
@@ -401,15 +401,15 @@ func TestNewReportsAllErrors(t *testing.T) {
 		{Name: "a", Queue: "q", Transport: "t"},
 		{Name: "b", Queue: "q", Transport: "none"},
 		{Name: "c", Queue: "q", Transport: "odd"},
-		{Name: "d", Queue: "q", Transport: "t", DeadLetter: DeadLetter{Driver: DeadRedisList, Transport: "nowhere"}},
-		{Name: "e", Queue: "q", Transport: "t", Isolation: IsolationOS},
+		{Name: "d", Queue: "q", Transport: "t", DeadLetter: DeadLetter{Driver: supervision.DeadRedisList, Transport: "nowhere"}},
+		{Name: "e", Queue: "q", Transport: "t", Isolation: supervision.IsolationOS},
 		{Name: "f", Queue: "q", Transport: "t", MemoryLimit: 1 << 20},
 	}, Options{
 		Endpoints: []Endpoint{{Name: "t", URL: "fake://h"}, {Name: "odd", URL: "odd://:hush-hush@h"}},
 		Drivers:   map[string]DriverFunc{"fake": func(Endpoint) (core.Driver, error) { return &fakeDriver{}, nil }},
 	})
-	if procerr.ExitCode(err) != procerr.ExitConfig {
-		t.Errorf("exit code %d, want %d", procerr.ExitCode(err), procerr.ExitConfig)
+	if supervision.ExitCode(err) != supervision.ExitConfig {
+		t.Errorf("exit code %d, want %d", supervision.ExitCode(err), supervision.ExitConfig)
 	}
 	for _, want := range []string{"duplicate process name a", `no transport named "none"`, "no driver for odd://", `no transport named "nowhere"`, "isolation: goroutine", "need isolation: os"} {
 		if !strings.Contains(err.Error(), want) {
@@ -429,7 +429,7 @@ func TestAnErrorNamesItsProcessOnce(t *testing.T) {
 		"process p stopped with 2 jobs":   "process p stopped with 2 jobs",
 		"process pump: it is another one": "process p: process pump: it is another one",
 	} {
-		if got := (&procerr.ProcessError{"p", errors.New(text)}).Error(); got != want {
+		if got := (&supervision.ProcessError{"p", errors.New(text)}).Error(); got != want {
 			t.Errorf("%s became %s", text, got)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 func TestAChildIsRecycledPastItsMemoryWithoutACrash(t *testing.T) {
@@ -12,7 +14,7 @@ func TestAChildIsRecycledPastItsMemoryWithoutACrash(t *testing.T) {
 	p := newParent(t, "0", func(s *Spec) { s.Recycle.Memory = 1 })
 	stop := p.start(t)
 	eventually(t, "it was recycled twice", func() bool { return strings.Count(p.log.String(), "msg=process.recycled") >= 2 })
-	if s := p.Status()[0]; s.Restarts != 0 || s.State == StateFailed {
+	if s := p.Status()[0]; s.Restarts != 0 || s.State == supervision.StateFailed {
 		t.Errorf("it is %+v", s)
 	}
 	if err := stop(); err != nil {

@@ -5,23 +5,18 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // longestListed is the number of jobs that LongestRunning returns.
 const longestListed = 5
 
-// Override changes a process at run time, without a restart. The zero value changes nothing.
-type Override struct {
-	Paused      bool // independent of Pause and Resume; either one keeps the process paused
-	Concurrency int  // handlers per replica; 0 = Spec.Concurrency
-}
-
 // overrides is never modified after it has been stored.
-type overrides map[string]Override
+type overrides map[string]supervision.Override
 
 // SetOverrides replaces the overrides of all processes. They belong to the names, so they last
 // through restarts and reloads, and apply to processes that a reload adds.
-func (m *Manager) SetOverrides(byName map[string]Override) {
+func (m *Manager) SetOverrides(byName map[string]supervision.Override) {
 	m.overriding.Lock()
 	defer m.overriding.Unlock()
 	next := overrides(maps.Clone(byName))
@@ -36,7 +31,7 @@ func (m *Manager) SetOverrides(byName map[string]Override) {
 	}
 }
 
-func (p *process) override() Override { return (*p.host.overrides.Load())[p.spec.Name] }
+func (p *process) override() supervision.Override { return (*p.host.overrides.Load())[p.spec.Name] }
 
 // LongestRunning returns up to five running jobs of a process, the oldest first. Child processes
 // report theirs once a second.

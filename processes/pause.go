@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // pauseNoticeTimeout is how long Pause and Resume wait for the broker to notify the process, which
@@ -64,7 +65,7 @@ func (p *process) awaitPaused(ctx context.Context, paused bool) {
 	defer cancel()
 	tick := time.NewTicker(pauseNoticeTimeout / 100)
 	defer tick.Stop()
-	for !p.hasEnded() && !p.override().Paused && (p.status().State == StatePaused) != paused {
+	for !p.hasEnded() && !p.override().Paused && (p.status().State == supervision.StatePaused) != paused {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

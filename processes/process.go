@@ -9,7 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // process is one run of a Spec, with its replicas and state. A restart creates a new process.
@@ -31,8 +31,8 @@ type process struct {
 	ended    chan struct{}      // closed when run returns
 
 	mu          sync.Mutex
-	state       State // starting, stopping, stopped or failed; status derives the others
-	err         error // why it failed
+	state       supervision.State // starting, stopping, stopped or failed; status derives the others
+	err         error             // why it failed
 	paused      bool
 	workerPause bool // It is set by Manager.SetWorkerPause, and is not inherited.
 	aborted     bool
@@ -45,7 +45,7 @@ func newProcess(m *Manager, setup Setup, spec Spec) (*process, error) {
 		spec:   spec,
 		host:   m,
 		child:  setup.Child,
-		state:  StateStarting,
+		state:  supervision.StateStarting,
 		logger: m.opts.Logger.With("process", spec.Name, "transport", spec.Transport, "queue", spec.Queue),
 		ended:  make(chan struct{}),
 	}
@@ -54,10 +54,10 @@ func newProcess(m *Manager, setup Setup, spec Spec) (*process, error) {
 	}
 	view, err := setup.RegistryOf(spec.Name).View(spec.Types)
 	if err != nil {
-		return nil, &procerr.ProcessError{spec.Name, &core.SetupError{Sentence: err.Error(), Err: err}}
+		return nil, &supervision.ProcessError{spec.Name, &core.SetupError{Sentence: err.Error(), Err: err}}
 	}
 	if err := errors.Join(p.findEndpoints(setup.Endpoints), p.checkIsolation()); err != nil {
-		return nil, &procerr.ProcessError{spec.Name, err}
+		return nil, &supervision.ProcessError{spec.Name, err}
 	}
 	p.view = view
 	p.stopped, p.stop = context.WithCancel(context.Background())
@@ -83,7 +83,7 @@ func (p *process) findEndpoints(all []Endpoint) error {
 	if err != nil {
 		return err
 	}
-	if dead := p.spec.DeadLetter; dead.Driver == DeadRedisList && dead.Transport != "" && dead.Transport != p.spec.Transport {
+	if dead := p.spec.DeadLetter; dead.Driver == supervision.DeadRedisList && dead.Transport != "" && dead.Transport != p.spec.Transport {
 		p.deadEndpoint, err = find(dead.Transport)
 	}
 	return err
@@ -95,9 +95,9 @@ func (p *process) checkIsolation() error {
 	s := p.spec
 	limited := s.MemoryLimit > 0 || s.Recycle.Memory > 0
 	switch {
-	case s.Isolation == IsolationOS && p.child == nil:
+	case s.Isolation == supervision.IsolationOS && p.child == nil:
 		return core.Setupf("this program cannot start itself as a child process; set isolation: goroutine")
-	case limited && s.Isolation != IsolationOS:
+	case limited && s.Isolation != supervision.IsolationOS:
 		return core.Setupf("memory_limit and recycle.memory need isolation: os, because goroutines share one heap")
 	case limited && !canLimitMemory:
 		return core.Setupf("memory_limit and recycle.memory need Linux; remove them")
@@ -123,7 +123,7 @@ func (p *process) run(ctx context.Context) {
 	if len(p.view.Types()) == 0 {
 		p.logger.Warn("process.no_handlers", "fix", "register handlers: otherwise no job of this process runs")
 	}
-	hooked := p.spec.Isolation != IsolationOS // otherwise the children run the hooks
+	hooked := p.spec.Isolation != supervision.IsolationOS // otherwise the children run the hooks
 	if !hooked || p.hookInit(ctx) {
 		var all sync.WaitGroup
 		for _, r := range p.replicas {
@@ -140,8 +140,8 @@ func (p *process) run(ctx context.Context) {
 	drained.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state != StateFailed {
-		p.state = StateStopped
+	if p.state != supervision.StateFailed {
+		p.state = supervision.StateStopped
 	}
 }
 
@@ -149,11 +149,11 @@ func (p *process) run(ctx context.Context) {
 // down for recycling stays ready.
 func (p *process) beginDrain() {
 	p.mu.Lock()
-	if p.state == StateStarting && p.winding.Err() == nil {
-		p.state = StateStopping
+	if p.state == supervision.StateStarting && p.winding.Err() == nil {
+		p.state = supervision.StateStopping
 	}
 	p.mu.Unlock()
-	if p.spec.Isolation != IsolationOS {
+	if p.spec.Isolation != supervision.IsolationOS {
 		p.hookDrain()
 	}
 }
@@ -169,7 +169,7 @@ func (p *process) hasEnded() bool {
 
 // markStopped marks an unstarted process as stopped, so that it can replace a stopped one.
 func (p *process) markStopped() {
-	p.state = StateStopped
+	p.state = supervision.StateStopped
 	close(p.ended)
 }
 
@@ -191,16 +191,16 @@ func (p *process) inherit(old *process) {
 func (p *process) fail(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state == StateFailed {
+	if p.state == supervision.StateFailed {
 		return
 	}
-	p.state = StateFailed
+	p.state = supervision.StateFailed
 	p.err = err
 	p.stop()
 	p.logger.Error("process.failed", "error", mask.URL(err.Error()))
 }
 
-func (p *process) giveUp(err *procerr.GiveUpError) {
+func (p *process) giveUp(err *supervision.GiveUpError) {
 	p.fail(err)
 	p.abort()
 }
@@ -237,12 +237,12 @@ func (p *process) recordUnsettled(err error) {
 	p.unsettled = append(p.unsettled, err)
 }
 
-func (p *process) unsettledErrors() []*procerr.ProcessError {
+func (p *process) unsettledErrors() []*supervision.ProcessError {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var errs []*procerr.ProcessError
+	var errs []*supervision.ProcessError
 	for _, err := range p.unsettled {
-		errs = append(errs, &procerr.ProcessError{p.spec.Name, err})
+		errs = append(errs, &supervision.ProcessError{p.spec.Name, err})
 	}
 	return errs
 }

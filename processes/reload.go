@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Setup is the reloadable part of a Manager's configuration.
@@ -24,17 +25,10 @@ func (s Setup) RegistryOf(process string) *core.Registry {
 	return cmp.Or(s.Registries[process], s.Registry)
 }
 
-// Changes lists the processes that a Reload affected.
-type Changes struct {
-	Started   []string
-	Restarted []string
-	Stopped   []string
-}
-
 // Reload applies a new setup. It starts new processes, stops removed ones and restarts those
 // whose Spec or endpoints changed, and waits for the old instances to stop. A process stopped
 // by Stop stays stopped. An invalid setup changes nothing and returns the same errors as New.
-func (m *Manager) Reload(setup Setup) (Changes, error) {
+func (m *Manager) Reload(setup Setup) (supervision.Changes, error) {
 	m.reloading.Lock()
 	defer m.reloading.Unlock()
 	if setup.Registry == nil {
@@ -42,17 +36,17 @@ func (m *Manager) Reload(setup Setup) (Changes, error) {
 	}
 	created, err := m.newProcesses(setup)
 	if err != nil {
-		return Changes{}, err
+		return supervision.Changes{}, err
 	}
 
 	m.mu.Lock()
 	if err := m.begin(); err != nil {
 		m.mu.Unlock()
-		return Changes{}, err
+		return supervision.Changes{}, err
 	}
 	defer m.done()
 	m.setup = setup
-	var changes Changes
+	var changes supervision.Changes
 	var work sync.WaitGroup
 	before := slices.Clone(m.slots)
 	slots := make([]*slot, len(created))

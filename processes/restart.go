@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // minStable is the minimum uptime that resets a replica's failure counts.
@@ -52,7 +52,7 @@ func (r *replica) supervise(ctx context.Context) {
 		}
 		failures.add(up >= max(spec.Restart.Max, minStable), up > 0, err)
 		if failures.crashes > spec.Restart.Limit && spec.Restart.Limit > 0 {
-			err = &procerr.CrashLoopError{Crashes: failures.crashes, Err: err}
+			err = &supervision.CrashLoopError{Crashes: failures.crashes, Err: err}
 			r.process.hookException(err)
 			r.process.fail(err)
 			return
@@ -114,12 +114,12 @@ func (r Restart) delay(n int) time.Duration {
 // isLockedOut reports whether a server has refused a login or a permission after the host's start, which is an outage.
 func (p *process) isLockedOut(err error) bool {
 	_, isPastStart := p.host.pastStart.Load(p.spec.Name)
-	return isPastStart && core.IsSetup(err) && secret.LocksOut(err)
+	return isPastStart && setuperr.Is(err) && secret.LocksOut(err)
 }
 
 // isPermanent reports whether restarting the engine cannot fix err.
 func isPermanent(err error) bool {
-	return core.IsSetup(err) || errors.Is(err, jobrun.ErrTooManyStuck)
+	return setuperr.Is(err) || errors.Is(err, jobrun.ErrTooManyStuck)
 }
 
 // recycled logs a recycled engine and records any jobs that it left unsettled.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Spec configures a named consumer: its queue, transport, job types and policies. Zero fields
@@ -53,8 +55,8 @@ type Spec struct {
 	Restart    Restart
 	Options    any // driver-specific options; nil = the driver's defaults
 
-	Isolation   Isolation
-	MemoryLimit int64 // resident bytes above which a child is killed and restarted; 0 = no limit; needs IsolationOS
+	Isolation   supervision.Isolation // "goroutine", the default, or "os" for a child process per replica
+	MemoryLimit int64                 // resident bytes above which a child is killed and restarted; 0 = no limit; needs supervision.IsolationOS
 	Recycle     Recycle
 
 	// Revision fingerprints dependencies outside the Spec, such as handlers. Reload restarts a
@@ -67,36 +69,19 @@ func (s Spec) Parser() core.Parser {
 	return core.Parser{Queue: s.Queue, Format: s.Format, Decoder: s.Decoder, DefaultJobType: s.DefaultJobType, MaxSize: s.MaxSize}
 }
 
-// Isolation selects where a process's replicas run.
-type Isolation string
-
-const (
-	IsolationGoroutine Isolation = "goroutine" // replicas run in this OS process; the default
-	IsolationOS        Isolation = "os"        // one child process per replica; needs Options.Child
-)
-
 // Recycle sets limits for handlers that leak. At a limit, the replica stops fetching, finishes
 // its running jobs and restarts. This does not count as a crash. Zero disables a limit.
 type Recycle struct {
 	Jobs   int           // finished jobs; running jobs may exceed it
-	Memory int64         // resident bytes of the child process; needs IsolationOS
+	Memory int64         // resident bytes of the child process; needs supervision.IsolationOS
 	After  time.Duration // uptime, plus up to 10% jitter to stagger the replicas
 }
 
-// DeadDriver selects where a process stores dead letters.
-type DeadDriver string
-
-const (
-	DeadAuto      DeadDriver = "auto"       // the transport's dead-letter queue; the default
-	DeadRedisList DeadDriver = "redis_list" // a list on a Redis transport
-	DeadLogOnly   DeadDriver = "log_only"   // logged and discarded; warns at every start
-)
-
 // DeadLetter is a process's dead-letter policy.
 type DeadLetter struct {
-	Driver    DeadDriver
-	Transport string // redis_list: the Endpoint that has the list; "" = the process's own
-	Prefix    string // key prefix of a Redis list; default job:dead:
+	Driver    supervision.DeadDriver // "auto", the default, "redis_list" or "log_only"
+	Transport string                 // redis_list: the Endpoint that has the list; "" = the process's own
+	Prefix    string                 // key prefix of a Redis list; default job:dead:
 	core.DeadLetterPolicy
 }
 
@@ -139,11 +124,11 @@ func DefaultSpec() Spec {
 		MaxSize:         16 << 20,
 		Format:          core.FormatJob,
 		DeadLetter: DeadLetter{
-			Driver:           DeadAuto,
+			Driver:           supervision.DeadAuto,
 			Prefix:           "job:dead:",
 			DeadLetterPolicy: core.DeadLetterPolicy{OnFull: core.OnFullStop},
 		},
-		Isolation: IsolationGoroutine,
+		Isolation: supervision.IsolationGoroutine,
 		Restart:   Restart{Initial: 200 * time.Millisecond, Max: 5 * time.Second, Limit: 5},
 	}
 }
@@ -175,7 +160,7 @@ func (s *Spec) SetOrder(ordering core.Ordering, retries core.RetryOrder) {
 	s.Ordering = cmp.Or(ordering, s.Ordering, core.OrderingNone)
 	s.RetryOrder = retries
 	s.RetryOrderIsAssumed = retries == "" && s.Ordering != core.OrderingNone
-	s.HoldFailed = retries == core.RetryHold
+	s.HoldFailed = retries == keyqueue.RetryHold
 	asksForKeys := ordering == core.OrderingKey || ordering == core.OrderingPartition
 	if s.HoldFailed || (s.RetryOrderIsAssumed && asksForKeys) {
 		s.RetryOrder = core.RetryStrict

@@ -8,19 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-)
-
-// State is the lifecycle state of a process.
-type State string
-
-const (
-	StateStarting State = "starting" // the process has not subscribed yet
-	StateRunning  State = "running"  // subscribed and fetching
-	StatePaused   State = "paused"   // subscribed but not fetching
-	StateRetrying State = "retrying" // recovering from a crash or an unreachable or unresponsive broker
-	StateStopping State = "stopping" // draining
-	StateStopped  State = "stopped"  // stopped on request
-	StateFailed   State = "failed"   // setup error, crash loop, too many stuck handlers or GiveUpAfter
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // ProcessStatus is one process's state. A process is ready when all its replicas
@@ -29,11 +17,11 @@ type ProcessStatus struct {
 	Name         string
 	Transport    string
 	Queue        string
-	State        State
+	State        supervision.State
 	Ready        bool
 	Reason       string // one sentence, when it is not running
 	NeedsRestart bool   // too many stuck handlers, or a blocked engine; the OS process must be restarted
-	Isolation    Isolation
+	Isolation    supervision.Isolation
 	Replicas     int
 	PIDs         []int // IDs of the child OS processes
 	Running      int   // running handlers
@@ -42,28 +30,28 @@ type ProcessStatus struct {
 	Finished     int64 // deliveries settled since the start
 	Restarts     int64 // restarts after a crash
 
-	Slots           int      // jobs that the replicas can run at once
-	Override        Override // see Manager.SetOverrides
-	OverridePending bool     // a child process has not confirmed its latest instruction yet
+	Slots           int                  // jobs that the replicas can run at once
+	Override        supervision.Override // see Manager.SetOverrides
+	OverridePending bool                 // a child process has not confirmed its latest instruction yet
 }
 
 // combine derives a process's state from its replicas. The first unready replica supplies the
 // reason.
-func combine(replicas []core.Status, tried bool) (state State, reason string) {
+func combine(replicas []core.Status, tried bool) (state supervision.State, reason string) {
 	paused := true
 	for _, s := range replicas {
 		if !s.Ready && tried {
-			return StateRetrying, s.Reason
+			return supervision.StateRetrying, s.Reason
 		}
 		if !s.Ready {
-			return StateStarting, s.Reason
+			return supervision.StateStarting, s.Reason
 		}
 		paused = paused && s.Paused
 	}
 	if paused {
-		return StatePaused, ""
+		return supervision.StatePaused, ""
 	}
-	return StateRunning, ""
+	return supervision.StateRunning, ""
 }
 
 func (p *process) status() ProcessStatus {
@@ -86,9 +74,9 @@ func (p *process) status() ProcessStatus {
 	case err != nil:
 		s.Reason = err.Error()
 		s.NeedsRestart = errors.Is(err, jobrun.ErrTooManyStuck)
-	case state == StateStarting:
+	case state == supervision.StateStarting:
 		s.State, s.Reason = combine(health, tried)
-		s.Ready = s.State == StateRunning || s.State == StatePaused
+		s.Ready = s.State == supervision.StateRunning || s.State == supervision.StatePaused
 		s.NeedsRestart = slices.Contains(health, core.Status{Reason: loopwatch.Reason})
 	default:
 		s.Reason = "it is " + string(state)

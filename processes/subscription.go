@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // subscriptionKeeper is a core.Source for which subscribing again is costly, as it is for a member of a Kafka group.
@@ -84,7 +85,7 @@ func (m *Manager) stopForReload(s *slot, next *process) {
 	old := s.process
 	m.mu.Unlock()
 	var passing []*replica
-	if old.endpoint == next.endpoint && next.spec.Isolation != IsolationOS {
+	if old.endpoint == next.endpoint && next.spec.Isolation != supervision.IsolationOS {
 		passing = old.replicas[:min(len(old.replicas), len(next.replicas))]
 	}
 	for _, r := range passing {

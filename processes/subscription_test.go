@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // keepingDriver logs what happens to the subscriptions of its sources.
@@ -80,7 +80,7 @@ func TestAReloadKeepsASubscriptionOnlyForAnEngineThatTakesIt(t *testing.T) {
 				}
 				_, err := h.Reload(Setup{Specs: onFakeTransport([]Spec{c.after}), Endpoints: endpoints})
 				synctest.Wait()
-				_, hasFailed := errors.AsType[*procerr.StopError](stop())
+				_, hasFailed := errors.AsType[*supervision.StopError](stop())
 				if err != nil || hasFailed != (c.after.Concurrency == 13) || !slices.Equal(driver.log, c.want) {
 					t.Errorf("got %v, want %v; failed: %t, %v", driver.log, c.want, hasFailed, err)
 				}

@@ -1,5 +1,5 @@
-// Package sdk, only for this project, embeds the PHP, Python and Node libraries, which `consumer init` copies
-// into new projects. Go programs use the module's root package instead.
+// Package sdk, for applications, has the source of the PHP, Python and Node libraries that match this release. `consumer init`
+// copies them into new projects, and a program can ship them to its workers in the same way.
 package sdk
 
 import "embed"

@@ -153,7 +153,7 @@ func (p *play) port(queue string) core.PublishPort {
 
 func (p *play) publish(job *core.Job) {
 	p.t.Helper()
-	if err := core.NewPublisher(p.port(queue)).Publish(p.t.Context(), job); err != nil {
+	if err := core.NewPublisher(p.port(queue), core.PublisherConfig{}).Publish(p.t.Context(), job); err != nil {
 		p.t.Fatalf("coretest: publish: %v", err)
 	}
 	p.trace.start = time.Now()
@@ -165,7 +165,7 @@ func (p *play) work() {
 	d := p.m.Open()
 	cfg := core.EngineConfig{
 		Transport: "memory", Driver: d, Binding: p.binding(queue), Handlers: p.outer,
-		Publisher: core.NewPublisher(p.port(published)),
+		Publisher: core.NewPublisher(p.port(published), core.PublisherConfig{}),
 		Retry:     p.cfg.Retry, Timeout: p.cfg.Timeout,
 		Listeners: []core.Listener{p.trace.listen},
 	}

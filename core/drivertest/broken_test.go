@@ -122,7 +122,7 @@ func brokenDrivers() []broken {
 			}),
 		},
 		{
-			bug: "commits past a gap", caught: "a finished job above a gap is not repeated and the gap is not skipped", shape: Lanes(),
+			bug: "commits past a gap", caught: "a finished job above a gap is not repeated and the gap is not skipped", shape: lanesShape(),
 			source: settled(func(s *brokenSource, item core.Settlement) (core.Settlement, func(error) error) {
 				return item, func(err error) error {
 					s.m.mu.Lock()
@@ -391,11 +391,11 @@ func brokenDrivers() []broken {
 			},
 		},
 		{
-			bug: "names no lanes", caught: "every delivery names its lane", shape: Lanes(),
+			bug: "names no lanes", caught: "every delivery names its lane", shape: lanesShape(),
 			source: received(func(_ *brokenSource, d *core.Delivery) bool { d.Lane = ""; return true }),
 		},
 		{
-			bug: "confirms settlements on revoked lanes", caught: "lanes that are not drained in time are lost to their old owner", shape: Lanes(),
+			bug: "confirms settlements on revoked lanes", caught: "lanes that are not drained in time are lost to their old owner", shape: lanesShape(),
 			source: settled(func(_ *brokenSource, item core.Settlement) (core.Settlement, func(error) error) {
 				return item, func(error) error { return nil }
 			}),

@@ -85,7 +85,7 @@ func publishDuringOutage(k *kit) {
 func publishFromHandler(k *kit) {
 	d := k.open()
 	k.publish(d, k.job("parent", "kit.parent"))
-	publisher := core.NewPublisher(k.port(d))
+	publisher := core.NewPublisher(k.port(d), core.PublisherConfig{})
 	child := k.job("child", "kit.child")
 	k.startOn(d, handlers{
 		"kit.parent": func(ctx context.Context, _ *core.Job) error {

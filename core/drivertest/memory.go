@@ -59,24 +59,24 @@ func Republishing() Shape {
 	return Shape{Name: "republishing", Recovery: time.Second, CrashCount: core.SupportNative, Priority: true}
 }
 
-// UpperBound is a broker that requeues deliveries when a connection drops and counts that as a
+// upperBoundShape is a broker that requeues deliveries when a connection drops and counts that as a
 // crash, like RabbitMQ.
-func UpperBound() Shape {
+func upperBoundShape() Shape {
 	return Shape{Name: "upper bound", CrashCount: core.SupportWeaker, Priority: true, SettleBatches: 4}
 }
 
-// InPlace is a broker that redelivers the same message and counts attempts, like NATS.
-func InPlace() Shape {
+// inPlaceShape is a broker that redelivers the same message and counts attempts, like NATS.
+func inPlaceShape() Shape {
 	return Shape{Name: "in place", InPlace: true, Recovery: time.Second, CrashCount: core.SupportNative}
 }
 
-// Leased is a broker with per-delivery leases and in-place retries, like SQS.
-func Leased() Shape {
+// leasedShape is a broker with per-delivery leases and in-place retries, like SQS.
+func leasedShape() Shape {
 	return Shape{Name: "leased", InPlace: true, Lease: 3 * time.Second, CrashCount: core.SupportWeaker}
 }
 
-// Lanes is a log broker with partitions that move between members, like Kafka.
-func Lanes() Shape {
+// lanesShape is a log broker with partitions that move between members, like Kafka.
+func lanesShape() Shape {
 	return Shape{
 		Name: "lanes", Partitions: 4, Recovery: time.Second, Drain: 2 * time.Second, Window: 64,
 		CrashCount: core.SupportNative,
@@ -85,7 +85,7 @@ func Lanes() Shape {
 
 // Shapes returns all predefined shapes.
 func Shapes() []Shape {
-	return []Shape{Republishing(), UpperBound(), InPlace(), Leased(), Lanes()}
+	return []Shape{Republishing(), upperBoundShape(), inPlaceShape(), leasedShape(), lanesShape()}
 }
 
 // NewMemory returns an empty broker. Queues are created on first use.

@@ -344,7 +344,7 @@ func TestDownFailsEveryCallUntilUp(t *testing.T) {
 func TestACommitStopsAtTheFirstGap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		shape := Lanes()
+		shape := lanesShape()
 		shape.Partitions = 1
 		m := NewMemory(shape)
 		d := m.Open()
@@ -366,7 +366,7 @@ func TestACommitStopsAtTheFirstGap(t *testing.T) {
 func TestLanesMoveWhenTheyAreDrainedOrTheirTimeIsUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMemory(Lanes())
+		m := NewMemory(lanesShape())
 		publish(t, m.Open(), 0, "a", "b", "c", "d")
 		n := &noticeRecorder{drained: make(chan struct{})}
 		old := open(t, m.Open(), n)
@@ -395,7 +395,7 @@ func TestLanesMoveWhenTheyAreDrainedOrTheirTimeIsUp(t *testing.T) {
 func TestALeaseLastsAsLongAsItIsRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMemory(Leased())
+		m := NewMemory(leasedShape())
 		d := m.Open()
 		publish(t, d, 0, "a", "b")
 		s := open(t, d, &noticeRecorder{})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -40,7 +41,7 @@ func refuseStrictOrder(p transport.Process) {
 	order := core.RetryOrder(transport.Get[string](p, "retry_order"))
 	isOrdered := transport.Get[string](p, "ordering") == string(core.OrderingKey)
 	isStrictByDefault := order == "" && isOrdered && !slices.Contains(transport.List[string](p, "accept"), "order")
-	if order == core.RetryStrict || order == core.RetryHold || isStrictByDefault {
+	if order == core.RetryStrict || order == keyqueue.RetryHold || isStrictByDefault {
 		p.Unsupportedf("retry_order", "cannot be strict with Celery's worker, whose retry() sends a new message behind the later tasks of its key: "+
 			"set it to relaxed, and repeat a call that must keep its place inside the task")
 	}

@@ -43,7 +43,7 @@ func (q keyedQueue) publisher(ctx context.Context, addr string) (publish, error)
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = driver.Close(context.Background()) }) // Closing has no error to report.
-	publisher := core.NewPublisher(port)
+	publisher := core.NewPublisher(port, core.PublisherConfig{})
 	return func(batch []orderPaid) error {
 		jobs := make([]core.Outgoing, len(batch))
 		for i, payload := range batch {

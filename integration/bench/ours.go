@@ -145,7 +145,7 @@ func oursPublisher(open openDriver) connectPublisher {
 		if err != nil {
 			return nil, err
 		}
-		publisher := core.NewPublisher(port)
+		publisher := core.NewPublisher(port, core.PublisherConfig{})
 		return func(batch []orderPaid) error {
 			jobs := make([]core.Outgoing, len(batch))
 			for i, payload := range batch {

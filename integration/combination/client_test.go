@@ -215,7 +215,7 @@ func (c *client) publish(ctx context.Context, e *event) error {
 		if c.mapped {
 			return c.sendPlain(port, job, spec.delay)
 		}
-		return core.NewPublisher(port).PublishAfter(ctx, job, spec.delay)
+		return core.NewPublisher(port, core.PublisherConfig{}).PublishAfter(ctx, job, spec.delay)
 	default:
 		return errors.Join(c.service.Publishers.Publish(ctx, spec.process, []core.Outgoing{out})...)
 	}

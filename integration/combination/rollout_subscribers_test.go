@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
@@ -95,7 +96,7 @@ func rollOutType(w *wired.World, seed int) {
 	if seed%2 == 0 {
 		w.State = sim.NewTableStore()
 	}
-	shape := pick(r, drivertest.Republishing(), drivertest.UpperBound(), drivertest.Lanes())
+	shape := pick(r, drivertest.Republishing(), shapes.UpperBound(), shapes.Lanes())
 	s := &typeRollout{
 		World: w, broker: w.AddBroker("redis", shape), network: &network{latency: millis(r, 0, 20)},
 		owed: map[string]bool{}, started: map[string]bool{}, ended: map[string]bool{},

@@ -24,6 +24,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -151,7 +152,7 @@ func pickBroker(r *rand.Rand, s *settings) drivertest.Shape {
 	keyed := drivertest.Republishing()
 	keyed.Name = "keyed"
 	keyed.Keyed = true
-	shape := pick(r, append(drivertest.Shapes(), drivertest.Lanes(), drivertest.Lanes(), keyed, keyed, keyed)...)
+	shape := pick(r, append(drivertest.Shapes(), shapes.Lanes(), shapes.Lanes(), keyed, keyed, keyed)...)
 	if shape.Partitions > 0 {
 		s.ordering = pick(r, core.OrderingNone, core.OrderingKey, core.OrderingKey, core.OrderingPartition)
 	}

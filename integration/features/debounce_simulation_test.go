@@ -20,6 +20,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -47,7 +48,7 @@ func simulateDebounce(t *testing.T, name, processKeys string, test func(*testing
 		t.Parallel()
 		wired.Run(t, func(t *testing.T, w *wired.World) {
 			sim.SkipToPresent()
-			s := &debounceSimulation{World: w, broker: w.AddBroker("broker", drivertest.Leased())}
+			s := &debounceSimulation{World: w, broker: w.AddBroker("broker", shapes.Leased())}
 			w.Config = debounceConfig + cmp.Or(processKeys, "concurrency: 4")
 			w.Features = append(wired.Named("reconcile", "tracking", "unique", "debounce"), sim.Extending(s.delayConfirmations))
 			s.client = w.OpenForTest(sim.Program{})

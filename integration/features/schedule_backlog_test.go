@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 )
@@ -23,7 +23,7 @@ func TestTheGuidesScheduleKeepsOneTickWaitingBehindABacklog(t *testing.T) {
 	sample := regexp.MustCompile(`(?s)schedules:\n  poll:\n.*?\n` + "```").Find(guide)
 	wired.Run(t, func(t *testing.T, w *wired.World) {
 		sim.SkipToPresent()
-		broker := w.AddBroker("broker", drivertest.Leased())
+		broker := w.AddBroker("broker", shapes.Leased())
 		w.Config = "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\ntracking: {store: memory}\n" +
 			"processes: {orders: {transport: broker, queue: orders}}\n" + strings.TrimSuffix(string(sample), "```")
 		w.Features = wired.Named("reconcile", "tracking", "unique", "schedules", "fleet")

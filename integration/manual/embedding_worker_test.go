@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
@@ -57,7 +57,7 @@ func TestClientAndWorkerFromAConfigFile(t *testing.T) {
 		redisOnly, err := consumer.LoadClient(l.ConfigFile, transport.Set{redis.Transport()}, quiet)
 		testenv.Must(t, err)
 		defer redisOnly.Close()
-		if _, err := redisOnly.Publish(t.Context(), "play", "first", nil); core.IsSetup(err) == (b.Transport() == "redis") {
+		if _, err := redisOnly.Publish(t.Context(), "play", "first", nil); setuperr.Is(err) == (b.Transport() == "redis") {
 			t.Errorf("publish with only the Redis transport: %v", err)
 		}
 	})

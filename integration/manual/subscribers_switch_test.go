@@ -10,8 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -146,7 +146,7 @@ func (s *switching) change(from, to string, hostsFirst bool) {
 	if sampleOn[to] < 2 {
 		remedy = "`mail: {transport: " + to + ", queue: "
 	}
-	if err := s.newWorker().Run(t.Context()); !core.IsSetup(err) || !strings.Contains(err.Error(), remedy) {
+	if err := s.newWorker().Run(t.Context()); !setuperr.Is(err) || !strings.Contains(err.Error(), remedy) {
 		t.Fatalf("a host whose transport lines alone have changed ends with %v", err)
 	}
 	s.expect("publish --process=billing --type=order.paid", cli.ExitConfig, "have been subscribers", remedy)

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -270,7 +271,7 @@ func TestAHostReportsTheFailingFunctionOfAGivenDriver(t *testing.T) {
 	}
 	defer service.Close()
 	_, err = driver.Inspect(t.Context(), core.Binding{Queue: "play"})
-	if err == nil || core.IsSetup(err) {
+	if err == nil || setuperr.Is(err) {
 		t.Errorf("got %v, want an error that is retried", err)
 	}
 	if got := service.Connections.CredentialsError(); got != "transports.own: the password function: the vault is sealed" {

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/tracking"
@@ -256,7 +257,7 @@ func TestAProducerWithoutRightsOnTheStoresIsToldTheOption(t *testing.T) {
 			defer refused.Close()
 			defer plain.Close()
 			_, err := refused.Publish(t.Context(), "play", "job", nil)
-			if !core.IsSetup(err) || !strings.Contains(err.Error(), "consumer.WithoutStores()") {
+			if !setuperr.Is(err) || !strings.Contains(err.Error(), "consumer.WithoutStores()") {
 				t.Errorf("got %v", err)
 			}
 			_, err = plain.Publish(t.Context(), "play", "job", nil)

@@ -103,6 +103,6 @@ func fill(b *testing.B, driver core.Driver, quick int) {
 			jobs[i].Job.Type = "quick"
 		}
 	}
-	testenv.Must(b, errors.Join(core.NewPublisher(port).PublishBatch(b.Context(), jobs)...))
+	testenv.Must(b, errors.Join(core.NewPublisher(port, core.PublisherConfig{}).PublishBatch(b.Context(), jobs)...))
 	testenv.Must(b, port.Close(b.Context()))
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -28,10 +28,10 @@ func (p *Process) Check() (mistakes []Mistake) {
 		}
 	}
 	needsOS := errors.New("needs isolation: os, since the memory of goroutines can't be told apart")
-	if p.MemoryLimit > 0 && p.Isolation != processes.IsolationOS {
+	if p.MemoryLimit > 0 && p.Isolation != supervision.IsolationOS {
 		add("memory_limit", needsOS)
 	}
-	if p.Recycle.Memory > 0 && p.Isolation != processes.IsolationOS {
+	if p.Recycle.Memory > 0 && p.Isolation != supervision.IsolationOS {
 		add("recycle.memory", needsOS)
 	}
 	if p.DefaultJobType != "" && p.Format == core.FormatDelayQueue {

@@ -7,13 +7,14 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/valuekind"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
 // DeadSQL keeps dead letters in the database that Process.DeadDatabase names.
-const DeadSQL processes.DeadDriver = "sql"
+const DeadSQL supervision.DeadDriver = "sql"
 
 // Database is one entry of the databases section.
 type Database struct {

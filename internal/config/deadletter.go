@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -28,7 +29,7 @@ func deadLetterKey() schema.Key {
 func (l *loader) loadDeadLetter(p *Process, t transport.Transport) {
 	s := p.section.at("dead_letter")
 	p.DeadLetter = processes.DeadLetter{
-		Driver:    processes.DeadDriver(get[string](s, "driver")),
+		Driver:    supervision.DeadDriver(get[string](s, "driver")),
 		Transport: get[string](s, "transport"),
 		Prefix:    get[string](s, "prefix"),
 		DeadLetterPolicy: core.DeadLetterPolicy{
@@ -36,7 +37,7 @@ func (l *loader) loadDeadLetter(p *Process, t transport.Transport) {
 			OnFull: core.OnFull(get[string](s, "on_full")),
 		},
 	}
-	if p.DeadLetter.Driver == processes.DeadRedisList {
+	if p.DeadLetter.Driver == supervision.DeadRedisList {
 		if e := l.deadLetterRedis(p); e != nil {
 			p.DeadLetter.Transport = e.Name
 			l.useEndpoint(p, e)
@@ -46,7 +47,7 @@ func (l *loader) loadDeadLetter(p *Process, t transport.Transport) {
 	if p.DeadLetter.Transport != "" {
 		s.warnf("transport", "has no effect without driver: redis_list")
 	}
-	if p.DeadLetter.Driver == processes.DeadAuto && p.DeadLetter.MaxLen > 0 && !t.DeadLetterCap {
+	if p.DeadLetter.Driver == supervision.DeadAuto && p.DeadLetter.MaxLen > 0 && !t.DeadLetterCap {
 		l.addProblem(p.Name, s.newError("max_len", "cannot be kept by %s, which keeps every dead letter: set 0, or dead_letter.driver: redis_list", p.Transport))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/valuekind"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -53,7 +54,7 @@ func formatKeys(opts Options) []schema.Key {
 			{Name: "type", Type: source, Doc: "Source of the job type. Without a value there, the format's own type applies, and then `default_job_type`. The last fallback is the route, but only if this key is unset."},
 			{Name: "id", Type: source, Doc: "Source of the job id. The default is the format's own, or derived from the message."},
 			{Name: "payload", Type: source, Doc: "Source of the payload. The default is the whole body."},
-			{Name: "meta", Each: &schema.Key{Name: "meta member", Type: source, NameType: schema.Checked(format.CheckMetaName)}, Doc: "Source of each meta member."},
+			{Name: "meta", Each: &schema.Key{Name: "meta member", Type: source, NameType: schema.Checked(jobmeta.CheckMappedName)}, Doc: "Source of each meta member."},
 			{Name: "retries", Type: source, Doc: "Source of the producer's retry limit: a number, or false for none."},
 			{Name: "content_type", Type: source, Doc: "Source of a raw body's content type, which then decides whether it is JSON."},
 		}},

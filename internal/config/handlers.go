@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -176,7 +177,7 @@ func (l *loader) checkOrder(worker section, h Handler) {
 			worker.errorf("order", "names an unknown process %q; %s", name, all.hintFor(name))
 		case len(process.at("handlers").children()) > 0:
 			worker.errorf("order", "names process %s, which has handlers of its own", name)
-		case get[string](process, "isolation") == string(processes.IsolationOS):
+		case get[string](process, "isolation") == string(supervision.IsolationOS):
 			worker.errorf("order", "names process %s, whose replicas have pools of their own; leave out isolation: os", name)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
@@ -80,10 +81,10 @@ func TestEveryValueReachesItsField(t *testing.T) {
 		HandlerTimeout: -1, Grace: 2500 * time.Millisecond, ShutdownTimeout: 90 * time.Second,
 		MaxCrashes: 3, MaxDefers: 1000, MaxStuck: 16, MaxSize: 1 << 20,
 		DefaultJobType: "raw", RetryUnregistered: true, LogSuccess: true, Accept: []string{"delay", "order"},
-		DeadLetter: processes.DeadLetter{Driver: processes.DeadAuto, Prefix: "job:dead:",
+		DeadLetter: processes.DeadLetter{Driver: supervision.DeadAuto, Prefix: "job:dead:",
 			DeadLetterPolicy: core.DeadLetterPolicy{MaxLen: 10, OnFull: core.OnFullDropOldest}},
 		Restart:   processes.Restart{Initial: time.Second, Max: time.Minute, Limit: 3},
-		Isolation: processes.IsolationOS, MemoryLimit: 512 << 20,
+		Isolation: supervision.IsolationOS, MemoryLimit: 512 << 20,
 		Recycle: processes.Recycle{Jobs: 1000, Memory: 256 << 20, After: 24 * time.Hour},
 		Options: redis.Options{Prefix: "jobs", KeyStyle: "hashtag", Lease: 5 * time.Second, DelayPoll: 200 * time.Millisecond,
 			Sweep: time.Second, Block: 2 * time.Second, Pool: 9, DeadPrefix: "job:dead:"},
@@ -142,7 +143,7 @@ func TestTheNearestLayerWins(t *testing.T) {
 		multiplier  float64
 		maximum     time.Duration
 		timeout     time.Duration
-		driver      processes.DeadDriver
+		driver      supervision.DeadDriver
 		prefix      string
 		wantsSource string
 	}

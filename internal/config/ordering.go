@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/base/selector"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -20,7 +21,7 @@ func checkKeys(p transport.Process, t transport.Transport) {
 	isFair := transport.Get[string](p, "fair_by") != ""
 	hasOrderBy := transport.Get[string](p, "order_by") != ""
 	retryOrder := core.RetryOrder(transport.Get[string](p, "retry_order"))
-	isStrict := retryOrder == core.RetryStrict || retryOrder == core.RetryHold
+	isStrict := retryOrder == core.RetryStrict || retryOrder == keyqueue.RetryHold
 	hasLevels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
 	switch {
 	case isFair && !t.Traits.Keyed:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/builtin"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -126,7 +127,7 @@ func (p *Process) loadSpec(s section) {
 	p.CancelNotices = get[bool](s, "cancel_notices")
 	p.Library = get[string](s, "library")
 	p.Accept = getStrings(s, "accept")
-	p.Isolation = processes.Isolation(get[string](s, "isolation"))
+	p.Isolation = supervision.Isolation(get[string](s, "isolation"))
 	p.MemoryLimit = int64(get[int](s, "memory_limit"))
 	p.Restart = processes.Restart{
 		Initial: get[time.Duration](s, "restart.initial"),

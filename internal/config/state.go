@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -166,7 +166,7 @@ func (p *Process) loadStateFeatures() {
 		switch {
 		case !root.has("state"):
 			s.errorf("", needsState)
-		case p.Isolation == processes.IsolationOS && get[string](root, "state.store") == "memory":
+		case p.Isolation == supervision.IsolationOS && get[string](root, "state.store") == "memory":
 			s.errorf("", "cannot use state.store: memory with isolation: os, because child processes share no memory; set state.transport, which may be an embedded://redis")
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/recordstore"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -86,7 +86,7 @@ func (l *loader) checkMemoryTracking(s section) {
 	if s.has("transport") {
 		s.errorf("transport", "cannot be combined with store: memory")
 	}
-	if slices.ContainsFunc(l.config.Processes, func(p *Process) bool { return p.Isolation == processes.IsolationOS }) {
+	if slices.ContainsFunc(l.config.Processes, func(p *Process) bool { return p.Isolation == supervision.IsolationOS }) {
 		s.errorf("store", "is memory, which processes with isolation: os cannot share; use a Redis or PostgreSQL transport")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/everyoutcome"
 	"github.com/goconsumer/consumer/transport/kafka"
 )
@@ -54,7 +55,7 @@ func TestAClusterWithoutShareGroupsIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = d.OpenSource(t.Context(), core.Binding{Process: "p", Queue: "q", Concurrency: 1, Logger: slog.New(slog.DiscardHandler)}, nil)
-		if !core.IsSetup(err) || !strings.Contains(err.Error(), "use Kafka 4.2 or newer, or kafka.mode: group") {
+		if !setuperr.Is(err) || !strings.Contains(err.Error(), "use Kafka 4.2 or newer, or kafka.mode: group") {
 			t.Errorf("%s: %v, want a *core.SetupError that says what to do", version, err)
 		}
 	}

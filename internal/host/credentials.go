@@ -8,7 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // credentialPool has the credentials of each server in use. The drivers from before and after a reload share
@@ -94,7 +94,7 @@ func (c *Connections) CredentialsError() string {
 
 // fixedCredentials returns the credentials that the child processes of a process learn only by a restart.
 func fixedCredentials(cfg *config.Config, process *config.Process) (origins []secret.Origin) {
-	if process.Isolation != processes.IsolationOS {
+	if process.Isolation != supervision.IsolationOS {
 		return nil
 	}
 	transports := []string{process.Transport, process.DeadLetter.Transport}

@@ -8,13 +8,13 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // DeadStore opens the dead-letter store of a process.
 func (q *Queues) DeadStore(ctx context.Context, process *config.Process) (deadletter.Store, error) {
-	if process.DeadLetter.Driver == processes.DeadLogOnly {
+	if process.DeadLetter.Driver == supervision.DeadLogOnly {
 		return nil, Errorf(errors.ErrUnsupported, "process %s keeps no dead letters (dead_letter.driver: log_only): look into its log", process.Name)
 	}
 	if store, err := q.ExternalDeadStore(process); store != nil || err != nil {
@@ -62,9 +62,9 @@ func (q *Queues) ExternalDeadStore(process *config.Process) (DeadLetterStore, er
 	}
 	dead := process.DeadLetter
 	switch dead.Driver {
-	case "", processes.DeadAuto, processes.DeadLogOnly:
+	case "", supervision.DeadAuto, supervision.DeadLogOnly:
 		return nil, nil
-	case processes.DeadRedisList:
+	case supervision.DeadRedisList:
 		if dead.Transport == "" || dead.Transport == process.Transport {
 			return nil, nil
 		}

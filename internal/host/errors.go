@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // Classes of errors that callers map to exit codes and HTTP statuses.
@@ -36,7 +37,7 @@ func Errorf(class error, format string, args ...any) error {
 
 // IsUnreachable reports whether err means that a broker could not be reached.
 func IsUnreachable(err error) bool {
-	if core.IsSetup(err) {
+	if setuperr.Is(err) {
 		return false
 	}
 	if _, ok := errors.AsType[net.Error](err); ok {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"reflect"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // FollowConfig returns an Attachment whose background work follows reloads. It calls run
@@ -39,7 +39,7 @@ func FollowConfig[T any](s *Settings, name string, part func(*config.Config) T, 
 			for err == nil && ctx.Err() == nil {
 				err = untilChanged(ctx)
 			}
-			if core.IsSetup(err) && s.Config() != initial { // a faulty reload must not stop the host
+			if setuperr.Is(err) && s.Config() != initial { // a faulty reload must not stop the host
 				return errors.New(err.Error())
 			}
 			return err

@@ -157,7 +157,7 @@ func (p *Publishers) CreateBatch(ctx context.Context, process string, jobs []cor
 }
 
 // interceptor applies the middleware to a core.Publisher.
-func (p *Publishers) interceptor(process string) core.PublishInterceptor {
+func (p *Publishers) interceptor(process string) func(next core.PublishFunc) core.PublishFunc {
 	return func(next core.PublishFunc) core.PublishFunc {
 		return func(ctx context.Context, jobs []core.Outgoing) []error {
 			return p.CreateBatch(ctx, process, jobs, next)

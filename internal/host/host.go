@@ -140,7 +140,7 @@ func (h *Host) Version() string {
 }
 
 // Run runs the processes and the features' background work until ctx ends, then shuts
-// down gracefully. procerr.ExitCode classifies its error.
+// down gracefully. supervision.ExitCode classifies its error.
 func (h *Host) Run(ctx context.Context) error {
 	r := h.runner
 	unverified, err := verifyStores(ctx, r.features.list, verifyInterval)

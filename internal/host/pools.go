@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -120,7 +121,7 @@ func (r *Reload) startRollout(pool *workerPool, dir string) error {
 		return nil
 	}
 	next := rollout{entry: pool.entry, guards: r.host.isServing(key, users)}
-	next.trial = !slices.ContainsFunc(users, func(spec processes.Spec) bool { return spec.Isolation != processes.IsolationOS })
+	next.trial = !slices.ContainsFunc(users, func(spec processes.Spec) bool { return spec.Isolation != supervision.IsolationOS })
 	target := workersOf(pool)
 	if next.trial {
 		single := *pool.entry.Worker

@@ -7,19 +7,19 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/workdir"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // childRefreshMargin is how much longer than boot_timeout a reload waits for a child process.
 const childRefreshMargin = 10 * time.Second
 
 // replaceWorkersOfChildren loads the new code in the child processes that Apply has left running.
-func (r *Reload) replaceWorkersOfChildren(changes processes.Changes) {
+func (r *Reload) replaceWorkersOfChildren(changes supervision.Changes) {
 	fresh := slices.Concat(changes.Started, changes.Restarted)
 	var all sync.WaitGroup
 	for _, spec := range r.setup.Specs {
 		pools := r.pools.usedBy(r.config, r.setup, spec)
-		if len(pools) == 0 || spec.Isolation != processes.IsolationOS || slices.Contains(fresh, spec.Name) {
+		if len(pools) == 0 || spec.Isolation != supervision.IsolationOS || slices.Contains(fresh, spec.Name) {
 			continue
 		}
 		var boot time.Duration

@@ -43,7 +43,7 @@ func (p *Publishers) Publisher(ctx context.Context, process string) (*core.Publi
 		return entry.publisher, nil
 	}
 	intercepted := func(core.PublishFunc) core.PublishFunc { return p.interceptor(process)(entry.publisher.PublishBatch) }
-	return core.NewPublisher(entry.port, core.WithExtensions(core.Extension{Publish: intercepted})), nil
+	return core.NewPublisher(entry.port, core.PublisherConfig{Extensions: []core.Extension{core.Extension{Publish: intercepted}}}), nil
 }
 
 // Port returns the driver's side of Publisher, which applies no feature.
@@ -72,17 +72,18 @@ func (p *Publishers) newPublisher(ctx context.Context, name string) (core.Publis
 		closeQuietly(port)
 		return nil, nil, err
 	}
-	publisher := p.PublisherThrough(process, watchedPort{port, p, name}, p.features.Extensions(process),
-		core.WithListeners(process.Name, process.Transport, process.Queue, p.features.emit))
+	publisher := p.PublisherThrough(process, watchedPort{port, p, name}, p.features.Extensions(process), p.features.emit)
 	return port, publisher, nil
 }
 
 // PublisherThrough returns a publisher on a port that stays the caller's. It has the format and checks
 // of a process, and the given extensions.
-func (p *Publishers) PublisherThrough(process *config.Process, port core.PublishPort, extensions []core.Extension, options ...core.PublisherOption) *core.Publisher {
+func (p *Publishers) PublisherThrough(process *config.Process, port core.PublishPort, extensions []core.Extension, listeners ...core.Listener) *core.Publisher {
 	extensions = slices.Insert(extensions, 0, core.Extension{Publish: p.checkJobs(process)})
-	options = append(options, core.WithFormat(process.Format), core.WithExtensions(extensions...))
-	return core.NewPublisher(LimitSize(port, process), options...)
+	return core.NewPublisher(LimitSize(port, process), core.PublisherConfig{
+		Format: process.Format, Extensions: extensions, Listeners: listeners,
+		Process: process.Name, Transport: process.Transport, Queue: process.Queue,
+	})
 }
 
 // InserterOf returns the driver of a process whose queue is a table, or nil. It opens no other driver.

@@ -81,7 +81,7 @@ func (p *Publishers) optionsError(process *config.Process, out core.Outgoing) er
 }
 
 // checkJobs sends no job of a batch that has an invalid one.
-func (p *Publishers) checkJobs(process *config.Process) core.PublishInterceptor {
+func (p *Publishers) checkJobs(process *config.Process) func(next core.PublishFunc) core.PublishFunc {
 	return func(next core.PublishFunc) core.PublishFunc {
 		return func(ctx context.Context, jobs []core.Outgoing) (errs []error) {
 			if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return duplicate.HasOptions(out.Job) }) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -72,7 +73,7 @@ func (r *Reload) Config() *config.Config { return r.config }
 
 // Apply switches to the new config and restarts only the processes that changed. It fails only
 // if the host is not running. A feature may delay it until ctx ends.
-func (r *Reload) Apply(ctx context.Context) (processes.Changes, error) {
+func (r *Reload) Apply(ctx context.Context) (supervision.Changes, error) {
 	h, runner, cfg := r.host, r.host.runner, r.config
 	before := runner.config.Swap(cfg) // the processes that start now read it
 	runner.connections.credentials.update(cfg)
@@ -136,7 +137,7 @@ func rerouted(a, b *config.Config) bool {
 // reroute. They hold a snapshot of the config and would keep publishing to the old queue.
 func restartChildren(cfg *config.Config, setup processes.Setup, reroutes int) {
 	for i, spec := range setup.Specs {
-		if reroutes == 0 || spec.Isolation != processes.IsolationOS {
+		if reroutes == 0 || spec.Isolation != supervision.IsolationOS {
 			continue
 		}
 		inGo := func(pattern string) bool {
@@ -155,7 +156,7 @@ func restartChildren(cfg *config.Config, setup processes.Setup, reroutes int) {
 func (h *Host) restartForWorkers(cfg *config.Config, setup processes.Setup, pools workerPools) map[string]int {
 	failed := map[string]bool{}
 	for _, status := range h.manager.Status() {
-		failed[status.Name] = status.State == processes.StateFailed
+		failed[status.Name] = status.State == supervision.StateFailed
 	}
 	restarts := map[string]int{}
 	for i, spec := range setup.Specs {
@@ -233,7 +234,7 @@ func revision(cfg *config.Config, process config.Process, patterns []string) (st
 		return entry.Worker != nil
 	})
 	var workDir string
-	if process.Isolation == processes.IsolationOS && !hasWorkers {
+	if process.Isolation == supervision.IsolationOS && !hasWorkers {
 		// Such a child process follows the host into a new release by a restart.
 		// Unlike os.Getwd, this resolves symbolic links. The result is empty if the directory was deleted.
 		workDir, _ = syscall.Getwd()

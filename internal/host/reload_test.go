@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -24,9 +25,9 @@ func TestReloadRestartsChildrenThatCouldPublishToAnOldQueue(t *testing.T) {
 			t.Fatal(err)
 		}
 		isolated := s.Config().Process("a")
-		isolated.Isolation = processes.IsolationOS
-		host, err := s.Runner.NewHost(s.Config().Processes, RunOptions{Child: func(processes.Spec, int) (processes.Child, error) {
-			return processes.Child{}, errors.New("this test starts no child")
+		isolated.Isolation = supervision.IsolationOS
+		host, err := s.Runner.NewHost(s.Config().Processes, RunOptions{Child: func(processes.Spec, int) (supervision.Child, error) {
+			return supervision.Child{}, errors.New("this test starts no child")
 		}})
 		if err != nil {
 			t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/eventlog"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -28,7 +29,7 @@ func (h *Host) child(cfg *config.Config) processes.ChildFunc {
 	if h.opts.Child == nil {
 		return nil
 	}
-	return func(spec processes.Spec, replica int) (processes.Child, error) {
+	return func(spec processes.Spec, replica int) (supervision.Child, error) {
 		child, err := h.opts.Child(spec, replica)
 		if err != nil {
 			return child, err
@@ -126,7 +127,7 @@ func (r *Runner) newReplicaHost(link *processes.Link, replica replicaSetup, hook
 	h.listeners = []core.Listener{link.Listener(), eventlog.Listener(r.Logger().With("replica", replica.Replica), h.logsSuccess)}
 	// The parent decides how many replicas run and when one is replaced.
 	single := *process
-	single.Isolation = processes.IsolationGoroutine
+	single.Isolation = supervision.IsolationGoroutine
 	single.Replicas = 1
 	single.MemoryLimit = 0
 	single.Recycle = processes.Recycle{}

@@ -15,7 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -101,7 +101,7 @@ func TestBackgroundWorkIsRestartedUntilASetupError(t *testing.T) {
 		if err == nil {
 			err = host.Run(t.Context())
 		}
-		if procerr.ExitCode(err) != procerr.ExitConfig || runs != 3 {
+		if supervision.ExitCode(err) != supervision.ExitConfig || runs != 3 {
 			t.Errorf("Run = %v after %d runs", err, runs)
 		}
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // recountTimeout keeps a slow store from delaying the broker's counts.
@@ -62,7 +62,7 @@ func (q *Queues) InspectQueue(ctx context.Context, process *config.Process) (cor
 func (q *Queues) CountDead(ctx context.Context, process *config.Process, own *int64) (*int64, error) {
 	store, err := q.ExternalDeadStore(process)
 	switch {
-	case process.DeadLetter.Driver == processes.DeadLogOnly, errors.Is(err, ErrEmbedded):
+	case process.DeadLetter.Driver == supervision.DeadLogOnly, errors.Is(err, ErrEmbedded):
 		return nil, nil
 	case err != nil:
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -101,7 +102,7 @@ func (s *Stores) DiagnoseStore(ctx context.Context, c *Checkup, store StoreCheck
 		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "raise maxmemory")
 	case refused:
 		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "connect to the primary, with the ACL listed in docs/reference/redis.md")
-	case hasTables && (core.IsSetup(err) || pgsql.Code(err) != ""):
+	case hasTables && (setuperr.Is(err) || pgsql.Code(err) != ""):
 		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "prepare the database as docs/reference/postgres.md describes")
 	case err != nil:
 		c.Failed(store.Name, err, store.Outage)

@@ -83,8 +83,7 @@ func (p *Publishers) directPublisher(ctx context.Context, name string) (*core.Pu
 	if err != nil {
 		return nil, err
 	}
-	listeners := core.WithListeners(process.Name, process.Transport, process.Queue, p.features.emit)
-	publisher := p.PublisherThrough(process, DirectPort(entry.port), p.features.Extensions(process), listeners)
+	publisher := p.PublisherThrough(process, DirectPort(entry.port), p.features.Extensions(process), p.features.emit)
 	entry.direct.Store(publisher)
 	return publisher, nil
 }

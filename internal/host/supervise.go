@@ -7,10 +7,10 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // Bounds of the backoff between restarts of a feature's background work.
@@ -28,7 +28,7 @@ func supervise(ctx context.Context, a Attachment, logger *slog.Logger) error {
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return nil
-		case core.IsSetup(err):
+		case setuperr.Is(err):
 			return err
 		case time.Since(started) > 2*maxRestartDelay:
 			failures = 1

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 const (
@@ -32,7 +33,7 @@ func verifyStores(ctx context.Context, features []Attachment, timeout time.Durat
 	verifying.Wait()
 	for i, err := range errs {
 		switch {
-		case core.IsSetup(err) || secret.IsDenied(err):
+		case setuperr.Is(err) || secret.IsDenied(err):
 			refusal = errors.Join(refusal, core.Setupf("%s", err))
 		case err != nil:
 			unverified = append(unverified, features[i])

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
@@ -36,7 +36,7 @@ func inSchema(db testsql.DB, escapedName string) string {
 func wantSetupError(t *testing.T, db pgsql.DB, part string) {
 	t.Helper()
 	err := pgsql.Verify(t.Context(), db, pgsql.State)
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), part) {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), part) {
 		t.Errorf("got %v, want a setup error with %q", err, part)
 	}
 }
@@ -187,7 +187,7 @@ func TestAServerThatIsDownIsNoSetupError(t *testing.T) {
 	db := server.Tables(t)
 	server.Crash()
 	err := pgsql.Verify(t.Context(), db, pgsql.State)
-	if err == nil || core.IsSetup(err) {
+	if err == nil || setuperr.Is(err) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/base/usertoken"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/admin"
@@ -87,10 +87,10 @@ func TestReadyNamesEveryProcessWithItsReason(t *testing.T) {
 		status []processes.ProcessStatus
 		code   int
 	}{
-		"all run":     {[]processes.ProcessStatus{{Name: "a", State: processes.StateRunning, Ready: true}}, 200},
-		"paused":      {[]processes.ProcessStatus{{Name: "a", State: processes.StatePaused, Ready: true}}, 200},
-		"starting":    {[]processes.ProcessStatus{{Name: "a", State: processes.StateStarting, Reason: "not subscribed yet"}}, 503},
-		"one is down": {[]processes.ProcessStatus{{Name: "a", State: processes.StateRunning, Ready: true}, {Name: "b", State: processes.StateRetrying, Reason: "refused"}}, 503},
+		"all run":     {[]processes.ProcessStatus{{Name: "a", State: supervision.StateRunning, Ready: true}}, 200},
+		"paused":      {[]processes.ProcessStatus{{Name: "a", State: supervision.StatePaused, Ready: true}}, 200},
+		"starting":    {[]processes.ProcessStatus{{Name: "a", State: supervision.StateStarting, Reason: "not subscribed yet"}}, 503},
+		"one is down": {[]processes.ProcessStatus{{Name: "a", State: supervision.StateRunning, Ready: true}, {Name: "b", State: supervision.StateRetrying, Reason: "refused"}}, 503},
 		"nothing":     {nil, 503},
 	}
 	for name, c := range cases {
@@ -110,7 +110,7 @@ func TestReadyNamesEveryProcessWithItsReason(t *testing.T) {
 				p := listed[i].(map[string]any)
 				reason, _ := p["reason"].(string)
 				if p["process"] != s.Name || p["state"] != string(s.State) || p["ready"] != s.Ready ||
-					reason != s.Reason || p["paused"] != (s.State == processes.StatePaused) {
+					reason != s.Reason || p["paused"] != (s.State == supervision.StatePaused) {
 					t.Errorf("got %v for %+v", p, s)
 				}
 			}
@@ -122,11 +122,11 @@ func TestLiveFailsOnlyWhereARestartHelps(t *testing.T) {
 	t.Parallel()
 	host := &fixedHost{}
 	address := serve(t, admin.Config{}, host)
-	host.set(processes.ProcessStatus{Name: "a", State: processes.StateRetrying})
+	host.set(processes.ProcessStatus{Name: "a", State: supervision.StateRetrying})
 	if code, _, _ := get(t, address+"/livez", ""); code != 200 {
 		t.Errorf("a broker that is down made it %d", code)
 	}
-	host.set(processes.ProcessStatus{Name: "a", State: processes.StateFailed, NeedsRestart: true, Reason: "too many"})
+	host.set(processes.ProcessStatus{Name: "a", State: supervision.StateFailed, NeedsRestart: true, Reason: "too many"})
 	if code, _, body := get(t, address+"/livez", ""); code != 503 || body["detail"] != "process a: too many" {
 		t.Errorf("got %d %v", code, body)
 	}
@@ -135,7 +135,7 @@ func TestLiveFailsOnlyWhereARestartHelps(t *testing.T) {
 func TestTheTokenGuardsEverythingButHealthAndMetrics(t *testing.T) {
 	t.Parallel()
 	host := &fixedHost{}
-	host.set(processes.ProcessStatus{Name: "a", State: processes.StateRunning, Ready: true})
+	host.set(processes.ProcessStatus{Name: "a", State: supervision.StateRunning, Ready: true})
 	metrics := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "consumer_process_up 1\n") })
 	address := serve(t, admin.Config{Token: "s3cret", Metrics: metrics}, host)
 	for path, codes := range map[string][3]int{ // without, with a wrong and with the right token
@@ -301,7 +301,7 @@ func send(t *testing.T, method, address string, headers map[string]string) (int,
 func TestProcessesAreControlledByName(t *testing.T) {
 	t.Parallel()
 	host := &recordingHost{done: make(chan string, 1)}
-	host.set(processes.ProcessStatus{Name: "orders.eu", State: processes.StateRunning, Ready: true})
+	host.set(processes.ProcessStatus{Name: "orders.eu", State: supervision.StateRunning, Ready: true})
 	address := serve(t, admin.Config{}, host) + "/api/v1/processes/orders.eu"
 	for _, command := range []string{"start", "stop", "restart", "pause", "resume"} {
 		if code, process := send(t, "POST", address+"/"+command, nil); code != 200 || process != "orders.eu" || <-host.done != command+" orders.eu" {
@@ -326,8 +326,8 @@ func TestProcessesAreControlledByName(t *testing.T) {
 func TestControlErrorsMapToStatusCodes(t *testing.T) {
 	t.Parallel()
 	for code, err := range map[int]error{
-		404: &procerr.UnknownProcessError{Name: "p"},
-		409: procerr.ErrStopping,
+		404: &supervision.UnknownProcessError{Name: "p"},
+		409: supervision.ErrStopping,
 		422: &core.SetupError{Sentence: "there is no transport named x"},
 		502: errors.New("pause q: redis://:hush-hush@h cannot be reached"),
 	} {
@@ -342,7 +342,7 @@ func TestControlErrorsMapToStatusCodes(t *testing.T) {
 func TestCrossOriginRequestsCannotControlAHost(t *testing.T) {
 	t.Parallel()
 	open, closed := &recordingHost{done: make(chan string, 9)}, &recordingHost{done: make(chan string, 9)}
-	status := processes.ProcessStatus{Name: "p", State: processes.StateRunning}
+	status := processes.ProcessStatus{Name: "p", State: supervision.StateRunning}
 	open.set(status)
 	closed.set(status)
 	const path = "/api/v1/processes/p/stop"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/admin"
 )
@@ -109,7 +109,7 @@ func TestReplacingTokensEndsOnlyTheRequestsOfThoseThatChanged(t *testing.T) {
 
 func TestListenRejectsAnInvalidToken(t *testing.T) {
 	_, err := admin.Listen(admin.Config{Listen: "127.0.0.1:0", Tokens: admin.NewTokens(named("shop", "write"))}, &fixedHost{})
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), `admin token "shop": Scopes has the unknown scope "write"`) {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), `admin token "shop": Scopes has the unknown scope "write"`) {
 		t.Errorf("got %v", err)
 	}
 }

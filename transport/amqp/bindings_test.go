@@ -10,6 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
@@ -59,7 +60,7 @@ func TestSourceWaitsForAMissingExchange(t *testing.T) {
 	w := newFixture(t, testrabbit.V4, Options{Bindings: []Binding{{Exchange: "events", Key: "#"}}})
 	const missing = `exchange "events" of amqp.bindings does not exist yet`
 	_, err := w.driver().OpenSource(t.Context(), binding(), &recorder{})
-	if core.IsSetup(err) || !strings.Contains(fmt.Sprint(err), missing) {
+	if setuperr.Is(err) || !strings.Contains(fmt.Sprint(err), missing) {
 		t.Fatalf("got %v, want an error that is retried", err)
 	}
 	w.contains(w.diagnose(w.driver()), "error topology: exchange events does not exist")
@@ -126,7 +127,7 @@ func TestInvalidBindingsAreRefused(t *testing.T) {
 		`[2] gives exchange "e" a second type`: {{Exchange: "e", Type: "topic"}, {Exchange: "f", Type: "x-random"}, {Exchange: "e", Type: "direct"}},
 	} {
 		_, err := Open("amqp://localhost", Options{Bindings: bindings})
-		if !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
+		if !setuperr.Is(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

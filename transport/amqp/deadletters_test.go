@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
@@ -293,7 +294,7 @@ func TestVisitRefusesALossyDeadQueue(t *testing.T) {
 				if c.want == "" && (err != nil || n != 30) {
 					t.Fatalf("it shows %d entries, %v", n, err)
 				}
-				if c.want != "" && (err == nil || !core.IsSetup(err) || !strings.Contains(err.Error(), c.want) || n != 0) {
+				if c.want != "" && (err == nil || !setuperr.Is(err) || !strings.Contains(err.Error(), c.want) || n != 0) {
 					t.Fatalf("it shows %d entries, error %v; want %q", n, err, c.want)
 				}
 			}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/internal/ownprefix"
@@ -14,7 +14,7 @@ import (
 func (d *doctor) checkNames() bool {
 	t := d.topology
 	err := t.CheckOwnership(d.conn)
-	if core.IsSetup(err) {
+	if setuperr.Is(err) {
 		d.add("names", transport.SeverityError, err.Error(), "the process does not start", "set own_prefix")
 		return false
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport"
@@ -279,7 +280,7 @@ func TestSharedQueueIsCreatedAsConfigured(t *testing.T) {
 		}
 	}
 	_, err = d.Topology(core.Binding{Queue: queue, Content: core.ContentForeign, Options: Options{Delay: DelayTTL, DelayQueue: "wait"}})
-	if !core.IsSetup(err) {
+	if !setuperr.Is(err) {
 		t.Errorf("delay: ttl gives %v", err)
 	}
 }

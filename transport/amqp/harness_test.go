@@ -14,7 +14,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
@@ -259,17 +259,17 @@ func (w *fixture) drain(name string) []amqp091.Delivery {
 
 func (w *fixture) receive(s *source, n int) []*core.Delivery {
 	w.Helper()
-	return drivertest.Receive(w, s, n, waitTimeout)
+	return sourcetest.Receive(w, s, n, waitTimeout)
 }
 
 func (w *fixture) settle(s *source, batch ...core.Settlement) []error {
 	w.Helper()
-	return drivertest.Settle(s, batch...)
+	return sourcetest.Settle(s, batch...)
 }
 
 func (w *fixture) done(s *source, ds ...*core.Delivery) {
 	w.Helper()
-	drivertest.MustSettle(w, s, core.VerdictDone, ds...)
+	sourcetest.MustSettle(w, s, core.VerdictDone, ds...)
 }
 
 // contains checks that text has all parts.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
@@ -24,7 +25,7 @@ func bodies[T any](items []T, body func(T) []byte) (all []string) {
 func (w *fixture) peekError(change ...func(*core.Binding)) string {
 	w.Helper()
 	jobs, err := w.driver().Peek(w.Context(), binding(change...), 1)
-	if len(jobs) > 0 || !core.IsSetup(err) {
+	if len(jobs) > 0 || !setuperr.Is(err) {
 		w.Errorf("got %d jobs and %v, want a setup error", len(jobs), err)
 	}
 	return fmt.Sprint(err)

@@ -9,6 +9,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
@@ -58,7 +59,7 @@ func TestLossyDeadQueueIsRefusedAtStart(t *testing.T) {
 				if c.wantErr == "" {
 					continue
 				}
-				if err == nil || !core.IsSetup(err) || !strings.Contains(err.Error(), c.wantErr) || !strings.Contains(err.Error(), deadQueue) {
+				if err == nil || !setuperr.Is(err) || !strings.Contains(err.Error(), c.wantErr) || !strings.Contains(err.Error(), deadQueue) {
 					t.Errorf("%s: the error is %v, want one with %q", release, err, c.wantErr)
 				}
 				w = newFixture(t, release, Options{Declare: DeclarePassive})

@@ -16,8 +16,9 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
@@ -339,7 +340,7 @@ func (w *fixture) cannotOpen(d *Driver, b core.Binding) {
 	w.Helper()
 	_, publisherErr := d.OpenPublisher(w.Context(), b)
 	_, sourceErr := d.OpenSource(w.Context(), b, &recorder{})
-	if !core.IsSetup(publisherErr) || !core.IsSetup(sourceErr) {
+	if !setuperr.Is(publisherErr) || !setuperr.Is(sourceErr) {
 		w.Errorf("want two setup errors, got %v and %v", publisherErr, sourceErr)
 	}
 }
@@ -417,7 +418,7 @@ func TestAcksOfAllProcessesPassDuringAnAlarm(t *testing.T) {
 	jobs := w.receive(retrying.source, 2)
 	server.MemoryAlarm(t, true)
 	retried := make(chan error, 1)
-	go func() { retried <- errors.Join(drivertest.Settle(retrying.source, retryOf(jobs[0]))...) }()
+	go func() { retried <- errors.Join(sourcetest.Settle(retrying.source, retryOf(jobs[0]))...) }()
 	eventually(t, "the alarm is reported", func() bool { return strings.Contains(retrying.notices.now().Reason, "blocks publishers") })
 	w.done(retrying.source, jobs[1])
 	w.done(other.source, w.receive(other.source, 1)...)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
@@ -180,7 +181,7 @@ func (s *source) openPromoter(ctx context.Context) (*delay.Promoter, error) {
 func (s *source) onState(p part) func(error) {
 	return func(err error) {
 		s.health.report(p, err)
-		if core.IsSetup(err) {
+		if setuperr.Is(err) {
 			notify.Wake(s.arrived)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
@@ -23,7 +24,7 @@ func (w *fixture) refused(change ...func(*core.Binding)) string {
 		w.close(s.(*source))
 		w.Fatal("the source was opened")
 	}
-	if !core.IsSetup(err) {
+	if !setuperr.Is(err) {
 		w.Errorf("error is %v, want a setup error", err)
 	}
 	return err.Error()
@@ -138,12 +139,12 @@ func TestAWrongPasswordOrVhostIsASetupErrorAndACutHandshakeIsNot(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = d.OpenSource(t.Context(), binding(), &recorder{})
-			if !core.IsSetup(err) || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "wrong-secret") {
+			if !setuperr.Is(err) || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "wrong-secret") {
 				t.Errorf("error is %v, want a setup error that names the %s and no password", err, name)
 			}
 		}
 		w.proxy.Refuse(true)
-		if _, err := w.driver().OpenSource(t.Context(), binding(), &recorder{}); err == nil || core.IsSetup(err) {
+		if _, err := w.driver().OpenSource(t.Context(), binding(), &recorder{}); err == nil || setuperr.Is(err) {
 			t.Errorf("a cut handshake: error is %v, want one that is tried again", err)
 		}
 	})
@@ -179,7 +180,7 @@ func TestPrioritiesOfAQuorumQueueNeedConsentAndRabbitMQ4(t *testing.T) {
 			if got := s.Capabilities().Priority; got != want {
 				t.Errorf("priority is %v, want %v", got, want)
 			}
-			if err := core.CheckCapabilities(binding(levels), s.Capabilities(), "rabbit"); !core.IsSetup(err) {
+			if err := core.CheckCapabilities(binding(levels), s.Capabilities(), "rabbit"); !setuperr.Is(err) {
 				t.Errorf("without consent: %v, want a setup error", err)
 			}
 		})

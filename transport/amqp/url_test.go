@@ -7,7 +7,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
@@ -21,7 +21,7 @@ func TestInvalidURLErrorHidesThePassword(t *testing.T) {
 		"amqp://u:secret@h?cacertfile=ca.pem", "amqps://u:secret@h?cacertfile=missing.pem", "amqps://u:secret@h?certfile=missing.pem", "amqp://h?secret=1",
 	} {
 		_, err := Open(url, Options{})
-		if !core.IsSetup(err) {
+		if !setuperr.Is(err) {
 			t.Errorf("%s: error %v, want a setup error", url, err)
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -89,7 +90,7 @@ func TestConnectionMistakesFailWithAFix(t *testing.T) {
 			if took := time.Since(started); took > cluster.AdminTimeout/2 {
 				t.Errorf("the result took %s", took)
 			}
-			if err == nil || core.IsSetup(err) != test.setup || !strings.Contains(err.Error(), test.want) || strings.Contains(err.Error(), canary) {
+			if err == nil || setuperr.Is(err) != test.setup || !strings.Contains(err.Error(), test.want) || strings.Contains(err.Error(), canary) {
 				t.Errorf("%v; want %q, a setup error: %v", err, test.want, test.setup)
 			}
 			t.Logf("after %s: %v", time.Since(started).Round(time.Millisecond), err)
@@ -100,7 +101,7 @@ func TestConnectionMistakesFailWithAFix(t *testing.T) {
 func TestTimeoutIsRetriableAndSuggestsCheckingTheURL(t *testing.T) {
 	t.Parallel()
 	err := cluster.Wrap("list topics", context.DeadlineExceeded)
-	if core.IsSetup(err) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "check the hosts and ports") {
+	if setuperr.Is(err) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "check the hosts and ports") {
 		t.Error(err)
 	}
 }
@@ -115,7 +116,7 @@ func TestInvalidURLErrorsOmitThePassword(t *testing.T) {
 		if err == nil || strings.Contains(err.Error(), "canary") {
 			t.Errorf("%s: %v, want an error without the password", text, err)
 		}
-		if _, err := kafka.Open(text, kafka.Options{}); !core.IsSetup(err) || strings.Contains(err.Error(), "canary") {
+		if _, err := kafka.Open(text, kafka.Options{}); !setuperr.Is(err) || strings.Contains(err.Error(), "canary") {
 			t.Errorf("Open(%s): %v, want a *core.SetupError without the password", text, err)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -50,7 +50,7 @@ func closedStateTopic(t *testing.T, s *testkafka.Secured) {
 	if err == nil {
 		testenv.Must(t, source.Close(t.Context()))
 	}
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), "READ permission") {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), "READ permission") {
 		t.Errorf("a worker without the permission: %v", err)
 	}
 
@@ -58,7 +58,7 @@ func closedStateTopic(t *testing.T, s *testkafka.Secured) {
 	source, err = d.OpenSource(t.Context(), b, &testqueue.Notices{})
 	testenv.Must(t, err)
 	defer source.Close(t.Context())
-	drivertest.Receive(t, source, 1, testqueue.Timeout)
+	sourcetest.Receive(t, source, 1, testqueue.Timeout)
 }
 
 // namedPermissions takes one permission from a user who has all others.

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
@@ -70,7 +71,7 @@ func TestTopicsAreCreatedWithoutRejectedTuning(t *testing.T) {
 			server := fakeCluster(t)
 			rejectConfig(server, forbidden)
 			err := publishOne(t.Context(), driverAt(t, "kafka://"+server.ListenAddrs()[0], kafka.Options{}), ordersBinding())
-			if (err != nil) != required || (required && (!core.IsSetup(err) || !strings.Contains(err.Error(), forbidden))) {
+			if (err != nil) != required || (required && (!setuperr.Is(err) || !strings.Contains(err.Error(), forbidden))) {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -191,7 +192,7 @@ func TestClientOptionsSASLAndCompression(t *testing.T) {
 		}
 	}
 	b.Queue = ""
-	if err := publishOne(t.Context(), d, b); !core.IsSetup(err) {
+	if err := publishOne(t.Context(), d, b); !setuperr.Is(err) {
 		t.Errorf("without a queue: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
@@ -55,7 +56,7 @@ func TestAnotherTeamsTopicWithOneOfOurNamesIsRefused(t *testing.T) {
 	q := newForeignQueue(t, 1, kafka.Options{})
 	q.Server.AddTopic(t, q.Topics().Dead(), 1)
 	_, err := q.NewDriver().OpenSource(t.Context(), q.Binding(), &testqueue.Notices{})
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), q.Topics().Dead()+" exists and may belong to somebody else: set own_prefix") {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), q.Topics().Dead()+" exists and may belong to somebody else: set own_prefix") {
 		t.Errorf("got %v", err)
 	}
 	if !strings.Contains(findings(q), "may belong to somebody else") {
@@ -76,7 +77,7 @@ func TestOwnPrefixClaimsOnlyATopicThatNobodyHasWrittenTo(t *testing.T) {
 				q.Produce(event(dead, "k", []byte("{}")))
 			}
 			err := q.NewDriver().ApplyTopology(t.Context(), q.Binding())
-			isRefused := core.IsSetup(err) && strings.Contains(err.Error(), dead+" exists and may belong to somebody else")
+			isRefused := setuperr.Is(err) && strings.Contains(err.Error(), dead+" exists and may belong to somebody else")
 			if (isUsed && !isRefused) || (!isUsed && err != nil) {
 				t.Errorf("got %v", err)
 			}

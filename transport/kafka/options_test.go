@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
@@ -44,7 +45,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 		"delay_tiers":                                         {DelayTiers: []time.Duration{time.Hour}},
 		"delay tier":                                          {DelayTiers: []time.Duration{time.Nanosecond}},
 	} {
-		if _, err := kafka.Open("kafka://a", o); !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
+		if _, err := kafka.Open("kafka://a", o); !setuperr.Is(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want a *core.SetupError that names %s", o, err, want)
 		}
 	}
@@ -57,7 +58,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 		"has a retry or dead-letter topic":     {Process: "p", Queue: "orders", Options: kafka.Options{Topics: []string{"orders.p.dead"}}},
 		"shorten them":                         {Process: strings.Repeat("p", 100), Queue: strings.Repeat("q", 131)},
 	} {
-		if _, err := d.Topology(b); !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
+		if _, err := d.Topology(b); !setuperr.Is(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("process %s: %v, want a *core.SetupError that says %s", b.Process, err, want)
 		}
 	}

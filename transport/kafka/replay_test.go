@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -439,7 +440,7 @@ func TestUnsafeDeadLetterTopicConfigsAreRejected(t *testing.T) {
 				}
 				return err
 			}
-			if err := open(); err == nil || !core.IsSetup(err) || !strings.Contains(err.Error(), topic+" has "+tc.want) {
+			if err := open(); err == nil || !setuperr.Is(err) || !strings.Contains(err.Error(), topic+" has "+tc.want) {
 				t.Errorf("OpenPublisher: %v", err)
 			}
 			if err := open("retention"); (err != nil) != (tc.setting == topics.ConfigCleanup) {

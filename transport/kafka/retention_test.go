@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -130,7 +130,7 @@ func cleanerACLs(t *testing.T, server *testkafka.Secured) {
 	acls := documentedACLs(t, "cleaner", q.Topic, q.Options.Group)
 	for i := range acls {
 		err := applyRetention(q, open("without-"+string(rune('a'+i)), slices.Delete(slices.Clone(acls), i, i+1)))
-		if !core.IsSetup(err) || logStart(q, q.Topic) != 0 {
+		if !setuperr.Is(err) || logStart(q, q.Topic) != 0 {
 			t.Errorf("without %+v, the log starts at %d: %v", acls[i], logStart(q, q.Topic), err)
 		}
 	}

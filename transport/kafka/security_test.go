@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
@@ -311,10 +311,10 @@ func lateWrite(t *testing.T, s *testkafka.Secured) {
 	source, err := d.OpenSource(t.Context(), b, &testqueue.Notices{})
 	testenv.Must(t, err)
 	defer source.Close(t.Context())
-	retry := testqueue.Retry(t, drivertest.Receive(t, source, 1, testqueue.Timeout)[0], 2, time.Hour)
+	retry := testqueue.Retry(t, sourcetest.Receive(t, source, 1, testqueue.Timeout)[0], 2, time.Hour)
 	writes := map[string]func() error{
 		"a publish": func() error { return errors.Join(port.Publish(t.Context(), []core.Message{{Body: []byte("{}")}})...) },
-		"a retry":   func() error { return drivertest.Settle(source, retry)[0] },
+		"a retry":   func() error { return sourcetest.Settle(source, retry)[0] },
 	}
 	for name, write := range writes {
 		if err := write(); err == nil || !strings.Contains(err.Error(), "grant it WRITE") {

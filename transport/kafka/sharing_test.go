@@ -18,9 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -146,7 +147,7 @@ func TestProcessesKeepTheirOwnLoginAndPermissions(t *testing.T) {
 	asAdmin.Options = kafka.Options{SASL: plain.Auth{User: "admin", Pass: "p"}.AsMechanism()}
 	for _, b := range []core.Binding{allowed, denied, asAdmin, denied, allowed} {
 		_, err := d.Inspect(t.Context(), b)
-		if isDenied := b.Queue == "payroll" && b.Options == nil; core.IsSetup(err) != isDenied || (err != nil && !isDenied) {
+		if isDenied := b.Queue == "payroll" && b.Options == nil; setuperr.Is(err) != isDenied || (err != nil && !isDenied) {
 			t.Errorf("queue %s, own login %t: %v", b.Queue, b.Options != nil, err)
 		}
 	}
@@ -239,7 +240,7 @@ func TestRunningWorkerFindsAPublishersTierWithoutListingAllTopics(t *testing.T) 
 	if stats, err := d.Inspect(t.Context(), worker); err != nil || *stats.Delayed < 1 {
 		t.Errorf("got %+v, %v, want a delayed job", stats, err)
 	}
-	drivertest.Receive(t, s, 1, 3*testqueue.Timeout) // a worker searches every 30 seconds
+	sourcetest.Receive(t, s, 1, 3*testqueue.Timeout) // a worker searches every 30 seconds
 	if listings.Load() > 0 && searchesByName(t, q) {
 		t.Errorf("all topics were listed %d times", listings.Load())
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/share"
@@ -60,7 +60,7 @@ func TestInvalidSessionTimeoutIsReportedOnce(t *testing.T) {
 	q := testqueue.New(t, 1, kafka.Options{SessionTimeout: 500 * time.Millisecond})
 	d := q.NewDriver()
 	_, err := d.OpenSource(t.Context(), q.Binding(), &testqueue.Notices{})
-	if !core.IsSetup(err) || strings.Count(err.Error(), "session_timeout") != 1 {
+	if !setuperr.Is(err) || strings.Count(err.Error(), "session_timeout") != 1 {
 		t.Errorf("the error is %v, want one sentence on session_timeout", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
@@ -99,7 +100,7 @@ func openError(q *testqueue.Queue) error {
 	if err == nil {
 		q.Close(s)
 	}
-	if !core.IsSetup(err) {
+	if !setuperr.Is(err) {
 		q.Errorf("OpenSource: %v, want a *core.SetupError", err)
 	}
 	return err
@@ -138,7 +139,7 @@ func TestDeclareNoneRequiresOnlyTheJobDueAndStateTopics(t *testing.T) {
 	s, _, _ := q.Open() // the other topics are optional
 	q.Done(s, q.Receive(s, 1)...)
 	q.Topic += "-other"
-	if err := publish(); !core.IsSetup(err) || !strings.Contains(fmt.Sprint(err), q.Topic+" does not exist") {
+	if err := publish(); !setuperr.Is(err) || !strings.Contains(fmt.Sprint(err), q.Topic+" does not exist") {
 		t.Errorf("publish to a missing topic: %v", err)
 	}
 	if err := openError(q); !strings.Contains(fmt.Sprint(err), q.Topic+" does not exist") {
@@ -159,7 +160,7 @@ func TestInvalidTopicNameIsASetupError(t *testing.T) {
 			_, err := d.OpenSource(t.Context(), b, &testqueue.Notices{})
 			_, published := d.OpenPublisher(t.Context(), b)
 			for _, err := range []error{err, published} {
-				if !core.IsSetup(err) || !strings.Contains(err.Error(), queue) || !strings.Contains(err.Error(), "choose another") {
+				if !setuperr.Is(err) || !strings.Contains(err.Error(), queue) || !strings.Contains(err.Error(), "choose another") {
 					t.Errorf("the error is %v, want one that says to choose another queue", err)
 				}
 			}

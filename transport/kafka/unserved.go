@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/brokerops"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -38,7 +39,7 @@ func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (foun
 			return err
 		})
 		// A restricted user may be refused the topics of another process.
-		if err != nil && !core.IsSetup(err) {
+		if err != nil && !setuperr.Is(err) {
 			return found, false, err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -29,7 +30,7 @@ func TestInvalidSettingsAreRefusedWithoutTheirPassword(t *testing.T) {
 	_, noPool := NewFromPool(nil, Options{})
 	_, noQueue := openURL(t, "postgres://localhost/shop", Options{}).OpenPublisher(t.Context(), core.Binding{})
 	for _, err := range []error{badURL, shortLease, noPool, noQueue} {
-		if !core.IsSetup(err) || strings.Contains(err.Error(), "hunter2") {
+		if !setuperr.Is(err) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("got %v, want a setup error without the password", err)
 		}
 	}
@@ -64,7 +65,7 @@ func TestWhatOnlyAnOperatorCanFixIsASetupError(t *testing.T) {
 			_, opening := d.OpenSource(t.Context(), f.binding, &worker{})
 			publishing := errors.Join(openPort(t, d, f.binding).Publish(t.Context(), make([]core.Message, 1))...)
 			for _, err := range []error{opening, publishing} {
-				if !core.IsSetup(err) || errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), want) {
+				if !setuperr.Is(err) || errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), want) {
 					t.Errorf("got %v, want a setup error with %q", err, want)
 				}
 			}
@@ -81,7 +82,7 @@ func TestAServerThatIsDownOrReadOnlyIsUnavailable(t *testing.T) {
 			"connect to the primary": openURL(t, f.server.Connect(t, f.url).URLWith("default_transaction_read_only=on"), steady),
 		} {
 			_, err := d.OpenSource(t.Context(), f.binding, &worker{})
-			if core.IsSetup(err) || !errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), want) {
+			if setuperr.Is(err) || !errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want ErrUnavailable with %q", err, want)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 const selectHeld = `SELECT ` + jobtable.RowColumns + ` FROM ` + jobtable.EachLevel + `, LATERAL (SELECT * FROM {schema}.consumer_jobs
 	WHERE queue = $1 AND priority = level AND due_at <= now() AND (owner <> 0 OR finished) OFFSET 0) job`
 
-// HeldJobs visits the messages that the workers of b have claimed. It is only for this project.
+// HeldJobs visits the messages that the workers of b have claimed. Tracking calls it.
 func (d *Driver) HeldJobs(ctx context.Context, b core.Binding, visit func(transport.StoredJob)) error {
 	_, err := d.resolve(b)
 	if err != nil {

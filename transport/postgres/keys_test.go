@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/consume"
@@ -236,7 +237,7 @@ func TestOnlyAKeyedQueueNeedsItsMigration(t *testing.T) {
 
 		f.binding.FairBy = "type"
 		_, err := d.OpenSource(t.Context(), f.binding, &worker{})
-		if !core.IsSetup(err) || !strings.Contains(err.Error(), "012_keys") {
+		if !setuperr.Is(err) || !strings.Contains(err.Error(), "012_keys") {
 			t.Errorf("got %v, want a setup error that names the migration", err)
 		}
 	})

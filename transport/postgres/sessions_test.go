@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -298,7 +299,7 @@ func TestPartitionedJobsAreRefused(t *testing.T) {
 		f.exec("ALTER TABLE {schema}.consumer_jobs RENAME TO plain")
 		f.exec("CREATE TABLE {schema}.consumer_jobs (LIKE {schema}.plain) PARTITION BY LIST (queue)")
 		_, err := f.open(steady).OpenSource(t.Context(), f.binding, &worker{})
-		if !core.IsSetup(err) || !strings.Contains(err.Error(), "consumer_jobs is partitioned") {
+		if !setuperr.Is(err) || !strings.Contains(err.Error(), "consumer_jobs is partitioned") {
 			t.Errorf("got %v", err)
 		}
 	})

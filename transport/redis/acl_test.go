@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
@@ -94,7 +95,7 @@ func TestARunningWorkerSaysHowToEndADenialInAScript(t *testing.T) {
 	defer source.Close(context.Background())
 	grant(t, raw, "worker", "-zscore")
 	_, err = source.Receive(t.Context(), 1)
-	if err == nil || core.IsSetup(err) || !strings.Contains(err.Error(), "the ACL of its role") {
+	if err == nil || setuperr.Is(err) || !strings.Contains(err.Error(), "the ACL of its role") {
 		t.Errorf("got %v, want an outage with its remedy", err)
 	}
 	grant(t, raw, "worker", "+zscore")
@@ -170,7 +171,7 @@ func TestTheACLInAWorkersRefusalSuffices(t *testing.T) {
 	})
 	_, err = d.OpenSource(t.Context(), b, &recorder{})
 	_, rules, hasRules := strings.Cut(fmt.Sprint(err), "ACL SETUSER <user name> ")
-	if !core.IsSetup(err) || !hasRules {
+	if !setuperr.Is(err) || !hasRules {
 		t.Fatalf("got %v", err)
 	}
 	grant(t, raw, "new", strings.Fields(strings.TrimSuffix(rules, "`"))...)
@@ -200,12 +201,12 @@ func TestDocumentedPublisherACL(t *testing.T) {
 	if errs != nil {
 		t.Fatal(errs)
 	}
-	if stats, err := d.Inspect(t.Context(), b); !core.IsSetup(err) {
+	if stats, err := d.Inspect(t.Context(), b); !setuperr.Is(err) {
 		t.Errorf("a publisher reads counts: %+v, %v", stats, err)
 	}
 	grant(t, raw, "publisher", "-lpush")
 	errs = p.Publish(t.Context(), []core.Message{{Body: []byte("a")}})
-	if errs == nil || !core.IsSetup(errs[0]) || !strings.Contains(errs[0].Error(), "lpush") {
+	if errs == nil || !setuperr.Is(errs[0]) || !strings.Contains(errs[0].Error(), "lpush") {
 		t.Errorf("without LPUSH: %v", errs)
 	}
 }
@@ -276,7 +277,7 @@ func TestDocumentedSentinelACL(t *testing.T) {
 	}
 	for _, user := range []string{"watcher&sentinel_password=canary", "stranger&sentinel_password=secret"} {
 		err := inspect("&sentinel_username=" + user)
-		if !core.IsSetup(err) || !strings.Contains(err.Error(), "; correct sentinel_username= and sentinel_password= in the URL") || strings.Contains(err.Error(), "canary") {
+		if !setuperr.Is(err) || !strings.Contains(err.Error(), "; correct sentinel_username= and sentinel_password= in the URL") || strings.Contains(err.Error(), "canary") {
 			t.Errorf("%s: %v", user, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 )
@@ -65,7 +66,7 @@ func TestGoRedisSettingsInEveryTopology(t *testing.T) {
 		},
 		"sentinel": func(t *testing.T) (*Driver, error) {
 			sentinels := testredis.StartSentinel(t)
-			if _, err := NewFromClient(sentinels.Client(), Options{}); !core.IsSetup(err) {
+			if _, err := NewFromClient(sentinels.Client(), Options{}); !setuperr.Is(err) {
 				t.Errorf("NewFromClient with a Sentinel client: %v", err)
 			}
 			e, _ := broker.ParseURL(sentinels.URL())
@@ -93,7 +94,7 @@ func TestGoRedisSettingsInEveryTopology(t *testing.T) {
 func TestBindingWithoutAQueueIsRejected(t *testing.T) {
 	t.Parallel()
 	d := (&fixture{T: t, url: "redis://127.0.0.1"}).driver(Options{})
-	if _, err := d.OpenPublisher(t.Context(), core.Binding{}); !core.IsSetup(err) {
+	if _, err := d.OpenPublisher(t.Context(), core.Binding{}); !setuperr.Is(err) {
 		t.Errorf("got %v, want a setup error", err)
 	}
 }

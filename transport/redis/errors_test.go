@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 func TestOOMIsTransientAndNamesTheFix(t *testing.T) {
@@ -28,7 +29,7 @@ func TestOOMIsTransientAndNamesTheFix(t *testing.T) {
 		t.Fatal(err)
 	}
 	errs := port.Publish(t.Context(), []core.Message{{Body: []byte("a")}})
-	if errs == nil || core.IsSetup(errs[0]) || !strings.HasSuffix(errs[0].Error(), "; raise its maxmemory, or delete keys") {
+	if errs == nil || setuperr.Is(errs[0]) || !strings.HasSuffix(errs[0].Error(), "; raise its maxmemory, or delete keys") {
 		t.Errorf("a full memory: %v", errs)
 	}
 	letters, err := d.deadLettersOf(binding(), nil)
@@ -36,7 +37,7 @@ func TestOOMIsTransientAndNamesTheFix(t *testing.T) {
 		t.Fatal(err)
 	}
 	storeErrs := letters.Store(t.Context(), []*core.DeadRecord{{Raw: []byte("a"), Reason: jobrun.ReasonMalformed}})
-	if storeErrs == nil || core.IsSetup(storeErrs[0]) || !strings.HasSuffix(storeErrs[0].Error(), "; raise its maxmemory, or delete keys") {
+	if storeErrs == nil || setuperr.Is(storeErrs[0]) || !strings.HasSuffix(storeErrs[0].Error(), "; raise its maxmemory, or delete keys") {
 		t.Errorf("a full memory for dead letters: %v", storeErrs)
 	}
 	if errors.Is(errs[0], core.ErrTooLarge) {

@@ -56,7 +56,7 @@ func failover(t *testing.T, waitReplicas int) failoverResult {
 	if err != nil {
 		t.Fatal(err)
 	}
-	publisher := core.NewPublisher(port)
+	publisher := core.NewPublisher(port, core.PublisherConfig{})
 	var confirmed []string
 	var publishers sync.WaitGroup
 	var enough atomic.Bool

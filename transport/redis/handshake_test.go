@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
@@ -37,7 +38,7 @@ func TestPublishFailsWhenTheHandshakeFails(t *testing.T) {
 			}
 			for _, delay := range []time.Duration{0, time.Hour} {
 				errs := port.Publish(t.Context(), []core.Message{{Body: []byte(job("a")), Delay: delay}})
-				if len(errs) != 1 || !core.IsSetup(errs[0]) || !strings.Contains(errs[0].Error(), tt.answer) {
+				if len(errs) != 1 || !setuperr.Is(errs[0]) || !strings.Contains(errs[0].Error(), tt.answer) {
 					t.Errorf("%s, delay %s, %d replicas: published with %v", tt.name, delay, replicas, errs)
 				}
 			}

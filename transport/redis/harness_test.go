@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
@@ -209,18 +209,18 @@ func (w *fixture) delayed() int64 {
 
 func (w *fixture) receive(s *source, n int) []*core.Delivery {
 	w.Helper()
-	return drivertest.Receive(w, s, n, waitTimeout)
+	return sourcetest.Receive(w, s, n, waitTimeout)
 }
 
 func (w *fixture) settle(s *source, batch ...core.Settlement) []error {
 	w.Helper()
-	return drivertest.Settle(s, batch...)
+	return sourcetest.Settle(s, batch...)
 }
 
 // settleAll settles deliveries alike and fails the test on any error.
 func (w *fixture) settleAll(s *source, v core.Verdict, ds ...*core.Delivery) {
 	w.Helper()
-	drivertest.MustSettle(w, s, v, ds...)
+	sourcetest.MustSettle(w, s, v, ds...)
 }
 
 func (w *fixture) close(s *source) {

@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 )
 
-// HeldJobs visits the messages that the workers of b have claimed. It is only for this project.
+// HeldJobs visits the messages that the workers of b have claimed. Tracking calls it.
 func (d *Driver) HeldJobs(ctx context.Context, b core.Binding, visit func(transport.StoredJob)) error {
 	q, _, err := d.resolve(b)
 	if err != nil {

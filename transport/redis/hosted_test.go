@@ -13,6 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/everyoutcome"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -81,7 +82,7 @@ func TestMissingRequiredCommandIsNamed(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"BLMOVE", "EVAL"} {
 		_, err := newFixture(t, without(command)...).driver(quick).OpenSource(t.Context(), binding(), &recorder{})
-		if !core.IsSetup(err) || !strings.Contains(strings.ToUpper(err.Error()), command) {
+		if !setuperr.Is(err) || !strings.Contains(strings.ToUpper(err.Error()), command) {
 			t.Errorf("without %s: %v", command, err)
 		}
 	}
@@ -165,7 +166,7 @@ func TestProviderURLs(t *testing.T) {
 		}
 	}
 	w.url = "rediss://" + secure.Addr + "?ssl_cert_reqs=required"
-	if _, err := w.driver(Options{}).Inspect(t.Context(), binding()); !core.IsSetup(err) {
+	if _, err := w.driver(Options{}).Inspect(t.Context(), binding()); !setuperr.Is(err) {
 		t.Errorf("an unknown CA: %v", err)
 	}
 }
@@ -241,7 +242,7 @@ func TestDoctorRecommendsWaitOnlyWhereItWorks(t *testing.T) {
 func TestAWorkerWithoutWaitNamesTheSetting(t *testing.T) {
 	t.Parallel()
 	_, err := newFixture(t, without("WAIT")...).driver(Options{WaitReplicas: 1}).OpenSource(t.Context(), binding(), &recorder{})
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), "remove redis.wait_replicas") {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), "remove redis.wait_replicas") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -255,7 +256,7 @@ func TestRefusalsInsideAScriptAreRecognisedOnEveryServer(t *testing.T) {
 			for command, want := range map[string]string{"LLEN": "give the redis user", "ZCARD": broker.MissingCommandFix} {
 				refusal := w.raw.Eval(t.Context(), "return redis.call(ARGV[1], KEYS[1])", []string{"key"}, command).Err()
 				err := w.driver(Options{}).pool.WrapSetup("count", refusal)
-				if !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
+				if !setuperr.Is(err) || !strings.Contains(err.Error(), want) {
 					t.Errorf("%s: got %v", command, err)
 				}
 			}

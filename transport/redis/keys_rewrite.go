@@ -9,7 +9,7 @@ import (
 )
 
 // RewriteFirst replaces the body of the job that has returned to the front of an ordering key. It reports false if the
-// job with this id does not wait there. It is only for this project.
+// job with this id does not wait there. Editing a job calls it.
 func (d *Driver) RewriteFirst(ctx context.Context, b core.Binding, key, jobID string, rewrite func([]byte) ([]byte, error)) (bool, error) {
 	q, _, err := d.resolve(b)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -189,7 +190,7 @@ func TestKeyClashIsRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = d.OpenPublisher(t.Context(), binding(func(b *core.Binding) { b.Options, b.Priority = c.o, core.PriorityLevels }))
-		if core.IsSetup(err) != (c.want != "") || (err != nil && !strings.Contains(err.Error(), "key "+c.want+" ")) {
+		if setuperr.Is(err) != (c.want != "") || (err != nil && !strings.Contains(err.Error(), "key "+c.want+" ")) {
 			t.Errorf("%+v: %v, want a clash on %q", c.o, err, c.want)
 		}
 		if err := d.Close(t.Context()); err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -228,7 +229,7 @@ func TestDoctorFindsAListThatNeedsAFormat(t *testing.T) {
 func TestADecoderCannotUseSwoolefysKeys(t *testing.T) {
 	t.Parallel()
 	_, err := newFixture(t).driver(Options{KeyStyle: KeyStyleSwoolefy}).OpenPublisher(t.Context(), binding(foreign))
-	if !core.IsSetup(err) {
+	if !setuperr.Is(err) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/claim"
 	"github.com/goconsumer/consumer/transport/redis/internal/delay"
@@ -114,7 +115,7 @@ func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (
 	if err != nil {
 		s.health.Close()
 		err = q.AsSetup(err)
-		if !core.IsSetup(err) {
+		if !setuperr.Is(err) {
 			d.opening.Interrupt()
 		}
 		return nil, o, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/brokerops"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/doctor"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
@@ -224,5 +225,5 @@ func examine(ctx context.Context, q *broker.Queue, scope searchScope) (found bro
 
 // isForeignKey reports whether a command failed because the ACL denies a key, or the key has another type.
 func isForeignKey(err error) bool {
-	return core.IsSetup(err) || goredis.HasErrorPrefix(err, "NOPERM") || goredis.HasErrorPrefix(err, "WRONGTYPE")
+	return setuperr.Is(err) || goredis.HasErrorPrefix(err, "NOPERM") || goredis.HasErrorPrefix(err, "WRONGTYPE")
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -54,7 +55,7 @@ func simulate(t *testing.T, name, processKeys string, test func(*testing.T, *sim
 			w.Features = slices.Concat(features, wired.Named("reconcile", "tracking", "idempotency", "workflows"))
 			s := &simulation{
 				World: w, keys: cmp.Or(processKeys, "concurrency: 8"),
-				p: w.AddBroker("p", drivertest.Leased()), q: w.AddBroker("q", drivertest.Republishing()),
+				p: w.AddBroker("p", shapes.Leased()), q: w.AddBroker("q", drivertest.Republishing()),
 			}
 			s.reconfigure()
 			defer func() { s.client.Close() }()

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -110,7 +111,7 @@ func (b *Book) declareSubscribers(ctx context.Context, p *config.Process) error 
 			continue
 		}
 		_, err := b.Publishers.Port(ctx, name)
-		if core.IsSetup(err) { // This program's user may lack the right to that queue.
+		if setuperr.Is(err) { // This program's user may lack the right to that queue.
 			b.Logger().Warn("subscribers.not_declared", "process", name, "error", host.Masked(err),
 				"fix", "run consumer topology apply: until its queue exists, this subscriber misses the events")
 		} else if err != nil {

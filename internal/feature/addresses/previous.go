@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -185,9 +186,9 @@ func (p *Previous) reach(current *config.Process, transportName string) {
 func (p *Previous) sharesDeadLetters(current *config.Process) bool {
 	old := p.Queue
 	switch current.DeadLetter.Driver {
-	case processes.DeadLogOnly:
+	case supervision.DeadLogOnly:
 		return true
-	case "", processes.DeadAuto:
+	case "", supervision.DeadAuto:
 		return old.Transport == current.Transport && p.book.Queues.Locate(old).DeadLetters == p.book.Queues.Locate(current).DeadLetters
 	}
 	return old.Queue == current.Queue && old.DeadLetter.Transport == current.DeadLetter.Transport

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/address"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -74,7 +75,7 @@ func (b *Book) openStore() *state.Store {
 
 // isOutOfReach reports whether a call has failed because this program has no use of the store. The roles of a
 // publisher and of a queue's operator need none, although their config may name it.
-func isOutOfReach(err error) bool { return secret.IsDenied(err) || core.IsSetup(err) }
+func isOutOfReach(err error) bool { return secret.IsDenied(err) || setuperr.Is(err) }
 
 func (b *Book) read(ctx context.Context, process string) ([]state.Report[entry], error) {
 	store := b.openStore()

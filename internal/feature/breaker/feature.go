@@ -19,9 +19,9 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
-	"github.com/goconsumer/consumer/processes"
 )
 
 // Deps are the parts of a program that the feature uses.
@@ -104,7 +104,7 @@ func (b *Breakers) storeOf(p *config.Process) (store, error) {
 		if _, err := b.Stores.State(); err != nil {
 			return nil, err
 		}
-	case p.Isolation == processes.IsolationOS:
+	case p.Isolation == supervision.IsolationOS:
 		return nil, host.Errorf(errors.ErrUnsupported, "the breakers of %s are in the memory of its child processes: set state.transport", p.Name)
 	case b.Role() != host.RoleHost:
 		return nil, host.Errorf(errors.ErrUnsupported, "the breakers of %s are in the memory of each host: use its REST API, or set state.transport", p.Name)

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -381,7 +382,7 @@ func TestTimeoutsOpenIt(t *testing.T) {
 }
 
 func TestOrderedJobsKeepTheirOrder(t *testing.T) {
-	simulate(t, drivertest.Lanes(), "ordering: key, retry_order: relaxed, circuit_breaker: {by: type, failures: 1}", func(t *testing.T, l *lab) {
+	simulate(t, shapes.Lanes(), "ordering: key, retry_order: relaxed, circuit_breaker: {by: type, failures: 1}", func(t *testing.T, l *lab) {
 		l.down.Store(true)
 		for range 10 {
 			for key := range 6 {

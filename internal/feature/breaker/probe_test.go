@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -107,7 +108,7 @@ func TestCancelledProbeIsFollowedAtOnce(t *testing.T) {
 // The first job keeps its idempotency key while it waits with a checkpoint, so its duplicate cannot be a probe.
 func TestLastAttemptIsNotKeptForAJobThatWaitsForIt(t *testing.T) {
 	keys := "ordering: key, retry_order: relaxed, idempotency: {ttl: 1h}, retry: {type: fixed, max_attempts: 2, base_delay: 10ms}, circuit_breaker: {by: type, failures: 1, grace: 1s}"
-	simulate(t, drivertest.Lanes(), keys, func(t *testing.T, l *lab) {
+	simulate(t, shapes.Lanes(), keys, func(t *testing.T, l *lab) {
 		l.Features = append([]sim.Feature{sim.With(idempotency.New, fleet.New, addresses.New, reconcile.New)}, l.Features...)
 		l.handle = func(ctx context.Context, job *core.Job) error {
 			if job.Type == "other" {

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/shapes"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -40,7 +41,7 @@ transports: {broker: {url: 'memory://broker'}}
 state: {store: memory}
 processes: {p: {transport: broker, queue: p, concurrency: 20, handler_timeout: 1h}}`
 		w.Features = []sim.Feature{sim.With(Attachment)}
-		s := &site{World: w, broker: w.AddBroker("broker", drivertest.UpperBound())}
+		s := &site{World: w, broker: w.AddBroker("broker", shapes.UpperBound())}
 		s.broker.Push("p", []byte(`{"v":1,"jobId":"job","jobType":"long","payload":{}}`))
 		test(t, s)
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -244,7 +245,7 @@ func (a *agent) observe() []processes.ProcessStatus {
 	starting := map[string]time.Time{}
 	for _, s := range statuses {
 		a.blocks.of(s.Name).observe(s, now)
-		if s.State == processes.StateStarting {
+		if s.State == supervision.StateStarting {
 			starting[s.Name] = cmp.Or(a.startingSince[s.Name], now)
 		}
 	}

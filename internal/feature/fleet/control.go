@@ -9,7 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // MaxConcurrency is the highest concurrency of an override.
@@ -87,7 +87,7 @@ func (f *Feature) awaitHosts(ctx context.Context, process string, e expectation)
 }
 
 // Overrides returns the overrides in force by process, in one call to the store.
-func (f *Feature) Overrides(ctx context.Context) (map[string]processes.Override, error) {
+func (f *Feature) Overrides(ctx context.Context) (map[string]supervision.Override, error) {
 	store, _, err := f.openStore()
 	if err == nil {
 		err = store.Responsive()
@@ -116,9 +116,9 @@ func (f *Feature) RunningElsewhere(ctx context.Context, process string) *int {
 	if err != nil || f.agent == nil || !current.shared {
 		return nil
 	}
-	fetching := []processes.State{processes.StateStarting, processes.StateRunning, processes.StateRetrying}
+	fetching := []supervision.State{supervision.StateStarting, supervision.StateRunning, supervision.StateRetrying}
 	fetches := func(p HostProcess) bool {
-		return p.Process == process && slices.Contains(fetching, processes.State(p.State))
+		return p.Process == process && slices.Contains(fetching, supervision.State(p.State))
 	}
 	running := 0
 	for _, h := range current.hosts {

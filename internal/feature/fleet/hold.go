@@ -1,7 +1,7 @@
 package fleet
 
 import (
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -12,11 +12,11 @@ func (a *agent) hold() {
 	if cfg.Tracking != nil && cfg.Tracking.Options.OnOutage == tracking.OutageRun {
 		return
 	}
-	held := map[string]processes.Override{}
+	held := map[string]supervision.Override{}
 	for _, process := range cfg.Processes {
 		// The servers that can hold stores keep the pause with the queue.
 		if !process.Traits.HostsStores && !process.Traits.HostsTables {
-			held[process.Name] = processes.Override{Paused: true}
+			held[process.Name] = supervision.Override{Paused: true}
 		}
 	}
 	a.feature.Runner.Host().Manager().SetOverrides(held)

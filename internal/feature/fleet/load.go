@@ -3,7 +3,7 @@ package fleet
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Load is what all live hosts do, by process.
@@ -58,6 +58,6 @@ func (l *Load) add(p HostProcess) {
 	l.Running[p.Process] += int64(p.Busy)
 	if p.works() {
 		pausedSoFar, seen := l.Paused[p.Process]
-		l.Paused[p.Process] = p.State == string(processes.StatePaused) && (pausedSoFar || !seen)
+		l.Paused[p.Process] = p.State == string(supervision.StatePaused) && (pausedSoFar || !seen)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // rereadInterval is the time between reads while a caller waits for hosts.
@@ -116,14 +116,14 @@ func (c snapshot) compliance(names ...string) []Override {
 }
 
 // count adds the process of a live host. stored lacks a pause at the broker.
-func (o *Override) count(p HostProcess, stored processes.Override) {
+func (o *Override) count(p HostProcess, stored supervision.Override) {
 	o.Hosts++
 	o.Slots += p.Slots
-	if p.State == string(processes.StatePaused) {
+	if p.State == string(supervision.StatePaused) {
 		o.PausedHosts++
 	}
 	hasReceived := !p.Pending && p.FleetPaused == stored.Paused && p.FleetConcurrency == stored.Concurrency
-	stillFetches := o.Paused && p.State == string(processes.StateRunning)
+	stillFetches := o.Paused && p.State == string(supervision.StateRunning)
 	if !hasReceived || stillFetches {
 		return
 	}

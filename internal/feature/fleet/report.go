@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/procfs"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -49,7 +50,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	for _, s := range statuses {
 		h.Slots = h.Slots + s.Slots
 		h.Busy = h.Busy + s.Running
-		if s.Stuck > 0 || s.State == processes.StateRetrying || s.State == processes.StateFailed || a.failsToStart(s.Name) {
+		if s.Stuck > 0 || s.State == supervision.StateRetrying || s.State == supervision.StateFailed || a.failsToStart(s.Name) {
 			h.Health = HealthDegraded
 		}
 		for _, pid := range s.PIDs {

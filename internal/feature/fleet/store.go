@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/keeper"
-	"github.com/goconsumer/consumer/processes"
 )
 
 const (
@@ -139,13 +139,13 @@ type setting struct {
 type instructions struct {
 	revision  string
 	settings  []setting
-	overrides map[string]processes.Override
+	overrides map[string]supervision.Override
 	changedAt map[string]time.Time
 }
 
 // newInstructions ignores the settings that it does not know.
 func newInstructions(revision string, settings []setting) instructions {
-	in := instructions{revision: revision, overrides: map[string]processes.Override{}, changedAt: map[string]time.Time{}}
+	in := instructions{revision: revision, overrides: map[string]supervision.Override{}, changedAt: map[string]time.Time{}}
 	for _, s := range settings {
 		override := in.overrides[s.process]
 		switch {
@@ -159,7 +159,7 @@ func newInstructions(revision string, settings []setting) instructions {
 			continue
 		}
 		in.settings = append(in.settings, s)
-		if override != (processes.Override{}) {
+		if override != (supervision.Override{}) {
 			in.overrides[s.process] = override
 		}
 		if s.changedAt.After(in.changedAt[s.process]) {

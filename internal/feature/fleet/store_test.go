@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
-	"github.com/goconsumer/consumer/processes"
 )
 
 func beat(t *testing.T, store *state.Store, id string) {
@@ -52,7 +52,7 @@ func expectOverrides(t *testing.T, store *state.Store, known instructions, wantR
 	return got
 }
 
-type overrides = map[string]processes.Override
+type overrides = map[string]supervision.Override
 
 func TestHeartbeatsAndOverridesOnEveryBackend(t *testing.T) {
 	t.Parallel()
@@ -95,7 +95,7 @@ func TestConcurrentHostsKeepEachOthersWrites(t *testing.T) {
 		want := overrides{}
 		for i := range 4 {
 			id := strconv.Itoa(i)
-			listed, want[id] = append(listed, id+" ok"), processes.Override{Concurrency: 5}
+			listed, want[id] = append(listed, id+" ok"), supervision.Override{Concurrency: 5}
 			hosts.Go(func() {
 				for value := 1; value <= 5; value++ {
 					beatErr := storeOn(store).writeHeartbeat(t.Context(), heartbeat{HostStatus: HostStatus{ID: id, Health: HealthOK}})
@@ -242,7 +242,7 @@ func FuzzStoredValues(f *testing.F) {
 	f.Add("revision", `1000 {"id":"a","uptime_seconds":1e300}`)
 	f.Fuzz(func(t *testing.T, field, stored string) {
 		for _, o := range parseInstructions([]string{field, stored}).overrides {
-			if o.Concurrency < 0 || o.Concurrency > MaxConcurrency || o == (processes.Override{}) {
+			if o.Concurrency < 0 || o.Concurrency > MaxConcurrency || o == (supervision.Override{}) {
 				t.Errorf("accepted %+v", o)
 			}
 		}

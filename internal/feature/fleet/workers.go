@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -63,16 +64,16 @@ func appendWorker(workers []Worker, p HostProcess) []Worker {
 	if !p.works() {
 		return workers
 	}
-	w := Worker{Process: p.Process, Transport: p.Transport, Queue: p.Queue, Fetching: p.State == string(processes.StateRunning)}
+	w := Worker{Process: p.Process, Transport: p.Transport, Queue: p.Queue, Fetching: p.State == string(supervision.StateRunning)}
 	w.AddressID = p.AddressID
 	w.Running = p.Busy
-	w.Connecting = p.State == string(processes.StateStarting) || p.State == string(processes.StateRetrying)
+	w.Connecting = p.State == string(supervision.StateStarting) || p.State == string(supervision.StateRetrying)
 	w.Held = p.Held
 	return append(workers, w)
 }
 
 func (p HostProcess) works() bool {
-	return p.State != string(processes.StateStopped) && p.State != string(processes.StateFailed)
+	return p.State != string(supervision.StateStopped) && p.State != string(supervision.StateFailed)
 }
 
 // listsAllProcesses reports whether the heartbeat has room for every process that can run a job.

@@ -29,7 +29,7 @@ type Deps struct {
 	}
 	Publishers interface {
 		CheckOptions(*config.Process, core.Outgoing) error
-		PublisherThrough(*config.Process, core.PublishPort, []core.Extension, ...core.PublisherOption) *core.Publisher
+		PublisherThrough(*config.Process, core.PublishPort, []core.Extension, ...core.Listener) *core.Publisher
 	}
 	Features interface {
 		Extensions(*config.Process) []core.Extension

@@ -25,7 +25,7 @@ type Deps struct {
 	}
 	Publishers interface {
 		Forward(ctx context.Context, process string, jobs []core.Outgoing) []error
-		PublisherThrough(*config.Process, core.PublishPort, []core.Extension, ...core.PublisherOption) *core.Publisher
+		PublisherThrough(*config.Process, core.PublishPort, []core.Extension, ...core.Listener) *core.Publisher
 		VerifyProducer(context.Context) error
 	}
 	Databases interface {

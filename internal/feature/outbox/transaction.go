@@ -44,7 +44,7 @@ func (f *Feature) publisherIn(ctx context.Context, tx database.Tx, name string) 
 		return nil, err
 	}
 	if inserter == nil {
-		return core.NewPublisher(host.LimitSize(Port{Tx: tx, Process: name}, process)), nil
+		return core.NewPublisher(host.LimitSize(Port{Tx: tx, Process: name}, process), core.PublisherConfig{}), nil
 	}
 	port, err := inserter.InsertPort(f.Binding(process), tx.Exec)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -57,7 +58,7 @@ func (p *processPauses) check(ctx context.Context, process string) (pausedUntil 
 
 // isProcessPaused asks no server about a process that fetches jobs on this host.
 func isProcessPaused(ctx context.Context, f *Feature, process string) bool {
-	fetches := func(p processes.ProcessStatus) bool { return p.Name == process && p.State == processes.StateRunning }
+	fetches := func(p processes.ProcessStatus) bool { return p.Name == process && p.State == supervision.StateRunning }
 	if f.Runner.Host() != nil && slices.ContainsFunc(f.Runner.Host().Manager().Status(), fetches) {
 		return false
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -64,7 +65,7 @@ processes: {p: {transport: broker, queue: p}}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			err = runner.Run(ctx)
-			if !core.IsSetup(err) || !strings.Contains(err.Error(), "tracking store") || !strings.Contains(err.Error(), "consumer db migrate") {
+			if !setuperr.Is(err) || !strings.Contains(err.Error(), "tracking store") || !strings.Contains(err.Error(), "consumer db migrate") {
 				t.Errorf("error = %v, want the advice to migrate", err)
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -33,7 +34,7 @@ func (h *trackerHost) HeldIDs(ctx context.Context, process string) (map[string]b
 				ids[job.ID] = true
 			}
 		})
-		if core.IsSetup(err) { // A publisher's account need not be allowed to read the queue.
+		if setuperr.Is(err) { // A publisher's account need not be allowed to read the queue.
 			return nil, errors.ErrUnsupported
 		}
 		if err != nil {

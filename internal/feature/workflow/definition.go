@@ -20,7 +20,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // Limits of a workflow.
@@ -143,7 +143,7 @@ func (sub *Submitter) prepareStep(h *model.Header, step Step) (p prepared, err e
 		return p, errors.New("a workflow step cannot be unique (meta.uniqueKey) or debounced (meta.debounceKey), because another job could take its place")
 	case step.Delay >= h.Timeout:
 		return p, fmt.Errorf("its delay of %s is not less than the workflow's timeout of %s", step.Delay, h.Timeout)
-	case process.Isolation == processes.IsolationOS && sub.StateConfig().State.Transport == "":
+	case process.Isolation == supervision.IsolationOS && sub.StateConfig().State.Transport == "":
 		return p, fmt.Errorf("process %s has isolation: os, whose children do not share state.store: memory", process.Name)
 	}
 	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name), sub.Publishers.CheckJob(process, step.Outgoing)); err != nil {

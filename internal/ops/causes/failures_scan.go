@@ -12,8 +12,8 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/wiring"
-	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -89,7 +89,7 @@ func deadServer(process *config.Process) string {
 	switch {
 	case dead.Driver == config.DeadSQL:
 		return "database " + process.DeadDatabase.Name
-	case dead.Driver == processes.DeadRedisList && dead.Transport != "":
+	case dead.Driver == supervision.DeadRedisList && dead.Transport != "":
 		return "transport " + dead.Transport
 	}
 	return "transport " + process.Transport

@@ -10,8 +10,9 @@ import (
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/wiring"
-	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -77,7 +78,7 @@ func Explain(s *wiring.Service, process *config.Process) (Explanation, error) {
 		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(s.Config(), process),
 	}
 	if process.HoldFailed {
-		e.RetryOrder = core.RetryHold
+		e.RetryOrder = keyqueue.RetryHold
 	}
 	for _, rule := range process.RetryTypes {
 		e.Retries = append(e.Retries, retrySchedule(rule.Pattern, rule.Policy))
@@ -120,7 +121,7 @@ func outcomes(p *config.Process) []Outcome {
 		if p.HoldFailed && reason != jobrun.ReasonMalformed {
 			return "held first in its key (" + reason + ")"
 		}
-		if p.DeadLetter.Driver == processes.DeadLogOnly {
+		if p.DeadLetter.Driver == supervision.DeadLogOnly {
 			return "logged and dropped (" + reason + ")"
 		}
 		return "dead letter (" + reason + ")"

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -137,7 +138,7 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 		return
 	}
 	dead := c.Process.DeadLetter
-	if dead.Driver != processes.DeadRedisList || dead.Transport == c.Process.Transport {
+	if dead.Driver != supervision.DeadRedisList || dead.Transport == c.Process.Transport {
 		return
 	}
 	driver, _ := c.service.Connections.CurrentDriver(dead.Transport) // CountDead has reported any error
@@ -154,7 +155,7 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 func (c *checkup) deadLetterPolicy() {
 	dead := c.Process.DeadLetter
 	switch {
-	case dead.Driver == processes.DeadLogOnly:
+	case dead.Driver == supervision.DeadLogOnly:
 		c.Add("dead_letters", transport.SeverityDataLoss, "dead_letter.driver is log_only",
 			"a job that fails permanently is dropped and cannot be replayed", "set dead_letter.driver: auto")
 	case dead.MaxLen > 0 && dead.OnFull == core.OnFullDropOldest:

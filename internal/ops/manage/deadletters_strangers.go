@@ -3,6 +3,7 @@ package manage
 import (
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -11,7 +12,7 @@ import (
 // of s must skip their dead letters.
 func strangersTo(s processes.Spec, all []processes.Spec) string {
 	deadTransport := func(s processes.Spec) string {
-		if s.DeadLetter.Driver == processes.DeadRedisList && s.DeadLetter.Transport != "" {
+		if s.DeadLetter.Driver == supervision.DeadRedisList && s.DeadLetter.Transport != "" {
 			return s.DeadLetter.Transport
 		}
 		return s.Transport

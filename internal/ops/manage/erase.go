@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -95,7 +96,7 @@ func (e *erasure) remove(ctx context.Context, tracker *track.Tracker, refs []tra
 // isOutOfReach reports whether this program lacks the config or the permission for a call, so that a repeat
 // would not help. It can still remove a record.
 func isOutOfReach(err error) bool {
-	return core.IsSetup(err) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrUnknownProcess) || errors.Is(err, host.ErrEmbedded)
+	return setuperr.Is(err) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrUnknownProcess) || errors.Is(err, host.ErrEmbedded)
 }
 
 // eraseMessages deletes the messages of cancelled jobs from a queue, and reports whether none is left.

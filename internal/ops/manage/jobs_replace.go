@@ -139,5 +139,5 @@ func (j *Jobs) replacer(ctx context.Context, to string) (*core.Publisher, error)
 		return nil, err
 	}
 	port = host.DirectPort(port)
-	return core.NewPublisher(host.LimitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(j.Recorder.Extension(process.Name))), nil
+	return core.NewPublisher(host.LimitSize(port, process), core.PublisherConfig{Format: process.Format, Extensions: []core.Extension{j.Recorder.Extension(process.Name)}}), nil
 }

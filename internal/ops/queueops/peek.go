@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -120,7 +120,7 @@ func Blocked(ctx context.Context, s *wiring.Service, name string) string {
 
 func peek(ctx context.Context, process *config.Process, handlers *core.RegistryView, blocked manage.BlockedKeys, d *core.Delivery) PeekedMessage {
 	var warnings []string
-	ctx = format.OnMissing(ctx, func(field, source string) {
+	ctx = jobmeta.OnMissing(ctx, func(field, source string) {
 		warnings = append(warnings, fmt.Sprintf("the message has no %s, which mapping.%s names", source, field))
 	})
 	job, err := process.Parser().Parse(ctx, d)

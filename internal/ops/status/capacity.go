@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // bottleneck is a reason for slow work that more concurrency would not remove. An empty command keeps the problem's.
@@ -132,5 +132,5 @@ func (q queue) sharedWorkers() bottleneck {
 // usesSharedWorkers is false for child processes, which start their own.
 func usesSharedWorkers(cfg *config.Config, name string) bool {
 	process := cfg.Process(name)
-	return process != nil && process.Isolation != processes.IsolationOS && !cfg.HasOwnHandlers(name)
+	return process != nil && process.Isolation != supervision.IsolationOS && !cfg.HasOwnHandlers(name)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -111,7 +111,7 @@ func deathSizes(record *outcome.Failures) map[string]int64 {
 
 func keepsDeadLetters(cfg *config.Config, name string) bool {
 	process := cfg.Process(name)
-	return process == nil || process.DeadLetter.Driver != processes.DeadLogOnly
+	return process == nil || process.DeadLetter.Driver != supervision.DeadLogOnly
 }
 
 // isStillDead is false once an operator has dealt with a dead job. It is true if that is unknown.

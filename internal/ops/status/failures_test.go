@@ -13,9 +13,9 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
-	"github.com/goconsumer/consumer/processes"
 )
 
 const (
@@ -60,7 +60,7 @@ func TestDeadJobsEndWithTheirDeadLetters(t *testing.T) {
 		s.expect("warning jobs_dead report") // The broker's count may be late.
 		sim.Advance(countLag)
 		s.expect()
-		s.operator.Config().Process("report").DeadLetter.Driver = processes.DeadLogOnly
+		s.operator.Config().Process("report").DeadLetter.Driver = supervision.DeadLogOnly
 		s.contains(s.expect("warning jobs_dead report").Problems[0].Remedy, "only in the log")
 	})
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/processes"
 )
 
 // deployTime is how long hosts may disagree on the config, as they do in a rolling deploy.
@@ -80,11 +80,11 @@ func lostHosts(ctx context.Context, f *facts) (problems []Problem, _ error) {
 // faultOf says why a process of a live host does not do all its work, or returns "".
 func faultOf(p fleet.HostProcess) string {
 	switch {
-	case p.State == string(processes.StateFailed):
+	case p.State == string(supervision.StateFailed):
 		return shorten(p.Reason)
 	case p.Stuck > 0:
 		return count(int64(p.Stuck), "handler is", "handlers are") + " stuck"
-	case p.State == string(processes.StateRetrying), p.FailsToStart:
+	case p.State == string(supervision.StateRetrying), p.FailsToStart:
 		return shorten(p.Reason)
 	}
 	return ""
@@ -118,7 +118,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 					t.inGrace = true
 				}
 				t.transport = p.Transport
-				if p.Stuck > 0 || p.State == string(processes.StateFailed) {
+				if p.Stuck > 0 || p.State == string(supervision.StateFailed) {
 					t.lasting = true
 					t.example = fault
 				} else if !t.lasting {

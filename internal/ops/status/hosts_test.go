@@ -6,19 +6,19 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/processes"
 )
 
 func TestWaitAfterAnOutageIsAWarningUnlessAProcessHasFailed(t *testing.T) {
-	hostIn := func(s processes.State, reason string) fleet.HostStatus {
+	hostIn := func(s supervision.State, reason string) fleet.HostStatus {
 		var h fleet.HostStatus
 		h.Processes = []fleet.HostProcess{{Process: "mail", State: string(s), Reason: reason}}
 		return h
 	}
-	waiting := hostIn(processes.StateRetrying, state.GraceReason)
-	cutOff := hostIn(processes.StateRetrying, "connection refused")
-	failed := hostIn(processes.StateFailed, "no such table")
+	waiting := hostIn(supervision.StateRetrying, state.GraceReason)
+	cutOff := hostIn(supervision.StateRetrying, "connection refused")
+	failed := hostIn(supervision.StateFailed, "no such table")
 	for name, test := range map[string]struct {
 		hosts    []fleet.HostStatus
 		severity string

@@ -7,7 +7,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/ops/observe"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // idlePatience replaces backlog_warning while hosts lack a partition. It is longer than a few heartbeats.
@@ -35,7 +35,7 @@ func (q queue) spreadOf() (s spread) {
 	overview, _ := q.facts.hosts()
 	for _, h := range overview.Hosts {
 		p, runs := liveProcess(h, q.Process)
-		if !runs || p.State != string(processes.StateRunning) {
+		if !runs || p.State != string(supervision.StateRunning) {
 			continue
 		}
 		s.workers += p.Replicas

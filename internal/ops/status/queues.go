@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/ops/observe"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
 // isCounted reports whether the broker has told how many jobs are ready.
@@ -167,7 +167,7 @@ func readPauses(f *facts) (resume map[string]string, _ error) {
 	if overview.Scope == fleet.ScopeHost { // statistics cover only the pauses that hosts share
 		for _, h := range overview.Hosts {
 			for _, p := range h.Processes {
-				if p.State == string(processes.StatePaused) {
+				if p.State == string(supervision.StatePaused) {
 					resume[p.Process] = command("resume", "--process="+p.Process)
 				}
 			}

@@ -51,3 +51,6 @@ func DelayOutsideKey(item *core.Settlement) time.Duration {
 	}
 	return item.Delay
 }
+
+// RetryHold is RetryStrict with EngineConfig.HoldFailed. It is for settings, and never in a Binding.
+const RetryHold core.RetryOrder = "hold"

@@ -61,7 +61,7 @@ func publish(t *testing.T, d Driver, b core.Binding) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	publisher := core.NewPublisher(port)
+	publisher := core.NewPublisher(port, core.PublisherConfig{})
 	for i := range jobsPerType {
 		for kind := range handlers() {
 			job, err := core.NewJob(kind, map[string]int{"n": i})

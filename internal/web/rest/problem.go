@@ -16,7 +16,8 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -58,7 +59,7 @@ func statusOf(err error) int {
 	if known, ok := errors.AsType[*huma.ErrorModel](err); ok {
 		return known.Status
 	}
-	_, unknownProcess := errors.AsType[*procerr.UnknownProcessError](err)
+	_, unknownProcess := errors.AsType[*supervision.UnknownProcessError](err)
 	switch {
 	case unknownProcess, errors.Is(err, host.ErrUnknownProcess), errors.Is(err, tracking.ErrNotFound):
 		return http.StatusNotFound
@@ -66,11 +67,11 @@ func statusOf(err error) int {
 		return http.StatusBadRequest
 	case errors.Is(err, core.ErrTooLarge):
 		return http.StatusRequestEntityTooLarge
-	case errors.Is(err, procerr.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, tracking.ErrAmbiguous), errors.Is(err, unique.ErrDuplicate):
+	case errors.Is(err, supervision.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, tracking.ErrAmbiguous), errors.Is(err, unique.ErrDuplicate):
 		return http.StatusConflict
 	case secret.LocksOut(err): // The client should retry, because the credentials may be in the middle of a change.
 		return http.StatusBadGateway
-	case core.IsSetup(err), errors.Is(err, errors.ErrUnsupported), errors.Is(err, host.ErrEmbedded), errors.Is(err, tracking.ErrDisabled):
+	case setuperr.Is(err), errors.Is(err, errors.ErrUnsupported), errors.Is(err, host.ErrEmbedded), errors.Is(err, tracking.ErrDisabled):
 		return http.StatusUnprocessableEntity
 	}
 	return http.StatusBadGateway // a broker or store failed

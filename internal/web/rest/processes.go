@@ -7,7 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -82,7 +82,7 @@ func (h *Hosted) Processes() []Process {
 	for _, s := range h.Status() {
 		all = append(all, Process{
 			Process: s.Name, Transport: s.Transport, Queue: s.Queue,
-			State: string(s.State), Ready: s.Ready, Paused: s.State == processes.StatePaused, Reason: s.Reason,
+			State: string(s.State), Ready: s.Ready, Paused: s.State == supervision.StatePaused, Reason: s.Reason,
 			InFlight: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
 			Isolation: string(s.Isolation), Replicas: s.Replicas, PIDs: s.PIDs,
 			Slots: s.Slots, FleetPaused: s.Override.Paused,
@@ -97,7 +97,7 @@ func (h *Hosted) process(name string) (Process, error) {
 			return process, nil
 		}
 	}
-	return Process{}, &procerr.UnknownProcessError{Name: name}
+	return Process{}, &supervision.UnknownProcessError{Name: name}
 }
 
 // processOperation has no time limit because a stop may take the whole shutdown_timeout.
@@ -136,7 +136,7 @@ func addCommand(a *API, command, summary string, run func(Host, string) error) {
 func (h *Hosted) onHost(name string, run func(Host) error) (Process, error) {
 	host := h.host()
 	if host == nil {
-		return Process{}, &procerr.UnknownProcessError{Name: name}
+		return Process{}, &supervision.UnknownProcessError{Name: name}
 	}
 	err := run(host)
 	if err != nil {

@@ -39,7 +39,7 @@ func TestOnlyAJobThatCanContinueKeepsItsCheckpoint(t *testing.T) {
 		binding := core.Binding{Process: "p", Queue: "q", Concurrency: 4}
 		port, err := broker.Open().OpenPublisher(f.ctx, binding)
 		testenv.Must(t, err)
-		publisher := core.NewPublisher(port, core.WithExtensions(f.Extension("p")))
+		publisher := core.NewPublisher(port, core.PublisherConfig{Extensions: []core.Extension{f.Extension("p")}})
 		engine, err := core.NewEngine(core.EngineConfig{
 			Driver: broker.Open(), Binding: binding, Handlers: handlers, Timeout: time.Minute, Extensions: []core.Extension{f.Extension("p")},
 		})

@@ -45,7 +45,7 @@ func withSystem(t *testing.T, options tracking.Options, handler core.Handler, te
 		binding := core.Binding{Process: "p", Queue: "q", Concurrency: 4}
 		port, err := s.broker.Open().OpenPublisher(s.ctx, binding)
 		testenv.Must(t, err)
-		s.publisher = core.NewPublisher(port, core.WithExtensions(s.Extension("p")))
+		s.publisher = core.NewPublisher(port, core.PublisherConfig{Extensions: []core.Extension{s.Extension("p")}})
 		registry := core.NewRegistry()
 		testenv.Must(t, registry.Handle("t", func(ctx context.Context, job *core.Job) error {
 			s.calls.Add(1)

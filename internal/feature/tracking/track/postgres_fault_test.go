@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking"
@@ -87,7 +88,7 @@ func testCheckNamesAMissingMigration(t *testing.T, db database) {
 	testenv.Must(t, f.Check(f.ctx))
 	db.DB = testsql.OpenTables(t, db.server.Empty(t).URL)
 	err := withoutLoops(t, tracking.NewPostgresStore(db), tracking.Options{}).Check(f.ctx)
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), "consumer db migrate") {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), "consumer db migrate") {
 		t.Fatalf("error = %v, want the advice to migrate", err)
 	}
 }

@@ -33,7 +33,7 @@ func (r *rig) publishElsewhere(job *core.Job, answer error, meanwhile func()) {
 		meanwhile()
 		return []error{answer}
 	}}
-	err := core.NewPublisher(port, core.WithExtensions(r.Extension("p"))).Publish(r.ctx, job)
+	err := core.NewPublisher(port, core.PublisherConfig{Extensions: []core.Extension{r.Extension("p")}}).Publish(r.ctx, job)
 	equal(r.t, "the error is the broker's", errors.Is(err, answer), true)
 }
 
@@ -95,7 +95,7 @@ func TestBatchKeepsTheRecordsOfItsConfirmedJobs(t *testing.T) {
 		for _, id := range []string{"confirmed", "refused", "twice", "twice"} {
 			jobs = append(jobs, core.Outgoing{Job: foreignJob(id)})
 		}
-		errs := core.NewPublisher(port, core.WithExtensions(r.Extension("p"))).PublishBatch(r.ctx, jobs)
+		errs := core.NewPublisher(port, core.PublisherConfig{Extensions: []core.Extension{r.Extension("p")}}).PublishBatch(r.ctx, jobs)
 		wantError(t, errs[1], errBroker)
 		r.wantState("confirmed", tracking.StateInactive)
 		r.wantGone("refused")
@@ -105,7 +105,7 @@ func TestBatchKeepsTheRecordsOfItsConfirmedJobs(t *testing.T) {
 
 func testRefusedPublishLeavesNoRecord(t *testing.T, f *fixture) {
 	var answer []error
-	publisher := core.NewPublisher(&otherServer{answer: func() []error { return answer }}, core.WithExtensions(f.Extension("p")))
+	publisher := core.NewPublisher(&otherServer{answer: func() []error { return answer }}, core.PublisherConfig{Extensions: []core.Extension{f.Extension("p")}})
 	for _, delay := range []time.Duration{0, time.Hour} {
 		answer = nil
 		testenv.Must(t, publisher.Publish(f.ctx, foreignJob("confirmed")))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
@@ -162,7 +163,7 @@ func (s *Subscription) run(session *Session, deliveries <-chan amqp091.Delivery)
 		case s.consuming.Err() != nil:
 			close(s.idle)
 			return
-		case core.IsSetup(err) && !broker.IsNotFound(err): // a deleted queue may be recreated
+		case setuperr.Is(err) && !broker.IsNotFound(err): // a deleted queue may be recreated
 			s.fail(err)
 			return
 		default:

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // Policy is a user policy or an operator policy.
@@ -30,7 +30,7 @@ type Policies struct{ user, operator []Policy }
 func (c *Client) Policies(ctx context.Context) (Policies, error) {
 	var p Policies
 	for path, list := range map[string]*[]Policy{"policies": &p.user, "operator-policies": &p.operator} {
-		if _, err := c.get(ctx, list, path, c.vhost); err != nil && !core.IsSetup(err) {
+		if _, err := c.get(ctx, list, path, c.vhost); err != nil && !setuperr.Is(err) {
 			return Policies{}, err
 		}
 	}

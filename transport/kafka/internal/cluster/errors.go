@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/tlsdial"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // Wrap adds the failed operation to err. It returns a *core.SetupError with a fix if
@@ -26,7 +27,7 @@ func WrapNeeding(permission, op string, err error) error {
 }
 
 func wrap(op, topicPermission string, err error) error {
-	if err == nil || core.IsSetup(err) {
+	if err == nil || setuperr.Is(err) {
 		return err
 	}
 	err = MarkDenial(err)

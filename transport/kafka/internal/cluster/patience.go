@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // PatientDialer returns options with which a client retries after a refused or closed connection, whenever
@@ -23,7 +23,7 @@ func (c *Config) PatientDialer(isPatient func() bool) ([]kgo.Opt, error) {
 		if err == nil {
 			return &patientConn{Conn: conn, isPatient: isPatient}, nil
 		}
-		if !isPatient() || ctx.Err() != nil || core.IsSetup(Wrap("dial", err)) {
+		if !isPatient() || ctx.Err() != nil || setuperr.Is(Wrap("dial", err)) {
 			return nil, err
 		}
 		return nil, transientError{op: "dial", cause: err}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport"
@@ -128,7 +129,7 @@ func TestABrokerThatRefusesAllCommitMetadataStopsTheProcess(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testqueue.Timeout)
 	defer cancel()
 	_, err := s.Receive(ctx, 1)
-	if !core.IsSetup(err) || !strings.Contains(err.Error(), "offset.metadata.max.bytes") {
+	if !setuperr.Is(err) || !strings.Contains(err.Error(), "offset.metadata.max.bytes") {
 		t.Errorf("got %v, want a setup error that names the setting", err)
 	}
 }

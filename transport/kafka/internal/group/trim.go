@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/retention"
 )
@@ -48,7 +48,7 @@ func (s *Source) applyRetention() time.Duration {
 	if err != nil && s.ctx.Err() == nil {
 		s.log.Warn("kafka.trim", "group", s.cfg.Group, "hint", "finished records stay beyond the brokers' default retention", "error", err)
 	}
-	if err != nil && !core.IsSetup(err) {
+	if err != nil && !setuperr.Is(err) {
 		return trimInterval
 	}
 	return retention.Interval

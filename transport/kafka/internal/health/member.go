@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
@@ -94,7 +94,7 @@ func (m *Member) PollError(topic string, err error) (isFetchError bool) {
 		err = cluster.WrapNeeding("READ", "read topic "+topic, err)
 		m.monitor.ReportFor(m.role, err, fetchErrorTTL)
 	}
-	if core.IsSetup(err) && !secret.IsRefused(err) {
+	if setuperr.Is(err) && !secret.IsRefused(err) {
 		m.fatal(err)
 	}
 	select {
@@ -120,7 +120,7 @@ func (m *Member) AwaitJoin(ctx context.Context, joined <-chan struct{}, timeout 
 		case <-slow:
 			warn(last)
 		case last = <-m.errs:
-			if core.IsSetup(last) {
+			if setuperr.Is(last) {
 				return last
 			}
 		case <-ctx.Done():

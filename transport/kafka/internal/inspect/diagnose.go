@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -60,7 +60,7 @@ func diagnosePermissions(ctx context.Context, cfg *queue.Config, adm *cluster.Ad
 		return cannotRun(check, err.Error(), permissionsFix)
 	}
 	described, err := cluster.DescribeGroup(ctx, adm, cfg.ConsumerGroup())
-	if core.IsSetup(err) {
+	if setuperr.Is(err) {
 		return cannotRun(check, err.Error(), permissionsFix)
 	}
 	var missing []string

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -17,7 +17,7 @@ import (
 // diagnoseNeighbours checks a process that shares its topics with other programs.
 func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, existing kadm.TopicDetails) (findings []transport.Finding) {
 	// The check of permissions reports a topic whose offsets cannot be read.
-	if err := cfg.CheckOwnership(ctx, adm, existing); core.IsSetup(err) {
+	if err := cfg.CheckOwnership(ctx, adm, existing); setuperr.Is(err) {
 		return []transport.Finding{cannotRun("names", err.Error(), "set own_prefix")}
 	}
 	if producer := cfg.ProducerAbove(existing); producer != "" {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
@@ -24,7 +24,7 @@ func Check(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (findings
 	var undeleted []string
 	for _, e := range overdue {
 		readers, err := readersOf(ctx, cfg, adm, e.topic)
-		if err != nil && !core.IsSetup(err) {
+		if err != nil && !setuperr.Is(err) {
 			return findings, err
 		}
 		behind := e.groupsBehind(readers)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
@@ -48,7 +48,7 @@ func TestSetupErrorsNameTheFix(t *testing.T) {
 		d, _ := testqueue.NewDriver(t, q.Server, o)
 		_, err := d.OpenSource(t.Context(), q.Binding(), &testqueue.Notices{})
 		for _, word := range words {
-			if !core.IsSetup(err) || strings.Count(err.Error(), word) != 1 {
+			if !setuperr.Is(err) || strings.Count(err.Error(), word) != 1 {
 				t.Errorf("%v, want a *core.SetupError with %q, once", err, word)
 			}
 		}

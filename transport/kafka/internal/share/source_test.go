@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
@@ -169,7 +169,7 @@ func TestStatsCountUnacknowledgedRecords(t *testing.T) {
 		}
 		return stats.Ready != nil && *stats.Ready == 6 && *stats.InFlight == 1 && *stats.Lag == 7
 	})
-	drivertest.MustSettle(t, s, core.VerdictDone, ds[0])
+	sourcetest.MustSettle(t, s, core.VerdictDone, ds[0])
 }
 
 func TestMemberAcquiresFewRecordsBeyondItsSlots(t *testing.T) {

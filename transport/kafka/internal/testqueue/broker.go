@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -82,7 +82,7 @@ func ShortSessions(t testing.TB, client *kgo.Client, group string) {
 func RequireShareGroups(t *testing.T, client *kgo.Client) {
 	t.Helper()
 	err := share.CheckSupport(t.Context(), AdminOf(client))
-	if core.IsSetup(err) {
+	if setuperr.Is(err) {
 		t.Skip(err)
 	}
 	if err != nil {

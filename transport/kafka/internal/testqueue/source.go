@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/sourcetest"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 )
 
 // Receive waits for exactly n deliveries.
 func (q *Queue) Receive(s core.Source, n int) []*core.Delivery {
 	q.Helper()
-	return drivertest.Receive(q, s, n, Timeout)
+	return sourcetest.Receive(q, s, n, Timeout)
 }
 
 // Expect receives the jobs with the given ids, in that order.
@@ -50,7 +50,7 @@ func (q *Queue) ReceiveNothing(s core.Source, within time.Duration) {
 // Settle settles a batch and returns each item's result.
 func (q *Queue) Settle(s core.Source, batch ...core.Settlement) []error {
 	q.Helper()
-	return drivertest.Settle(s, batch...)
+	return sourcetest.Settle(s, batch...)
 }
 
 // MustSettle is Settle that fails the test on an error. Like the engine, it settles again after a

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
@@ -131,7 +132,7 @@ func (t Set) awaitLeaders(ctx context.Context, adm *cluster.Admin) error {
 		ends, err := adm.ListEndOffsets(ctx, t.Owned()...)
 		ends.Each(func(end kadm.ListedOffset) { err = cmp.Or(err, end.Err) })
 		err = cluster.Wrap("wait for the topics that were created", err)
-		if err == nil || core.IsSetup(err) || !wait.Sleep(ctx, cluster.MetadataMinAge/4) {
+		if err == nil || setuperr.Is(err) || !wait.Sleep(ctx, cluster.MetadataMinAge/4) {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/tlsdial"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 // keeps retrying, because a grant or a certificate may be in the middle of a change.
 func (db *Database) Wrap(op string, err error) error {
 	switch {
-	case err == nil || core.IsSetup(err):
+	case err == nil || setuperr.Is(err):
 		return err
 	case errors.Is(err, context.Canceled):
 		// The caller has given up, so the error does not blame the server.
@@ -45,7 +46,7 @@ func (db *Database) Wrap(op string, err error) error {
 // WrapSetup is wrap that returns a *core.SetupError if retrying cannot help.
 func (db *Database) WrapSetup(op string, err error) error {
 	wrapped := db.Wrap(op, err)
-	if err == nil || core.IsSetup(err) {
+	if err == nil || setuperr.Is(err) {
 		return wrapped
 	}
 	if pgsql.NeedsOperator(err) {

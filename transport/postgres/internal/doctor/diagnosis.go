@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 )
@@ -146,7 +147,7 @@ func (c *diagnosis) permissions(ctx context.Context) error {
 			err = pgsql.Verify(ctx, c.db.Work, part)
 		}
 	}
-	if core.IsSetup(err) {
+	if setuperr.Is(err) {
 		c.add("permissions", transport.SeverityError, err.Error(), "workers cannot start", "prepare the database as docs/reference/postgres.md describes")
 		return nil
 	}

@@ -7,8 +7,8 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // Exit codes of all commands.
@@ -72,7 +72,7 @@ func ExitCode(err error) int {
 	if errors.Is(err, host.ErrInvalid) || errors.Is(err, host.ErrUnknownProcess) || errors.Is(err, host.ErrEmbedded) {
 		return ExitUsage
 	}
-	if core.IsSetup(err) {
+	if setuperr.Is(err) {
 		return ExitConfig
 	}
 	return ExitFailed

@@ -14,8 +14,8 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/wiring"
-	"github.com/goconsumer/consumer/processes"
 )
 
 // ControlMargin is the time that a request to the admin API may take beyond shutdown_timeout.
@@ -49,7 +49,7 @@ type controlResult struct {
 // remainder says what the command has left undone, or returns "".
 func (r controlResult) remainder(action, program string) string {
 	switch {
-	case action != "stop" && (r.FleetPaused || r.State == string(processes.StatePaused)):
+	case action != "stop" && (r.FleetPaused || r.State == string(supervision.StatePaused)):
 		return fmt.Sprintf("still paused; end that with %s resume --process=%s", program, r.Process)
 	case action != "stop" || r.FleetPaused:
 		return ""

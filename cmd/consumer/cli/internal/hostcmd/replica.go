@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -19,17 +20,17 @@ import (
 // replicaEnv is the environment variable that identifies a child process of run.
 const replicaEnv = "CONSUMER_REPLICA"
 
-// A child's extra file descriptors; see processes.Child.
+// A child's extra file descriptors; see supervision.Child.
 const (
 	reportDescriptor = 3
 	logDescriptor    = 4
 )
 
 // child returns a function for the command that starts this program as a replica.
-func child(p *app.Program) func(processes.Spec, int) (processes.Child, error) {
-	return func(spec processes.Spec, replica int) (processes.Child, error) {
+func child(p *app.Program) func(processes.Spec, int) (supervision.Child, error) {
+	return func(spec processes.Spec, replica int) (supervision.Child, error) {
 		path, err := executablePath()
-		return processes.Child{
+		return supervision.Child{
 			Path: path,
 			Args: []string{
 				"replica", "--process=" + spec.Name, "--replica=" + strconv.Itoa(replica),

@@ -14,7 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/workdir"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/procerr"
+	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
@@ -66,9 +66,9 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	if p.Halt.Err() != nil {
 		return err // a second signal decides the exit code
 	}
-	p.Logger.Info("host.stop", "exit", procerr.ExitCode(err))
+	p.Logger.Info("host.stop", "exit", supervision.ExitCode(err))
 	if err != nil {
-		return &app.ExitError{Code: procerr.ExitCode(err), Err: err}
+		return &app.ExitError{Code: supervision.ExitCode(err), Err: err}
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
@@ -198,7 +199,7 @@ func migrate(cmd *cobra.Command, target migrationTarget) (applied []string, err 
 		applied, err = target.apply(cmd.Context(), func(line string) { progress <- line })
 	}()
 	printProgress(cmd.ErrOrStderr(), target.name, progress)
-	if err == nil || core.IsSetup(err) {
+	if err == nil || setuperr.Is(err) {
 		return applied, err
 	}
 	return applied, app.BrokerError(fmt.Errorf("%s %s: %w", target.section, target.name, err))

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 )
 
 func explainCommand(p *app.Program) *cobra.Command {
@@ -47,7 +48,7 @@ func printExplanation(w io.Writer, e describe.Explanation) {
 	if e.OrderBy != "" {
 		fmt.Fprintf(w, "The ordering key is %s.\n", app.QuoteUnsafe(e.OrderBy))
 	}
-	if e.RetryOrder == core.RetryStrict || e.RetryOrder == core.RetryHold {
+	if e.RetryOrder == core.RetryStrict || e.RetryOrder == keyqueue.RetryHold {
 		fmt.Fprintln(w, "The later jobs of a key wait for its retry.")
 	}
 	if e.FairBy != "" {

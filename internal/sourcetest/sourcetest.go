@@ -1,4 +1,5 @@
-package drivertest
+// Package sourcetest receives and settles deliveries by hand, for the conformance suite and the tests of our drivers.
+package sourcetest
 
 import (
 	"context"

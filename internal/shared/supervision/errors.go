@@ -1,5 +1,4 @@
-// Package procerr has the errors of package processes, and the exit codes that they lead to.
-package procerr
+package supervision
 
 import (
 	"errors"
@@ -7,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
 // ErrStopping is returned when the host is shutting down or has not started.
@@ -94,7 +93,7 @@ func ExitCode(err error) int {
 	if stop, ok := errors.AsType[*StopError](err); ok {
 		return stop.Code
 	}
-	if core.IsSetup(err) {
+	if setuperr.Is(err) {
 		return ExitConfig
 	}
 	return ExitFailed
