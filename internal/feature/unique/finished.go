@@ -65,7 +65,7 @@ func outcomes(tickets []*core.Ticket, p *config.Process, subscribers []string, t
 		case slices.Contains(subscribers, origin):
 			continue // The key follows the copy in the process that the job was published to.
 		case tracked && end.Reason == jobrun.ReasonCancelled:
-			continue // Tracker.Cancel has freed the key, or a replacement of this copy still needs it
+			continue // Actions.Cancel has freed the key, or a replacement of this copy still needs it
 		case end.Next != nil, end.Verdict == core.VerdictRelease:
 			claim.TTL = expiryOf(ticket.Job(), p.UniqueWindow, end.Delay)
 			changes = append(changes, dueChanges(p.Name, origin, claim, end.Delay)...)

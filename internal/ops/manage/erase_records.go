@@ -57,7 +57,7 @@ type uncheckedJob interface {
 	Ref() track.Ref
 }
 
-// selectRecords is Tracker.Select that compares the message or dead letter of a job whose record lacks the payload.
+// selectRecords is Queries.Select that compares the message or dead letter of a job whose record lacks the payload.
 func (c *contentSearch) selectRecords(ctx context.Context, s tracking.Selection, visit func([]track.Ref) error) error {
 	choose := func(refs []track.Ref) error {
 		refs = slices.DeleteFunc(refs, func(ref track.Ref) bool { return c.owned[ref.ID] })

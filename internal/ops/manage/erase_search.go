@@ -86,7 +86,7 @@ func (c *contentSearch) processNames(ctx context.Context) (names []string, err e
 		return []string{c.selection.Process}, nil
 	}
 	if c.bulk.Tracker != nil {
-		names, err = c.bulk.Tracker.Queries.Processes(ctx)
+		names, err = c.bulk.Queries.Processes(ctx)
 	}
 	for _, process := range c.service.Config().Processes {
 		names = append(names, process.Name)

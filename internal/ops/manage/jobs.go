@@ -214,7 +214,7 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 	if err != nil {
 		return err
 	}
-	job, err := j.Tracker.Queries.Resolve(ctx, id)
+	job, err := j.Queries.Resolve(ctx, id)
 	if job.State == tracking.StateDead || job.Reason == jobrecord.ReasonLost {
 		_, err = withDeadLetter(ctx, j.service, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			if err := letters.awaitNamed(ctx, filter); err != nil {

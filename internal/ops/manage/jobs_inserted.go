@@ -13,23 +13,23 @@ import (
 // A job that a plain INSERT has committed has no record until its review. These operations fall back to the
 // row in its queue.
 
-// Get is Tracker.Get. A finished job may have been inserted again.
+// Get is Queries.Get. A finished job may have been inserted again.
 func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
-	job, err := j.Tracker.Queries.Get(ctx, id)
+	job, err := j.Queries.Get(ctx, id)
 	mayBeInserted := errors.Is(err, tracking.ErrNotFound) || job.State.Finished()
 	if mayBeInserted && j.service.Inserts.ReviewJobs(ctx, j.Tracker, cmp.Or(job.Process, j.process), id) {
-		job, err = j.Tracker.Queries.Get(ctx, id)
+		job, err = j.Queries.Get(ctx, id)
 	}
 	return withStoredCheckpoint(ctx, j.service, job), err
 }
 
-// Resolve is Tracker.Resolve.
+// Resolve is Queries.Resolve.
 func (j *Jobs) Resolve(ctx context.Context, id string) (track.Resolved, error) {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	return j.Tracker.Queries.Resolve(ctx, id)
+	return j.Queries.Resolve(ctx, id)
 }
 
-// Cancel is Tracker.Cancel.
+// Cancel is Actions.Cancel.
 func (j *Jobs) Cancel(ctx context.Context, id string) error {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	if err := j.recordUnseen(ctx, j.process, id); err != nil {
@@ -38,26 +38,26 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 	if err := j.checkWorkersOf(ctx, id); err != nil {
 		return err
 	}
-	err := j.Tracker.Actions.Cancel(ctx, id)
+	err := j.Actions.Cancel(ctx, id)
 	if err != nil {
 		return err
 	}
 	return j.showCancellation(ctx, id)
 }
 
-// Logs is Tracker.Logs.
+// Logs is Queries.Logs.
 func (j *Jobs) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) {
-	lines, err := j.Tracker.Queries.Logs(ctx, id)
+	lines, err := j.Queries.Logs(ctx, id)
 	if errors.Is(err, tracking.ErrNotFound) && j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id) {
-		return j.Tracker.Queries.Logs(ctx, id)
+		return j.Queries.Logs(ctx, id)
 	}
 	return lines, err
 }
 
-// waitForRecord is Tracker.Wait.
+// waitForRecord is Queries.Wait.
 func (j *Jobs) waitForRecord(ctx context.Context, id string) (tracking.Job, error) {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	return j.Tracker.Queries.Wait(ctx, id)
+	return j.Queries.Wait(ctx, id)
 }
 
 // listingReviewTime keeps a listing quick beside a large backlog of inserted jobs.

@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// Wait is Tracker.Wait that does not take the outcome of an earlier job for that of one which is
+// Wait is Queries.Wait that does not take the outcome of an earlier job for that of one which is
 // still in the outbox. If ctx ends meanwhile, the job that it returns with the error is inactive.
 func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
 	pauses := backoff.Policy{First: 10 * time.Millisecond, Limit: 500 * time.Millisecond}
@@ -22,7 +22,7 @@ func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
 		later, checked := j.service.Outbox.HasLater(ctx, job)
 		switch {
 		case !later && checked: // the relay may just have published a row
-			return j.In(job.Process).Tracker.Queries.Wait(ctx, id)
+			return j.In(job.Process).Queries.Wait(ctx, id)
 		case !later:
 			return job, err
 		case !wait.Sleep(ctx, pauses.Step(polls)):

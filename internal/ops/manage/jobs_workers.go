@@ -21,7 +21,7 @@ func (j *Jobs) checkWorkers(ctx context.Context, refs ...track.Ref) error {
 
 // checkWorkersOf is checkWorkers for an id.
 func (j *Jobs) checkWorkersOf(ctx context.Context, id string) error {
-	job, _ := j.Tracker.Queries.Get(ctx, id) // The change itself reports a job that cannot be read.
+	job, _ := j.Queries.Get(ctx, id) // The change itself reports a job that cannot be read.
 	if job.Process == "" {
 		return nil
 	}

@@ -57,7 +57,7 @@ type Record struct {
 	SeqOffset   int
 	PublishedAs string    // the publisher's name for Process, if that differs
 	Publishes   []Publish // oldest first
-	Reports     int64     // counts calls of Tracker.SetProgress; each restarts the handler's time limit
+	Reports     int64     // counts calls of Actions.SetProgress; each restarts the handler's time limit
 
 	// Revision is the revision of the current publish.
 	Revision int64
