@@ -20,8 +20,19 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
-// ChildFunc returns the Child that runs a replica.
-type ChildFunc func(s Spec, replica int) (supervision.Child, error)
+// ChildFunc returns the Launcher of a replica.
+type ChildFunc func(s Spec, replica int) (Launcher, error)
+
+// Launcher runs a replica in a child process.
+type Launcher func(r *replica, recycler *recycler, watch core.Listener) engine
+
+// Launch returns the Launcher of a command. Only its callers link the code for child processes.
+func Launch(command supervision.Child) Launcher {
+	return func(r *replica, recycler *recycler, watch core.Listener) engine {
+		onRecycleMemory := func() { recycler.trigger("memory") }
+		return newChild(r.process.spec, command, watch, r.relay, onRecycleMemory, newOutputLog(r.logger))
+	}
+}
 
 // killMargin is the time between shutdown_timeout and killing the child. It allows for a
 // forced shutdown and the last settlements.

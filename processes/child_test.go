@@ -127,9 +127,9 @@ func newParent(t *testing.T, setup string, change ...func(*Spec)) *parent {
 		Endpoints: []Endpoint{{Name: "m", URL: "memory://"}},
 		Drivers:   map[string]DriverFunc{"memory": func(Endpoint) (core.Driver, error) { return nil, errors.ErrUnsupported }},
 		Logger:    slog.New(slog.NewTextHandler(&p.log, nil)),
-		Child: func(_ Spec, replica int) (supervision.Child, error) {
+		Child: func(_ Spec, replica int) (Launcher, error) {
 			setups := strings.Split(setup, "|") // one per replica
-			return supervision.Child{Path: path, Args: []string{"child"}, Env: append(os.Environ(), childMark+"=1"), Setup: []byte(setups[min(replica, len(setups)-1)]), Log: &p.log}, nil
+			return Launch(supervision.Child{Path: path, Args: []string{"child"}, Env: append(os.Environ(), childMark+"=1"), Setup: []byte(setups[min(replica, len(setups)-1)]), Log: &p.log}), nil
 		},
 		Relayed: []core.Listener{func(e *core.Event) {
 			p.mu.Lock()

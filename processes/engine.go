@@ -34,12 +34,11 @@ var _ engine = (*core.Engine)(nil)
 func (r *replica) newEngine(ctx context.Context, recycler *recycler, watch core.Listener) (engine, func(), error) {
 	p := r.process
 	if p.spec.Isolation == supervision.IsolationOS {
-		config, err := p.child(p.spec, r.index)
+		launch, err := p.child(p.spec, r.index)
 		if err != nil {
 			return nil, nil, err
 		}
-		onRecycleMemory := func() { recycler.trigger("memory") }
-		return newChild(p.spec, config, watch, r.relay, onRecycleMemory, newOutputLog(r.logger)), func() {}, nil
+		return launch(r, recycler, watch), func() {}, nil
 	}
 	driver, err := p.host.drivers.open(p.endpoint)
 	if err != nil {

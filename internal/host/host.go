@@ -29,9 +29,9 @@ type RunOptions struct {
 	GiveUpAfter time.Duration // see processes.Options
 	// Version is the version of the program. The default is that of its main module.
 	Version string
-	// Child returns the command that calls ServeReplica; the Host fills in its Setup.
+	// Child returns the command that calls ServeReplica, with the given Setup.
 	// If it is nil, isolation: os is an error.
-	Child processes.ChildFunc
+	Child func(spec processes.Spec, replica int, setup []byte) (processes.Launcher, error)
 	// Reload and Stop serve the requests of resident workers, and must not block. They may be nil.
 	Reload, Stop func()
 }

@@ -26,8 +26,8 @@ func TestReloadRestartsChildrenThatCouldPublishToAnOldQueue(t *testing.T) {
 		}
 		isolated := s.Config().Process("a")
 		isolated.Isolation = supervision.IsolationOS
-		host, err := s.Runner.NewHost(s.Config().Processes, RunOptions{Child: func(processes.Spec, int) (supervision.Child, error) {
-			return supervision.Child{}, errors.New("this test starts no child")
+		host, err := s.Runner.NewHost(s.Config().Processes, RunOptions{Child: func(processes.Spec, int, []byte) (processes.Launcher, error) {
+			return nil, errors.New("this test starts no child")
 		}})
 		if err != nil {
 			t.Fatal(err)

@@ -29,14 +29,10 @@ func (h *Host) child(cfg *config.Config) processes.ChildFunc {
 	if h.opts.Child == nil {
 		return nil
 	}
-	return func(spec processes.Spec, replica int) (supervision.Child, error) {
-		child, err := h.opts.Child(spec, replica)
-		if err != nil {
-			return child, err
-		}
+	return func(spec processes.Spec, replica int) (processes.Launcher, error) {
 		brokers, err := h.runner.connections.embeddedURLs(cfg)
 		if err != nil {
-			return child, err
+			return nil, err
 		}
 		setup := replicaSetup{Process: spec.Name, Replica: replica, Config: cfg.Snapshot(), Brokers: brokers}
 		if first := h.runner.StartupConfig(); first != cfg {
@@ -45,8 +41,11 @@ func (h *Host) child(cfg *config.Config) processes.ChildFunc {
 		if first := h.runner.StateConfig(); first != cfg && first.State != nil {
 			setup.State = new(first.Snapshot())
 		}
-		child.Setup, err = json.Marshal(setup)
-		return child, err
+		encoded, err := json.Marshal(setup)
+		if err != nil {
+			return nil, err
+		}
+		return h.opts.Child(spec, replica, encoded)
 	}
 }
 

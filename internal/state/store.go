@@ -41,11 +41,18 @@ var (
 	clockScript = LoadScript(sources, "clock")
 )
 
-// Backend keeps the data.
+// Backend keeps the data. It has tables, or it is a ScriptRunner. Drivers return this type, so it names neither; see
+// "Weight" in DESIGN.md.
 type Backend interface {
-	// Tables returns nil if the backend is a ScriptRunner instead.
-	Tables() table.DB
 	Close() error
+}
+
+// TablesOf returns nil for a backend without tables.
+func TablesOf(b Backend) table.DB {
+	if owner, ok := b.(interface{ Tables() table.DB }); ok {
+		return owner.Tables()
+	}
+	return nil
 }
 
 // ScriptRunner runs scripts. Each call is atomic and uses the backend's clock; a batch is not
@@ -110,7 +117,7 @@ func NewWithWriter(backend Backend, w *writer.Writer, log *slog.Logger) *Store {
 }
 
 func newStore(c *common, name string, log *slog.Logger) *Store {
-	s := &Store{common: c, tables: c.backend.Tables(), name: name, log: log}
+	s := &Store{common: c, tables: TablesOf(c.backend), name: name, log: log}
 	s.Leases = newLeases(s)
 	if s.HasTables() {
 		s.claimStore = claimTables{s}

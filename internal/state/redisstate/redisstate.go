@@ -9,7 +9,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // maxScriptCalls keeps one script short, since the same Redis may be the broker.
@@ -42,9 +41,6 @@ func NewShared(client redis.UniversalClient, release func() error, prefix string
 	b.sharded.Store(clustered)
 	return b
 }
-
-// Tables implements state.Backend.
-func (*Backend) Tables() table.DB { return nil }
 
 // Run implements state.ScriptRunner.
 func (b *Backend) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {

@@ -16,7 +16,6 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // Store is a state.Backend. It runs scripts in a Lua interpreter, and refuses those that break the
@@ -37,9 +36,6 @@ type Store struct {
 func New() *Store {
 	return &Store{keys: keyspace{values: map[string]*value{}}, declared: map[string]bool{}}
 }
-
-// Tables implements state.Backend.
-func (*Store) Tables() table.DB { return nil }
 
 // compiled has the result of compile for each script, because every test would repeat it.
 var compiled sync.Map

@@ -66,7 +66,7 @@ func (s *Store) Connect() *Store { return &Store{data: s.data} }
 // Intercept replaces the interceptor, for a fault that has no switch. nil removes it.
 func (s *Store) Intercept(interceptor Interceptor) { s.interceptor.Store(&interceptor) }
 
-// Tables implements state.Backend.
+// Tables serves state.TablesOf.
 func (s *Store) Tables() table.DB {
 	_, hasTables := s.data.(table.DB)
 	if !hasTables {

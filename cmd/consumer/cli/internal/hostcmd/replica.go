@@ -27,18 +27,18 @@ const (
 )
 
 // child returns a function for the command that starts this program as a replica.
-func child(p *app.Program) func(processes.Spec, int) (supervision.Child, error) {
-	return func(spec processes.Spec, replica int) (supervision.Child, error) {
+func child(p *app.Program) func(processes.Spec, int, []byte) (processes.Launcher, error) {
+	return func(spec processes.Spec, replica int, setup []byte) (processes.Launcher, error) {
 		path, err := executablePath()
-		return supervision.Child{
-			Path: path,
+		return processes.Launch(supervision.Child{
+			Path: path, Setup: setup,
 			Args: []string{
 				"replica", "--process=" + spec.Name, "--replica=" + strconv.Itoa(replica),
 				"--log-format=" + p.LogFormat, "--log-level=" + p.LogLevel,
 			},
 			Env: append(slices.Clone(p.Process.Env), replicaEnv+"="+strconv.Itoa(replica)),
 			Log: p.LogWriter,
-		}, err
+		}), err
 	}
 }
 
