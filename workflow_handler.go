@@ -65,16 +65,19 @@ func decodeStepResult(ctx context.Context, name string, result any) error {
 // NeededSteps yields the steps that the calling handler's step needs, and those that they have added,
 // with their states, errors and results. It leaves Needs, NeedCount and AddedBy empty.
 func NeededSteps(ctx context.Context) iter.Seq2[StepStatus, error] {
-	return func(yield func(StepStatus, error) bool) {
-		run := workflow.RunOf(ctx)
-		if run == nil {
-			yield(StepStatus{}, Fail(ErrNotAStep))
+	return func(yield func(StepStatus, error) bool) { yieldNeededSteps(ctx, yield) }
+}
+
+// yieldNeededSteps is too large to be inlined, so callers of NeededSteps do not load the types that it uses.
+func yieldNeededSteps(ctx context.Context, yield func(StepStatus, error) bool) {
+	run := workflow.RunOf(ctx)
+	if run == nil {
+		yield(StepStatus{}, Fail(ErrNotAStep))
+		return
+	}
+	for step, err := range run.Needs(ctx) {
+		if !yield(stepStatusOf(step), err) {
 			return
-		}
-		for step, err := range run.Needs(ctx) {
-			if !yield(stepStatusOf(step), err) {
-				return
-			}
 		}
 	}
 }

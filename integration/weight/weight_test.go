@@ -47,13 +47,13 @@ func sizeOf(t *testing.T, file string) int64 {
 }
 
 func TestAUsersPackageHasASmallObjectFile(t *testing.T) {
-	const limit = 500_000
+	limits := map[string]int64{"jobs": 380_000, "postgres": 300_000}
 	objects := objectsOf(t, "./testdata/jobs", "./testdata/postgres")
 	if len(objects) != 2 {
 		t.Fatalf("got the objects %v", objects)
 	}
 	for path, file := range objects {
-		size := sizeOf(t, file)
+		size, limit := sizeOf(t, file), limits[filepath.Base(path)]
 		t.Logf("%s: %d bytes", path, size)
 		if size > limit {
 			t.Errorf("%s has %d bytes, want at most %d: go tool nm %s lists the code that it repeats", path, size, limit, file)
@@ -121,7 +121,7 @@ func TestTheSmallestWorkersLinkOnlyWhatTheyUse(t *testing.T) {
 		"posts to a webhook": module + "/internal/ops/webhook.Run",
 	}
 	_, all := link(t, "everything")
-	for name, limit := range map[string]int64{"postgres": 37_000_000, "redis": 33_000_000} {
+	for name, limit := range map[string]int64{"postgres": 29_000_000, "redis": 29_400_000} {
 		size, symbols := link(t, name)
 		t.Logf("%s: %d bytes", name, size)
 		if size > limit {
