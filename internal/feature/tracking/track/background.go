@@ -90,10 +90,11 @@ func (b *background) keepAwake() {
 	}
 }
 
-func (b *background) hold() (release func()) {
-	b.holders.Add(1)
-	b.keepAwake()
-	return sync.OnceFunc(func() { b.holders.Add(-1) })
+// wakeIfHeld notes a read, which starts no loop in a tracker that nobody would drain.
+func (b *background) wakeIfHeld() {
+	if b.holders.Load() > 0 {
+		b.keepAwake()
+	}
 }
 
 // stop interrupts the tasks and waits for them. Until resume, wakes are ignored.
@@ -111,7 +112,4 @@ func (b *background) resume() {
 		t.join(p)
 	}
 	b.current.Store(p)
-	if b.holders.Load() > 0 {
-		b.keepAwake()
-	}
 }

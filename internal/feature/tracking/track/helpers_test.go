@@ -85,6 +85,7 @@ func newFixture(t *testing.T, store tracking.Store, options tracking.Options) *f
 	f := fixtureOf(New(store, options, host))
 	f.host, f.t, f.ctx, f.log = host, t, t.Context(), log
 	f.release = f.KeepRunning()
+	f.Tracker.background.keepAwake()
 	t.Cleanup(func() {
 		f.release()
 		testenv.Must(t, f.Drain(context.Background()))

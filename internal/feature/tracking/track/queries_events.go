@@ -25,6 +25,7 @@ const eventPollInterval = 100 * time.Millisecond
 // ends or the tracker is first drained or closed; store outages only delay it. Each subscriber reads the
 // store at its own pace, so a slow one delays nobody else.
 func (qs *Queries) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-chan tracking.Event, error) {
+	qs.recorder.background.wakeIfHeld()
 	events, position, err := qs.store.Events(ctx, filter.After)
 	if errors.Is(err, recordstore.ErrBadPosition) {
 		return nil, fmt.Errorf("%w: %q is not an event id", tracking.ErrInvalid, filter.After)

@@ -118,7 +118,10 @@ func originSize(job *core.Job) int {
 }
 
 // Flush returns once everything that the recorder has observed so far is stored.
-func (rec *Recorder) Flush(ctx context.Context) error { return rec.buffer.flush(ctx) }
+func (rec *Recorder) Flush(ctx context.Context) error {
+	rec.background.wakeIfHeld()
+	return rec.buffer.flush(ctx)
+}
 
 // FlushOutcomes is Flush for a worker that is about to exit. It waits through an outage until ctx ends, but only for
 // the outcomes of finished jobs, which no other worker will report.

@@ -8,6 +8,8 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
+// This file is the worker's side of the race that actions_republish_start.go describes.
+
 // promiseLocked answers a lock once, for a run that has not started.
 func (r *run) promiseLocked(m *jobrecord.Marker) {
 	if !r.isStarting && m.HoldsBack(&r.Subject) && !r.promisedTo.Equal(m.LockedUntil) {

@@ -12,7 +12,7 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// entryStore reads the entries of a backend. editor.go changes them.
+// entryStore reads and changes the entries of a backend.
 type entryStore struct{ recordstore.Backend }
 
 // read returns the entry of an id, without envelopes.
@@ -91,9 +91,7 @@ func keysOf(listed []recordstore.Listed) []string {
 // lockedTries outlast a slow commit of another host. A store waits a moment in each.
 const lockedTries = 4
 
-// modify calls fn for each of the distinct ids and stores each entry atomically. After a conflict
-// with another writer it calls fn again with the newer entry. fn must not keep pointers to the
-// entry or its records, because their memory is reused.
+// modify is recordstore.ModifyEntries that tries locked entries again.
 func (s entryStore) modify(ctx context.Context, ids []string, fn func(*jobrecord.Entry)) error {
 	for tries := 1; ; tries++ {
 		err := recordstore.ModifyEntries(ctx, s.Backend, ids, false, fn)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -89,12 +90,15 @@ func (t *Tracker) In(process string) *Tracker {
 	return &scoped
 }
 
-// KeepRunning keeps the loops of maintenance going until release is called. Otherwise they end soon after the tracker's
-// last publish or job, and start again with the next.
-func (t *Tracker) KeepRunning() (release func()) { return t.background.hold() }
+// KeepRunning keeps the loops of maintenance going from the tracker's next use until release is called. Otherwise they
+// end soon after its last publish or job, and start again with the next.
+func (t *Tracker) KeepRunning() (release func()) {
+	t.background.holders.Add(1)
+	return sync.OnceFunc(func() { t.background.holders.Add(-1) })
+}
 
 // Drain ends the background work and writes the buffered updates. Stop workers first. The tracker then has no goroutine
-// or timer, unless KeepRunning is in force. It can still be used, and drained again. The first call also ends the subscriptions.
+// or timer. It can still be used, and drained again. The first call also ends the subscriptions.
 func (t *Tracker) Drain(ctx context.Context) error {
 	t.markDrained()
 	t.background.stop(ctx)
