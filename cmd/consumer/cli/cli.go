@@ -14,6 +14,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -26,6 +27,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -96,9 +98,7 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 		defer signal.Stop(signals)
 		p.Signals = signals
 	}
-	if opts.Name == "" {
-		opts.Name = "consumer"
-	}
+	opts.Name = cmp.Or(opts.Name, "consumer")
 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -120,10 +120,7 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 		case sig := <-p.Signals:
 			switch {
 			case sig == syscall.SIGHUP:
-				select {
-				case reload <- struct{}{}:
-				default: // the pending reload covers this signal too
-				}
+				notify.Wake(reload) // A pending reload covers this signal too.
 			case sig == syscall.SIGQUIT && quitIsCold && coldDeadline == nil:
 				stopping = true
 				stop(&app.SignalError{Signal: sig})

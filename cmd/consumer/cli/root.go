@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,12 +31,10 @@ func run(ctx context.Context, p *app.Program) int {
 	root.SetArgs(p.Process.Args)
 	err := p.RegisterHandlers()
 	if err == nil {
-		err = app.Interrupted(ctx, root.ExecuteContext(ctx))
+		err = app.Interrupted(ctx, runCommand(ctx, p, root))
 		p.Audit.End(context.WithoutCancel(ctx), err, ctx.Err() != nil)
 	}
-	if err == nil {
-		err = results.Err
-	}
+	err = cmp.Or(err, results.Err)
 	if errors.Is(results.Err, syscall.EPIPE) {
 		err = app.ErrPipe
 	}
@@ -43,6 +42,11 @@ func run(ctx context.Context, p *app.Program) int {
 		printError(p, err)
 	}
 	return app.ExitCode(err)
+}
+
+func runCommand(ctx context.Context, p *app.Program, root *cobra.Command) error {
+	defer p.Release()
+	return root.ExecuteContext(ctx)
 }
 
 func printError(p *app.Program, err error) {

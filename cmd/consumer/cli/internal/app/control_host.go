@@ -46,8 +46,11 @@ func (p *Program) SendToHost(ctx context.Context, cfg *config.Config, method, ro
 	// Unlike the default transport, this one ignores HTTP_PROXY.
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	response, err := client.Do(request)
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
+		err = wrapped.Err // It lacks the method and URL.
+	}
 	if err != nil {
-		return fmt.Errorf("cannot reach a host at %s (%w); start one with %s run", address, unwrapURLError(err), p.Opts.Name)
+		return fmt.Errorf("cannot reach a host at %s (%w); start one with %s run", address, err, p.Opts.Name)
 	}
 	defer func() { _ = response.Body.Close() }()
 	body := json.NewDecoder(io.LimitReader(response.Body, 16<<20))
@@ -63,12 +66,4 @@ func (p *Program) SendToHost(ctx context.Context, cfg *config.Config, method, ro
 		return fmt.Errorf("the host at %s sent invalid JSON: %w", address, err)
 	}
 	return nil
-}
-
-// unwrapURLError strips the method and URL from an HTTP client error.
-func unwrapURLError(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
 }

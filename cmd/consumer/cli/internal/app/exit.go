@@ -94,3 +94,11 @@ func BrokerError(err error) error {
 	}
 	return &ExitError{ExitUnreachable, err}
 }
+
+// StoreError is BrokerError that also gives a missing state store the exit code ExitConfig.
+func StoreError(err error) error {
+	if errors.Is(err, errors.ErrUnsupported) {
+		return &ExitError{ExitConfig, err}
+	}
+	return BrokerError(err)
+}

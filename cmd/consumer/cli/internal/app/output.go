@@ -151,12 +151,15 @@ func Dash[T any](v *T) any {
 	return *v
 }
 
-// Tenths is dash with one decimal place.
-func Tenths(v *float64) any {
+// Tenths is Dash with one decimal place.
+func Tenths(v *float64) any { return Decimal(v, 1) }
+
+// Decimal is Dash with a number of decimal places.
+func Decimal(v *float64, places int) string {
 	if v == nil {
 		return "-"
 	}
-	return strconv.FormatFloat(*v, 'f', 1, 64)
+	return strconv.FormatFloat(*v, 'f', places, 64)
 }
 
 // Render prints result as JSON or with printText.

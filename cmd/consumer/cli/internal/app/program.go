@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -30,6 +33,9 @@ type Program struct {
 
 	Audit Audit
 
+	// cleanups are run by Release.
+	cleanups []func()
+
 	ConfigPath string
 	AppConfig  string
 	URLs       []string       // The first is that of the state store.
@@ -41,6 +47,22 @@ type Program struct {
 	LogWriter io.Writer
 	Logger    *slog.Logger
 	logBuffer *bufferedLog // nil unless the command keeps running
+}
+
+// Release closes the services that the command has opened, and then ends its TrapSIGPIPE.
+func (p *Program) Release() {
+	for _, cleanup := range p.cleanups {
+		cleanup()
+	}
+}
+
+// TrapSIGPIPE turns SIGPIPE into a write error (see ErrPipe) until Release. If a reader such as
+// head exits early, the command must still requeue the dead letters that it has fetched.
+// Call it after the service is open, so that it outlasts the service.
+func (p *Program) TrapSIGPIPE() {
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE)
+	p.cleanups = append(p.cleanups, func() { signal.Stop(broken) })
 }
 
 // Notice prints a remark on stderr.

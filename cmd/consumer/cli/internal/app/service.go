@@ -124,8 +124,7 @@ func (p *Program) ServiceOptions(role host.Role) wiring.Options {
 	return options
 }
 
-// OpenService loads the config for a command that runs no processes. The caller closes
-// the service.
+// OpenService loads the config for a command that runs no processes. Release closes the service.
 func (p *Program) OpenService() (*wiring.Service, error) { return p.OpenServiceAs(host.RoleClient) }
 
 // OpenServiceAs is OpenService with another role.
@@ -135,5 +134,14 @@ func (p *Program) OpenServiceAs(role host.Role) (*wiring.Service, error) {
 		return nil, err
 	}
 	p.auditIn(cfg)
-	return wiring.Open(cfg, p.ServiceOptions(role))
+	return p.Open(cfg, p.ServiceOptions(role))
+}
+
+// Open opens a service that lasts until Release.
+func (p *Program) Open(cfg *config.Config, options wiring.Options) (*wiring.Service, error) {
+	service, err := wiring.Open(cfg, options)
+	if err == nil {
+		p.cleanups = append(p.cleanups, service.Close)
+	}
+	return service, err
 }

@@ -17,8 +17,13 @@ func (p *Program) Pick(cfg *config.Config, names []string) ([]*config.Process, e
 	if names != nil && len(names) == 0 {
 		return nil, emptyProcessError(cfg)
 	}
-	if err := p.checkChanges(names); err != nil {
-		return nil, err
+	if p.changesQueues {
+		// The command is refused before it begins, because a purge goes on without the features that fail.
+		for _, name := range names {
+			if err := p.View.CheckChange(name); err != nil {
+				return nil, err
+			}
+		}
 	}
 	picked, err := host.Pick(cfg, names, p.Logger)
 	if IsConfigError(err) {
@@ -94,15 +99,10 @@ func (p *Program) OpenProcessesInUse(ctx context.Context, names []string) (*wiri
 
 // OpenProcess is OpenService followed by PickOne.
 func (p *Program) OpenProcess(name string) (*wiring.Service, *config.Process, error) {
-	return p.OpenProcessAs(host.RoleClient, name)
+	return OpenAndPick(p, host.RoleClient, func(cfg *config.Config) (*config.Process, error) { return p.PickOne(cfg, name) })
 }
 
-// OpenProcessAs is OpenProcess with another role.
-func (p *Program) OpenProcessAs(role host.Role, name string) (*wiring.Service, *config.Process, error) {
-	return OpenAndPick(p, role, func(cfg *config.Config) (*config.Process, error) { return p.PickOne(cfg, name) })
-}
-
-// OpenProcessToRead is OpenProcessAs for a command that changes nothing. Without --process it takes the
+// OpenProcessToRead is OpenProcess for a command that changes nothing. Without --process it takes the
 // only enabled process.
 func (p *Program) OpenProcessToRead(cmd *cobra.Command, role host.Role) (*wiring.Service, *config.Process, error) {
 	return OpenAndPick(p, role, func(cfg *config.Config) (*config.Process, error) {
@@ -117,7 +117,7 @@ func (p *Program) OpenProcessToRead(cmd *cobra.Command, role host.Role) (*wiring
 	})
 }
 
-// OpenAndPick opens the service, and closes it again if pick fails.
+// OpenAndPick opens the service, and calls pick with its config.
 func OpenAndPick[T any](p *Program, role host.Role, pick func(*config.Config) (T, error)) (*wiring.Service, T, error) {
 	var none T
 	service, err := p.OpenServiceAs(role)
@@ -125,9 +125,5 @@ func OpenAndPick[T any](p *Program, role host.Role, pick func(*config.Config) (T
 		return nil, none, err
 	}
 	picked, err := pick(service.Config())
-	if err != nil {
-		service.Close()
-		return nil, none, err
-	}
-	return service, picked, nil
+	return service, picked, err
 }

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -145,17 +144,6 @@ func (p *Program) checkRecords() error {
 		p.Notice("%s, so its records are left out", gap.Reason)
 	}
 	return nil
-}
-
-// checkChanges refuses a command before it begins, because a purge goes on without the features that fail.
-func (p *Program) checkChanges(names []string) (err error) {
-	if !p.changesQueues {
-		return nil
-	}
-	for _, name := range names {
-		err = cmp.Or(err, p.View.CheckChange(name))
-	}
-	return err
 }
 
 // CanRun reports whether a command line that starts with "consumer" works after Invocation.

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"runtime"
 	"runtime/debug"
 )
@@ -19,9 +20,7 @@ func (p *Program) Version() versionInfo {
 	if !ok {
 		return info
 	}
-	if info.Version == "" {
-		info.Version = build.Main.Version
-	}
+	info.Version = cmp.Or(info.Version, build.Main.Version)
 	for _, setting := range build.Settings {
 		if setting.Key == "vcs.revision" {
 			info.Revision = setting.Value

@@ -52,7 +52,6 @@ func listBreakersCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		all, err := service.Breakers.List(cmd.Context(), process)
 		if err != nil {
 			return app.BrokerError(err)
@@ -90,7 +89,6 @@ func changeBreakerCommand(p *app.Program, action breakerAction, forUsage string,
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		if change.Process == "" {
 			return app.UnnamedProcessError(service.Config())
 		}

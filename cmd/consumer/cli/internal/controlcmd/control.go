@@ -77,7 +77,6 @@ func controlCommand(p *app.Program, action, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		cfg := service.Config()
 		if len(named) == 0 {
 			return app.UnnamedProcessError(cfg)

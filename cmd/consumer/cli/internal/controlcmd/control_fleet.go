@@ -68,7 +68,6 @@ func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.C
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	if len(named) == 0 {
 		return app.UnnamedProcessError(service.Config())
 	}
@@ -91,20 +90,12 @@ func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.C
 		if err == nil {
 			done = append(done, results[i])
 		} else {
-			errs[i] = fmt.Errorf("process %s: %w", named[i], FleetError(err))
+			errs[i] = fmt.Errorf("process %s: %w", named[i], app.StoreError(err))
 		}
 	}
 	p.Audit.Change().Count(len(done))
 	output := app.OutputFlag(cmd.Flags().Lookup("output").Value.String())
 	return errors.Join(errors.Join(errs...), app.Render(cmd, output, done, printText))
-}
-
-// FleetError gives a missing state store the exit code ExitConfig.
-func FleetError(err error) error {
-	if errors.Is(err, errors.ErrUnsupported) {
-		return &app.ExitError{Code: app.ExitConfig, Err: err}
-	}
-	return app.BrokerError(err)
 }
 
 // PrintOverrides prints a line for each override, with the hosts that have complied.

@@ -80,11 +80,10 @@ func debug(p *app.Program, cmd *cobra.Command, flags debugFlags, command []strin
 	if err != nil {
 		return err
 	}
-	service, err := wiring.Open(cfg, p.ServiceOptions(host.RoleClient))
+	service, err := p.Open(cfg, p.ServiceOptions(host.RoleClient))
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	job, err := debugJob(cmd, service, process, flags)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
@@ -55,10 +56,7 @@ func (d *demoTally) listen(e *core.Event) {
 	if e.Outcome == core.OutcomeDead {
 		d.reasons[e.Reason]++
 	}
-	select {
-	case d.ended <- struct{}{}:
-	default:
-	}
+	notify.Wake(d.ended)
 }
 
 // total returns the number of jobs with a final outcome.

@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type runFlags struct {
@@ -63,11 +62,10 @@ func runProcesses(ctx context.Context, p *app.Program, flags runFlags) error {
 	}
 	options := p.ServiceOptions(host.RoleHost)
 	options.Embedded = flags.embedded
-	service, err := wiring.Open(cfg, options)
+	service, err := p.Open(cfg, options)
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	return (&hostRunner{program: p, service: service, flags: flags, watcher: watcher}).run(ctx, picked)
 }
 

@@ -33,7 +33,6 @@ func serveAdmin(ctx context.Context, p *app.Program, flags config.Admin) error {
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	server := &adminServer{service: service}
 	if err := server.configure(withAdminFlags(service.Config(), flags)); err != nil {
 		return err

@@ -2,9 +2,6 @@ package jobcmd
 
 import (
 	"fmt"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -28,14 +25,6 @@ Without --process, ls, show and export read all enabled processes, one after ano
 		dlqPurgeCommand(p),
 		dlqExportCommand(p),
 	)
-}
-
-// trapSIGPIPE turns SIGPIPE into a write error (see ErrPipe) until stop is called. If a reader such as
-// head exits early, the command must still requeue the dead letters that it has fetched.
-func trapSIGPIPE() (stop func()) {
-	broken := make(chan os.Signal, 1)
-	signal.Notify(broken, syscall.SIGPIPE)
-	return func() { signal.Stop(broken) }
 }
 
 // UnknownDeadLetter is the error for an id that no dead letter of a process has.

@@ -46,7 +46,6 @@ type dlqChange struct {
 	cmd     *cobra.Command
 	flags   *dlqChangeFlags
 	filter  deadletter.Filter
-	close   func()
 }
 
 func openDLQChange(p *app.Program, cmd *cobra.Command, flags *dlqChangeFlags, filter deadletter.Filter) (*dlqChange, error) {
@@ -56,17 +55,11 @@ func openDLQChange(p *app.Program, cmd *cobra.Command, flags *dlqChangeFlags, fi
 	}
 	letters, err := manage.OpenDeadLetters(cmd.Context(), service, process.Name)
 	if err != nil {
-		service.Close()
 		return nil, app.BrokerError(err)
 	}
 	letters.Log = true
-	stopTrap := trapSIGPIPE()
-	d := &dlqChange{DeadLetters: letters, program: p, service: service, cmd: cmd, flags: flags, filter: filter}
-	d.close = func() {
-		service.Close()
-		stopTrap()
-	}
-	return d, nil
+	p.TrapSIGPIPE()
+	return &dlqChange{DeadLetters: letters, program: p, service: service, cmd: cmd, flags: flags, filter: filter}, nil
 }
 
 // asksUser reports whether the user confirms the change first. Listed ids are changed at once, as by the

@@ -46,7 +46,6 @@ The dead letter is removed only after the broker has confirmed the job.`,
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		target, err := p.PickOne(service.Config(), cmp.Or(to, process.Name))
 		if err != nil {
 			return err

@@ -32,7 +32,6 @@ publish --file reads this format.`,
 		if err != nil {
 			return err
 		}
-		defer reader.close()
 		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer), array: *output == app.OutputJSON}
 		bar := &app.Progress{}
 		// On a terminal, the records would overwrite the bar.

@@ -34,7 +34,6 @@ func dlqListCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer reader.close()
 		printer := newDeadPrinter(cmd.OutOrStdout(), *output, reader.several)
 		err = reader.each(cmd.Context(), func(letters *manage.DeadLetters, e *deadletter.Entry) error {
 			return printer.add(reader.entry(letters, e))

@@ -38,7 +38,6 @@ In a script, it purges without asking if it has a filter. Without a filter, it n
 		if err != nil {
 			return err
 		}
-		defer d.close()
 		if mustAsk || d.asksUser() {
 			return d.confirmAndPurge()
 		}

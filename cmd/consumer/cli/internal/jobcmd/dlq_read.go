@@ -22,7 +22,6 @@ type dlqReader struct {
 	stores  []*manage.DeadLetters
 	// failures has the errors of the processes that could not be read. They do not stop the others.
 	failures error
-	close    func()
 }
 
 // openDLQReader fails if no process has dead letters that it can open.
@@ -49,14 +48,9 @@ func openDLQReader(p *app.Program, cmd *cobra.Command, flags *dlqFilter) (*dlqRe
 		}
 	}
 	if len(r.stores) == 0 {
-		service.Close()
 		return nil, errors.Join(r.failures, keepsNone)
 	}
-	stopTrap := trapSIGPIPE()
-	r.close = func() {
-		service.Close()
-		stopTrap()
-	}
+	p.TrapSIGPIPE()
 	return r, nil
 }
 

@@ -47,7 +47,6 @@ In a script, it replays without asking, even without a filter.`,
 		if err != nil {
 			return err
 		}
-		defer d.close()
 		if *printOnly {
 			return d.printJobs()
 		}
@@ -183,8 +182,5 @@ func (d *dlqChange) printJobs() error {
 		}
 		return nil
 	})
-	if flushErr := out.Flush(); err == nil {
-		err = flushErr
-	}
-	return d.replayError(report, err)
+	return d.replayError(report, cmp.Or(err, out.Flush()))
 }

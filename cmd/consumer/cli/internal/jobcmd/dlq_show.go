@@ -40,7 +40,6 @@ func dlqShowCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer reader.close()
 		var found []manage.DeadDetail
 		var body []byte
 		err = reader.each(cmd.Context(), func(letters *manage.DeadLetters, e *deadletter.Entry) error {

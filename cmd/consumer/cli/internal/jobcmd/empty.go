@@ -26,7 +26,6 @@ The command shows the count and asks for confirmation. On Kafka, stop the worker
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		return app.BrokerError(runAction(p, cmd, flags, bulkAction{
 			label: "Delete", done: "deleted", scope: " of " + process.Name, countsAtBroker: true,
 			run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {

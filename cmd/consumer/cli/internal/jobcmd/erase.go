@@ -38,7 +38,6 @@ If it fails or is interrupted, run it again.`,
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		if !dryRun && !yes {
 			expected, incomplete := manage.Erase(cmd.Context(), service, where, true)
 			err = p.Process.Confirm(cmd, false, "Erase "+app.AtLeast(incomplete != nil)+describeErasure(expected))

@@ -51,7 +51,6 @@ The jobs and dlq commands select a group with --cause=ID.`,
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		for _, process := range picked {
 			query.Processes = append(query.Processes, process.Name)
 		}

@@ -32,7 +32,6 @@ func withJobs(ctx context.Context, p *app.Program, fn func(*wiring.Service, *man
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	jobs, err := manage.JobsOf(service)
 	if err == nil {
 		err = jobs.CheckVersion(ctx)

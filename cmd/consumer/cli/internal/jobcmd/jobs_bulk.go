@@ -84,10 +84,7 @@ func runAction(p *app.Program, cmd *cobra.Command, flags actionFlags, action bul
 
 // describe names the jobs that a dry run has counted.
 func (a bulkAction) describe(r tracking.ActionReport) string {
-	text := app.Counted(r.Done, "job", "jobs") + a.scope
-	if r.Incomplete {
-		text = "at least " + text
-	}
+	text := app.AtLeast(r.Incomplete) + app.Counted(r.Done, "job", "jobs") + a.scope
 	var parts []string
 	for _, state := range tracking.States() {
 		if n := r.States[state]; n > 0 {

@@ -2,7 +2,6 @@ package jobcmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"math"
@@ -39,43 +38,31 @@ func jobsListCommand(p *app.Program) *cobra.Command {
 		q.Ascending = *oldestFirst
 		return withJobs(cmd.Context(), p, func(service *wiring.Service, jobs *manage.Jobs) error {
 			jobs.RecordInserted(cmd.Context(), q.Process)
-			page, err := collectJobs(cmd.Context(), jobs, q, cmp.Or(limit, math.MaxInt))
-			if err == nil && len(page.Jobs) == 0 && q.Process != "" {
+			unchecked := 0
+			found, more, err := app.CollectPages(limit, track.MaxPageSize, func(cursor string, size int) ([]tracking.Job, string, error) {
+				q.Cursor = cursor
+				q.Limit = size
+				page, err := jobs.Queries.List(cmd.Context(), q)
+				unchecked += page.Unchecked
+				return page.Jobs, page.Next, err
+			})
+			if err == nil && len(found) == 0 && q.Process != "" {
 				// An unknown process without jobs is probably misspelt.
 				_, err = service.Process(q.Process)
 			}
 			if err != nil {
 				return err
 			}
-			if page.Unchecked > 0 {
-				cmd.PrintErrf("%s could not be compared with --where, because the payload or meta is not stored.\n", app.Counted(page.Unchecked, "job", "jobs"))
+			if unchecked > 0 {
+				cmd.PrintErrf("%s could not be compared with --where, because the payload or meta is not stored.\n", app.Counted(unchecked, "job", "jobs"))
 			}
-			if page.Next != "" {
+			if more {
 				defer cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", limit)
 			}
-			if *output == app.OutputJSON {
-				return app.WriteJSON(cmd.OutOrStdout(), page.Jobs)
-			}
-			printJobs(cmd.OutOrStdout(), page.Jobs)
-			return nil
+			return app.Render(cmd, *output, found, printJobs)
 		})
 	}
 	return cmd
-}
-
-// collectJobs follows cursors until it has limit jobs or the listing ends.
-func collectJobs(ctx context.Context, jobs *manage.Jobs, q tracking.Query, limit int) (tracking.Page, error) {
-	all, unchecked := []tracking.Job{}, 0
-	for {
-		q.Limit = min(limit-len(all), track.MaxPageSize)
-		page, err := jobs.Queries.List(ctx, q)
-		all = append(all, page.Jobs...)
-		q.Cursor = page.Next
-		unchecked += page.Unchecked
-		if err != nil || page.Next == "" || len(all) >= limit {
-			return tracking.Page{Jobs: all, Next: page.Next, Unchecked: unchecked}, err
-		}
-	}
 }
 
 func printJobs(w io.Writer, jobs []tracking.Job) {

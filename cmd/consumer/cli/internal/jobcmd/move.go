@@ -64,7 +64,6 @@ func moveJobs(p *app.Program, cmd *cobra.Command, flags moveFlags, output app.Ou
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	if flags.abandon {
 		return app.BrokerError(abandonAddresses(p, cmd, service, flags, output))
 	}

@@ -32,11 +32,7 @@ func openForMove(ctx context.Context, p *app.Program, flags moveFlags) (*wiring.
 		}
 	}
 	_, err = p.Pick(service.Config(), names)
-	if err != nil {
-		service.Close()
-		return nil, err
-	}
-	return service, nil
+	return service, err
 }
 
 // withRemovedProcess replaces a service by one whose config has a removed process, if the store knows its queue.
@@ -49,7 +45,6 @@ func withRemovedProcess(ctx context.Context, p *app.Program, service *wiring.Ser
 		}
 		counts, _ := old.Count(ctx) // The move reports an error.
 		if old.GetsCopies && counts.Waiting > 0 && !flags.yes && !flags.DryRun {
-			service.Close()
 			return nil, app.UsageErrorf("%s is not moved: %s", old.Address.Describe(), addresses.CopiesRemedy)
 		}
 		if source == nil || counts.Waiting+counts.Dead > 0 {
@@ -62,5 +57,5 @@ func withRemovedProcess(ctx context.Context, p *app.Program, service *wiring.Ser
 	cfg := *service.Config()
 	cfg.Processes = append(slices.Clone(cfg.Processes), source)
 	service.Close()
-	return wiring.Open(&cfg, p.ServiceOptions(host.RoleClient))
+	return p.Open(&cfg, p.ServiceOptions(host.RoleClient))
 }

@@ -43,7 +43,6 @@ The messages stay at the broker, so a format and a mapping can be tried before a
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		messages, err := queueops.Peek(cmd.Context(), service, process.Name, queueops.PeekQuery{Limit: limit, Since: since, Newest: *newest})
 		if err != nil {
 			return app.BrokerError(err)

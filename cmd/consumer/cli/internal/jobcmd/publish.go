@@ -96,7 +96,6 @@ func publish(p *app.Program, cmd *cobra.Command, flags PublishFlags) error {
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	if flags.priority != "" && process.Priority == core.PriorityNone {
 		return app.UsageErrorf("process %s has priority: none, so --priority would be ignored: leave it out, or set priority: levels", process.Name)
 	}

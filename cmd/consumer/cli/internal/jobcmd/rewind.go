@@ -45,7 +45,6 @@ The command shows their number and asks for confirmation. Stop the workers of th
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		result := rewound{Process: process.Name, To: to.UTC().Truncate(time.Millisecond), DryRun: dryRun}
 		result.Records, err = queueops.CountRewind(cmd.Context(), service, process.Name, to)
 		if err != nil {

@@ -45,7 +45,6 @@ func auditCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		page, err := listAudit(cmd.Context(), p, service, query)
 		if err != nil {
 			return err

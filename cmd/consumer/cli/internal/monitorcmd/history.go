@@ -1,7 +1,6 @@
 package monitorcmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -41,12 +40,9 @@ The failed column counts attempts, including the last one of each dead job. JSON
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		timeline, err := service.History.Read(cmd.Context(), query)
-		if errors.Is(err, errors.ErrUnsupported) {
-			return &app.ExitError{Code: app.ExitConfig, Err: err}
-		} else if err != nil {
-			return app.BrokerError(err)
+		if err != nil {
+			return app.StoreError(err)
 		}
 		return app.Render(cmd, *output, timeline, printHistory)
 	}

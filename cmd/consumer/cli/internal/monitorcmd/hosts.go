@@ -37,7 +37,6 @@ func hostsCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		overview, err := describeFleet(cmd.Context(), p, service)
 		if err != nil {
 			return err
@@ -66,12 +65,11 @@ func hostsForgetCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		forgotten, err := service.Fleet.Forget(cmd.Context(), args[0])
 		if len(forgotten) == 0 {
-			return controlcmd.FleetError(err)
+			return app.StoreError(err)
 		}
-		return cmp.Or(controlcmd.FleetError(err), app.Render(cmd, *output, forgotten, printForgotten))
+		return cmp.Or(app.StoreError(err), app.Render(cmd, *output, forgotten, printForgotten))
 	}
 	return cmd
 }
@@ -89,7 +87,7 @@ func describeFleet(ctx context.Context, p *app.Program, service *wiring.Service)
 	inHost := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
 	isFleetOff := cfg.State != nil && cfg.State.NoFleet
 	if !inHost || cfg.Admin == nil || isFleetOff {
-		return overview, controlcmd.FleetError(err)
+		return overview, app.StoreError(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, controlcmd.ControlMargin)
 	defer cancel()

@@ -34,7 +34,6 @@ func limitsCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		all, err := service.Concurrency.List(cmd.Context(), cmp.Or(process, cmd.Flags().Arg(0)))
 		if err != nil {
 			return app.BrokerError(err)

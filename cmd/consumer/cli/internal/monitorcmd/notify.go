@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
-	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/controlcmd"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -42,9 +41,8 @@ func notifyTestCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		if err := webhook.PostTrial(cmd.Context(), service); err != nil {
-			return controlcmd.FleetError(err)
+			return app.StoreError(err)
 		}
 		return app.Render(cmd, *output, map[string]bool{"posted": true}, func(w io.Writer, _ map[string]bool) {
 			fmt.Fprintln(w, "The webhook has accepted a test incident and its end.")
@@ -77,10 +75,9 @@ func notifySilenceCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		incident, err := silence(cmd.Context(), p, service, args[0], length)
 		if err != nil {
-			return controlcmd.FleetError(err)
+			return app.StoreError(err)
 		}
 		return app.Render(cmd, *output, incident, printSilence)
 	}

@@ -49,7 +49,6 @@ Below the table are the Redis and PostgreSQL queues that have jobs but no proces
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		if watch {
 			return watchStats(p, cmd, observe.NewObserver(service, service.Queues.Samples(), picked), *output, interval)
 		}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strconv"
 	"sync"
 	"time"
 
@@ -94,19 +93,11 @@ func printLines(w io.Writer, at time.Time, all []observe.ProcessStats) error {
 			line += fmt.Sprintf(" retrying=%d", *s.Retrying)
 		}
 		if s.Scope != "" {
-			line += fmt.Sprintf(" failure_rate=%v wait_seconds=%v run_seconds=%v scope=%s", app.Tenths(s.FailureRate), decimal(s.WaitSeconds), decimal(s.RunSeconds), s.Scope)
+			line += fmt.Sprintf(" failure_rate=%v wait_seconds=%v run_seconds=%v scope=%s", app.Tenths(s.FailureRate), app.Decimal(s.WaitSeconds, 6), app.Decimal(s.RunSeconds, 6), s.Scope)
 		}
 		if _, err := fmt.Fprintln(w, line); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// decimal is dash with six decimal places.
-func decimal(v *float64) string {
-	if v == nil {
-		return "-"
-	}
-	return strconv.FormatFloat(*v, 'f', 6, 64)
 }

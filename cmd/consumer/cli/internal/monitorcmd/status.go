@@ -51,7 +51,6 @@ could not be checked.`,
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		if err := app.CheckProcessNames(service, names); err != nil {
 			return err
 		}

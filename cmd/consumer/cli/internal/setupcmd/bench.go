@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/bench"
 )
@@ -37,11 +38,10 @@ The process's own jobs are not touched, but its broker is put under load.`,
 		if err != nil {
 			return app.UsageErrorf("--size=%s: %w", *size, err)
 		}
-		service, process, err := p.OpenProcessAs(host.RoleHost, name)
+		service, process, err := app.OpenAndPick(p, host.RoleHost, func(cfg *config.Config) (*config.Process, error) { return p.PickOne(cfg, name) })
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		bar := p.StartProgress("steps", func() (int64, error) { return int64(opts.Steps()), nil })
 		opts.Progress = func(done int) { bar.At(done, done) }
 		report, err := bench.Run(cmd.Context(), service, process.Name, opts)

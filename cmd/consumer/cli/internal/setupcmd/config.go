@@ -40,7 +40,7 @@ func configCheckCommand(p *app.Program) *cobra.Command {
 		if err != nil && !ok {
 			return err
 		}
-		if err := printConfigErrors(cmd.OutOrStdout(), *output, errs); err != nil {
+		if err := printConfigErrors(cmd, *output, errs); err != nil {
 			return err
 		}
 		if ok {
@@ -62,18 +62,16 @@ type configErrorRow struct {
 	Text   string `json:"text"`
 }
 
-func printConfigErrors(w io.Writer, output app.OutputFlag, errs config.Errors) error {
+func printConfigErrors(cmd *cobra.Command, output app.OutputFlag, errs config.Errors) error {
 	rows := []configErrorRow{}
 	for _, f := range errs {
 		rows = append(rows, configErrorRow{f.File, f.Line, f.Column, f.Text})
-		if output == app.OutputTable {
+	}
+	return app.Render(cmd, output, rows, func(w io.Writer, _ []configErrorRow) {
+		for _, f := range errs {
 			fmt.Fprintln(w, f.Error())
 		}
-	}
-	if output == app.OutputTable {
-		return nil
-	}
-	return app.WriteJSON(w, rows)
+	})
 }
 
 // configValueRow is one row in the output of config show.
@@ -101,15 +99,13 @@ func configShowCommand(p *app.Program) *cobra.Command {
 		for _, v := range cfg.Values() {
 			rows = append(rows, configValueRow{v.Key, v.Text, v.Source})
 		}
-		if *output == app.OutputJSON {
-			return app.WriteJSON(cmd.OutOrStdout(), rows)
-		}
-		t := app.NewTable(cmd.OutOrStdout(), "key", "value", "source")
-		for _, v := range rows {
-			t.AppendRow([]any{v.Key, v.Value, v.Source})
-		}
-		t.Render()
-		return nil
+		return app.Render(cmd, *output, rows, func(w io.Writer, rows []configValueRow) {
+			t := app.NewTable(w, "key", "value", "source")
+			for _, v := range rows {
+				t.AppendRow([]any{v.Key, v.Value, v.Source})
+			}
+			t.Render()
+		})
 	}
 	return cmd
 }

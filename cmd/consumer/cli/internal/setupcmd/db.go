@@ -53,7 +53,6 @@ func dbMigrateCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		targets, err := migrationTargets(service)
 		if err == nil && cmd.Flags().Changed("database") {
 			targets, err = targetsNamed(targets, *name)

@@ -35,7 +35,6 @@ is an unreachable broker. Warnings exit with 0.`,
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		findings, err := doctor.Run(cmd.Context(), service, picked)
 		if err != nil {
 			return err

@@ -32,7 +32,6 @@ func explainCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		explanation, err := describe.Explain(service, process)
 		if err != nil {
 			return err

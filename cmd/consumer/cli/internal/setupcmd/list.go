@@ -29,7 +29,6 @@ func listCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		listed, err := describe.Describe(service)
 		if err != nil {
 			return err

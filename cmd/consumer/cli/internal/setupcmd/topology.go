@@ -49,7 +49,6 @@ func topologyAction(p *app.Program, action func(context.Context, *wiring.Service
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		rows := []processObject{}
 		var failed error
 		for _, process := range picked {

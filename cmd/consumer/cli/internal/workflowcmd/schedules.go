@@ -35,16 +35,11 @@ func onSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Context,
 		if err != nil {
 			return err
 		}
-		defer service.Close()
 		err = do(cmd.Context(), service, args[0])
-		switch {
-		case errors.Is(err, schedule.ErrUnknown), errors.Is(err, schedule.ErrExists), errors.Is(err, schedule.ErrInConfig):
+		if errors.Is(err, schedule.ErrUnknown) || errors.Is(err, schedule.ErrExists) || errors.Is(err, schedule.ErrInConfig) {
 			return &app.ExitError{Code: app.ExitUsage, Err: err}
-		case errors.Is(err, errors.ErrUnsupported):
-			return &app.ExitError{Code: app.ExitConfig, Err: err}
-		default:
-			return app.BrokerError(err)
 		}
+		return app.StoreError(err)
 	}
 	return cmd
 }

@@ -3,6 +3,7 @@ package workflowcmd
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -84,9 +85,7 @@ func (s *scheduleFlags) apply(entry *schedule.Schedule) {
 	if given("payload") {
 		entry.Payload = s.entry.Payload
 	}
-	for key, value := range s.entry.Meta {
-		entry.Meta[key] = value
-	}
+	maps.Copy(entry.Meta, s.entry.Meta)
 }
 
 func schedulesCreateCommand(p *app.Program) *cobra.Command {

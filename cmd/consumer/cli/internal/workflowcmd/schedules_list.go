@@ -57,13 +57,12 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer service.Close()
-		page, err := collectSchedules(cmd.Context(), service, q, cmp.Or(limit, math.MaxInt))
+		found, more, err := collectSchedules(cmd.Context(), service, q, limit)
 		if errors.Is(err, host.ErrInvalid) {
 			return err
 		}
-		err = errors.Join(app.BrokerError(err), app.Render(cmd, *output, page.Schedules, printSchedules))
-		if err == nil && page.Next != "" {
+		err = errors.Join(app.BrokerError(err), app.Render(cmd, *output, found, printSchedules))
+		if err == nil && more {
 			cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", app.Counted(limit, "schedule", "schedules"))
 		}
 		return err
@@ -71,27 +70,20 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 	return cmd
 }
 
-// collectSchedules follows cursors until it has limit schedules or the listing ends. q.Type may be a pattern.
-func collectSchedules(ctx context.Context, service *wiring.Service, q schedule.Query, limit int) (schedule.Page, error) {
+// collectSchedules is app.CollectPages for schedules. q.Type may be a pattern.
+func collectSchedules(ctx context.Context, service *wiring.Service, q schedule.Query, limit int) (all []schedule.Status, more bool, err error) {
 	pattern := "*"
 	if app.IsPattern(q.Type) {
 		pattern = q.Type
 		q.Type = ""
 	}
-	all := []schedule.Status{}
-	for {
-		q.Limit = min(limit-len(all), schedule.MaxPageSize)
+	return app.CollectPages(limit, schedule.MaxPageSize, func(cursor string, size int) ([]schedule.Status, string, error) {
+		q.Cursor = cursor
+		q.Limit = size
 		page, err := service.Schedules.List(ctx, q)
-		for _, status := range page.Schedules {
-			if glob.Match(pattern, status.Type) {
-				all = append(all, status)
-			}
-		}
-		q.Cursor = page.Next
-		if err != nil || page.Next == "" || len(all) >= limit {
-			return schedule.Page{Schedules: all, Next: page.Next}, err
-		}
-	}
+		isOtherType := func(s schedule.Status) bool { return !glob.Match(pattern, s.Type) }
+		return slices.DeleteFunc(page.Schedules, isOtherType), page.Next, err
+	})
 }
 
 func printSchedules(w io.Writer, statuses []schedule.Status) {
@@ -105,21 +97,14 @@ func printSchedules(w io.Writer, statuses []schedule.Status) {
 }
 
 func printSchedule(w io.Writer, s schedule.Status) {
-	line := func(label, value string) {
-		if value != "" {
-			fmt.Fprintf(w, "%-9s %s\n", label, app.OneLine(value, math.MaxInt))
-		}
-	}
 	when, last, next := scheduleTimes(s)
-	for _, field := range [][2]string{
+	printLabelled(w, [][2]string{
 		{"name", s.Name}, {"source", string(s.Source)}, {"state", string(s.State)}, {"error", s.Error}, {"job error", s.LastJobError},
 		{"dropped", describeDropped(s.Dropped)}, {"when", when}, {"missed", string(s.Missed)},
 		{"last run", last}, {"next run", next}, {"process", s.Process}, {"type", s.Type}, {"payload", string(s.Payload)},
-	} {
-		line(field[0], field[1])
-	}
+	})
 	for _, key := range slices.Sorted(maps.Keys(s.Meta)) {
-		line("meta", key+"="+string(s.Meta[key]))
+		printLabelled(w, [][2]string{{"meta", key + "=" + string(s.Meta[key])}})
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 
 	"github.com/spf13/cobra"
 
@@ -62,12 +61,11 @@ func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool)
 	if err != nil {
 		return 0, err
 	}
-	defer service.Close()
-	page, err := collectSchedules(cmd.Context(), service, schedule.Query{Where: where}, math.MaxInt)
-	if err != nil || len(page.Schedules) == 0 {
+	found, _, err := collectSchedules(cmd.Context(), service, schedule.Query{Where: where}, 0)
+	if err != nil || len(found) == 0 {
 		return 0, app.BrokerError(err)
 	}
-	err = p.Process.Confirm(cmd, yes, "Delete "+app.Counted(len(page.Schedules), "schedule", "schedules"))
+	err = p.Process.Confirm(cmd, yes, "Delete "+app.Counted(len(found), "schedule", "schedules"))
 	if err != nil {
 		return 0, err
 	}

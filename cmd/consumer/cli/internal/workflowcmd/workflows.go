@@ -33,7 +33,6 @@ func withServiceAndWorkflows(p *app.Program, fn func(*wiring.Service, *workflow.
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 	workflows, err := service.Workflows.Ready()
 	if errors.Is(err, errors.ErrUnsupported) {
 		return &app.ExitError{Code: app.ExitConfig, Err: err}

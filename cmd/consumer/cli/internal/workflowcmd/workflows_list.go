@@ -69,7 +69,7 @@ func workflowsListCommand(p *app.Program) *cobra.Command {
 
 // collectWorkflows also counts the workflows that cannot be compared with q.Where.
 func collectWorkflows(ctx context.Context, workflows *workflow.Workflows, q model.Query, limit int) (all []model.Status, more bool, unchecked int, err error) {
-	all, more, err = collectPages(limit, func(cursor string, size int) ([]model.Status, string, error) {
+	all, more, err = app.CollectPages(limit, workflowPageSize, func(cursor string, size int) ([]model.Status, string, error) {
 		q.Cursor = cursor
 		q.Limit = size
 		page, err := workflows.Read.List(ctx, q)
@@ -82,19 +82,6 @@ func collectWorkflows(ctx context.Context, workflows *workflow.Workflows, q mode
 func uncheckedWorkflows(n int) error {
 	return fmt.Errorf("%s cannot be compared with --where, because the payloads of finished steps are not stored: "+
 		"select those by id, or by --state", app.Counted(n, "workflow", "workflows"))
-}
-
-// collectPages follows cursors until it has limit items or the listing ends. 0 is no limit.
-func collectPages[T any](limit int, read func(cursor string, size int) ([]T, string, error)) (all []T, more bool, err error) {
-	all, limit = []T{}, cmp.Or(limit, math.MaxInt)
-	for cursor := ""; ; {
-		var page []T
-		page, cursor, err = read(cursor, min(limit-len(all), workflowPageSize))
-		all = append(all, page...)
-		if err != nil || cursor == "" || len(all) >= limit {
-			return all, cursor != "", err
-		}
-	}
 }
 
 func printWorkflows(w io.Writer, all []model.Status) {

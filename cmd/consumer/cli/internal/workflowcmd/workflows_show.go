@@ -60,7 +60,7 @@ func showWorkflow(cmd *cobra.Command, workflows *workflow.Workflows, id string, 
 	if err != nil {
 		return err
 	}
-	steps, more, err := collectPages(limit, func(cursor string, size int) ([]model.StepStatus, string, error) {
+	steps, more, err := app.CollectPages(limit, workflowPageSize, func(cursor string, size int) ([]model.StepStatus, string, error) {
 		page, err := workflows.Read.Steps(cmd.Context(), id, model.StepQuery{State: state, Results: output == app.OutputJSON, Limit: size, Cursor: cursor})
 		return page.Steps, page.Next, err
 	})
