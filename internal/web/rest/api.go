@@ -17,6 +17,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/goconsumer/consumer/internal/feature/audit"
+	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -140,17 +141,23 @@ func humaConfig(prefix string) huma.Config {
 	cfg.Formats = map[string]huma.Format{"application/json": format, "json": format}
 	cfg.Transformers = []huma.Transformer{explainProblem, applySupportView}
 	cfg.Servers = []*huma.Server{{URL: cmp.Or(prefix, "/")}}
-	cfg.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", qualifiedSchemaName)
+	cfg.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	cfg.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer"}}
 	cfg.Security = []map[string][]string{{"token": {}}}
 	return cfg
 }
 
-// qualifiedSchemaName adds the types of package audit to those that schemaName qualifies.
-func qualifiedSchemaName(t reflect.Type, hint string) string {
-	name := schemaName(t, hint)
+// schemaName qualifies the types of workflows and of the audit trail, whose names other packages use too.
+func schemaName(t reflect.Type, hint string) string {
+	name := huma.DefaultSchemaNamer(t, hint)
 	if t.PkgPath() == reflect.TypeFor[audit.Entry]().PkgPath() {
 		return "Audit" + name
+	}
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.PkgPath() == reflect.TypeFor[model.Status]().PkgPath() {
+		return "Workflow" + name
 	}
 	return name
 }
@@ -212,6 +219,26 @@ func handle[In, Out any](a *API, op huma.Operation, fn func(context.Context, *In
 		}
 		a.confiner.narrowOutput(ctx, &out)
 		return &struct{ Body Out }{out}, nil
+	})
+}
+
+// handleChange registers an operation that answers 204.
+func handleChange[In any](a *API, op huma.Operation, fn func(context.Context, *In) error) {
+	register(a, op, func(ctx context.Context, in *In) (*none, error) {
+		if err := fn(ctx, in); err != nil {
+			return nil, problemOf(err)
+		}
+		return &none{}, nil
+	})
+}
+
+// handleRaw registers an operation that writes its own response.
+func handleRaw[In any](a *API, op huma.Operation, serve func(http.ResponseWriter, *http.Request, *In)) {
+	register(a, op, func(_ context.Context, in *In) (*huma.StreamResponse, error) {
+		return &huma.StreamResponse{Body: func(call huma.Context) {
+			r, w := humago.Unwrap(call)
+			serve(w, r, in)
+		}}, nil
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/tracking"
@@ -36,14 +35,10 @@ func handleAction[In any](a *API, op huma.Operation, s slots, fn func(context.Co
 		Description: "The counts. With Accept: " + actionStreamType + ", up to five lines of them per second.",
 		Content:     map[string]*huma.MediaType{"application/json": line, actionStreamType: line},
 	}}
-	register(a, s.limit(untimed(op)), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
-		return &huma.StreamResponse{Body: func(call huma.Context) {
-			r, w := humago.Unwrap(call)
-			ctx, cancel := context.WithCancel(r.Context())
-			defer cancel()
-			out := &actionWriter{w: w, stop: cancel, streams: strings.Contains(strings.Join(r.Header.Values("Accept"), ","), actionStreamType)}
-			out.finish(fn(ctx, in, out.progress))
-		}}, nil
+	handleRaw(a, s.limit(untimed(op)), func(w http.ResponseWriter, r *http.Request, in *In) {
+		ctx, out := newActionWriter(w, r)
+		defer out.stop()
+		out.finish(fn(ctx, in, out.progress))
 	})
 }
 
@@ -53,6 +48,13 @@ type actionWriter struct {
 	stop    func()
 	streams bool
 	sentAt  time.Time // zero before the first line
+}
+
+// newActionWriter also returns the context of the action, which stop ends.
+func newActionWriter(w http.ResponseWriter, r *http.Request) (context.Context, *actionWriter) {
+	ctx, cancel := context.WithCancel(r.Context())
+	accepted := strings.Join(r.Header.Values("Accept"), ",")
+	return ctx, &actionWriter{w: w, stop: cancel, streams: strings.Contains(accepted, actionStreamType)}
 }
 
 func (o *actionWriter) progress(report tracking.ActionReport) {

@@ -127,10 +127,7 @@ func (c *confiner) checkReplay(ctx context.Context, dead *manage.DeadLetters, fi
 		}
 		return nil
 	})
-	if refusal != nil {
-		return refusal
-	}
-	return err
+	return cmp.Or(refusal, err)
 }
 
 // claimIDs refuses a batch in which a caller's id would replace the record of somebody else's job.

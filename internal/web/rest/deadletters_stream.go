@@ -5,10 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"reflect"
-	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/tracking"
@@ -26,24 +24,20 @@ func handleDeadAction[In any](a *API, op huma.Operation, fn func(context.Context
 			actionStreamType:   {Schema: schemas.Schema(reflect.TypeFor[actionLine](), true, "")},
 		},
 	}}
-	register(a, untimed(op), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
-		return &huma.StreamResponse{Body: func(call huma.Context) {
-			r, w := humago.Unwrap(call)
-			ctx, cancel := context.WithCancel(r.Context())
-			defer cancel()
-			out := &actionWriter{w: w, stop: cancel, streams: strings.Contains(strings.Join(r.Header.Values("Accept"), ","), actionStreamType)}
-			report, err := fn(ctx, in, func(r deadReport) { out.progress(r.action()) })
-			switch {
-			case out.streams:
-				last := report.action()
-				last.Incomplete = isUnconfirmed(err)
-				out.finish(last, err)
-			case err != nil:
-				WriteProblem(w, statusOf(err), err.Error())
-			default:
-				WriteJSON(w, http.StatusOK, report)
-			}
-		}}, nil
+	handleRaw(a, untimed(op), func(w http.ResponseWriter, r *http.Request, in *In) {
+		ctx, out := newActionWriter(w, r)
+		defer out.stop()
+		report, err := fn(ctx, in, func(r deadReport) { out.progress(r.action()) })
+		switch {
+		case out.streams:
+			last := report.action()
+			last.Incomplete = isUnconfirmed(err)
+			out.finish(last, err)
+		case err != nil:
+			WriteProblem(w, statusOf(err), err.Error())
+		default:
+			WriteJSON(w, http.StatusOK, report)
+		}
 	})
 }
 

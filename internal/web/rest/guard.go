@@ -90,7 +90,7 @@ func (a *API) authorize(r *http.Request, rule rule) error {
 	case rule.scopes == nil:
 		return forbidden("this route needs a token with full access")
 	case !grant.Has(rule.scopes...):
-		return lacksScope(grant, rule.scopes)
+		return forbidden("token %s may not do this: it needs the scope %s", grant.Name, scopeNames(rule.scopes))
 	case grant.LimitsTypes() && !rule.checksTypes():
 		return coversAllTypes(grant)
 	}
@@ -124,8 +124,4 @@ func (c *confiner) confineByID(r *http.Request, how limit) error {
 
 func forbidden(format string, args ...any) error {
 	return problem(http.StatusForbidden, format, args...)
-}
-
-func lacksScope(grant access.Grant, needed []access.Scope) error {
-	return forbidden("token %s may not do this: it needs the scope %s", grant.Name, scopeNames(needed))
 }

@@ -157,15 +157,12 @@ func streamJobs[Reply, In any](a *API, op huma.Operation, fn func(context.Contex
 
 // changeJob registers an operation that needs tracking and answers 204.
 func changeJob[In any](a *API, op huma.Operation, fn func(context.Context, *manage.Jobs, *In) error) {
-	register(a, op, func(ctx context.Context, in *In) (*none, error) {
+	handleChange(a, op, func(ctx context.Context, in *In) error {
 		jobs, err := manage.JobsOf(a.service)
-		if err == nil {
-			err = fn(ctx, scoped(jobs, in), in)
-		}
 		if err != nil {
-			return nil, problemOf(err)
+			return err
 		}
-		return &none{}, nil
+		return fn(ctx, scoped(jobs, in), in)
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
@@ -37,11 +36,8 @@ func handleList[Reply, In any](a *API, op huma.Operation, s slots, fn func(conte
 	reply := reflect.TypeFor[Reply]()
 	schema := a.huma.OpenAPI().Components.Schemas.Schema(reply, true, "")
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{"application/json": {Schema: schema}}}}
-	register(a, s.limit(untimed(op)), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
-		return &huma.StreamResponse{Body: func(call huma.Context) {
-			r, w := humago.Unwrap(call)
-			writeList(w, r, reply.Kind() == reflect.Struct, func(ctx context.Context, out *listWriter) error { return fn(ctx, in, out) })
-		}}, nil
+	handleRaw(a, s.limit(untimed(op)), func(w http.ResponseWriter, r *http.Request, in *In) {
+		writeList(w, r, reply.Kind() == reflect.Struct, func(ctx context.Context, out *listWriter) error { return fn(ctx, in, out) })
 	})
 }
 

@@ -32,13 +32,7 @@ func addReports(a *API) {
 		func(ctx context.Context, jobs *manage.Jobs, in *jobInput[logReport]) error {
 			return jobs.Actions.AddLog(ctx, in.ID, in.Body.Text)
 		})
-	register(a, operation("PUT /jobs/{id}/result", "set-job-result", "Store an unfinished job's result"),
-		func(ctx context.Context, in *jobInput[resultReport]) (*none, error) {
-			if err := a.setResult(ctx, in); err != nil {
-				return nil, problemOf(err)
-			}
-			return &none{}, nil
-		})
+	handleChange(a, operation("PUT /jobs/{id}/result", "set-job-result", "Store an unfinished job's result"), a.setResult)
 }
 
 // setResult stores the result in the job's record and, for a step, in its workflow.

@@ -76,12 +76,9 @@ func addSchedules(a *API) {
 		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
 			return handlers.defineSchedule(ctx, in.Name, in.Body, a.service.Schedules.SaveKeepingAttempts)
 		})
-	register(a, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
-		func(ctx context.Context, in *NamePath) (*none, error) {
-			if err := scheduleProblem(a.service.Schedules.Delete(ctx, in.Name)); err != nil {
-				return nil, problemOf(err)
-			}
-			return &none{}, nil
+	handleChange(a, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
+		func(ctx context.Context, in *NamePath) error {
+			return scheduleProblem(a.service.Schedules.Delete(ctx, in.Name))
 		})
 	handle(a, operation("POST /schedules/{name}/pause", "pause-schedule", "Pause a schedule on all hosts"), handlers.pauseSchedule(true))
 	handle(a, operation("POST /schedules/{name}/resume", "resume-schedule", "Resume a schedule with its next tick"), handlers.pauseSchedule(false))

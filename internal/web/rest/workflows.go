@@ -1,9 +1,9 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"net/http"
-	"reflect"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -62,7 +62,7 @@ type workflowCancellation struct {
 
 func addWorkflows(a *API) {
 	handlers := &workflowHandlers{a.service, a.confiner}
-	addWorkflowDefinitions(a)
+	addWorkflowDefinitions(a, handlers)
 	addWorkflowSignals(a)
 	onWorkflows(a, operation("GET /workflows", "list-workflows", "List workflows, newest first"), listWorkflows)
 	onWorkflows(a, operation("GET /workflows/{id}", "get-workflow", "Get a workflow"),
@@ -119,10 +119,7 @@ func listWorkflows(ctx context.Context, w *workflow.Workflows, in *listWorkflows
 }
 
 func retryWorkflow(ctx context.Context, w *workflow.Workflows, in *retryWorkflowInput) (model.Status, error) {
-	var opts workflow.RetryOptions
-	if in.Body != nil {
-		opts = *in.Body
-	}
+	opts := *cmp.Or(in.Body, &workflow.RetryOptions{})
 	if err := w.RetryWith(ctx, in.ID, opts); err != nil {
 		return model.Status{}, err
 	}
@@ -165,16 +162,4 @@ func waitForWorkflow(ctx context.Context, w *workflow.Workflows, in *waitWorkflo
 		return w.Read.Get(ctx, in.ID)
 	}
 	return status, err
-}
-
-// schemaName qualifies the types of package workflow, whose names other packages use too.
-func schemaName(t reflect.Type, hint string) string {
-	name := huma.DefaultSchemaNamer(t, hint)
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	if t.PkgPath() == reflect.TypeFor[model.Status]().PkgPath() {
-		return "Workflow" + name
-	}
-	return name
 }

@@ -47,8 +47,7 @@ type addedSteps struct {
 	Steps  json.RawMessage `json:"steps"`
 }
 
-func addWorkflowDefinitions(a *API) {
-	handlers := &workflowHandlers{a.service, a.confiner}
+func addWorkflowDefinitions(a *API, handlers *workflowHandlers) {
 	submit := definitionOperation("POST /workflows", "submit-workflow", "Submit a workflow")
 	submit.DefaultStatus = http.StatusCreated
 	register(a, submit, handlers.submitWorkflow)
