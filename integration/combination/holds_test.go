@@ -151,5 +151,5 @@ func (h *history) lastMoment(hostID int) time.Time {
 }
 
 func (h *hold) String() string {
-	return fmt.Sprintf(" host %d holds %s in %s: %s %s (stale: %t, suspect: %t)", h.host, h.publish, h.process, h.outcome, h.reason, h.isStale, h.isSuspect)
+	return fmt.Sprintf("  host %d holds %s in %s: %s %s (stale: %t, suspect: %t)", h.host, h.publish, h.process, h.outcome, h.reason, h.isStale, h.isSuspect)
 }

@@ -46,7 +46,7 @@ func simulate(t *testing.T, test func(*testing.T, *lab)) {
 				l := &lab{World: w, t: t, broker: w.AddBroker("broker", drivertest.Republishing()), registry: core.NewRegistry(), began: time.Now()}
 				w.Features = []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(ratelimit.Attachment), sim.With(New)}
 				w.Config = sections + "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\n" +
-					"processes:\n p: {transport: broker, queue: q, rate_limit: {limit: 1, by: meta.tenantId}}\n"
+					"processes:\n  p: {transport: broker, queue: q, rate_limit: {limit: 1, by: meta.tenantId}}\n"
 				testenv.Must(t, l.registry.Handle("*", func(_ context.Context, job *core.Job) error {
 					due, _ := job.DueAt()
 					l.longestWait.Store(int64(time.Since(due)))

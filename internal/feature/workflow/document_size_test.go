@@ -29,14 +29,14 @@ func TestCountsAtTheirLimitsPass(t *testing.T) {
 }
 
 func TestTooManyNeedsOrMetaAreRefusedBeforeTheyAreDecoded(t *testing.T) {
-	var w *Workflows // decoding a step would use it
+	var submitter *Submitter // decoding a step would use it
 	for want, steps := range map[string]string{
 		`step "c": the steps have more than 1000000 needs`: stepsWithNeeds(MaxNeeds + 1),
 		`step "a": meta has more than 100 members`:         stepsWithMeta(maxMetaMembers + 1),
 	} {
 		// The decoder would refuse the unknown member first.
-		_, whole := w.Submitter.Parse([]byte(` {"unknown": 1, "steps": ` + steps + `}`))
-		_, added := w.Submitter.ParseSteps([]byte(steps))
+		_, whole := submitter.Parse([]byte(` {"unknown": 1, "steps": ` + steps + `}`))
+		_, added := submitter.ParseSteps([]byte(steps))
 		for _, err := range []error{whole, added} {
 			if !errors.Is(err, host.ErrInvalid) || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %s", err, want)

@@ -20,7 +20,7 @@ func jobsListCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List tracked jobs, newest first", Args: app.NoArgs,
 		Long:    "List tracked jobs, newest first.\n\n" + jobTimesHelp,
-		Example: " consumer jobs ls --process=orders --state=running\n consumer jobs ls --where payload.orderId=4711 -o json\n consumer jobs ls --type='order.*' --since=1h --search=timeout",
+		Example: "  consumer jobs ls --process=orders --state=running\n  consumer jobs ls --where payload.orderId=4711 -o json\n  consumer jobs ls --type='order.*' --since=1h --search=timeout",
 	}
 	var filter jobFilter
 	filter.register(cmd)

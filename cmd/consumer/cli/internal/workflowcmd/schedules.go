@@ -18,7 +18,7 @@ func schedulesCommand(p *app.Program) *cobra.Command {
 	return app.Group(&cobra.Command{
 		Use:     "schedules",
 		Short:   "List, create, change, pause and run periodic jobs",
-		Example: " consumer schedules ls\n consumer schedules create report-42 --cron=@daily --process=reports --type=report.build\n consumer schedules run nightly",
+		Example: "  consumer schedules ls\n  consumer schedules create report-42 --cron=@daily --process=reports --type=report.build\n  consumer schedules run nightly",
 	}, schedulesListCommand(p), schedulesShowCommand(p), schedulesCreateCommand(p), schedulesUpdateCommand(p),
 		schedulesPauseCommand(p, "pause", "Pause a schedule on all hosts", true),
 		schedulesPauseCommand(p, "resume", "Resume a paused schedule with its next tick", false),
@@ -58,21 +58,21 @@ func showingSchedule(p *app.Program, cmd *cobra.Command, do func(ctx context.Con
 
 func schedulesShowCommand(p *app.Program) *cobra.Command {
 	return showingSchedule(p, &cobra.Command{
-		Use: "show NAME", Short: "Show a schedule with its payload", Example: " consumer schedules show nightly",
+		Use: "show NAME", Short: "Show a schedule with its payload", Example: "  consumer schedules show nightly",
 	}, func(ctx context.Context, service *wiring.Service, name string) (schedule.Status, error) {
 		return service.Schedules.Get(ctx, name)
 	})
 }
 
 func schedulesPauseCommand(p *app.Program, use, short string, paused bool) *cobra.Command {
-	return showingSchedule(p, &cobra.Command{Use: use + " NAME", Short: short, Example: " consumer schedules " + use + " nightly"},
+	return showingSchedule(p, &cobra.Command{Use: use + " NAME", Short: short, Example: "  consumer schedules " + use + " nightly"},
 		func(ctx context.Context, service *wiring.Service, name string) (schedule.Status, error) {
 			return service.Schedules.SetPaused(ctx, name, paused)
 		})
 }
 
 func schedulesRunCommand(p *app.Program) *cobra.Command {
-	cmd := &cobra.Command{Use: "run NAME", Short: "Publish a schedule's job now and print its id", Example: " consumer schedules run nightly"}
+	cmd := &cobra.Command{Use: "run NAME", Short: "Publish a schedule's job now and print its id", Example: "  consumer schedules run nightly"}
 	output := app.AddOutputFlag(cmd)
 	return onSchedule(p, cmd, func(ctx context.Context, service *wiring.Service, name string) error {
 		id, err := service.Schedules.Run(ctx, name)

@@ -26,7 +26,7 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 		Use:     "ls",
 		Aliases: []string{"list"},
 		Short:   "List the schedules with their last and next run",
-		Example: " consumer schedules ls -o json\n consumer schedules ls --search=report- --state=paused",
+		Example: "  consumer schedules ls -o json\n  consumer schedules ls --search=report- --state=paused",
 		Args:    app.NoArgs,
 	}
 	var q schedule.Query

@@ -19,7 +19,7 @@ func schedulesRemoveCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rm {NAME | --where=FIELD=VALUE}", Aliases: []string{"delete"}, Short: "Delete run-time schedules",
 		Long:    "Delete run-time schedules. The jobs that they have published stay.\n\nWith --where, the command shows the count and asks first.",
-		Example: " consumer schedules rm report-42\n consumer schedules rm --where=payload.customerId=42 --yes",
+		Example: "  consumer schedules rm report-42\n  consumer schedules rm --where=payload.customerId=42 --yes",
 	}
 	var filter app.ContentFilter
 	var yes bool
