@@ -48,8 +48,8 @@ type scanBudget struct {
 func (b *scanBudget) take() bool {
 	b.spent = b.left == 0
 	if !b.spent {
-		b.left = b.left - 1
-		b.read = b.read + 1
+		b.left--
+		b.read++
 	}
 	return !b.spent
 }
@@ -232,11 +232,7 @@ func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget
 		budget.nextPage()
 		budget.unchecked += page.Unchecked
 		for _, job := range page.Jobs {
-			if !budget.take() {
-				return nil
-			}
-			goesOn := visit(job)
-			if !goesOn {
+			if !budget.take() || !visit(job) {
 				return nil
 			}
 		}

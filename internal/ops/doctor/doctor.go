@@ -127,7 +127,6 @@ func (c *checkup) unservedQueues(ctx context.Context) {
 	}
 }
 
-// decoder checks the service that the process's format needs, if any.
 // deadLetterStore checks a store outside the process's own transport.
 func (c *checkup) deadLetterStore(ctx context.Context) {
 	if c.Process.DeadLetter.Driver == config.DeadSQL { // the databases feature checks it

@@ -16,6 +16,7 @@ import (
 // sampledMessages is enough for the next message of each partition of most processes.
 const sampledMessages = 100
 
+// decoder checks the service that the process's format needs, if any.
 func (c *checkup) decoder(ctx context.Context) {
 	checker, ok := c.Process.Decoder.(format.Checker)
 	if !ok {

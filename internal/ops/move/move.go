@@ -128,12 +128,10 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		}
 	}
 	m.cycle = m.newCycleDetector(ctx)
-	tracker := m.service.Tracker
-	if tracker != nil {
-		err = tracker.Check(ctx)
-	}
-	if err != nil {
-		return err
+	if tracker := m.service.Tracker; tracker != nil {
+		if err := tracker.Check(ctx); err != nil {
+			return err
+		}
 	}
 	finishing, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()

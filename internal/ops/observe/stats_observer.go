@@ -56,12 +56,10 @@ func (o *Observer) SampleWithRate(ctx context.Context) []ProcessStats {
 	all := o.Sample(ctx)
 	for i, g := range o.last {
 		if g.totals != nil && all[i].Scope != history.ScopeFleet {
-			select {
-			case <-time.After(rateSpan):
-				return o.Sample(ctx)
-			case <-ctx.Done():
+			if !wait.Sleep(ctx, rateSpan) {
 				return all
 			}
+			return o.Sample(ctx)
 		}
 	}
 	return all

@@ -127,8 +127,7 @@ func peek(ctx context.Context, process *config.Process, handlers *core.RegistryV
 	origin := d.Origin()
 	if job == nil {
 		warnings = append(warnings, "if another program writes this queue, try "+suggestFormat(origin))
-	}
-	if job != nil {
+	} else {
 		origin = cmp.Or(job.Origin(), origin)
 	}
 	m := PeekedMessage{

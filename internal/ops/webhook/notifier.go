@@ -109,11 +109,7 @@ func (n *notifier) noteListed(summary status.Summary, now time.Time) {
 	before := n.listedSince
 	n.listedSince = map[string]time.Time{}
 	for _, problem := range summary.Problems {
-		since, listed := before[problem.ID]
-		if !listed {
-			since = now
-		}
-		n.listedSince[problem.ID] = since
+		n.listedSince[problem.ID] = cmp.Or(before[problem.ID], now)
 	}
 }
 

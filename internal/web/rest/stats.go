@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/ops/observe"
@@ -67,11 +68,7 @@ func (m *monitor) streamStats(ctx context.Context, _ *none, out *eventWriter) er
 		if !out.send("", "stats", sample) {
 			break
 		}
-		select {
-		case <-time.After(time.Until(sample.At.Add(sampleInterval))):
-		case <-ctx.Done():
-			return nil
-		}
+		wait.Sleep(ctx, time.Until(sample.At.Add(sampleInterval))) // Once ctx has ended, comment reports false.
 	}
 	return nil
 }
