@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -56,10 +57,8 @@ func checkpointSurvives(k *kit, interrupt func(*kit, *worker)) {
 			return err
 		}
 		hasSaved.Store(true)
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, interrupted) {
 			return context.Cause(ctx)
-		case <-interrupted:
 		}
 		// A worker that is stopping yields here.
 		return cmp.Or(jobrun.SaveCheckpoint(ctx, []byte(saved)), errBusy)

@@ -39,9 +39,7 @@ func (k *kit) checkLateness(what string, wanted, waited time.Duration) {
 }
 
 func retryDelays(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(len(mixedDelays), "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(len(mixedDelays), "job", "kit.job")...)
 	wanted := map[string]time.Duration{}
 	settled := map[string]time.Time{}
 	var batch []core.Settlement

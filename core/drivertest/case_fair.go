@@ -84,15 +84,7 @@ func loneKey(k *kit) {
 	k.useFairness()
 	d := k.open()
 	k.publish(d, k.jobsOf("flood", 100)...)
-	mayEnd := make(chan struct{})
-	k.start(handlers{"kit.job": func(ctx context.Context, _ *core.Job) error {
-		select {
-		case <-mayEnd:
-		case <-ctx.Done():
-		}
-		return nil
-	}}, func(c *core.EngineConfig) { c.Prefetch = -1 })
-	k.awaitLedger("every slot is busy", k.limits.Patience, func(l *ledger) bool { return l.peakConcurrency() == k.b.Concurrency })
+	mayEnd := fillSlots(k)
 	k.publish(d, k.jobsOf("small", 1)...)
 	for ended := 1; ended <= 2; ended++ {
 		mayEnd <- struct{}{}
@@ -112,9 +104,7 @@ func turnsWithinPriorities(k *kit) {
 	for _, j := range urgent {
 		k.setMeta(j, "priority", "high")
 	}
-	d := k.open()
-	k.publish(d, slices.Concat(k.jobsOf("a", 3), k.jobsOf("b", 3), urgent)...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, slices.Concat(k.jobsOf("a", 3), k.jobsOf("b", 3), urgent)...)
 	ds := slices.Concat(k.receive(s, 4), k.receive(s, 4), k.receive(s, 4))
 	k.checkTurns(ds[:6], "c", "d")
 	k.checkTurns(ds[6:], "a", "b")

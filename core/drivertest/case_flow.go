@@ -48,15 +48,7 @@ func slotsBound(k *kit) {
 func backpressure(k *kit) {
 	total := k.b.Concurrency + k.limits.Prefetch + 10
 	k.publish(k.open(), k.jobs(total, "job", "kit.job")...)
-	release := make(chan struct{})
-	k.start(handlers{"kit.job": func(ctx context.Context, _ *core.Job) error {
-		select {
-		case <-release:
-		case <-ctx.Done():
-		}
-		return nil
-	}}, func(c *core.EngineConfig) { c.Prefetch = -1 })
-	k.awaitLedger("every slot is busy", k.limits.Patience, func(l *ledger) bool { return l.peakConcurrency() == k.b.Concurrency })
+	release := fillSlots(k)
 	<-time.After(quietPeriod) // gives a faulty engine time to fetch too much
 	// All other jobs must be available to a second consumer.
 	s := k.source(k.open(), nopNotices{})
@@ -100,9 +92,7 @@ func (k *kit) runOrdered(ordering core.Ordering, keys ...string) {
 	d := k.open()
 	for i := range 8 {
 		for _, key := range keys {
-			j := k.job(fmt.Sprintf("%s-%d", key, i), "kit.job")
-			k.setMeta(j, "partitionKey", key)
-			k.publish(d, j)
+			k.publish(d, k.keyed(fmt.Sprintf("%s-%d", key, i), key))
 		}
 	}
 	k.start(handlers{"kit.job": func(ctx context.Context, _ *core.Job) error { return sleep(ctx, 3*time.Millisecond) }})
@@ -185,12 +175,7 @@ func priorities(k *kit) {
 	d := k.open()
 	levels := k.publishLevels(d)
 	s := k.source(d, nopNotices{})
-	var got []string
-	for range 2 * len(levels) {
-		ds := k.receive(s, 1)
-		got = append(got, ids(ds)...)
-		k.done(s, ds...)
-	}
+	got := ids(k.receiveOneByOne(s, 2*len(levels)))
 	slices.Sort(levels)
 	var want []string
 	for _, level := range levels {
@@ -203,19 +188,12 @@ func priorities(k *kit) {
 
 func retryKeepsPriority(k *kit) {
 	k.b.Priority = core.PriorityLevels
-	d := k.open()
-	k.publish(d, k.prioritized("high", core.PriorityHigh))
-	s := k.source(d, nopNotices{})
+	d, s := openWith(k, k.prioritized("high", core.PriorityHigh))
 	high := k.receive(s, 1)[0]
 	k.publish(d, k.prioritized("normal", core.PriorityNormal))
 	k.mustSettle(s, core.Settlement{D: high, Verdict: core.VerdictRetry, Next: k.next(high), Delay: quietPeriod})
 	k.await("the retry is due", k.limits.Patience, func() bool { return len(k.h.Held(k, k.b).Ready) == 2 })
-	var got []string
-	for range 2 {
-		ds := k.receive(s, 1)
-		got = append(got, ids(ds)...)
-		k.done(s, ds...)
-	}
+	got := ids(k.receiveOneByOne(s, 2))
 	if !slices.Equal(got, []string{"high", "normal"}) {
 		k.Errorf("received %v, want high, normal", got)
 	}

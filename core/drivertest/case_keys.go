@@ -325,9 +325,7 @@ func unusualKeys(k *kit) {
 	d := k.open()
 	for round := range 2 {
 		for i, key := range keys {
-			j := k.job(fmt.Sprintf("%d-%d", i, round), "kit.job")
-			k.setMeta(j, "partitionKey", key)
-			k.publish(d, j)
+			k.publish(d, k.keyed(fmt.Sprintf("%d-%d", i, round), key))
 		}
 	}
 	s := k.source(d, nopNotices{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // laneCases cover partition ownership, offset commits, rebalancing and leases.
@@ -49,9 +50,7 @@ func (k *kit) keyed(id, key string) *core.Job {
 }
 
 func lanesNamed(k *kit) {
-	d := k.open()
-	k.publish(d, k.spread(32)...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.spread(32)...)
 	lanes := map[core.Lane]bool{}
 	for range 32 {
 		got := k.receive(s, 1)[0]
@@ -68,9 +67,7 @@ func lanesNamed(k *kit) {
 
 func gapIsKept(k *kit) {
 	const n = 24
-	d := k.open()
-	k.publish(d, k.spread(n)...)
-	s := k.source(d, nopNotices{})
+	d, s := openWith(k, k.spread(n)...)
 	var gap *core.Delivery // second delivery of a lane; left unsettled
 	seen := map[core.Lane]int{}
 	for _, got := range k.receive(s, n) {
@@ -101,16 +98,11 @@ func lanesMove(k *kit) {
 	running := make(chan struct{}, k.b.Concurrency)
 	release := make(chan struct{})
 	hs := handlers{"kit.job": func(ctx context.Context, _ *core.Job) error {
-		select {
-		case running <- struct{}{}:
-		default: // the test waits for the first starts only
-		}
-		select {
-		case <-release:
-			return nil
-		case <-ctx.Done():
+		notify.Wake(running) // the test waits for the first starts only
+		if !notify.Wait(ctx, release) {
 			return ctx.Err()
 		}
+		return nil
 	}}
 	var isRevoking atomic.Bool
 	k.start(hs, func(cfg *core.EngineConfig) { cfg.Driver = watchedDriver{cfg.Driver, &isRevoking} })
@@ -202,9 +194,7 @@ func undrainedLanesAreRevoked(k *kit) {
 }
 
 func lanePaused(k *kit) {
-	d := k.open()
-	k.publish(d, k.spread(32)...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.spread(32)...)
 	first := k.receive(s, 1)[0]
 	pauser := s.(core.LanePauser)
 	pauser.PauseLanes([]core.Lane{first.Lane})
@@ -252,9 +242,7 @@ func leaseRenewed(k *kit) {
 }
 
 func leaseEnds(k *kit) {
-	d := k.open()
-	k.publish(d, k.job("job", "kit.job"))
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.job("job", "kit.job"))
 	got := k.receive(s, 1)[0]
 	lease := s.(core.Extender).LeaseDuration()
 	select {

@@ -1,6 +1,7 @@
 package drivertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,15 +148,11 @@ func deferTwice(_ context.Context, j *core.Job) error {
 }
 
 func (o outcome) run(k *kit) {
-	if o.jobType == "" {
-		o.jobType = "kit.job"
-	}
-	id := "job"
 	d := k.open()
 	if o.body != "" {
 		k.send(d, core.Message{Body: []byte(o.body)})
 	} else {
-		j := k.job(id, o.jobType)
+		j := k.job("job", cmp.Or(o.jobType, "kit.job"))
 		for key, value := range o.meta {
 			k.setMeta(j, key, value)
 		}
@@ -291,9 +288,7 @@ func noHotLoop(k *kit) {
 func alwaysFails(k *kit) {
 	k.publish(k.open(), k.jobs(8, "job", "kit.job")...)
 	const base = 50 * time.Millisecond
-	k.start(handlers{"kit.job": func(context.Context, *core.Job) error { return errBusy }}, func(c *core.EngineConfig) {
-		c.Retry.BaseDelay = base
-	})
+	k.start(handlers{"kit.job": func(context.Context, *core.Job) error { return errBusy }}, retryAfter(base))
 	k.awaitLedger("eight dead letters", k.limits.Patience, func(l *ledger) bool { return l.count(eventkind.Finished) >= 8*3 })
 	for i := range 8 {
 		runs := k.ledger.runsOf(fmt.Sprintf("job-%d", i))

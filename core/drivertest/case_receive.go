@@ -60,9 +60,7 @@ func readyOnceOpen(k *kit) {
 }
 
 func receiveAtMost(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(10, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(10, "job", "kit.job")...)
 	for _, limit := range []int{1, 3, 6} {
 		k.done(s, k.receive(s, limit)...) // fails if Receive exceeds the limit
 	}
@@ -70,9 +68,7 @@ func receiveAtMost(k *kit) {
 }
 
 func shortReceiveIsFull(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(6, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(6, "job", "kit.job")...)
 	// A driver may learn the size of the jobs from its first one.
 	k.done(s, k.receive(s, 1)...)
 	ds, err := s.Receive(k.ctx, 10)

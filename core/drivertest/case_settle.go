@@ -32,9 +32,7 @@ func settleCases() []testCase {
 func capsDeadLetters(p powers) bool { return p.DeadLetterCap != core.SupportNone }
 
 func mixedBatch(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(5, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(5, "job", "kit.job")...)
 	ds := k.receive(s, 5)
 	k.mustSettle(s,
 		core.Settlement{D: ds[0], Verdict: core.VerdictDone},
@@ -61,9 +59,7 @@ func mixedBatch(k *kit) {
 
 // settledIsDurable crashes the worker immediately after Settle confirms.
 func settledIsDurable(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(4, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	d, s := openWith(k, k.jobs(4, "job", "kit.job")...)
 	ds := k.receive(s, 4)
 	k.mustSettle(s,
 		core.Settlement{D: ds[0], Verdict: core.VerdictDone},
@@ -81,9 +77,7 @@ func settledIsDurable(k *kit) {
 }
 
 func releasedComesFirst(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(3, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(3, "job", "kit.job")...)
 	first := k.receive(s, 1)[0]
 	k.mustSettle(s, core.Settlement{D: first, Verdict: core.VerdictRelease})
 	again := k.receive(s, 1)[0]
@@ -100,9 +94,7 @@ func releasedComesFirst(k *kit) {
 
 func openBatches(k *kit) {
 	const n = 12
-	d := k.open()
-	k.publish(d, k.jobs(n, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(n, "job", "kit.job")...)
 	answers := make(chan error, 2*n)
 	for i, got := range k.receive(s, n) {
 		item := core.Settlement{D: got, Verdict: core.VerdictDone}
@@ -129,9 +121,7 @@ func openBatches(k *kit) {
 
 func badItem(k *kit) {
 	k.b.DeadLetters = core.DeadLetterPolicy{MaxLen: 1, OnFull: core.OnFullStop}
-	d := k.open()
-	k.publish(d, k.jobs(4, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(4, "job", "kit.job")...)
 	ds := k.receive(s, 4)
 	batch := []core.Settlement{
 		{D: ds[0], Verdict: core.VerdictDone},
@@ -198,9 +188,7 @@ func (o *overflowRecorder) dropped() []string {
 }
 
 func releaseReplaces(k *kit) {
-	d := k.open()
-	k.publish(d, k.job("job", "kit.job"))
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.job("job", "kit.job"))
 	got := k.receive(s, 1)[0]
 	k.mustSettle(s, core.Settlement{D: got, Verdict: core.VerdictRelease, Next: k.next(got)})
 	again := k.receive(s, 1)[0]
@@ -212,9 +200,7 @@ func releaseReplaces(k *kit) {
 
 func staleSettlement(k *kit) {
 	verdicts := []core.Verdict{core.VerdictDone, core.VerdictRetry, core.VerdictDefer, core.VerdictDead, core.VerdictRelease}
-	d := k.open()
-	k.publish(d, k.jobs(len(verdicts), "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	d, s := openWith(k, k.jobs(len(verdicts), "job", "kit.job")...)
 	var late []core.Settlement
 	for i, got := range k.receive(s, len(verdicts)) {
 		late = append(late, core.Settlement{D: got, Verdict: verdicts[i], Next: got.Body, Delay: time.Hour, Dead: k.deadRecord(got)})
@@ -270,9 +256,7 @@ func (k *kit) receiveFromEither(a, b core.Source, n int) []ownedDelivery {
 }
 
 func lostReply(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(3, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	d, s := openWith(k, k.jobs(3, "job", "kit.job")...)
 	ds := k.receive(s, 3)
 	batch := []core.Settlement{
 		{D: ds[0], Verdict: core.VerdictRetry, Next: k.next(ds[0]), Delay: time.Hour},
@@ -305,9 +289,7 @@ func lostReply(k *kit) {
 
 func settleDuringOutage(k *kit) {
 	outage := k.h.(Outage)
-	d := k.open()
-	k.publish(d, k.jobs(2, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	d, s := openWith(k, k.jobs(2, "job", "kit.job")...)
 	ds := k.receive(s, 2)
 	batch := []core.Settlement{
 		{D: ds[0], Verdict: core.VerdictDone},

@@ -33,9 +33,7 @@ func (k *kit) closeSource(s core.Source) {
 }
 
 func stopEndsFetching(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(2, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	d, s := openWith(k, k.jobs(2, "job", "kit.job")...)
 	held := k.receive(s, 2)
 	if err := s.Stop(k.ctx); err != nil {
 		k.Fatalf("stop: %v", err)
@@ -52,9 +50,7 @@ func stopEndsFetching(k *kit) {
 }
 
 func closeRequeues(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(3, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(3, "job", "kit.job")...)
 	before := map[string]*core.Delivery{}
 	for _, got := range k.receive(s, 3) {
 		before[idOf(got.Body)] = got
@@ -78,21 +74,14 @@ func closeRequeues(k *kit) {
 }
 
 func closeKeepsOrder(k *kit) {
-	d := k.open()
-	k.publish(d, k.jobs(6, "job", "kit.job")...)
-	s := k.source(d, nopNotices{})
+	_, s := openWith(k, k.jobs(6, "job", "kit.job")...)
 	var order []string
 	for range 3 {
 		order = append(order, ids(k.receive(s, 1))...)
 	}
 	k.closeSource(s)
 	other := k.source(k.open(), nopNotices{})
-	var again []string
-	for range 3 {
-		got := k.receive(other, 1)
-		again = append(again, ids(got)...)
-		k.done(other, got...)
-	}
+	again := ids(k.receiveOneByOne(other, 3))
 	if !slices.Equal(again, order) {
 		k.Errorf("after Close %v came first, want %v", again, order)
 	}

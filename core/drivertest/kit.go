@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // kit is the fixture of one conformance case: a queue, a ledger of handler runs, and helpers
@@ -44,6 +45,14 @@ func (k *kit) source(d core.Driver, n core.Notices) core.Source {
 	}
 	k.closeLater(s.Close)
 	return s
+}
+
+// openWith publishes jobs through a new driver, and then subscribes with it.
+func openWith(k *kit, jobs ...*core.Job) (core.Driver, core.Source) {
+	k.Helper()
+	d := k.open()
+	k.publish(d, jobs...)
+	return d, k.source(d, nopNotices{})
 }
 
 // closeLater calls closeFn when the case ends. It ignores the error, because the case may
@@ -123,12 +132,7 @@ func (k *kit) receiveWithin(s core.Source, n int, within time.Duration) []*core.
 
 // backOff sleeps briefly between attempts. It returns false if ctx is done.
 func (k *kit) backOff(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(10 * time.Millisecond):
-		return true
-	}
+	return wait.Sleep(ctx, 10*time.Millisecond)
 }
 
 // receiveNothing fails if a delivery or an error arrives within the given time.

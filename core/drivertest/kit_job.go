@@ -60,8 +60,8 @@ func ids(ds []*core.Delivery) []string {
 }
 
 func idOf(body []byte) string {
-	if all := (Held{Ready: [][]byte{body}}).IDs(); len(all) == 1 {
-		return all[0]
+	if id := jobIDOf(body); id != "" {
+		return id
 	}
 	return fmt.Sprintf("%.40q", body)
 }

@@ -196,14 +196,13 @@ func (d *MemoryDriver) Inspect(ctx context.Context, b core.Binding) (core.QueueS
 		return core.QueueStats{}, err
 	}
 	held := d.m.Held(b.Queue)
-	count := func(n int) *int64 { v := int64(n); return &v }
+	count := func(n int) *int64 { return new(int64(n)) }
 	stats := core.QueueStats{
 		Ready: count(len(held.Ready)), Delayed: count(len(held.Delayed)),
 		InFlight: count(len(held.InFlight)), Dead: count(len(held.Dead)),
 	}
 	if len(held.Ready) > 0 {
-		age := d.m.oldest(b.Queue).Seconds()
-		stats.OldestSeconds = &age
+		stats.OldestSeconds = new(d.m.oldest(b.Queue).Seconds())
 	}
 	if d.m.isKeyed(b) {
 		d.m.mu.Lock()

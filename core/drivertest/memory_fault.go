@@ -211,13 +211,7 @@ func (s *source) expire() {
 		s.q.revokeClaim(c)
 	}
 	s.lost = make(chan struct{})
-	for _, l := range s.q.lanes {
-		if l.owner == s {
-			l.assign(nil)
-		}
-	}
-	s.q.rebalance()
-	s.q.notify()
+	s.q.reassignLanes(s)
 }
 
 // Crash simulates SIGKILL. The driver can no longer receive, settle or publish, and the broker

@@ -124,6 +124,11 @@ func (q *queue) leave(s *source) {
 			q.revokeClaim(c)
 		}
 	}
+	q.reassignLanes(s)
+}
+
+// reassignLanes takes the lanes of s from it without a drain.
+func (q *queue) reassignLanes(s *source) {
 	for _, l := range q.lanes {
 		if l.owner == s {
 			l.assign(nil)

@@ -2,6 +2,7 @@ package drivertest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/goconsumer/consumer/core"
@@ -17,12 +18,10 @@ var _ core.PublishPort = (*port)(nil)
 
 func (p *port) Publish(ctx context.Context, msgs []core.Message) []error {
 	errs := make([]error, len(msgs))
-	failed := false
 	for i := range msgs {
 		errs[i] = p.publish(ctx, &msgs[i])
-		failed = failed || errs[i] != nil
 	}
-	if !failed {
+	if cmp.Or(errs...) == nil {
 		return nil
 	}
 	return errs

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // source is a subscription to a Memory queue. Memory.mu guards its mutable fields.
@@ -89,10 +90,8 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		if len(got) > 0 || changed == nil {
 			return got, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, changed) {
 			return nil, nil
-		case <-changed:
 		}
 	}
 }
@@ -243,13 +242,10 @@ func (s *source) setPaused(lanes []core.Lane, paused bool) {
 }
 
 func (s leasedSource) ExtendLease(ctx context.Context, ds []*core.Delivery) []error {
-	errs := make([]error, len(ds))
 	if err := s.m.checkFaults(ctx, OpExtend); err != nil {
-		for i := range errs {
-			errs[i] = err
-		}
-		return errs
+		return slices.Repeat([]error{err}, len(ds))
 	}
+	errs := make([]error, len(ds))
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.q.advance()

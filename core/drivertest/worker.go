@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // handlers are a case's handlers by job type.
@@ -147,4 +148,16 @@ func sleep(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	}
+}
+
+// fillSlots starts a worker without prefetch and waits until a job blocks each slot. A job ends when it receives from release.
+func fillSlots(k *kit) (release chan struct{}) {
+	k.Helper()
+	release = make(chan struct{})
+	k.start(handlers{"kit.job": func(ctx context.Context, _ *core.Job) error {
+		notify.Wait(ctx, release)
+		return nil
+	}}, func(c *core.EngineConfig) { c.Prefetch = -1 })
+	k.awaitLedger("every slot is busy", k.limits.Patience, func(l *ledger) bool { return l.peakConcurrency() == k.b.Concurrency })
+	return release
 }
