@@ -2,11 +2,11 @@ package broker
 
 import (
 	"errors"
-	"net"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/goconsumer/consumer/transport/internal/hostlist"
 )
 
 // Endpoint is a parsed AMQP URL.
@@ -42,52 +42,27 @@ func ParseURL(text string) (Endpoint, error) {
 		return a, errURL
 	}
 	a.secure = scheme == "amqps"
-	end := strings.IndexAny(rest, "/?")
-	if end < 0 {
-		end = len(rest)
+	port := "5672"
+	if a.secure {
+		port = "5671"
 	}
-	authority, tail := rest[:end], rest[end:]
-	at := strings.LastIndexByte(authority, '@')
-	for host := range strings.SplitSeq(authority[at+1:], ",") {
-		full, err := hostPort(host, a.secure)
-		if err != nil {
-			return a, err
-		}
-		a.hosts = append(a.hosts, full)
-	}
-	u, err := url.Parse(scheme + "://" + authority[:at+1] + "host" + tail)
-	if err != nil {
+	hosts, u, ok := hostlist.Parse(scheme, rest, port)
+	if !ok {
 		return a, errURL
 	}
+	a.hosts = hosts
 	if u.User != nil {
 		a.User = u.User.Username()
 		a.Password, _ = u.User.Password()
 	}
 	if name := strings.TrimPrefix(u.EscapedPath(), "/"); name != "" {
-		a.Vhost, err = url.PathUnescape(name)
+		vhost, err := url.PathUnescape(name)
 		if err != nil {
 			return a, errURL
 		}
+		a.Vhost = vhost
 	}
 	return a, a.readQuery(u.Query())
-}
-
-func hostPort(host string, secure bool) (string, error) {
-	port := "5672"
-	if secure {
-		port = "5671"
-	}
-	u, err := url.Parse("amqp://" + host)
-	if err != nil || u.Host == "" || u.Hostname() == "" {
-		return "", errURL
-	}
-	if u.Port() != "" {
-		port = u.Port()
-	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-		return "", errURL
-	}
-	return net.JoinHostPort(u.Hostname(), port), nil
 }
 
 // Server names the nodes and the virtual host.

@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"errors"
-	"net"
 	"net/url"
-	"strconv"
 	"strings"
+
+	"github.com/goconsumer/consumer/transport/internal/hostlist"
 )
 
 // mechanism is a SASL mechanism that a URL can select.
@@ -43,23 +43,11 @@ func ParseURL(text string) (Address, error) {
 	}
 	a.secure = scheme != "kafka"
 	rest = strings.ReplaceAll(rest, ","+scheme+"://", ",") // some providers list one URL per broker
-	end := strings.IndexAny(rest, "/?")
-	if end < 0 {
-		end = len(rest)
-	}
-	authority, tail := rest[:end], rest[end:]
-	at := strings.LastIndexByte(authority, '@')
-	for host := range strings.SplitSeq(authority[at+1:], ",") {
-		full, err := hostPort(host)
-		if err != nil {
-			return a, err
-		}
-		a.hosts = append(a.hosts, full)
-	}
-	u, err := url.Parse("kafka://" + authority[:at+1] + "host" + tail)
-	if err != nil {
+	hosts, u, ok := hostlist.Parse("kafka", rest, defaultPort)
+	if !ok {
 		return a, errURL
 	}
+	a.hosts = hosts
 	if u.Path != "" && u.Path != "/" {
 		return a, errors.New("must not have a path: the topic is the process's queue")
 	}
@@ -69,21 +57,6 @@ func ParseURL(text string) (Address, error) {
 		a.sasl = saslPlain
 	}
 	return a, a.readQuery(u.Query())
-}
-
-func hostPort(host string) (string, error) {
-	u, err := url.Parse("kafka://" + host)
-	if err != nil || u.Hostname() == "" {
-		return "", errURL
-	}
-	port := u.Port()
-	if port == "" {
-		port = defaultPort
-	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-		return "", errURL
-	}
-	return net.JoinHostPort(u.Hostname(), port), nil
 }
 
 func (a *Address) readQuery(q url.Values) error {
