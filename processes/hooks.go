@@ -39,15 +39,10 @@ func (p *process) hook(name string, fn func() error) (err error) {
 	return fn()
 }
 
-func (p *process) hookDrain() {
-	if fn := p.host.opts.Hooks.Drain; fn != nil {
-		_ = p.hook("drain", func() error { fn(p.spec.Name); return nil }) // hook logs the error
-	}
-}
-
-func (p *process) hookShutdown() {
-	if fn := p.host.opts.Hooks.Shutdown; fn != nil {
-		_ = p.hook("shutdown", func() error { fn(p.spec.Name); return nil }) // hook logs the error
+// hookStop calls the hook Drain or Shutdown, if it is set.
+func (p *process) hookStop(name string, fn func(process string)) {
+	if fn != nil {
+		_ = p.hook(name, func() error { fn(p.spec.Name); return nil }) // hook logs the error
 	}
 }
 

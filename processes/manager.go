@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/procfs"
 	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
@@ -93,9 +95,7 @@ type slot struct {
 // New validates specs against opts and applies defaults. Its error joins one *core.SetupError
 // per problem.
 func New(specs []Spec, opts Options) (*Manager, error) {
-	if opts.Logger == nil {
-		opts.Logger = slog.Default()
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.Default())
 	if opts.Registry == nil {
 		opts.Registry = core.NewRegistry()
 	}
@@ -201,10 +201,7 @@ func (m *Manager) done() {
 	m.mu.Lock()
 	m.live--
 	m.mu.Unlock()
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
+	notify.Wake(m.changed)
 }
 
 // awaitEnd blocks until no process is running or waiting for Start. It reports whether

@@ -133,7 +133,7 @@ func (p *process) run(ctx context.Context) {
 		stop()
 		drained.Wait()
 		if hooked {
-			p.hookShutdown()
+			p.hookStop("shutdown", p.host.opts.Hooks.Shutdown)
 		}
 	}
 	stop()
@@ -154,7 +154,7 @@ func (p *process) beginDrain() {
 	}
 	p.mu.Unlock()
 	if p.spec.Isolation != supervision.IsolationOS {
-		p.hookDrain()
+		p.hookStop("drain", p.host.opts.Hooks.Drain)
 	}
 }
 

@@ -59,15 +59,7 @@ func spellingsOf(value []byte) []string {
 }
 
 // lowerASCII keeps the position of every byte, unlike strings.ToLower.
-func lowerASCII(text string) string {
-	lower := []byte(text)
-	for i, c := range lower {
-		if 'A' <= c && c <= 'Z' {
-			lower[i] = c + 'a' - 'A'
-		}
-	}
-	return string(lower)
-}
+func lowerASCII(text string) string { return string(appendLower(nil, []byte(text))) }
 
 // markValue marks each place where a text has a value or the start of a long one, except inside another word.
 func markValue(isMasked []bool, text, value string) {

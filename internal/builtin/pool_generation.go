@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // generation is the workers of one release of the application. It has Count supervisors, each
@@ -68,10 +69,7 @@ func (g *generation) supervise() {
 		delay := bootBackoff.Step(failures)
 		g.pool.boots.FailedWith(err.Error(), g.pool.cfg.Logger).Error("worker.boot_failed", "error", err.Error(), "tries", failures, "delay_ms", delay.Milliseconds())
 		g.bootFailed(last, fmt.Errorf("worker cannot start: %w", err))
-		select {
-		case <-g.ctx.Done():
-		case <-time.After(delay):
-		}
+		wait.Sleep(g.ctx, delay)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -59,10 +60,8 @@ func (p *WorkerPool) reserve(ctx context.Context, precedence int) jobrun.Reserva
 	slices.SortStableFunc(p.queue.reservers, func(a, b reserver) int { return cmp.Compare(b.precedence, a.precedence) })
 	p.dispatchLocked()
 	p.mu.Unlock()
-	select {
-	case <-granted:
+	if notify.Wait(ctx, granted) {
 		return reservation{p}
-	case <-ctx.Done():
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,10 +140,7 @@ func (p *WorkerPool) acquire(ctx context.Context, t task) (*member, error) {
 func (p *WorkerPool) await(ctx context.Context, r *request) (*member, error) {
 	resume := jobrun.SuspendTimeout(ctx)
 	defer resume()
-	select {
-	case <-r.done:
-	case <-ctx.Done():
-	}
+	notify.Wait(ctx, r.done)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if isClosed(r.done) {

@@ -3,6 +3,8 @@ package builtin
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // lingerTime is how long the workers of a rollout wait for an engine that is starting.
@@ -34,9 +36,7 @@ func (r *Rollout) Wait(ctx context.Context) error {
 		if err != nil || ready == r.pool.cfg.Count {
 			return err
 		}
-		select {
-		case <-r.next.changed:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, r.next.changed) {
 			return context.Cause(ctx)
 		}
 	}

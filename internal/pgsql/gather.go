@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 const (
@@ -80,9 +82,7 @@ func ReadGathered(ctx context.Context, db DB, queries []Statement) (isDone bool,
 		}
 	}
 	batch := ctx.Value(gathererKey{}).(*gatherer).join(db, buffered)
-	select {
-	case <-batch.done:
-	case <-ctx.Done():
+	if !notify.Wait(ctx, batch.done) {
 		return true, fmt.Errorf("wait for %s: %w", db.Address(), ctx.Err())
 	}
 	if batch.connectErr != nil {

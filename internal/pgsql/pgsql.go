@@ -60,12 +60,18 @@ func (s Statement) Into(dest ...any) Statement {
 	return s
 }
 
-// Column returns a statement that appends the values of a query with one column to values.
-func Column[T any](values *[]T, sql string, args ...any) Statement {
-	return Statement{SQL: sql, Args: args, Each: func(row Row) error {
+// Collect returns s with an Each that appends one value for each row. fields returns the scan targets of a value.
+func (s Statement) Collect[T any](values *[]T, fields func(*T) []any) Statement {
+	s.Each = func(row Row) error {
 		var value T
-		err := row.Scan(&value)
+		err := row.Scan(fields(&value)...)
 		*values = append(*values, value)
 		return err
-	}}
+	}
+	return s
+}
+
+// Column returns a statement that appends the values of a query with one column to values.
+func Column[T any](values *[]T, sql string, args ...any) Statement {
+	return Exec(sql, args...).Collect(values, func(value *T) []any { return []any{value} })
 }

@@ -40,12 +40,8 @@ type SilentSession struct {
 
 // SilentSessions lists those of the current database.
 func SilentSessions(ctx context.Context, db DB) (sessions []SilentSession, err error) {
-	err = RunAlone(ctx, db, Statement{SQL: selectSilent, Args: []any{markPrefix}, Each: func(row Row) error {
-		var s SilentSession
-		err := row.Scan(&s.PID, &s.User, &s.Application, &s.CanEnd)
-		sessions = append(sessions, s)
-		return err
-	}})
+	fields := func(s *SilentSession) []any { return []any{&s.PID, &s.User, &s.Application, &s.CanEnd} }
+	err = RunAlone(ctx, db, Exec(selectSilent, markPrefix).Collect(&sessions, fields))
 	return sessions, err
 }
 

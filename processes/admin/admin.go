@@ -16,6 +16,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,9 +74,7 @@ type Server struct {
 // Listen validates cfg and binds its address. It returns a *core.SetupError if the address cannot
 // be bound. If hosted is nil, the server reports on the worker that cfg.Client belongs to, if any.
 func Listen(cfg Config, hosted Host) (*Server, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.Default()
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	var service *wiring.Service
 	if cfg.Client != nil {
 		var err error

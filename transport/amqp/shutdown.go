@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 )
 
@@ -80,9 +81,7 @@ func (s *source) releaseAll(ctx context.Context) error {
 			}
 		})
 	}
-	select {
-	case <-s.settling.Zero():
-	case <-ctx.Done():
+	if !notify.Wait(ctx, s.settling.Zero()) {
 		return context.Cause(ctx)
 	}
 	mu.Lock()

@@ -41,7 +41,7 @@ type storedLayout struct {
 func (d *Driver) Locate(b core.Binding) address.Location {
 	o, _ := d.optionsOf(b) // The users of the binding report an error.
 	layout := storedLayout{
-		Group:        o.Group,
+		Group:        cmp.Or(o.Group, b.Process),
 		OwnPrefix:    o.OwnPrefix,
 		Topics:       o.Topics,
 		TopicPattern: o.TopicPattern,
@@ -50,7 +50,6 @@ func (d *Driver) Locate(b core.Binding) address.Location {
 		RetryOrder:   o.RetryOrder,
 		DelayTiers:   o.DelayTiers,
 	}
-	layout.Group = cmp.Or(o.Group, b.Process)
 	own := topics.Set{Topic: b.Queue, Group: layout.Group, OwnPrefix: o.OwnPrefix}
 	return address.Location{Server: d.cluster.Seeds(), Group: layout.Group, DeadLetters: own.Dead(), Layout: layout}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
@@ -116,10 +117,7 @@ func (d *Driver) Close(ctx context.Context) error {
 		groupOf(d).Wait()
 		dbOf(d).Work.Close()
 	}()
-	select {
-	case <-closed:
-	case <-ctx.Done():
-	}
+	notify.Wait(ctx, closed)
 	return nil
 }
 

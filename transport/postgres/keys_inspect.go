@@ -20,12 +20,7 @@ func (d *Driver) addKeyStats(ctx context.Context, queue string, stats *core.Queu
 	var running, resting, blockedKeys int64
 	var backlogs []core.KeyBacklog
 	var blocked []core.BlockedKey
-	readBacklog := func(row pgsql.Row) error {
-		var b core.KeyBacklog
-		err := row.Scan(&b.Key, &b.Jobs, &b.OldestSeconds)
-		backlogs = append(backlogs, b)
-		return err
-	}
+	backlogFields := func(b *core.KeyBacklog) []any { return []any{&b.Key, &b.Jobs, &b.OldestSeconds} }
 	readBlocked := func(row pgsql.Row) error {
 		var b core.BlockedKey
 		var restSeconds int64
@@ -37,7 +32,8 @@ func (d *Driver) addKeyStats(ctx context.Context, queue string, stats *core.Queu
 	}
 	err := d.readCounts(ctx,
 		pgsql.Exec(keytable.CountKeys, queue, exactCounts).Into(&running, &resting, &blockedKeys),
-		broker.Query(readBacklog, keytable.SelectBacklogs, queue, keyqueue.Listed, exactKeyCounts, pgsql.Qualify(d.options.Schema, jobsTable), samplePages),
+		pgsql.Exec(keytable.SelectBacklogs, queue, keyqueue.Listed, exactKeyCounts, pgsql.Qualify(d.options.Schema, jobsTable), samplePages).
+			Collect(&backlogs, backlogFields),
 		broker.Query(readBlocked, keytable.SelectBlocked, queue, keyqueue.Listed, exactKeyCounts+1, keyqueue.Examined))
 	if err != nil {
 		return err

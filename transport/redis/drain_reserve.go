@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"sync"
 
 	goredis "github.com/redis/go-redis/v9"
 
@@ -61,17 +60,9 @@ func (d *drain) reserve(ctx context.Context, set string, entries []goredis.Z) (r
 
 // keepReserved covers a target that takes longer than a lease.
 func (d *drain) keepReserved(ctx context.Context, set string, entries []goredis.Z) (stop func()) {
-	renewing, cancel := context.WithCancel(ctx)
-	var loop sync.WaitGroup
-	loop.Go(func() {
-		for wait.Sleep(renewing, d.reservation/3) {
-			_, _ = d.reserve(ctx, set, entries) // The next round tries again.
-		}
+	return wait.Every(ctx, d.reservation/3, func() {
+		_, _ = d.reserve(ctx, set, entries) // The next round tries again.
 	})
-	return func() {
-		cancel()
-		loop.Wait()
-	}
 }
 
 // unreserve gives the jobs that stay their own scores back. After an error they are late.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // Use is the kind of work that a connection does. No kind can use up a budget of three or more.
@@ -41,16 +43,11 @@ type waiter struct {
 // take waits until the caller may acquire a connection. The caller then calls give.
 func (b *budget) take(ctx context.Context, use Use) error {
 	w := b.enter(use)
-	if w == nil {
+	if w == nil || notify.Wait(ctx, w.admitted) {
 		return nil
 	}
-	select {
-	case <-w.admitted:
-		return nil
-	case <-ctx.Done():
-		b.leave(w)
-		return ctx.Err()
-	}
+	b.leave(w)
+	return ctx.Err()
 }
 
 // enter returns nil if there is room at once.

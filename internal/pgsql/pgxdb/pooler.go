@@ -34,24 +34,23 @@ func (db *DB) FullPool(ctx context.Context) string {
 
 // LacksStandby is for a database that does not answer, because commits that wait may hold all its connections.
 func (db *DB) LacksStandby(ctx context.Context) bool {
-	conn, err := db.connectBesidePool(ctx, db.pool.Config().ConnConfig)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = conn.Close(ctx) }()
-	results, err := conn.Exec(ctx, "SELECT 1 WHERE "+pgsql.LacksStandby).ReadAll()
-	return err == nil && len(results[0].Rows) > 0
+	return db.queryBesidePool(ctx, "SELECT 1 WHERE "+pgsql.LacksStandby) != ""
 }
 
 // TableLock describes the lock that stops the writes to one of the tables, or returns "". It needs no connection of
 // the pool, which those writes may have filled.
 func (db *DB) TableLock(ctx context.Context) string {
+	return db.queryBesidePool(ctx, pgsql.SelectTableLock(db.schema))
+}
+
+// queryBesidePool returns the first value of the result, or "" if there is none or the query fails.
+func (db *DB) queryBesidePool(ctx context.Context, sql string) string {
 	conn, err := db.connectBesidePool(ctx, db.pool.Config().ConnConfig)
 	if err != nil {
 		return ""
 	}
 	defer func() { _ = conn.Close(ctx) }()
-	results, err := conn.Exec(ctx, pgsql.SelectTableLock(db.schema)).ReadAll()
+	results, err := conn.Exec(ctx, sql).ReadAll()
 	if err != nil || len(results[0].Rows) == 0 {
 		return ""
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
@@ -36,12 +37,10 @@ type probeResult struct {
 }
 
 func (s *search) wait(ctx context.Context) error {
-	select {
-	case <-s.done:
-		return s.err
-	case <-ctx.Done():
+	if !notify.Wait(ctx, s.done) {
 		return ctx.Err()
 	}
+	return s.err
 }
 
 func (s *search) run() {

@@ -1,6 +1,7 @@
 package pgxdb
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"strings"
@@ -27,9 +28,7 @@ func ParseURL(url string) (config *pgx.ConnConfig, poolSize int, err error) {
 	if err != nil {
 		return nil, 0, errors.New(mask.URL(err.Error()))
 	}
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = 10 * time.Second
-	}
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 10*time.Second)
 	// The application may use the pool too. This mode encodes arguments like pgx's default,
 	// but without named statements, which collide behind a transaction pooler.
 	if !strings.Contains(url, "default_query_exec_mode") && config.DescriptionCacheCapacity > 0 {

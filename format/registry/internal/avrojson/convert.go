@@ -1,6 +1,7 @@
 package avrojson
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -77,9 +78,7 @@ type converter struct {
 }
 
 func (c *converter) fail(err error) {
-	if c.err == nil {
-		c.err = err
-	}
+	c.err = cmp.Or(c.err, err)
 	c.in = nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // Link keeps one connection open. It reconnects with backoff. It is safe for concurrent use.
@@ -56,9 +57,7 @@ func (l *Link) reconnect(c *Conn) {
 	backoff := Backoff{}
 	for {
 		begun := time.Now()
-		select {
-		case <-c.ended:
-		case <-l.quit.Done():
+		if !notify.Wait(l.quit, c.ended) {
 			return
 		}
 		l.set(nil, lostConnection(c))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // Shared is a connection on which many processes make calls at once, each on one channel. Further
@@ -54,9 +56,7 @@ func (s *Shared) Take(ctx context.Context) (*Conn, error) {
 		if own {
 			return s.dial(ctx, dial)
 		}
-		select {
-		case <-dial.done:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, dial.done) {
 			return nil, s.dialer.Unanswered(ctx)
 		}
 		if dial.err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
@@ -70,9 +71,7 @@ func (l *Lease) acquire(ctx context.Context) (*connection, error) {
 		if dialed == nil {
 			return c, err
 		}
-		select {
-		case <-dialed:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, dialed) {
 			return nil, l.pool.dialer.Unanswered(ctx)
 		}
 	}

@@ -215,12 +215,10 @@ func (s *Subscription) Failure() error {
 // Stop cancels the consumer and waits for its last delivery. Settling continues.
 func (s *Subscription) Stop(ctx context.Context) error {
 	s.stopConsuming()
-	select {
-	case <-s.idle:
-		return nil
-	case <-ctx.Done():
+	if !notify.Wait(ctx, s.idle) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 // Drained reports whether consuming has stopped and all deliveries are settled.

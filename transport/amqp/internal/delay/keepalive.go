@@ -7,6 +7,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
@@ -175,9 +176,7 @@ func (k *KeepAlive) Close(ctx context.Context) {
 	k.cancel()
 	ctx, cancel := context.WithTimeout(ctx, keepAliveGrace)
 	defer cancel()
-	select {
-	case <-k.done:
-	case <-ctx.Done():
+	if !notify.Wait(ctx, k.done) {
 		k.leave(ctx)
 	}
 }

@@ -174,8 +174,5 @@ func (m *mover) drop(ended *consume.Session) {
 func (m *mover) close(ctx context.Context) {
 	m.cancel()
 	<-m.done
-	select {
-	case <-m.busy.Zero():
-	case <-ctx.Done():
-	}
+	notify.Wait(ctx, m.busy.Zero())
 }

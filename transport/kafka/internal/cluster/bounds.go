@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -43,10 +44,8 @@ func BoundsOf(ctx context.Context, adm *Admin, topic string) (Bounds, error) {
 	}
 	for number := range found[topic].Partitions {
 		start, end := starts[topic][number], ends[topic][number]
-		for _, err := range []error{start.Err, end.Err} {
-			if err != nil {
-				return b, Wrap(fmt.Sprintf("describe topic %s, partition %d", topic, number), err)
-			}
+		if err := cmp.Or(start.Err, end.Err); err != nil {
+			return b, Wrap(fmt.Sprintf("describe topic %s, partition %d", topic, number), err)
 		}
 		b.Start[number] = start.Offset
 		b.End[number] = end.Offset

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 )
 
 // reader merges the live dead letters of all partitions, oldest first, with a bounded
@@ -145,10 +146,4 @@ func (r *reader) buffer(records []*kgo.Record) {
 }
 
 // sizeOf estimates a record's memory use, which also bounds its size in a batch.
-func sizeOf(r *kgo.Record) int {
-	size := len(r.Key) + len(r.Value) + 256
-	for _, h := range r.Headers {
-		size += len(h.Key) + len(h.Value)
-	}
-	return size
-}
+func sizeOf(r *kgo.Record) int { return producer.SizeOf(r) + 256 }

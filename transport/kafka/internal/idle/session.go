@@ -1,6 +1,7 @@
 package idle
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,9 +83,6 @@ func (s *session) advance(id int32) {
 
 // positionOf returns the position that a part of a response belongs to, or the zero value.
 func (s *session) positionOf(topic kmsg.FetchResponseTopic, partition int32) cluster.Position {
-	name := topic.Topic
-	if name == "" {
-		name = s.names[topic.TopicID]
-	}
+	name := cmp.Or(topic.Topic, s.names[topic.TopicID])
 	return s.positions[key{name, partition}]
 }

@@ -59,10 +59,11 @@ func (s *Sender) SendAll(ctx context.Context, records []*kgo.Record) []error {
 }
 
 func (s *Sender) mayBeTooLarge(r *kgo.Record) bool {
-	return sizeOf(r) > int(cmp.Or(s.maxBytes[r.Topic], DefaultBatchBytes))/2
+	return SizeOf(r) > int(cmp.Or(s.maxBytes[r.Topic], DefaultBatchBytes))/2
 }
 
-func sizeOf(r *kgo.Record) int {
+// SizeOf counts the bytes of a record's key, value and headers.
+func SizeOf(r *kgo.Record) int {
 	size := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += len(h.Key) + len(h.Value)
@@ -144,7 +145,7 @@ func (b *batch) attempt(ctx context.Context, indexes []int, produce func(context
 			for _, i := range unanswered {
 				b.errs[i] = ctx.Err()
 				b.inDoubt[i] = true
-				bytes += recordOverhead + sizeOf(b.records[i])
+				bytes += recordOverhead + SizeOf(b.records[i])
 			}
 			b.gate.Abandon(bytes, func() {
 				for range unanswered {

@@ -39,12 +39,8 @@ func (s *Source) explain(ctx context.Context, items []*settlement) {
 		leases[i] = item.row.Lease.ID
 	}
 	var fates []fate
-	err := broker.Read(ctx, s.db.Work, broker.Query(func(row pgsql.Row) error {
-		var f fate
-		err := row.Scan(&f.exists, &f.claim, &f.owned, &f.deadClaim, &f.leased)
-		fates = append(fates, f)
-		return err
-	}, SelectFates, ids, leases))
+	fields := func(f *fate) []any { return []any{&f.exists, &f.claim, &f.owned, &f.deadClaim, &f.leased} }
+	err := broker.Read(ctx, s.db.Work, pgsql.Exec(SelectFates, ids, leases).Collect(&fates, fields))
 	for i, item := range items {
 		if err != nil {
 			item.result = s.db.Wrap("settle a job of "+s.Binding.Queue, err)

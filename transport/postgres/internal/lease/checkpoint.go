@@ -30,8 +30,7 @@ func (r *ClaimedRow) CommittedBody(ctx context.Context, wait bool) (body []byte,
 	if wait {
 		sql += " FOR SHARE"
 	}
-	read := broker.Query(func(row pgsql.Row) error { return row.Scan(&body) }, sql, r.ID, r.Claim)
-	err = broker.Run(ctx, r.DB.Work, broker.ShortLockWait, read)
+	err = broker.Run(ctx, r.DB.Work, broker.ShortLockWait, pgsql.Exec(sql, r.ID, r.Claim).Into(&body))
 	return body, r.DB.Wrap("read a job of "+r.Lease.Queue, err)
 }
 

@@ -68,17 +68,12 @@ type Orphans struct {
 // RequeueAllOrphans calls requeued after its commit. keyed names those of the queues that are keyed.
 func RequeueAllOrphans(ctx context.Context, db pgsql.DB, queues, keyed []string, requeued func(Orphans)) error {
 	var found []Orphans
-	read := func(row pgsql.Row) error {
-		var o Orphans
-		err := row.Scan(&o.Queue, &o.Owner, &o.Crashed, &o.Count)
-		found = append(found, o)
-		return err
-	}
+	fields := func(o *Orphans) []any { return []any{&o.Queue, &o.Owner, &o.Crashed, &o.Count} }
 	var statements []pgsql.Statement
 	if len(keyed) > 0 {
-		statements = append(statements, broker.Query(read, keytable.RecoverClaims, keyed))
+		statements = append(statements, pgsql.Exec(keytable.RecoverClaims, keyed).Collect(&found, fields))
 	}
-	err := broker.Run(ctx, db, append(statements, broker.Query(read, RequeueOrphans, queues))...)
+	err := broker.Run(ctx, db, append(statements, pgsql.Exec(RequeueOrphans, queues).Collect(&found, fields))...)
 	if err != nil {
 		return err
 	}

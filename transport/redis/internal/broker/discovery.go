@@ -69,10 +69,7 @@ func (c *cluster) findLiveNode(ctx context.Context) (string, error) {
 func (c *cluster) sendToLiveNode(ctx context.Context, cmds []goredis.Cmder, _ goredis.ProcessPipelineHook) error {
 	addr, err := c.findLiveNode(ctx)
 	if err != nil {
-		for _, cmd := range cmds {
-			cmd.SetErr(err)
-		}
-		return err
+		return failAll(cmds, err)
 	}
 	client := c.ForAddr(addr)
 	if len(cmds) == 1 {

@@ -35,9 +35,7 @@ func (h hook) ProcessPipelineHook(next goredis.ProcessPipelineHook) goredis.Proc
 		// If the handshake fails, for example with WRONGPASS or on SELECT, go-redis
 		// returns the error but leaves the unsent commands looking successful.
 		if err != nil && firstError(cmds) == nil {
-			for _, cmd := range cmds {
-				cmd.SetErr(err)
-			}
+			return failAll(cmds, err)
 		}
 		return err
 	}

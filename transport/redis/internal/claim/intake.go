@@ -13,6 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/health"
@@ -61,10 +62,8 @@ func awaitReadyJob(ctx context.Context, q *broker.Queue, conn *broker.BlockingCo
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
-		select {
-		case <-watcher.changed:
+		if notify.Wait(waiting, watcher.changed) {
 			stop()
-		case <-waiting.Done():
 		}
 	}()
 	lasting := context.WithoutCancel(ctx)

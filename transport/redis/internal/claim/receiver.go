@@ -13,6 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/health"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
@@ -84,7 +85,7 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 	for r.active(ctx) {
 		c, err := r.leases.Acquire(ctx)
 		if err != nil {
-			if expired(ctx) {
+			if wait.HasEnded(ctx) {
 				break
 			}
 			r.health.Report(health.Fetch, err)
@@ -132,13 +133,6 @@ func (r *Receiver) active(ctx context.Context) bool {
 	return ctx.Err() == nil && r.fetching.Err() == nil
 }
 
-// expired reports whether ctx has ended or reached its deadline. A socket with the same
-// deadline can time out before the context's timer fires.
-func expired(ctx context.Context) bool {
-	deadline, bounded := ctx.Deadline()
-	return ctx.Err() != nil || (bounded && !time.Now().Before(deadline))
-}
-
 // reconcile delivers the jobs in the processing list that have no delivery. It looks for
 // them after a lost reply, after a failover and periodically.
 func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
@@ -163,7 +157,7 @@ func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
 		bodies, err = r.consumer.Untracked(ctx, r.q.Client())
 	}
 	if err != nil {
-		if expired(ctx) {
+		if wait.HasEnded(ctx) {
 			return nil, nil
 		}
 		return nil, r.q.Wrap("read "+r.consumer.Processing, err)

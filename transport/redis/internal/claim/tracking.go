@@ -9,6 +9,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/push"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 )
 
@@ -73,10 +74,7 @@ func (w *listWatcher) HandlePushNotification(_ context.Context, _ push.Notificat
 		keys, hasKeys = message[1].([]any)
 	}
 	if !hasKeys || slices.ContainsFunc(keys, func(key any) bool { name, _ := key.(string); return slices.Contains(w.lists, name) }) {
-		select {
-		case w.changed <- struct{}{}:
-		default:
-		}
+		notify.Wake(w.changed)
 	}
 	return nil
 }

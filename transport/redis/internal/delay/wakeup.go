@@ -35,10 +35,8 @@ func (p *Promoter) listen(ctx context.Context, wakeups chan struct{}) {
 		case existing > 0:
 			notify.Wake(wakeups)
 		}
-		select {
-		case <-watch.Changed():
+		if notify.Wait(ctx, watch.Changed()) {
 			wait.Sleep(ctx, p.WakeOrder.Delay(0))
-		case <-ctx.Done():
 		}
 	}
 }
