@@ -72,17 +72,12 @@ func loadTokens(s section, main string) (tokens []access.Token) {
 		if child.has("types") {
 			token.Types = append([]string{}, getStrings(child, "types")...)
 		}
-		if child.has("show") {
-			token.Show = getStrings(child, "show")
-		}
+		token.Show = getStrings(child, "show")
 		token.UserHeader = get[string](child, "user_header")
 		warnOfShortToken(child)
 		tokens = append(tokens, token)
 	}
-	var processes []string
-	for _, process := range s.loader.root.at("processes").children() {
-		processes = append(processes, process.name)
-	}
+	processes := s.loader.root.at("processes").childNames()
 	for _, fault := range access.Check(tokens, main, processes) {
 		token := s.child(fault.Token)
 		if !token.isInvalid(fault.Key) {

@@ -91,11 +91,7 @@ func (s section) reference(key, target string) (name string, ok bool) {
 
 // hintFor says what to do about a name that is not among the entries of s.
 func (s section) hintFor(name string) string {
-	var names []string
-	for _, child := range s.children() {
-		names = append(names, child.name)
-	}
-	if best, near := nearest.Of(name, names); near {
+	if best, near := nearest.Of(name, s.childNames()); near {
 		return fmt.Sprintf("did you mean %q?", best)
 	}
 	return fmt.Sprintf("name it under %s:", s.path)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -56,24 +57,16 @@ func (s section) child(name string) section {
 // children returns the valid keys that were written in s, in file order.
 func (s section) children() []section {
 	var children []section
-	if e := s.entry(); e != nil {
-		for _, name := range e.keys {
-			children = append(children, s.child(name))
-		}
+	for _, name := range s.childNames() {
+		children = append(children, s.child(name))
 	}
 	return children
 }
 
+func (s section) childNames() []string { return cmp.Or(s.entry(), &entry{}).keys }
+
 // entry returns the value of the first layer that has one, or nil.
-func (s section) entry() *entry {
-	switch {
-	case s.own != nil:
-		return s.own
-	case s.environment != nil:
-		return s.environment
-	}
-	return s.defaults
-}
+func (s section) entry() *entry { return cmp.Or(s.own, s.environment, s.defaults) }
 
 // exists reports whether s was written and is valid.
 func (s section) exists() bool { return s.entry() != nil }

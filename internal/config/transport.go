@@ -15,19 +15,17 @@ import (
 func transportKeys(transports transport.Set) []schema.Key {
 	var keys []schema.Key
 	for _, t := range transports {
-		keys = slices.DeleteFunc(keys, func(key schema.Key) bool { return defines(t, key.Name) })
+		keys = slices.DeleteFunc(keys, func(key schema.Key) bool { return hasKey(t.Keys, key.Name) })
 		keys = append(keys, t.Keys...)
 	}
 	return keys
 }
 
-func defines(t transport.Transport, name string) bool { return hasKey(t.Keys, name) }
-
 // isForeignKey reports whether a process key belongs only to other transports than p's.
 func (l *loader) isForeignKey(p *Process, name string) bool {
 	foreign := false
 	for _, t := range l.opts.Transports {
-		if defines(t, name) {
+		if hasKey(t.Keys, name) {
 			if t.Name == p.Family {
 				return false
 			}

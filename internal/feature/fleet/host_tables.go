@@ -122,17 +122,13 @@ func nextContact(tx *table.Tx) contactRow {
 }
 
 func (s tables) removeHeartbeat(ctx context.Context, id string) (bool, error) {
-	var found bool
-	err := s.Update(ctx, func(tx *table.Tx) {
+	return state.Query(ctx, s.Store, func(tx *table.Tx) bool {
 		tx.CommitAsync()
 		hostRows.Lock(tx, id)
-		_, found = hostRows.Get(tx, hostRow{ID: id})
+		_, found := hostRows.Get(tx, hostRow{ID: id})
 		hostRows.Delete(tx, hostRow{ID: id})
+		return found
 	})
-	if err != nil {
-		return false, err
-	}
-	return found, nil
 }
 
 func (s tables) readRoster(ctx context.Context) (roster, error) {

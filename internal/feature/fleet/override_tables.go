@@ -51,12 +51,6 @@ func advanceRevision(tx *table.Tx, after time.Time) time.Time {
 
 type settingKey struct{ process, name string }
 
-// lockSettings returns all settings.
-func lockSettings(tx *table.Tx) map[settingKey]settingRow {
-	settingRows.Lock(tx, onlyRow)
-	return readSettings(tx)
-}
-
 // readSettings needs no lock. It reads the revision first, so a change in between only leads to a further read.
 func readSettings(tx *table.Tx) map[settingKey]settingRow {
 	revisionRows.Load(tx, revisionRow{Name: onlyRow})
@@ -119,7 +113,8 @@ func restoreSettings(tx *table.Tx, stored map[settingKey]settingRow, known []set
 
 func (s tables) writeSetting(ctx context.Context, name, process string, value int) error {
 	fits, err := state.Query(ctx, s.Store, func(tx *table.Tx) bool {
-		stored := lockSettings(tx)
+		settingRows.Lock(tx, onlyRow)
+		stored := readSettings(tx)
 		for key, row := range stored {
 			if row.isExpiredReset(tx.Now()) {
 				settingRows.Delete(tx, row)

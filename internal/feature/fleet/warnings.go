@@ -46,17 +46,14 @@ func (f *Feature) workerWarnings(ctx context.Context, overview Overview) []Warni
 	if !certain {
 		return nil
 	}
-	jobs := make([]int64, len(names))
-	for i, sample := range f.Queues.Samples().Recent(ctx, names...) {
-		jobs[i] = countJobs(sample)
-	}
 	var all []Warning
-	for i, name := range names {
-		if jobs[i] == 0 {
+	for i, sample := range f.Queues.Samples().Recent(ctx, names...) {
+		name, jobs := names[i], countJobs(sample)
+		if jobs == 0 {
 			continue
 		}
-		message := fmt.Sprintf("process %s has %d jobs and no live worker", name, jobs[i])
-		if jobs[i] == 1 {
+		message := fmt.Sprintf("process %s has %d jobs and no live worker", name, jobs)
+		if jobs == 1 {
 			message = fmt.Sprintf("process %s has 1 job and no live worker", name)
 		}
 		if overview.Scope == ScopeHost {

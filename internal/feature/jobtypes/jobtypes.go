@@ -19,6 +19,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -222,11 +223,7 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 			d.known[id] = knownReport{r.Value, expires}
 		}
 	}
-	for id, r := range d.known {
-		if r.expires.Before(began) {
-			delete(d.known, id)
-		}
-	}
+	maps.DeleteFunc(d.known, func(_ string, r knownReport) bool { return r.expires.Before(began) })
 	return true
 }
 

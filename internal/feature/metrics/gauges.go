@@ -60,15 +60,12 @@ type gauges struct {
 }
 
 func newGauges() *gauges {
-	desc := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc(prometheus.BuildFQName(namespace, "", name), help, []string{"process"}, nil)
-	}
-	byReason := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc(prometheus.BuildFQName(namespace, "", name), help, []string{"process", "reason"}, nil)
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc(prometheus.BuildFQName(namespace, "", name), help, append([]string{"process"}, labels...), nil)
 	}
 	return &gauges{
-		waiting:       byReason("queue_waiting", "Due jobs that a limit or circuit breaker holds back."),
-		waitingOldest: byReason("queue_waiting_oldest_seconds", "Time since the oldest of those jobs became due."),
+		waiting:       desc("queue_waiting", "Due jobs that a limit or circuit breaker holds back.", "reason"),
+		waitingOldest: desc("queue_waiting_oldest_seconds", "Time since the oldest of those jobs became due.", "reason"),
 
 		up:       desc("process_up", "1 when the process is subscribed and fetching, or paused."),
 		restarts: desc("process_restarts_total", "Restarts after crashes."),

@@ -5,6 +5,7 @@
 package metrics
 
 import (
+	"cmp"
 	"net/http"
 	"sync"
 
@@ -179,10 +180,7 @@ func (m *Metrics) seriesOf(key seriesKey) *series {
 	if s != nil {
 		return s
 	}
-	jobType := key.jobType
-	if jobType == "" {
-		jobType = "other"
-	}
+	jobType := cmp.Or(key.jobType, "other")
 	s = &series{
 		jobs:     m.jobs.WithLabelValues(key.process, jobType, string(key.outcome)),
 		duration: m.duration.WithLabelValues(key.process, jobType),

@@ -67,9 +67,8 @@ func (d *driver) failDeadLettered(process string, steps []model.Released) []mode
 		return steps
 	}
 	causes := d.deadStepsOf(process)
-	var dead model.Effects
+	dead := model.Effects{Began: time.Now()}
 	var events []model.Event
-	dead.Began = time.Now()
 	steps = slices.DeleteFunc(steps, func(step model.Released) bool {
 		cause, found := causes[step.JobRef]
 		if found {

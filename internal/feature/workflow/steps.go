@@ -86,12 +86,10 @@ func (r *Reader) neededBy(ctx context.Context, run string, index int) ([]int, er
 		if err != nil {
 			return nil, err
 		}
-		all, level = append(all, level...), added
-		slices.Sort(level)
-		level = slices.Compact(level)
+		all = append(all, level...)
+		level = union(nil, added)
 	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
+	return union(nil, all), nil
 }
 
 // Steps returns a page of a workflow's steps.

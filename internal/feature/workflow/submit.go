@@ -222,6 +222,5 @@ func indexesIn(needs []string, indexes map[string]int) []int {
 			found = append(found, index)
 		}
 	}
-	slices.Sort(found)
-	return slices.Compact(found)
+	return union(nil, found)
 }

@@ -76,17 +76,10 @@ func ParsePlan(text string) (p model.Plan) {
 		return p
 	}
 	p = model.Plan{When: model.WhenSucceeded, Process: parts[1], Name: parts[2], Parent: model.Number(parts[3]), JobType: parts[4]}
-	switch parts[0] {
-	case "a":
-		p.When = model.WhenAlways
-	case "f":
-		p.When = model.WhenFailed
-	case "b":
-		p.When = model.WhenFallback
-	case "n":
-		p.When = model.WhenAny
-	case "i":
-		p.When = model.WhenFirst
+	for _, when := range []model.When{model.WhenAlways, model.WhenFailed, model.WhenFallback, model.WhenAny, model.WhenFirst} {
+		if letterOf(when) == parts[0] {
+			p.When = when
+		}
 	}
 	return p
 }

@@ -171,11 +171,7 @@ func (w *openWorkflow) coveredBy(parents []*node) (covered []*node) {
 	}
 	var indexes []int
 	for _, additions := range additionRows.ScanEach(w.tx, ranges...) {
-		for _, addition := range additions {
-			for index := addition.First; index <= addition.Last; index++ {
-				indexes = append(indexes, index)
-			}
-		}
+		indexes = append(indexes, addedIndexes(additions)...)
 	}
 	for _, s := range w.stepsAt(indexes) {
 		if !s.isFinal() && s.Fallback != ownFallback {

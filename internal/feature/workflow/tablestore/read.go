@@ -72,8 +72,8 @@ func describeAll(tx *table.Tx, rows []WorkflowRow) (headers []*model.Header) {
 
 func (w *WorkflowRow) describe(tx *table.Tx) *model.Header {
 	progress, _ := reconcilerRows.Get(tx, reconcilerRow{})
-	h := &model.Header{Run: w.Run, Timeout: w.Timeout, Now: utc(tx.Now()), ReconciledAt: utc(progress.ReconciledAt)}
-	h.Status = model.Status{ID: w.ID, Name: w.Name, State: w.State, CreatedAt: utc(w.CreatedAt), ExpiresAt: utc(w.DueAt), FinishedAt: utc(w.FinishedAt)}
+	h := &model.Header{Run: w.Run, Timeout: w.Timeout, Now: tx.Now().UTC(), ReconciledAt: progress.ReconciledAt.UTC()}
+	h.Status = model.Status{ID: w.ID, Name: w.Name, State: w.State, CreatedAt: w.CreatedAt.UTC(), ExpiresAt: w.DueAt.UTC(), FinishedAt: w.FinishedAt.UTC()}
 	h.Counts = model.Counts{
 		Total: w.Steps, Waiting: w.Waiting, Awaiting: w.Awaiting, Queued: w.Queued, Running: w.Running,
 		Succeeded: w.Succeeded, Failed: w.Failed, Cancelled: w.Cancelled, Skipped: w.Skipped,
@@ -195,17 +195,20 @@ func readAdded(tx *table.Tx, rows []stepRow, wanted model.StepParts) map[int]mod
 	}
 	byParent := map[int]model.IndexRanges{}
 	for _, additions := range additionRows.ScanEach(tx, ranges...) {
-		var indexes []int
-		for _, addition := range additions {
-			for index := addition.First; index <= addition.Last; index++ {
-				indexes = append(indexes, index)
-			}
-		}
 		if len(additions) > 0 {
-			byParent[additions[0].Parent] = model.FormatRanges(indexes)
+			byParent[additions[0].Parent] = model.FormatRanges(addedIndexes(additions))
 		}
 	}
 	return byParent
+}
+
+func addedIndexes(additions []additionRow) (indexes []int) {
+	for _, addition := range additions {
+		for index := addition.First; index <= addition.Last; index++ {
+			indexes = append(indexes, index)
+		}
+	}
+	return indexes
 }
 
 func (s *stepRow) showsResult(wanted model.StepParts) bool {

@@ -102,8 +102,8 @@ func (s *stepRow) setResult(tx *table.Tx, result string) {
 
 func (s *stepRow) lastAttempt() model.Attempt {
 	return model.Attempt{
-		Number: s.Attempt, Started: utc(s.StartedAt), Ended: utc(s.EndedAt), Reason: s.Reason, Err: s.Error,
-		Due: utc(s.SignalDueAt), Signalled: utc(s.SignalledAt), Sender: s.Sender,
+		Number: s.Attempt, Started: s.StartedAt.UTC(), Ended: s.EndedAt.UTC(), Reason: s.Reason, Err: s.Error,
+		Due: s.SignalDueAt.UTC(), Signalled: s.SignalledAt.UTC(), Sender: s.Sender,
 	}
 }
 
@@ -180,10 +180,3 @@ func (w *WorkflowRow) stops(s *node) bool {
 func isFromWrongClock(leasedUntil, now time.Time) bool { return leasedUntil.Sub(now) > 2*LeaseTime }
 
 func hasPassed(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
-
-func utc(at time.Time) time.Time {
-	if at.IsZero() {
-		return time.Time{}
-	}
-	return at.UTC()
-}
