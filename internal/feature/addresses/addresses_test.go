@@ -161,7 +161,7 @@ func TestATransportIsKnownByItsServerAndElseByItsName(t *testing.T) {
 			s, p := open("a", server, "other")
 			e := sim.Part[*Book](s).entryOf(p)
 			e.ByHost = true
-			testenv.Must(t, remember(t.Context(), sim.Part[*Book](w.OpenForTest(sim.Program{})), "p", e))
+			testenv.Must(t, sim.Part[*Book](w.OpenForTest(sim.Program{})).rememberLocked(t.Context(), "p", e))
 		}
 		for name, c := range map[string]struct{ used, a, b, want string }{
 			"a new URL":                         {used: "a", a: "new", b: "other"},

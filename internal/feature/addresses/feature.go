@@ -135,7 +135,7 @@ func (b *Book) remember(ctx context.Context, process string, e entry) error {
 		return ctx.Err()
 	}
 	defer func() { <-lock }()
-	return remember(ctx, b, process, e)
+	return b.rememberLocked(ctx, process, e)
 }
 
 // isLasting is false for an embedded broker, which ends with its host.

@@ -101,8 +101,8 @@ func (b *Book) write(ctx context.Context, process string, e entry) error {
 	return store.WriteReport(ctx, topicOf(process), e.ID, kept, e)
 }
 
-// remember stores an address that is in use, unless the store has it already. A producer leaves a host's settings alone.
-func remember(ctx context.Context, b *Book, process string, e entry) error {
+// rememberLocked stores an address that is in use, unless the store has it already. A producer leaves a host's settings alone.
+func (b *Book) rememberLocked(ctx context.Context, process string, e entry) error {
 	stored, err := b.read(ctx, process)
 	if err != nil {
 		return err

@@ -44,10 +44,10 @@ func New(deps Deps) *Breakers { return &Breakers{Deps: deps, boards: map[boardID
 // Attachment implements the circuit_breaker section of a process. List it before the limits, so that a
 // job that it holds back takes no permit and no token.
 func (b *Breakers) Attachment() host.Attachment {
-	return host.Attachment{Name: "circuit_breaker", Changes: answers{b}.answer, Extend: b.extend, ProcessMetrics: b.metrics}
+	return host.Attachment{Name: "circuit_breaker", Changes: b.answerChange, Extend: b.extend, ProcessMetrics: b.metrics}
 }
 
-// Breakers has the breakers of a Service.
+// Breakers has the breakers of a program.
 type Breakers struct {
 	Deps
 

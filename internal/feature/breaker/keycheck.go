@@ -56,13 +56,12 @@ func (b *Breakers) patternsOf(p *config.Process) []string {
 
 // hasRecords reports whether tracking knows a job of a type in a process.
 func (b *Breakers) hasRecords(ctx context.Context, p *config.Process, jobType string) bool {
-	tracker := b.Tracker
-	if tracker == nil || jobType == "" {
+	if b.Tracker == nil || jobType == "" {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
 	defer cancel()
-	counts, _ := tracker.Queries.Counts(ctx, p.Name, jobType) // Without an answer, the type is unknown.
+	counts, _ := b.Tracker.Queries.Counts(ctx, p.Name, jobType) // Without an answer, the type is unknown.
 	for _, n := range counts {
 		if n > 0 {
 			return true

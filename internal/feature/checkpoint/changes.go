@@ -79,7 +79,7 @@ func (s *sharedStore) restore(ctx context.Context, process string, jobs []*host.
 	for i, job := range jobs {
 		keys[i] = keyOf(process, job.Old)
 	}
-	records, err := read(ctx, s.open, keys)
+	records, err := s.read(ctx, keys)
 	if errors.Is(err, host.ErrEmbedded) { // A store in the memory of a host does not survive its crash.
 		return nil, nil
 	}

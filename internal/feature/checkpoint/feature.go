@@ -57,7 +57,7 @@ func (f *Feature) Stored(ctx context.Context, process string, job *core.Job) (va
 	if f.StateConfig().State == nil {
 		return nil, false
 	}
-	records, err := read(ctx, f.reads.open, []string{keyOf(process, job)})
+	records, err := f.reads.read(ctx, []string{keyOf(process, job)})
 	if err != nil {
 		return nil, false
 	}
@@ -88,8 +88,8 @@ func (s *sharedStore) open() (store, error) {
 }
 
 // read fails at once if another read has just timed out.
-func read(ctx context.Context, open func() (store, error), keys []string) ([]record, error) {
-	st, err := open()
+func (s *sharedStore) read(ctx context.Context, keys []string) ([]record, error) {
+	st, err := s.open()
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool
 	for i, job := range jobs {
 		keys[i] = keyOf(p.process, job)
 	}
-	records, err := read(ctx, p.reads.open, keys)
+	records, err := p.reads.read(ctx, keys)
 	p.saver.observe(ctx, err)
 	checkpoints := make([]core.StoredCheckpoint, len(jobs))
 	for i, r := range records {

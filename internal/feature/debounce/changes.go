@@ -6,12 +6,10 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-type changes struct{ Deps }
-
-func (c changes) answer(kind host.ChangeKind) host.Answer {
+func (deps Deps) answerChange(kind host.ChangeKind) host.Answer {
 	switch kind {
 	case host.Empty, host.Erase:
-		return host.Answer{Prepare: c.drop}
+		return host.Answer{Prepare: deps.drop}
 	case host.Cancel:
 		return host.Answer{} // The worker that drops the message ends its part in the burst.
 	case host.Retry, host.Reschedule, host.Edit, host.Move:
@@ -23,8 +21,8 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 }
 
 // drop records that jobs leave their queue without a run.
-func (c changes) drop(ctx context.Context, change *host.Change) error {
-	if change.Place != host.InQueue || c.StateConfig().State == nil {
+func (deps Deps) drop(ctx context.Context, change *host.Change) error {
+	if change.Place != host.InQueue || deps.StateConfig().State == nil {
 		return nil
 	}
 	k := keys{process: change.Process}
@@ -39,7 +37,7 @@ func (c changes) drop(ctx context.Context, change *host.Change) error {
 	if len(ends) == 0 {
 		return nil
 	}
-	shared, err := c.Stores.State()
+	shared, err := deps.Stores.State()
 	if err != nil {
 		return err
 	}

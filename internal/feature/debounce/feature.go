@@ -30,7 +30,7 @@ type Deps struct {
 // Attachment implements meta.debounceKey. List it after tracking, which records the delays that it
 // sets, and before the limits, so that a superseded job uses none.
 func Attachment(deps Deps) host.Attachment {
-	return host.Attachment{Name: "debounce", Changes: changes{deps}.answer, Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "debounce", Changes: deps.answerChange, Extend: func(p *config.Process) core.Extension {
 		extension := (&keys{open: deps.Stores.State, process: p.Name, defaults: p.Debounce}).extension()
 		if deps.StateConfig().State == nil {
 			extension.Stage = nil // the publisher stays open if a reload adds a store

@@ -45,7 +45,7 @@ type Feature struct {
 // New returns the feature of a program.
 func New(deps Deps) *Feature {
 	f := &Feature{Deps: deps}
-	f.samples = newSampler(f)
+	f.samples = &sampler{feature: f, queues: map[string]*queue{}}
 	return f
 }
 

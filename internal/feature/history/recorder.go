@@ -14,7 +14,7 @@ import (
 
 const flushInterval = time.Second
 
-// storeFunc is openStore for one Service.
+// storeFunc is the type of Feature.openStore.
 type storeFunc func() (_ store, shared bool, _ error)
 
 // recorder moves the counts of one OS process to the store. It writes while jobs end.

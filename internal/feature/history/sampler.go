@@ -58,10 +58,6 @@ type queue struct {
 	refreshed chan struct{}
 }
 
-func newSampler(f *Feature) *sampler {
-	return &sampler{feature: f, queues: map[string]*queue{}}
-}
-
 // close does not wait for a refresh, which a silent broker could hold up.
 func (s *sampler) close(context.Context) error {
 	s.lifetime.Renew()

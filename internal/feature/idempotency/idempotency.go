@@ -21,13 +21,6 @@ import (
 // retryDelay is how often a job checks a key that another job holds.
 const retryDelay = 100 * time.Millisecond
 
-// Marking says who marks the key of a successful job done.
-type Marking struct{ isDelegated func(*core.Job) bool }
-
-// Delegate makes another feature responsible for some jobs, so that it can store a note with their keys.
-// That feature finishes a job's DoneClaim in its Commit, and when an abandoned handler succeeds.
-func (m *Marking) Delegate(jobs func(*core.Job) bool) { m.isDelegated = jobs }
-
 // DoneClaim returns the claim that marks a job's key done. It reports false if the job has no key that counts.
 func DoneClaim(p *config.Process, job *core.Job) (_ state.Claim, counts bool) {
 	k := keysOf(p)
@@ -52,13 +45,17 @@ type Deps struct {
 // Feature lets only one job of a key succeed.
 type Feature struct {
 	Deps
-	Marking *Marking
+	isDelegated func(*core.Job) bool // see Delegate
 }
 
 // New returns the feature of a program.
 func New(deps Deps) *Feature {
-	return &Feature{Deps: deps, Marking: &Marking{isDelegated: func(*core.Job) bool { return false }}}
+	return &Feature{Deps: deps, isDelegated: func(*core.Job) bool { return false }}
 }
+
+// Delegate makes another feature mark the keys of some successful jobs done, so that it can store a note with them.
+// That feature finishes a job's DoneClaim in its Commit, and when an abandoned handler succeeds.
+func (f *Feature) Delegate(jobs func(*core.Job) bool) { f.isDelegated = jobs }
 
 // Attachment implements meta.idempotencyKey, and the idempotency section of a process.
 func (f *Feature) Attachment() host.Attachment {
@@ -69,7 +66,7 @@ func (f *Feature) Attachment() host.Attachment {
 		}
 		k := keysOf(p)
 		k.standIns = standIns
-		k.marking = f.Marking
+		k.feature = f
 		k.warnings = warn.New(f.Logger().With("process", p.Name))
 		if _, err := f.Stores.State(); errors.Is(err, host.ErrEmbedded) && !k.countsIDs {
 			return core.Extension{Listener: k.warnOfIgnoredKey}
@@ -111,7 +108,7 @@ type keys struct {
 	ordering  core.Ordering
 	orderBy   string
 	standIns  *standIns
-	marking   *Marking
+	feature   *Feature
 	warnings  *warn.Log
 }
 
@@ -260,7 +257,7 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		case end.Abandoned: // the retry must not start at once beside the abandoned handler
 			k.store.Leases.Abandon(*claim)
 			continue
-		case end.Outcome == core.OutcomeSuccess && k.marking.isDelegated(ticket.Job()):
+		case end.Outcome == core.OutcomeSuccess && k.feature.isDelegated(ticket.Job()):
 			k.store.Leases.Abandon(*claim) // The key is done already.
 			continue
 		case end.Outcome == core.OutcomeSuccess:
@@ -305,7 +302,7 @@ func hasEnded(end core.Completion) bool {
 // listen marks the key of an abandoned handler that succeeded after all, so its retry is skipped.
 func (k *keys) listen(ev *core.Event) {
 	isLateSuccess := ev.Kind == eventkind.StuckReturned && ev.Outcome == core.OutcomeSuccess
-	if isLateSuccess && k.counts(ev.Job) && !k.marking.isDelegated(ev.Job) {
+	if isLateSuccess && k.counts(ev.Job) && !k.feature.isDelegated(ev.Job) {
 		claim := k.claim(ev.Job)
 		claim.TTL = k.ttl
 		k.store.Leases.FinishLater(claim)

@@ -49,32 +49,24 @@ func (f *Feature) Attachment() host.Attachment {
 	hasTables := func(cfg *config.Config) bool {
 		return slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool { return f.Connections.InserterOf(p) != nil })
 	}
-	a := host.FollowConfig(f.Settings, "inserts", hasTables, func(ctx context.Context, needed bool) error {
+	return host.FollowConfig(f.Settings, "inserts", hasTables, func(ctx context.Context, needed bool) error {
 		if needed {
-			reviews := &follower{feature: f, tracker: f.Tracker, retries: newRetries(f.Logger())}
-			reviews.run(ctx)
+			f.run(ctx)
 		}
 		return nil
 	})
-	return a
 }
 
-// follower is owned by the goroutine of run.
-type follower struct {
-	feature *Feature
-	tracker *track.Tracker // nil without tracking
-	retries *retries
-}
-
-func (f *follower) run(ctx context.Context) {
+func (f *Feature) run(ctx context.Context) {
+	calls := newRetries(f.Logger())
 	pauses := backoff.Policy{First: minPause, Limit: maxPause}
 	for idleRounds := 1; ; idleRounds++ {
 		byTransport := map[string][]*config.Process{}
-		for _, p := range f.feature.Config().Processes {
+		for _, p := range f.Config().Processes {
 			byTransport[p.Transport] = append(byTransport[p.Transport], p)
 		}
 		for _, processes := range byTransport {
-			if f.follow(ctx, processes) {
+			if f.follow(ctx, calls, processes) {
 				idleRounds = 1
 			}
 		}
@@ -85,27 +77,27 @@ func (f *follower) run(ctx context.Context) {
 }
 
 // follow reviews one batch of each selection of some processes that share a transport.
-func (f *follower) follow(ctx context.Context, processes []*config.Process) (busy bool) {
-	driver := f.feature.Connections.InserterOf(processes[0])
+func (f *Feature) follow(ctx context.Context, calls *retries, processes []*config.Process) (busy bool) {
+	driver := f.Connections.InserterOf(processes[0])
 	if driver == nil {
 		return false
 	}
 	var selections []transport.Selection
 	for _, p := range processes {
-		selections = append(selections, transport.Selection{Binding: f.feature.Binding(p), Held: true})
-		if f.tracker != nil {
-			selections = append(selections, transport.Selection{Binding: f.feature.Binding(p)})
+		selections = append(selections, transport.Selection{Binding: f.Binding(p), Held: true})
+		if f.Tracker != nil {
+			selections = append(selections, transport.Selection{Binding: f.Binding(p)})
 		}
 	}
 	var found []int
 	name := processes[0].Transport
-	f.retries.try(ctx, subject{transport: name}, func(ctx context.Context) (err error) {
+	calls.try(ctx, subject{transport: name}, func(ctx context.Context) (err error) {
 		found, err = driver.Unreviewed(ctx, selections)
 		return err
 	})
 	for _, position := range found {
 		selection := selections[position]
-		f.retries.try(ctx, subject{transport: name, process: selection.Binding.Process, held: selection.Held}, func(ctx context.Context) error {
+		calls.try(ctx, subject{transport: name, process: selection.Binding.Process, held: selection.Held}, func(ctx context.Context) error {
 			err := f.review(ctx, driver, selection)
 			busy = busy || err == nil
 			return err
@@ -114,14 +106,14 @@ func (f *follower) follow(ctx context.Context, processes []*config.Process) (bus
 	return busy
 }
 
-func (f *follower) review(ctx context.Context, driver transport.Inserter, s transport.Selection) error {
-	process, err := f.feature.Process(s.Binding.Process)
+func (f *Feature) review(ctx context.Context, driver transport.Inserter, s transport.Selection) error {
+	process, err := f.Process(s.Binding.Process)
 	if errors.Is(err, host.ErrUnknownProcess) { // a reload has removed it
 		return nil
 	}
 	if err == nil {
 		err = driver.Review(ctx, s, func(batch transport.Review) error {
-			r := &review{feature: f.feature, tracker: f.tracker, process: process, batch: batch, held: s.Held}
+			r := &review{feature: f, tracker: f.Tracker, process: process, batch: batch, held: s.Held}
 			return r.run(ctx)
 		})
 	}

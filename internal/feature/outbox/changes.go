@@ -11,23 +11,21 @@ import (
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
-type changes struct{ feature *Feature }
-
-func (c changes) answer(kind host.ChangeKind) host.Answer {
+func (f *Feature) answerChange(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
 		return host.Answer{} // A row becomes a job only when it is relayed.
 	}
-	return host.Answer{Search: c.search}
+	return host.Answer{Search: f.eraseRows}
 }
 
-// search reads the rejected rows last, because a relay can move a row there. The deletion of a row that a relay is
+// eraseRows reads the rejected rows last, because a relay can move a row there. The deletion of a row that a relay is
 // publishing waits for its commit, so the later search of the queues finds that job.
-func (c changes) search(ctx context.Context, e *host.Erasure) error {
-	settings := c.feature.Config().Outbox
+func (f *Feature) eraseRows(ctx context.Context, e *host.Erasure) error {
+	settings := f.Config().Outbox
 	if settings == (config.Outbox{}) {
 		return nil
 	}
-	db, err := c.feature.Databases.Open(settings.Database)
+	db, err := f.Databases.Open(settings.Database)
 	if err != nil {
 		return err
 	}

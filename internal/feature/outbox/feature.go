@@ -74,7 +74,7 @@ func (f *Feature) Attachment() host.Attachment {
 		})
 	attachment.Metrics = metrics.Read
 	attachment.Diagnose = f.diagnose
-	attachment.Changes = changes{f}.answer
+	attachment.Changes = f.answerChange
 	return attachment
 }
 

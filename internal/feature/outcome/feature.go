@@ -32,70 +32,63 @@ type Deps struct {
 // Feature reports and reads recent failures.
 type Feature struct {
 	Deps
-	all *reporters
 	// own reports the write errors.
 	own *reporter
+
+	mu sync.Mutex
+	// reporters has one reporter for each process, which its engines share.
+	reporters map[string]*reporter
 }
 
 // New returns the feature of a program.
 func New(deps Deps) *Feature {
-	f := &Feature{Deps: deps}
-	f.all = &reporters{feature: f, byProcess: map[string]*reporter{}}
-	f.own = f.all.of("")
+	f := &Feature{Deps: deps, reporters: map[string]*reporter{}}
+	f.own = f.reporterOf("")
 	return f
 }
 
 // Attachment reports the failures of the processes that a host or its child runs, and the write errors of any program.
 func (f *Feature) Attachment() host.Attachment {
-	all, own := f.all, f.own
 	f.Stores.WriteErrors().OnChange(func() {
-		own.mu.Lock()
-		defer own.mu.Unlock()
-		own.noteChange()
+		f.own.mu.Lock()
+		defer f.own.mu.Unlock()
+		f.own.noteChange()
 	})
 	if f.Role() == host.RoleClient {
 		return host.Attachment{Name: "outcome", Changes: answerChange}
 	}
 	return host.Attachment{
 		Name:    "outcome",
-		Extend:  func(p *config.Process) core.Extension { return core.Extension{Listener: all.of(p.Name).listen} },
-		Relayed: all.listenToChild,
+		Extend:  func(p *config.Process) core.Extension { return core.Extension{Listener: f.reporterOf(p.Name).listen} },
+		Relayed: f.listenToChild,
 		Changes: answerChange,
 	}
 }
 
-// reporters has one reporter for each process, which its engines share.
-type reporters struct {
-	feature *Feature
-
-	mu        sync.Mutex
-	byProcess map[string]*reporter
-}
-
-func (all *reporters) of(process string) *reporter {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.byProcess[process] == nil {
-		all.byProcess[process] = newReporter(all.feature, process)
+func (f *Feature) reporterOf(process string) *reporter {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.reporters[process] == nil {
+		f.reporters[process] = newReporter(f, process)
 	}
-	return all.byProcess[process]
+	return f.reporters[process]
 }
 
 // listenToChild records the failures of a child process that has no shared store to write to. Its
 // events have the handler's pattern, but no job.
-func (all *reporters) listenToChild(e *core.Event) {
+func (f *Feature) listenToChild(e *core.Event) {
 	hasExpired := e.Kind == eventkind.Finished && e.Reason == reasonExpired
 	if !e.Failed() && !hasExpired {
 		return
 	}
-	_, shared, err := all.feature.Stores.FleetStore()
+	_, shared, err := f.Stores.FleetStore()
 	if err != nil || shared {
 		return
 	}
 	jobType := cmp.Or(e.Type, history.OtherType)
 	if hasExpired {
-		all.of(e.Process).addExpiry(jobType)
+		f.reporterOf(e.Process).addExpiry(jobType)
 	} else {
-		all.of(e.Process).add(jobType, e)
+		f.reporterOf(e.Process).add(jobType, e)
 	}
 }

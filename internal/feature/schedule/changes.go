@@ -11,14 +11,11 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-type changes struct{ feature *Feature }
-
-func (c changes) answer(kind host.ChangeKind) host.Answer {
+func (f *Feature) answerChange(kind host.ChangeKind) host.Answer {
 	if kind != host.Erase {
 		return host.Answer{} // A schedule does not follow the jobs that it has published.
 	}
-	search := func(ctx context.Context, e *host.Erasure) error { return c.feature.Erase(ctx, e) }
-	return host.Answer{Prepare: c.eraseJobErrors, Search: search}
+	return host.Answer{Prepare: f.eraseJobErrors, Search: f.Erase}
 }
 
 // Erase deletes the run-time schedules that meet the filter. It goes on after a schedule of the config, and returns an
@@ -49,13 +46,13 @@ func (f *Feature) Erase(ctx context.Context, e *host.Erasure) (refusals error) {
 	}
 }
 
-func (c changes) eraseJobErrors(ctx context.Context, change *host.Change) error {
+func (f *Feature) eraseJobErrors(ctx context.Context, change *host.Change) error {
 	for _, job := range change.Jobs {
 		name := job.Old.Meta.String("schedule")
 		if name == "" || job.Failure == "" {
 			continue
 		}
-		err := eraseJobError(ctx, c.feature, name, job.Failure)
+		err := eraseJobError(ctx, f, name, job.Failure)
 		if err != nil {
 			return err
 		}

@@ -84,8 +84,8 @@ func (f *Feature) Attachment() host.Attachment {
 	}
 	gauges := &metrics{feature: f}
 	attachment.Metrics = gauges.read
-	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, f) }
-	attachment.Changes = changes{f}.answer
+	attachment.Stalls = f.stalls
+	attachment.Changes = f.answerChange
 	return attachment
 }
 

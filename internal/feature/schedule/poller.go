@@ -22,7 +22,6 @@ const (
 type poller struct {
 	feature  *Feature
 	catalog  catalog
-	failures *failureWriter
 	pauses   *processPauses
 	inMemory bool
 
@@ -42,7 +41,7 @@ type poller struct {
 
 func newPoller(f *Feature, c catalog, pauses *processPauses) *poller {
 	return &poller{
-		feature: f, catalog: c, failures: f.failedTicks, pauses: pauses, inMemory: f.StateConfig().State.Transport == "",
+		feature: f, catalog: c, pauses: pauses, inMemory: f.StateConfig().State.Transport == "",
 		dispatchers: map[string]*dispatcher{},
 	}
 }
@@ -120,7 +119,7 @@ func (p *poller) start(ctx context.Context, shard, process string) {
 		return
 	}
 	if !known {
-		d = &dispatcher{catalog: p.catalog, shard: shard, failures: p.failures, shadowed: func(name string) bool {
+		d = &dispatcher{catalog: p.catalog, shard: shard, failures: p.feature.failedTicks, shadowed: func(name string) bool {
 			_, ok := configured(p.feature, name)
 			return ok
 		}}

@@ -60,7 +60,7 @@ func TestAScheduleThatWaitsForAResumeIsNeitherOverdueNorStalled(t *testing.T) {
 		testenv.Must(t, err)
 		status, err := sim.Part[*Feature](operator).Get(t.Context(), "config")
 		testenv.Must(t, err)
-		stalled := stalls(t.Context(), sim.Part[*Feature](operator))
+		stalled := sim.Part[*Feature](operator).stalls(t.Context())
 		if len(unhealthy)+len(stalled) > 0 || status.State != schedule.StatePaused {
 			t.Errorf("unhealthy: %+v; stalled: %+v; state: %s", unhealthy, stalled, status.State)
 		}

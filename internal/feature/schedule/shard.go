@@ -46,7 +46,7 @@ func shardOf(f *Feature, process *config.Process) shard {
 	if f.Config().Path != "" {
 		return shard{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
 	}
-	driver, _ := f.Connections.CurrentDriver(process.Transport) // nil only if the Service is closed
+	driver, _ := f.Connections.CurrentDriver(process.Transport) // nil only if the connections are closed
 	onRedis := host.HostsStoresInMemory(driver)
 	_, onPostgres := driver.(host.SQLDriver)
 	return shard{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}

@@ -24,7 +24,7 @@ func (l shard) stall() host.Stall {
 }
 
 // stalls reports the shards that no host serves.
-func stalls(ctx context.Context, f *Feature) (all []host.Stall) {
+func (f *Feature) stalls(ctx context.Context) (all []host.Stall) {
 	c, err := openCatalog(f)
 	if err != nil {
 		return nil

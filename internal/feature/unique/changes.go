@@ -17,16 +17,16 @@ import (
 // freeWorkers is how many keys are freed at once. The store batches the calls.
 const freeWorkers = 32
 
-func (w *watcher) answerChange(kind host.ChangeKind) host.Answer {
+func (f *Feature) answerChange(kind host.ChangeKind) host.Answer {
 	switch kind {
 	case host.Cancel:
-		return host.Answer{Prepare: func(ctx context.Context, c *host.Change) error { return w.freeKeys(ctx, c.Process, c.Olds()) }}
+		return host.Answer{Prepare: func(ctx context.Context, c *host.Change) error { return f.freeKeys(ctx, c.Process, c.Olds()) }}
 	case host.Empty, host.Erase:
-		return host.Answer{Prepare: w.freeDeleted}
+		return host.Answer{Prepare: f.freeDeleted}
 	case host.Reschedule:
-		return host.Answer{Commit: w.extendKeys}
+		return host.Answer{Commit: f.extendKeys}
 	case host.Move:
-		return host.Answer{Commit: w.followMove}
+		return host.Answer{Commit: f.followMove}
 	case host.Retry, host.Edit:
 		return host.Answer{} // A waiting job keeps a key that outlasts its old time, and a finished one takes none.
 	case host.Replay:
@@ -36,7 +36,7 @@ func (w *watcher) answerChange(kind host.ChangeKind) host.Answer {
 }
 
 // freeDeleted frees the keys of jobs that leave their queue without reaching a worker.
-func (w *watcher) freeDeleted(ctx context.Context, c *host.Change) error {
+func (f *Feature) freeDeleted(ctx context.Context, c *host.Change) error {
 	if c.Place != host.InQueue {
 		return nil
 	}
@@ -49,19 +49,19 @@ func (w *watcher) freeDeleted(ctx context.Context, c *host.Change) error {
 			owners = append(owners, job.Old)
 		}
 	}
-	err := w.freeKeys(ctx, c.Process, owners)
+	err := f.freeKeys(ctx, c.Process, owners)
 	if err != nil {
 		return fmt.Errorf("free the keys of the jobs: %w", err)
 	}
 	return nil
 }
 
-func (w *watcher) freeKeys(ctx context.Context, process string, jobs []*core.Job) error {
+func (f *Feature) freeKeys(ctx context.Context, process string, jobs []*core.Job) error {
 	jobs = slices.DeleteFunc(jobs, func(job *core.Job) bool { return duplicate.UniqueKey(job) == "" })
-	if len(jobs) == 0 || w.feature.Config().State == nil {
+	if len(jobs) == 0 || f.Config().State == nil {
 		return nil
 	}
-	shared, err := w.feature.Stores.State()
+	shared, err := f.Stores.State()
 	if err != nil {
 		return err
 	}
@@ -89,13 +89,13 @@ func (w *watcher) freeKeys(ctx context.Context, process string, jobs []*core.Job
 	if err := shared.Finish(ctx, owned...); err != nil {
 		return err
 	}
-	_ = w.apply(ctx, removals(process, owned, true)...) // a failure leaves the keys listed until the queue is idle
+	_ = f.apply(ctx, removals(process, owned, true)...) // a failure leaves the keys listed until the queue is idle
 	return nil
 }
 
 // followMove watches the keys of jobs in their new process.
-func (w *watcher) followMove(ctx context.Context, c *host.Change) error {
-	if c.Place != host.InQueue || c.Target == c.Process || w.feature.Config().State == nil {
+func (f *Feature) followMove(ctx context.Context, c *host.Change) error {
+	if c.Place != host.InQueue || c.Target == c.Process || f.Config().State == nil {
 		return nil
 	}
 	var changes []change
@@ -105,12 +105,12 @@ func (w *watcher) followMove(ctx context.Context, c *host.Change) error {
 			changes = append(changes, change{kind: changeRemove, process: c.Process, claim: claim}, change{kind: changeSet, process: c.Target, claim: claim, delay: job.Delay})
 		}
 	}
-	return w.apply(ctx, changes...)
+	return f.apply(ctx, changes...)
 }
 
-func (w *watcher) extendKeys(ctx context.Context, c *host.Change) error {
+func (f *Feature) extendKeys(ctx context.Context, c *host.Change) error {
 	for _, job := range c.Jobs {
-		err := w.extendKey(ctx, c.Process, job.New, job.Delay)
+		err := f.extendKey(ctx, c.Process, job.New, job.Delay)
 		if err != nil {
 			return fmt.Errorf("job %q is rescheduled, but repeat this to extend its unique key: %w", job.New.ID, err)
 		}
@@ -119,8 +119,7 @@ func (w *watcher) extendKeys(ctx context.Context, c *host.Change) error {
 }
 
 // extendKey makes the key of a job that is unique until finished outlast its new delay.
-func (w *watcher) extendKey(ctx context.Context, process string, job *core.Job, delay time.Duration) error {
-	f := w.feature
+func (f *Feature) extendKey(ctx context.Context, process string, job *core.Job, delay time.Duration) error {
 	claim, origin, owned := claimOf(job)
 	if !owned || f.Config().State == nil {
 		return nil
@@ -137,6 +136,6 @@ func (w *watcher) extendKey(ctx context.Context, process string, job *core.Job, 
 	if err := shared.Finish(ctx, claim); err != nil {
 		return err
 	}
-	_ = w.apply(ctx, dueChanges(process, origin, claim, delay)...) // A change that the store misses is repeated.
+	_ = f.apply(ctx, dueChanges(process, origin, claim, delay)...) // A change that the store misses is repeated.
 	return nil
 }

@@ -15,27 +15,23 @@ const (
 	freeBatch  = 250
 )
 
-func (w *watcher) participant() reconcile.Participant {
-	return reconcile.Participant{Processes: w.processes, Overdue: w.overdue, Act: w.free}
-}
-
 // openQuiet is for surveys, whose errors must not delay a job. Its result is nil without a state store.
-func (w *watcher) openQuiet() (*state.Store, store) {
-	shared, err := w.feature.Stores.State()
+func (f *Feature) openQuiet() (*state.Store, store) {
+	shared, err := f.Stores.State()
 	if err != nil {
 		return nil, nil
 	}
 	return shared, storeOn(shared.Quiet())
 }
 
-func (w *watcher) processes(ctx context.Context) (names []string) {
-	_, st := w.openQuiet()
+func (f *Feature) processes(ctx context.Context) (names []string) {
+	_, st := f.openQuiet()
 	if st != nil {
 		names, _ = st.processes(ctx)
 	}
 	// No survey comes for a process that this config lacks, so the expiry must not depend on one.
-	if time.Since(w.expiredAt) > time.Minute {
-		w.expiredAt = time.Now()
+	if time.Since(f.expiredAt) > time.Minute {
+		f.expiredAt = time.Now()
 		for _, name := range names {
 			expire(ctx, st, name)
 		}
@@ -57,8 +53,8 @@ func expire(ctx context.Context, st store, process string) {
 	}
 }
 
-func (w *watcher) overdue(ctx context.Context, process string, before time.Time, limit int) (jobs []reconcile.Job) {
-	_, st := w.openQuiet()
+func (f *Feature) overdue(ctx context.Context, process string, before time.Time, limit int) (jobs []reconcile.Job) {
+	_, st := f.openQuiet()
 	claims, _ := st.overdue(ctx, process, time.Since(before), limit)
 	for _, claim := range claims {
 		jobs = append(jobs, reconcile.Job{ID: claim.JobID, Due: before, Value: claim})
@@ -67,8 +63,8 @@ func (w *watcher) overdue(ctx context.Context, process string, before time.Time,
 }
 
 // free frees the keys of the jobs that are gone.
-func (w *watcher) free(ctx context.Context, survey *reconcile.Survey, jobs []reconcile.Job) {
-	shared, st := w.openQuiet()
+func (f *Feature) free(ctx context.Context, survey *reconcile.Survey, jobs []reconcile.Job) {
+	shared, st := f.openQuiet()
 	var freed []state.Claim
 	for claims := range slices.Chunk(goneClaims(ctx, st, survey, jobs), freeBatch) {
 		done, err := shared.FreeDone(ctx, claims...)
@@ -79,7 +75,7 @@ func (w *watcher) free(ctx context.Context, survey *reconcile.Survey, jobs []rec
 		_ = st.apply(ctx, survey.Process, removals(survey.Process, claims, true))
 	}
 	if len(freed) > 0 {
-		w.feature.Logger().Warn("unique.freed", "process", survey.Process, "keys", len(freed), "jobId", freed[0].JobID, "detail", "no worker or queue has their jobs")
+		f.Logger().Warn("unique.freed", "process", survey.Process, "keys", len(freed), "jobId", freed[0].JobID, "detail", "no worker or queue has their jobs")
 	}
 }
 

@@ -23,7 +23,7 @@ type site struct {
 	*sim.World
 	broker  *drivertest.Memory
 	client  *sim.Service
-	watcher *watcher
+	feature *Feature
 }
 
 const siteConfig = `
@@ -44,7 +44,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 
 func (s *site) connect() {
 	s.client = s.OpenForTest(sim.Program{Role: host.RoleClient})
-	s.watcher = sim.Part[*Feature](s.client).watcher
+	s.feature = sim.Part[*Feature](s.client)
 }
 
 func (s *site) work() {
@@ -114,15 +114,15 @@ func TestChangesThatAnOutageHasKeptAreWrittenLater(t *testing.T) {
 		s.State.Hangs.Store(true)
 		s.want(sim.Change(t.Context(), s.client.Features, host.Change{Kind: host.Move, Process: "p", Target: "q"}, 0, job), core.ErrUnavailable)
 		began := time.Now()
-		s.want(s.watcher.apply(t.Context()), core.ErrUnavailable)
+		s.want(s.feature.apply(t.Context()), core.ErrUnavailable)
 		if time.Since(began) > 0 {
 			t.Error("the second write waited for the store")
 		}
 		s.State.Hangs.Store(false)
 		sim.Advance(time.Minute)
-		_ = s.watcher.apply(t.Context()) // finds the store back
+		_ = s.feature.apply(t.Context()) // finds the store back
 		sim.Advance(time.Second)
-		s.want(s.watcher.apply(t.Context()), nil)
+		s.want(s.feature.apply(t.Context()), nil)
 		if s.State.Snapshot()[watchKey+":due:q"] == "" {
 			t.Errorf("the store has %v", s.State.Snapshot())
 		}

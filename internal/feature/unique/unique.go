@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -32,26 +33,28 @@ type Deps struct {
 	IsTracked bool
 }
 
-// Feature refuses a job whose unique key is taken.
+// Feature refuses a job whose unique key is taken. It also frees the keys of jobs that have left their queue
+// without a worker that would do so.
 type Feature struct {
 	Deps
-	watcher *watcher
+	// pending has the changes that the store has missed.
+	pending *writer.Queue[change]
+	// expiredAt belongs to the loop of the reconciler.
+	expiredAt time.Time
 }
 
 // New returns the feature of a program.
 func New(deps Deps) *Feature {
 	f := &Feature{Deps: deps}
-	f.watcher = newWatcher(f)
+	f.pending = writer.NewQueue(f.Stores.Writer(), writer.Policy{MaxRetry: retryInterval}, writer.Bounds{Pending: maxPending, Batch: maxPending / 10}, f.write)
 	return f
 }
 
 // Attachment implements unique jobs. List it after tracking.
 func (f *Feature) Attachment() host.Attachment {
 	var warn sync.Once
-	w := f.watcher
-	f.Reconciler.Join(w.participant())
-	a := host.Attachment{Name: "unique"}
-	a.Changes = w.answerChange
+	f.Reconciler.Join(reconcile.Participant{Processes: f.processes, Overdue: f.overdue, Act: f.free})
+	a := host.Attachment{Name: "unique", Changes: f.answerChange}
 	a.Extend = func(p *config.Process) core.Extension {
 		var stage *core.Stage
 		if f.StateConfig().State != nil {
@@ -59,7 +62,7 @@ func (f *Feature) Attachment() host.Attachment {
 				if store, err := f.Stores.State(); err == nil { // otherwise no key was taken
 					claims, changes := outcomes(tickets, p, f.Queues.Subscribers(p.Name), f.IsTracked)
 					store.Leases.Record(ctx, claims...)
-					_ = w.apply(ctx, changes...) // the changes stay pending if this fails
+					_ = f.apply(ctx, changes...) // the changes stay pending if this fails
 				}
 			}}
 			stage.Confirm = func(ctx context.Context, tickets []*core.Ticket) error {
@@ -84,7 +87,7 @@ func (f *Feature) Attachment() host.Attachment {
 				if err != nil {
 					return slices.Repeat([]error{err}, len(jobs))
 				}
-				k := keys{store: store, watch: w.list, process: p.Name, orderBy: p.OrderBy, untilFinished: p.UniqueUntilFinished}
+				k := keys{store: store, watch: f.list, process: p.Name, orderBy: p.OrderBy, untilFinished: p.UniqueUntilFinished}
 				return k.publish(ctx, jobs, cmp.Or(p.UniqueWindow, config.DefaultUniqueWindow), next)
 			}
 		}}

@@ -20,16 +20,14 @@ import (
 // removalsOf returns the topic of the reports about postponed jobs that were removed from the queue of a process.
 func removalsOf(process string) state.Topic { return state.Topic{Kind: "removed", Name: process} }
 
-type changes struct{ feature *Feature }
-
-// answer returns the steps that this feature adds to one operation.
-func (c changes) answer(kind host.ChangeKind) host.Answer {
-	r := &removal{feature: c.feature}
+// answerChange returns the steps that this feature adds to one operation.
+func (f *Feature) answerChange(kind host.ChangeKind) host.Answer {
+	r := &removal{feature: f, tally: tally{}}
 	switch kind {
 	case host.Empty, host.Erase:
 		return host.Answer{Commit: r.countBatch, Finish: r.writeReport}
 	case host.Move:
-		return host.Answer{Prepare: c.clearLimitDelays, Commit: r.countBatch, Finish: r.writeReport}
+		return host.Answer{Prepare: f.clearLimitDelays, Commit: r.countBatch, Finish: r.writeReport}
 	case host.Cancel, host.Retry, host.Reschedule:
 		return host.Answer{} // The old message stays at the broker, and a reader leaves out the stale ones.
 	case host.Edit, host.Replay:
@@ -50,8 +48,8 @@ func postponedSince(job *host.ChangedJob) (due time.Time, isPostponed bool) {
 
 // clearLimitDelays makes postponed jobs ready when they are moved. Their delay comes from a limit of the source process,
 // and the target process applies its own limits.
-func (c changes) clearLimitDelays(_ context.Context, change *host.Change) error {
-	source, err := c.feature.Process(change.Process)
+func (f *Feature) clearLimitDelays(_ context.Context, change *host.Change) error {
+	source, err := f.Process(change.Process)
 	if err != nil {
 		return err
 	}
@@ -87,9 +85,6 @@ type removal struct {
 
 // countBatch adds the postponed jobs of one batch. It skips a job that stays in its process and keeps its delay.
 func (r *removal) countBatch(_ context.Context, c *host.Change) error {
-	if r.tally == nil {
-		r.tally = tally{}
-	}
 	for _, job := range c.Jobs {
 		due, isPostponed := postponedSince(job)
 		staysPostponed := c.Target == c.Process && job.Delay > 0

@@ -7,8 +7,6 @@
 package waiting
 
 import (
-	"context"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
@@ -44,8 +42,5 @@ func (f *Feature) Attachment() host.Attachment {
 		r.stream = f.Stores.Writer().Stream(writer.Policy{Delay: reportInterval}, r.write)
 		return core.Extension{Listener: r.listen}
 	}
-	hooks := host.CountHooks{Waiting: func(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) {
-		f.recount(ctx, process, stats, counts)
-	}}
-	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Changes: changes{f}.answer}
+	return host.Attachment{Name: "waiting", Extend: extend, Jobs: host.CountHooks{Waiting: f.recount}, Changes: f.answerChange}
 }

@@ -94,11 +94,10 @@ func addPassedOver(w *core.Waiting, backlogs []core.KeyBacklog) {
 // allowedByRecords returns how many postponed jobs the tracking records leave room for. Such a job is
 // recorded as due, and the broker holds it as delayed.
 func (f *Feature) allowedByRecords(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) int64 {
-	tracker := f.Tracker
-	if tracker == nil || !tracker.Healthy() {
+	if f.Tracker == nil || !f.Tracker.Healthy() {
 		return math.MaxInt64
 	}
-	recorded, err := tracker.Queries.Counts(ctx, process, "")
+	recorded, err := f.Tracker.Queries.Counts(ctx, process, "")
 	if err != nil {
 		return math.MaxInt64
 	}

@@ -93,7 +93,7 @@ func New(deps Deps) *Workflows {
 func (w *Workflows) Attachment() host.Attachment {
 	w.poller.reconciler = w.Reconciler.Join(w.poller.participant())
 	if w.Idempotency != nil {
-		w.Idempotency.Marking.Delegate(isStep)
+		w.Idempotency.Delegate(isStep)
 	}
 	a := host.FollowConfig(w.Settings, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poller.poll)
 	a.Finish = w.driver.finish

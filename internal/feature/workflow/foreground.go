@@ -13,7 +13,7 @@ func (w *Workflows) Foreground(ctx context.Context, job *core.Job) (context.Cont
 	if !isStep(job) {
 		return ctx, nil
 	}
-	w, err := w.Ready()
+	_, err := w.open()
 	if err != nil {
 		return ctx, err
 	}

@@ -39,22 +39,22 @@ func (r *rerunCheck) checkJob(ctx context.Context, place host.Place, job *host.C
 	if place == host.InRecords {
 		replacement := *job.New
 		raiseRevision(&replacement)
-		return checkRerun(ctx, r.workflows, &replacement)
+		return r.workflows.checkRerun(ctx, &replacement)
 	}
 	revived, err := deadops.Revive(job.Old, time.Now())
 	if err != nil {
 		return err
 	}
-	return checkRerun(ctx, r.workflows, revived)
+	return r.workflows.checkRerun(ctx, revived)
 }
 
 // checkRerun is called before an operator publishes a job again, with the envelope that it will have. If
 // that is a step which its workflow would not run, the error says why and matches tracking.ErrWrongState.
-func checkRerun(ctx context.Context, workflows *Workflows, job *core.Job) error {
+func (w *Workflows) checkRerun(ctx context.Context, job *core.Job) error {
 	if !isStep(job) {
 		return nil
 	}
-	w, err := workflows.Ready()
+	_, err := w.open()
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded) {
 		return nil // Only the workers can reach the workflow.
 	}
