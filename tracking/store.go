@@ -11,11 +11,15 @@ import (
 // one for consumer.WithTracking. Programs neither implement it nor call its methods.
 type Store interface{ recordstore.Backend }
 
-// NewPostgresStore returns a store in the database and schema of a *Driver of package transport/postgres, which the
-// caller closes. `consumer db migrate` creates its tables. It does not contact the server.
-func NewPostgresStore(driver interface{ StoreDB() pgsql.DB }) Store {
-	return pgstore.New(driver.StoreDB())
+// PostgresDriver is a *Driver of package transport/postgres. The interface keeps pgx out of programs
+// that do not use it.
+type PostgresDriver interface {
+	StoreDB() pgsql.DB
 }
+
+// NewPostgresStore returns a store in the database and schema of a driver, which the caller closes.
+// `consumer db migrate` creates its tables. It does not contact the server.
+func NewPostgresStore(driver PostgresDriver) Store { return pgstore.New(driver.StoreDB()) }
 
 // NewMemoryStore returns a store for one OS process. It loses its contents, including cancel
 // markers, when the program exits. Above 64 MiB it forgets the oldest jobs, successes first and unfinished ones last.
