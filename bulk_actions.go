@@ -15,22 +15,16 @@ import (
 // Like the other bulk actions, it works in batches and counts the jobs that refuse it in the report.
 // If ctx ends, it finishes the current batch and returns the context's error. To act on no more jobs
 // than a user has confirmed, pass the count of a dry run as the limit.
-//
-//go:noinline
 func (c *Client) RetryJobs(ctx context.Context, jobs tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
 	return applyToJobs(ctx, c, manage.ActionRetry, jobs, options)
 }
 
 // CancelJobs is [Client.Cancel] for the selected jobs that are unfinished. See [Client.RetryJobs].
-//
-//go:noinline
 func (c *Client) CancelJobs(ctx context.Context, jobs tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
 	return applyToJobs(ctx, c, manage.ActionCancel, jobs, options)
 }
 
 // RemoveJobs is [Client.Remove] for the selected jobs. See [Client.RetryJobs].
-//
-//go:noinline
 func (c *Client) RemoveJobs(ctx context.Context, jobs tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
 	return applyToJobs(ctx, c, manage.ActionRemove, jobs, options)
 }

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // DeadLetterConfig says where a queue keeps its dead letters, and how many. By default its
@@ -47,7 +47,7 @@ func (d DeadLetterConfig) spec(queue string) processes.DeadLetter {
 }
 
 func (d DeadLetterConfig) validate() error {
-	_, isRedis := d.Redis.(transport.DeadLetterHost)
+	_, isRedis := d.Redis.(brokerops.DeadLetterHost)
 	switch {
 	case d.LogOnly && d != (DeadLetterConfig{LogOnly: true}):
 		return errors.New("DeadLetter.LogOnly keeps nothing, so the other DeadLetter fields must be empty")

@@ -51,8 +51,6 @@ type EditOptions struct {
 // DeadLetters iterates over the dead letters of a queue that match filter, oldest first, in
 // constant memory. An error ends the iteration. Replay, edit or purge them after the loop, for
 // example with [deadletter.IDs]: on RabbitMQ the loop holds a lock.
-//
-//go:noinline
 func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadletter.Filter) iter.Seq2[*deadletter.Entry, error] {
 	return func(yield func(*deadletter.Entry, error) bool) {
 		wanted := true

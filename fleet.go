@@ -36,36 +36,29 @@ type FleetOverride struct {
 // PauseAllHosts stops every host from fetching the jobs of a queue, including hosts that start
 // later. Running jobs finish or yield. It waits for the live hosts, and fails if one may go on. On RabbitMQ
 // and Kafka without a shared state store, it reaches only the client's own worker, as the result's Scope says.
-//
-//go:noinline
 func (c *Client) PauseAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return changeOverride(ctx, c, queue, (*fleet.Feature).Pause)
+	return onService(c, func(s *wiring.Service) (FleetOverride, error) { return overrideOf(s.Fleet.Pause(ctx, queue)) })
 }
 
 // ResumeAllHosts ends the pause of a queue, wherever it was made.
-//
-//go:noinline
 func (c *Client) ResumeAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return changeOverride(ctx, c, queue, (*fleet.Feature).Resume)
+	return onService(c, func(s *wiring.Service) (FleetOverride, error) { return overrideOf(s.Fleet.Resume(ctx, queue)) })
 }
 
 // SetConcurrency sets a queue's handlers per replica on every host, from 1 to 100,000, until
 // [Client.ResetConcurrency]. It interrupts no job. It waits up to three seconds for the live hosts,
 // and the result says how many have complied.
 func (c *Client) SetConcurrency(ctx context.Context, queue string, n int) (FleetOverride, error) {
-	return changeOverride(ctx, c, queue, fleet.SetConcurrency(n))
+	return onService(c, func(s *wiring.Service) (FleetOverride, error) {
+		return overrideOf(fleet.SetConcurrency(n)(s.Fleet, ctx, queue))
+	})
 }
 
 // ResetConcurrency makes every host use its configured concurrency again.
-//
-//go:noinline
 func (c *Client) ResetConcurrency(ctx context.Context, queue string) (FleetOverride, error) {
-	return changeOverride(ctx, c, queue, (*fleet.Feature).ResetConcurrency)
-}
-
-func changeOverride(ctx context.Context, c *Client, queue string, change fleet.ChangeFunc) (FleetOverride, error) {
-	return onService(c, func(service *wiring.Service) (FleetOverride, error) {
-		override, err := change(service.Fleet, ctx, queue)
-		return FleetOverride(override), err
+	return onService(c, func(s *wiring.Service) (FleetOverride, error) {
+		return overrideOf(s.Fleet.ResetConcurrency(ctx, queue))
 	})
 }
+
+func overrideOf(o fleet.Override, err error) (FleetOverride, error) { return FleetOverride(o), err }

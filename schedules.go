@@ -21,16 +21,12 @@ var (
 
 // CreateSchedule adds a schedule to the state store, outside any transaction of [Client.WithTx].
 // The running workers of its queue publish it, starting with its next tick.
-//
-//go:noinline
 func (c *Client) CreateSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
 	return storeSchedule(ctx, c, entry, (*scheduling.Feature).Create)
 }
 
 // SaveSchedule is [Client.CreateSchedule] that replaces a schedule of the same name. A paused
 // schedule stays paused, and saving the same timing again neither skips nor repeats a tick.
-//
-//go:noinline
 func (c *Client) SaveSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
 	return storeSchedule(ctx, c, entry, (*scheduling.Feature).Save)
 }
@@ -70,8 +66,6 @@ func (c *Client) RunSchedule(ctx context.Context, name string) (jobID string, er
 }
 
 // DeleteSchedule removes a schedule from the state store. Jobs that it has published stay.
-//
-//go:noinline
 func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
 	return useService(c, func(service *wiring.Service) error {
 		return service.Schedules.Delete(ctx, name)

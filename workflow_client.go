@@ -48,23 +48,17 @@ func (c *Client) WorkflowSteps(ctx context.Context, id string, query StepQuery) 
 
 // CancelWorkflow cancels a workflow's queued steps and the contexts of its running handlers. Steps
 // with [WhenAlways] or [WhenFailed] then run.
-//
-//go:noinline
 func (c *Client) CancelWorkflow(ctx context.Context, id string) error {
 	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Cancel(ctx, id, false) })
 }
 
 // ForceCancelWorkflow cancels all unfinished steps, and does not wait for running handlers.
-//
-//go:noinline
 func (c *Client) ForceCancelWorkflow(ctx context.Context, id string) error {
 	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Cancel(ctx, id, true) })
 }
 
 // RetryWorkflow publishes the failed, cancelled and stalled steps again. Steps that have succeeded are not
 // repeated, and neither are those whose place a fallback has taken. A workflow with nothing to retry is tracking.ErrWrongState.
-//
-//go:noinline
 func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
 	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Retry(ctx, id) })
 }
@@ -83,16 +77,12 @@ type WorkflowRetryOptions struct {
 
 // RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, keep checkpoints, or continue under a
 // new process name.
-//
-//go:noinline
 func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts WorkflowRetryOptions) error {
 	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, workflow.RetryOptions(opts)) })
 }
 
 // RemoveWorkflow deletes a workflow with its results, and removes the jobs of its steps.
 // One that is running is tracking.ErrWrongState.
-//
-//go:noinline
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
 	return useService(c, func(service *wiring.Service) error {
 		w, err := service.Workflows.Ready()

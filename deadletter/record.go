@@ -19,9 +19,6 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
-// maxError is the longest error text in a record, in bytes.
-const maxError = 4 << 10
-
 // Entry is one dead letter as a store holds it.
 type Entry struct {
 	Stored []byte // the exact stored bytes, which a store may use to remove the entry
@@ -45,7 +42,7 @@ func Append(dst []byte, r *core.DeadRecord) []byte {
 		dst = base64.StdEncoding.AppendEncode(dst, r.Raw)
 		dst = append(dst, '"')
 	}
-	dst = appendString(append(dst, `,"error":`...), CutError(r.Error))
+	dst = appendString(append(dst, `,"error":`...), errtext.ForRecord(r.Error))
 	dst = strconv.AppendInt(append(dst, `,"at":`...), r.At.Unix(), 10)
 	dst = appendString(append(dst, `,"reason":`...), r.Reason)
 	dst = appendString(append(dst, `,"queue":`...), r.Queue)
@@ -58,14 +55,6 @@ func Append(dst []byte, r *core.DeadRecord) []byte {
 		dst = appendOrigin(dst, r.Origin)
 	}
 	return append(dst, '}')
-}
-
-// CutError shortens text to maxError bytes of valid UTF-8, keeping its start and end.
-func CutError(text string) string {
-	if !utf8.ValidString(text) {
-		text = string([]rune(text))
-	}
-	return errtext.Cut(text, maxError)
 }
 
 // Read parses a stored record or a bare job. It always returns an entry with the readable fields,

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
@@ -71,16 +70,6 @@ func TestReadToleratesInvalidRecords(t *testing.T) {
 	}
 	if e := Read([]byte(`{"job":` + envelope + `,"error":1,"at":1e9}`)); e.Err != nil || e.ID != "j1" || e.Record.At.Unix() != 1e9 {
 		t.Errorf("odd members beside a good job: %+v", e)
-	}
-}
-
-func TestErrorsAreCutBetweenCharacters(t *testing.T) {
-	t.Parallel()
-	for _, text := range []string{strings.Repeat("ä", 4000), "x" + strings.Repeat("€", 4000), strings.Repeat("x", maxError), strings.Repeat("\xff", 5000)} {
-		got := CutError(text)
-		if len(got) > maxError || len(got) < min(len(text), maxError)-3 || !utf8.ValidString(got) {
-			t.Errorf("%q…: %d bytes", text[:4], len(got))
-		}
 	}
 }
 

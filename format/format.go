@@ -33,13 +33,6 @@ type Format struct {
 	Wrap func(p transport.Process, inner core.Decoder) core.Decoder
 }
 
-// Checker is implemented by decoders that need a service, so that consumer doctor can check it.
-type Checker interface {
-	// Check names the service, and returns an error if it does not answer properly. The name is empty if
-	// there is none.
-	Check(ctx context.Context) (service string, err error)
-}
-
 // Raw returns the decoder of format: raw. Its jobs have the payload of [core.Origin.Payload], and get
 // their type from a [Mapping].
 func Raw() core.Decoder { return raw{} }

@@ -202,9 +202,11 @@ func (*mapper) text(read source, m *core.Origin, job *core.Job) string {
 	return textOf(read(m, job))
 }
 
-// Check implements [Checker].
+// Check serves consumer doctor.
 func (d *mapper) Check(ctx context.Context) (service string, err error) {
-	if checker, ok := d.inner.(Checker); ok {
+	if checker, ok := d.inner.(interface {
+		Check(context.Context) (service string, err error)
+	}); ok {
 		return checker.Check(ctx)
 	}
 	return "", nil

@@ -25,7 +25,7 @@ type brokers map[string]*drivertest.Memory
 func (b brokers) options() processes.Options {
 	opts := processes.Options{
 		Logger: slog.New(slog.DiscardHandler),
-		Drivers: map[string]processes.DriverFunc{"memory": func(e processes.Endpoint) (core.Driver, error) {
+		Drivers: map[string]func(processes.Endpoint) (core.Driver, error){"memory": func(e processes.Endpoint) (core.Driver, error) {
 			return b[strings.TrimPrefix(e.URL, "memory://")].Open(), nil
 		}},
 	}

@@ -16,7 +16,7 @@ const closeTimeout = 2 * time.Second
 
 // drivers caches one driver per endpoint, created on first use.
 type drivers struct {
-	factories map[string]DriverFunc
+	factories map[string]driverFunc
 	shared    Resources // replaces factories if it is set
 
 	mu     sync.Mutex
@@ -24,7 +24,7 @@ type drivers struct {
 	closed bool
 }
 
-func newDrivers(factories map[string]DriverFunc, shared Resources) *drivers {
+func newDrivers(factories map[string]driverFunc, shared Resources) *drivers {
 	return &drivers{factories: factories, shared: shared, cache: map[Endpoint]core.Driver{}}
 }
 

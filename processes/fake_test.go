@@ -154,7 +154,7 @@ func newHost(t *testing.T, opts Options, scripts map[string]script, specs ...Spe
 	t.Helper()
 	h := &host{driver: &fakeDriver{}, engines: map[string][]*fakeEngine{}}
 	opts.Endpoints = []Endpoint{{Name: "t", URL: "fake://host"}}
-	opts.Drivers = map[string]DriverFunc{"fake": func(Endpoint) (core.Driver, error) {
+	opts.Drivers = map[string]driverFunc{"fake": func(Endpoint) (core.Driver, error) {
 		h.made++
 		if h.pauser != nil {
 			return h.pauser, nil

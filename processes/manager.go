@@ -18,14 +18,14 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
-// DriverFunc creates the driver for an endpoint. It must not wait for the broker. A
+// driverFunc creates the driver for an endpoint. It must not wait for the broker. A
 // *core.SetupError stops the processes on that endpoint.
-type DriverFunc func(e Endpoint) (core.Driver, error)
+type driverFunc = func(e Endpoint) (core.Driver, error)
 
 // Options holds the settings shared by all processes of a host.
 type Options struct {
 	Endpoints   []Endpoint
-	Drivers     map[string]DriverFunc // the keys are URL schemes: redis, rediss, embedded, …
+	Drivers     map[string]driverFunc // the keys are URL schemes: redis, rediss, embedded, …
 	Resources   Resources             // replaces Drivers and DeadSink if it is set
 	Registry    *core.Registry        // nil = an empty one
 	Listeners   []core.Listener

@@ -406,7 +406,7 @@ func TestNewReportsAllErrors(t *testing.T) {
 		{Name: "f", Queue: "q", Transport: "t", MemoryLimit: 1 << 20},
 	}, Options{
 		Endpoints: []Endpoint{{Name: "t", URL: "fake://h"}, {Name: "odd", URL: "odd://:hush-hush@h"}},
-		Drivers:   map[string]DriverFunc{"fake": func(Endpoint) (core.Driver, error) { return &fakeDriver{}, nil }},
+		Drivers:   map[string]driverFunc{"fake": func(Endpoint) (core.Driver, error) { return &fakeDriver{}, nil }},
 	})
 	if supervision.ExitCode(err) != supervision.ExitConfig {
 		t.Errorf("exit code %d, want %d", supervision.ExitCode(err), supervision.ExitConfig)

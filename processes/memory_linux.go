@@ -3,13 +3,12 @@ package processes
 import (
 	"fmt"
 	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/procfs"
 )
 
-// A memory limit has two parts. The Go runtime collects garbage more often as the
+// A memory limit has two parts. In the child, the Go runtime collects garbage more often as the
 // heap nears it, and the parent kills a child whose resident memory exceeds it.
 // RLIMIT_DATA and RLIMIT_AS are not used: every command would inherit them, and
 // runtimes such as the JVM map far more memory than they use.
@@ -18,16 +17,6 @@ import (
 const canLimitMemory = true
 
 const memoryPollInterval = 25 * time.Millisecond
-
-// LimitMemory makes the garbage collector keep this OS process below limit bytes
-// (0 = no limit). The parent's Manager enforces the limit. It does not apply to
-// commands that this process starts.
-func LimitMemory(limit int64) error {
-	if limit > 0 {
-		debug.SetMemoryLimit(limit / 10 * 9)
-	}
-	return nil
-}
 
 // watchMemory polls the child's resident memory and enforces its limits until it exits.
 func (c *child) watchMemory(process *os.Process, ended <-chan struct{}) {

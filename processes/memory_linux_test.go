@@ -1,8 +1,6 @@
 package processes
 
 import (
-	"os/exec"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -19,23 +17,5 @@ func TestAChildIsRecycledPastItsMemoryWithoutACrash(t *testing.T) {
 	}
 	if err := stop(); err != nil {
 		t.Errorf("stop: %v", err)
-	}
-}
-
-func TestCommandsDoNotInheritTheMemoryLimit(t *testing.T) {
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
-	limits := func() string {
-		out, err := exec.Command("/bin/sh", "-c", "ulimit -d; ulimit -v").Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(out)
-	}
-	before := limits()
-	if err := LimitMemory(256 << 20); err != nil {
-		t.Fatal(err)
-	}
-	if after := limits(); after != before {
-		t.Errorf("a command's limits changed from %q to %q", before, after)
 	}
 }

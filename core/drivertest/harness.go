@@ -82,8 +82,8 @@ type Balancer interface {
 	AwaitBalanced(t testing.TB, b core.Binding)
 }
 
-// Bubbler is implemented by a harness with an in-process broker. Bubble runs each case,
+// bubbler is implemented by a harness with an in-process broker. Bubble runs each case,
 // usually in synctest.Test, with a new harness and broker.
-type Bubbler interface {
+type bubbler interface {
 	Bubble(t *testing.T, test func(t *testing.T, h Harness))
 }

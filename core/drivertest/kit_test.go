@@ -40,7 +40,7 @@ var (
 	_ Outage      = (*memoryHarness)(nil)
 	_ Expirer     = (*memoryHarness)(nil)
 	_ ReplyLoser  = (*memoryHarness)(nil)
-	_ Bubbler     = (*memoryHarness)(nil)
+	_ bubbler     = (*memoryHarness)(nil)
 	_ core.Driver = wrapped{}
 )
 

@@ -69,7 +69,7 @@ func Run(t *testing.T, h Harness) {
 }
 
 func bubble(t *testing.T, h Harness, test func(t *testing.T, h Harness)) {
-	if b, ok := h.(Bubbler); ok {
+	if b, ok := h.(bubbler); ok {
 		b.Bubble(t, test)
 		return
 	}

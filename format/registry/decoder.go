@@ -39,7 +39,7 @@ func (d *decoder) Decode(ctx context.Context, m *core.Origin) (*core.Job, error)
 	return job, err
 }
 
-// Check implements format.Checker. It asks for an id that is unlikely to exist, which needs no more
+// Check serves consumer doctor. It asks for an id that is unlikely to exist, which needs no more
 // permission than decoding does.
 func (d *decoder) Check(ctx context.Context) (service string, err error) {
 	probe := &core.Origin{Body: []byte{0, 0x7f, 0xff, 0xff, 0xff}}

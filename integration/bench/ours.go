@@ -101,7 +101,7 @@ func consumeManaged(ctx context.Context, addr string, w worker) (func() error, e
 		}},
 		processes.Options{
 			Endpoints: []processes.Endpoint{{Name: "redis", URL: "redis://" + addr + "/0"}},
-			Drivers: map[string]processes.DriverFunc{
+			Drivers: map[string]func(processes.Endpoint) (core.Driver, error){
 				"redis": func(processes.Endpoint) (core.Driver, error) { return redisDriver(addr) },
 			},
 			Registry:  registry,

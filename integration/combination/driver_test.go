@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
@@ -26,7 +27,7 @@ func (d observedDriver) Inspect(ctx context.Context, b core.Binding) (core.Queue
 }
 
 func (d observedDriver) ResumeKey(ctx context.Context, b core.Binding, key, jobID string) (isFirst bool, err error) {
-	resumer, isKeyed := d.Driver.(transport.KeyResumer)
+	resumer, isKeyed := d.Driver.(brokerops.KeyResumer)
 	if !isKeyed {
 		return false, nil
 	}

@@ -1,9 +1,13 @@
 package config
 
 import (
+	"fmt"
+	"math"
+	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -14,10 +18,10 @@ func retryKey() schema.Key {
 		{Name: "max_attempts", Type: positive(), Default: d.MaxAttempts, Env: "JOB_MAX_ATTEMPTS", Doc: "Attempts, including the first."},
 		{Name: "base_delay", Type: schema.Duration(0), Default: d.BaseDelay,
 			Env: "JOB_BASE_DELAY_MS", EnvType: wholeUnits(time.Millisecond, 0), Doc: "Delay before the second attempt."},
-		{Name: "multiplier", Type: schema.Float(1, 1000), Default: d.Multiplier, Env: "JOB_BACKOFF_MULTIPLIER", Doc: "Growth factor of exponential delays."},
+		{Name: "multiplier", Type: floatType(1, 1000), Default: d.Multiplier, Env: "JOB_BACKOFF_MULTIPLIER", Doc: "Growth factor of exponential delays."},
 		{Name: "max_delay", Type: schema.Duration(time.Millisecond), Default: d.MaxDelay,
 			Env: "JOB_MAX_DELAY_MS", EnvType: wholeUnits(time.Millisecond, 1), Doc: "Longest delay before jitter."},
-		{Name: "jitter", Type: schema.Float(0, 1), Default: d.Jitter, Doc: "Largest random addition, as a fraction of the delay."},
+		{Name: "jitter", Type: floatType(0, 1), Default: d.Jitter, Doc: "Largest random addition, as a fraction of the delay."},
 	}}
 }
 
@@ -49,4 +53,15 @@ func retryPolicy(policy core.RetryPolicy, s section) core.RetryPolicy {
 	override(&policy.MaxDelay, s, "max_delay")
 	override(&policy.Jitter, s, "jitter")
 	return policy
+}
+
+// floatType is a float64 from low to high.
+func floatType(low, high float64) *schema.Type {
+	return &schema.Type{Kind: valuekind.Float, Min: low, Max: high, Parse: func(text string) (any, error) {
+		f, err := strconv.ParseFloat(text, 64)
+		if err != nil || math.IsNaN(f) || f < low || f > high {
+			return nil, fmt.Errorf("must be a number from %v to %v", low, high)
+		}
+		return f, nil
+	}}
 }

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 // LogOnly is a sink that logs dead letters, without their payloads, and drops them. It is an
@@ -28,7 +28,7 @@ func (l *LogOnly) Store(ctx context.Context, records []*core.DeadRecord) []error
 			id, jobType = r.Job.ID, r.Job.Type
 		}
 		l.logger.ErrorContext(ctx, "dead letter dropped by log_only", "process", r.Process, "queue", r.Queue,
-			"jobId", id, "jobType", jobType, "reason", r.Reason, "error", deadletter.CutError(r.Error))
+			"jobId", id, "jobType", jobType, "reason", r.Reason, "error", errtext.ForRecord(r.Error))
 	}
 	return nil
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // DeadStore opens the dead-letter store of a process.
@@ -80,7 +80,7 @@ func (q *Queues) hostedDeadStore(process *config.Process) (DeadLetterStore, erro
 	if err != nil {
 		return nil, err
 	}
-	if host, ok := driver.(transport.DeadLetterHost); ok {
+	if host, ok := driver.(brokerops.DeadLetterHost); ok {
 		sink, err := host.HostDeadLetters(q.Binding(process), process.DeadLetter.Prefix, func(n int, ids []string) {
 			q.features.emit(&core.Event{Kind: core.EventDeadOverflow, Time: time.Now(), Process: process.Name, Transport: transportName, Queue: process.Queue, N: n, IDs: ids})
 		})

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // Publish stores new jobs in a process's queue and waits for the broker to confirm them. It
@@ -87,20 +87,20 @@ func (p *Publishers) PublisherThrough(process *config.Process, port core.Publish
 }
 
 // InserterOf returns the driver of a process whose queue is a table, or nil. It opens no other driver.
-func (c *Connections) InserterOf(process *config.Process) transport.Inserter {
+func (c *Connections) InserterOf(process *config.Process) brokerops.Inserter {
 	inserter, _ := c.OpenInserter(process) // the driver's users report the error
 	return inserter
 }
 
 // OpenInserter is InserterOf for a caller that must not take an error for a queue of another kind.
-func (c *Connections) OpenInserter(process *config.Process) (transport.Inserter, error) {
+func (c *Connections) OpenInserter(process *config.Process) (brokerops.Inserter, error) {
 	given := c.given[process.Transport]
-	_, isTable := given.(transport.Inserter)
+	_, isTable := given.(brokerops.Inserter)
 	if !process.Traits.HostsTables && !isTable {
 		return nil, nil
 	}
 	driver, err := c.CurrentDriver(process.Transport)
-	inserter, _ := driver.(transport.Inserter)
+	inserter, _ := driver.(brokerops.Inserter)
 	return inserter, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"runtime/debug"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -118,8 +119,8 @@ func (r *Runner) newReplicaHost(link *processes.Link, replica replicaSetup, hook
 	if err != nil {
 		return nil, err
 	}
-	if err := processes.LimitMemory(process.MemoryLimit); err != nil {
-		return nil, err
+	if process.MemoryLimit > 0 { // The garbage collector keeps below the limit that the parent enforces.
+		debug.SetMemoryLimit(process.MemoryLimit / 10 * 9)
 	}
 	h := &Host{runner: r, opts: RunOptions{Hooks: hooks}, pools: workerPools{}}
 	h.addHandler = h.register

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/deadops"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // subscriberCache has the results of Queues.Subscribers for one config.
@@ -19,9 +19,9 @@ type subscriberCache struct {
 }
 
 // Broadcaster returns nil unless the broker of a process can give one message to several queues or groups.
-func (q *Queues) Broadcaster(process *config.Process) transport.Broadcaster {
+func (q *Queues) Broadcaster(process *config.Process) brokerops.Broadcaster {
 	driver, _ := q.connections.CurrentDriver(process.Transport) // The driver's users report the error.
-	broadcaster, _ := driver.(transport.Broadcaster)
+	broadcaster, _ := driver.(brokerops.Broadcaster)
 	return broadcaster
 }
 

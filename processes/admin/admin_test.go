@@ -201,7 +201,7 @@ func TestReadyzFollowsTheSubscription(t *testing.T) {
 	broker.Inject(drivertest.Fault{Op: drivertest.OpOpen, Hold: opened})
 	manager, err := processes.New([]processes.Spec{{Name: "p", Transport: "m", Queue: "orders"}}, processes.Options{
 		Endpoints: []processes.Endpoint{{Name: "m", URL: "memory://"}},
-		Drivers:   map[string]processes.DriverFunc{"memory": func(processes.Endpoint) (core.Driver, error) { return broker.Open(), nil }},
+		Drivers:   map[string]func(processes.Endpoint) (core.Driver, error){"memory": func(processes.Endpoint) (core.Driver, error) { return broker.Open(), nil }},
 		Logger:    slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

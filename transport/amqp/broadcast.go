@@ -4,12 +4,12 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 )
 
-var _ transport.Broadcaster = (*Driver)(nil)
+var _ brokerops.Broadcaster = (*Driver)(nil)
 
-// ShareSource implements transport.Broadcaster. It knows only the bindings that the options name.
+// ShareSource implements brokerops.Broadcaster. It knows only the bindings that the options name.
 func (d *Driver) ShareSource(a, b core.Binding) bool {
 	first, firstErr := d.optionsOf(a)
 	second, secondErr := d.optionsOf(b)

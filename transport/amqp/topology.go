@@ -11,6 +11,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
@@ -21,7 +22,7 @@ import (
 
 var (
 	_ transport.TopologyManager = (*Driver)(nil)
-	_ transport.TemporaryQueuer = (*Driver)(nil)
+	_ brokerops.TemporaryQueuer = (*Driver)(nil)
 )
 
 // newTopology requires validated options.
@@ -100,7 +101,7 @@ func (d *Driver) ApplyTopology(ctx context.Context, b core.Binding) error {
 	return d.connected(ctx, b, "topology", func(c *broker.Conn, t topology.Topology) error { return t.Apply(c) })
 }
 
-// TemporaryQueue implements transport.TemporaryQueuer.
+// TemporaryQueue implements brokerops.TemporaryQueuer.
 func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func(context.Context) error, error) {
 	o, err := d.optionsOf(b)
 	if err != nil {

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 )
 
-var _ transport.Broadcaster = (*Driver)(nil)
+var _ brokerops.Broadcaster = (*Driver)(nil)
 
-// ShareSource implements transport.Broadcaster. It assumes that two patterns match a common topic.
+// ShareSource implements brokerops.Broadcaster. It assumes that two patterns match a common topic.
 func (d *Driver) ShareSource(a, b core.Binding) bool {
 	first, firstErr := d.configOf(a)
 	second, secondErr := d.configOf(b)

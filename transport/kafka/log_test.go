@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
@@ -72,7 +73,7 @@ func TestARewindRunsFinishedRecordsAgainBeforeAStrictRetryOfTheirKey(t *testing.
 	}
 	d := q.NewDriver()
 	_, err := d.Rewind(t.Context(), q.Binding(), minutesAgo(210), nil)
-	if !errors.Is(err, transport.ErrQueueInUse) {
+	if !errors.Is(err, brokerops.ErrQueueInUse) {
 		t.Errorf("beside a worker, a rewind returns %v", err)
 	}
 	q.Close(s)

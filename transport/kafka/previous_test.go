@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -50,7 +51,7 @@ func TestAQueueIsDrainedWhileItsGroupReadsAnother(t *testing.T) {
 				t.Errorf("offset %d is committed, want 3; the worker has had %v revoked", at.Base, notices.Revoked())
 			}
 			err := current.NewDriver().CheckDrain(t.Context(), current.Binding())
-			if !errors.Is(err, transport.ErrQueueInUse) {
+			if !errors.Is(err, brokerops.ErrQueueInUse) {
 				t.Errorf("the queue that the worker reads: %v", err)
 			}
 		})

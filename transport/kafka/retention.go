@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	_ transport.Retainer = (*Driver)(nil)
+	_ brokerops.Retainer = (*Driver)(nil)
 	_ brokerops.Trimmer  = (*Driver)(nil)
 )
 
@@ -28,7 +28,7 @@ func (d *Driver) CheckTrimming(ctx context.Context, b core.Binding) (findings []
 	return findings, err
 }
 
-// DescribeRetention implements transport.Retainer.
+// DescribeRetention implements brokerops.Retainer.
 func (d *Driver) DescribeRetention(ctx context.Context, b core.Binding) (string, error) {
 	var places []string
 	err := d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -18,7 +19,7 @@ import (
 
 var (
 	_ transport.TopologyManager = (*Driver)(nil)
-	_ transport.TemporaryQueuer = (*Driver)(nil)
+	_ brokerops.TemporaryQueuer = (*Driver)(nil)
 )
 
 // Topology implements transport.TopologyManager.
@@ -60,7 +61,7 @@ func (d *Driver) ApplyTopology(ctx context.Context, b core.Binding) error {
 	})
 }
 
-// TemporaryQueue implements transport.TemporaryQueuer. The group is named after the topic.
+// TemporaryQueue implements brokerops.TemporaryQueuer. The group is named after the topic.
 func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func(context.Context) error, error) {
 	o, err := d.optionsOf(b)
 	if err != nil {

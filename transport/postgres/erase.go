@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport"
@@ -45,10 +46,10 @@ const (
 		WHERE id = ANY ($1) AND held_job = ANY ($2) AND claim IS NULL`
 )
 
-var _ transport.Eraser = (*Driver)(nil)
+var _ brokerops.Eraser = (*Driver)(nil)
 
-// Erase implements transport.Eraser. It locks only the rows that it deletes.
-func (d *Driver) Erase(ctx context.Context, b core.Binding, e transport.Erasure) (held bool, err error) {
+// Erase implements brokerops.Eraser. It locks only the rows that it deletes.
+func (d *Driver) Erase(ctx context.Context, b core.Binding, e brokerops.Erasure) (held bool, err error) {
 	_, err = d.resolve(b)
 	if err != nil {
 		return false, err
@@ -68,7 +69,7 @@ func (d *Driver) Erase(ctx context.Context, b core.Binding, e transport.Erasure)
 
 // erasure is one call of Erase.
 type erasure struct {
-	transport.Erasure
+	brokerops.Erasure
 	db      *broker.Database
 	binding core.Binding
 	held    bool

@@ -4,16 +4,16 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
-	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/keytable"
 )
 
-var _ transport.KeyResumer = (*Driver)(nil)
+var _ brokerops.KeyResumer = (*Driver)(nil)
 
-// ResumeKey implements transport.KeyResumer.
+// ResumeKey implements brokerops.KeyResumer.
 func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID string) (isFirst bool, err error) {
 	_, err = d.resolve(b)
 	if err != nil {

@@ -4,13 +4,13 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/postgres/internal/publish"
 )
 
-var _ transport.Inserter = (*Driver)(nil)
+var _ brokerops.Inserter = (*Driver)(nil)
 
-// InsertPort implements transport.Inserter.
+// InsertPort implements brokerops.Inserter.
 func (d *Driver) InsertPort(b core.Binding, exec core.ExecFunc) (core.PublishPort, error) {
 	_, err := d.resolve(b)
 	if err != nil {

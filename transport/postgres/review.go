@@ -3,18 +3,18 @@ package postgres
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/postgres/internal/review"
 )
 
-// Review implements transport.Inserter. It keeps no transaction open: each change of the batch commits by
+// Review implements brokerops.Inserter. It keeps no transaction open: each change of the batch commits by
 // itself, because a unique key is taken once its job is stored.
-func (d *Driver) Review(ctx context.Context, s transport.Selection, visit func(transport.Review) error) error {
+func (d *Driver) Review(ctx context.Context, s brokerops.Selection, visit func(brokerops.Review) error) error {
 	return review.Run(ctx, dbOf(d), groupOf(d).Announce, s, visit)
 }
 
-// Unreviewed implements transport.Inserter. The watcher's polls carry the search, so it usually needs no
+// Unreviewed implements brokerops.Inserter. The watcher's polls carry the search, so it usually needs no
 // transaction of its own.
-func (d *Driver) Unreviewed(ctx context.Context, selections []transport.Selection) (positions []int, err error) {
+func (d *Driver) Unreviewed(ctx context.Context, selections []brokerops.Selection) (positions []int, err error) {
 	return d.unreviewed.(*review.Search).Find(ctx, dbOf(d), selections)
 }

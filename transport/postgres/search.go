@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -23,9 +24,9 @@ const (
 	selectByID = `SELECT ` + jobtable.RowColumns + ` FROM {schema}.consumer_jobs WHERE id = ANY ($1)`
 )
 
-var _ transport.Searcher = (*Driver)(nil)
+var _ brokerops.Searcher = (*Driver)(nil)
 
-// Search implements transport.Searcher for queues of fewer than 100,000 jobs. It reads no row of another queue.
+// Search implements brokerops.Searcher for queues of fewer than 100,000 jobs. It reads no row of another queue.
 func (d *Driver) Search(ctx context.Context, b core.Binding, visit func(transport.StoredJob) error) error {
 	pages, err := d.searchPages(ctx, b.Queue)
 	if err != nil {

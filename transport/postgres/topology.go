@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -34,7 +35,7 @@ func tablesOf(b core.Binding) []table {
 
 var (
 	_ transport.TopologyManager = (*Driver)(nil)
-	_ transport.TemporaryQueuer = (*Driver)(nil)
+	_ brokerops.TemporaryQueuer = (*Driver)(nil)
 )
 
 // Topology implements transport.TopologyManager. All queues of a schema share its tables.
@@ -87,7 +88,7 @@ func (d *Driver) ApplyTopology(ctx context.Context, b core.Binding) error {
 	return d.Migrate(ctx)
 }
 
-// TemporaryQueue implements transport.TemporaryQueuer.
+// TemporaryQueue implements brokerops.TemporaryQueuer.
 func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func(context.Context) error, error) {
 	b.Queue = name
 	_, err := d.resolve(b)

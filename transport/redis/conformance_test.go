@@ -287,6 +287,5 @@ var (
 	_ drivertest.Outage     = (*redisHarness)(nil)
 	_ drivertest.Expirer    = (*redisHarness)(nil)
 	_ drivertest.ReplyLoser = (*redisHarness)(nil)
-	_ drivertest.Bubbler    = restarts{}
 	_ drivertest.Outage     = (*restartHarness)(nil)
 )

@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/deadlist"
@@ -22,10 +23,10 @@ import (
 // erasePage is the most messages that one command of an erasure is asked for.
 const erasePage = 250
 
-var _ transport.Eraser = (*Driver)(nil)
+var _ brokerops.Eraser = (*Driver)(nil)
 
-// Erase implements transport.Eraser. It also reads the priority lists that b does not.
-func (d *Driver) Erase(ctx context.Context, b core.Binding, e transport.Erasure) (held bool, err error) {
+// Erase implements brokerops.Eraser. It also reads the priority lists that b does not.
+func (d *Driver) Erase(ctx context.Context, b core.Binding, e brokerops.Erasure) (held bool, err error) {
 	q, _, err := d.resolve(b)
 	if err != nil {
 		return false, err
@@ -51,7 +52,7 @@ func (d *Driver) Erase(ctx context.Context, b core.Binding, e transport.Erasure)
 
 // erasure is one call of Erase.
 type erasure struct {
-	transport.Erasure
+	brokerops.Erasure
 	queue *broker.Queue
 	held  bool
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport"
@@ -16,12 +17,12 @@ import (
 )
 
 var (
-	_ transport.KeyResumer = (*Driver)(nil)
+	_ brokerops.KeyResumer = (*Driver)(nil)
 	_ core.RetryHolder     = (*source)(nil)
 	_ core.KeyLimiter      = (*source)(nil)
 )
 
-// ResumeKey implements transport.KeyResumer.
+// ResumeKey implements brokerops.KeyResumer.
 func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID string) (isFirst bool, err error) {
 	q, _, err := d.resolve(b)
 	if err != nil {

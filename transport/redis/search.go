@@ -5,16 +5,17 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 )
 
-var _ transport.Searcher = (*Driver)(nil)
+var _ brokerops.Searcher = (*Driver)(nil)
 
-// Search implements transport.Searcher as an erasure that matches nothing.
+// Search implements brokerops.Searcher as an erasure that matches nothing.
 func (d *Driver) Search(ctx context.Context, b core.Binding, visit func(transport.StoredJob) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	_, err := d.Erase(ctx, b, transport.Erasure{Matches: func(job transport.StoredJob) bool {
+	_, err := d.Erase(ctx, b, brokerops.Erasure{Matches: func(job transport.StoredJob) bool {
 		if ctx.Err() != nil {
 			return false
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/doctor"
@@ -12,7 +13,7 @@ import (
 
 var (
 	_ transport.TopologyManager = (*Driver)(nil)
-	_ transport.TemporaryQueuer = (*Driver)(nil)
+	_ brokerops.TemporaryQueuer = (*Driver)(nil)
 )
 
 // Topology implements transport.TopologyManager.
@@ -64,7 +65,7 @@ func (d *Driver) ApplyTopology(_ context.Context, b core.Binding) error {
 	return err
 }
 
-// TemporaryQueue implements transport.TemporaryQueuer.
+// TemporaryQueue implements brokerops.TemporaryQueuer.
 func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func(context.Context) error, error) {
 	o, err := d.optionsOf(b)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -133,9 +134,9 @@ func validateKeyNames(p transport.Process, o Options) {
 	}
 }
 
-var _ transport.DeadLetterHost = (*Driver)(nil)
+var _ brokerops.DeadLetterHost = (*Driver)(nil)
 
-// HostDeadLetters implements transport.DeadLetterHost.
+// HostDeadLetters implements brokerops.DeadLetterHost.
 func (d *Driver) HostDeadLetters(b core.Binding, prefix string, dropped func(n int, ids []string)) (core.DeadSink, error) {
 	b.Options = Options{DeadPrefix: prefix}
 	return d.deadLettersOf(b, dropped)

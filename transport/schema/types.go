@@ -98,17 +98,6 @@ func Int(low, high int) *Type {
 	}}
 }
 
-// Float is a float64 from low to high.
-func Float(low, high float64) *Type {
-	return &Type{Kind: valuekind.Float, Min: low, Max: high, Parse: func(text string) (any, error) {
-		f, err := strconv.ParseFloat(text, 64)
-		if err != nil || math.IsNaN(f) || f < low || f > high {
-			return nil, fmt.Errorf("must be a number from %v to %v", low, high)
-		}
-		return f, nil
-	}}
-}
-
 // Duration is a time.Duration of at least low, such as 500ms, 1h30m or 7d.
 func Duration(low time.Duration) *Type {
 	return &Type{Kind: valuekind.Duration, Parse: func(text string) (any, error) {

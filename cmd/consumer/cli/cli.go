@@ -89,8 +89,8 @@ const haltGrace = 500 * time.Millisecond
 const auditGrace = 50 * time.Millisecond
 
 // Execute runs one command line and returns its exit code. The first signal, or cancelling
-// ctx, stops the command gracefully. After a second signal, Execute returns app.ExitInterrupted, app.ExitQuit or
-// app.ExitTerminated within half a second, even if the command is still running.
+// ctx, stops the command gracefully. After a second signal, Execute returns 128 plus the number of that
+// signal within half a second, even if the command is still running.
 func Execute(ctx context.Context, opts Options, p Process) int {
 	if p.Signals == nil {
 		signals := make(chan os.Signal, 4)

@@ -77,3 +77,14 @@ func CutEnd(s string, maxBytes int) string {
 	}
 	return strings.ToValidUTF8(s, "?")
 }
+
+// maxError is the longest error text in a dead letter, in bytes.
+const maxError = 4 << 10
+
+// ForRecord shortens text to maxError bytes of valid UTF-8, keeping its start and end.
+func ForRecord(text string) string {
+	if !utf8.ValidString(text) {
+		text = string([]rune(text))
+	}
+	return Cut(text, maxError)
+}

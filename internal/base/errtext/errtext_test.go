@@ -40,3 +40,13 @@ func TestSummaryShowsTheCause(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsAreCutBetweenCharacters(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{strings.Repeat("ä", 4000), "x" + strings.Repeat("€", 4000), strings.Repeat("x", maxError), strings.Repeat("\xff", 5000)} {
+		got := ForRecord(text)
+		if len(got) > maxError || len(got) < min(len(text), maxError)-3 || !utf8.ValidString(got) {
+			t.Errorf("%q…: %d bytes", text[:4], len(got))
+		}
+	}
+}

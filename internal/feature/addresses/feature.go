@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
@@ -57,7 +58,7 @@ type Deps struct {
 	Queues interface {
 		Address(*config.Process) address.Address
 		AddressID(*config.Process) string
-		Broadcaster(*config.Process) transport.Broadcaster
+		Broadcaster(*config.Process) brokerops.Broadcaster
 		CountDead(context.Context, *config.Process, *int64) (*int64, error)
 		InspectQueue(context.Context, *config.Process) (core.QueueStats, error)
 		Locate(*config.Process) address.Location

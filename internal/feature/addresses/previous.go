@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
@@ -14,7 +15,6 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // Previous is an address of a process other than the one in this program's config.
@@ -164,7 +164,7 @@ func (p *Previous) reach(current *config.Process, transportName string) {
 	if err == nil && canLocate {
 		old.Options, err = locator.OptionsAt(p.book.Binding(&old), e.Layout, false)
 	}
-	broadcaster, canCopy := driver.(transport.Broadcaster)
+	broadcaster, canCopy := driver.(brokerops.Broadcaster)
 	isNeighbour := canCopy && transportName == current.Transport
 	sharesSource := isNeighbour && broadcaster.ShareSource(p.book.Binding(&old), p.book.Binding(current))
 	// With a list of topics, a process can read the same ones under another queue name.

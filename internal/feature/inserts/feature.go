@@ -1,5 +1,5 @@
 // Package inserts applies unique keys, debounce and tracking to the jobs that applications insert
-// straight into a queue's table; see transport.Inserter.
+// straight into a queue's table; see brokerops.Inserter.
 package inserts
 
 import (
@@ -12,10 +12,10 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // The pause between two rounds grows between these bounds while there is nothing to do.
@@ -25,7 +25,7 @@ const minPause, maxPause = 10 * time.Millisecond, 100 * time.Millisecond
 type Deps struct {
 	*host.Settings
 	Connections interface {
-		InserterOf(*config.Process) transport.Inserter
+		InserterOf(*config.Process) brokerops.Inserter
 	}
 	Publishers interface {
 		CheckOptions(*config.Process, core.Outgoing) error
@@ -82,11 +82,11 @@ func (f *Feature) follow(ctx context.Context, calls *retries, processes []*confi
 	if driver == nil {
 		return false
 	}
-	var selections []transport.Selection
+	var selections []brokerops.Selection
 	for _, p := range processes {
-		selections = append(selections, transport.Selection{Binding: f.Binding(p), Held: true})
+		selections = append(selections, brokerops.Selection{Binding: f.Binding(p), Held: true})
 		if f.Tracker != nil {
-			selections = append(selections, transport.Selection{Binding: f.Binding(p)})
+			selections = append(selections, brokerops.Selection{Binding: f.Binding(p)})
 		}
 	}
 	var found []int
@@ -106,13 +106,13 @@ func (f *Feature) follow(ctx context.Context, calls *retries, processes []*confi
 	return busy
 }
 
-func (f *Feature) review(ctx context.Context, driver transport.Inserter, s transport.Selection) error {
+func (f *Feature) review(ctx context.Context, driver brokerops.Inserter, s brokerops.Selection) error {
 	process, err := f.Process(s.Binding.Process)
 	if errors.Is(err, host.ErrUnknownProcess) { // a reload has removed it
 		return nil
 	}
 	if err == nil {
-		err = driver.Review(ctx, s, func(batch transport.Review) error {
+		err = driver.Review(ctx, s, func(batch brokerops.Review) error {
 			r := &review{feature: f, tracker: f.Tracker, process: process, batch: batch, held: s.Held}
 			return r.run(ctx)
 		})

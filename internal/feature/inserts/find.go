@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // findTimeout bounds the search among very many jobs whose ids are derived.
@@ -25,7 +25,7 @@ func (f *Feature) ReviewJobs(ctx context.Context, tracker *track.Tracker, only s
 		}
 		for _, id := range ids {
 			for _, held := range []bool{true, false} {
-				selection := transport.Selection{Binding: f.Binding(process), Held: held, JobID: id}
+				selection := brokerops.Selection{Binding: f.Binding(process), Held: held, JobID: id}
 				if id != "" && f.reviewUntilFound(ctx, tracker, process, selection) {
 					found = true
 				}
@@ -48,15 +48,15 @@ func (f *Feature) ReviewAll(ctx context.Context, tracker *track.Tracker, only st
 			continue
 		}
 		for _, held := range []bool{true, false} {
-			f.reviewUntilFound(ctx, tracker, process, transport.Selection{Binding: f.Binding(process), Held: held, Now: true})
+			f.reviewUntilFound(ctx, tracker, process, brokerops.Selection{Binding: f.Binding(process), Held: held, Now: true})
 		}
 	}
 }
 
-func (f *Feature) reviewUntilFound(ctx context.Context, tracker *track.Tracker, process *config.Process, selection transport.Selection) (found bool) {
+func (f *Feature) reviewUntilFound(ctx context.Context, tracker *track.Tracker, process *config.Process, selection brokerops.Selection) (found bool) {
 	for hasMore := true; hasMore && !found; {
 		hasMore = false
-		err := f.Connections.InserterOf(process).Review(ctx, selection, func(batch transport.Review) error {
+		err := f.Connections.InserterOf(process).Review(ctx, selection, func(batch brokerops.Review) error {
 			r := &review{feature: f, tracker: tracker, process: process, batch: batch, held: selection.Held}
 			err := r.run(ctx)
 			found = r.ids[selection.JobID]

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/unique"
@@ -19,7 +20,7 @@ type review struct {
 	feature *Feature
 	tracker *track.Tracker // nil without tracking
 	process *config.Process
-	batch   transport.Review
+	batch   brokerops.Review
 	held    bool
 
 	// publishes are the jobs that go through the publish interceptors, and then back into their rows.

@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/sqldb"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // unknownGrace outlasts a rolling deploy and its rollback.
@@ -21,7 +21,7 @@ const unknownGrace = time.Hour
 type Deps struct {
 	*host.Settings
 	Connections interface {
-		OpenInserter(*config.Process) (transport.Inserter, error)
+		OpenInserter(*config.Process) (brokerops.Inserter, error)
 	}
 	Publishers interface {
 		Forward(ctx context.Context, process string, jobs []core.Outgoing) []error

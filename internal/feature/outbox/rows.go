@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/sqldb"
@@ -84,7 +84,7 @@ func (r *row) needsState() bool {
 }
 
 // rejection is the text for the error column.
-func (r *row) rejection() string { return sqldb.Text(deadletter.CutError(r.invalid.Error())) }
+func (r *row) rejection() string { return sqldb.Text(errtext.ForRecord(r.invalid.Error())) }
 
 func filter(rows []*row, keep func(*row) bool) []*row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r *row) bool { return !keep(r) })

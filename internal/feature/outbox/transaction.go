@@ -8,9 +8,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // Publish writes jobs inside the caller's transaction: to their queue if that is a table of the same
@@ -36,7 +36,7 @@ func (f *Feature) publisherIn(ctx context.Context, tx database.Tx, name string) 
 	if err != nil {
 		return nil, err
 	}
-	var inserter transport.Inserter
+	var inserter brokerops.Inserter
 	if tx.Dialect == database.Postgres && !isElsewhere(f.Config(), process) {
 		inserter, err = f.Connections.OpenInserter(process)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -33,7 +34,7 @@ type Message struct {
 // search adds the messages of a queue to a scan, and reports whether it has read all of them.
 func (r *Reconciler) search(ctx context.Context, s *scan, queue *config.Process, stats core.QueueStats) bool {
 	driver, _ := r.Connections.CurrentDriver(queue.Transport) // It has just counted the queue.
-	searcher, canSearch := driver.(transport.Searcher)
+	searcher, canSearch := driver.(brokerops.Searcher)
 	if !canSearch || valueOf(stats.Ready)+valueOf(stats.Delayed)+valueOf(stats.InFlight) > maxSearched {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
@@ -20,7 +21,6 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // Deps are the parts of a program that the feature uses.
@@ -43,7 +43,7 @@ type Deps struct {
 	}
 	Queues interface {
 		Address(*config.Process) address.Address
-		Broadcaster(*config.Process) transport.Broadcaster
+		Broadcaster(*config.Process) brokerops.Broadcaster
 		InspectQueue(context.Context, *config.Process) (core.QueueStats, error)
 		WithPrevious(ctx context.Context, name string) ([]*config.Process, error)
 		Subscribers(name string) []string

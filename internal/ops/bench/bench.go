@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/transport"
 )
 
 const (
@@ -79,7 +79,7 @@ func Run(ctx context.Context, s *wiring.Service, name string, opts Options) (rep
 	if opts.Jobs < 1 || opts.Samples < 1 || opts.Concurrency < 0 {
 		return report, host.Errorf(host.ErrInvalid, "the numbers of jobs and samples must be at least 1, and concurrency must not be negative")
 	}
-	process, queuer, err := host.DriverAs[transport.TemporaryQueuer](s.Connections, name, "bench")
+	process, queuer, err := host.DriverAs[brokerops.TemporaryQueuer](s.Connections, name, "bench")
 	if err != nil {
 		return report, err
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/queueops"
@@ -18,7 +17,7 @@ const sampledMessages = 100
 
 // decoder checks the service that the process's format needs, if any.
 func (c *checkup) decoder(ctx context.Context) {
-	checker, ok := c.Process.Decoder.(format.Checker)
+	checker, ok := c.Process.Decoder.(serviceChecker)
 	if !ok {
 		return
 	}
@@ -61,4 +60,11 @@ func (c *checkup) changeOrder() {
 		c.Add("format", transport.SeverityWarning, "the later changes of a row overtake one that is retried",
 			"a copy of the table can end with stale rows", "set retry_order: strict")
 	}
+}
+
+// serviceChecker is implemented by decoders that need a service, so that consumer doctor can check it.
+type serviceChecker interface {
+	// Check names the service, and returns an error if it does not answer properly. The name is empty if
+	// there is none.
+	Check(ctx context.Context) (service string, err error)
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
@@ -41,9 +42,9 @@ func Empty(ctx context.Context, s *wiring.Service, name string, opts tracking.Ac
 		// Without the tracker, the records of the deleted jobs would stay in a waiting state.
 		return e.report, host.Errorf(host.ErrEmbedded, "%w", err)
 	}
-	checker, exclusive := drainer.(transport.DrainChecker)
+	checker, exclusive := drainer.(brokerops.DrainChecker)
 	if exclusive {
-		if err := checker.CheckDrain(ctx, s.Binding(process)); errors.Is(err, transport.ErrQueueInUse) {
+		if err := checker.CheckDrain(ctx, s.Binding(process)); errors.Is(err, brokerops.ErrQueueInUse) {
 			return e.report, host.Errorf(tracking.ErrWrongState, "process %s cannot be emptied: %w", name, err)
 		} else if err != nil {
 			return e.report, err

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/transport"
 )
 
 func (e *erasure) noteHeld(process string) {
@@ -55,7 +55,7 @@ func (e *erasure) noteBrokers(ctx context.Context) {
 
 func (e *erasure) noteRetention(ctx context.Context, queue *config.Process) {
 	driver, _ := e.service.Connections.CurrentDriver(queue.Transport)
-	retainer, retains := driver.(transport.Retainer)
+	retainer, retains := driver.(brokerops.Retainer)
 	if !retains {
 		return
 	}

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // errResumed ends the republish of a job that runs now from its position instead. It is not a failure.
@@ -65,7 +65,7 @@ func (j *Jobs) resumeInPlace(ctx context.Context, current tracking.Job, next *co
 		return nil
 	}
 	driver, err := j.service.Connections.CurrentDriver(process.Transport)
-	resumer, isKeyed := driver.(transport.KeyResumer)
+	resumer, isKeyed := driver.(brokerops.KeyResumer)
 	if err != nil || !isKeyed {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -19,7 +20,7 @@ import (
 // libraryQueue is the driver of such a queue. On PostgreSQL, the review of inserted jobs does this work.
 type libraryQueue interface {
 	recordKeeper
-	transport.Eraser
+	brokerops.Eraser
 }
 
 // recordUnseen records the waiting jobs with the ids, or all of them without ids. "" means all processes.
@@ -69,6 +70,6 @@ func (j *Jobs) recordWaiting(ctx context.Context, process *config.Process, selec
 		return false
 	}
 	prepare := func([]transport.StoredJob) error { return nil }
-	_, err = queue.Erase(ctx, j.service.Binding(process), transport.Erasure{Matches: record, Prepare: prepare})
+	_, err = queue.Erase(ctx, j.service.Binding(process), brokerops.Erasure{Matches: record, Prepare: prepare})
 	return errors.Join(err, j.Recorder.Flush(ctx))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -29,7 +30,7 @@ func (s sweep) run(ctx context.Context) (held bool, _ error) {
 	var unsupported error
 	for _, queue := range queues {
 		driver, err := s.service.Connections.CurrentDriver(queue.Transport)
-		eraser, canErase := driver.(transport.Eraser)
+		eraser, canErase := driver.(brokerops.Eraser)
 		if canErase {
 			err = s.service.Features.Change(ctx, s.change, func(path *host.Path) error {
 				isHeldHere, err := s.pass(ctx, path, queue, eraser)
@@ -44,7 +45,7 @@ func (s sweep) run(ctx context.Context) (held bool, _ error) {
 	return held, cmp.Or(failures, unsupported)
 }
 
-func (s sweep) pass(ctx context.Context, path *host.Path, queue *config.Process, eraser transport.Eraser) (held bool, err error) {
+func (s sweep) pass(ctx context.Context, path *host.Path, queue *config.Process, eraser brokerops.Eraser) (held bool, err error) {
 	parser := queue.Parser()
 	var outage error
 	matches := func(stored transport.StoredJob) bool {
@@ -77,7 +78,7 @@ func (s sweep) pass(ctx context.Context, path *host.Path, queue *config.Process,
 		}
 		return nil
 	}
-	held, err = eraser.Erase(ctx, s.service.Binding(queue), transport.Erasure{Matches: matches, Prepare: prepare})
+	held, err = eraser.Erase(ctx, s.service.Binding(queue), brokerops.Erasure{Matches: matches, Prepare: prepare})
 	return held, cmp.Or(err, outage)
 }
 

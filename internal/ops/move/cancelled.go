@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -13,7 +14,7 @@ import (
 // subscriber would not stop the job at another.
 func (m *move) publishUncancelled(ctx context.Context, path *host.Path, port core.PublishPort, batch []transport.StoredJob) error {
 	driver, _ := m.service.Connections.CurrentDriver(m.from.Transport) // It is draining.
-	_, hasSubscribers := driver.(transport.Broadcaster)
+	_, hasSubscribers := driver.(brokerops.Broadcaster)
 	if !hasSubscribers || m.isSwitch() {
 		return m.publish(ctx, path, port, batch)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
@@ -100,7 +101,7 @@ func (m *move) countOrRun(ctx context.Context) error {
 // On a log that costs the order, so it is done there only for subscribers that the config has.
 func (m *move) bypassesSubscribers() bool {
 	driver, _ := m.service.Connections.CurrentDriver(m.to.Transport) // Its publisher is open.
-	_, canCopy := driver.(transport.Broadcaster)
+	_, canCopy := driver.(brokerops.Broadcaster)
 	hasOwnQueue := canCopy && !m.to.Traits.BacklogPerProcess
 	return hasOwnQueue || len(m.service.Queues.Subscribers(m.to.Name)) > 0
 }

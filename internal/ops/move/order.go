@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -15,7 +16,7 @@ import (
 // checkOrderHolds refuses to move the jobs of a strict order beside workers. A job that one of them holds or takes
 // stays behind, and the later jobs of its key would run at the target before it.
 func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) error {
-	_, isExclusive := drainer.(transport.DrainChecker)
+	_, isExclusive := drainer.(brokerops.DrainChecker)
 	if m.from.RetryOrder != core.RetryStrict || isExclusive {
 		return nil
 	}

@@ -55,7 +55,7 @@ func freeKeysOf(ctx context.Context, s *wiring.Service, process *config.Process,
 }
 
 func conflictIfInUse(err error) error {
-	if errors.Is(err, transport.ErrQueueInUse) {
+	if errors.Is(err, brokerops.ErrQueueInUse) {
 		return host.Errorf(tracking.ErrWrongState, "%w", err)
 	}
 	return err

@@ -20,7 +20,7 @@ var featureCalls = []string{
 
 // brokerActs change messages or dead letters, so they belong between the steps of the path.
 var brokerActs = []string{
-	"transport.Drainer", "transport.Eraser", "transport.KeyResumer", "deadops.Replay", "deadops.ReplayEdited", "deadops.Purge",
+	"transport.Drainer", "brokerops.Eraser", "brokerops.KeyResumer", "deadops.Replay", "deadops.ReplayEdited", "deadops.Purge",
 }
 
 // recordChanges are the tracker's methods that only its own answers call.

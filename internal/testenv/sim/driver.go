@@ -50,7 +50,7 @@ func (d Driver) Drain(_ context.Context, b core.Binding, limit int, store func([
 	return nil
 }
 
-// Search implements transport.Searcher for a broker with keyed queues, which stands for Redis or PostgreSQL.
+// Search implements brokerops.Searcher for a broker with keyed queues, which stands for Redis or PostgreSQL.
 func (d Driver) Search(_ context.Context, b core.Binding, visit func(transport.StoredJob) error) (err error) {
 	if !d.broker.Capabilities().Keyed {
 		return errors.ErrUnsupported

@@ -14,7 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
@@ -32,7 +32,7 @@ type otherMembers struct {
 	isRebalancing bool
 }
 
-// RequireUnread returns an error that wraps transport.ErrQueueInUse if a member of the group reads the process's topics.
+// RequireUnread returns an error that wraps brokerops.ErrQueueInUse if a member of the group reads the process's topics.
 func RequireUnread(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
 	_, err := requireUnread(ctx, cfg, adm, "")
 	return err
@@ -46,7 +46,7 @@ func requireUnread(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, g
 	}
 	if err == nil && others.mayRead {
 		err = fmt.Errorf("%w: Kafka group %s has members that may read queue %s: stop its workers first; a crashed or static member stays until kafka.session_timeout has passed",
-			transport.ErrQueueInUse, cfg.Group, cfg.Topic)
+			brokerops.ErrQueueInUse, cfg.Group, cfg.Topic)
 	}
 	return others, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 )
@@ -39,7 +40,7 @@ func Columns(record *core.DeadRecord, id string) []any {
 	if id == "" {
 		id = deadletter.Read(stored).ID
 	}
-	return []any{pgsql.Text(id), pgsql.Text(jobType), pgsql.Text(record.Reason), pgsql.Text(deadletter.CutError(record.Error)), stored}
+	return []any{pgsql.Text(id), pgsql.Text(jobType), pgsql.Text(record.Reason), pgsql.Text(errtext.ForRecord(record.Error)), stored}
 }
 
 var _ core.DeadSink = (*Store)(nil)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -65,7 +66,7 @@ func reviewStatement(rows string) string {
 }
 
 // Run passes the unreviewed jobs of a selection to review.
-func Run(ctx context.Context, db *broker.Database, announce func(queue string), s transport.Selection, review func(transport.Review) error) error {
+func Run(ctx context.Context, db *broker.Database, announce func(queue string), s brokerops.Selection, review func(brokerops.Review) error) error {
 	b := &reviewBatch{db: db, announce: announce, queue: s.Binding.Queue}
 	read := jobtable.ReadRows(&b.rows, ReadUnreviewed, b.queue, s.Held, MaxReviewed, broker.MaxBatchBytes)
 	if s.JobID != "" || s.Now {

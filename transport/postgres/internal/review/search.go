@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/scan"
 )
@@ -28,7 +28,7 @@ const Columns = `clock_timestamp(), ARRAY(SELECT name FROM (SELECT unnest($1::te
 const withJob = `selection, LATERAL (SELECT ` + unreviewedRows + ` LIMIT 1) job`
 
 // Find returns the positions of the selections that have unreviewed jobs.
-func (s *Search) Find(ctx context.Context, db *broker.Database, selections []transport.Selection) (positions []int, err error) {
+func (s *Search) Find(ctx context.Context, db *broker.Database, selections []brokerops.Selection) (positions []int, err error) {
 	if s.want(selections) {
 		search := s.Next()
 		args, targets := search.Bind()
@@ -79,7 +79,7 @@ func (s *Search) ExpectSearchWithin(pause time.Duration) {
 }
 
 // want sets the selections to search for, and reports whether the latest results are too old.
-func (s *Search) want(selections []transport.Selection) (outdated bool) {
+func (s *Search) want(selections []brokerops.Selection) (outdated bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wantedAt = time.Now()
@@ -102,7 +102,7 @@ func (s *Search) want(selections []transport.Selection) (outdated bool) {
 
 // take returns the positions of the selections that have jobs. The caller reviews those, so the next
 // call needs a new search.
-func (s *Search) take(selections []transport.Selection) (positions []int) {
+func (s *Search) take(selections []brokerops.Selection) (positions []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, selection := range selections {

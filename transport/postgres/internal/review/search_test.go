@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/postgres/internal/scan"
 )
 
 func TestDeadRowsSlowOnlyTheSearchThatPassesThem(t *testing.T) {
 	var search Search
-	selections := []transport.Selection{{Binding: core.Binding{Queue: "q"}, Held: true}, {Binding: core.Binding{Queue: "q"}}}
+	selections := []brokerops.Selection{{Binding: core.Binding{Queue: "q"}, Held: true}, {Binding: core.Binding{Queue: "q"}}}
 	if !search.want(selections) {
 		t.Fatal("the first call needs no search")
 	}

@@ -32,7 +32,7 @@ func (p *Program) Pick(cfg *config.Config, names []string) ([]*config.Process, e
 	return picked, err
 }
 
-// PickOne is pick for a command that acts on one process, which the user must name.
+// PickOne is Pick for a command that acts on one process, which the user must name.
 func (p *Program) PickOne(cfg *config.Config, name string) (*config.Process, error) {
 	if name == "" {
 		return nil, UnnamedProcessError(cfg)
@@ -83,7 +83,7 @@ func UnnamedProcessError(cfg *config.Config) error {
 	return UsageErrorf("--process is missing, and a command that changes something never chooses one: %s", host.KnownProcesses(cfg))
 }
 
-// OpenProcesses is OpenService followed by pick.
+// OpenProcesses is OpenService followed by Pick.
 func (p *Program) OpenProcesses(names []string) (*wiring.Service, []*config.Process, error) {
 	return OpenAndPick(p, host.RoleClient, func(cfg *config.Config) ([]*config.Process, error) { return p.Pick(cfg, names) })
 }

@@ -1,9 +1,10 @@
-package transport
+package brokerops
 
 import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // Inserter is implemented by drivers whose queues are tables, into which applications insert jobs in
@@ -36,7 +37,7 @@ type Selection struct {
 // Review is a batch of inserted jobs. Its methods take positions in Jobs, and change only jobs that are
 // still waiting for their review. Those that it leaves alone are selected again.
 type Review interface {
-	Jobs() []StoredJob
+	Jobs() []transport.StoredJob
 	// Pass ends the review of jobs, and leaves them as they are.
 	Pass(ctx context.Context, positions []int) error
 	// Replace ends the review of jobs and gives them new bodies in one step. A held job also gets its

@@ -1,9 +1,10 @@
-package transport
+package brokerops
 
 import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // Eraser is implemented by drivers that can delete single messages. Removing a job uses it.
@@ -17,9 +18,9 @@ type Eraser interface {
 // Erasure chooses the messages of Eraser.Erase. Its functions may get the same message several times.
 type Erasure struct {
 	// Matches reports whether a message is to be deleted.
-	Matches func(StoredJob) bool
+	Matches func(transport.StoredJob) bool
 	// Prepare gets each batch of waiting matches before it is deleted. An error keeps the batch and ends the call.
-	Prepare func([]StoredJob) error
+	Prepare func([]transport.StoredJob) error
 }
 
 // Retainer is implemented by drivers whose broker keeps a message after its job has ended.

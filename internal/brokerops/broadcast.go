@@ -1,4 +1,4 @@
-package transport
+package brokerops
 
 import "github.com/goconsumer/consumer/core"
 
