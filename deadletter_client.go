@@ -52,20 +52,22 @@ type EditOptions struct {
 // constant memory. An error ends the iteration. Replay, edit or purge them after the loop, for
 // example with [deadletter.IDs]: on RabbitMQ the loop holds a lock.
 func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadletter.Filter) iter.Seq2[*deadletter.Entry, error] {
-	return func(yield func(*deadletter.Entry, error) bool) {
-		wanted := true
-		err := useDeadLetters(ctx, c, queue, filter, 0, func(letters *manage.DeadLetters) error {
-			return letters.Select(ctx, filter, func(e *deadletter.Entry) error {
-				wanted = yield(e, nil)
-				if !wanted {
-					return deadletter.ErrEnough
-				}
-				return nil
-			})
+	return func(yield func(*deadletter.Entry, error) bool) { yieldDeadLetters(ctx, c, queue, filter, yield) }
+}
+
+func yieldDeadLetters(ctx context.Context, c *Client, queue string, filter deadletter.Filter, yield func(*deadletter.Entry, error) bool) {
+	wanted := true
+	err := useDeadLetters(ctx, c, queue, filter, 0, func(letters *manage.DeadLetters) error {
+		return letters.Select(ctx, filter, func(e *deadletter.Entry) error {
+			wanted = yield(e, nil)
+			if !wanted {
+				return deadletter.ErrEnough
+			}
+			return nil
 		})
-		if err != nil && wanted {
-			yield(nil, err)
-		}
+	})
+	if err != nil && wanted {
+		yield(nil, err)
 	}
 }
 

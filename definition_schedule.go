@@ -9,7 +9,6 @@ import (
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Schedule returns timing with the queue, the type and the options of this definition, and with payload.
@@ -38,17 +37,17 @@ type payloadWithOptions struct {
 func (p payloadWithOptions) MarshalJSON() ([]byte, error) { return rawjson.Marshal(p.payload) }
 
 // applyOptions turns the options of [Definition.Schedule] into fields. Those that are already set win.
-func applyOptions(service *wiring.Service, entry schedule.Schedule) (schedule.Schedule, error) {
+func applyOptions(publishers *host.Publishers, entry schedule.Schedule) (schedule.Schedule, error) {
 	carried, hasOptions := entry.Payload.(payloadWithOptions)
 	if !hasOptions {
 		return entry, nil
 	}
-	process, err := service.Process(entry.Process)
+	process, err := publishers.Process(entry.Process)
 	if err != nil {
 		return entry, err
 	}
 	options := append([]PublishOption{ID(unsetID)}, carried.options...)
-	out, err := buildJob(Request{Type: entry.Type, Payload: carried.payload, Options: options}, service, process)
+	out, err := buildJob(Request{Type: entry.Type, Payload: carried.payload, Options: options}, publishers, process)
 	if err == nil {
 		_, hasDeadline := out.Job.Meta.Deadline()
 		if hasDeadline || out.Delay > 0 || out.Job.ID != unsetID {

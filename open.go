@@ -138,7 +138,7 @@ func (o *opener) open(cfg *config.Config, options host.Options) (*wiring.Service
 		return nil, err
 	}
 	for i, entry := range cfg.Schedules {
-		cfg.Schedules[i], err = applyOptions(service, entry)
+		cfg.Schedules[i], err = applyOptions(service.Publishers, entry)
 		if err != nil {
 			service.Close()
 			return nil, &core.SetupError{Sentence: err.Error(), Err: err}

@@ -76,6 +76,6 @@ func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOvervie
 // poll often and need no rates or times, and otherwise [Client.Overview].
 func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
 	return onService(c, func(service *wiring.Service) (core.QueueStats, error) {
-		return observe.Stats(ctx, service, queue)
+		return observe.Stats(ctx, service.Queues, queue)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/stack"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
@@ -56,7 +57,7 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Requ
 // publish writes the id of each request into ids.
 func publish(ctx context.Context, c *Client, service *wiring.Service, queue string, requests []Request, ids []string) error {
 	stack.Grow() // A web server publishes on a new goroutine.
-	jobs, err := prepare(service, queue, requests)
+	jobs, err := prepare(service.Publishers, queue, requests)
 	if err != nil {
 		return err
 	}
@@ -91,18 +92,18 @@ func publishInTx(ctx context.Context, c *Client, service *wiring.Service, queue 
 }
 
 // prepare builds the jobs of a batch and checks that the queue can honour their options.
-func prepare(service *wiring.Service, queue string, requests []Request) ([]core.Outgoing, error) {
+func prepare(publishers *host.Publishers, queue string, requests []Request) ([]core.Outgoing, error) {
 	if queue == "" {
 		return nil, fmt.Errorf("%w: the queue name is empty", ErrInvalid)
 	}
-	process, err := service.Process(queue)
+	process, err := publishers.Process(queue)
 	if err != nil {
 		return nil, err
 	}
 	jobs := make([]core.Outgoing, len(requests))
 	var errs []error
 	for i, request := range requests {
-		jobs[i], err = buildJob(request, service, process)
+		jobs[i], err = buildJob(request, publishers, process)
 		if err != nil {
 			if errs == nil {
 				errs = slices.Repeat([]error{ErrNotSent}, len(requests))
@@ -116,18 +117,18 @@ func prepare(service *wiring.Service, queue string, requests []Request) ([]core.
 	return jobs, nil
 }
 
-func buildJob(r Request, service *wiring.Service, process *config.Process) (core.Outgoing, error) {
+func buildJob(r Request, publishers *host.Publishers, process *config.Process) (core.Outgoing, error) {
 	job, err := core.NewJob(r.Type, r.Payload)
 	if err != nil || len(r.Options) == 0 {
 		return core.Outgoing{Job: job}, err
 	}
 	d := &draft{Outgoing: core.Outgoing{Job: job}, isOrdered: process.Ordering != core.OrderingNone}
-	d.hasState = service.Config().State != nil
+	d.hasState = publishers.Config().State != nil
 	d.hasIdempotencyTTL = process.IdempotencyTTL != 0
 	for _, apply := range r.Options {
 		if err := apply(d); err != nil {
 			return d.Outgoing, err
 		}
 	}
-	return d.Outgoing, checkDraft(d, service, process)
+	return d.Outgoing, checkDraft(d, publishers, process)
 }

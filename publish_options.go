@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // PublishOption sets a property of one job. If two set the same property, the later wins.
@@ -116,7 +115,7 @@ func keyText(key string) string {
 }
 
 // checkDraft validates the combination of all options.
-func checkDraft(d *draft, service *wiring.Service, process *config.Process) error {
+func checkDraft(d *draft, publishers *host.Publishers, process *config.Process) error {
 	if d.limitsAttempts {
 		policy, err := host.RetryPolicy(process)
 		if err != nil {
@@ -132,5 +131,5 @@ func checkDraft(d *draft, service *wiring.Service, process *config.Process) erro
 	if deadline, set := d.Job.Meta.Deadline(); set && time.Until(deadline) <= d.Delay {
 		return fmt.Errorf("the deadline %s is before the job is due, so it would never run", deadline.UTC().Format(time.RFC3339))
 	}
-	return service.Publishers.CheckOptions(process, d.Outgoing)
+	return publishers.CheckOptions(process, d.Outgoing)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
@@ -22,13 +21,13 @@ var (
 // CreateSchedule adds a schedule to the state store, outside any transaction of [Client.WithTx].
 // The running workers of its queue publish it, starting with its next tick.
 func (c *Client) CreateSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	return storeSchedule(ctx, c, entry, (*scheduling.Feature).Create)
+	return storeSchedule(ctx, c, entry, false)
 }
 
 // SaveSchedule is [Client.CreateSchedule] that replaces a schedule of the same name. A paused
 // schedule stays paused, and saving the same timing again neither skips nor repeats a tick.
 func (c *Client) SaveSchedule(ctx context.Context, entry Schedule) (ScheduleStatus, error) {
-	return storeSchedule(ctx, c, entry, (*scheduling.Feature).Save)
+	return storeSchedule(ctx, c, entry, true)
 }
 
 // Schedule returns one schedule of the client's config or of the state store.
@@ -72,14 +71,18 @@ func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
 	})
 }
 
-func storeSchedule(ctx context.Context, c *Client, entry Schedule, store func(*scheduling.Feature, context.Context, schedule.Schedule) (schedule.Status, error)) (ScheduleStatus, error) {
+func storeSchedule(ctx context.Context, c *Client, entry Schedule, mayReplace bool) (ScheduleStatus, error) {
 	entry.Process = cmp.Or(entry.Process, c.queue)
 	return onService(c, func(service *wiring.Service) (ScheduleStatus, error) {
-		applied, err := applyOptions(service, internalSchedule(entry))
+		applied, err := applyOptions(service.Publishers, internalSchedule(entry))
 		if err != nil {
 			return ScheduleStatus{}, err
 		}
-		stored, err := store(service.Schedules, ctx, applied)
+		store := service.Schedules.Create
+		if mayReplace {
+			store = service.Schedules.Save
+		}
+		stored, err := store(ctx, applied)
 		return scheduleStatusOf(stored), err
 	})
 }

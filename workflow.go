@@ -95,13 +95,13 @@ func (s Steps) When(condition When) Steps {
 
 // builder flattens Steps.
 type builder struct {
-	service *wiring.Service
-	steps   []workflow.Step
-	needs   int
+	publishers *host.Publishers
+	steps      []workflow.Step
+	needs      int
 }
 
-func buildSteps(service *wiring.Service, s Steps) ([]workflow.Step, error) {
-	b := &builder{service: service}
+func buildSteps(publishers *host.Publishers, s Steps) ([]workflow.Step, error) {
+	b := &builder{publishers: publishers}
 	_, err := b.add(s, nil, "")
 	return b.steps, err
 }
@@ -142,7 +142,7 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 		b.steps = append(b.steps, workflow.Step{Name: step.name, Needs: needs, When: model.When(when), Signal: step.signal})
 		return nil
 	}
-	process, err := b.service.Process(step.queue)
+	process, err := b.publishers.Process(step.queue)
 	if err != nil {
 		return workflow.StepError(step.name, err)
 	}
@@ -150,7 +150,7 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 	if len(request.Options) > 0 {
 		request.Options = slices.Concat([]PublishOption{ID(unsetID)}, request.Options)
 	}
-	out, err := buildJob(request, b.service, process)
+	out, err := buildJob(request, b.publishers, process)
 	if err == nil && len(request.Options) > 0 && out.Job.ID != unsetID {
 		err = errors.New("the workflow chooses the job id: to prevent duplicates, set Workflow.ID")
 	}
@@ -180,7 +180,7 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 		if err != nil {
 			return "", err
 		}
-		steps, err := buildSteps(service, w.Steps)
+		steps, err := buildSteps(service.Publishers, w.Steps)
 		if err != nil {
 			return "", err
 		}

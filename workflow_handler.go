@@ -90,7 +90,7 @@ func AddSteps(ctx context.Context, steps Steps) error {
 	if run == nil {
 		return Fail(ErrNotAStep)
 	}
-	built, err := buildSteps(wiring.FromContext(ctx), steps)
+	built, err := buildSteps(wiring.FromContext(ctx).Publishers, steps)
 	if err != nil {
 		return workflow.AsResult(err)
 	}

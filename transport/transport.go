@@ -118,6 +118,3 @@ func (s Set) EmbeddedURL(url string) string {
 	}
 	return url
 }
-
-// IsEmbedded reports whether url names an in-process broker.
-func IsEmbedded(url string) bool { return strings.HasPrefix(url, embeddedPrefix) }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	hostservice "github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // workflowLife times a large workflow, and finds the longest Redis command in each phase of its life.
@@ -51,11 +51,11 @@ func workflowLife(ctx context.Context, env environment, t trial, _ contender) (v
 
 // readGraph does the work of the dashboard's graph route.
 func (r *workflowRunner) readGraph(ctx context.Context, id string, n int) error {
-	service, err := hostservice.ServiceOf(r.client)
+	service, err := wiring.ServiceOf(r.client)
 	if err != nil {
 		return err
 	}
-	workflows, err := workflow.Of(service)
+	workflows, err := service.Workflows.Ready()
 	if err != nil {
 		return err
 	}

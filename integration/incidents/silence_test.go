@@ -25,7 +25,7 @@ func (s *site) silence(id string, length time.Duration) {
 }
 
 func (s *site) firstIncident() status.Incident {
-	return webhook.Annotate(s.ctx, s.operator, status.Check(s.ctx, s.operator, nil)).Incidents[0]
+	return webhook.Annotate(s.ctx, s.operator.Stores, status.Check(s.ctx, s.operator, nil)).Incidents[0]
 }
 
 func TestSilenceOutlastsTheSenderAndEndsOnTime(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/base/valuekind"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -50,7 +51,7 @@ func checkEndpointKeys(s section, t transport.Transport, address string) {
 	if s.at("management").exists() && !t.Management {
 		s.errorf("management", "has no effect on %s://: leave it out", scheme)
 	}
-	logsIn := t.Credentials && !transport.IsEmbedded(address)
+	logsIn := t.Credentials && !brokerops.IsEmbedded(address)
 	if s.at("password_command").exists() && !logsIn {
 		s.errorf("password_command", "has no effect on %s://: leave it out", scheme)
 	}
@@ -58,7 +59,7 @@ func checkEndpointKeys(s section, t transport.Transport, address string) {
 		return
 	}
 	switch {
-	case transport.IsEmbedded(address):
+	case brokerops.IsEmbedded(address):
 		s.errorf("tls", "has no effect on %s: leave it out", address)
 	case t.TLSSchemes[scheme] != "":
 		s.errorf("tls", "has no effect on %s://: write %s://", scheme, t.TLSSchemes[scheme])
@@ -143,7 +144,7 @@ func endpointURL(opts Options) *schema.Type {
 		switch {
 		case !known && !opts.Partial:
 			return nil, unknownScheme(address, opts.Transports)
-		case t.CheckURL != nil && !transport.IsEmbedded(address):
+		case t.CheckURL != nil && !brokerops.IsEmbedded(address):
 			return address, t.CheckURL(address)
 		}
 		return address, nil
@@ -168,7 +169,7 @@ func unknownScheme(address string, transports transport.Set) error {
 	slices.Sort(known)
 	known = slices.Compact(known)
 	scheme, _, _ := strings.Cut(address, "://")
-	if transport.IsEmbedded(address) && len(embedded) > 0 {
+	if brokerops.IsEmbedded(address) && len(embedded) > 0 {
 		return errors.New("must be " + strings.Join(embedded, " or "))
 	}
 	if !plausibleScheme.MatchString(scheme) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -175,7 +176,7 @@ func (c *Connections) transportOf(endpoint processes.Endpoint) (transport.Transp
 func (c *Connections) dialURL(endpoint processes.Endpoint) (string, error) {
 	address := c.effectiveURL(endpoint)
 	switch {
-	case !transport.IsEmbedded(address):
+	case !brokerops.IsEmbedded(address):
 		if c.Role() == RoleClient {
 			c.warnIfEmbeddedElsewhere(endpoint)
 		}

@@ -7,11 +7,11 @@ import (
 	"runtime/debug"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/eventlog"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // replicaSetup is the startup message for a child process. The config is a snapshot, so a
@@ -56,7 +56,7 @@ func (c *Connections) embeddedURLs(cfg *config.Config) (map[string]string, error
 	defer c.drivers.mu.Unlock()
 	urls := map[string]string{}
 	for _, endpoint := range cfg.Transports {
-		if !transport.IsEmbedded(c.effectiveURL(endpoint)) {
+		if !brokerops.IsEmbedded(c.effectiveURL(endpoint)) {
 			continue
 		}
 		address, err := c.dialURL(endpoint)

@@ -57,7 +57,7 @@ func checkDriver(cfg *config.Config) error {
 	}
 	defer service.Close()
 	process := cfg.Process("p")
-	capabilities, err := describe.CapabilitiesOf(service, process)
+	capabilities, err := describe.CapabilitiesOf(service.Connections, process)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/valuekind"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 	"github.com/goconsumer/consumer/transport/internal/ownprefix"
@@ -104,7 +105,7 @@ func configure(p transport.Process) any {
 		OAuth:            configureOAuth(p),
 	}
 	p.SetDefault("kafka.group", p.Name()) // Options.Group stays empty, which tells that the user has not chosen it.
-	if transport.IsEmbedded(p.URL()) {    // a single node without topics or logins
+	if brokerops.IsEmbedded(p.URL()) {    // a single node without topics or logins
 		o.Replication = 0
 		o.Declare = DeclareAuto
 		o.OAuth = OAuth{}

@@ -35,7 +35,7 @@ func TestCancelDoesWhatJobsCancelDoes(t *testing.T) {
 			s.submit(numbered(5, "s# ok 20m")...)
 			testenv.Must(t, s.workflows.Cancel(t.Context(), "w", false))
 			s.after(soon, model.Cancelled, "")
-			stats, err := observe.Stats(t.Context(), s.client, "p")
+			stats, err := observe.Stats(t.Context(), s.client.Queues, "p")
 			testenv.Must(t, err)
 			if *stats.Delayed != 0 {
 				t.Errorf("%d jobs count as delayed", *stats.Delayed)

@@ -142,7 +142,7 @@ func (b *Book) remember(ctx context.Context, process string, e entry) error {
 // isLasting is false for an embedded broker, which ends with its host.
 func (b *Book) isLasting(p *config.Process) bool {
 	endpoint, _ := host.FindEndpoint(b.Config(), p.Transport)
-	return !b.Embedded() && !transport.IsEmbedded(endpoint.URL)
+	return !b.Embedded() && !brokerops.IsEmbedded(endpoint.URL)
 }
 
 // run repeats its work, because the store can be down or lose its data.

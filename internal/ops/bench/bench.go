@@ -17,7 +17,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -75,21 +74,21 @@ func percentiles(values []float64) Percentiles {
 
 // Run measures a process's broker with no-op jobs. It uses the process's transport
 // settings on a temporary queue, which it removes even if ctx ends. Features are off.
-func Run(ctx context.Context, s *wiring.Service, name string, opts Options) (report Report, err error) {
+func Run(ctx context.Context, roles *host.Roles, name string, opts Options) (report Report, err error) {
 	if opts.Jobs < 1 || opts.Samples < 1 || opts.Concurrency < 0 {
 		return report, host.Errorf(host.ErrInvalid, "the numbers of jobs and samples must be at least 1, and concurrency must not be negative")
 	}
-	process, queuer, err := host.DriverAs[brokerops.TemporaryQueuer](s.Connections, name, "bench")
+	process, queuer, err := host.DriverAs[brokerops.TemporaryQueuer](roles.Connections, name, "bench")
 	if err != nil {
 		return report, err
 	}
 	if opts.PayloadSize >= process.MaxSize {
 		return report, host.Errorf(host.ErrInvalid, "a payload of %d bytes does not fit max_size of process %s (%d bytes)", opts.PayloadSize, name, process.MaxSize)
 	}
-	if _, err := observe.Stats(ctx, s, name); host.IsUnreachable(err) { // fail before there is anything to remove
+	if _, err := observe.Stats(ctx, roles.Queues, name); host.IsUnreachable(err) { // fail before there is anything to remove
 		return report, err
 	}
-	temporary, remove, err := queuer.TemporaryQueue(s.Binding(process), "consumer-bench-"+strings.ToLower(rand.Text()[:10]))
+	temporary, remove, err := queuer.TemporaryQueue(roles.Binding(process), "consumer-bench-"+strings.ToLower(rand.Text()[:10]))
 	if err != nil {
 		return report, err
 	}
@@ -100,7 +99,7 @@ func Run(ctx context.Context, s *wiring.Service, name string, opts Options) (rep
 			err = errors.Join(err, fmt.Errorf("remove the temporary queue %s: %w", temporary.Queue, removeErr))
 		}
 	}()
-	b, err := newBench(s, process, temporary, opts)
+	b, err := newBench(roles.Connections, process, temporary, opts)
 	if err != nil {
 		return report, err
 	}
@@ -110,8 +109,8 @@ func Run(ctx context.Context, s *wiring.Service, name string, opts Options) (rep
 }
 
 // newBench creates a private host with one process on the temporary queue.
-func newBench(s *wiring.Service, model *config.Process, temporary core.Binding, opts Options) (*bench, error) {
-	driver, err := s.Connections.CurrentDriver(model.Transport)
+func newBench(connections *host.Connections, model *config.Process, temporary core.Binding, opts Options) (*bench, error) {
+	driver, err := connections.CurrentDriver(model.Transport)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +126,7 @@ func newBench(s *wiring.Service, model *config.Process, temporary core.Binding, 
 	if err := registry.Handle(benchType, b.handle); err != nil {
 		return nil, err
 	}
-	cfg := &config.Config{Transports: s.Config().Transports, Processes: []*config.Process{process}}
+	cfg := &config.Config{Transports: connections.Config().Transports, Processes: []*config.Process{process}}
 	b.service, err = host.Open(cfg, host.Options{
 		Role: host.RoleHost, Registry: registry, Drivers: map[string]core.Driver{model.Transport: driver}, Logger: slog.New(slog.DiscardHandler),
 	})

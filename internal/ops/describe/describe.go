@@ -7,7 +7,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // ProcessInfo describes a process as configured.
@@ -44,10 +43,10 @@ type Capabilities struct {
 
 // Describe lists all processes without contacting a broker. A misconfigured process is
 // listed without handlers or capabilities.
-func Describe(s *wiring.Service) ([]ProcessInfo, error) {
+func Describe(roles *host.Roles) ([]ProcessInfo, error) {
 	infos := []ProcessInfo{}
-	for _, process := range s.Config().Processes {
-		info, err := Process(s, process)
+	for _, process := range roles.Config().Processes {
+		info, err := Process(roles, process)
 		if err != nil {
 			return nil, err
 		}
@@ -57,12 +56,12 @@ func Describe(s *wiring.Service) ([]ProcessInfo, error) {
 }
 
 // Process describes one process with its handlers.
-func Process(s *wiring.Service, process *config.Process) (ProcessInfo, error) {
-	registry, err := s.Runner.Patterns(process.Name)
+func Process(roles *host.Roles, process *config.Process) (ProcessInfo, error) {
+	registry, err := roles.Runner.Patterns(process.Name)
 	if err != nil {
 		return ProcessInfo{}, err
 	}
-	endpoint, _ := host.FindEndpoint(s.Config(), process.Transport)
+	endpoint, _ := host.FindEndpoint(roles.Config(), process.Transport)
 	info := ProcessInfo{
 		Process: process.Name, Enabled: process.Enabled, Transport: process.Transport, URL: mask.URL(endpoint.URL),
 		Queue: process.Queue, Replicas: process.Replicas, Concurrency: process.Concurrency,
@@ -71,13 +70,13 @@ func Process(s *wiring.Service, process *config.Process) (ProcessInfo, error) {
 	if view, err := registry.View(process.Types); err == nil {
 		for _, pattern := range view.Types() {
 			kind := "go"
-			if entry, ok := host.FindHandler(s.Config(), process.Name, pattern); ok {
+			if entry, ok := host.FindHandler(roles.Config(), process.Name, pattern); ok {
 				kind, _ = host.HandlerKind(entry)
 			}
 			info.Handlers = append(info.Handlers, HandlerInfo{pattern, kind})
 		}
 	}
-	if c, err := CapabilitiesOf(s, process); err == nil {
+	if c, err := CapabilitiesOf(roles.Connections, process); err == nil {
 		label := [...]string{core.SupportNone: "none", core.SupportWeaker: "weaker", core.SupportEmulated: "emulated", core.SupportNative: "native"}
 		info.Capabilities = &Capabilities{
 			Delay: label[c.Delay], Priority: label[c.Priority], OrderKey: label[c.OrderKey], OrderPartition: label[c.OrderPartition],
@@ -89,12 +88,12 @@ func Process(s *wiring.Service, process *config.Process) (ProcessInfo, error) {
 
 // CapabilitiesOf returns the capabilities that a process's driver declares without connecting, or
 // errors.ErrUnsupported if it declares none before subscribing.
-func CapabilitiesOf(s *wiring.Service, process *config.Process) (core.Capabilities, error) {
-	driver, err := s.Connections.CurrentDriver(process.Transport)
+func CapabilitiesOf(connections *host.Connections, process *config.Process) (core.Capabilities, error) {
+	driver, err := connections.CurrentDriver(process.Transport)
 	if err != nil {
 		return core.Capabilities{}, err
 	}
-	return DeclaredCapabilities(driver, s.Binding(process))
+	return DeclaredCapabilities(driver, connections.Binding(process))
 }
 
 // DeclaredCapabilities is CapabilitiesOf for a driver and a binding.

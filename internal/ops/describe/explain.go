@@ -10,9 +10,9 @@ import (
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -63,19 +63,19 @@ type Outcome struct {
 }
 
 // Explain describes a process without contacting its broker.
-func Explain(s *wiring.Service, process *config.Process) (Explanation, error) {
-	info, err := Process(s, process)
+func Explain(roles *host.Roles, process *config.Process) (Explanation, error) {
+	info, err := Process(roles, process)
 	if err != nil {
 		return Explanation{}, err
 	}
-	objects, err := Topology(s, process.Name)
+	objects, err := Topology(roles.Connections, process.Name)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return Explanation{}, err
 	}
 	e := Explanation{
 		ProcessInfo: info, Ordering: process.Ordering, RetryOrder: process.RetryOrder, FairBy: process.FairBy, OrderBy: process.OrderBy, Priority: process.Priority,
 		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
-		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(s.Config(), process),
+		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(roles.Config(), process),
 	}
 	if process.HoldFailed {
 		e.RetryOrder = keyqueue.RetryHold

@@ -46,10 +46,10 @@ func ApplyTopology(ctx context.Context, s *wiring.Service, name string) ([]trans
 }
 
 // Topology lists the broker objects of a process without connecting.
-func Topology(s *wiring.Service, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](s.Connections, name, "topology")
+func Topology(connections *host.Connections, name string) ([]transport.Object, error) {
+	process, manager, err := host.DriverAs[transport.TopologyManager](connections, name, "topology")
 	if err != nil {
 		return nil, err
 	}
-	return manager.Topology(s.Binding(process))
+	return manager.Topology(connections.Binding(process))
 }

@@ -31,7 +31,7 @@ const searchPatience = 20 * time.Second
 func Run(ctx context.Context, s *wiring.Service, picked []*config.Process) ([]host.Finding, error) {
 	described := make([]describe.ProcessInfo, len(picked))
 	for i, process := range picked {
-		info, err := describe.Process(s, process)
+		info, err := describe.Process(s.Roles, process)
 		if err != nil {
 			return nil, err
 		}
@@ -59,14 +59,14 @@ func Run(ctx context.Context, s *wiring.Service, picked []*config.Process) ([]ho
 			results[i] = c.Findings
 		})
 	}
-	stalled := stalls(bounded, s)
+	stalled := stalls(bounded, s.Features)
 	wg.Wait()
 	return append([]host.Finding{}, append(slices.Concat(results...), stalled...)...), ctx.Err()
 }
 
 // stalls reports the stalled work of all processes, because the config may lack the one that it waits for.
-func stalls(ctx context.Context, s *wiring.Service) (findings []host.Finding) {
-	for _, stall := range s.Features.Stalls(ctx) {
+func stalls(ctx context.Context, features *host.Features) (findings []host.Finding) {
+	for _, stall := range features.Stalls(ctx) {
 		c := host.Checkup{Process: &config.Process{Spec: processes.Spec{Name: stall.Process}}}
 		c.Add("stalled", transport.SeverityWarning, stall.Message, "this work waits until a host takes it", stall.Fix())
 		findings = append(findings, c.Findings...)
@@ -89,7 +89,7 @@ func (c *checkup) broker(ctx context.Context) {
 		return
 	case errors.Is(err, errors.ErrUnsupported):
 		c.Add("broker", transport.SeverityInfo, err.Error(), "the broker's settings were not checked", "check its persistence settings yourself")
-		_, err = observe.Stats(ctx, c.service, c.Process.Name)
+		_, err = observe.Stats(ctx, c.service.Queues, c.Process.Name)
 	case err == nil:
 		var findings []transport.Finding
 		findings, err = diagnoser.Diagnose(ctx, c.service.Binding(c.Process))

@@ -43,7 +43,7 @@ func (c *checkup) findUndecodable(ctx context.Context) (message queueops.PeekedM
 	if _, _, err := host.DriverAs[brokerops.Log](c.service.Connections, c.Process.Name, "peek"); err != nil {
 		return message, false
 	}
-	next, _ := queueops.Peek(ctx, c.service, c.Process.Name, queueops.PeekQuery{Limit: sampledMessages}) // The check of the broker reports an error.
+	next, _ := queueops.Peek(ctx, c.service.Roles, c.Process.Name, queueops.PeekQuery{Limit: sampledMessages}) // The check of the broker reports an error.
 	i := slices.IndexFunc(next, func(m queueops.PeekedMessage) bool { return m.Action == queueops.PeekWait })
 	if i < 0 {
 		return message, false

@@ -8,8 +8,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -20,14 +20,14 @@ type BlockedKeys struct {
 }
 
 // ReadBlockedKeys asks the broker which keys of a process wait for a retry or an operator.
-func ReadBlockedKeys(ctx context.Context, s *wiring.Service, process *config.Process) BlockedKeys {
-	blocked := BlockedKeys{binding: s.Binding(process)}
+func ReadBlockedKeys(ctx context.Context, queues *host.Queues, process *config.Process) BlockedKeys {
+	blocked := BlockedKeys{binding: queues.Binding(process)}
 	if process.Ordering != core.OrderingKey {
 		return blocked
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.CountTimeout)
 	defer cancel()
-	stats, _ := s.Queues.Inspect(ctx, process.Name) // It only explains a wait.
+	stats, _ := queues.Inspect(ctx, process.Name) // It only explains a wait.
 	if stats.Keys != nil {
 		blocked.keys = stats.Keys.Blocked
 	}
@@ -57,7 +57,7 @@ func (j *Jobs) Show(ctx context.Context, id string) (tracking.Job, error) {
 	body, _ := json.Marshal(map[string]any{"jobId": job.ID, "jobType": job.Type, "payload": job.Payload, "meta": job.Meta})
 	envelope, unreadable := core.Decode(body)
 	if unreadable == nil {
-		job.Reason = ReadBlockedKeys(ctx, j.service, process).WhyWaiting(envelope)
+		job.Reason = ReadBlockedKeys(ctx, j.service.Queues, process).WhyWaiting(envelope)
 	}
 	return job, nil
 }

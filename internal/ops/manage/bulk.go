@@ -17,7 +17,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -105,7 +104,7 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 		err = b.apply(ctx, s, q)
 		b.report.Kept = b.erasure.kept(ctx)
 	} else {
-		finished := logAction(ctx, j.service, string(action), opts.Limit, selectionAttr(s))
+		finished := logAction(ctx, j.service.Settings, string(action), opts.Limit, selectionAttr(s))
 		err = b.apply(ctx, s, q)
 		b.report.Kept = b.erasure.kept(ctx)
 		finished(b.report, err)
@@ -192,7 +191,7 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 }
 
 func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
-	b.withdrawn = newLibraryJobs(b.service, b.Tracker)
+	b.withdrawn = newLibraryJobs(b.service.Roles, b.Tracker)
 	defer b.withdrawn.eraseStale(ctx)
 	err := b.each(ctx, s, func(refs []track.Ref) error {
 		var blocking []track.Ref
@@ -251,7 +250,7 @@ func (b *bulk) change(ctx context.Context, refs []track.Ref) (err error) {
 		b.noteWithdrawn(ctx, refs, errs)
 	case ActionCancel:
 		errs, err = b.Actions.CancelAll(ctx, refs)
-		err = cmp.Or(err, newLibraryJobs(b.service, b.Tracker, refs...).cancelRecords(ctx))
+		err = cmp.Or(err, newLibraryJobs(b.service.Roles, b.Tracker, refs...).cancelRecords(ctx))
 		b.noteWithdrawn(ctx, refs, errs)
 	case ActionRemove:
 		errs, err = b.erasure.remove(ctx, b.Tracker, refs)
@@ -327,7 +326,7 @@ func (b *bulk) progress() {
 
 // logAction reports the start of a bulk action, and returns the function that reports its end. They
 // go to the audit trail, or to the log for a call from Go, which has no caller to record.
-func logAction(ctx context.Context, s *wiring.Service, action string, limit int, selection slog.Attr) func(tracking.ActionReport, error) {
+func logAction(ctx context.Context, settings *host.Settings, action string, limit int, selection slog.Attr) func(tracking.ActionReport, error) {
 	change := audit.From(ctx)
 	if change != nil {
 		change.Start()
@@ -338,7 +337,7 @@ func logAction(ctx context.Context, s *wiring.Service, action string, limit int,
 			}
 		}
 	}
-	log, begin := s.Logger().With("action", action, selection, "limit", limit), time.Now()
+	log, begin := settings.Logger().With("action", action, selection, "limit", limit), time.Now()
 	log.Info("bulk_action.started")
 	return func(r tracking.ActionReport, err error) {
 		log := log.With("done", r.Done, "skipped", r.Skipped, "failed", r.Failed, "durationMs", time.Since(begin).Milliseconds())

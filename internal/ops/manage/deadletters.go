@@ -152,13 +152,13 @@ func AsDelivered(ctx context.Context, process *config.Process, job *core.Job) (*
 
 // Own excludes the entries of other processes that share the store.
 func (d *DeadLetters) Own(filter deadletter.Filter) deadletter.Filter {
-	return OwnDeadLetters(d.service, d.Process, filter)
+	return OwnDeadLetters(d.service.Settings, d.Process, filter)
 }
 
 // OwnDeadLetters is DeadLetters.Own for any of the queues of a process.
-func OwnDeadLetters(s *wiring.Service, queue *config.Process, filter deadletter.Filter) deadletter.Filter {
+func OwnDeadLetters(settings *host.Settings, queue *config.Process, filter deadletter.Filter) deadletter.Filter {
 	var specs []processes.Spec
-	for _, process := range s.Config().Processes {
+	for _, process := range settings.Config().Processes {
 		if process.Name != queue.Name {
 			specs = append(specs, process.Spec)
 		}

@@ -54,7 +54,7 @@ func Empty(ctx context.Context, s *wiring.Service, name string, opts tracking.Ac
 	if err != nil || opts.DryRun {
 		return tracking.ActionReport{Done: min(jobs, e.room()), Incomplete: err == nil && !complete}, err
 	}
-	finished := logAction(ctx, s, "empty", opts.Limit, slog.Group("filter", "process", name))
+	finished := logAction(ctx, s.Settings, "empty", opts.Limit, slog.Group("filter", "process", name))
 	err = s.Features.Change(ctx, host.Change{Kind: host.Empty, Process: name}, func(path *host.Path) error {
 		e.path = path
 		err := e.drain(ctx, drainer, stale)

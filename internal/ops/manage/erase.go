@@ -55,7 +55,7 @@ func (e *erasure) remove(ctx context.Context, tracker *track.Tracker, refs []tra
 	failAll := func(err error) ([]error, error) { return slices.Repeat([]error{err}, len(refs)), err }
 	removal, err := tracker.Actions.BeginRemoval(ctx, refs)
 	if err == nil {
-		err = newLibraryJobs(e.service, tracker, refs...).cancelRecords(ctx)
+		err = newLibraryJobs(e.service.Roles, tracker, refs...).cancelRecords(ctx)
 	}
 	if err != nil {
 		return failAll(err)
@@ -80,7 +80,7 @@ func (e *erasure) remove(ctx context.Context, tracker *track.Tracker, refs []tra
 		e.noteRemoved(ref)
 	}
 	errs, err := removal.Finish(ctx, cleared...)
-	removed := newLibraryJobs(e.service, tracker)
+	removed := newLibraryJobs(e.service.Roles, tracker)
 	for i, ref := range refs {
 		if errs[i] == nil {
 			removed.add(ref)
@@ -101,7 +101,7 @@ func isOutOfReach(err error) bool {
 
 // eraseMessages deletes the messages of cancelled jobs from a queue, and reports whether none is left.
 func (e *erasure) eraseMessages(ctx context.Context, name string, due time.Time, covers func(*core.Job) bool) (isClear bool, _ error) {
-	held, err := sweep{service: e.service, change: e.recordedChange(host.InQueue, name), covers: covers}.untilDropped(ctx)
+	held, err := sweep{roles: e.service.Roles, change: e.recordedChange(host.InQueue, name), covers: covers}.untilDropped(ctx)
 	switch {
 	case isOutOfReach(err):
 		if !due.Before(e.undeletable[name]) {

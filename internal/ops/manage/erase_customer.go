@@ -20,7 +20,7 @@ func Erase(ctx context.Context, s *wiring.Service, where string, dryRun bool) (h
 	}
 	finished := func(tracking.ActionReport, error) {}
 	if !dryRun {
-		finished = logAction(ctx, s, "erase", 0, selectionAttr(tracking.Selection{Where: where}))
+		finished = logAction(ctx, s.Settings, "erase", 0, selectionAttr(tracking.Selection{Where: where}))
 	}
 	// The features go first, because they would publish further jobs.
 	featuresErr := s.Features.Search(ctx, e.Erasure)

@@ -150,7 +150,7 @@ func (c *contentSearch) compareAt(ctx context.Context, process string, isDead bo
 			return false
 		}, nil)
 	} else {
-		err = readQueues(ctx, c.service, process, compare)
+		err = readQueues(ctx, c.service.Roles, process, compare)
 	}
 	for _, sameID := range unseen {
 		for _, job := range sameID {

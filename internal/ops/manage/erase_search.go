@@ -154,7 +154,7 @@ func (c *contentSearch) count(process, id string) {
 
 func (c *contentSearch) removeMessages(ctx context.Context, process string) error {
 	undeleted := map[string]*core.Job{}
-	matching := sweep{service: c.service, change: host.Change{Kind: host.Erase, Process: process, Erasure: c.Erasure}}
+	matching := sweep{roles: c.service.Roles, change: host.Change{Kind: host.Erase, Process: process, Erasure: c.Erasure}}
 	matching.covers = func(job *core.Job) bool {
 		isCovered := c.matches(job) && c.choose(process, job.ID)
 		if isCovered {

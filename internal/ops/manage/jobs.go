@@ -103,8 +103,8 @@ func alreadyIn(job tracking.Job) error {
 
 // checkKeepsPlace refuses to replace an ordered job that is ready by one that is ready too. That would not
 // run sooner, and the later jobs of its order would overtake it.
-func checkKeepsPlace(service *wiring.Service, current tracking.Job, next *core.Job, delay time.Duration) error {
-	process := service.Config().Process(current.Process)
+func checkKeepsPlace(settings *host.Settings, current tracking.Job, next *core.Job, delay time.Duration) error {
+	process := settings.Config().Process(current.Process)
 	if process == nil || current.State != tracking.StateInactive || delay > 0 {
 		return nil
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -39,7 +39,7 @@ func envelopeOf(job tracking.Job) (*core.Job, error) {
 
 // withStoredCheckpoint returns job with the checkpoint from the state store, if the job is unfinished and its record may
 // lack that checkpoint. Otherwise, and after an error, it returns job unchanged.
-func withStoredCheckpoint(ctx context.Context, service *wiring.Service, job tracking.Job) tracking.Job {
+func withStoredCheckpoint(ctx context.Context, checkpoints *checkpoint.Feature, job tracking.Job) tracking.Job {
 	if job.State.Finished() || job.Payload == nil || !mayLackCheckpoint(job) {
 		return job
 	}
@@ -47,7 +47,7 @@ func withStoredCheckpoint(ctx context.Context, service *wiring.Service, job trac
 	if err != nil {
 		return job
 	}
-	value, found := service.Checkpoints.Stored(ctx, job.Process, envelope)
+	value, found := checkpoints.Stored(ctx, job.Process, envelope)
 	if found {
 		job.Checkpoint = value
 	}

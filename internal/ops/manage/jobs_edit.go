@@ -8,7 +8,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -32,7 +31,7 @@ func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
 	}
 	record.Payload = bytes.TrimSpace(payload)
 	err = j.service.Features.Change(ctx, host.Change{Kind: host.Edit, Process: record.Process}, func(path *host.Path) error {
-		return rewrite(ctx, j.service, path, record.Job)
+		return rewrite(ctx, j.service.Connections, path, record.Job)
 	})
 	if err != nil {
 		return err
@@ -41,8 +40,8 @@ func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
 }
 
 // rewrite looks under the key that the new payload gives, so an edit cannot take a job out of its order.
-func rewrite(ctx context.Context, service *wiring.Service, path *host.Path, edited tracking.Job) error {
-	process, driver, err := host.DriverAs[rewriter](service.Connections, edited.Process, "editing a job in its place")
+func rewrite(ctx context.Context, connections *host.Connections, path *host.Path, edited tracking.Job) error {
+	process, driver, err := host.DriverAs[rewriter](connections, edited.Process, "editing a job in its place")
 	if err != nil {
 		return err
 	}
@@ -50,7 +49,7 @@ func rewrite(ctx context.Context, service *wiring.Service, path *host.Path, edit
 	if err != nil {
 		return err
 	}
-	binding := service.Binding(process)
+	binding := connections.Binding(process)
 	key := binding.KeyOfJob(envelope)
 	isRewritten, err := driver.RewriteFirst(ctx, binding, key, edited.ID, func(body []byte) ([]byte, error) {
 		old, err := process.Parser().Parse(ctx, &core.Delivery{Body: body})

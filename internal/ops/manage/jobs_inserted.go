@@ -20,7 +20,7 @@ func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
 	if mayBeInserted && j.service.Inserts.ReviewJobs(ctx, j.Tracker, cmp.Or(job.Process, j.process), id) {
 		job, err = j.Queries.Get(ctx, id)
 	}
-	return withStoredCheckpoint(ctx, j.service, job), err
+	return withStoredCheckpoint(ctx, j.service.Checkpoints, job), err
 }
 
 // Resolve is Queries.Resolve.

@@ -29,7 +29,7 @@ func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adj
 	publishErr, commitErr := j.publishOne(limited, kind, job, adjust)
 	err = locked.FinishOne(ctx, publishErr)
 	if err == nil && !job.Current.State.Finished() {
-		newLibraryJobs(j.service, j.Tracker, track.Ref{ID: id, Process: job.Current.Process}).eraseStale(ctx)
+		newLibraryJobs(j.service.Roles, j.Tracker, track.Ref{ID: id, Process: job.Current.Process}).eraseStale(ctx)
 	}
 	return cmp.Or(unlessResumed(err), commitErr)
 }
@@ -95,7 +95,7 @@ func (j *Jobs) replacementOf(ctx context.Context, r track.Replacement, delay tim
 	job := &host.ChangedJob{New: r.Next, Delay: delay, HasLostRun: mayLackCheckpoint(r.Current)}
 	job.Err = j.resumeInPlace(ctx, r.Current, r.Next, delay)
 	if job.Err == nil {
-		job.Err = checkKeepsPlace(j.service, r.Current, r.Next, delay)
+		job.Err = checkKeepsPlace(j.service.Settings, r.Current, r.Next, delay)
 	}
 	if job.Err == nil {
 		job.Old, job.Err = j.replacedEnvelope(ctx, r.Current, r.Next)

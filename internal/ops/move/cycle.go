@@ -6,22 +6,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
-	"github.com/goconsumer/consumer/internal/wiring"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // queueAddress identifies the main queue of a process from the config alone.
-func queueAddress(s *wiring.Service, process *config.Process) string {
+func queueAddress(connections *host.Connections, process *config.Process) string {
 	queue := process.Queue
-	if objects, _ := describe.Topology(s, process.Name); len(objects) > 0 {
+	if objects, _ := describe.Topology(connections, process.Name); len(objects) > 0 {
 		queue = objects[0].Name // includes any key prefix
 	}
-	endpoint, _ := host.FindEndpoint(s.Config(), process.Transport)
+	endpoint, _ := host.FindEndpoint(connections.Config(), process.Transport)
 	server := endpoint.Name + " " + endpoint.URL
-	if u, err := url.Parse(endpoint.URL); err == nil && !transport.IsEmbedded(endpoint.URL) {
+	if u, err := url.Parse(endpoint.URL); err == nil && !brokerops.IsEmbedded(endpoint.URL) {
 		server = u.Scheme + strings.Replace(u.Host, "localhost", "127.0.0.1", 1) + strings.TrimRight(strings.TrimSuffix(u.Path, "/0"), "/") + "?" + u.RawQuery
 	}
 	return server + " " + queue

@@ -42,7 +42,7 @@ func (m *deadMove) page(ctx context.Context, path *host.Path, page deadletter.Pa
 	if m.room() == 0 {
 		return deadletter.ErrEnough
 	}
-	own := manage.OwnDeadLetters(m.service, m.from, deadletter.Filter{})
+	own := manage.OwnDeadLetters(m.service.Settings, m.from, deadletter.Filter{})
 	var entries, confirmed []*deadletter.Entry
 	var records []*core.DeadRecord
 	for _, entry := range page.Entries() {

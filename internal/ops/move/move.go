@@ -70,7 +70,7 @@ func Run(ctx context.Context, s *wiring.Service, from, to string, opts Options) 
 	if err != nil {
 		return Report{}, err
 	}
-	if queueAddress(s, source) == queueAddress(s, target) {
+	if queueAddress(s.Connections, source) == queueAddress(s.Connections, target) {
 		return Report{}, host.Errorf(host.ErrInvalid, "processes %s and %s use the same queue, so there is nothing to move", from, to)
 	}
 	m := &move{service: s, from: source, to: target, opts: opts}

@@ -45,8 +45,8 @@ type ProcessStats struct {
 func PartitionsOf(s ProcessStats) int { return s.partitions }
 
 // Stats is Queues.Stats for an operator, to whom a missing count is not an error.
-func Stats(ctx context.Context, s *wiring.Service, name string) (core.QueueStats, error) {
-	return orUnknown(s.Queues.Stats(ctx, name))
+func Stats(ctx context.Context, queues *host.Queues, name string) (core.QueueStats, error) {
+	return orUnknown(queues.Stats(ctx, name))
 }
 
 // orUnknown makes all numbers nil if the driver cannot count, or if the broker is embedded in

@@ -15,7 +15,6 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -71,15 +70,15 @@ type PeekQuery struct {
 }
 
 // Peek decodes some messages of a process, and leaves them at the broker.
-func Peek(ctx context.Context, s *wiring.Service, name string, query PeekQuery) ([]PeekedMessage, error) {
+func Peek(ctx context.Context, roles *host.Roles, name string, query PeekQuery) ([]PeekedMessage, error) {
 	if query.Limit < 1 || query.Limit > MaxPeek {
 		return nil, host.Errorf(host.ErrInvalid, "the limit is %d: it must be from 1 to %d", query.Limit, MaxPeek)
 	}
-	process, stored, err := readMessages(ctx, s, name, query)
+	process, stored, err := readMessages(ctx, roles.Connections, name, query)
 	if err != nil {
 		return nil, err
 	}
-	registry, err := s.Runner.Patterns(process.Name)
+	registry, err := roles.Runner.Patterns(process.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +86,7 @@ func Peek(ctx context.Context, s *wiring.Service, name string, query PeekQuery) 
 	if err != nil { // another program has the process's handlers
 		handlers, _ = core.NewRegistry().View(nil)
 	}
-	blocked := manage.ReadBlockedKeys(ctx, s, process)
+	blocked := manage.ReadBlockedKeys(ctx, roles.Queues, process)
 	messages := make([]PeekedMessage, len(stored))
 	for i, message := range stored {
 		messages[i] = peek(ctx, process, handlers, blocked, message.Delivery())
@@ -95,26 +94,26 @@ func Peek(ctx context.Context, s *wiring.Service, name string, query PeekQuery) 
 	return messages, ctx.Err()
 }
 
-func readMessages(ctx context.Context, s *wiring.Service, name string, query PeekQuery) (*config.Process, []transport.StoredJob, error) {
+func readMessages(ctx context.Context, connections *host.Connections, name string, query PeekQuery) (*config.Process, []transport.StoredJob, error) {
 	if query.Newest || !query.Since.IsZero() {
-		process, log, err := host.DriverAs[brokerops.Log](s.Connections, name, "peek at finished messages")
+		process, log, err := host.DriverAs[brokerops.Log](connections, name, "peek at finished messages")
 		if err != nil {
 			return nil, nil, err
 		}
-		stored, err := log.PeekSince(ctx, s.Binding(process), query.Since, query.Limit)
+		stored, err := log.PeekSince(ctx, connections.Binding(process), query.Since, query.Limit)
 		return process, stored, err
 	}
-	process, peeker, err := host.DriverAs[transport.Peeker](s.Connections, name, "peek")
+	process, peeker, err := host.DriverAs[transport.Peeker](connections, name, "peek")
 	if err != nil {
 		return nil, nil, err
 	}
-	stored, err := peeker.Peek(ctx, s.Binding(process), query.Limit)
+	stored, err := peeker.Peek(ctx, connections.Binding(process), query.Limit)
 	return process, stored, err
 }
 
 // Blocked says why a process cannot receive its waiting messages, or returns "".
-func Blocked(ctx context.Context, s *wiring.Service, name string) string {
-	stats, _ := s.Queues.Stats(ctx, name) // It is only a hint.
+func Blocked(ctx context.Context, queues *host.Queues, name string) string {
+	stats, _ := queues.Stats(ctx, name) // It is only a hint.
 	return stats.Blocked
 }
 

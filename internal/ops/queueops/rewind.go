@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
@@ -15,12 +16,12 @@ import (
 )
 
 // CountRewind returns the most records that Rewind would make run again.
-func CountRewind(ctx context.Context, s *wiring.Service, name string, to time.Time) (int64, error) {
-	process, log, err := host.DriverAs[brokerops.Log](s.Connections, name, "rewind")
+func CountRewind(ctx context.Context, connections *host.Connections, name string, to time.Time) (int64, error) {
+	process, log, err := host.DriverAs[brokerops.Log](connections, name, "rewind")
 	if err != nil {
 		return 0, err
 	}
-	count, err := log.CountFinished(ctx, s.Binding(process), to)
+	count, err := log.CountFinished(ctx, connections.Binding(process), to)
 	return count, conflictIfInUse(err)
 }
 
@@ -33,13 +34,13 @@ func Rewind(ctx context.Context, s *wiring.Service, name string, to time.Time) (
 	}
 	var freeKeys func([]transport.StoredJob) error
 	if s.StateConfig().State != nil {
-		freeKeys = func(batch []transport.StoredJob) error { return freeKeysOf(ctx, s, process, batch) }
+		freeKeys = func(batch []transport.StoredJob) error { return freeKeysOf(ctx, s.Idempotency, process, batch) }
 	}
 	count, err := log.Rewind(ctx, s.Binding(process), to, freeKeys)
 	return count, conflictIfInUse(err)
 }
 
-func freeKeysOf(ctx context.Context, s *wiring.Service, process *config.Process, batch []transport.StoredJob) error {
+func freeKeysOf(ctx context.Context, feature *idempotency.Feature, process *config.Process, batch []transport.StoredJob) error {
 	var jobs []*core.Job
 	parser := process.Parser()
 	for _, stored := range batch {
@@ -51,7 +52,7 @@ func freeKeysOf(ctx context.Context, s *wiring.Service, process *config.Process,
 			jobs = append(jobs, job)
 		}
 	}
-	return s.Idempotency.Forget(ctx, process, jobs)
+	return feature.Forget(ctx, process, jobs)
 }
 
 func conflictIfInUse(err error) error {

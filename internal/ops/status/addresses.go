@@ -57,13 +57,13 @@ func jobsLeftBehind(ctx context.Context, service *wiring.Service, process *confi
 		problem.key = process.Name + ":" + old.Address.String()
 		problems = append(problems, problem)
 	}
-	problems = append(problems, splitSubscribers(ctx, s, process)...)
+	problems = append(problems, splitSubscribers(ctx, s.Addresses, process)...)
 	return problems, err
 }
 
 // splitSubscribers finds the fan-outs that the config has ended.
-func splitSubscribers(ctx context.Context, s *wiring.Service, process *config.Process) (problems []Problem) {
-	for _, split := range s.Addresses.FindSplits(ctx, process) {
+func splitSubscribers(ctx context.Context, book *addresses.Book, process *config.Process) (problems []Problem) {
+	for _, split := range book.FindSplits(ctx, process) {
 		if split.WereSubscribers && !split.IsAccepted() {
 			pair := distinct([]string{process.Name, split.Peer.Name})
 			problems = append(problems, Problem{

@@ -14,7 +14,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // poolProbeTimeout fits between the time limits of a sample and of the whole check.
@@ -31,11 +30,11 @@ type silentDatabase interface {
 }
 
 // diagnose replaces the error of a server that has not answered, if a new connection shows the cause.
-func diagnose(ctx context.Context, service *wiring.Service, transport string, cause error) error {
+func diagnose(ctx context.Context, connections *host.Connections, transport string, cause error) error {
 	if rootCause(writeerr.CauseOf(cause)) != writeerr.Unreachable {
 		return cause
 	}
-	driver, _ := service.Connections.CurrentDriver(transport) // Without a driver there is no pool.
+	driver, _ := connections.CurrentDriver(transport) // Without a driver there is no pool.
 	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)
 	defer cancel()
 	// A refusal closes the connection, so a timeout has another cause.
@@ -56,7 +55,7 @@ func diagnose(ctx context.Context, service *wiring.Service, transport string, ca
 	if database.LacksStandby(ctx) {
 		return pgsql.ErrNoStandby
 	}
-	return cmp.Or(tableLock(ctx, service, transport), cause)
+	return cmp.Or(tableLock(ctx, connections, transport), cause)
 }
 
 var remedies = map[writeerr.Cause]string{
@@ -79,8 +78,8 @@ func remedyOf(err error) string {
 }
 
 // cannotReach claims no more than one host can know, because it may be the one that is cut off.
-func cannotReach(service *wiring.Service, server string) string {
-	return fmt.Sprintf("host %s cannot reach %s", service.Machine(), server)
+func cannotReach(settings *host.Settings, server string) string {
+	return fmt.Sprintf("host %s cannot reach %s", settings.Machine(), server)
 }
 
 // othersFetching counts the other hosts that report to be fetching from a transport. It is 0 unless this program is a host.

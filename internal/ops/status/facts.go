@@ -57,7 +57,7 @@ type queue struct {
 func newFacts(ctx context.Context, s *wiring.Service, sample Sampler) *facts {
 	f := &facts{service: s, config: s.Config()}
 	f.meters = wait.Once(func() map[string]connlimit.Usage { return readMeters(ctx, f) })
-	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, s) })
+	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, s.Stores) })
 	f.trackingStore = wait.Once(func() storeHealth { return probeTracking(ctx, s) })
 	f.stores = wait.Once(func() []storeHealth { return probeStores(ctx, f) })
 	f.hosts = onceOrError(func() (fleet.Overview, error) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // KindNotifyFailing is the problem of a webhook that does not take its messages.
@@ -26,7 +26,7 @@ func failingWebhooks(ctx context.Context, f *facts) ([]Problem, error) {
 	if f.stateStore().down != nil {
 		return nil, errStateDown
 	}
-	reports, err := readNotifyErrors(ctx, f.service)
+	reports, err := readNotifyErrors(ctx, f.service.Stores)
 	if len(reports) == 0 {
 		return nil, err
 	}
@@ -43,8 +43,8 @@ func failingWebhooks(ctx context.Context, f *facts) ([]Problem, error) {
 	}}, nil
 }
 
-func readNotifyErrors(ctx context.Context, s *wiring.Service) ([]state.Report[string], error) {
-	store, _, err := s.Stores.FleetStore()
+func readNotifyErrors(ctx context.Context, stores *host.Stores) ([]state.Report[string], error) {
+	store, _, err := stores.FleetStore()
 	if err != nil {
 		return nil, err
 	}

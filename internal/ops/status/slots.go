@@ -10,7 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/feature/history"
 )
 
 // minBlock is the shortest time without a finished job that is a problem.
@@ -127,12 +127,12 @@ func withoutProgress(job fleet.HostJob) time.Duration {
 
 // judgeRun reports whether a job has made no progress for backlog_warning, and for much longer than its type usually
 // runs. isCertain is false if no job of the type has completed.
-func judgeRun(ctx context.Context, service *wiring.Service, process *config.Process, job fleet.HostJob) (hangs, isCertain bool) {
+func judgeRun(ctx context.Context, history *history.Feature, process *config.Process, job fleet.HostJob) (hangs, isCertain bool) {
 	length := withoutProgress(job)
 	if length <= process.BacklogWarning {
 		return false, true
 	}
-	usual, known, err := service.History.UsualRunTime(ctx, process.Name, job.Type)
+	usual, known, err := history.UsualRunTime(ctx, process.Name, job.Type)
 	// The time limit will end the first job of a type.
 	endsByItself := !known && length < process.HandlerTimeout
 	return err == nil && length > 2*usual && !endsByItself, known
@@ -140,7 +140,7 @@ func judgeRun(ctx context.Context, service *wiring.Service, process *config.Proc
 
 func (q queue) hungJob(ctx context.Context) (_ fleet.HostJob, found bool) {
 	for _, job := range q.facts.longJobs(q.Process) {
-		if hangs, _ := judgeRun(ctx, q.facts.service, q.config, job); hangs {
+		if hangs, _ := judgeRun(ctx, q.facts.service.History, q.config, job); hangs {
 			return job, true
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
@@ -57,14 +58,14 @@ func (h storeHealth) judge(err error) storeHealth {
 	return h
 }
 
-func probeState(ctx context.Context, s *wiring.Service) storeHealth {
-	if s.StateConfig().State == nil {
+func probeState(ctx context.Context, stores *host.Stores) storeHealth {
+	if stores.StateConfig().State == nil {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "state", title: "the state store", effect: "schedules, workflows and jobs with a limit or an idempotency key wait"}
-	health.transport = s.StateConfig().State.Transport
-	health.server = serverOf(s.StateConfig(), health.transport)
-	store, err := s.Stores.HostsState("checks")
+	health.transport = stores.StateConfig().State.Transport
+	health.server = serverOf(stores.StateConfig(), health.transport)
+	store, err := stores.HostsState("checks")
 	if err != nil {
 		return health.judge(err)
 	}
@@ -103,10 +104,10 @@ func probeTracking(ctx context.Context, s *wiring.Service) storeHealth {
 	return health.judge(err)
 }
 
-func probeDatabase(ctx context.Context, s *wiring.Service, entry config.Database) storeHealth {
+func probeDatabase(ctx context.Context, feature *databases.Pools, entry config.Database) storeHealth {
 	health := storeHealth{subject: entry.Name, title: "database " + entry.Name, effect: "its outbox and dead letters wait"}
 	health.server = addressOf(entry.URL)
-	db, err := s.Databases.Open(entry)
+	db, err := feature.Open(entry)
 	if err != nil {
 		health.unknown = err
 		return health
@@ -131,7 +132,7 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 	defer cancel()
 	probes := []func() storeHealth{f.stateStore, f.trackingStore}
 	for _, entry := range f.databasesInUse() {
-		probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service, entry) })
+		probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service.Databases, entry) })
 	}
 	all := make([]storeHealth, len(probes))
 	var group sync.WaitGroup
@@ -148,10 +149,10 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 		if store.down == nil {
 			continue
 		}
-		cause := diagnose(ctx, f.service, store.transport, store.down)
+		cause := diagnose(ctx, f.service.Connections, store.transport, store.down)
 		event := store.title + " is down"
 		if writeerr.CauseOf(cause) == writeerr.Unreachable {
-			event = cannotReach(f.service, store.title)
+			event = cannotReach(f.service.Settings, store.title)
 		}
 		if writeerr.CauseOf(cause) == writeerr.NoConnections {
 			event = store.title + noConnectionLeft

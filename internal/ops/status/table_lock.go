@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const tableLockRemedy = "wait for that statement, or end it with pg_terminate_backend; build indexes with CREATE INDEX CONCURRENTLY"
@@ -21,8 +20,8 @@ func isTableLock(err error) bool {
 }
 
 // tableLock returns nil unless another session has locked one of the tables of a transport.
-func tableLock(ctx context.Context, service *wiring.Service, transport string) error {
-	driver, _ := service.Connections.CurrentDriver(transport) // Without a driver there is no table.
+func tableLock(ctx context.Context, connections *host.Connections, transport string) error {
+	driver, _ := connections.CurrentDriver(transport) // Without a driver there is no table.
 	server, isSQL := driver.(host.SQLDriver)
 	if !isSQL {
 		return nil

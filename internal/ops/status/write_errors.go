@@ -97,7 +97,7 @@ func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ erro
 			Page:    page("hosts"), Command: command("doctor", "--process="+e.Subject),
 			key: endpoint.Name + ":publish", explainedBy: brokerProblems(f.config, e.Subject),
 		}
-		if lock := tableLock(ctx, f.service, endpoint.Name); lock != nil {
+		if lock := tableLock(ctx, f.service.Connections, endpoint.Name); lock != nil {
 			problem.Message += "; " + lock.Error()
 			problem.Remedy = tableLockRemedy
 		}

@@ -5,25 +5,25 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const annotateTimeout = time.Second
 
 // Annotate adds to a summary when the sender first saw each incident, and until when it is silenced. The summary
 // stands without that, so an error of the store is ignored.
-func Annotate(ctx context.Context, s *wiring.Service, summary status.Summary) status.Summary {
-	url := s.Config().NotifyURL
-	store, _, err := s.Stores.FleetStore()
+func Annotate(ctx context.Context, stores *host.Stores, summary status.Summary) status.Summary {
+	url := stores.Config().NotifyURL
+	store, _, err := stores.FleetStore()
 	if url == "" || len(summary.Problems) == 0 || err != nil || status.HasTimedOut(summary) {
 		return summary
 	}
 	ctx, cancel := context.WithTimeout(ctx, annotateTimeout)
 	defer cancel()
 	store = store.Quiet()
-	entries, _ := state.ReadReports[entry](ctx, store, entriesOf(s, url))
+	entries, _ := state.ReadReports[entry](ctx, store, entriesOf(stores.Settings, url))
 	silences, _ := readSilences(ctx, store, silencesOf(url))
 	return status.Amend(summary, func(problems []status.Problem) {
 		own := newEntry(problems, time.Time{}, summary.At)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
@@ -39,11 +40,11 @@ type ledger struct {
 }
 
 // entriesOf returns the topic of a webhook's entries.
-func entriesOf(s *wiring.Service, url string) state.Topic {
+func entriesOf(settings *host.Settings, url string) state.Topic {
 	identity := sha256.New()
 	identity.Write([]byte(url))
 	// Go workers without a config file check only their own queues, so each set of queues needs a sender.
-	if cfg := s.Config(); cfg.Path == "" {
+	if cfg := settings.Config(); cfg.Path == "" {
 		for _, process := range cfg.Processes {
 			identity.Write([]byte("\n" + process.Name))
 		}
@@ -52,7 +53,7 @@ func entriesOf(s *wiring.Service, url string) state.Topic {
 }
 
 func newLedger(s *wiring.Service, url string) *ledger {
-	topic := entriesOf(s, url)
+	topic := entriesOf(s.Settings, url)
 	return &ledger{
 		service:      s,
 		topic:        topic,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 const (
@@ -63,9 +63,9 @@ type origin struct {
 	machine    string
 }
 
-func originOf(s *wiring.Service) origin {
-	cfg := s.Config()
-	o := origin{format: cfg.NotifyFormat, deployment: cfg.NotifyFormat.Name, machine: s.Machine()}
+func originOf(settings *host.Settings) origin {
+	cfg := settings.Config()
+	o := origin{format: cfg.NotifyFormat, deployment: cfg.NotifyFormat.Name, machine: settings.Machine()}
 	if o.deployment == "" && len(cfg.Processes) > 0 {
 		o.deployment = cfg.Processes[0].Queue
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
@@ -114,15 +115,15 @@ func (n *notifier) noteListed(summary status.Summary, now time.Time) {
 }
 
 // isWanted reports whether the config asks for posts of a severity.
-func isWanted(s *wiring.Service, severity string) bool {
-	return severity == status.Critical || s.Config().NotifyFormat.Severity != status.Critical
+func isWanted(settings *host.Settings, severity string) bool {
+	return severity == status.Critical || settings.Config().NotifyFormat.Severity != status.Critical
 }
 
 // isWorthAPost is false for a problem that may be a blip, or the aftermath of another one.
 func (n *notifier) isWorthAPost(p status.Problem, now time.Time) bool {
 	_, wasHidden := n.hidden.lastAt[p.ID]
 	hasLasted := status.HasLasted(p) || now.Sub(n.listedSince[p.ID]) >= max(openAfter, status.Patience(p))
-	return hasLasted && !wasHidden && isWanted(n.service, p.Severity)
+	return hasLasted && !wasHidden && isWanted(n.service.Settings, p.Severity)
 }
 
 // follow gives each open incident its current problems, and returns the others. A problem stays with the incident

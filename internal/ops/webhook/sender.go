@@ -54,7 +54,7 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 	for _, e := range entries {
 		_, isSetAside := s.setAside[e.ID]
 		event := dueEvent(e)
-		isUnwanted := event == eventWorse && !isWanted(s.ledger.service, e.Severity)
+		isUnwanted := event == eventWorse && !isWanted(s.ledger.service.Settings, e.Severity)
 		if isSetAside || isUnwanted || event == "" {
 			continue
 		}
@@ -73,7 +73,7 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 			// The entry is from a release or a config that has posted details.
 			e.Problem = status.WithoutDetails(e.Problem)
 		}
-		err := s.poster.post(ctx, originOf(s.ledger.service).message(e, event))
+		err := s.poster.post(ctx, originOf(s.ledger.service.Settings).message(e, event))
 		s.pausedUntil = time.Now().Add(postInterval)
 		if err == nil {
 			s.markSent(ctx, e, event)

@@ -139,7 +139,7 @@ func plannedProblem(cfg *config.Config, id string) (status.Problem, error) {
 
 // findIncident also takes the id of a post, whose first problem may be gone.
 func findIncident(ctx context.Context, s *wiring.Service, store *state.Store, id string) ([]status.Problem, error) {
-	stored, err := state.ReadReports[entry](ctx, store, entriesOf(s, s.Config().NotifyURL))
+	stored, err := state.ReadReports[entry](ctx, store, entriesOf(s.Settings, s.Config().NotifyURL))
 	if err != nil {
 		return nil, err
 	}

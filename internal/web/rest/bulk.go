@@ -70,7 +70,7 @@ func addBulk(a *API) {
 	handle(a, running.limit(untimed(operation("POST /erase", "erase", "Erase the jobs, outbox rows, workflows and schedules of a customer"))), a.erase)
 	handleAction(a, operation("POST /processes/{name}/empty", "empty-queue", "Delete the ready and delayed jobs of a queue"), running,
 		func(ctx context.Context, in *emptyInput, progress func(tracking.ActionReport)) (tracking.ActionReport, error) {
-			if _, err := configured(a.service, in.Name); err != nil {
+			if _, err := configured(a.service.Settings, in.Name); err != nil {
 				return tracking.ActionReport{}, err
 			}
 			return manage.Empty(ctx, a.service, in.Name, in.Body.options(progress))

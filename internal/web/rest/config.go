@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/access"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type info struct {
@@ -73,7 +72,7 @@ func (a *API) info(ctx context.Context, _ *none) (info, error) {
 }
 
 func (a *API) handlers(context.Context, *none) ([]handler, error) {
-	described, err := describe.Describe(a.service)
+	described, err := describe.Describe(a.service.Roles)
 	all := []handler{}
 	for _, process := range described {
 		for _, used := range process.Handlers {
@@ -97,8 +96,8 @@ func (a *API) transports(context.Context, *none) ([]transport, error) {
 
 // configured finds a process in the config. A Go client may accept any name, but a
 // request must not reach queues that the program did not declare.
-func configured(service *wiring.Service, name string) (*config.Process, error) {
-	cfg := service.Config()
+func configured(settings *host.Settings, name string) (*config.Process, error) {
+	cfg := settings.Config()
 	if process := cfg.Process(name); process != nil {
 		return process, nil
 	}

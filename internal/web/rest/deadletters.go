@@ -132,7 +132,7 @@ type deadLetterHandlers struct {
 func (h *deadLetterHandlers) openDead(ctx context.Context, name string, parse func() (deadletter.Filter, error)) (*manage.DeadLetters, deadletter.Filter, error) {
 	filter, err := parse()
 	if err == nil {
-		_, err = configured(h.service, name)
+		_, err = configured(h.service.Settings, name)
 	}
 	if err != nil {
 		return nil, filter, err
@@ -190,7 +190,7 @@ func (h *deadLetterHandlers) replayDead(ctx context.Context, in *changeDeadInput
 		}
 		defer h.deadLists.release()
 	}
-	target, err := configured(h.service, cmp.Or(in.Body.To, in.Name))
+	target, err := configured(h.service.Settings, cmp.Or(in.Body.To, in.Name))
 	if err != nil {
 		return deadReport{}, err
 	}
@@ -224,7 +224,7 @@ func replayReport(r deadletter.Report) deadReport {
 func (h *deadLetterHandlers) editDead(ctx context.Context, in *editDeadInput) (deadReport, error) {
 	dead, _, err := h.openDead(ctx, in.Name, DeadFilter{}.parse)
 	if err == nil {
-		_, err = configured(h.service, cmp.Or(in.Body.To, in.Name))
+		_, err = configured(h.service.Settings, cmp.Or(in.Body.To, in.Name))
 	}
 	if err != nil {
 		return deadReport{}, err

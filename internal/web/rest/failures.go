@@ -36,7 +36,7 @@ func (a *API) listFailures(ctx context.Context, in *failuresInput) (report cause
 		return report, badRequest("since: %s", err)
 	}
 	if in.Process != "" {
-		if _, err := configured(a.service, in.Process); err != nil {
+		if _, err := configured(a.service.Settings, in.Process); err != nil {
 			return report, err
 		}
 		query.Processes = []string{in.Process}

@@ -40,7 +40,7 @@ func addOverride(a *API, route, id, summary string, change fleet.ChangeFunc) {
 
 // changeOverride also accepts the processes of hosts with another config.
 func (a *API) changeOverride(ctx context.Context, name string, change fleet.ChangeFunc) (fleet.Override, error) {
-	if _, err := configured(a.service, name); err != nil && !a.service.Fleet.Knows(ctx, name) {
+	if _, err := configured(a.service.Settings, name); err != nil && !a.service.Fleet.Knows(ctx, name) {
 		return fleet.Override{}, err
 	}
 	return change(a.service.Fleet, ctx, name)

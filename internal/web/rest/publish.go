@@ -189,7 +189,7 @@ func (n newJob) job() (*core.Job, error) {
 // destination is the named process, or else the only enabled one that takes the job's type.
 func (pub *publisher) destination(n newJob) (*config.Process, error) {
 	if n.Process != "" {
-		return configured(pub.service, n.Process)
+		return configured(pub.service.Settings, n.Process)
 	}
 	return jobrequest.ProcessFor(pub.service.Config(), n.Type)
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/base/units"
+	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 type scheduleStatus struct{ schedule.Status }
@@ -60,7 +60,7 @@ type scheduleRun struct {
 }
 
 func addSchedules(a *API) {
-	handlers := &scheduleHandlers{a.service, a.confiner, a.publisher}
+	handlers := &scheduleHandlers{a.service.Schedules, a.confiner, a.publisher}
 	handle(a, operation("GET /schedules", "list-schedules", "List schedules with their last and next runs"), handlers.listSchedules)
 	create := operation("POST /schedules", "create-schedule", "Create a runtime schedule")
 	create.DefaultStatus = http.StatusCreated
@@ -90,7 +90,7 @@ func addSchedules(a *API) {
 }
 
 type scheduleHandlers struct {
-	service   *wiring.Service
+	schedules *scheduling.Feature
 	confiner  *confiner
 	publisher *publisher
 }
@@ -104,7 +104,7 @@ func (h *scheduleHandlers) listSchedules(ctx context.Context, in *listSchedulesI
 	if in.State != "" {
 		query.Paused = new(in.State == "paused")
 	}
-	found, err := h.service.Schedules.List(ctx, query)
+	found, err := h.schedules.List(ctx, query)
 	if errors.Is(err, host.ErrInvalid) {
 		return scheduleList{}, err
 	}
@@ -154,7 +154,7 @@ func (h *scheduleHandlers) defineSchedule(ctx context.Context, name string, d Sc
 
 func (h *scheduleHandlers) pauseSchedule(paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
 	return func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
-		status, err := h.service.Schedules.SetPaused(ctx, in.Name, paused)
+		status, err := h.schedules.SetPaused(ctx, in.Name, paused)
 		return scheduleStatus{status}, scheduleProblem(err)
 	}
 }

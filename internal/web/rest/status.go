@@ -67,7 +67,7 @@ func (m *monitor) status(ctx context.Context, _ *none) (status.Summary, error) {
 	if cache.isStale || time.Since(cache.last.At) >= statusInterval {
 		// A client that leaves must not spoil the result for the others.
 		ctx = context.WithoutCancel(ctx)
-		cache.replace(webhook.Annotate(ctx, m.service, status.Check(ctx, m.service, m.sampledStats)))
+		cache.replace(webhook.Annotate(ctx, m.service.Stores, status.Check(ctx, m.service, m.sampledStats)))
 	}
 	return cache.last, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis"
 )
@@ -14,7 +15,7 @@ func Transport() transport.Transport {
 	configure := t.Configure
 	t.Configure = func(p transport.Process) any {
 		options := configure(p)
-		if transport.IsEmbedded(p.URL()) {
+		if brokerops.IsEmbedded(p.URL()) {
 			return adapted(core.Binding{Options: options}).Options
 		}
 		return options

@@ -61,12 +61,12 @@ func (p *Program) PickToRead(cmd *cobra.Command, cfg *config.Config) ([]*config.
 }
 
 // CheckProcessNames checks the value of --process for a command that also describes processes that cannot run.
-func CheckProcessNames(service *wiring.Service, names []string) error {
+func CheckProcessNames(settings *host.Settings, names []string) error {
 	if names != nil && len(names) == 0 {
-		return emptyProcessError(service.Config())
+		return emptyProcessError(settings.Config())
 	}
 	for _, name := range names {
-		if _, err := service.Process(name); err != nil {
+		if _, err := settings.Process(name); err != nil {
 			return err
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // ControlMargin is the time that a request to the admin API may take beyond shutdown_timeout.
@@ -88,7 +88,7 @@ func controlCommand(p *app.Program, action, short string) *cobra.Command {
 		done := []controlResult{}
 		var failed error
 		for _, process := range picked {
-			result, err := callAdminAPI(cmd.Context(), p, action, service, process)
+			result, err := callAdminAPI(cmd.Context(), p, action, service.Settings, process)
 			if err != nil {
 				failed = errors.Join(failed, fmt.Errorf("process %s: %w", process.Name, err))
 				continue
@@ -112,11 +112,11 @@ func controlCommand(p *app.Program, action, short string) *cobra.Command {
 }
 
 // callAdminAPI sends the action to the host at the config's admin address.
-func callAdminAPI(ctx context.Context, p *app.Program, action string, service *wiring.Service, process *config.Process) (controlResult, error) {
+func callAdminAPI(ctx context.Context, p *app.Program, action string, settings *host.Settings, process *config.Process) (controlResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, process.ShutdownTimeout+ControlMargin)
 	defer cancel()
 	var result controlResult
-	cfg := service.Config()
+	cfg := settings.Config()
 	if err := p.AskHost(ctx, cfg, http.MethodPost, "/processes/"+url.PathEscape(process.Name)+"/"+action, &result); err != nil {
 		return controlResult{}, err
 	}

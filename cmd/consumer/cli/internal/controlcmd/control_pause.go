@@ -45,7 +45,7 @@ func pauseCommand(p *app.Program, action, short string, change fleet.ChangeFunc)
 		if err != nil {
 			return pauseResult{}, err
 		}
-		answer, err := callAdminAPI(ctx, p, action, service, process)
+		answer, err := callAdminAPI(ctx, p, action, service.Settings, process)
 		result = fleet.Override{Process: name, Scope: fleet.ScopeHost, Paused: action == "pause"}
 		return pauseResult{Override: result, State: answer.State, Where: answer.Where}, err
 	}

@@ -77,7 +77,7 @@ func listenAdmin(service *wiring.Service, cfg config.Admin) (*admin.Server, erro
 	if exporter, isHost := service.Runner.Exporter().(*metrics.Metrics); isHost {
 		settings.Metrics = exporter.Handler()
 	} else {
-		settings.Metrics = queueMetrics(service)
+		settings.Metrics = queueMetrics(service.Queues)
 	}
 	// The tokens may name processes that a reload is about to add, which Listen would reject.
 	if cfg.HasToken() {

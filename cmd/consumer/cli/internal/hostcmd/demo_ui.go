@@ -56,8 +56,8 @@ func demoUI(ctx context.Context, p *app.Program, out io.Writer, listen string) e
 	fmt.Fprintf(out, "%d hosts are running sample jobs and workflows on an embedded Redis and an embedded Kafka. "+
 		"The history before now is made up. Press Ctrl-C to stop.\n", demoHosts)
 	return runUntilOneEnds(ctx, append(tasks, server.Serve,
-		func(ctx context.Context) error { return shop.Publish(ctx, service) },
-		func(ctx context.Context) error { return restock.Submit(ctx, service) }))
+		func(ctx context.Context) error { return shop.Publish(ctx, service.Publishers) },
+		func(ctx context.Context) error { return restock.Submit(ctx, service.Workflows) }))
 }
 
 // signInAdvice stands in for the server's log, which the demo discards.

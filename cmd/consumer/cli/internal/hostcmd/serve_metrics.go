@@ -10,16 +10,16 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/goconsumer/consumer/internal/feature/metrics"
-	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 // queueMetrics serves the queue gauges of the enabled processes, for a program that is no host. It leaves
 // out a host's counters, whose zeros would look like those of an idle worker.
-func queueMetrics(service *wiring.Service) http.Handler {
+func queueMetrics(queues *host.Queues) http.Handler {
 	exporter := metrics.New()
-	for _, process := range service.Config().Processes {
+	for _, process := range queues.Config().Processes {
 		if process.Enabled {
-			service.Queues.WatchQueue(exporter, process.Name)
+			queues.WatchQueue(exporter, process.Name)
 		}
 	}
 	gauges := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {

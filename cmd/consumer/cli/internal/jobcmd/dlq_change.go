@@ -9,8 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/manage"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -41,11 +41,11 @@ func (f *dlqChangeFlags) check(cmd *cobra.Command) (deadletter.Filter, error) {
 // dlqChange is a replay or a purge of the dead letters of one process.
 type dlqChange struct {
 	*manage.DeadLetters
-	program *app.Program
-	service *wiring.Service
-	cmd     *cobra.Command
-	flags   *dlqChangeFlags
-	filter  deadletter.Filter
+	program    *app.Program
+	publishers *host.Publishers
+	cmd        *cobra.Command
+	flags      *dlqChangeFlags
+	filter     deadletter.Filter
 }
 
 func openDLQChange(p *app.Program, cmd *cobra.Command, flags *dlqChangeFlags, filter deadletter.Filter) (*dlqChange, error) {
@@ -59,7 +59,7 @@ func openDLQChange(p *app.Program, cmd *cobra.Command, flags *dlqChangeFlags, fi
 	}
 	letters.Log = true
 	p.TrapSIGPIPE()
-	return &dlqChange{DeadLetters: letters, program: p, service: service, cmd: cmd, flags: flags, filter: filter}, nil
+	return &dlqChange{DeadLetters: letters, program: p, publishers: service.Publishers, cmd: cmd, flags: flags, filter: filter}, nil
 }
 
 // asksUser reports whether the user confirms the change first. Listed ids are changed at once, as by the

@@ -67,10 +67,10 @@ In a script, it replays without asking, even without a filter.`,
 func (d *dlqChange) openTarget(to string) (string, error) {
 	if to == "" {
 		to = d.Process.Name
-	} else if _, err := d.program.PickOne(d.service.Config(), to); err != nil {
+	} else if _, err := d.program.PickOne(d.publishers.Config(), to); err != nil {
 		return "", err
 	}
-	_, err := d.service.Publishers.Publisher(d.cmd.Context(), to)
+	_, err := d.publishers.Publisher(d.cmd.Context(), to)
 	return to, app.BrokerError(err)
 }
 

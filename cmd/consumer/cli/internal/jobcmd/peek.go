@@ -43,7 +43,7 @@ The messages stay at the broker, so a format and a mapping can be tried before a
 		if err != nil {
 			return err
 		}
-		messages, err := queueops.Peek(cmd.Context(), service, process.Name, queueops.PeekQuery{Limit: limit, Since: since, Newest: *newest})
+		messages, err := queueops.Peek(cmd.Context(), service.Roles, process.Name, queueops.PeekQuery{Limit: limit, Since: since, Newest: *newest})
 		if err != nil {
 			return app.BrokerError(err)
 		}
@@ -54,7 +54,7 @@ The messages stay at the broker, so a format and a mapping can be tried before a
 			case *newest || !since.IsZero():
 				fmt.Fprintln(w, "there is no such record")
 			default:
-				fmt.Fprintln(w, cmp.Or(queueops.Blocked(cmd.Context(), service, process.Name), nothingWaits))
+				fmt.Fprintln(w, cmp.Or(queueops.Blocked(cmd.Context(), service.Queues, process.Name), nothingWaits))
 			}
 		})
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/host/jobrequest"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // publishBatch is how many jobs are confirmed in one round trip.
@@ -108,7 +108,7 @@ func publish(p *app.Program, cmd *cobra.Command, flags PublishFlags) error {
 		printer.onConfirmed = waiter.results.Add
 		defer waiter.results.Start(ctx)()
 	}
-	err = publishInput(p, cmd, service, process, flags, printer)
+	err = publishInput(p, cmd, service.Publishers, process, flags, printer)
 	if err == nil && waiter != nil {
 		err = waiter.wait(ctx, printer.awaited, printer.finished)
 	}
@@ -116,11 +116,11 @@ func publish(p *app.Program, cmd *cobra.Command, flags PublishFlags) error {
 }
 
 // publishInput publishes the jobs of --file, or those that the other flags describe.
-func publishInput(p *app.Program, cmd *cobra.Command, service *wiring.Service, process *config.Process, flags PublishFlags, printer *publishPrinter) (err error) {
+func publishInput(p *app.Program, cmd *cobra.Command, publishers *host.Publishers, process *config.Process, flags PublishFlags, printer *publishPrinter) (err error) {
 	ctx := cmd.Context()
 	check := func(out core.Outgoing) error {
 		out.Delay += flags.delay
-		return service.Publishers.CheckOptions(process, out)
+		return publishers.CheckOptions(process, out)
 	}
 	if flags.file != "" {
 		file, err := openJobFile(ctx, flags.file, cmd.InOrStdin(), process, check)
@@ -132,7 +132,7 @@ func publishInput(p *app.Program, cmd *cobra.Command, service *wiring.Service, p
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s: the file has no jobs, nothing was sent\n", p.Opts.Name)
 		}
 		tally := publishTally{total: file.total}
-		if err := publishAll(p, cmd, service, process, batches(file.jobs(), flags.delay), &tally, printer); err != nil {
+		if err := publishAll(p, cmd, publishers, process, batches(file.jobs(), flags.delay), &tally, printer); err != nil {
 			return err
 		}
 		return tally.outcome(ctx, file.nextLine)
@@ -149,7 +149,7 @@ func publishInput(p *app.Program, cmd *cobra.Command, service *wiring.Service, p
 		return app.UsageErrorf("%w", err)
 	}
 	tally := publishTally{total: flags.Count}
-	if err := publishAll(p, cmd, service, process, batches(copies(template, flags.Count), flags.delay), &tally, printer); err != nil {
+	if err := publishAll(p, cmd, publishers, process, batches(copies(template, flags.Count), flags.delay), &tally, printer); err != nil {
 		return err
 	}
 	return tally.outcome(ctx, 0)
@@ -206,9 +206,9 @@ func copies(template *core.Job, n int) iter.Seq2[core.Outgoing, error] {
 
 // publishAll publishes the batches in order, prints the confirmed IDs and tallies the results.
 // It stops at a signal or a broker failure, but not at an oversized job.
-func publishAll(p *app.Program, cmd *cobra.Command, service *wiring.Service, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally, printer *publishPrinter) error {
+func publishAll(p *app.Program, cmd *cobra.Command, publishers *host.Publishers, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally, printer *publishPrinter) error {
 	ctx := cmd.Context()
-	publisher, err := service.Publishers.Publisher(ctx, process.Name)
+	publisher, err := publishers.Publisher(ctx, process.Name)
 	if err != nil {
 		return app.BrokerError(err)
 	}

@@ -46,7 +46,7 @@ The command shows their number and asks for confirmation. Stop the workers of th
 			return err
 		}
 		result := rewound{Process: process.Name, To: to.UTC().Truncate(time.Millisecond), DryRun: dryRun}
-		result.Records, err = queueops.CountRewind(cmd.Context(), service, process.Name, to)
+		result.Records, err = queueops.CountRewind(cmd.Context(), service.Connections, process.Name, to)
 		if err != nil {
 			return app.BrokerError(err)
 		}

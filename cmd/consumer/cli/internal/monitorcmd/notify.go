@@ -41,7 +41,7 @@ func notifyTestCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := webhook.PostTrial(cmd.Context(), service); err != nil {
+		if err := webhook.PostTrial(cmd.Context(), service.Settings); err != nil {
 			return app.StoreError(err)
 		}
 		return app.Render(cmd, *output, map[string]bool{"posted": true}, func(w io.Writer, _ map[string]bool) {

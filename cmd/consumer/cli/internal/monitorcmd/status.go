@@ -51,7 +51,7 @@ could not be checked.`,
 		if err != nil {
 			return err
 		}
-		if err := app.CheckProcessNames(service, names); err != nil {
+		if err := app.CheckProcessNames(service.Settings, names); err != nil {
 			return err
 		}
 		summary := checkStatus(cmd.Context(), p, service, names)
@@ -105,7 +105,7 @@ func uncheckedByURL(p *app.Program, names []string) (unchecked []status.Unchecke
 func checkStatus(ctx context.Context, p *app.Program, service *wiring.Service, names []string) status.Summary {
 	cfg := service.Config()
 	if _, _, err := service.Stores.FleetStore(); err == nil || cfg.Admin == nil {
-		return webhook.Annotate(ctx, service, status.CheckProcesses(ctx, service, names))
+		return webhook.Annotate(ctx, service.Stores, status.CheckProcesses(ctx, service, names))
 	}
 	own := make(chan status.Summary, 1)
 	ctx, cancel := context.WithTimeout(ctx, hostStatusTimeout)

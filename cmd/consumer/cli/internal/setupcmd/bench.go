@@ -44,7 +44,7 @@ The process's own jobs are not touched, but its broker is put under load.`,
 		}
 		bar := p.StartProgress("steps", func() (int64, error) { return int64(opts.Steps()), nil })
 		opts.Progress = func(done int) { bar.At(done, done) }
-		report, err := bench.Run(cmd.Context(), service, process.Name, opts)
+		report, err := bench.Run(cmd.Context(), service.Roles, process.Name, opts)
 		bar.End()
 		// The measurements are printed even if the cleanup has failed.
 		if report.ConsumeRate > 0 {

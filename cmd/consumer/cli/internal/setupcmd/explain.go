@@ -32,7 +32,7 @@ func explainCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		explanation, err := describe.Explain(service, process)
+		explanation, err := describe.Explain(service.Roles, process)
 		if err != nil {
 			return err
 		}

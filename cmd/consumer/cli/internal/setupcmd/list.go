@@ -29,11 +29,11 @@ func listCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		listed, err := describe.Describe(service)
+		listed, err := describe.Describe(service.Roles)
 		if err != nil {
 			return err
 		}
-		if err := app.CheckProcessNames(service, names); err != nil {
+		if err := app.CheckProcessNames(service.Settings, names); err != nil {
 			return err
 		}
 		if names != nil {

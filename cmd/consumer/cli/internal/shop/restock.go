@@ -12,7 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 )
 
 const (
@@ -48,8 +48,8 @@ func (r *Restock) Registry() (*core.Registry, error) {
 }
 
 // Submit submits a workflow at intervals until ctx ends.
-func (r *Restock) Submit(ctx context.Context, service *wiring.Service) error {
-	workflows, err := service.Workflows.Ready()
+func (r *Restock) Submit(ctx context.Context, service *workflow.Workflows) error {
+	workflows, err := service.Ready()
 	if err != nil {
 		return err
 	}

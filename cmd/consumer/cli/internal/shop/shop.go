@@ -13,8 +13,8 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -104,14 +104,14 @@ func export(ctx context.Context, job *core.Job) error {
 }
 
 // Publish publishes sample jobs in waves until ctx ends.
-func Publish(ctx context.Context, service *wiring.Service) error {
+func Publish(ctx context.Context, publishers *host.Publishers) error {
 	const tick = 250 * time.Millisecond
 	owed := make([]float64, len(kinds))
 	for seconds := 0.0; sleep(ctx, tick) == nil; seconds += tick.Seconds() {
 		for i, k := range kinds {
 			wave := 1 + 0.7*math.Sin(seconds/float64(4+i)+float64(i))
 			for owed[i] += k.perSecond * wave * tick.Seconds(); owed[i] > 0; owed[i]-- {
-				if err := k.publish(ctx, service); err != nil && ctx.Err() == nil {
+				if err := k.publish(ctx, publishers); err != nil && ctx.Err() == nil {
 					return fmt.Errorf("publish a sample job: %w", err)
 				}
 			}
@@ -120,7 +120,7 @@ func Publish(ctx context.Context, service *wiring.Service) error {
 	return nil
 }
 
-func (k kind) publish(ctx context.Context, service *wiring.Service) error {
+func (k kind) publish(ctx context.Context, publishers *host.Publishers) error {
 	job, err := core.NewJob(k.jobType, fmt.Appendf(nil, k.payload, 10_000+rand.N(90_000)))
 	if err == nil && k.priority != core.PriorityNormal {
 		err = job.Meta.Set("priority", k.priority.String())
@@ -131,7 +131,7 @@ func (k kind) publish(ctx context.Context, service *wiring.Service) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(service.Publishers.Publish(ctx, k.process, []core.Outgoing{{Job: job, Delay: k.delay}})...)
+	return errors.Join(publishers.Publish(ctx, k.process, []core.Outgoing{{Job: job, Delay: k.delay}})...)
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -16,9 +16,9 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/base/glob"
+	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func schedulesListCommand(p *app.Program) *cobra.Command {
@@ -57,7 +57,7 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		found, more, err := collectSchedules(cmd.Context(), service, q, limit)
+		found, more, err := collectSchedules(cmd.Context(), service.Schedules, q, limit)
 		if errors.Is(err, host.ErrInvalid) {
 			return err
 		}
@@ -71,7 +71,7 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 }
 
 // collectSchedules is app.CollectPages for schedules. q.Type may be a pattern.
-func collectSchedules(ctx context.Context, service *wiring.Service, q schedule.Query, limit int) (all []schedule.Status, more bool, err error) {
+func collectSchedules(ctx context.Context, schedules *scheduling.Feature, q schedule.Query, limit int) (all []schedule.Status, more bool, err error) {
 	pattern := "*"
 	if app.IsPattern(q.Type) {
 		pattern = q.Type
@@ -80,7 +80,7 @@ func collectSchedules(ctx context.Context, service *wiring.Service, q schedule.Q
 	return app.CollectPages(limit, schedule.MaxPageSize, func(cursor string, size int) ([]schedule.Status, string, error) {
 		q.Cursor = cursor
 		q.Limit = size
-		page, err := service.Schedules.List(ctx, q)
+		page, err := schedules.List(ctx, q)
 		isOtherType := func(s schedule.Status) bool { return !glob.Match(pattern, s.Type) }
 		return slices.DeleteFunc(page.Schedules, isOtherType), page.Next, err
 	})

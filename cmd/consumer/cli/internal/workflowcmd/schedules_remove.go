@@ -61,7 +61,7 @@ func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool)
 	if err != nil {
 		return 0, err
 	}
-	found, _, err := collectSchedules(cmd.Context(), service, schedule.Query{Where: where}, 0)
+	found, _, err := collectSchedules(cmd.Context(), service.Schedules, schedule.Query{Where: where}, 0)
 	if err != nil || len(found) == 0 {
 		return 0, app.BrokerError(err)
 	}
