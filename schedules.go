@@ -66,9 +66,8 @@ func (c *Client) RunSchedule(ctx context.Context, name string) (jobID string, er
 
 // DeleteSchedule removes a schedule from the state store. Jobs that it has published stay.
 func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
-	return useService(c, func(service *wiring.Service) error {
-		return service.Schedules.Delete(ctx, name)
-	})
+	_, err := onService(c, func(s *wiring.Service) (struct{}, error) { return struct{}{}, s.Schedules.Delete(ctx, name) })
+	return err
 }
 
 func storeSchedule(ctx context.Context, c *Client, entry Schedule, mayReplace bool) (ScheduleStatus, error) {

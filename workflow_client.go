@@ -49,18 +49,18 @@ func (c *Client) WorkflowSteps(ctx context.Context, id string, query StepQuery) 
 // CancelWorkflow cancels a workflow's queued steps and the contexts of its running handlers. Steps
 // with [WhenAlways] or [WhenFailed] then run.
 func (c *Client) CancelWorkflow(ctx context.Context, id string) error {
-	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Cancel(ctx, id, false) })
+	return changeWorkflow(c, func(w workflowControl) error { return w.Cancel(ctx, id, false) })
 }
 
 // ForceCancelWorkflow cancels all unfinished steps, and does not wait for running handlers.
 func (c *Client) ForceCancelWorkflow(ctx context.Context, id string) error {
-	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Cancel(ctx, id, true) })
+	return changeWorkflow(c, func(w workflowControl) error { return w.Cancel(ctx, id, true) })
 }
 
 // RetryWorkflow publishes the failed, cancelled and stalled steps again. Steps that have succeeded are not
 // repeated, and neither are those whose place a fallback has taken. A workflow with nothing to retry is tracking.ErrWrongState.
 func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
-	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.Retry(ctx, id) })
+	return changeWorkflow(c, func(w workflowControl) error { return w.RetryWith(ctx, id, workflow.RetryOptions{}) })
 }
 
 // WorkflowRetryOptions change what [Client.RetryWorkflowWith] does.
@@ -78,22 +78,29 @@ type WorkflowRetryOptions struct {
 // RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, keep checkpoints, or continue under a
 // new process name.
 func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts WorkflowRetryOptions) error {
-	return changeWorkflow(c, func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, workflow.RetryOptions(opts)) })
+	return changeWorkflow(c, func(w workflowControl) error { return w.RetryWith(ctx, id, workflow.RetryOptions(opts)) })
 }
 
 // RemoveWorkflow deletes a workflow with its results, and removes the jobs of its steps.
 // One that is running is tracking.ErrWrongState.
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
-	return useService(c, func(service *wiring.Service) error {
+	_, err := onService(c, func(service *wiring.Service) (host.ErasureReport, error) {
 		w, err := service.Workflows.Ready()
-		if err == nil {
-			_, err = manage.EraseWith(ctx, service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, id) })
+		if err != nil {
+			return host.ErasureReport{}, err
 		}
-		return err
+		return manage.EraseWith(ctx, service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, id) })
 	})
+	return err
 }
 
-func changeWorkflow(c *Client, operation func(*workflow.Workflows) error) error {
+// workflowControl keeps the feature's types out of the methods that users' packages inline.
+type workflowControl interface {
+	Cancel(ctx context.Context, id string, force bool) error
+	RetryWith(ctx context.Context, id string, options workflow.RetryOptions) error
+}
+
+func changeWorkflow(c *Client, operation func(workflowControl) error) error {
 	_, err := onWorkflows(c, func(w *workflow.Workflows) (struct{}, error) { return struct{}{}, operation(w) })
 	return err
 }

@@ -59,7 +59,7 @@ func (r *workflowRunner) readGraph(ctx context.Context, id string, n int) error 
 	if err != nil {
 		return err
 	}
-	graph, err := workflows.Graph(ctx, id)
+	graph, err := workflows.Read.Graph(ctx, id)
 	drawn := 0
 	for _, node := range graph.Nodes {
 		drawn += node.Counts.Total

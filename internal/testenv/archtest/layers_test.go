@@ -9,16 +9,16 @@ import (
 	"testing"
 )
 
-// readLayers returns the package table of DESIGN.md, lowest layer first.
+// readLayers returns the diagram of DESIGN.md, lowest layer first.
 func readLayers(t *testing.T) (layers [][]string) {
 	design, err := os.ReadFile(path.Join(root, "DESIGN.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(design), "\n## Packages\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, row := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(section, -1) {
-		layers = slices.Insert(layers, 0, strings.Split(row[1], "`, `"))
+	diagram := strings.Split(section, "```\n")[1]
+	for _, row := range regexp.MustCompile(`(?m)^[A-Z]* +([^│\n]+)`).FindAllStringSubmatch(diagram, -1) {
+		layers = slices.Insert(layers, 0, strings.Fields(row[1]))
 	}
 	return layers
 }
@@ -82,7 +82,7 @@ func TestImportsPointDownTheLayers(t *testing.T) {
 		}
 		from := layerOf(layers, dir)
 		if from < 0 {
-			t.Errorf("%s is in no layer: add it to the table in DESIGN.md", dir)
+			t.Errorf("%s is in no layer: add it to the diagram in DESIGN.md", dir)
 		}
 		for _, imported := range graph.reachable(dir) {
 			if from >= 0 && layerOf(layers, imported) > from {
