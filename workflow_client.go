@@ -98,6 +98,7 @@ func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
 type workflowControl interface {
 	Cancel(ctx context.Context, id string, force bool) error
 	RetryWith(ctx context.Context, id string, options workflow.RetryOptions) error
+	Signal(ctx context.Context, id, step string, signal workflow.Signal) (workflow.Receipt, error)
 }
 
 func changeWorkflow(c *Client, operation func(workflowControl) error) error {

@@ -65,7 +65,7 @@ func (c *Client) SignalWorkflow(ctx context.Context, id, step string, signal Sig
 		return host.Errorf(ErrInvalid, "encode the result: %w", err)
 	}
 	sender := cmp.Or(signal.Sender, filepath.Base(os.Args[0]))
-	return changeWorkflow(c, func(w *workflow.Workflows) error {
+	return changeWorkflow(c, func(w workflowControl) error {
 		_, err := w.Signal(ctx, id, step, workflow.Signal{Result: result, Reject: signal.Reject, Sender: sender})
 		if late, ok := errors.AsType[*workflow.SignalError](err); ok {
 			return &SignalError{

@@ -14,7 +14,7 @@ import (
 
 // featureCalls are all that the packages which change jobs may use of a feature. None tells it of a change.
 var featureCalls = []string{
-	"audit.From", "audit.Recorded", "fleet.Worker",
+	"audit.From", "audit.Recorded", "fleet.Worker", "checkpoint.Feature",
 	"Checkpoints.Stored", "Outbox.HasLater", "Fleet.ReadWorkers", "Inserts.ReviewJobs", "Inserts.ReviewAll", "Tracking.CheckWorkers",
 }
 

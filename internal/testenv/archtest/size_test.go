@@ -7,13 +7,14 @@ import (
 	"go/types"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
 func TestNoInternalTypeHasOverFortyMethods(t *testing.T) {
 	t.Parallel()
-	counts := map[string]int{}
+	methods := map[string][]string{}
 	eachGoFile(t, func(name string) {
 		isInternal := strings.HasPrefix(name, "internal/") || strings.HasPrefix(name, "cmd/")
 		if !isInternal || strings.HasSuffix(name, "_test.go") {
@@ -25,15 +26,17 @@ func TestNoInternalTypeHasOverFortyMethods(t *testing.T) {
 		}
 		for _, declaration := range file.Decls {
 			if method, ok := declaration.(*ast.FuncDecl); ok && method.Recv != nil {
-				counts[path.Dir(name)+"."+strings.TrimPrefix(types.ExprString(method.Recv.List[0].Type), "*")]++
+				receiver := path.Dir(name) + "." + strings.TrimPrefix(types.ExprString(method.Recv.List[0].Type), "*")
+				methods[receiver] = append(methods[receiver], method.Name.Name)
 			}
 		}
 	})
-	if counts["internal/host.Stores"] == 0 {
+	if methods["internal/host.Stores"] == nil {
 		t.Fatal("the roles were not read")
 	}
-	for name, count := range counts {
-		if count > 40 {
+	for name, all := range methods {
+		slices.Sort(all) // A method can have a file for each system.
+		if count := len(slices.Compact(all)); count > 40 {
 			t.Errorf("%s has %d methods: split it by role", name, count)
 		}
 	}

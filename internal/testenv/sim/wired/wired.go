@@ -36,7 +36,20 @@ func build(cfg *config.Config, opts wiring.Options) (*sim.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sim.Service{Roles: s.Roles, Parts: []any{s, s.Attachments()}}, nil
+	all := s.Attachments()
+	if s.Role() != host.RoleClient && s.Stores.InFleet() {
+		store, _ := s.Stores.State() // Build has opened it.
+		store.SetHosts(nil)          // Without the feature fleet, nothing lists the hosts.
+	}
+	return &sim.Service{Roles: s.Roles, Parts: []any{s, all}}, nil
+}
+
+// attachment undoes for the fleet what build has done.
+func attachment(s *sim.Service, a host.Attachment) host.Attachment {
+	if a.Name == "fleet" {
+		return sim.Part[*wiring.Service](s).Fleet.Attachment()
+	}
+	return a
 }
 
 // Open returns a program outside a world, with some features.
@@ -78,7 +91,9 @@ func (w *World) Start(p sim.Program) *Host {
 
 // All attaches the features that every program has.
 func All(s *sim.Service) (host.Attachment, error) {
-	s.Features.Attach(sim.Part[[]host.Attachment](s)...)
+	for _, a := range sim.Part[[]host.Attachment](s) {
+		s.Features.Attach(attachment(s, a))
+	}
 	return host.Attachment{}, nil
 }
 
@@ -91,7 +106,7 @@ func Named(names ...string) (features []sim.Feature) {
 			if i < 0 {
 				return host.Attachment{}, fmt.Errorf("no feature is named %s", name)
 			}
-			return all[i], nil
+			return attachment(s, all[i]), nil
 		})
 	}
 	return features
