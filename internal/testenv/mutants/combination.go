@@ -12,7 +12,7 @@ func combinationMutants() []mutant {
 		},
 		{
 			bug: "combination: a cancellation covers every older job with its id", file: "internal/shared/jobrecord/marker.go", pkg: pkg, test: test, says: violation,
-			old: "s.isBelowFloor(m.Floor) && !isFloorOfOthers, nil", new: "s.Revision < m.CancelBelow, nil",
+			old: "s.isBelowFloor(m.Floor) && !isFloorOfOthers, nil", new: "s.Revision < m.CancelBelow || isFloorOfOthers && false, nil",
 		},
 		{
 			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/limiter.go", pkg: pkg, test: test, says: violation,
