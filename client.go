@@ -102,7 +102,7 @@ func onService[T any](c *Client, call func(*wiring.Service) (T, error)) (result 
 	return result, err
 }
 
-// waitOnService is onService for a call that may block for long, and is safe to repeat.
+// waitOnService is onService for a call that may block for long.
 func waitOnService[T any](ctx context.Context, c *Client, call func(context.Context, *wiring.Service) (T, error)) (result T, err error) {
 	service, err := wiring.ServiceOf(c)
 	if err != nil {

@@ -3,6 +3,7 @@ package consumer_test
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -92,6 +93,28 @@ func TestAPublishInProgressSurvivesTheEndOfRun(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOverlappingCallsDoNotDelayTheEndOfRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryWorker()
+		CloseOrder.Handle(w.Worker, closeNothing)
+		w.Client().Use(changeEach(func(consumer.NewJob) { time.Sleep(100 * time.Millisecond) }))
+		var callers sync.WaitGroup
+		for i := range 2 {
+			callers.Go(func() {
+				time.Sleep(time.Duration(i) * 50 * time.Millisecond)
+				for range 80 {
+					w.publish(t)
+				}
+			})
+		}
+		shutdown := w.runFor(t, time.Second)
+		callers.Wait()
+		if shutdown >= time.Second {
+			t.Errorf("the shutdown took %s", shutdown)
+		}
+	})
 }
 
 func TestAWaitOutlastsRunWithoutDelayingIt(t *testing.T) {

@@ -96,7 +96,7 @@ func (f *Features) Extensions(process *config.Process) []core.Extension {
 	return all
 }
 
-// finish goes in reverse order, so that the outbox stops before the database pools are closed.
+// finish goes in reverse order, because an inner feature writes through the outer ones.
 func (f *Features) finish(ctx context.Context, logger *slog.Logger) {
 	for _, a := range slices.Backward(f.list) {
 		if a.Finish == nil {

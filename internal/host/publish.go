@@ -12,7 +12,7 @@ import (
 
 // Publish stores new jobs in a process's queue and waits for the broker to confirm them. It
 // returns nil if all are confirmed, and otherwise one error (or nil) per job.
-// If one job exceeds max_size or fails CheckJob, none is sent.
+// If one job exceeds max_size or fails CheckOptions, none is sent.
 func (p *Publishers) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
 	return p.CreateBatch(ctx, process, jobs, func(ctx context.Context, jobs []core.Outgoing) []error {
 		return p.Forward(ctx, process, jobs)

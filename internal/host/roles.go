@@ -80,7 +80,7 @@ func Open(cfg *config.Config, opts Options) (*Roles, error) {
 		Settings: settings, Connections: connections, Stores: stores, Queues: queues, Publishers: publishers, Runner: runner,
 		Features: features, Hooks: hooks,
 	}
-	features.Attach(stores.attachment()) // It is the first, so it is flushed after the features.
+	features.Attach(stores.attachment()) // It is the first, so it finishes after the features.
 	if r.Role() != RoleClient && r.StateConfig().State != nil {
 		if _, err := stores.State(); err != nil {
 			r.Close()

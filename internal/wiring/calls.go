@@ -11,7 +11,8 @@ import (
 )
 
 // Worker.Run must make the last writes, because programs exit when it returns. Its client must go on working, because
-// requests are still draining. So Run retires the service: from then on, the last call that is in progress finishes it.
+// requests are still draining. So Run retires the service: it finishes it between two calls, and from then on the last
+// call in progress does that again.
 
 // retireWait is how long Retire waits for calls in progress.
 const retireWait = 5 * time.Second
@@ -20,13 +21,13 @@ var errRunEnded = host.Errorf(core.ErrClosed, "the client of LoadWorker is close
 
 // calls counts the calls of a client that are in progress.
 type calls struct {
-	mu     sync.Mutex
-	active int
-	// finishing is closed at the end of the Finish in progress, and nil without one. Calls wait for it.
-	finishing chan struct{}
-	// idle is set by Retire, and closed when the calls that it has found have ended.
-	idle     chan struct{}
-	markIdle func()
+	mu        sync.Mutex
+	active    int
+	isRetired bool
+	// gate makes new calls wait while the service is finished. It is nil otherwise.
+	gate chan struct{}
+	// drained is closed by the last call. It is nil unless Retire waits for that.
+	drained chan struct{}
 
 	// closed ends once a retired service has closed the drivers that it had opened itself.
 	closed     context.Context
@@ -40,7 +41,7 @@ func (s *Service) Use(call func() error) error {
 	return s.explain(call())
 }
 
-// UseToWait is Use for a call that only reads and waits. Retire does not wait for it.
+// UseToWait is Use for a call that waits for a job or a workflow. Retire does not wait for it.
 func (s *Service) UseToWait(ctx context.Context, call func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -61,64 +62,87 @@ func (s *Service) explain(err error) error {
 
 // Retire is Close for a service whose client may still be in use. Call it only once.
 func (s *Service) Retire() {
+	s.Hooks.AwaitReports() // A report may use the client, so it must not find the gate closed.
 	c := &s.calls
-	s.Hooks.AwaitReports()
-	c.enter()
 	c.mu.Lock()
-	c.idle = make(chan struct{})
-	c.markIdle = sync.OnceFunc(func() { close(c.idle) })
+	c.isRetired = true
+	c.gate = make(chan struct{})
+	drained := make(chan struct{})
+	if c.active == 0 {
+		close(drained)
+	} else {
+		c.drained = drained
+	}
 	c.mu.Unlock()
-	s.leave()
 	select {
-	case <-c.idle:
-		c.awaitFinish()
+	case <-drained:
 	case <-time.After(retireWait):
+	}
+	c.mu.Lock()
+	c.drained = nil
+	isIdle := c.active == 0
+	c.mu.Unlock()
+	s.finish(isIdle)
+}
+
+// lockOpen takes the lock at a time when the gate is open.
+func (c *calls) lockOpen() {
+	c.mu.Lock()
+	for c.gate != nil {
+		gate := c.gate
+		c.mu.Unlock()
+		<-gate
+		c.mu.Lock()
 	}
 }
 
 func (c *calls) enter() {
-	for {
-		c.mu.Lock()
-		finishing := c.finishing
-		if finishing == nil {
-			c.active++
-			c.mu.Unlock()
-			return
-		}
-		c.mu.Unlock()
-		<-finishing
-	}
-}
-
-func (c *calls) awaitFinish() {
-	c.mu.Lock()
-	finishing := c.finishing
-	c.mu.Unlock()
-	if finishing != nil {
-		<-finishing
-	}
+	c.lockOpen()
+	defer c.mu.Unlock()
+	c.active++
 }
 
 func (s *Service) leave() {
 	c := &s.calls
 	c.mu.Lock()
 	c.active--
-	if c.active > 0 || c.idle == nil {
+	isLast := c.isRetired && c.active == 0
+	drained := c.drained
+	c.mu.Unlock()
+	if !isLast {
+		return
+	}
+	if drained != nil {
+		close(drained)
+		return
+	}
+	c.lockOpen()
+	if c.active > 0 { // A later call has begun, and will be the last.
 		c.mu.Unlock()
 		return
 	}
-	c.finishing = make(chan struct{})
-	c.markIdle()
+	c.gate = make(chan struct{})
 	c.mu.Unlock()
-	if s.ownsDrivers {
+	s.finish(true)
+}
+
+// finish makes the last writes, and then opens the gate. It closes no connection that a call may be using.
+func (s *Service) finish(isIdle bool) {
+	c := &s.calls
+	defer func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		close(c.gate)
+		c.gate = nil
+	}()
+	switch {
+	case !isIdle:
+		s.Finish()
+	case s.ownsDrivers:
 		c.markClosed()
 		s.Close()
-	} else {
+	default:
 		s.Finish()
 		s.Publishers.CloseIdle()
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	close(c.finishing)
-	c.finishing = nil
 }

@@ -103,7 +103,7 @@ func Open(cfg *config.Config, opts Options) (*Service, error) {
 	return s, nil
 }
 
-// Build creates the roles and the features, and attaches none. Each feature comes after those that it uses.
+// Build creates the roles and the features, without attaching those. Each feature comes after those that it uses.
 func Build(cfg *config.Config, opts Options) (*Service, error) {
 	roles, err := host.Open(cfg, opts.Options)
 	if err != nil {
@@ -158,7 +158,7 @@ func Build(cfg *config.Config, opts Options) (*Service, error) {
 	return s, nil
 }
 
-// newAddresses also serves the check of a reload's config.
+// newAddresses builds the address book, and the fleet that it asks. A reload does so for its new config too.
 func newAddresses(r *host.Roles) (*fleet.Feature, *addresses.Book) {
 	hosts := fleet.New(fleet.Deps{
 		Settings: r.Settings, Connections: r.Connections, Stores: r.Stores, Queues: r.Queues, Runner: r.Runner, Features: r.Features,
@@ -169,7 +169,9 @@ func newAddresses(r *host.Roles) (*fleet.Feature, *addresses.Book) {
 	})
 }
 
-// Attachments returns the hooks of the features that every program has, outermost first. Call it only once.
+// Attachments returns the hooks of the features that every program has, outermost first. That is the order
+// of admission and of publish interceptors; an Attachment says which it must follow. Call it only once, because features
+// join the reconciler here.
 func (s *Service) Attachments() []host.Attachment {
 	return []host.Attachment{
 		s.Audit.Attachment(),

@@ -102,7 +102,7 @@ func Listen(cfg Config, hosted Host) (*Server, error) {
 		listener: listener,
 		gate:     gate,
 		http: &http.Server{
-			Handler:           guard(cfg.Logger, mux),
+			Handler:           asClientCalls(service, guard(cfg.Logger, mux)),
 			ReadHeaderTimeout: 5 * time.Second,
 			ReadTimeout:       30 * time.Second,
 			WriteTimeout:      30 * time.Second,

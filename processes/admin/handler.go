@@ -69,10 +69,14 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 	}
 	gate := newGate(opts.Token, opts.Tokens, opts.ReadOnly, made)
 	api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: gate.readOnly.Load, Logger: service.Logger()})
-	routes := outliveWorker(service, http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true))))
+	routes := asClientCalls(service, http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true))))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == prefix { // the page's relative URLs need the trailing slash
 			http.Redirect(w, r, prefix+"/", http.StatusTemporaryRedirect)
+			return
+		}
+		if service.IsClosed() {
+			rest.WriteProblem(w, http.StatusServiceUnavailable, "the worker has stopped")
 			return
 		}
 		routes.ServeHTTP(w, r)
@@ -112,20 +116,18 @@ func guard(logger *slog.Logger, next http.Handler) http.Handler {
 	})
 }
 
-// outliveWorker makes requests count as calls of the client. An application's HTTP server may still be draining them
-// after the worker has stopped.
-func outliveWorker(service *wiring.Service, routes http.Handler) http.Handler {
+// asClientCalls makes requests count as calls of the client. An HTTP server may still be draining them after the worker
+// has stopped.
+func asClientCalls(service *wiring.Service, routes http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case service.IsClosed():
-			rest.WriteProblem(w, http.StatusServiceUnavailable, "the worker has stopped")
-		case r.Method == http.MethodGet: // It may be an endless event stream, for which a shutdown must not wait.
+		// A GET may be an endless event stream, for which a shutdown must not wait.
+		if service == nil || r.Method == http.MethodGet {
 			routes.ServeHTTP(w, r)
-		default:
-			_ = service.Use(func() error {
-				routes.ServeHTTP(w, r)
-				return nil
-			})
+			return
 		}
+		_ = service.Use(func() error {
+			routes.ServeHTTP(w, r)
+			return nil
+		})
 	})
 }

@@ -22,18 +22,20 @@ func (s *Scope) Context() context.Context {
 	return s.ctx
 }
 
-// Cancel ends the work so far, and all that begins before Renew.
-func (s *Scope) Cancel() {
+// EndWith ends the work so far when ctx ends, and also all that begins before the next Renew.
+func (s *Scope) EndWith(ctx context.Context) (stop func() bool) {
 	s.Context()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cancel()
+	return context.AfterFunc(ctx, s.cancel)
 }
 
 // Renew ends the work so far, and lets new work begin.
 func (s *Scope) Renew() {
-	s.Cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.ctx != nil {
+		s.cancel()
+	}
 	s.ctx = nil
 }

@@ -2,7 +2,6 @@
 package databases
 
 import (
-	"context"
 	"errors"
 	"sync"
 
@@ -49,7 +48,7 @@ func New(deps Deps, opts Options) *Pools {
 
 // Attachment provides SQL dead letters.
 func (p *Pools) Attachment() host.Attachment {
-	return host.Attachment{Name: "databases", DeadLetters: p.deadLetters, Finish: p.close, Run: p.checkURLs, Diagnose: p.diagnoseDeadLetters}
+	return host.Attachment{Name: "databases", DeadLetters: p.deadLetters, Close: p.close, Run: p.checkURLs, Diagnose: p.diagnoseDeadLetters}
 }
 
 // Open returns the shared pool of a database without connecting. Do not close it.
@@ -111,12 +110,11 @@ func (p *Pools) deadLetters(process *config.Process) (host.DeadLetterStore, erro
 	return sqldead.New(db, process.Name), nil
 }
 
-func (p *Pools) close(context.Context) (err error) {
+func (p *Pools) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, db := range p.open {
-		err = errors.Join(err, db.Close())
+		_ = db.Close() // Its users have finished.
 	}
 	p.open = nil
-	return err
 }

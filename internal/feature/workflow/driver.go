@@ -51,7 +51,7 @@ func (d *driver) spawn(f func()) bool {
 func (d *driver) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, closeWait)
 	defer cancel()
-	defer context.AfterFunc(ctx, d.work.Cancel)()
+	defer d.work.EndWith(ctx)()
 	d.mu.Lock()
 	d.closed = true
 	d.mu.Unlock()

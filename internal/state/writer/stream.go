@@ -43,7 +43,7 @@ type Stream struct {
 }
 
 // Stream returns a stream that calls write after each Wake, until it succeeds. write keeps the changes that it
-// could not store, and may call Wake to get another round.
+// could not store, and may call Wake to get another round. At exit, that round needs a further Close.
 func (w *Writer) Stream(policy Policy, write func(context.Context) error) *Stream {
 	return &Stream{writer: w, policy: policy, write: write, writing: make(chan struct{}, 1), hurried: make(chan struct{}, 1)}
 }
@@ -106,10 +106,20 @@ func (s *Stream) run() {
 		}
 		if s.IsClosing() {
 			s.finishAfter(err)
+			s.leaveToNextClose()
 			return
 		}
 		s.isDue.Store(true)
 		s.pause(max(retries.Step(failures)-p.Delay, p.Rest))
+	}
+}
+
+// leaveToNextClose covers a Wake from before Close, after which no other would take effect.
+func (s *Stream) leaveToNextClose() {
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	if s.isDue.Load() {
+		s.writer.late = append(s.writer.late, s)
 	}
 }
 

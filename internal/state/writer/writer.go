@@ -33,7 +33,7 @@ func New() *Writer { return &Writer{closing: make(chan struct{})} }
 // of those that must arrive. Later changes wait for a further Close. Its calls must not overlap.
 func (w *Writer) Close(ctx context.Context) error {
 	defer w.calls.Renew()
-	defer context.AfterFunc(ctx, w.calls.Cancel)()
+	defer w.calls.EndWith(ctx)()
 	w.mu.Lock()
 	if !w.isClosing() {
 		close(w.closing)

@@ -196,3 +196,19 @@ func TestAddingNothingLeavesAQueueDroppingItsOldest(t *testing.T) {
 		}
 	})
 }
+
+func TestAFurtherCloseMakesTheLaterWrites(t *testing.T) {
+	onSite(t, writer.Policy{}, func(t *testing.T, s *site) {
+		s.latency, s.upAfter = time.Second, time.Second/2
+		s.Offer(1)
+		time.Sleep(time.Second / 2)
+		s.Offer(2) // The write in progress fails after Close has begun.
+		_ = s.writer.Close(t.Context())
+		s.Offer(3)
+		s.expect(t, "[]", "")
+		_ = s.writer.Close(t.Context())
+		s.Offer(4)
+		_ = s.writer.Close(t.Context())
+		s.expect(t, "[1 2 3 4]", "")
+	})
+}
