@@ -55,7 +55,12 @@ func (p Parser) Parse(ctx context.Context, d *Delivery) (*Job, error) {
 	return job, err
 }
 
-// parse is Parse. isNew reports that the job exists only since this call.
+// parse is Parse. isNew reports that the message was not a decoded job before this call. A delivery is one of these:
+//
+//   - Another program's message. The Decoder or DefaultJobType makes a new job of it.
+//   - An envelope of TypeUndecoded, which holds a message whose decoding has failed. It is decoded again, and is new.
+//   - An envelope marked by Job.DecodeAgain. Its origin is decoded again unless the job was edited. It is not new.
+//   - Any other envelope. Its job is returned as it is.
 func (p *Parser) parse(ctx context.Context, d *Delivery) (job *Job, isNew bool, err error) {
 	switch {
 	case p.Decoder != nil && (d.Foreign || !isEnvelope(d.Body)):
@@ -82,14 +87,19 @@ func (p *Parser) parse(ctx context.Context, d *Delivery) (job *Job, isNew bool, 
 	if isNew {
 		return job, true, err
 	}
+	wasUndecoded := job.Type == TypeUndecoded
 	switch {
-	case job.Type == TypeUndecoded && job.origin == nil:
+	case wasUndecoded && job.origin == nil:
 		return nil, false, &malformedError{"an undecoded job has lost its origin"}
-	case job.Type == TypeUndecoded, job.origin != nil && job.origin.decodeAgain && !job.Edited():
-		isNew = job.Type == TypeUndecoded
+	case wasUndecoded, job.wantsDecodingAgain():
 		job, err = p.decodeAgain(ctx, job)
 	}
-	return job, isNew, err
+	return job, wasUndecoded, err
+}
+
+// wantsDecodingAgain reports whether Job.DecodeAgain applies. Decoding would undo an edit.
+func (j *Job) wantsDecodingAgain() bool {
+	return j.origin != nil && j.origin.decodeAgain && !j.Edited()
 }
 
 // isEnvelope tells an envelope from a plain message, as Wrap does.
@@ -142,6 +152,7 @@ func (p *Parser) decode(ctx context.Context, m *Origin) (job *Job, err error) {
 	if p.MaxSize > 0 && len(m.Body) > p.MaxSize {
 		return nil, errors.New(tooLargeText(len(m.Body), p.MaxSize))
 	}
+	// While decoding is set, Origin.Payload keeps its result in m.payload for checkDecoded.
 	m.decoding = true
 	m.payload = nil
 	defer func() {
@@ -183,6 +194,7 @@ func (p *Parser) checkDecoded(job *Job, m *Origin) error {
 	case p.MaxSize > 0 && len(job.Payload)/maxExpansion > p.MaxSize:
 		return fmt.Errorf("the decoded payload has %d bytes, more than %d times max_size", len(job.Payload), maxExpansion)
 	}
+	// A payload that came from Origin.Payload is valid JSON, and needs no second scan.
 	isScanned := bytes.Equal(job.Payload, m.payload)
 	if err := job.validate(!isScanned); err != nil {
 		return err
@@ -291,6 +303,9 @@ func sizeOf(job *Job, body []byte) int {
 	if job.origin == nil {
 		return len(body) - job.checkpointRoom()
 	}
+	// The original body normally decides. The second term limits the envelope as a whole: it passes max_size once
+	// the envelope exceeds headerRoom plus 2*maxExpansion times max_size. That leaves maxExpansion times max_size
+	// for the payload, and as much again for the original body in base64.
 	const headerRoom = 256 << 10
 	size := max(len(job.origin.Body), (len(body)-headerRoom)/(2*maxExpansion))
 	if job.Edited() {
