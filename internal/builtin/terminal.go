@@ -49,7 +49,8 @@ func (t Terminal) Exec(command ...string) core.Handler {
 }
 
 // Worker returns a handler that starts a resident worker for each job, and stops it afterwards.
-// It offers only protocol 2, in which a library runs the job as plainly as it can.
+// It offers only version 2 of the worker protocol (docs/reference/protocol.md), which has no concurrent jobs,
+// bulk calls or cancellation. A library then runs the job as plainly as it can.
 func (t Terminal) Worker(command ...string) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
 		job, err := describe(ctx, job)
@@ -108,10 +109,12 @@ type foregroundCall struct {
 }
 
 func (c *foregroundCall) overStdin(cmd *exec.Cmd) error {
-	tagsMessages := false // other lines are then the application's
+	// The worker's messages share stdout with the application's output. A tagged line has the member consumerProtocol.
+	// After the first such line, only tagged lines are messages.
+	hasSeenTag := false
 	replies := &scanner{emit: func(l *line) {
-		tagsMessages = tagsMessages || l.tagged
-		if l.tagged || !tagsMessages {
+		hasSeenTag = hasSeenTag || l.tagged
+		if l.tagged || !hasSeenTag {
 			c.onLine(l)
 		}
 	}}
@@ -154,6 +157,13 @@ func (c *foregroundCall) overPipes(cmd *exec.Cmd) error {
 	return nil
 }
 
+// onLine handles a line from the worker. It acts on three kinds, and a report can share a line with another kind:
+//
+//   - A report has progress or log text.
+//   - A checkpoint has the job's id and a checkpoint, but no status.
+//   - The reply is a complete object with the job's id and a status. It ends the call.
+//
+// It ignores the lines after the reply, those of other jobs, and log records that resemble a SUCCESS reply.
 func (c *foregroundCall) onLine(l *line) {
 	if c.bootHint != nil {
 		c.bootHint.Stop()
@@ -163,11 +173,13 @@ func (c *foregroundCall) onLine(l *line) {
 		return
 	}
 	l.report(c.ctx)
-	if l.hasCheckpoint && !l.hasStatus && l.jobID != "" {
-		// Protocol 2 has no answers, so an invalid value ends the job afterwards.
+	isCheckpoint := l.jobID != "" && l.hasCheckpoint && !l.hasStatus
+	if isCheckpoint {
+		// In version 2 of the protocol, the host does not answer a checkpoint. So an invalid one ends the job at its reply.
 		c.saveErr = cmp.Or(c.saveErr, l.save(c.ctx))
 	}
-	if l.jobID == "" || !l.isObject || !l.hasStatus {
+	isReply := l.jobID != "" && l.isObject && l.hasStatus
+	if !isReply {
 		return
 	}
 	l.reportResult(c.ctx)

@@ -5,12 +5,17 @@
 // A host that meets a job without a handler trusts a reading for maxAge. So a host that brings new types waits for
 // startDelay before it starts its processes: once it is ready, every other host knows them or reads again.
 //
-// In an outage of the store, a new host cannot report. So a host whose call fails postpones every job without a handler,
-// until the others have had time to report again. If such jobs would be dropped, the new host first waits until every
-// other host has had a call fail.
+// An outage of the store can hide a host, because that host cannot report. A host is "unsure" while that may be the case.
+// It then postpones each job whose type is in no report that it knows. The timeline of an outage is:
 //
-// A host that starts just after an outage postpones those jobs too, if the list of hosts shows that outage. The list does
-// not show every one, so the host also ends no job on a reading of its first settleTime.
+//  1. A call of a running host fails (outageBegan). The host is unsure until interval after its latest failure
+//     (unsureUntil), which gives the others time to report again.
+//  2. A new host cannot report, and delays its start. If its processes drop jobs without a handler, it waits for up
+//     to noticeTime. By then, every other host has had a call fail.
+//  3. The store returns, and another host starts and reads (firstReadAt). It has seen no failure. If the store's list
+//     of hosts shows the outage, it is unsure until firstReadAt + interval.
+//  4. That list does not show every outage. So before a job ends for lack of a handler, the latest read (readAt) must
+//     be from firstReadAt + settleTime or later. The host waits for that time and reads again.
 package jobtypes
 
 import (
@@ -227,12 +232,13 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 	return true
 }
 
-// checkForOutageBeforeStart gives the other hosts the first interval of this one to return from an outage.
-// It is called with the lock held.
+// checkForOutageBeforeStart is step 3 of the package's timeline. It gives the other hosts the first interval of this
+// one to return from an outage. It is called with the lock held.
 func (d *directory) checkForOutageBeforeStart(ctx context.Context, store *state.Store) {
 	until := d.firstReadAt.Add(interval)
-	canChangeResult := d.readAt.Before(until) && d.unsureUntil.Before(until)
-	if canChangeResult && store.MayMissHosts(ctx) {
+	isInFirstInterval := d.readAt.Before(until)
+	wouldStayUnsureLonger := d.unsureUntil.Before(until)
+	if isInFirstInterval && wouldStayUnsureLonger && store.MayMissHosts(ctx) {
 		d.outageBegan = d.firstReadAt
 		d.unsureUntil = until
 	}
@@ -254,17 +260,18 @@ func (d *directory) keepThroughOutage(began time.Time) {
 }
 
 // isHandled reports whether a host of a process names a job type. It postpones the job while an outage leaves that open.
+// isFinal means that the job ends if the answer is no. Only such a job is worth the wait in step 4 of the package's timeline.
 func (d *directory) isHandled(process, jobType string, isFinal bool) (bool, error) {
 	defer d.lock()()
 	isHandled, err := d.lookUp(process, jobType)
 	settledAt := d.firstReadAt.Add(settleTime)
-	isSettling := !d.firstReadAt.IsZero() && d.readAt.Before(settledAt)
-	if isHandled || err != nil || !isSettling || !isFinal {
+	isReadingTooEarly := !d.firstReadAt.IsZero() && d.readAt.Before(settledAt)
+	if isHandled || err != nil || !isReadingTooEarly || !isFinal {
 		return isHandled, err
 	}
 	// If the job were postponed, hosts that only run for a moment would never decide it.
 	time.Sleep(time.Until(settledAt))
-	d.nextRead = time.Now()
+	d.nextRead = time.Now() // makes lookUp read again
 	return d.lookUp(process, jobType)
 }
 

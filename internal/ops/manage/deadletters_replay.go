@@ -52,6 +52,8 @@ func (t *replayTarget) replay(ctx context.Context, filter deadletter.Filter, pay
 				opts.Replayed(job)
 			}
 		}
+		// The commit happens in Progress, which deadops calls after each batch. It tells the features which jobs are replayed.
+		// Progress cannot return an error, so commitErr keeps the first.
 		onPath.Progress = func(report deadletter.Report) {
 			commitErr = cmp.Or(commitErr, path.Commit(ctx))
 			clear(t.unconfirmed)

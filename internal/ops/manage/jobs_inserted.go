@@ -23,7 +23,7 @@ func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
 	return withStoredCheckpoint(ctx, j.service.Checkpoints, job), err
 }
 
-// Resolve is Queries.Resolve.
+// Resolve is Queries.Resolve. It first reviews any inserted job with the id, which writes the record of that job.
 func (j *Jobs) Resolve(ctx context.Context, id string) (track.Resolved, error) {
 	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	return j.Queries.Resolve(ctx, id)

@@ -72,7 +72,7 @@ func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []tra
 	jobs := make([]*host.ChangedJob, len(batch))
 	byProcess := map[string][]*host.ChangedJob{}
 	for i, r := range batch {
-		jobs[i] = j.replacementOf(ctx, r, delay)
+		jobs[i] = j.resumeOrPrepareReplacement(ctx, r, delay)
 		if jobs[i].Err == nil {
 			to := r.Current.Process
 			byProcess[to] = append(byProcess[to], jobs[i])
@@ -91,7 +91,9 @@ func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []tra
 	return errs, stepErr
 }
 
-func (j *Jobs) replacementOf(ctx context.Context, r track.Replacement, delay time.Duration) *host.ChangedJob {
+// resumeOrPrepareReplacement returns the change to publish, unless its Err is set. A job that blocks its key is not
+// replaced: this call resumes it at the broker. Err is then errResumed, which means success with nothing to publish.
+func (j *Jobs) resumeOrPrepareReplacement(ctx context.Context, r track.Replacement, delay time.Duration) *host.ChangedJob {
 	job := &host.ChangedJob{New: r.Next, Delay: delay, HasLostRun: mayLackCheckpoint(r.Current)}
 	job.Err = j.resumeInPlace(ctx, r.Current, r.Next, delay)
 	if job.Err == nil {

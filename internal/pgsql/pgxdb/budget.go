@@ -107,7 +107,11 @@ func (b *budget) hasRoomLocked(use Use) bool {
 	if ordinary+b.inUse[Urgent] >= limit {
 		return false
 	}
-	return use == Urgent || (ordinary < max(limit-1, 1) && b.inUse[use] < max(limit-2, 1))
+	// Jobs and Stores together leave one connection for Urgent. Each of the two also leaves one for the other.
+	// In a budget too small for that, the limits are 1.
+	ordinaryLimit := max(limit-1, 1)
+	limitPerUse := max(limit-2, 1)
+	return use == Urgent || (ordinary < ordinaryLimit && b.inUse[use] < limitPerUse)
 }
 
 // refused limits the budget to the open connections for a while. It reports whether there is one to wait for.

@@ -10,17 +10,24 @@ import (
 	"github.com/goconsumer/consumer/internal/recordstore"
 )
 
+// A writer does not update the counts. It adds a row to consumer_tracking_changes, which Store.collect later moves into
+// consumer_tracking_counts. So a current count is the stored count plus the changes that are not collected yet.
+// selectCounts and selectWorkTime take uncollectedXID as $1 to find those changes.
+
 //go:embed sql/counts.sql
 var selectCounts string
 
 var (
 	currentCounts = "(" + selectCounts + ") counts"
-	// selectedCounts takes filterArguments.
+	// selectedCounts takes filterArguments. Its $1 is inside selectCounts.
 	selectedCounts = currentCounts + " WHERE $2::text IN ('', process) AND $3::text IN ('', type) AND state = ANY ($4::text[])"
 )
 
+// uncollectedXID returns a transaction id below which all changes are collected. It lets a query skip their dead rows.
+func (s *Store) uncollectedXID() string { return s.log.get().xidText() }
+
 func (s *Store) filterArguments(f recordstore.Filter) []any {
-	return []any{s.log.get().xidText(), pgrecord.Name(f.Process), pgrecord.Name(f.Type), f.States}
+	return []any{s.uncollectedXID(), pgrecord.Name(f.Process), pgrecord.Name(f.Type), f.States}
 }
 
 // Counts implements recordstore.Backend.
@@ -41,7 +48,7 @@ func (s *Store) Types(ctx context.Context) ([]string, error) { return s.distinct
 
 func (s *Store) distinct(ctx context.Context, column string) ([]string, error) {
 	names := []string{}
-	err := pgsql.Read(ctx, s.db, pgsql.Column(&names, "SELECT DISTINCT "+column+" FROM "+currentCounts, s.log.get().xidText()))
+	err := pgsql.Read(ctx, s.db, pgsql.Column(&names, "SELECT DISTINCT "+column+" FROM "+currentCounts, s.uncollectedXID()))
 	return fromTexts(names), err
 }
 
@@ -51,7 +58,7 @@ const selectWorkTime = `SELECT coalesce((SELECT total_worked_micros FROM ` + las
 // WorkTime implements recordstore.Backend.
 func (s *Store) WorkTime(ctx context.Context) (time.Duration, error) {
 	var micros int64
-	err := pgsql.Read(ctx, s.db, pgsql.Exec(selectWorkTime, s.log.get().xidText()).Into(&micros))
+	err := pgsql.Read(ctx, s.db, pgsql.Exec(selectWorkTime, s.uncollectedXID()).Into(&micros))
 	return time.Duration(micros) * time.Microsecond, err
 }
 
@@ -76,6 +83,8 @@ func (s *Store) Scan(ctx context.Context, r recordstore.Range) (found []recordst
 // those is one range of an index. The caller merges them. The query must have no arguments yet.
 func (s *Store) listsOf(q *query) (lists, condition string) {
 	if q.Process == "" && q.Type == "" && len(q.States) > 1 {
+		// "(SELECT)" is one row without columns, so there is a single range. seq > 0 repeats the condition of the
+		// partial index consumer_tracking_records_seq, which lets the planner use that index.
 		return "(SELECT) list", "seq > 0 AND state = ANY (" + q.argument(q.States) + "::text[])"
 	}
 	q.args = s.filterArguments(q.Filter)

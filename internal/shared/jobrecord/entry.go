@@ -11,6 +11,9 @@ import (
 //
 // It nearly always has one record. It has more if the id was published to several processes, if several subscribers
 // have received it, or if CloudEvents share it. entry_choice.go says which record a new publish joins.
+//
+// A Record is the stored state of the job in one process. An Edit embeds a Record, and adds what the store must write
+// after a change, such as events and log lines. An entry holds each record as an Edit, even if nothing changes.
 type Entry struct {
 	ID string
 	// Records is never empty in an entry from a store: that of an unknown id has one blank record, without a state.

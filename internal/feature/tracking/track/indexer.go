@@ -25,6 +25,10 @@ const (
 
 // indexer brings into the indexes of fields what their writers have not: earlier records, and the
 // writes and deletions of programs that do not name the field. Several hosts may do so at once.
+//
+// A recordstore.Coverage says what an index lacks. Its Build is "" until a build starts. The build works down
+// from the newest record, and has yet to reach the sequence numbers under Below. Missed names the writes that
+// did not update the index. An orphan is an item of an index whose record is gone.
 type indexer struct {
 	store   entryStore
 	options tracking.Options
@@ -74,9 +78,9 @@ func (x *indexer) catchUp(ctx context.Context, field jobmatch.Field) (recordstor
 	switch {
 	case err != nil:
 		return c, err
-	case c.Build == "":
+	case c.Build == "": // There is no index.
 		return c, recordstore.ErrNotCovered
-	case c.Missed == "":
+	case c.Missed == "": // No write was missed.
 		return c, nil
 	}
 	ids, err := x.store.FieldIndexes().Missed(ctx, c)
@@ -85,7 +89,8 @@ func (x *indexer) catchUp(ctx context.Context, field jobmatch.Field) (recordstor
 	}
 	for part := range slices.Chunk(distinct(ids), loadBatch(&x.options)) {
 		var keys []string
-		err := x.store.modify(ctx, part, func(n *jobrecord.Entry) { // nothing changes, so each id comes once
+		// modify only reads here, to find the record keys of each job id. Nothing changes, so each id comes once.
+		err := x.store.modify(ctx, part, func(n *jobrecord.Entry) {
 			for _, e := range n.VisibleIn("") {
 				keys = append(keys, e.Key())
 			}
@@ -130,12 +135,13 @@ func (x *indexer) buildStep(ctx context.Context, field jobmatch.Field, c *record
 	if err != nil {
 		return false, err
 	}
-	var below int64
+	var below int64 // A short batch is the last, and leaves 0: the index is built.
 	if len(entries) == limit {
 		below = entries[limit-1].Seq
 	}
 	advanced, err := x.store.FieldIndexes().AdvanceBuild(ctx, field.Name, *c, below)
-	if advanced && below == 0 && c.Below != recordstore.MaxSeq {
+	isFirstBatch := c.Below == recordstore.MaxSeq // A build of a single batch is not logged.
+	if advanced && below == 0 && !isFirstBatch {
 		x.options.Logger.Info("tracking.index_built", "field", field.Name)
 	}
 	c.Below = below
@@ -156,8 +162,8 @@ func (x *indexer) index(ctx context.Context, field jobmatch.Field, keys []string
 	return x.store.FieldIndexes().SetTerms(ctx, field.Name, postings)
 }
 
-// prune removes orphans from random samples until fewer than a tenth of one are. If that is not
-// reached in time, the next round goes on.
+// prune takes random samples of an index and removes their orphans. It stops after a sample with less than
+// 10% orphans. If the time ends first, the next round goes on.
 func (x *indexer) prune(ctx context.Context, field jobmatch.Field, until time.Time) error {
 	for {
 		sample, err := x.store.FieldIndexes().Sample(ctx, field.Name, loadBatch(&x.options))

@@ -44,7 +44,7 @@ type surplusPass struct {
 	left, after int64
 	// It keeps the records that have ended since keepFrom.
 	keepFrom time.Time
-	// It stops once the surplus has fallen to tolerated.
+	// It stops once the surplus has fallen to tolerated: 0 in the first sweep, and maxLate in the second.
 	tolerated int64
 }
 
@@ -78,18 +78,24 @@ func (rt *Retention) continuePass(ctx context.Context, process string, now, acti
 	if pass.isDue(now, activeAt) {
 		pass = surplusPass{beganAt: now}
 		err = rt.beginFirstSweep(ctx, process, &pass)
-		// Late records stay for as long as nothing else ends, which must not keep an idle tracker counting.
-		mayBeYoung := pass.left > 0 && now.Sub(activeAt) <= surplusRetention
-		pass.mustRepeat = pass.left > rt.maxLate() || mayBeYoung || err != nil
+		pass.mustRepeat = err != nil || rt.needsAnotherPass(pass.left, now.Sub(activeAt))
 	}
 	for err == nil && pass.left > 0 && time.Now().Before(deadline) {
 		err = rt.deleteBatch(ctx, process, &pass, now)
-		needsSecondSweep := pass.left == 0 && pass.tolerated < rt.maxLate()
-		if needsSecondSweep {
+		isSecondSweepAhead := pass.tolerated < rt.maxLate() // It raises tolerated to maxLate. If that is 0, there is none.
+		if pass.left == 0 && isSecondSweepAhead {
 			err = rt.beginSecondSweep(ctx, process, &pass, now)
 		}
 	}
 	rt.surplus[process] = pass
+}
+
+// needsAnotherPass reports whether a pass that begins with a surplus may leave records for the next one to delete.
+// A surplus up to maxLate is no reason by itself. Late records stay while nothing else ends, so an idle tracker
+// would count them forever.
+func (rt *Retention) needsAnotherPass(surplus int64, idleFor time.Duration) bool {
+	mayBeTooYoungToDelete := surplus > 0 && idleFor <= surplusRetention
+	return surplus > rt.maxLate() || mayBeTooYoungToDelete
 }
 
 func (rt *Retention) beginFirstSweep(ctx context.Context, process string, pass *surplusPass) error {
@@ -106,7 +112,7 @@ func (rt *Retention) beginFirstSweep(ctx context.Context, process string, pass *
 	pass.left = surplus
 	// Jobs that run side by side end in any order, and none of them is late.
 	pass.keepFrom = firstEnd.Add(surplusRetention)
-	if rt.maxLate() == 0 {
+	if rt.maxLate() == 0 { // No late record may stay and no second sweep follows, so this sweep deletes them too.
 		pass.keepFrom = pass.beganAt
 	}
 	return nil
@@ -170,6 +176,7 @@ func (rt *Retention) deleteBatch(ctx context.Context, process string, pass *surp
 		pass.left = 0
 		return nil
 	}
+	// expireEarly takes an age, not a time. This age keeps what has ended since keepFrom or within surplusRetention.
 	retention := max(surplusRetention, now.Sub(pass.keepFrom))
 	err = rt.expireEarly(ctx, retentionScan{process: process, state: tracking.StateComplete, retention: retention}, oldest, now)
 	if err != nil {

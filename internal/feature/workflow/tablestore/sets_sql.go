@@ -29,13 +29,24 @@ var (
 	clearTotalsSQL string
 )
 
-// The statements that find edges by their step order them too, which keeps the planner from the other index.
+// An edge (run, need, step) says that step waits for the step need. Steps are numbered from 1.
+// Step 0 stands for the submission, and no edge has it as its need.
+// The edges have two indexes: the primary key (run, need, step), and a partial index (run, step, need).
+// The statements that find edges by their step steer the planner to the partial index:
+//
+//   - need > 0 is always true. It is the condition of the partial index, which only a statement that repeats it can use.
+//   - ORDER BY step, need is the order of that index.
+//   - BETWEEN wanted AND wanted means = wanted. With =, the planner would drop step from the order, and the primary key
+//     would have that order too.
 const (
+	// The two unnest calls advance together, so they pair the arrays by position.
 	linkSQL = "INSERT INTO {schema}.consumer_workflow_edges (run, need, step) SELECT $1, unnest($2::bigint[]), unnest($3::bigint[])"
 
+	// DELETE has no ORDER BY, so a subquery finds the rows and passes on their addresses (ctid).
 	unlinkSQL = `DELETE FROM {schema}.consumer_workflow_edges WHERE ctid = ANY (ARRAY(
 		SELECT ctid FROM {schema}.consumer_workflow_edges WHERE run = $1 AND step > $2 AND need > 0 ORDER BY step, need))`
 
+	// It returns one array of needs for each step in $2.
 	needsOfSQL = `SELECT ARRAY(SELECT need FROM {schema}.consumer_workflow_edges
 		WHERE run = $1 AND step BETWEEN wanted AND wanted AND need > 0 ORDER BY step, need) FROM unnest($2::bigint[]) wanted`
 )
@@ -87,6 +98,8 @@ func (s sqlSets) replacedFor(run string, join, after int) (replaced []int, visit
 	return replaced, visited
 }
 
+// stepsAtStake returns the steps in waits, and the pending steps that need their success, directly or through others.
+// The search does not enter the step join.
 func (s sqlSets) stepsAtStake(run string, join int, waits []int) (found []int) {
 	s.tx.Send(pgsql.Exec(stepsAtStakeSQL, pgsql.Text(run), join, waits).Into(&found))
 	return found
@@ -97,6 +110,8 @@ func (s sqlSets) earlierThan(run string, step int) (earlier []int) {
 	return earlier
 }
 
+// addTotals adds to any row of the totals that is not locked. If there is none, it inserts a row. The random number
+// is the key of that row, so that concurrent inserts do not wait for each other.
 func (s sqlSets) addTotals(d totalsRow) {
 	s.tx.Queue(pgsql.Exec(addTotalsSQL, rand.Int64(),
 		d.Stored, d.Running, d.Stalled, d.Succeeded, d.Failed, d.Cancelled, d.EverSucceeded, d.EverFailed, d.EverCancelled, d.Awaiting, d.Parked))

@@ -18,7 +18,7 @@ func jobsCommand(p *app.Program) *cobra.Command {
 		jobsListCommand(p),
 		jobsShowCommand(p),
 		jobsLogsCommand(p),
-		jobsChangeCommand(p, jobsChange{"retry", "Run finished jobs again, or delayed jobs now", "Retry", "queued", manage.ActionRetry, (*manage.Jobs).Retry}),
+		jobsChangeCommand(p, jobsChange{"retry", "Run finished jobs again, or delayed jobs now", "Retry", "queued", manage.ActionRetry, nil}),
 		jobsChangeCommand(p, jobsChange{"cancel", "Cancel waiting, delayed or running jobs", "Cancel", "cancelled", manage.ActionCancel, (*manage.Jobs).Cancel}),
 		jobsChangeCommand(p, jobsChange{"rm", "Cancel jobs and erase their records, logs, dead letters and messages", "Remove", "removed", manage.ActionRemove, removeJob(p)}),
 		jobsRescheduleCommand(p),

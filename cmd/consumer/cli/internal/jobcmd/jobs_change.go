@@ -25,7 +25,8 @@ type jobsChange struct {
 	name, short string
 	label, done string
 	action      manage.Action
-	one         func(*manage.Jobs, context.Context, string) error
+	// one changes one job. For a retry, jobsChangeCommand sets it, because it depends on --drop-checkpoint.
+	one func(*manage.Jobs, context.Context, string) error
 }
 
 func jobsChangeCommand(p *app.Program, c jobsChange) *cobra.Command {
