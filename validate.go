@@ -80,8 +80,12 @@ func validateQueue(q QueueConfig, process *config.Process) error {
 		return errors.New("a Decoder or Mapping cannot be combined with FormatDelayQueue")
 	case q.RetryUnregistered && q.SkipUnregistered, q.FailUnregistered && (q.RetryUnregistered || q.SkipUnregistered):
 		return errors.New("only one of RetryUnregistered, FailUnregistered and SkipUnregistered can be set")
-	case q.Concurrency < 0 || q.MaxSize < 0 || q.ShutdownTimeout < 0:
-		return errors.New("the fields Concurrency, MaxSize and ShutdownTimeout must not be negative")
+	case q.Concurrency < 0:
+		return errors.New("the field Concurrency must not be negative")
+	case q.MaxSize < 0:
+		return errors.New("the field MaxSize must not be negative")
+	case q.ShutdownTimeout < 0:
+		return errors.New("the field ShutdownTimeout must not be negative")
 	}
 	errs := []error{q.validateRetries(), q.DeadLetter.validate()}
 	for _, field := range q.fields() {

@@ -30,7 +30,7 @@ func (m *Manager) control(name string, change func(*slot) error) error {
 	i := slices.IndexFunc(m.slots, func(s *slot) bool { return s.process.spec.Name == name })
 	if i < 0 {
 		m.mu.Unlock()
-		return &supervision.UnknownProcessError{name}
+		return &supervision.UnknownProcessError{Name: name}
 	}
 	s := m.slots[i]
 	if err := m.begin(); err != nil {
@@ -88,7 +88,7 @@ func (m *Manager) replace(s *slot, next *process) error {
 	case m.running.Err() != nil || m.closed:
 		return supervision.ErrStopping
 	case s.removed:
-		return &supervision.UnknownProcessError{old.spec.Name}
+		return &supervision.UnknownProcessError{Name: old.spec.Name}
 	}
 	m.unsettled = append(m.unsettled, old.unsettledErrors()...)
 	next.inherit(old)

@@ -21,7 +21,7 @@ func (m *Manager) exitError(requested bool) error {
 		// A setup error does not fail a requested shutdown: it is already logged, and its
 		// process held no jobs.
 		if p.err != nil && !(requested && setup) {
-			ended = append(ended, &supervision.ProcessError{p.spec.Name, p.err})
+			ended = append(ended, &supervision.ProcessError{Process: p.spec.Name, Err: p.err})
 		}
 		ended = append(ended, p.unsettledErrors()...)
 	}
@@ -29,9 +29,9 @@ func (m *Manager) exitError(requested bool) error {
 	case len(ended) == 0:
 		return nil
 	case gaveUp:
-		return &supervision.StopError{supervision.ExitUnreachable, ended}
+		return &supervision.StopError{Code: supervision.ExitUnreachable, Processes: ended}
 	case !requested && onlySetup:
-		return &supervision.StopError{supervision.ExitConfig, ended}
+		return &supervision.StopError{Code: supervision.ExitConfig, Processes: ended}
 	}
-	return &supervision.StopError{supervision.ExitFailed, ended}
+	return &supervision.StopError{Code: supervision.ExitFailed, Processes: ended}
 }

@@ -297,5 +297,5 @@ func (m *Manager) find(name string) (*process, error) {
 			return p, nil
 		}
 	}
-	return nil, &supervision.UnknownProcessError{name}
+	return nil, &supervision.UnknownProcessError{Name: name}
 }

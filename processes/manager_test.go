@@ -429,7 +429,7 @@ func TestAnErrorNamesItsProcessOnce(t *testing.T) {
 		"process p stopped with 2 jobs":   "process p stopped with 2 jobs",
 		"process pump: it is another one": "process p: process pump: it is another one",
 	} {
-		if got := (&supervision.ProcessError{"p", errors.New(text)}).Error(); got != want {
+		if got := (&supervision.ProcessError{Process: "p", Err: errors.New(text)}).Error(); got != want {
 			t.Errorf("%s became %s", text, got)
 		}
 	}

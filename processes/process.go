@@ -54,10 +54,10 @@ func newProcess(m *Manager, setup Setup, spec Spec) (*process, error) {
 	}
 	view, err := setup.RegistryOf(spec.Name).View(spec.Types)
 	if err != nil {
-		return nil, &supervision.ProcessError{spec.Name, &core.SetupError{Sentence: err.Error(), Err: err}}
+		return nil, &supervision.ProcessError{Process: spec.Name, Err: &core.SetupError{Sentence: err.Error(), Err: err}}
 	}
 	if err := errors.Join(p.findEndpoints(setup.Endpoints), p.checkIsolation()); err != nil {
-		return nil, &supervision.ProcessError{spec.Name, err}
+		return nil, &supervision.ProcessError{Process: spec.Name, Err: err}
 	}
 	p.view = view
 	p.stopped, p.stop = context.WithCancel(context.Background())
@@ -242,7 +242,7 @@ func (p *process) unsettledErrors() []*supervision.ProcessError {
 	defer p.mu.Unlock()
 	var errs []*supervision.ProcessError
 	for _, err := range p.unsettled {
-		errs = append(errs, &supervision.ProcessError{p.spec.Name, err})
+		errs = append(errs, &supervision.ProcessError{Process: p.spec.Name, Err: err})
 	}
 	return errs
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
-	"github.com/goconsumer/consumer/internal/sourcetest"
+	"github.com/goconsumer/consumer/internal/testenv/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/transport/kafka"

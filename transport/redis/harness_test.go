@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/sourcetest"
+	"github.com/goconsumer/consumer/internal/testenv/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"

@@ -128,7 +128,7 @@ func TestLifeCycleWithDelayBackoffProgressLogAndResult(t *testing.T) {
 		s.publish("j", 10100*time.Millisecond, map[string]any{"backoff": map[string]any{"type": "fixed", "delay": 10_000}})
 		equal(t, "payload", string(s.after(0, "j", tracking.StateDelayed).Payload), `{"n":1}`)
 		equal(t, "error", s.after(11*time.Second, "j", tracking.StateFailed).Error, "not yet")
-		equal(t, "progress", s.after(40*time.Second, "j", tracking.StateActive).Progress, tracking.JobProgress{1, 4, 25, []byte(`{"page":1}`)})
+		equal(t, "progress", s.after(40*time.Second, "j", tracking.StateActive).Progress, tracking.JobProgress{Done: 1, Total: 4, Percent: 25, Data: []byte(`{"page":1}`)})
 		job, err := s.Wait(s.ctx, "j")
 		testenv.Must(t, err)
 		equal(t, "result", string(job.Result), "42")

@@ -38,11 +38,11 @@ func (p *Program) Stderr() io.Writer {
 }
 
 // reportDroppedLines is the wiring.Extra that makes them a problem.
-func (b *bufferedLog) reportDroppedLines(s *wiring.Service) (host.Attachment, error) {
-	if b == nil {
+func (w *bufferedLog) reportDroppedLines(s *wiring.Service) (host.Attachment, error) {
+	if w == nil {
 		return host.Attachment{}, nil
 	}
-	stop := b.OnDrop(func() { s.Stores.WriteErrors().Note(writeerr.Log, "", errLogUnread) })
+	stop := w.OnDrop(func() { s.Stores.WriteErrors().Note(writeerr.Log, "", errLogUnread) })
 	return host.Attachment{Name: "log", Finish: func(context.Context) error {
 		stop()
 		return nil
