@@ -28,7 +28,7 @@ func (c changes) answer(kind host.ChangeKind) host.Answer {
 	case host.Edit:
 		return host.Answer{Commit: c.recordEdits}
 	case host.Move:
-		return host.Answer{Check: c.findStale, Commit: c.followMove}
+		return host.Answer{Check: c.findStale, Prepare: c.keepCancelled, Commit: c.followMove}
 	case host.Empty:
 		return host.Answer{Check: c.findStale, Prepare: c.discard}
 	case host.Erase:
@@ -81,6 +81,20 @@ func (c changes) recordEdits(ctx context.Context, change *host.Change) (err erro
 		err = errors.Join(err, c.tracker.Actions.Edited(ctx, change.Process, job.Old, job.New))
 	}
 	return err
+}
+
+// keepCancelled comes before the publish, because a worker of the target may get a message before followMove.
+func (c changes) keepCancelled(ctx context.Context, change *host.Change) error {
+	var ids []string
+	for _, job := range change.Jobs {
+		if job.IsStale {
+			ids = append(ids, job.Old.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return c.tracker.Actions.CancelInAnyQueue(ctx, change.Process, ids)
 }
 
 // followMove makes a later retry send the jobs to the target.

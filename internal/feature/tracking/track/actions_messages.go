@@ -11,6 +11,20 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
 
+// CancelInAnyQueue widens the cancellations of foreign jobs, which otherwise cover only the queue that they were seen in.
+func (a *Actions) CancelInAnyQueue(ctx context.Context, process string, ids []string) error {
+	return storeError(a.store.modify(ctx, distinct(ids), func(n *jobrecord.Entry) {
+		for _, e := range n.Records {
+			for i := range e.Publishes {
+				if p := &e.Publishes[i]; e.BelongsTo(process) && p.Cancelled && p.Queue != "" {
+					p.Queue = ""
+					e.Changed = true
+				}
+			}
+		}
+	}))
+}
+
 // Moved assigns the records of jobs to the process that they were moved to. Their state
 // and any cancellation stay. Unknown ids are skipped.
 func (a *Actions) Moved(ctx context.Context, from, to string, ids []string) error {

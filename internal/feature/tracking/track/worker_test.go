@@ -3,6 +3,7 @@ package track
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -247,6 +248,25 @@ func TestForeignJobIsToldApartByItsQueue(t *testing.T) {
 		time.Sleep(time.Second)
 		wantError(t, errorOf(s.Resolve(s.ctx, "j")), tracking.ErrAmbiguous)
 	})
+}
+
+func TestTheCancellationOfAForeignJobCanBeWidenedToAnyQueue(t *testing.T) {
+	for isWidened, wantCalls := range map[bool]int{false: 1, true: 0} {
+		t.Run(fmt.Sprint(isWidened), func(t *testing.T) {
+			withSystem(t, tracking.Options{}, answer, func(t *testing.T, s *system) {
+				elsewhere := s.runUpdate("p", foreignJob("j"), core.OutcomeReleased)
+				elsewhere.Queue = "broker/previous"
+				s.send(elsewhere)
+				testenv.Must(t, s.Cancel(s.ctx, "j"))
+				if isWidened {
+					testenv.Must(t, s.CancelInAnyQueue(s.ctx, "p", []string{"j"}))
+				}
+				s.broker.Push("q", foreignJob("j").Append(nil))
+				time.Sleep(time.Second)
+				equal(t, "handler calls", int(s.calls.Load()), wantCalls)
+			})
+		})
+	}
 }
 
 func TestAcknowledgementsStopWaitingForAStoreThatHangs(t *testing.T) {
