@@ -83,7 +83,7 @@ func TestPublishInterceptorsRunInOrderAndSeeIDs(t *testing.T) {
 			}}
 		}
 		job := &core.Job{Type: "t", Payload: []byte("{}")}
-		publisher := core.NewPublisher(s.pub, core.PublisherConfig{Extensions: []core.Extension{named("a"), core.Extension{}, named("b")}})
+		publisher := core.NewPublisher(s.pub, core.PublisherConfig{Extensions: []core.Extension{named("a"), {}, named("b")}})
 		if err := publisher.Publish(s.Context(), job); err != nil {
 			s.Fatal(err)
 		}

@@ -43,7 +43,7 @@ func (p *Publishers) Publisher(ctx context.Context, process string) (*core.Publi
 		return entry.publisher, nil
 	}
 	intercepted := func(core.PublishFunc) core.PublishFunc { return p.interceptor(process)(entry.publisher.PublishBatch) }
-	return core.NewPublisher(entry.port, core.PublisherConfig{Extensions: []core.Extension{core.Extension{Publish: intercepted}}}), nil
+	return core.NewPublisher(entry.port, core.PublisherConfig{Extensions: []core.Extension{{Publish: intercepted}}}), nil
 }
 
 // Port returns the driver's side of Publisher, which applies no feature.
