@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // DeadSink stores dead letters outside the transport. The engine acknowledges the original message
@@ -33,10 +34,7 @@ func (s *settler) storeDead(ctx context.Context, batch []*task) {
 	if len(batch) == 0 {
 		return
 	}
-	records := make([]*DeadRecord, len(batch))
-	for i, t := range batch {
-		records[i] = t.deadRecord()
-	}
+	records := slicex.Map(batch, func(t *task) *DeadRecord { return t.deadRecord() })
 	errs := s.settings.DeadSink.Store(ctx, records)
 
 	var failed error

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/engineapi/publisherr"
@@ -96,10 +97,7 @@ func (p *Publisher) send(ctx context.Context, jobs []Outgoing) []error {
 	if len(jobs) == 0 { // an interceptor filtered out every job
 		return nil
 	}
-	msgs := make([]Message, len(jobs))
-	for i, out := range jobs {
-		msgs[i] = p.message(out)
-	}
+	msgs := slicex.Map(jobs, p.message)
 	errs := p.port.Publish(ctx, msgs)
 	for i, err := range errs {
 		if err != nil && !isNotStored(err) {

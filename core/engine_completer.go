@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core/internal/flow"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
@@ -195,12 +196,7 @@ func (c *completer) holdFailed(batch []*task, selects func(*task) bool, storeOf 
 
 // callStage adds the stage's tasks to failed after an error.
 func (c *completer) callStage(index int, store storeFunc, batch []*task, selects func(*task) bool, failed map[*task]error) {
-	var tasks []*task
-	for _, t := range batch {
-		if t.hasStage(index) && selects(t) {
-			tasks = append(tasks, t)
-		}
-	}
+	tasks := slicex.Filter(batch, func(t *task) bool { return t.hasStage(index) && selects(t) })
 	if len(tasks) == 0 {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
@@ -194,10 +195,7 @@ func (f *fetcher) callCheck(ctx context.Context, check func(context.Context, []*
 			f.settings.logPanic("check.panic", v)
 		}
 	}()
-	jobs := make([]*Job, len(tasks))
-	for i, t := range tasks {
-		jobs[i] = t.job
-	}
+	jobs := slicex.Map(tasks, func(t *task) *Job { return t.job })
 	return check(ctx, jobs)
 }
 

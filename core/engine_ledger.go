@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 )
 
@@ -165,11 +166,7 @@ func (l *ledger) replaceDelivery(t *task, d *Delivery) {
 func (l *ledger) deliveries() []*Delivery {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	deliveries := make([]*Delivery, len(l.tasks))
-	for i, t := range l.tasks {
-		deliveries[i] = t.delivery
-	}
-	return deliveries
+	return slicex.Map(l.tasks, func(t *task) *Delivery { return t.delivery })
 }
 
 // each calls visit under the ledger's lock.

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/internal/base/loopwatch"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
@@ -159,10 +160,7 @@ func (s *settler) flush(batch []*task, each bool) {
 	if len(batch) == 0 {
 		return
 	}
-	items := make([]Settlement, len(batch))
-	for i, t := range batch {
-		items[i] = s.settlement(t)
-	}
+	items := slicex.Map(batch, s.settlement)
 	s.open++
 	left := len(batch)
 	began := time.Now()

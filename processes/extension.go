@@ -1,11 +1,10 @@
 package processes
 
-import "github.com/goconsumer/consumer/core"
+import (
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
+)
 
 func (p *process) extensions() []core.Extension {
-	var all []core.Extension
-	for _, extend := range p.host.opts.Extensions {
-		all = append(all, extend(p.spec))
-	}
-	return all
+	return slicex.Map(p.host.opts.Extensions, func(extend func(Spec) core.Extension) core.Extension { return extend(p.spec) })
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/procfs"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/suspectgate"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
@@ -238,22 +239,14 @@ func (m *Manager) Abort() {
 
 // Status returns the status of every process, in the order of the specs.
 func (m *Manager) Status() []ProcessStatus {
-	status := []ProcessStatus{}
-	for _, p := range m.current() {
-		status = append(status, p.status())
-	}
-	return status
+	return slicex.Map(m.current(), func(p *process) ProcessStatus { return p.status() })
 }
 
 // current returns a snapshot of the hosted processes.
 func (m *Manager) current() []*process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := make([]*process, len(m.slots))
-	for i, s := range m.slots {
-		all[i] = s.process
-	}
-	return all
+	return slicex.Map(m.slots, func(s *slot) *process { return s.process })
 }
 
 // watchReadiness ends Run when a process has not been ready for GiveUpAfter. That process is

@@ -10,16 +10,16 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
 // outcomeCases check the broker state that each handler result produces.
 func outcomeCases() []testCase {
-	var cases []testCase
-	for _, o := range outcomes() {
-		cases = append(cases, testCase{Name: "outcome: " + o.name, Exercises: o.exercises, run: o.run})
-	}
+	cases := slicex.Map(outcomes(), func(o outcome) testCase {
+		return testCase{Name: "outcome: " + o.name, Exercises: o.exercises, run: o.run}
+	})
 	return append(cases,
 		testCase{Name: "attempts are exactly 1, 2, 3", Exercises: []string{"InPlace"}, run: attemptsExact},
 		testCase{Name: "payload bytes and unknown fields pass through every retry", run: bytesUnchanged},
@@ -228,10 +228,7 @@ func attemptsExact(k *kit) {
 	k.start(handlers{"kit.job": failFirst(2, func() error { return errBusy })})
 	k.awaitFinished(k.limits.Patience)
 	for i := range 5 {
-		var attempts []int
-		for _, r := range k.ledger.runsOf(fmt.Sprintf("job-%d", i)) {
-			attempts = append(attempts, r.attempt)
-		}
+		attempts := slicex.Map(k.ledger.runsOf(fmt.Sprintf("job-%d", i)), func(r run) int { return r.attempt })
 		if !slices.Equal(attempts, []int{1, 2, 3}) {
 			k.Errorf("job-%d ran as attempts %v, want 1, 2, 3", i, attempts)
 		}

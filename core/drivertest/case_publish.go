@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // publishCases cover the integrity, order and error reporting of publishes.
@@ -23,10 +24,7 @@ func publishCases() []testCase {
 
 func batchArrives(k *kit) {
 	bodies := []string{`{"jobType":"a","payload":{"n":9007199254740993}}`, "\x00\xff not text", `{"jobType":"b"}`, " "}
-	msgs := make([]core.Message, len(bodies))
-	for i, body := range bodies {
-		msgs[i] = core.Message{Body: []byte(body), ID: "", Type: "kit.job"}
-	}
+	msgs := slicex.Map(bodies, func(body string) core.Message { return core.Message{Body: []byte(body), ID: "", Type: "kit.job"} })
 	d := k.open()
 	k.send(d, msgs...)
 	s := k.source(d, nopNotices{})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // settleCases cover Source.Settle: verdicts, durability, stale deliveries and failures.
@@ -157,10 +158,7 @@ func deadOverflow(k *kit) {
 		k.mustSettle(s, core.Settlement{D: got, Verdict: core.VerdictDead, Dead: k.deadRecord(got)})
 		order = append(order, idOf(got.Body))
 	}
-	var left []string
-	for _, r := range k.h.Held(k, k.b).Dead {
-		left = append(left, r.Job.ID)
-	}
+	left := slicex.Map(k.h.Held(k, k.b).Dead, func(r core.DeadRecord) string { return r.Job.ID })
 	if !slices.Equal(left, order[1:]) {
 		k.Errorf("dead letters are %v, want %v, oldest first", left, order[1:])
 	}

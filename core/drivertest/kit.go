@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
@@ -83,10 +84,7 @@ func (k *kit) port(d core.Driver) core.PublishPort {
 // publish publishes jobs in order and records their IDs in the ledger.
 func (k *kit) publish(d core.Driver, jobs ...*core.Job) {
 	k.Helper()
-	msgs := make([]core.Message, len(jobs))
-	for i, j := range jobs {
-		msgs[i] = envelope(j)
-	}
+	msgs := slicex.Map(jobs, envelope)
 	k.send(d, msgs...)
 }
 
@@ -185,10 +183,7 @@ func (k *kit) mustSettle(s core.Source, batch ...core.Settlement) {
 
 func (k *kit) done(s core.Source, ds ...*core.Delivery) {
 	k.Helper()
-	batch := make([]core.Settlement, len(ds))
-	for i, d := range ds {
-		batch[i] = core.Settlement{D: d, Verdict: core.VerdictDone}
-	}
+	batch := slicex.Map(ds, func(d *core.Delivery) core.Settlement { return core.Settlement{D: d, Verdict: core.VerdictDone} })
 	k.mustSettle(s, batch...)
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -52,11 +53,7 @@ func envelope(j *core.Job) core.Message {
 
 // ids returns the job IDs of ds.
 func ids(ds []*core.Delivery) []string {
-	out := make([]string, len(ds))
-	for i, d := range ds {
-		out[i] = idOf(d.Body)
-	}
-	return out
+	return slicex.Map(ds, func(d *core.Delivery) string { return idOf(d.Body) })
 }
 
 func idOf(body []byte) string {

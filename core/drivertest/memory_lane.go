@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // lane is a partition, or a whole unpartitioned queue. Its durable state is the log, the
@@ -178,10 +179,7 @@ func (l *lane) assign(next *source) {
 
 // revoke notifies s and reassigns the lanes once they drain or the time limit passes.
 func (s *source) revoke(lanes []*lane) {
-	names := make([]core.Lane, len(lanes))
-	for i, l := range lanes {
-		names[i] = l.name
-	}
+	names := slicex.Map(lanes, func(l *lane) core.Lane { return l.name })
 	until := time.Now().Add(s.m.shape.Drain)
 	s.background.Go(func() {
 		limit := time.NewTimer(time.Until(until))

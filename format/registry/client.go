@@ -20,6 +20,7 @@ import (
 	"unicode"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 const (
@@ -49,10 +50,7 @@ func newClient(options Options) (*client, *optionProblem) {
 	if problem != nil {
 		return nil, problem
 	}
-	addresses := make([]string, len(servers))
-	for i, s := range servers {
-		addresses[i] = s.address
-	}
+	addresses := slicex.Map(servers, func(s server) string { return s.address })
 	header := cmp.Or(options.Header, &http.Header{}).Clone()
 	return &client{
 		servers: servers, address: strings.Join(addresses, ", "), header: header, tokenFile: options.TokenFile,

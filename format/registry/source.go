@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/format/registry/internal/avrojson"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // Limits on one schema together with its references.
@@ -141,9 +142,6 @@ func inContextOf(parent, subject string) string {
 var contextPrefix = regexp.MustCompile(`^:\.[^:]*:`)
 
 func (s *source) avro() avrojson.Source {
-	references := make([]string, len(s.imports))
-	for i, imported := range s.imports {
-		references[i] = imported.text
-	}
+	references := slicex.Map(s.imports, func(imported *imported) string { return imported.text })
 	return avrojson.Source{Text: s.Text, References: references}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -45,10 +46,7 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 			return fmt.Errorf(`HTTP %d with "results" that are not a valid JSON array`, response.StatusCode)
 		}
 		reply, _ := readReply(ctx, bytes.NewReader(body)) // the reader cannot fail
-		payloads := make([][]byte, len(described))
-		for i, job := range described {
-			payloads[i] = job.Payload
-		}
+		payloads := slicex.Map(described, func(job taskJob) []byte { return job.Payload })
 		result := responseResult(response, reply, cfg.Result, payloads...)
 		if reply.decides() {
 			result = call.endWith(reply, result)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -88,10 +89,7 @@ func (t task) appendJSON(text []byte) []byte {
 func (t task) usualSize() (size int) {
 	// room is the size of a usual envelope without its payload.
 	const room = 224
-	for _, job := range t.jobs {
-		size += len(job.Payload) + room
-	}
-	return size
+	return slicex.Sum(t.jobs, func(job taskJob) int { return len(job.Payload) + room })
 }
 
 // lineBreaks are the characters at which line readers split, with their JSON equivalents.

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // Error is one mistake in the configuration. Line is 0 for an environment variable
@@ -31,10 +33,7 @@ type Errors []Error
 
 // Error returns one line for each mistake.
 func (es Errors) Error() string {
-	lines := make([]string, len(es))
-	for i, e := range es {
-		lines[i] = e.Error()
-	}
+	lines := slicex.Map(es, func(e Error) string { return e.Error() })
 	return strings.Join(lines, "\n")
 }
 

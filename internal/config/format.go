@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -179,11 +180,7 @@ func (l *loader) rejectDecoderKeys(s section) {
 }
 
 func keyNames(keys []schema.Key) []string {
-	var names []string
-	for _, key := range keys {
-		names = append(names, key.Name)
-	}
-	return names
+	return slicex.Map(keys, func(key schema.Key) string { return key.Name })
 }
 
 func mappingOf(s section) format.Mapping {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -56,11 +57,7 @@ func (s section) child(name string) section {
 
 // children returns the valid keys that were written in s, in file order.
 func (s section) children() []section {
-	var children []section
-	for _, name := range s.childNames() {
-		children = append(children, s.child(name))
-	}
-	return children
+	return slicex.Map(s.childNames(), s.child)
 }
 
 func (s section) childNames() []string { return cmp.Or(s.entry(), &entry{}).keys }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -104,16 +105,10 @@ func Format(value any) string {
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64)
 	case []any:
-		items := make([]string, len(v))
-		for i, item := range v {
-			items[i] = Format(item)
-		}
+		items := slicex.Map(v, Format)
 		return formatList(items)
 	case map[string]any:
-		var pairs []string
-		for _, name := range slices.Sorted(maps.Keys(v)) {
-			pairs = append(pairs, name+": "+Format(v[name]))
-		}
+		pairs := slicex.Map(slices.Sorted(maps.Keys(v)), func(name string) string { return name + ": " + Format(v[name]) })
 		return "{" + strings.Join(pairs, ", ") + "}"
 	}
 	return fmt.Sprint(value)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // ChangeKind is something that happens to jobs outside a worker.
@@ -82,11 +83,7 @@ type ChangedJob struct {
 
 // Olds returns Old of each job.
 func (c *Change) Olds() []*core.Job {
-	olds := make([]*core.Job, len(c.Jobs))
-	for i, job := range c.Jobs {
-		olds[i] = job.Old
-	}
-	return olds
+	return slicex.Map(c.Jobs, func(job *ChangedJob) *core.Job { return job.Old })
 }
 
 // Step is a feature's part in one batch. It must be safe to repeat. Its error is that of the whole batch.

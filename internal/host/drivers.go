@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
@@ -83,12 +84,7 @@ func (c *Connections) configured(name string) (processes.Endpoint, error) {
 
 // FindEndpoint looks up a transport by name.
 func FindEndpoint(cfg *config.Config, name string) (processes.Endpoint, bool) {
-	for _, endpoint := range cfg.Transports {
-		if endpoint.Name == name {
-			return endpoint, true
-		}
-	}
-	return processes.Endpoint{}, false
+	return slicex.Find(cfg.Transports, func(endpoint processes.Endpoint) bool { return endpoint.Name == name })
 }
 
 // driverFor returns the driver that the application has passed in for an endpoint, or else the pool's, which it opens on first use.

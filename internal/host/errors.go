@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
@@ -56,11 +57,7 @@ func KnownProcesses(cfg *config.Config) string {
 }
 
 func names(all []*config.Process) []string {
-	var names []string
-	for _, process := range all {
-		names = append(names, process.Name)
-	}
-	return names
+	return slicex.Map(all, func(process *config.Process) string { return process.Name })
 }
 
 // Masked returns the text of err without passwords.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
 )
@@ -119,21 +120,12 @@ func HandlerKind(entry config.Handler) (kind string, command []string) {
 
 // slots is how many jobs can run at once when every process is hosted.
 func slots(cfg *config.Config) int {
-	n := 0
-	for _, process := range cfg.Processes {
-		n += max(process.Replicas, 1) * process.Concurrency
-	}
-	return n
+	return slicex.Sum(cfg.Processes, func(process *config.Process) int { return max(process.Replicas, 1) * process.Concurrency })
 }
 
 // FindHandler returns the config's handler for a pattern of a process. ok is false for a Go handler.
 func FindHandler(cfg *config.Config, process, pattern string) (entry config.Handler, ok bool) {
-	for _, entry := range cfg.HandlersOf(process) {
-		if entry.Pattern == pattern {
-			return entry, true
-		}
-	}
-	return config.Handler{Pattern: pattern}, false
+	return slicex.Find(cfg.HandlersOf(process), func(entry config.Handler) bool { return entry.Pattern == pattern })
 }
 
 // Patterns returns a registry for looking up the types of a process. Its config handlers cannot run.

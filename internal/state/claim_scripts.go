@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // The value of a claimed key is one of these prefixes, followed by the owner or the job id.
@@ -100,10 +102,7 @@ func (c Claim) acceptedValue() string {
 }
 
 func (s claimScripts) FreeDone(ctx context.Context, claims ...Claim) (freed []Claim, err error) {
-	calls := make([]Call, len(claims))
-	for i, c := range claims {
-		calls[i] = Call{Key: c.Key, Args: []string{c.ownedValue()}}
-	}
+	calls := slicex.Map(claims, func(c Claim) Call { return Call{Key: c.Key, Args: []string{c.ownedValue()}} })
 	replies, err := s.store.Run(ctx, freeDoneScript, calls...)
 	for i, reply := range replies {
 		if reply != "" {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
@@ -122,10 +123,7 @@ func withKeys[T any](ctx context.Context, s claimTables, claims []Claim, rules f
 	if len(claims) == 0 {
 		return none, nil
 	}
-	names := make([]string, len(claims))
-	for i, c := range claims {
-		names[i] = c.Key
-	}
+	names := slicex.Map(claims, func(c Claim) string { return c.Key })
 	return Query(ctx, s.store, func(tx *table.Tx) T { return rules(LockKeys(tx, names)) })
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
@@ -202,9 +203,6 @@ func (p *deadPage) Entries() []*deadletter.Entry { return p.entries }
 
 // Remove acks the entries. It ignores cancellation, which would hide the outcome.
 func (p *deadPage) Remove(_ context.Context, entries []*deadletter.Entry) (int, error) {
-	messages := make([]*browse.Message, len(entries))
-	for i, e := range entries {
-		messages[i] = e.Native.(*browse.Message)
-	}
+	messages := slicex.Map(entries, func(e *deadletter.Entry) *browse.Message { return e.Native.(*browse.Message) })
 	return p.reader.Remove(messages)
 }

@@ -12,6 +12,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
@@ -124,10 +125,9 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 		if err != nil || len(page) == 0 {
 			return err
 		}
-		jobs := make([]transport.StoredJob, len(page))
-		for i, held := range page {
-			jobs[i] = storedJob(m.binding, r.Queue, &held.Delivery.Delivery)
-		}
+		jobs := slicex.Map(page, func(held *browse.Message) transport.StoredJob {
+			return storedJob(m.binding, r.Queue, &held.Delivery.Delivery)
+		})
 		storeErr := m.store(jobs)
 		// store may have saved only some of the jobs. Remove exactly those.
 		saved := transport.StoredOf(page, storeErr)

@@ -11,6 +11,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
@@ -53,10 +54,7 @@ func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	var objects []transport.Object
-	for _, object := range newTopology(b, o).Objects() {
-		objects = append(objects, describe(object))
-	}
+	objects := slicex.Map(newTopology(b, o).Objects(), describe)
 	return jobQueueFirst(objects, b.Queue), nil
 }
 

@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
@@ -96,10 +97,7 @@ func (e *erasure) scan(read func(cursor uint64, count int64) *goredis.ScanCmd, v
 		if err != nil || next == 0 {
 			return err
 		}
-		size := 0
-		for _, text := range texts {
-			size += len(text)
-		}
+		size := slicex.Sum(texts, func(text string) int { return len(text) })
 		count = min(deadlist.NextPageSize(len(texts)/2, size), erasePage)
 		cursor = next
 	}
@@ -136,10 +134,7 @@ func (e *erasure) eraseMembers(ctx context.Context, set string, pairs [][]string
 	if err != nil || len(chosen) == 0 {
 		return err
 	}
-	var members []any
-	for _, i := range chosen {
-		members = append(members, jobs[i].Body)
-	}
+	members := slicex.Map(chosen, func(i int) any { return jobs[i].Body })
 	return e.wrap(e.queue.Client().ZRem(ctx, set, members...).Err())
 }
 

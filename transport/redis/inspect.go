@@ -9,6 +9,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 )
@@ -110,10 +111,7 @@ func countJobs(ctx context.Context, q *broker.Queue, beforeProcessing func(lists
 }
 
 func total(counts []*goredis.IntCmd) (sum int64) {
-	for _, n := range counts {
-		sum += n.Val()
-	}
-	return sum
+	return slicex.Sum(counts, func(n *goredis.IntCmd) int64 { return n.Val() })
 }
 
 // oldest returns the longest time since one of the jobs became due, or nil if unknown.

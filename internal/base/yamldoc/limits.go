@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 const (
@@ -100,10 +102,7 @@ func keyOf(t *token.Token) string {
 }
 
 func pathBytes(levels []block) (n int) {
-	for _, level := range levels {
-		n += levelBytes + level.currentKeyBytes
-	}
-	return n
+	return slicex.Sum(levels, func(level block) int { return levelBytes + level.currentKeyBytes })
 }
 
 // enter closes the blocks that are indented further than column, and opens one there if needed.

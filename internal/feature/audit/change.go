@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // shownIDs is the most values of a list that a target names.
@@ -73,10 +75,7 @@ func (c *Change) Caller() (caller Caller) {
 
 // Describe adds a member to the target, unless it has no value. Do not pass a payload.
 func (c *Change) Describe(name string, values ...string) {
-	var shown []string
-	for _, value := range values[:min(len(values), shownIDs)] {
-		shown = append(shown, Recorded(name, value))
-	}
+	shown := slicex.Map(values[:min(len(values), shownIDs)], func(value string) string { return Recorded(name, value) })
 	text := strings.Join(shown, ", ")
 	if len(values) > shownIDs {
 		text += fmt.Sprintf(" and %d more", len(values)-shownIDs)

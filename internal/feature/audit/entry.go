@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // These limits bound an entry to a few KiB.
@@ -125,10 +126,7 @@ func clean(text string, maxBytes int) string {
 
 // attrs returns the members of a log line. It leaves out those that are empty.
 func (e Entry) attrs() []slog.Attr {
-	var target []slog.Attr
-	for _, name := range slices.Sorted(maps.Keys(e.Target)) {
-		target = append(target, slog.String(name, e.Target[name]))
-	}
+	target := slicex.Map(slices.Sorted(maps.Keys(e.Target)), func(name string) slog.Attr { return slog.String(name, e.Target[name]) })
 	caller := nonEmpty(slog.String("via", e.Caller.Via), slog.String("token", e.Caller.Token), slog.String("user", e.Caller.User),
 		slog.String("address", e.Caller.Address), slog.String("forwardedFor", e.Caller.ForwardedFor))
 	always := []slog.Attr{

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
@@ -21,10 +22,7 @@ func Recorded(name, value string) string {
 		return omitted
 	case "where":
 		conditions, _ := jobmatch.ParseWhere(value) // An invalid text has none.
-		var fields []string
-		for _, c := range conditions {
-			fields = append(fields, c.Name+"="+omitted)
-		}
+		fields := slicex.Map(conditions, func(c jobmatch.Condition) string { return c.Name + "=" + omitted })
 		return cmp.Or(strings.Join(fields, " "), omitted)
 	}
 	return value

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"strconv"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -38,10 +39,7 @@ func (s scripts) write(ctx context.Context, to list, entries []Entry) error {
 
 // read leaves out the entries that it cannot decode.
 func (s scripts) read(ctx context.Context, from []list) (entries []Entry, err error) {
-	var calls []state.Call
-	for _, l := range from {
-		calls = append(calls, state.Call{Key: keyPrefix + l.name, Args: []string{retentionMillis()}})
-	}
+	calls := slicex.Map(from, func(l list) state.Call { return state.Call{Key: keyPrefix + l.name, Args: []string{retentionMillis()}} })
 	bodies, err := s.Run(ctx, readScript, calls...)
 	for _, body := range bodies {
 		var e Entry

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -75,10 +76,7 @@ func (s *sharedStore) restore(ctx context.Context, process string, jobs []*host.
 	if s.StateConfig().State == nil || len(jobs) == 0 {
 		return nil, nil
 	}
-	keys := make([]string, len(jobs))
-	for i, job := range jobs {
-		keys[i] = keyOf(process, job.Old)
-	}
+	keys := slicex.Map(jobs, func(job *host.ChangedJob) string { return keyOf(process, job.Old) })
 	records, err := s.read(ctx, keys)
 	if errors.Is(err, host.ErrEmbedded) { // A store in the memory of a host does not survive its crash.
 		return nil, nil

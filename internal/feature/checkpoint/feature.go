@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -115,10 +116,7 @@ func (p *processStore) IsShared() bool { return p.isShared }
 
 // Read implements core.CheckpointStore.
 func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool) []core.StoredCheckpoint {
-	keys := make([]string, len(jobs))
-	for i, job := range jobs {
-		keys[i] = keyOf(p.process, job)
-	}
+	keys := slicex.Map(jobs, func(job *core.Job) string { return keyOf(p.process, job) })
 	records, err := p.reads.read(ctx, keys)
 	p.saver.observe(ctx, err)
 	checkpoints := make([]core.StoredCheckpoint, len(jobs))

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/warn"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/writer"
@@ -151,10 +152,7 @@ func (w *saver) write(ctx context.Context, entries []*entry) error {
 }
 
 func (w *saver) remove(ctx context.Context, entries []*entry) error {
-	keys := make([]string, len(entries))
-	for i, e := range entries {
-		keys[i] = e.key
-	}
+	keys := slicex.Map(entries, func(e *entry) string { return e.key })
 	st, err := w.open()
 	if err == nil {
 		err = st.remove(ctx, keys)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -23,10 +24,7 @@ type scripts struct{ *state.Store }
 
 func (s scripts) read(ctx context.Context, keys []string) ([]record, error) {
 	replies, err := s.Run(ctx, readScript, callsOf(keys)...)
-	records := make([]record, len(replies))
-	for i, reply := range replies {
-		records[i] = parseRecord(reply)
-	}
+	records := slicex.Map(replies, parseRecord)
 	return records, err
 }
 
@@ -56,10 +54,7 @@ func (s scripts) write(ctx context.Context, writes []write) ([]result, error) {
 		calls[i] = state.Call{Key: w.key, Args: args, Shared: shared}
 	}
 	replies, err := s.Run(ctx, writeScript, calls...)
-	results := make([]result, len(replies))
-	for i, reply := range replies {
-		results[i] = result(reply)
-	}
+	results := slicex.Map(replies, func(reply string) result { return result(reply) })
 	return results, err
 }
 

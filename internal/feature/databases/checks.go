@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/sqldead"
 	"github.com/goconsumer/consumer/internal/host"
@@ -86,10 +87,7 @@ func (k Check) inspect(ctx context.Context, db *sqldb.DB, maxJobSize int) (all [
 }
 
 func (k Check) grants() string {
-	var grants []string
-	for _, access := range k.Tables {
-		grants = append(grants, access.String())
-	}
+	grants := slicex.Map(k.Tables, func(access sqldb.Access) string { return access.String() })
 	return strings.Join(grants, " and ")
 }
 

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -78,9 +79,6 @@ func (p HostProcess) works() bool {
 
 // listsAllProcesses reports whether the heartbeat has room for every process that can run a job.
 func (h HostStatus) listsAllProcesses() bool {
-	listed := 0
-	for _, p := range h.Processes {
-		listed += p.Slots
-	}
+	listed := slicex.Sum(h.Processes, func(p HostProcess) int { return p.Slots })
 	return listed >= h.Slots
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -65,11 +66,7 @@ func (s *sampler) close(context.Context) error {
 }
 
 func (s *sampler) queuesOf(processes ...string) []*queue {
-	all := make([]*queue, len(processes))
-	for i, name := range processes {
-		all[i] = s.queueOf(name)
-	}
-	return all
+	return slicex.Map(processes, s.queueOf)
 }
 
 func (s *sampler) queueOf(name string) *queue {

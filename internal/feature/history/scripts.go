@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -64,15 +65,9 @@ func (s scripts) add(ctx context.Context, process, writer string, w write) error
 
 func (s scripts) claimSamples(ctx context.Context, processes []string) ([]bool, error) {
 	args := []string{itoa(claimInterval.Microseconds()), itoa(sampleLifetime.Milliseconds())}
-	calls := make([]state.Call, len(processes))
-	for i, process := range processes {
-		calls[i] = state.Call{Key: keyOf(process), Args: args}
-	}
+	calls := slicex.Map(processes, func(process string) state.Call { return state.Call{Key: keyOf(process), Args: args} })
 	replies, err := s.Run(ctx, claimScript, calls...)
-	claimed := make([]bool, len(replies))
-	for i, reply := range replies {
-		claimed[i] = reply != ""
-	}
+	claimed := slicex.Map(replies, func(reply string) bool { return reply != "" })
 	return claimed, err
 }
 
@@ -121,10 +116,7 @@ func (s scripts) scan(ctx context.Context, process string, step, first, last int
 
 func (s scripts) totals(ctx context.Context, processes []string, step, first, last int64) ([]*tally, error) {
 	buckets := bucketSuffixes(step, first, last)
-	calls := make([]state.Call, len(processes))
-	for i, process := range processes {
-		calls[i] = state.Call{Key: keyOf(process), Keys: buckets, Args: buckets}
-	}
+	calls := slicex.Map(processes, func(process string) state.Call { return state.Call{Key: keyOf(process), Keys: buckets, Args: buckets} })
 	replies, err := s.Run(ctx, totalsScript, calls...)
 	totals := make([]*tally, len(replies))
 	for i, text := range replies {

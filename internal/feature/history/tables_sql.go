@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -17,10 +18,7 @@ var (
 
 // claimStatement sets the element of claimed for each name that it claims.
 func claimStatement(names []string, claimed []bool) pgsql.Statement {
-	stored := make([]string, len(names))
-	for i, name := range names {
-		stored[i] = pgsql.Text(name)
-	}
+	stored := slicex.Map(names, pgsql.Text)
 	statement := pgsql.Exec(claimSamplesSQL, stored, claimInterval, sampleLifetime)
 	statement.Each = func(row pgsql.Row) error {
 		var name string

@@ -4,6 +4,8 @@ import (
 	"hash/crc32"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 const (
@@ -93,10 +95,7 @@ func (d *Deaths) addReplay(replays int) {
 }
 
 func (f *Failures) digests() (n int) {
-	for _, minute := range f.Deaths {
-		n += len(minute.Digests)
-	}
-	return n
+	return slicex.Sum(f.Deaths, func(minute Deaths) int { return len(minute.Digests) })
 }
 
 // deathsOf returns the count of a cause in the minute of a time, which is the latest minute.

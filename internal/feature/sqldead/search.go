@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -136,10 +137,7 @@ func (p *page) Remove(ctx context.Context, entries []*deadletter.Entry) (int, er
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 	defer cancel()
-	ids := make([]int64, len(entries))
-	for i, entry := range entries {
-		ids[i] = p.ids[entry]
-	}
+	ids := slicex.Map(entries, func(entry *deadletter.Entry) int64 { return p.ids[entry] })
 	var removed int64
 	err := p.store.db.Write(ctx, func(tx *sqldb.Tx) (err error) {
 		removed, err = tx.Delete(ctx, table, p.store.process, ids)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/sqldb"
@@ -44,10 +45,7 @@ func New(db *sqldb.DB, process string) *Store { return &Store{db, process} }
 func (s *Store) Store(ctx context.Context, records []*core.DeadRecord) (errs []error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	bodies := make([]string, len(records))
-	for i, record := range records {
-		bodies[i] = string(deadletter.Append(nil, record))
-	}
+	bodies := slicex.Map(records, func(record *core.DeadRecord) string { return string(deadletter.Append(nil, record)) })
 	for from, to := range sqldb.Chunks(bodies) {
 		err := sqldb.Wrap("store dead letters", s.insert(ctx, bodies[from:to]))
 		if err != nil && errs == nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state/storehealth"
@@ -99,10 +100,7 @@ func (c changes) keepCancelled(ctx context.Context, change *host.Change) error {
 
 // followMove makes a later retry send the jobs to the target.
 func (c changes) followMove(ctx context.Context, change *host.Change) error {
-	ids := make([]string, len(change.Jobs))
-	for i, job := range change.Jobs {
-		ids[i] = job.Old.ID
-	}
+	ids := slicex.Map(change.Jobs, func(job *host.ChangedJob) string { return job.Old.ID })
 	ctx, cancel := context.WithTimeout(ctx, moveWait)
 	defer cancel()
 	err := storehealth.Retry(ctx, func() error { return c.tracker.Actions.Moved(ctx, change.Process, change.Target, ids) }, nil)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/glob"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -90,12 +91,9 @@ func Priority(text string) (core.Priority, error) {
 // ProcessFor returns the only enabled process that takes a job type.
 func ProcessFor(cfg *config.Config, jobType string) (*config.Process, error) {
 	matches := func(pattern string) bool { return glob.Match(pattern, jobType) }
-	var found []*config.Process
-	for _, process := range cfg.Processes {
-		if process.Enabled && (len(process.Types) == 0 || slices.ContainsFunc(process.Types, matches)) {
-			found = append(found, process)
-		}
-	}
+	found := slicex.Filter(cfg.Processes, func(process *config.Process) bool {
+		return process.Enabled && (len(process.Types) == 0 || slices.ContainsFunc(process.Types, matches))
+	})
 	if len(found) != 1 {
 		return nil, host.Errorf(host.ErrInvalid, "process is required, because %d processes take type %q: %s", len(found), jobType, host.KnownProcesses(cfg))
 	}

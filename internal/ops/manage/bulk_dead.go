@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 )
@@ -97,10 +98,7 @@ func (b *bulk) purgeLetters(ctx context.Context, letters *DeadLetters, wanted *w
 	defer stop()
 	var storeErr error
 	_, err := letters.purgeRecorded(purge, wanted.filter(), deadops.PurgeOptions{Purged: func(entries []*deadletter.Entry) {
-		refs := make([]track.Ref, len(entries))
-		for i, e := range entries {
-			refs[i] = wanted.refs[wanted.position(e)]
-		}
+		refs := slicex.Map(entries, func(e *deadletter.Entry) track.Ref { return wanted.refs[wanted.position(e)] })
 		storeErr = b.change(ctx, refs)
 		if storeErr != nil {
 			stop()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
@@ -76,12 +77,7 @@ func (d *DeadLetters) awaitLetters(ctx context.Context, dead []track.Ref) error 
 
 // endedWithin allows for a worker whose clock is ahead.
 func endedWithin(refs []track.Ref, span time.Duration, now time.Time) (recent []track.Ref) {
-	for _, ref := range refs {
-		if now.Sub(ref.FinishedAt).Abs() < span {
-			recent = append(recent, ref)
-		}
-	}
-	return recent
+	return slicex.Filter(refs, func(ref track.Ref) bool { return now.Sub(ref.FinishedAt).Abs() < span })
 }
 
 // isAllSettled reports whether the broker knows that no worker holds a job of the process.

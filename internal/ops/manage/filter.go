@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
@@ -30,11 +31,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 
 // StateLabels returns the words for states that people read and type.
 func StateLabels(states []tracking.State) []string {
-	labels := make([]string, len(states))
-	for i, state := range states {
-		labels[i] = state.Label()
-	}
-	return labels
+	return slicex.Map(states, func(state tracking.State) string { return state.Label() })
 }
 
 // CheckDeadFilter rejects a filter that is most likely a mistake.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -117,10 +118,7 @@ func (j *Jobs) publishTo(ctx context.Context, to string, jobs []*host.ChangedJob
 	if err != nil {
 		return err
 	}
-	outgoing := make([]core.Outgoing, len(jobs))
-	for i, job := range jobs {
-		outgoing[i] = core.Outgoing{Job: job.New, Delay: job.Delay}
-	}
+	outgoing := slicex.Map(jobs, func(job *host.ChangedJob) core.Outgoing { return core.Outgoing{Job: job.New, Delay: job.Delay} })
 	for i, err := range publisher.PublishBatch(ctx, outgoing) {
 		if errors.Is(err, core.ErrNotSent) {
 			err = publisher.PublishAfter(ctx, jobs[i].New, jobs[i].Delay)

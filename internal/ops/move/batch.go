@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -102,9 +103,5 @@ func (m *move) noteSent(messages []core.Message, jobs []*host.ChangedJob, result
 }
 
 func idsOf(messages []core.Message) []string {
-	ids := make([]string, len(messages))
-	for i, message := range messages {
-		ids[i] = message.ID
-	}
-	return ids
+	return slicex.Map(messages, func(message core.Message) string { return message.ID })
 }

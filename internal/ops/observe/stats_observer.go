@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
@@ -126,11 +127,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 }
 
 func (o *Observer) names() []string {
-	names := make([]string, len(o.picked))
-	for i, process := range o.picked {
-		names[i] = process.Name
-	}
-	return names
+	return slicex.Map(o.picked, func(process *config.Process) string { return process.Name })
 }
 
 // hostReports are the numbers that come from hosts, by process.

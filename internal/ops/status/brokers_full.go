@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/host"
@@ -86,10 +87,7 @@ func probeWrites(ctx context.Context, f *facts) map[string]error {
 }
 
 func probeWrite(ctx context.Context, f *facts, name string) error {
-	var bindings []core.Binding
-	for _, process := range f.processesOn(name) {
-		bindings = append(bindings, f.service.Binding(f.config.Process(process)))
-	}
+	bindings := slicex.Map(f.processesOn(name), func(process string) core.Binding { return f.service.Binding(f.config.Process(process)) })
 	if len(bindings) == 0 {
 		return nil
 	}

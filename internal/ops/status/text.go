@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -117,10 +118,7 @@ func ago(d time.Duration) time.Time { return time.Now().Add(-d) }
 
 // hostNames names the first few hosts.
 func hostNames(hosts []outcome.Host) string {
-	var names []string
-	for _, h := range hosts {
-		names = append(names, fmt.Sprintf("%s (pid %d)", h.Name, h.PID))
-	}
+	names := slicex.Map(hosts, func(h outcome.Host) string { return fmt.Sprintf("%s (pid %d)", h.Name, h.PID) })
 	names = distinct(names)
 	if len(names) == 1 {
 		return "host " + names[0]

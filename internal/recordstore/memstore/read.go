@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -37,10 +38,7 @@ func (s *Store) Load(_ context.Context, keys []string) (recordstore.Loaded, erro
 func (s *Store) Markers(_ context.Context, ids []string) ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	markers := make([]string, len(ids))
-	for i, id := range ids {
-		markers[i] = s.entries[id].marker
-	}
+	markers := slicex.Map(ids, func(id string) string { return s.entries[id].marker })
 	return markers, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/internal/recordstore"
@@ -83,11 +84,7 @@ func firstRunsStatement(runs []recordstore.FirstRun, now time.Time) pgsql.Statem
 }
 
 func arrayOf[T any](runs []recordstore.FirstRun, order []int32, value func(*recordstore.FirstRun) T) []T {
-	values := make([]T, len(order))
-	for i, position := range order {
-		values[i] = value(&runs[position])
-	}
-	return values
+	return slicex.Map(order, func(position int32) T { return value(&runs[position]) })
 }
 
 func startOf(run *recordstore.FirstRun) jobrecord.Attempt {

@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state"
@@ -134,10 +135,7 @@ func (x fieldIndexes) Sample(ctx context.Context, field string, limit int) ([]re
 }
 
 func (x fieldIndexes) Unlist(ctx context.Context, field string, orphans []recordstore.Listed) error {
-	members := make([]any, len(orphans))
-	for i, orphan := range orphans {
-		members[i] = fieldMember(orphan)
-	}
+	members := slicex.Map(orphans, func(orphan recordstore.Listed) any { return fieldMember(orphan) })
 	return x.store.client.ZRem(ctx, x.store.prefix+keyField+field, members...).Err()
 }
 

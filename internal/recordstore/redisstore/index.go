@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -119,10 +120,7 @@ func (s *store) skip(ctx context.Context, indexes []index, q recordstore.Range) 
 		if err != nil {
 			return 0, err
 		}
-		var jobs int64
-		for _, reply := range replies {
-			jobs += reply.Val()
-		}
+		jobs := slicex.Sum(replies, func(reply *redis.IntCmd) int64 { return reply.Val() })
 		if jobs < int64(q.Offset) {
 			near = distance + 1
 		} else {
@@ -147,10 +145,7 @@ func (s *store) Counts(ctx context.Context, filter recordstore.Filter) (map[stri
 
 func (s *store) Types(ctx context.Context) ([]string, error) {
 	names, err := s.client.SMembers(ctx, s.prefix+keyByType).Result()
-	types := make([]string, len(names))
-	for i, name := range names {
-		types[i] = parseIndex(name).Type
-	}
+	types := slicex.Map(names, func(name string) string { return parseIndex(name).Type })
 	return types, err
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/state"
@@ -78,10 +79,7 @@ func (s *store) Read(ctx context.Context, id string) (jobrecord.Source, error) {
 func (s *store) Load(ctx context.Context, keys []string) (loaded recordstore.Loaded, err error) {
 	var encoded jobrecord.Encoded
 	for part := range slices.Chunk(keys, state.MaxArguments) {
-		ids := make([]string, len(part))
-		for i, key := range part {
-			ids[i] = jobrecord.IDOf(key)
-		}
+		ids := slicex.Map(part, jobrecord.IDOf)
 		var entries, envelopes *redis.SliceCmd
 		err := s.readTogether(ctx, func(pipe redis.Pipeliner) {
 			entries = pipe.HMGet(ctx, s.prefix+keyJobs, ids...)

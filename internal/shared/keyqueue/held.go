@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -24,10 +25,7 @@ func (h Held[K]) BlocksKeyFor() time.Duration { return h.Blocks }
 // NextOffset returns where that call continues. A page also ends early at a few megabytes.
 func NextOffset(offset int, page []*core.Delivery) int {
 	const largePage = 1 << 20
-	size := 0
-	for _, d := range page {
-		size += len(d.Body)
-	}
+	size := slicex.Sum(page, func(d *core.Delivery) int { return len(d.Body) })
 	if len(page) < HeldPage && size < largePage {
 		return 0
 	}

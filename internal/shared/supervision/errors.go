@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
@@ -30,19 +31,12 @@ type StopError struct {
 
 // Error joins the errors of all processes.
 func (e *StopError) Error() string {
-	messages := make([]string, len(e.Processes))
-	for i, p := range e.Processes {
-		messages[i] = p.Error()
-	}
+	messages := slicex.Map(e.Processes, func(p *ProcessError) string { return p.Error() })
 	return strings.Join(messages, "; ")
 }
 
 func (e *StopError) Unwrap() []error {
-	errs := make([]error, len(e.Processes))
-	for i, p := range e.Processes {
-		errs[i] = p
-	}
-	return errs
+	return slicex.Map(e.Processes, func(p *ProcessError) error { return p })
 }
 
 // ProcessError reports why a process failed, or that its shutdown left jobs unsettled. Its

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -141,11 +142,7 @@ func (c column) array(rows []any) any {
 }
 
 func collect[T any](c column, rows []any, convert func(reflect.Value) T) []T {
-	values := make([]T, len(rows))
-	for i, row := range rows {
-		values[i] = convert(reflect.ValueOf(row).Field(c.field))
-	}
-	return values
+	return slicex.Map(rows, func(row any) T { return convert(reflect.ValueOf(row).Field(c.field)) })
 }
 
 // scanRow reads all columns of a table.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -125,10 +126,7 @@ func (s *postgresSession) now() time.Time {
 func (s *postgresSession) commitAsync() { s.tx.CommitAsync() }
 
 func (s *postgresSession) lock(t *definition, names []string) {
-	hashes := make([]int32, len(names))
-	for i, name := range names {
-		hashes[i] = lockNumber(name)
-	}
+	hashes := slicex.Map(names, lockNumber)
 	slices.Sort(hashes)
 	s.queueLock(pgsql.Exec(t.sql.lock, pgsql.Qualify(s.schema, t.name), slices.Compact(hashes)), nil)
 }

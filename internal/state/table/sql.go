@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -62,10 +63,7 @@ func lockOrInsertRows(t *definition) string {
 }
 
 func names(columns []column, suffix string) string {
-	quoted := make([]string, len(columns))
-	for i, c := range columns {
-		quoted[i] = pgsql.Quote(c.name) + suffix
-	}
+	quoted := slicex.Map(columns, func(c column) string { return pgsql.Quote(c.name) + suffix })
 	return strings.Join(quoted, ", ")
 }
 
@@ -78,11 +76,7 @@ func unnest(columns []column) string {
 }
 
 func arrays(columns []column, rows []any) []any {
-	args := make([]any, len(columns))
-	for i, c := range columns {
-		args[i] = c.array(rows)
-	}
-	return args
+	return slicex.Map(columns, func(c column) any { return c.array(rows) })
 }
 
 // selectRange returns a query for some columns of the rows in a range.

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // DB keeps tables. It is safe for concurrent use.
@@ -73,10 +75,7 @@ func (t Table[R]) LockRows(tx *Tx, keys ...R) {
 	if len(keys) == 0 {
 		return
 	}
-	boxed := make([]any, len(keys))
-	for i, key := range keys {
-		boxed[i] = key
-	}
+	boxed := slicex.Map(keys, func(key R) any { return key })
 	tx.session.lockRows(t.index.table, boxed)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
@@ -139,10 +140,7 @@ func (qs *Queries) Logs(ctx context.Context, id string) ([]tracking.LogLine, err
 		return nil, err
 	}
 	stored, err := qs.store.Logs(ctx, r.Key())
-	lines := make([]tracking.LogLine, len(stored))
-	for i, line := range stored {
-		lines[i] = tracking.LogLine(line)
-	}
+	lines := slicex.Map(stored, func(line jobrecord.LogLine) tracking.LogLine { return tracking.LogLine(line) })
 	return lines, storeError(err)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/recordstore"
@@ -60,11 +61,7 @@ func (h *hooks) runsOf(tickets []*core.Ticket) []*run {
 }
 
 func jobIDs(tickets []*core.Ticket) []string {
-	ids := make([]string, len(tickets))
-	for i, ticket := range tickets {
-		ids[i] = ticket.Job().ID
-	}
-	return ids
+	return slicex.Map(tickets, func(ticket *core.Ticket) string { return ticket.Job().ID })
 }
 
 // admit drops cancelled jobs.
@@ -106,10 +103,7 @@ func (h *hooks) recheck(ctx context.Context, tickets []*core.Ticket) error {
 	if h.skipsLookups() {
 		return nil
 	}
-	runs := make([]*run, len(tickets))
-	for i, ticket := range tickets {
-		runs[i] = ticket.Value.(*run)
-	}
+	runs := slicex.Map(tickets, func(ticket *core.Ticket) *run { return ticket.Value.(*run) })
 	markers, err := h.recorder.lookUpBeforeStart(ctx, runs)
 	h.recorder.applyMarkers(markers, runs)
 	if slices.ContainsFunc(runs, func(r *run) bool { return r.isHeldBack(markers[r.Job.ID]) }) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
@@ -81,11 +82,7 @@ func (s entryStore) counts(ctx context.Context, process, jobType string) (map[tr
 }
 
 func keysOf(listed []recordstore.Listed) []string {
-	keys := make([]string, len(listed))
-	for i, record := range listed {
-		keys[i] = record.Key
-	}
-	return keys
+	return slicex.Map(listed, func(record recordstore.Listed) string { return record.Key })
 }
 
 // lockedTries outlast a slow commit of another host. A store waits a moment in each.
@@ -148,11 +145,7 @@ func (s entryStore) eraseErrors(ctx context.Context, ids recordstore.IDSet) erro
 
 // idsOf returns the job id in each key.
 func idsOf(keys []string) []string {
-	ids := make([]string, len(keys))
-	for i, key := range keys {
-		ids[i] = jobrecord.IDOf(key)
-	}
-	return ids
+	return slicex.Map(keys, jobrecord.IDOf)
 }
 
 func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }

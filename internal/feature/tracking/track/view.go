@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
@@ -87,10 +88,7 @@ func newest(records []*jobrecord.Edit) *jobrecord.Edit {
 
 // onlyRecord returns the record that a request means. One process has several only after a move, or for CloudEvents.
 func onlyRecord(n *jobrecord.Entry, records []*jobrecord.Edit) (*jobrecord.Edit, error) {
-	var processes []string
-	for _, e := range records {
-		processes = append(processes, e.Process)
-	}
+	processes := slicex.Map(records, func(e *jobrecord.Edit) string { return e.Process })
 	processes = distinct(processes)
 	switch len(processes) {
 	case 0:

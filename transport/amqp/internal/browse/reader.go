@@ -10,6 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 )
@@ -230,10 +231,7 @@ func (r *Reader) Remove(messages []*Message) (removed int, err error) {
 
 func (r *Reader) ack(messages []*Message) error {
 	s := messages[0].Session // a page has one session
-	tags := make([]uint64, len(messages))
-	for i, m := range messages {
-		tags[i] = m.DeliveryTag
-	}
+	tags := slicex.Map(messages, func(m *Message) uint64 { return m.DeliveryTag })
 	return s.CommitAcks(tags)
 }
 

@@ -12,6 +12,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // A copy has another exchange, routing key and user than its original. A message that is yet to be
@@ -173,11 +174,7 @@ func plainValue(value any) any {
 		}
 		return table
 	case []any:
-		list := make([]any, len(v))
-		for i, item := range v {
-			list[i] = plainValue(item)
-		}
-		return list
+		return slicex.Map(v, plainValue)
 	}
 	return value
 }

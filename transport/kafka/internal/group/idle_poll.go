@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
@@ -43,10 +44,7 @@ func (m *member) pollIdle(ctx context.Context) kgo.Fetches {
 	if len(positions) == 0 {
 		return nil
 	}
-	var names []string
-	for _, at := range positions {
-		names = append(names, at.Topic)
-	}
+	names := slicex.Map(positions, func(at cluster.Position) string { return at.Topic })
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := m.source.idle.Watch(positions, func() { m.client.PauseFetchTopics(names...) }, cancel)

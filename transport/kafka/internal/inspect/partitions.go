@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -18,10 +19,7 @@ func jobPartitions(cfg *queue.Config, existing kadm.TopicDetails) (n int) {
 	if cfg.Share {
 		return 0
 	}
-	for _, name := range cfg.JobTopics(existing) {
-		n += len(existing[name].Partitions)
-	}
-	return n
+	return slicex.Sum(cfg.JobTopics(existing), func(name string) int { return len(existing[name].Partitions) })
 }
 
 // diagnosePartitions reports workers that cannot get a partition, or that a second one could not.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // MaxDeadHeaderBytes limits the total size of a dead letter's HeaderPrefix values other than
@@ -91,10 +92,7 @@ func ImportedDeadLetter(dead *core.DeadRecord) *kgo.Record {
 }
 
 func headersOf(m *core.Origin) []kgo.RecordHeader {
-	headers := make([]kgo.RecordHeader, len(m.Headers))
-	for i, field := range m.Headers {
-		headers[i] = kgo.RecordHeader{Key: field.Name, Value: field.Value}
-	}
+	headers := slicex.Map(m.Headers, func(field core.Field) kgo.RecordHeader { return kgo.RecordHeader{Key: field.Name, Value: field.Value} })
 	escape(headers)
 	return headers
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // abandonDelay is how long a record outlives its caller's context. With that record, the client fails all buffered ones of
@@ -109,12 +110,7 @@ func (b *batch) sendRun(ctx context.Context, run []int) (failure error) {
 }
 
 func (b *batch) having(indexes []int, matches func(error) bool) (found []int) {
-	for _, i := range indexes {
-		if matches(b.errs[i]) {
-			found = append(found, i)
-		}
-	}
-	return found
+	return slicex.Filter(indexes, func(i int) bool { return matches(b.errs[i]) })
 }
 
 // attempt produces some records once, and sets their errors to the client's or to that of ctx.

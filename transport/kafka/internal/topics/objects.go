@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -50,10 +51,9 @@ func (t Set) readOnlyObjects(jobTopics []string) (objects []transport.Object) {
 	if len(jobTopics) == 0 {
 		return []transport.Object{{Kind: "topic pattern", Name: t.expression(), Purpose: purpose}}
 	}
-	for _, name := range jobTopics {
-		objects = append(objects, transport.Object{Kind: "topic", Name: name, Purpose: purpose})
-	}
-	return objects
+	return slicex.Map(jobTopics, func(name string) transport.Object {
+		return transport.Object{Kind: "topic", Name: name, Purpose: purpose}
+	})
 }
 
 // Diff returns Objects with their states. A pattern is replaced by its matches.

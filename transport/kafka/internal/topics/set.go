@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
@@ -89,9 +90,7 @@ func (t Set) DeadState() string { return t.Dead() + ".state" }
 
 // Retries returns the tier topics, shortest delay first, and then the due topic.
 func (t Set) Retries() (names []string) {
-	for _, step := range t.Ladder.Steps() {
-		names = append(names, t.Tier(step))
-	}
+	names = slicex.Map(t.Ladder.Steps(), t.Tier)
 	return append(names, t.Due())
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
@@ -31,10 +32,7 @@ func (r *Receiver) claimBatch(limit int) (jobs []*core.Delivery, err error) {
 		jobs, err = r.Claim(limit)
 	}
 	if len(jobs) > 0 {
-		total := 0
-		for _, job := range jobs {
-			total += len(job.Body)
-		}
+		total := slicex.Sum(jobs, func(job *core.Delivery) int { return len(job.Body) })
 		r.meanBodySize = total / len(jobs)
 	}
 	return jobs, err

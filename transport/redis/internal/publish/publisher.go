@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/library"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
@@ -58,10 +59,7 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 				_, err := p.Queue.EvalBefore(ctx, addRecords, script.PublishKeys, k.Groups.After(k.Lists...), append([]any{list + 1}, entries...)...)
 				return err
 			}
-			args := make([]any, len(chunk))
-			for i, at := range chunk {
-				args[i] = k.WithPHPFields(msgs[at].Body, 0)
-			}
+			args := slicex.Map(chunk, func(at int) any { return k.WithPHPFields(msgs[at].Body, 0) })
 			return p.Queue.Write(ctx, func(pipe goredis.Pipeliner) goredis.Cmder {
 				push := pipe.LPush(ctx, k.Lists[list], args...)
 				addRecords(pipe)
@@ -87,10 +85,7 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 // publishForLibrary stores the messages at indexes so that the library of the queue knows them.
 func (p *Publisher) publishForLibrary(ctx context.Context, msgs []core.Message, indexes []int, errs []error) {
 	p.inChunks(ctx, msgs, indexes, errs, func(chunk []int, addRecords func(goredis.Pipeliner)) error {
-		batch := make([]core.Message, len(chunk))
-		for i, at := range chunk {
-			batch[i] = msgs[at]
-		}
+		batch := slicex.Map(chunk, func(at int) core.Message { return msgs[at] })
 		return library.Publish(ctx, p.Queue, batch, addRecords)
 	})
 }

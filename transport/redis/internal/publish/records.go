@@ -7,6 +7,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/recordstore/redisstore"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
@@ -20,10 +21,7 @@ func (p *Publisher) storeWithRecords(ctx context.Context, msgs []core.Message, c
 	if records == nil {
 		return store(chunk, func(goredis.Pipeliner) {})
 	}
-	carried := make([]core.Message, len(chunk))
-	for i, at := range chunk {
-		carried[i] = msgs[at]
-	}
+	carried := slicex.Map(chunk, func(at int) core.Message { return msgs[at] })
 	var sent func(published bool)
 	err := store(chunk, func(pipe goredis.Pipeliner) { sent = redisstore.Carry(ctx, p.Queue.Client(), pipe, records, carried) })
 	_, isOnMaster := errors.AsType[*broker.ReplicationError](err)

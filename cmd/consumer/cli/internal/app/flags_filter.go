@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
@@ -107,9 +108,5 @@ func CheckState[State ~string](state string, known []State) error {
 }
 
 func stateWords[State ~string](states []State) []string {
-	words := make([]string, len(states))
-	for i, state := range states {
-		words[i] = string(state)
-	}
-	return words
+	return slicex.Map(states, func(state State) string { return string(state) })
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/wiring/handlers"
 )
@@ -101,10 +102,7 @@ func Group(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(subs...)
 	cmd.FParseErrWhitelist.UnknownFlags = true // report a misspelled subcommand, not its flags
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var names []string
-		for _, sub := range subs {
-			names = append(names, sub.Name())
-		}
+		names := slicex.Map(subs, func(sub *cobra.Command) string { return sub.Name() })
 		problem := "needs one of"
 		if len(args) > 0 {
 			problem = fmt.Sprintf("has no command %q%s; it has", args[0], DidYouMean("", args[0], names))

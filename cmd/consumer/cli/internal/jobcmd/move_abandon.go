@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/ops/move"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -22,10 +23,7 @@ func abandonAddresses(p *app.Program, cmd *cobra.Command, service *wiring.Servic
 	if err != nil {
 		return err
 	}
-	var names []string
-	for _, old := range given {
-		names = append(names, old.Describe())
-	}
+	names := slicex.Map(given, func(old address.Address) string { return old.Describe() })
 	places := strings.Join(names, " and ")
 	text := "abandoned " + places
 	switch {

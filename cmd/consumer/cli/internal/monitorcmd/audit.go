@@ -19,6 +19,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/controlcmd"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
@@ -84,10 +85,7 @@ func printAudit(w io.Writer, entries []audit.Entry) {
 	}
 	t := app.NewTable(w, "time", "caller", "action", "target", "count", "outcome")
 	for _, e := range entries {
-		var target []string
-		for _, name := range slices.Sorted(maps.Keys(e.Target)) {
-			target = append(target, name+"="+e.Target[name])
-		}
+		target := slicex.Map(slices.Sorted(maps.Keys(e.Target)), func(name string) string { return name + "=" + e.Target[name] })
 		outcome := string(e.Outcome)
 		if e.Requests > 1 {
 			outcome += fmt.Sprintf(" (%d requests)", e.Requests)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/controlcmd"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
@@ -124,10 +125,7 @@ func printHostTable(w io.Writer, overview fleet.Overview) {
 		if health == fleet.HealthLost {
 			health += " for " + wholeSeconds(overview.At.Sub(h.SeenAt).Seconds())
 		}
-		var lines []string
-		for _, process := range h.Processes {
-			lines = append(lines, processLine(process))
-		}
+		lines := slicex.Map(h.Processes, processLine)
 		t.AppendRow(table.Row{
 			app.OneLine(h.Name, 64), h.PID, app.OneLine(cmp.Or(h.Version, "-"), 24), health, wholeSeconds(h.UptimeSeconds),
 			fmt.Sprintf("%d MiB", h.MemoryBytes>>20), h.Config, fmt.Sprintf("%d/%d", h.Busy, h.Slots), strings.Join(lines, "\n"),

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -63,10 +64,7 @@ type configErrorRow struct {
 }
 
 func printConfigErrors(cmd *cobra.Command, output app.OutputFlag, errs config.Errors) error {
-	rows := []configErrorRow{}
-	for _, f := range errs {
-		rows = append(rows, configErrorRow{f.File, f.Line, f.Column, f.Text})
-	}
+	rows := slicex.Map(errs, func(f config.Error) configErrorRow { return configErrorRow{f.File, f.Line, f.Column, f.Text} })
 	return app.Render(cmd, output, rows, func(w io.Writer, _ []configErrorRow) {
 		for _, f := range errs {
 			fmt.Fprintln(w, f.Error())
@@ -95,10 +93,7 @@ func configShowCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		rows := []configValueRow{}
-		for _, v := range cfg.Values() {
-			rows = append(rows, configValueRow{v.Key, v.Text, v.Source})
-		}
+		rows := slicex.Map(cfg.Values(), func(v config.Value) configValueRow { return configValueRow{v.Key, v.Text, v.Source} })
 		return app.Render(cmd, *output, rows, func(w io.Writer, rows []configValueRow) {
 			t := app.NewTable(w, "key", "value", "source")
 			for _, v := range rows {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
 )
@@ -83,9 +84,6 @@ func yesNo(b bool) string {
 }
 
 func handlerList(all []describe.HandlerInfo) string {
-	var handlers []string
-	for _, h := range all {
-		handlers = append(handlers, h.Type+" ("+h.Kind+")")
-	}
+	handlers := slicex.Map(all, func(h describe.HandlerInfo) string { return h.Type + " (" + h.Kind + ")" })
 	return strings.Join(handlers, " ")
 }
